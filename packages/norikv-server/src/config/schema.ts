@@ -68,6 +68,7 @@ const convert = (kind: SettingKind, given: unknown): unknown => {
     case 'integer': {
       const number = typeof value === 'string' && /^\d{1,15}$/.test(value) ? Number(value) : value;
       if (typeof number !== 'number' || !Number.isInteger(number)) return undefined;
+      if (number === 0 && kind.zeroDisables) return 0;
       return number < kind.min || number > kind.max ? undefined : number * (kind.scale ?? 1);
     }
     case 'choice':

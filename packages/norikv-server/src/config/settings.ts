@@ -12,8 +12,15 @@ export type SettingKind =
   | { readonly type: 'advertised' }
   | { readonly type: 'hosts' }
   | { readonly type: 'origins' }
-  /** `scale`: the configuration holds the value times this, for example bytes for MiB. */
-  | { readonly type: 'integer'; readonly min: number; readonly max: number; readonly scale?: number }
+  | {
+      readonly type: 'integer';
+      readonly min: number;
+      readonly max: number;
+      /** The configuration holds the value times this, for example bytes for MiB. */
+      readonly scale?: number;
+      /** Accepts 0 as well, although it is below `min`. */
+      readonly zeroDisables?: true;
+    }
   | { readonly type: 'choice'; readonly choices: readonly string[] }
   | { readonly type: 'switch' };
 
@@ -217,6 +224,17 @@ export const SETTINGS: readonly Setting[] = [
     description: 'How long a node may be away before its replicas are given to others; the same on all nodes',
   },
   {
+    key: 'max-clock-skew-ms',
+    field: 'maxClockSkewMs',
+    kind: { type: 'integer', min: 100, max: 86_400_000, zeroDisables: true },
+    default: 2_000,
+    unit: 'ms',
+    placeholder: 'N',
+    description:
+      "Largest tolerated difference between this node's clock and the majority's. " +
+      'Beyond it the node gives up leadership. 0 disables the check.',
+  },
+  {
     key: 'replication-groups',
     field: 'replicationGroups',
     kind: { type: 'integer', min: 1, max: 1024 },
@@ -282,8 +300,10 @@ export const allowedOf = (setting: Setting): string => {
       return 'a list of host names or addresses without port';
     case 'origins':
       return 'a list of scheme, host and port, such as https://app.example or http://localhost:3000';
-    case 'integer':
-      return `a whole number from ${kind.min} to ${kind.max}${setting.unit === undefined ? '' : ` (${setting.unit})`}`;
+    case 'integer': {
+      const unit = setting.unit === undefined ? '' : ` (${setting.unit})`;
+      return `${kind.zeroDisables ? '0, or ' : ''}a whole number from ${kind.min} to ${kind.max}${unit}`;
+    }
     case 'choice':
       return kind.choices.join(', ');
     case 'switch':

@@ -54,7 +54,8 @@ const samples = (setting: Setting): [string, string, string] => {
     case 'origins':
       return ['https://a.example', 'http://localhost:3000', 'https://a.example:8443,tauri://localhost'];
     case 'integer':
-      return setting.key === 'expect' ? ['1', '1', '1'] : ['11', '12', '13'];
+      if (setting.key === 'expect') return ['1', '1', '1'];
+      return setting.kind.min > 11 ? ['111', '112', '113'] : ['11', '12', '13'];
     case 'choice':
       return threeOf(setting.kind.choices.filter((choice) => choice !== setting.default));
     case 'switch':
@@ -102,6 +103,13 @@ describe('precedence', () => {
 });
 
 describe('values', () => {
+  test('max-clock-skew-ms accepts 0, but nothing else below 100', async () => {
+    expect((await load({ flags: { 'max-clock-skew-ms': '0' } })).config.maxClockSkewMs).toBe(0);
+    expect((await load({ flags: { 'max-clock-skew-ms': '100' } })).config.maxClockSkewMs).toBe(100);
+    const [problem] = await problemsOf({ flags: { 'max-clock-skew-ms': '99' } });
+    expect(problem).toContain('allowed: 0, or a whole number from 100');
+  });
+
   test('become what the node works with', async () => {
     const { config } = await load({
       yaml: [

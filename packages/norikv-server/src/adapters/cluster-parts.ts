@@ -54,6 +54,8 @@ export class ClusterParts {
   #answerScan: (body: Uint8Array) => Promise<Uint8Array> = notYet;
   #operate: (body: Uint8Array) => Promise<Uint8Array> = notYet;
   #report: (body: Uint8Array) => Promise<Uint8Array> = notYet;
+  #readClock: () => Promise<Uint8Array> = notYet;
+  #onConnected: () => void = () => {};
   #tellChange: () => void = () => {};
   #incarnation = '';
   #transport: NodeTransport | undefined;
@@ -193,6 +195,18 @@ export class ClusterParts {
     this.#report = answer;
   }
 
+  /** Responds to clock readings from now on, and reports each new connection to a peer. */
+  serveClock(read: () => Promise<Uint8Array>, onConnected: () => void): void {
+    this.#readClock = read;
+    this.#onConnected = onConnected;
+  }
+
+  /** The ids of all members, this node included. Empty while the node does not know them yet. */
+  get members(): readonly string[] {
+    const { settings, nodes } = this.#meta.state;
+    return settings === undefined ? [] : [...nodes.keys()];
+  }
+
   /** Undefined: there are no other nodes. */
   get calls(): PeerCalls | undefined {
     return this.#transport;
@@ -209,6 +223,7 @@ export class ClusterParts {
 
   #answer(method: number, body: Uint8Array): Promise<Uint8Array> {
     if (method === PEER_METHOD.scanPart) return this.#answerScan(body);
+    if (method === PEER_METHOD.readClock) return this.#readClock();
     if (method === PEER_METHOD.report) return this.#report(body);
     return method === PEER_METHOD.operate ? this.#operate(body) : this.#client.handle(method, body);
   }
@@ -373,6 +388,7 @@ export class ClusterParts {
 
   #onPeerEvent(event: PeerEvent): void {
     const { logger } = this.#options;
+    if (event.type === 'connected' && event.lane === 'control') this.#onConnected();
     if (event.type !== 'refused') return;
     if (event.by === 'peer' && event.reason === 'incarnation') {
       this.#fail(dataOutdated(`Node ${event.peer} knows later data of this node`));

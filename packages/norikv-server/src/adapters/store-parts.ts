@@ -8,6 +8,7 @@ import { AlonePlacement } from '../core/cluster/alone-placement.js';
 import { LOG_BYTES_MAX, Store } from '../core/store/store.js';
 import { FEATURE_LEVEL } from '../domain/features.js';
 import { GROUP_BOUNDS, SHARD_BOUNDS } from '../domain/outcome-bounds.js';
+import type { ClusterTime } from '../ports/cluster-time.js';
 import type { Logger } from '../ports/logger.js';
 import type { Placement } from '../ports/placement.js';
 import type { NodeMachine, ReplayReport } from '../ports/replicated-log.js';
@@ -41,6 +42,8 @@ export interface StoreSettings {
 export interface StoreEnvironment {
   readonly fs: FileSystem;
   readonly clock: Clock;
+  /** Default: the node's own clock. */
+  readonly time?: ClusterTime | undefined;
   readonly meter: Meter;
   readonly logger: Logger;
   /** Source of randomness in [0, 1). */
@@ -108,6 +111,7 @@ export const openStore = async (
     const { store, report } = await Store.open({
       log,
       clock,
+      time: environment.time,
       meter,
       logger,
       level: cluster?.level ?? (() => FEATURE_LEVEL),

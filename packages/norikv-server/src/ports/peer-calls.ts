@@ -13,6 +13,8 @@ export const PEER_METHOD = {
   operate: 4,
   /** Body and answer: JSON, see core/insight/cluster-watcher.ts. */
   report: 5,
+  /** Body: nothing. Response: domain/clock-reading.ts. */
+  readClock: 6,
 } as const;
 
 /** One of {@link PEER_METHOD}. */

@@ -31,26 +31,29 @@ test('what is written for two seconds goes within four, though the clock had bee
   expect(meter.value('kv_shard_time_ahead_seconds')).toBeGreaterThan(3590);
 });
 
-test('time goes on at half speed until the clock has caught up, however often it is asked for, and never jumps', () => {
+test('a group far ahead of the clock advances at almost normal speed, however often it is asked', () => {
   const clock = new VirtualClock();
-  // Long up, with a group that was last written then.
   const times = new ShardTimes(clock);
   const entry = () => times.ofEntry(1, clock.now(), clock.monotonic());
-  const startMs = entry();
-  clock.advance(10 * 24 * HOUR_MS);
-  times.isAtLeast(1, clock.now());
-  const aheadMs = clock.now();
-  clock.advance(HOUR_MS);
-  clock.jumpWallTime(-2 * HOUR_MS);
-  expect(aheadMs - startMs).toBe(10 * 24 * HOUR_MS);
-  expect(entry()).toBe(aheadMs + HOUR_MS / 2);
+  const aheadMs = entry();
+  clock.jumpWallTime(-HOUR_MS);
   for (let i = 0; i < 1000; i++) {
     clock.advance(1);
     entry();
   }
-  expect(entry()).toBe(aheadMs + HOUR_MS / 2 + 500);
-  expect([times.hasCome(1, aheadMs + HOUR_MS), times.hasCome(2, aheadMs)]).toEqual([false, false]);
-  clock.advance(3 * HOUR_MS);
+  expect(Math.abs(entry() - (aheadMs + 990))).toBeLessThanOrEqual(1);
+  expect([times.hasCome(1, aheadMs + 1000), times.hasCome(2, aheadMs)]).toEqual([false, false]);
+});
+
+test('a group slightly ahead advances at half speed until the clock has caught up', () => {
+  const clock = new VirtualClock();
+  const times = new ShardTimes(clock);
+  const entry = () => times.ofEntry(1, clock.now(), clock.monotonic());
+  const aheadMs = entry();
+  clock.jumpWallTime(-4000);
+  clock.advance(2000);
+  expect(entry()).toBe(aheadMs + 1000);
+  clock.advance(6000);
   expect([entry(), times.aheadMs()]).toEqual([clock.now(), 0]);
 });
 
@@ -65,7 +68,7 @@ test('a time that has come stays so when an earlier one is asked for afterwards'
   times.isAtLeast(1, startMs + 2000);
   expect(times.hasCome(1, startMs + 9000)).toBe(true);
   clock.advance(2000);
-  expect(times.ofEntry(1, clock.now(), clock.monotonic())).toBe(startMs + 11_000);
+  expect(times.ofEntry(1, clock.now(), clock.monotonic())).toBe(startMs + 21_780);
 });
 
 test('a key that a read has found expired does not come back when another one is found expired', async () => {

@@ -1,34 +1,45 @@
-// The time that each group of a store has come to, for its next entry and for reads. It never goes back. Where it is ahead of the node's clock,
-// because that was set back, or that of another leader was ahead, it goes on at half speed until the clock has caught up: it must not stand
-// still, or what was written for two seconds would stay until then.
 import type { Clock } from 'nori-io';
 import { GROUP_COUNT_MAX } from '../../domain/placement.js';
+import type { ClusterTime } from '../../ports/cluster-time.js';
+import { localTime } from '../time/local-time.js';
 
-const SPEED_WHEN_AHEAD = 0.5;
+/** A group that is less than this ahead of the clock runs at half speed, so the clock catches up quickly. */
+const NEAR_MS = 10_000;
+const SPEED_WHEN_NEAR = 0.5;
+/** Further ahead, catching up would take too long to be worth stretching every TTL. */
+const SPEED_WHEN_FAR = 0.99;
 
-/** See the top of this file. */
+/**
+ * The time of each group of a store, for its next entry and for reads.
+ *
+ * A group's time never decreases. It is the cluster's time, unless the group is ahead of that: a clock was set back, or
+ * an earlier leader's was ahead. The group's time then advances with the monotonic clock, somewhat slower than real
+ * time, so that keys still expire and the cluster's time eventually catches up.
+ */
 export class ShardTimes {
+  readonly cluster: ClusterTime;
   readonly #clock: Clock;
-  /** Least time the next entry of a group may have, and when it was that, by the clock that does not jump. */
+  /** The earliest time that the next entry of a group may have, and the monotonic time at which that was set. */
   readonly #timesMs = new Float64Array(GROUP_COUNT_MAX);
   readonly #sinceMs = new Float64Array(GROUP_COUNT_MAX);
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, cluster: ClusterTime = localTime(clock)) {
     this.#clock = clock;
+    this.cluster = cluster;
   }
 
   /** Entries of the group get no time before this one from now on. */
   isAtLeast(group: number, timeMs: number): void {
     const leastMs = this.#timesMs[group]!;
     if (timeMs <= leastMs) return;
-    const nowMs = this.#clock.now();
+    const nowMs = this.cluster.now();
     const monotonicMs = this.#clock.monotonic();
-    // One that is ahead of the clock may have gone on beyond this one: what has expired by then must not come back.
+    // A group that is ahead may already have advanced beyond timeMs, and expired keys must not reappear.
     this.#timesMs[group] = leastMs <= nowMs ? timeMs : Math.max(timeMs, this.#at(group, nowMs, monotonicMs));
     this.#sinceMs[group] = monotonicMs;
   }
 
-  /** The time that an entry of the group gets that is made now: `nowMs` by the clock, `monotonicMs` by the one that does not jump. */
+  /** The time for an entry of the group that is proposed at cluster time `nowMs`. */
   ofEntry(group: number, nowMs: number, monotonicMs: number): number {
     const timeMs = this.#at(group, nowMs, monotonicMs);
     this.#timesMs[group] = timeMs;
@@ -36,21 +47,24 @@ export class ShardTimes {
     return Math.floor(timeMs);
   }
 
-  /** Whether a time has come in a group. */
+  /** Whether the group's time has reached `timeMs`. */
   hasCome(group: number, timeMs: number): boolean {
-    const nowMs = this.#clock.now();
+    const nowMs = this.cluster.now();
     return timeMs <= nowMs || timeMs <= this.#at(group, nowMs, this.#clock.monotonic());
   }
 
   #at(group: number, nowMs: number, monotonicMs: number): number {
     const leastMs = this.#timesMs[group]!;
-    return leastMs <= nowMs ? nowMs : leastMs + (monotonicMs - this.#sinceMs[group]!) * SPEED_WHEN_AHEAD;
+    return leastMs <= nowMs ? nowMs : leastMs + (monotonicMs - this.#sinceMs[group]!) * speed(leastMs - nowMs);
   }
 
-  /** By how much the group that is furthest ahead of the clock is ahead of it. */
+  /** How far the most advanced group is ahead of the cluster's time; 0 while that is unknown. */
   aheadMs(): number {
+    if (!this.cluster.isConfirmed()) return 0;
     let greatestMs = 0;
     for (const timeMs of this.#timesMs) if (timeMs > greatestMs) greatestMs = timeMs;
-    return Math.max(0, greatestMs - this.#clock.now());
+    return Math.max(0, greatestMs - this.cluster.now());
   }
 }
+
+const speed = (aheadMs: number): number => (aheadMs < NEAR_MS ? SPEED_WHEN_NEAR : SPEED_WHEN_FAR);

@@ -9,6 +9,7 @@ import type { GroupConfig } from '../../domain/group-config.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { OutcomeBounds } from '../../domain/outcome-bounds.js';
 import { GROUP_COUNT_MAX } from '../../domain/placement.js';
+import type { ClusterTime } from '../../ports/cluster-time.js';
 import type { WriteRequest } from '../../ports/kv.js';
 import type { Logger } from '../../ports/logger.js';
 import type {
@@ -49,6 +50,8 @@ export interface StoreParts {
   /** Opens the storage with the store's hooks. */
   readonly openStorage: (hooks: StorageHooks) => Promise<Storage>;
   readonly clock: Clock;
+  /** Default: the node's own clock. */
+  readonly time?: ClusterTime | undefined;
   readonly meter: Meter;
   readonly logger: Logger;
   /** The feature level that all nodes of the cluster have (domain/features.ts). */
@@ -88,9 +91,9 @@ export class Store implements NodeMachine {
     this.#level = parts.level;
     this.#outcomeBounds = parts.outcomeBounds;
     this.#durability = new Durability(this.#shards);
-    this.#times = new ShardTimes(parts.clock);
+    this.#times = new ShardTimes(parts.clock, parts.time);
     this.#aheadGauge = parts.meter.gauge('kv_shard_time_ahead_seconds', undefined, {
-      help: "By how much the time of a shard is ahead of the node's clock, at most.",
+      help: "How far the time of the most advanced Raft group is ahead of the cluster's time.",
     });
   }
 
@@ -356,7 +359,7 @@ export class Store implements NodeMachine {
     const isBehind = aheadMs > AHEAD_TOLD_MS;
     if (isBehind && !this.#isBehind) {
       const seconds = Math.round(aheadMs / 1000);
-      const message = `The clock of this node is ${seconds} s behind the time of its shards: it was set back, or a node's clock was ahead. Until it has caught up, keys with a time to live stay up to twice as long. Check the clocks of all nodes`;
+      const message = `The time of a Raft group is ${seconds} s ahead of the clock: the clock was set back, or was ahead earlier. Keys with a TTL in that group can expire late. Check the clocks of all nodes`;
       this.#logger.warn({ aheadMs: Math.round(aheadMs) }, message);
     }
     this.#isBehind = isBehind;

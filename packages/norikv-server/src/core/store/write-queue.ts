@@ -20,6 +20,13 @@ const RETRY_AFTER_MS = 50;
 
 const NO_SINK: ResultSink = { value() {}, absent() {}, written() {}, failed() {} };
 
+const timeUnconfirmed = (): NodeError =>
+  new NodeError(
+    'UNAVAILABLE',
+    'This node cannot confirm its clock with a majority of the nodes, so it refuses writes with a TTL. The write was not applied. Check the clocks, and start the nodes that are down.',
+    { retryAfterMs: 500 },
+  );
+
 /** What a {@link WriteQueue} is made of. */
 export interface WriteQueueParts {
   readonly log: ReplicatedLog;
@@ -51,6 +58,7 @@ export class WriteQueue {
   #pendingBytes = 0;
   #turnScheduled = false;
   #waitingForStorage = false;
+  #waitingForTime = false;
   /** Why no write can be taken any more. */
   #ended: NodeError | undefined;
   /** Why no write can be done any more, accepted or not. */
@@ -157,7 +165,7 @@ export class WriteQueue {
   }
 
   #scheduleTurn(): void {
-    if (this.#turnScheduled || !this.#log.accepting || this.#waitingForStorage) return;
+    if (this.#turnScheduled || !this.#log.accepting || this.#waitingForStorage || this.#waitingForTime) return;
     this.#turnScheduled = true;
     queueMicrotask(() => {
       this.#turnScheduled = false;
@@ -171,7 +179,8 @@ export class WriteQueue {
       this.#waitForStorage();
       return;
     }
-    const nowMs = this.#clock.now();
+    if (!this.#times.cluster.isConfirmed() && !this.#proceedWithoutTime()) return;
+    const nowMs = this.#times.cluster.now();
     const monotonicMs = this.#clock.monotonic();
     const turn = this.#packer.pack(this.#pending, {
       monotonicMs,
@@ -187,6 +196,33 @@ export class WriteQueue {
     if (turn.length > 0) this.#log.propose(turn);
     else this.#settleDrain();
     if (this.#pending.size > 0) this.#scheduleTurn();
+  }
+
+  /**
+   * Waits briefly for the cluster's time to be confirmed. After that only writes with a TTL are refused: stamped with a
+   * lower bound of the time, they would expire early. Returns whether the remaining writes may be proposed now.
+   */
+  #proceedWithoutTime(): boolean {
+    const confirming = this.#times.cluster.confirming();
+    if (confirming !== undefined) {
+      this.#waitingForTime = true;
+      void confirming.then(() => {
+        this.#waitingForTime = false;
+        this.#scheduleTurn();
+      });
+      return false;
+    }
+    const hasTtl = ({ operations }: WriteRequest): boolean => operations.some(({ ttlMs }) => ttlMs > 0);
+    const refused: WriteRequest[] = [];
+    for (const [group, requests] of this.#pending) {
+      for (const request of requests) if (hasTtl(request)) refused.push(request);
+      this.#pending.set(
+        group,
+        requests.filter((request) => !hasTtl(request)),
+      );
+    }
+    for (const request of refused) failRequest(request, timeUnconfirmed());
+    return true;
   }
 
   #countPending(): void {

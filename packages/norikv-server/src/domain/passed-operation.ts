@@ -180,6 +180,15 @@ export const decodePassed = (bytes: Uint8Array): PassedOperation => {
   return { ...common, operation: { kind: 'write', operations, identity } };
 };
 
+/** Whether a request that {@link decodePassed} accepts is a get or a scan. */
+export const isPassedRead = (bytes: Uint8Array): boolean => {
+  const from = new ByteReader(bytes);
+  from.varint();
+  from.blob();
+  from.blob();
+  return from.u8() !== KIND.write;
+};
+
 const writeError = (error: NodeError, to: ByteWriter): void => {
   const { current, leader, retryAfterMs } = error;
   to.varint(ERROR_TABLE[error.code].number);

@@ -2,12 +2,15 @@
 import { blankMessage } from './message.js';
 import type { Replica } from './replica.js';
 
+/** A replica that avoids elections campaigns at this timeout: its log may be the only one that can win. */
+const LAST_RESORT_TIMEOUTS = 3;
+
 /**
  * Starts an election, if this replica may.
  * @param transfer number of the leadership transfer that asks for it, or 0
  */
 export function campaign(r: Replica, transfer: number): void {
-  if (r.role === 'leader' || !r.isPromotable) return;
+  if (r.role === 'leader' || !r.isPromotable || isUnwilling(r, transfer)) return;
   // Who votes depends on changes that are committed and not applied yet.
   if (r.log.hasUnappliedConfChange()) return;
   // A transfer that was given up meanwhile is none.
@@ -18,6 +21,13 @@ export function campaign(r: Replica, transfer: number): void {
   // No pre-vote in a transfer: the leader itself wants the election.
   if (r.options.preVote && transfer === 0) askForVotes(r, 'pre-vote', 0);
   else askForVotes(r, 'vote', transfer);
+}
+
+function isUnwilling(r: Replica, transfer: number): boolean {
+  const { candidacy } = r;
+  if (candidacy === undefined || r.isSoleVoter) return false;
+  if (transfer !== 0) return candidacy.declinesTransfers;
+  return candidacy.avoidsElections && r.leaderlessTimeouts < LAST_RESORT_TIMEOUTS;
 }
 
 /** Begins the election, or the round before it that asks who would vote. */

@@ -5,6 +5,7 @@ import { restoreConfig } from './reconfigure.js';
 import type { Replica } from './replica.js';
 import { withLast } from './short-list.js';
 import type { ConfState, DropReason, Message, Snapshot } from './types.js';
+import { refuseVote } from './voting.js';
 
 /** Handles a message as follower; its term is this replica's, or none. */
 export function stepFollower(r: Replica, m: Message): DropReason | undefined {
@@ -23,6 +24,8 @@ export function stepFollower(r: Replica, m: Message): DropReason | undefined {
       return handleSnapshot(r, m);
     case 'timeout-now':
       campaign(r, m.transfer);
+      // A rejected vote in the leader's own term declines the transfer. Older leaders ignore it and time out.
+      if (r.role === 'follower' && r.candidacy?.declinesTransfers === true) refuseVote(r, 'vote-response', m.from);
       return undefined;
     case 'read-index-response':
       return handleReadIndexResponse(r, m);

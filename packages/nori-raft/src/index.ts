@@ -14,11 +14,13 @@ export { MemoryNodeNetwork, type MemoryNodeNetworkOptions } from './multi/memory
 export type { MultiRaftOptions } from './multi/multi-options.js';
 export { MultiRaft, type MultiRaftStats } from './multi/multi-raft.js';
 export { type OutcomeRequest, OutcomeSession } from './multi/outcome-session.js';
+export type { PeerLag } from './multi/peer-lag.js';
 export type * from './multi/ports.js';
 export type { Applied, GroupOptions, ProposalOutcome, RaftGroup } from './multi/raft-group.js';
 export { encodeRequest, type RequestIdentity, type RequestVersion, type TimedIdentity } from './multi/request-codec.js';
 export type { ProposalTimeline } from './multi/timelines.js';
 export type { CallOptions } from './multi/waiting.js';
-export type { EtcdOptions, LeaseOptions, RaftOptions } from './options.js';
+export type { Candidacy, EtcdOptions, FlowControl, LeaseOptions, RaftOptions } from './options.js';
+export type { FollowerProgress } from './progress.js';
 export { RaftCore } from './raft-core.js';
 export type * from './types.js';

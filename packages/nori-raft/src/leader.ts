@@ -95,6 +95,10 @@ export function stepLeader(r: Replica, m: Message): DropReason | undefined {
     case 'transfer-leader':
       transferLeader(r, m.from);
       return undefined;
+    case 'vote-response':
+      // The target declines the transfer; see stepFollower.
+      if (m.reject && m.from === r.transferee && r.options.etcd === undefined) giveUpTransfer(r);
+      return undefined;
     default:
       return undefined;
   }
@@ -116,7 +120,7 @@ function handleAppendResponse(r: Replica, pr: Progress, m: Message): DropReason 
   if (!pr.maybeUpdate(m.index) && !pr.isProbeAnswered(m.index)) return undefined;
   globalThis.NORI_CHECKS && mustAscend('match <= last', pr.match, log.lastIndex);
   if (pr.state === 'probe') pr.becomeReplicate();
-  else if (pr.state === 'replicate') pr.freeInflightsTo(m.index);
+  else if (pr.state === 'replicate') releaseInflights(r, pr, m.index);
   else if (pr.match + 1 >= log.firstIndex) {
     // The snapshot, or whatever the follower got meanwhile, joins up with the log.
     pr.becomeProbe();
@@ -132,6 +136,12 @@ function handleAppendResponse(r: Replica, pr: Progress, m: Message): DropReason 
   while (sendAppend(r, pr, false)) {}
   if (pr.id === r.transferee && pr.match === log.lastIndex) sendTimeoutNow(r, pr.id);
   return undefined;
+}
+
+function releaseInflights(r: Replica, pr: Progress, index: number): void {
+  const bytesBefore = pr.inflightBytes;
+  pr.freeInflightsTo(index);
+  if (pr.inflightBytes < bytesBefore) r.flow?.acknowledged(pr, bytesBefore - pr.inflightBytes);
 }
 
 function handleHeartbeatResponse(r: Replica, pr: Progress, m: Message): DropReason | undefined {

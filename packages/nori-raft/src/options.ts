@@ -1,6 +1,6 @@
 // Options of the core, with their defaults and limits.
 import { RaftError } from './errors.js';
-import type { InflightLimits } from './progress.js';
+import type { FollowerProgress, InflightLimits } from './progress.js';
 import type { LogReader, Message } from './types.js';
 
 /**
@@ -29,6 +29,20 @@ export interface EtcdOptions {
   readonly readOnly: 'safe' | 'lease-based';
   /** Propose configuration changes unchecked. */
   readonly disableConfChangeValidation: boolean;
+}
+
+/** Whether a replica wants to lead. The core reads it each time, so the owner may change it. It never affects voting. */
+export interface Candidacy {
+  /** Decline leadership transfers. The leader is notified and resumes at once. */
+  readonly declinesTransfers: boolean;
+  /** Campaign only as the sole voter, or after several election timeouts without a leader. */
+  readonly avoidsElections: boolean;
+}
+
+/** Lets a driver account for a leader's appends across groups. Called synchronously; must not call into the core. */
+export interface FlowControl {
+  /** A follower has acknowledged appends with `bytes` of entry data. */
+  acknowledged(follower: FollowerProgress, bytes: number): void;
 }
 
 /** Options of {@link RaftCore}. */
@@ -79,13 +93,17 @@ export interface RaftOptions {
    * once. Default: they come with the next Ready. A replica at rest has nothing else to say, so that many at rest cost no Readys.
    */
   readonly sendHeartbeat?: (message: Message) => void;
+  /** Default: the replica campaigns whenever Raft allows it. */
+  readonly candidacy?: Candidacy;
+  /** Default: only the limits of each follower apply. */
+  readonly flow?: FlowControl;
   readonly etcd?: EtcdOptions;
 }
 
 const MIB = 1024 * 1024;
 
 /** Options that each replica has its own of. */
-type OwnOptions = 'id' | 'storage' | 'random' | 'appliedIndex' | 'lease' | 'sendHeartbeat';
+type OwnOptions = 'id' | 'storage' | 'random' | 'appliedIndex' | 'lease' | 'sendHeartbeat' | 'candidacy' | 'flow';
 
 /** Options that replicas can have in common, checked and complete. */
 export interface Settings extends Required<Omit<RaftOptions, OwnOptions | 'etcd'>> {
@@ -98,12 +116,14 @@ export interface ResolvedOptions extends Pick<RaftOptions, 'id' | 'storage' | 'r
   readonly appliedIndex: number | undefined;
   readonly lease: LeaseOptions | undefined;
   readonly sendHeartbeat: ((message: Message) => void) | undefined;
+  readonly candidacy: Candidacy | undefined;
+  readonly flow: FlowControl | undefined;
   readonly settings: Settings;
 }
 
 /** @throws RaftError RAFT_INVALID_OPTION */
 export function resolveOptions(options: RaftOptions): ResolvedOptions {
-  const { id, storage, random, appliedIndex, lease, sendHeartbeat } = options;
+  const { id, storage, random, appliedIndex, lease, sendHeartbeat, candidacy, flow } = options;
   // Each property by name: of objects that are made by spreading each has a shape of its own, and what reads them is slow.
   const settings: Settings = {
     electionTicks: options.electionTicks ?? 10,
@@ -146,7 +166,7 @@ export function resolveOptions(options: RaftOptions): ResolvedOptions {
   if (settings.electionTicks <= settings.heartbeatTicks) refuse('electionTicks must be above heartbeatTicks');
   if (settings.etcd?.readOnly === 'lease-based' && !settings.checkQuorum) refuse('lease-based reads need checkQuorum');
   if (lease !== undefined) checkLease(lease, settings.checkQuorum);
-  return { id, storage, random, appliedIndex, lease, sendHeartbeat, settings: shared(settings) };
+  return { id, storage, random, appliedIndex, lease, sendHeartbeat, candidacy, flow, settings: shared(settings) };
 }
 
 let latest: Settings | undefined;

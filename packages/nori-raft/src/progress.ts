@@ -8,7 +8,7 @@
 //       ^                 an acknowledgement at or beyond the log's start            |
 //       +----------------------------------------------------------------------------+
 //
-// - probe: one append, then silence until it is answered or a heartbeat is.
+// - probe: one append (without data, except in etcd mode), then silence until it is answered or a heartbeat is.
 // - replicate: appends follow each other, up to a window of messages and of bytes.
 // - snapshot: nothing until the snapshot has arrived.
 //
@@ -23,6 +23,11 @@ export interface InflightLimits {
   /** Soft: the append that reaches it is still sent. */
   readonly bytesMax: number;
 }
+
+/** A live, read-only view of what a leader knows of a replica. */
+export type FollowerProgress = Readonly<
+  Pick<Progress, 'id' | 'match' | 'next' | 'state' | 'learner' | 'recentActive' | 'wasActive' | 'inflightBytes'>
+>;
 
 // Slots of a new ring, and what a ring that ran empty may keep. Powers of two.
 const RING_SLOTS_MIN = 4;
@@ -175,6 +180,11 @@ export class Progress {
   /** Appends on the way. */
   get inflightCount(): number {
     return this.#count;
+  }
+
+  /** Bytes of entry data in flight. */
+  get inflightBytes(): number {
+    return this.#bytes;
   }
 
   get inflightFull(): boolean {

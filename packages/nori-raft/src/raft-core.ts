@@ -8,6 +8,7 @@ import { RaftError } from './errors.js';
 import { canStartReads, reportSnapshot, reportUnreachable, startReads, transferLeader } from './leader.js';
 import { blankMessage, NO_ENTRIES } from './message.js';
 import { type RaftOptions, resolveOptions } from './options.js';
+import type { FollowerProgress } from './progress.js';
 import { propose, proposeConfChange, refuseToFollow } from './proposals.js';
 import { applyConfChange, autoLeave, restoreConfig } from './reconfigure.js';
 import { type Payload, Replica } from './replica.js';
@@ -139,6 +140,16 @@ export class RaftCore {
     const progress = this.#r.role === 'leader' ? this.#r.progressOf(replicaId) : undefined;
     if (progress === undefined) return 0;
     return progress.state === 'snapshot' ? progress.next - 1 : progress.match;
+  }
+
+  /** What this leader knows of each replica, itself included, without a copy. Empty in any other role. */
+  get progress(): readonly FollowerProgress[] {
+    return this.#r.role === 'leader' ? this.#r.progress : none();
+  }
+
+  /** Target of the leadership transfer in progress; 0: none. */
+  get transferee(): number {
+    return this.#r.transferee;
   }
 
   /** The configuration in force: the last one that was applied. */

@@ -14,7 +14,7 @@ import { RaftError } from './errors.js';
 import { HeartbeatRounds } from './heartbeat-rounds.js';
 import { type Membership, restoreMembership } from './membership.js';
 import { blankMessage } from './message.js';
-import type { ResolvedOptions, Settings } from './options.js';
+import type { Candidacy, FlowControl, ResolvedOptions, Settings } from './options.js';
 import type { Progress } from './progress.js';
 import { committedIndex } from './quorum.js';
 import { ReplicaLog } from './replica-log.js';
@@ -38,6 +38,8 @@ export class Replica implements Membership {
   readonly options: Settings;
   readonly #random: () => number;
   readonly #tellHeartbeat: ((message: Message) => void) | undefined;
+  readonly candidacy: Candidacy | undefined;
+  readonly flow: FlowControl | undefined;
   readonly log: ReplicaLog;
   readonly guard: VoteGuard;
   term = 0;
@@ -54,6 +56,8 @@ export class Replica implements Membership {
   votes: Map<number, boolean> | undefined;
   /** Follower, candidate: ticks since the last sign of a leader. Leader: since the last check of its quorum. */
   electionElapsed = 0;
+  /** Election timeouts since a leader was last known. */
+  leaderlessTimeouts = 0;
   heartbeatElapsed = 0;
   randomizedElectionTicks = 0;
   /** Latest times told by the caller: monotonic for promises to others, of leases for what others promised. */
@@ -84,12 +88,15 @@ export class Replica implements Membership {
   /** To be sent, or stepped when to this replica, once all that is unstable now is durable. */
   messagesAfterAppend: readonly Message[] = none();
 
-  constructor({ id, storage, random, appliedIndex, lease, sendHeartbeat, settings: options }: ResolvedOptions) {
+  constructor(resolved: ResolvedOptions) {
+    const { id, storage, random, appliedIndex, lease, sendHeartbeat, settings: options } = resolved;
     const { hardState, config } = storage.initialState();
     this.id = id;
     this.options = options;
     this.#random = random;
     this.#tellHeartbeat = sendHeartbeat;
+    this.candidacy = resolved.candidacy;
+    this.flow = resolved.flow;
     this.nowMs = lease?.nowMs ?? 0;
     this.log = new ReplicaLog(storage, options.applyingBytesMax);
     const members = restoreMembership(config, this.log.lastIndex, options.inflight);
@@ -224,6 +231,7 @@ export class Replica implements Membership {
   setLeader(id: number): void {
     if (this.leader === id) return;
     this.leader = id;
+    if (id !== 0) this.leaderlessTimeouts = 0;
     for (const tokens of this.forwardedReads.values()) this.#failReads(tokens);
     this.forwardedReads.clear();
     if (this.newReads.length > 0) {

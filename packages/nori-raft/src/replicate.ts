@@ -41,9 +41,11 @@ export function sendAppend(r: Replica, pr: Progress, evenIfEmpty: boolean, share
   const previousTerm = log.term(from - 1);
   if (previousTerm === undefined) return sendSnapshot(r, pr);
   let entries: readonly Entry[] | undefined = NO_ENTRIES;
+  const isEmptyProbe = pr.state === 'probe' && r.options.etcd === undefined;
+  if (isEmptyProbe) entries = probeEntries(r, from);
   // With its window full a follower gets an empty append now and then: all on the way may have been lost, and only an
   // answer makes room.
-  if (pr.state !== 'replicate' || !isWindowFull(r, pr)) {
+  else if (pr.state !== 'replicate' || !isWindowFull(r, pr)) {
     if (shared?.from === from) entries = shared.entries;
     else {
       try {
@@ -61,7 +63,7 @@ export function sendAppend(r: Replica, pr: Progress, evenIfEmpty: boolean, share
     }
   }
   if (entries === undefined) return sendSnapshot(r, pr);
-  if (entries.length === 0 && !evenIfEmpty) return false;
+  if (entries.length === 0 && !evenIfEmpty && !(isEmptyProbe && from <= log.lastIndex)) return false;
   const m = blankMessage('append', r.id, pr.id, r.term);
   m.index = from - 1;
   m.logTerm = previousTerm;
@@ -70,8 +72,19 @@ export function sendAppend(r: Replica, pr: Progress, evenIfEmpty: boolean, share
   m.transfer = r.transfersGivenUp;
   r.send(m);
   pr.sentEntries(entries.length, payloadBytes(entries));
+  if (isEmptyProbe) pr.paused = true;
   pr.sentCommit = log.committed;
   return true;
+}
+
+/**
+ * A probe is repeated on each heartbeat response, so it carries no data: on a slow link the duplicates would crowd out
+ * everything else. A new leader's empty entry is included, which saves a round trip after an election.
+ */
+function probeEntries({ log }: Replica, from: number): readonly Entry[] {
+  if (from <= log.applied) return NO_ENTRIES;
+  const first = log.entriesFrom(from, 0) ?? NO_ENTRIES;
+  return payloadBytes(first) === 0 ? first : NO_ENTRIES;
 }
 
 function isWindowFull(r: Replica, pr: Progress): boolean {

@@ -16,6 +16,7 @@ export function tick(r: Replica): void {
     r.electionElapsed++;
     if (r.isPromotable && r.electionElapsed >= r.randomizedElectionTicks) {
       r.electionElapsed = 0;
+      r.leaderlessTimeouts++;
       campaign(r, 0);
       // Who may not campaign now has waited for the leader in vain all the same, and votes for others. etcd goes on waiting.
       if (r.role === 'follower' && r.options.etcd === undefined) r.setLeader(0);

@@ -1,4 +1,5 @@
 // What the groups of a node have in common. `Group` is GroupDriver, whose file imports this one; `never` says that no group is handed over.
+import type { Candidacy } from '../options.js';
 import type { Message } from '../types.js';
 import type { AwayNodes } from './away-nodes.js';
 import type { Backlog } from './backlog.js';
@@ -10,6 +11,7 @@ import type { ResolvedMultiOptions } from './multi-options.js';
 import type { OldEntries } from './old-entries.js';
 import type { OpenedSnapshot } from './opened-snapshots.js';
 import type { Outbox } from './outbox.js';
+import type { PeerLags } from './peer-lag.js';
 import type { PeerMaps } from './peer-maps.js';
 import type { RestTable } from './rest-table.js';
 import type { SnapshotRoom } from './snapshot-room.js';
@@ -31,6 +33,8 @@ export interface GroupHost<Group> {
   readonly peerMaps: PeerMaps;
   /** For whom logs are kept. */
   readonly away: AwayNodes;
+  readonly lags: PeerLags;
+  readonly candidacy: Candidacy;
   readonly oldEntries: OldEntries;
   /** For snapshots that are to be opened. */
   readonly snapshotRoom: SnapshotRoom;

@@ -13,6 +13,7 @@ import { RaftCore } from '../raft-core.js';
 import type { ConfChange, ConfState, DropReason, Entry, EntryId, Message, RaftStatus, Role } from '../types.js';
 import { Applier, type ApplyListener } from './applier.js';
 import { GroupCalls } from './calls.js';
+import { Followers } from './followers.js';
 import { Freshness } from './freshness.js';
 import type { GroupHost } from './group-host.js';
 import { GroupReader } from './group-reader.js';
@@ -44,6 +45,7 @@ export class GroupDriver implements RaftGroup, TurnGroup, ApplyListener, Resting
   readonly calls: GroupCalls;
   readonly writes: GroupWrites;
   readonly applier: Applier;
+  readonly followers: Followers;
   readonly #snapshots: GroupSnapshots;
   /**
    * The tick at which the core may have something to do by itself. Heard heartbeats put an election off without changing it, so most
@@ -72,11 +74,14 @@ export class GroupDriver implements RaftGroup, TurnGroup, ApplyListener, Resting
     this.calls = new GroupCalls(host);
     this.#snapshots = new GroupSnapshots(host, this);
     this.#reader = new GroupReader(log, mark, this.#snapshots, host.oldEntries, clock);
+    this.followers = new Followers(host, this, log);
     this.#core = new RaftCore({
       ...coreOptions(o, clock.nowMs()),
       id: options.replicaId,
       storage: this.#reader,
       appliedIndex: mark.index,
+      candidacy: host.candidacy,
+      flow: this.followers,
       // Most groups have nothing else to say most of the time: they need no turn.
       sendHeartbeat: (message) => this.send(message),
     });

@@ -1,53 +1,57 @@
-// Other replicas are asked to lead what a node leads that is about to close, or cannot lead, so that nobody has to wait until they miss it.
+// Transfers the leaderships of a node that is about to close or cannot write, so that no group waits for an election.
 import type { GroupDriver } from './group.js';
+import { isReplicatingVoter, type LeaderTransfers } from './leader-transfers.js';
 import type { DriverClock } from './ports.js';
 
-/** Milliseconds between two looks at what is still led here. */
-const LOOK_MS = 20;
-/** Whoever has not taken a leadership within this time is passed over for the next one: it may have been started just now, and not vote yet. */
+const POLL_MS = 20;
+/** A target that has not taken over within this time is skipped for the next candidate. */
 const OFFER_MS = 250;
 
-/** Asks for each leadership that somebody takes it, once: this node cannot lead. */
-export const giveUpLeaderships = (groups: Iterable<GroupDriver>): void => {
+/** Offers each leadership once, to its best candidate. */
+export const giveUpLeaderships = (groups: Iterable<GroupDriver>, transfers: LeaderTransfers): void => {
   for (const group of groups) {
     if (group.role !== 'leader') continue;
-    const target = group.status().progress.find((p) => p.id !== group.replicaId && !p.learner && p.recentActive);
-    if (target !== undefined) group.transferLeader(target.id);
+    const [target] = transfers.candidates(group);
+    if (target !== undefined) group.transferLeader(target);
   }
 };
 
 /**
- * Transfers each leadership to a replica that follows closely, different ones in turn, until none is left that another could take.
- * @param groups those that are here, asked again and again
- * @returns how many are still led here: nobody follows them, or nobody has taken them within `timeoutMs`
+ * Offers each leadership to its candidates, the best first, until none is left that another replica could take.
+ * @param groups the groups of this node; called on each poll
+ * @returns how many are still led here: they have no follower, or none took over within `timeoutMs`
  */
 export const handOver = async (
   groups: () => Iterable<GroupDriver>,
+  transfers: LeaderTransfers,
   clock: DriverClock,
   timeoutMs: number,
 ): Promise<number> => {
   const startMs = clock.monotonic();
-  /** In which round of offers each was offered last. */
-  const offered = new Map<GroupDriver, number>();
+  const offers = new Map<GroupDriver, { readonly tried: readonly number[]; readonly atMs: number }>();
   for (;;) {
     let led = 0;
-    let onTheWay = 0;
-    const round = Math.floor((clock.monotonic() - startMs) / OFFER_MS);
+    let waiting = 0;
+    const nowMs = clock.monotonic();
     for (const group of groups()) {
       if (group.failure !== undefined || group.role !== 'leader' || group.isSoleVoter) continue;
       led++;
-      const { progress, transferee } = group.status();
-      const able = progress.filter(
-        ({ id, learner, recentActive, state }) =>
-          id !== group.replicaId && !learner && recentActive && state === 'replicate',
-      );
-      if (able.length === 0) continue;
-      onTheWay++;
-      if (transferee !== 0 && (round >= able.length || offered.get(group) === round)) continue;
-      offered.set(group, round);
-      group.transferLeader(able[(group.groupId + round) % able.length]!.id);
+      const { progress, transferee } = group.core;
+      // A voter that lags is worth waiting for: it may catch up in time.
+      if (!progress.some((follower) => isReplicatingVoter(group, follower))) continue;
+      waiting++;
+      const { tried = [], atMs = Number.NEGATIVE_INFINITY } = offers.get(group) ?? {};
+      const isRecent = nowMs - atMs < OFFER_MS;
+      if (transferee !== 0 && isRecent) continue;
+      const candidates = transfers.candidates(group);
+      const untried = candidates.find((id) => !tried.includes(id));
+      // Once all have been tried, start over after a pause.
+      const target = untried ?? (transferee === 0 && !isRecent ? candidates[0] : undefined);
+      if (target === undefined) continue;
+      offers.set(group, { tried: untried === undefined ? [target] : [...tried, target], atMs: nowMs });
+      group.transferLeader(target);
     }
-    if (onTheWay === 0 || clock.monotonic() - startMs >= timeoutMs) return led;
-    await new Promise<void>((resolve) => clock.setTimer(LOOK_MS, resolve));
+    if (waiting === 0 || nowMs - startMs >= timeoutMs) return led;
+    await new Promise<void>((resolve) => clock.setTimer(POLL_MS, resolve));
   }
 };

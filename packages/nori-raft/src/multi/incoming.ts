@@ -40,8 +40,6 @@ export class Incoming {
   readonly #to: Receivers;
   /** For groups that are being created. */
   readonly #parked = new Map<number, { readonly from: NodeId; readonly message: Message }[]>();
-  /** No leadership that is offered is taken any more. */
-  refusesLeaderships = false;
   framesRefused = 0;
   unknownGroupMessages = 0;
   messagesDropped = 0;
@@ -142,7 +140,6 @@ export class Incoming {
     leaseNowMs: number,
     asOfMs: number | undefined,
   ): void {
-    if (this.refusesLeaderships && message.type === 'timeout-now') return;
     const reason = NEVER_SENT.has(message.type)
       ? 'malformed'
       : group.receive(from, message, this.#host.tick, nowMs, leaseNowMs, asOfMs);

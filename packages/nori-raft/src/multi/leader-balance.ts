@@ -1,15 +1,22 @@
 // Hands leaderships to the replicas that are meant to have them, a few at a time.
 import type { GroupDriver } from './group.js';
+import type { LeaderTransfers } from './leader-transfers.js';
 import type { ResolvedMultiOptions } from './multi-options.js';
 
+type Transfers = Pick<LeaderTransfers, 'isWelcome' | 'start'>;
+
+const UNCONDITIONAL: Transfers = { isWelcome: () => true, start: (group, to) => group.transferLeader(to) };
+
 export class LeaderBalance {
+  readonly #transfers: Transfers;
   readonly #options: ResolvedMultiOptions;
   /** Groups that lead and would rather be led by another. */
   readonly #misplaced = new Set<GroupDriver>();
   /** Transfers that may begin now; they are earned with time. */
   #transfersLeft = 0;
 
-  constructor(options: ResolvedMultiOptions) {
+  constructor(options: ResolvedMultiOptions, transfers: Transfers = UNCONDITIONAL) {
+    this.#transfers = transfers;
     this.#options = options;
   }
 
@@ -33,6 +40,8 @@ export class LeaderBalance {
         this.#misplaced.delete(group);
         continue;
       }
+      // Checked first, because `status` wakes a quiesced group.
+      if (!this.#transfers.isWelcome(group, preferredLeader)) continue;
       const { progress, transferee, lastIndex } = group.status();
       const preferred = progress.find(({ id }) => id === preferredLeader);
       if (preferred === undefined || preferred.learner || transferee !== 0) continue;
@@ -43,7 +52,7 @@ export class LeaderBalance {
       // Who has just come back is not elected before that: proposals would be refused meanwhile, in vain.
       if (group.preferredSinceMs === undefined || nowMs - group.preferredSinceMs < settledMs) continue;
       if (!preferred.recentActive || preferred.match < lastIndex) continue;
-      group.transferLeader(preferredLeader);
+      this.#transfers.start(group, preferredLeader);
       // Who does not take it is asked again when all others have had their turn.
       this.#misplaced.delete(group);
       this.#misplaced.add(group);

@@ -12,14 +12,16 @@ import { giveUpLeaderships, handOver } from './hand-over.js';
 import { HeldAnswers } from './held-answers.js';
 import { Incoming } from './incoming.js';
 import { LeaderBalance } from './leader-balance.js';
+import { LeaderTransfers } from './leader-transfers.js';
 import { LeaseClock } from './lease-clock.js';
 import { LogQueue } from './log-queue.js';
 import { RaftMetrics } from './metrics.js';
 import { type MultiRaftOptions, type ResolvedMultiOptions, resolveMultiOptions } from './multi-options.js';
 import { OldEntries } from './old-entries.js';
 import { Outbox } from './outbox.js';
+import { type PeerLag, PeerLags } from './peer-lag.js';
 import { PeerMaps } from './peer-maps.js';
-import type { StoredGroup } from './ports.js';
+import type { NodeId, StoredGroup } from './ports.js';
 import { prefetch } from './prefetch.js';
 import type { GroupOptions, RaftGroup } from './raft-group.js';
 import { RestTable } from './rest-table.js';
@@ -63,6 +65,10 @@ export class MultiRaft {
   readonly #receiver: SnapshotReceiver;
   readonly #metrics: RaftMetrics;
   readonly #balance: LeaderBalance;
+  readonly #lags = new PeerLags(this.#groups);
+  readonly #transfers: LeaderTransfers;
+  readonly #candidacy = { declinesTransfers: false, avoidsElections: false };
+  #isHandingOver = false;
   #timer: { cancel(): void } | undefined;
   #nextTickMs = 0;
   #ticks = 0;
@@ -85,7 +91,8 @@ export class MultiRaft {
       this.#tellFailed = resolve;
     });
     for (const group of options.storage.storedGroups) this.#stored.set(group.groupId, group);
-    this.#balance = new LeaderBalance(options);
+    this.#transfers = new LeaderTransfers(options.clock, this.#lags);
+    this.#balance = new LeaderBalance(options, this.#transfers);
     const clock = new LeaseClock(options.clock);
     const echoClock = new EchoClock(clock, options.random);
     this.#host = this.#makeHost(clock, new Outbox(options.transport, echoClock));
@@ -116,7 +123,7 @@ export class MultiRaft {
     const disk = new DiskState(
       options,
       () => log.isWriting,
-      () => giveUpLeaderships(this.#groups.values()),
+      () => giveUpLeaderships(this.#groups.values(), this.#transfers),
     );
     const turns = new Turns(options.clock, outbox, log);
     const backlog = new Backlog(options, log);
@@ -135,6 +142,8 @@ export class MultiRaft {
       rests: new RestTable(outbox, options.heartbeatTicks, options.electionTicks),
       peerMaps: new PeerMaps(),
       away: new AwayNodes(options.transport, options.keepLogMs),
+      lags: this.#lags,
+      candidacy: this.#candidacy,
       oldEntries: new OldEntries(),
       snapshotRoom: new SnapshotRoom(options),
       sendSnapshot: (group, message, opened) => this.#sender.send(group, message, opened),
@@ -316,14 +325,33 @@ export class MultiRaft {
   }
 
   /**
+   * How far each node is behind that has a voter in a group led here. Takes one pass over the groups without waking
+   * them or reading entries, so it can be polled many times a second.
+   */
+  peerLag(): ReadonlyMap<NodeId, PeerLag> {
+    return this.#lags.measure();
+  }
+
+  /**
+   * While `eligible` is false, this node does not campaign, declines leadership transfers, and transfers away what it
+   * leads as soon as another voter has caught up. It still votes and replicates. It leads groups in which it is the
+   * only voter, and campaigns as a last resort in a group that has had no leader for three election timeouts.
+   */
+  setLeaderEligible(eligible: boolean): void {
+    this.#candidacy.avoidsElections = !eligible;
+    this.#candidacy.declinesTransfers = !eligible || this.#isHandingOver;
+  }
+
+  /**
    * Gives the leaderships of this node to other replicas, to be called before {@link MultiRaft.close}: then nobody waits for elections.
    * From then on this node takes none that is offered to it.
    * @param timeoutMs how long to wait for it. Default: the election timeout
    * @returns how many it still has: nobody else could take them, or nobody has in time
    */
   handOver(timeoutMs = this.options.electionTimeoutMs): Promise<number> {
-    this.#incoming.refusesLeaderships = true;
-    return handOver(() => this.#groups.values(), this.options.clock, timeoutMs);
+    this.#isHandingOver = true;
+    this.#candidacy.declinesTransfers = true;
+    return handOver(() => this.#groups.values(), this.#transfers, this.options.clock, timeoutMs);
   }
 
   /** Stops taking part, answers everybody who waits, ends the transport and the log. Idempotent: all calls end with the first. */
@@ -410,9 +438,15 @@ export class MultiRaft {
     if (tick % HOUSEKEEPING_TICKS === 0) this.#keepHouse(leaseNowMs);
     // Heartbeats of groups that need no turn.
     if (!outbox.isEmpty) turns.schedule();
-    if (!this.#incoming.refusesLeaderships) this.#balance.tick(nowMs, !disk.isFull);
+    if (!this.#isHandingOver) this.#moveLeaders(nowMs);
     this.#sender.tick(nowMs);
     this.#receiver.tick(nowMs);
+  }
+
+  #moveLeaders(nowMs: number): void {
+    this.#transfers.tick();
+    if (this.#candidacy.avoidsElections) this.#transfers.evacuate(this.#groups.values());
+    else this.#balance.tick(nowMs, !this.#host.disk.isFull);
   }
 
   #keepHouse(leaseNowMs: number): void {

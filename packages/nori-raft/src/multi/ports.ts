@@ -57,6 +57,11 @@ export type GroupLog = Omit<LogReader, 'initialState' | 'snapshot'> & {
    */
   release?(index: number): void;
   /**
+   * Bytes of data of the entries in [from, to) that the log holds. Called often, so it must not read them.
+   * Without it, lag is estimated from the number of entries.
+   */
+  dataBytes?(from: number, to: number): number;
+  /**
    * The group is about to be worked on, among others: has the processor fetch what that will need. Reads something of what is `level`
    * references away, 0 to 3, and returns any number that comes of it.
    */

@@ -100,6 +100,7 @@ export class SnapshotSender {
     else if (ack.status !== 'accepted') {
       this.#end(stream, ack.status, `The receiver answered "${ack.status}".`);
     } else if (ack.offset > stream.acked && ack.offset <= stream.sent) {
+      stream.group.followers.snapshotAcknowledged(stream.to, ack.offset, ack.offset - stream.acked);
       stream.acked = ack.offset;
       stream.answeredAtMs = this.#nowMs;
       stream.source.passed?.(ack.offset);
@@ -206,6 +207,7 @@ export class SnapshotSender {
     stream.done = true;
     this.#streams.delete(stream.id);
     stream.wake?.();
+    stream.group.followers.snapshotEnded(stream.to);
     stream.source.release();
     stream.place.release(end);
   }

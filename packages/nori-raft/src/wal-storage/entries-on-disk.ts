@@ -11,9 +11,12 @@ import { corrupt } from './storage-error.js';
 /** Fills a buffer with what the log has on disk from a position on, unchecked. */
 export type ReadLog = (position: number, buffer: Uint8Array) => void;
 
-/** Numbers of a row: term; bytes of data, doubled, and one more for a configuration change; position of the data; its CRC-32C. */
+/**
+ * Numbers of a row: term; running total of data bytes including this entry, doubled, plus one for a configuration
+ * change; position of the data; its CRC-32C. The running total gives the size of any range in constant time.
+ */
 const ROW = 4;
-const [TERM, SIZE, POSITION, CRC] = [0, 1, 2, 3];
+const [TERM, TOTAL, POSITION, CRC] = [0, 1, 2, 3];
 /** Numbers of a chunk. */
 const CHUNK = 32 * ROW;
 const NO_CHUNKS: Float64Array[] = [];
@@ -31,7 +34,9 @@ export class StoredEntries {
   #head = 0;
   #first: number;
   #next: number;
-  #bytes = 0;
+  /** Running totals before the first entry and after the last. */
+  #droppedBytes = 0;
+  #totalBytes = 0;
 
   /** @param first index of the first entry to come */
   constructor(first: number) {
@@ -51,12 +56,12 @@ export class StoredEntries {
 
   /** Bytes of their data. */
   get bytes(): number {
-    return this.#bytes;
+    return this.#totalBytes - this.#droppedBytes;
   }
 
   /** What they count for, by `entryBytes`. */
   get countedBytes(): number {
-    return this.#bytes + (this.#next - this.#first) * entryBytesWith(0);
+    return this.bytes + (this.#next - this.#first) * entryBytesWith(0);
   }
 
   /** See ../multi/prefetch.ts. */
@@ -71,11 +76,11 @@ export class StoredEntries {
     if (row === 0) this.#grow();
     const rows = this.#last;
     rows[row + TERM] = term;
-    rows[row + SIZE] = 2 * data.length + (type === 'conf-change' ? 1 : 0);
+    this.#totalBytes += data.length;
+    rows[row + TOTAL] = 2 * this.#totalBytes + (type === 'conf-change' ? 1 : 0);
     rows[row + POSITION] = position;
     rows[row + CRC] = crc32c(data);
     this.#next += 1;
-    this.#bytes += data.length;
   }
 
   #grow(): void {
@@ -89,7 +94,17 @@ export class StoredEntries {
   }
 
   dataBytes(index: number): number {
-    return Math.floor(this.#number(index, SIZE) / 2);
+    return this.bytesBetween(index, index + 1);
+  }
+
+  /** Bytes of data of the entries in [from, to) that are here. */
+  bytesBetween(from: number, to: number): number {
+    return from < to ? this.#totalBefore(to) - this.#totalBefore(from) : 0;
+  }
+
+  #totalBefore(index: number): number {
+    if (index <= this.#first) return this.#droppedBytes;
+    return index >= this.#next ? this.#totalBytes : Math.floor(this.#number(index - 1, TOTAL) / 2);
   }
 
   /** @throws RaftError `RAFT_CORRUPT_STATE`; WalError */
@@ -100,7 +115,7 @@ export class StoredEntries {
     if (crc32c(data) !== this.#number(index, CRC)) {
       throw corrupt(`entry ${index} is no longer what was written`, position);
     }
-    const type = this.#number(index, SIZE) % 2 === 1 ? 'conf-change' : 'normal';
+    const type = this.#number(index, TOTAL) % 2 === 1 ? 'conf-change' : 'normal';
     return { term: this.term(index), index, type, data };
   }
 
@@ -114,7 +129,7 @@ export class StoredEntries {
   /** Drops all up to `index`, which may lie behind the last one: the next one then comes behind it. */
   drop(index: number): void {
     const end = Math.min(index + 1, this.#next);
-    for (let each = this.#first; each < end; each++) this.#bytes -= this.dataBytes(each);
+    this.#droppedBytes = this.#totalBefore(end);
     if (end === this.#next) {
       this.#chunks = NO_CHUNKS;
       this.#last = NO_ROWS;

@@ -127,6 +127,14 @@ export class GroupMemory implements GroupLog {
     return this.#entries.slice(first, first + fittingCount(this.#entries, first, end - next, bytesMax));
   }
 
+  dataBytes(from: number, to: number): number {
+    const { next } = this.#stored;
+    let bytes = this.#stored.bytesBetween(from, to);
+    const end = Math.min(to - next, this.#entries.length);
+    for (let i = Math.max(0, from - next); i < end; i++) bytes += this.#entries[i]!.data.length;
+    return bytes;
+  }
+
   /** As {@link GroupLog.entries}, of entries that are there. @throws RaftError `RAFT_CORRUPT_STATE`, `RAFT_STORAGE_FAILED` */
   #read(from: number, end: number, bytesMax: number): readonly Entry[] {
     const { next } = this.#stored;

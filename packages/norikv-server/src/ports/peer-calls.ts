@@ -15,6 +15,8 @@ export const PEER_METHOD = {
   report: 5,
   /** Body: nothing. Response: domain/clock-reading.ts. */
   readClock: 6,
+  /** Body: a node id as UTF-8. Response: empty. See core/cluster/slow-nodes.ts. */
+  reportSlowNode: 7,
 } as const;
 
 /** One of {@link PEER_METHOD}. */

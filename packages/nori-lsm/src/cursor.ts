@@ -83,6 +83,9 @@ export class RangeCursor implements Cursor {
   /** Of a move that is under way: the merge may still stand on versions of the key kept, and whether the last one is to be shown. */
   #isAtKey = false;
   #isAtLive = false;
+  /** Going down: the last hidden key of which this move has seen all versions. Its length is -1 if there is none. */
+  #passed: Uint8Array = NO_BYTES;
+  #passedLength = -1;
 
   constructor(merge: MergingCursor, range: KeyRange, reverse: boolean, seq: number, host: CursorHost) {
     this.#merge = merge;
@@ -111,6 +114,14 @@ export class RangeCursor implements Cursor {
 
   resume(): void {
     if (this.isUnderWay) this.#run(this.#goesUp ? this.#goOnUp : this.#goOnDown);
+  }
+
+  get passedKey(): Uint8Array | undefined {
+    if (!this.isUnderWay) return undefined;
+    const { keys } = this.#host;
+    // Going up, the first visible version of a key decides. Going down, the last one does.
+    if (this.#goesUp) return this.#isAtKey ? keys.toKey(this.#key, this.#keyLength) : undefined;
+    return this.#passedLength < 0 ? undefined : keys.toKey(this.#passed, this.#passedLength);
   }
 
   get key(): Uint8Array {
@@ -255,7 +266,7 @@ export class RangeCursor implements Cursor {
   }
 
   #goOnDown(): void {
-    this.#settleDown(this.#isAtKey, this.#isAtLive);
+    this.#continueDown(this.#isAtKey, this.#isAtLive);
   }
 
   #stopOnTheWay(isAtKey: boolean, isAtLive: boolean): void {
@@ -297,7 +308,12 @@ export class RangeCursor implements Cursor {
   }
 
   /** Moves down to the next entry to show and keeps it; the merge then stands below all its versions. */
-  #settleDown(isAtKey = false, isAtLive = false): void {
+  #settleDown(): void {
+    this.#passedLength = -1;
+    this.#continueDown(false, false);
+  }
+
+  #continueDown(isAtKey: boolean, isAtLive: boolean): void {
     this.#goesUp = false;
     const merge = this.#merge;
     const lower = this.#lower;
@@ -312,6 +328,7 @@ export class RangeCursor implements Cursor {
       if (haveKey && !this.#isKept(top)) {
         if (live) break;
         haveKey = false;
+        this.#passKept();
       }
       if (compareRange(top.keyBytes, top.keyStart, top.keyLength, lower, 0, lower.length, 0) < 0) break;
       if (top.seq > this.#seq) continue;
@@ -364,6 +381,15 @@ export class RangeCursor implements Cursor {
     const kept = this.#key;
     for (let i = 0; i < keyLength; i++) kept[i] = keyBytes[keyStart + i]!;
     this.#keyLength = keyLength;
+  }
+
+  /** Makes the kept key the passed one by swapping their buffers. */
+  #passKept(): void {
+    const free = this.#passed;
+    this.#passed = this.#key;
+    this.#passedLength = this.#keyLength;
+    this.#key = free;
+    this.#keyLength = 0;
   }
 
   #isKept(top: Source): boolean {

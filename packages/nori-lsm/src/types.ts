@@ -232,6 +232,11 @@ export interface Cursor {
   /** True if the last move has not come to its entry yet, for want of steps: {@link Cursor.resume} goes on with it. */
   readonly isUnderWay: boolean;
   resume(): void;
+  /**
+   * While {@link Cursor.isUnderWay}: the last key that the move has passed entirely, so that a new cursor can continue
+   * behind it. Undefined if the move has not passed a key yet.
+   */
+  readonly passedKey: Uint8Array | undefined;
   /** Moves to the first entry in the cursor's direction. */
   first(): void;
   /** Moves to the last entry in the cursor's direction. */

@@ -2,7 +2,7 @@
 import { systemClock } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { RecordingMeter } from 'nori-observe';
-import { Rng } from 'nori-testkit';
+import { Rng, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { type Cursor, inlineExecutor, Lsm, type LsmOptions, WriteBatch } from '../src/index.js';
 import type { Task } from '../src/task.js';
@@ -731,4 +731,36 @@ test('a cursor that stops on its way arrives where one does that does not, howev
     snapshot.close();
     await db.close();
   }
+});
+
+test('an interrupted move reports the last key that it has passed, and never passes a live one', async () => {
+  const seed = seedFromEnv();
+  const rng = new Rng(seed);
+  const db = await Lsm.open({ dir: '/db', fs: new MemoryFileSystem(), memtableBytes: 4096, autoCompact: false });
+  const keys = Array.from({ length: 60 }, (_, i) => `${String(i).padStart(2, '0')}${'x'.repeat(rng.int(100))}`);
+  for (let i = 0; i < 600; i++) await (rng.chance(0.2) ? db.put(rng.pick(keys), 'v') : db.delete(rng.pick(keys)));
+  for (const reverse of [false, true]) {
+    const cursor = db.cursor({ reverse, stepsMax: 1 });
+    const reported: string[] = [];
+    const shown: string[] = [];
+    while (cursor.valid || cursor.isUnderWay) {
+      const key = cursor.valid ? cursor.key : cursor.passedKey;
+      if (key !== undefined && text(key) !== reported.at(-1)) reported.push(text(key));
+      if (cursor.valid) {
+        expect(cursor.passedKey).toBeUndefined();
+        shown.push(text(cursor.key));
+        cursor.next();
+      } else {
+        // A live key is shown before it counts as passed.
+        if (key !== undefined && db.getSync(key) !== undefined) expect(shown, `seed ${seed}`).toContain(text(key));
+        cursor.resume();
+      }
+    }
+    cursor.close();
+    expect(reported, `seed ${seed}`).toEqual(
+      (reverse ? [...keys].reverse() : keys).filter((key) => reported.includes(key)),
+    );
+    expect(reported.length).toBeGreaterThan(shown.length);
+  }
+  await db.close();
 });

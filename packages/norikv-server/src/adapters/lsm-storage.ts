@@ -266,6 +266,10 @@ class GroupCursor implements StorageCursor {
     }
   }
 
+  passedKey(): Uint8Array | undefined {
+    return this.#cursor.passedKey?.subarray(GROUP_BYTES);
+  }
+
   get valid(): boolean {
     return this.#cursor.valid;
   }

@@ -28,6 +28,8 @@ export interface StorageCursor {
   /** True if the last move has not come to its key yet, for all that is deleted on the way: `resume` goes on with it. */
   readonly isUnderWay: boolean;
   resume(): void;
+  /** While a move is interrupted: the last key that it has passed entirely, if any. It skipped no key that exists. */
+  passedKey(): Uint8Array | undefined;
   /** False while it is under way, and once the group has no further key, or none before the end that the seek named. */
   readonly valid: boolean;
   /** The user key under the cursor; stays valid, must not be changed. */

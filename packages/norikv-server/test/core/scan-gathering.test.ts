@@ -216,3 +216,17 @@ test('a failure says which groups, and why', async () => {
     message: expect.stringMatching(/16 of the replication groups, group 1 among them.*n2 is broken/),
   });
 });
+
+test('a part that ends at a key of a group that another node has served does not hide that key', async () => {
+  const keys = Array.from({ length: 30 }, (_, i) => `k${String(i).padStart(2, '0')}`);
+  const served = groups(...all.slice(0, 8));
+  const lower = keys.filter((key) => served.has(groupOf(key)));
+  for (const last of lower) {
+    const upToLast = keys.filter((key) => key <= last);
+    const found = await gather({
+      n2: () => answer(lower, { served }),
+      n3: () => answer(upToLast, { served: groups(...all), resume: utf8(last) }),
+    });
+    expect(found).toMatchObject({ keys: upToLast, resume: last });
+  }
+});

@@ -55,7 +55,7 @@ test('a merge says nothing of keys behind the one that its runs are complete to'
     at: 0,
     exhausted: true,
     current: () => undefined,
-    refill: () => true,
+    refill: () => {},
   });
   const slicer = new ScanSlicer({ deadlineMs: Number.POSITIVE_INFINITY, signal: undefined }, new HeldClock());
   const merge = async (reverse: boolean, keys: string[], completeTo?: string) => {

@@ -6,10 +6,10 @@
 // In lines %XX is a byte. Keys look there as they do in URLs, so that a shell can put them into one; of values only % and control characters
 // are written so, and what is no UTF-8.
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { LIMITS } from 'norikv-protocol';
+import { hashTagOf, LIMITS } from 'norikv-protocol';
 import { decodeToken, encodeToken, NO_TOKEN } from '../../core/scan/scan-range.js';
 import { keyProblem } from '../../core/validation.js';
-import type { ScanPage } from '../../ports/kv.js';
+import type { ScanPage, ScanQuery } from '../../ports/kv.js';
 import { bytesField } from '../bytes-field.js';
 import type { HeldMemory } from '../net/held-memory.js';
 import type { SingleOperations } from '../net/single-operation.js';
@@ -57,6 +57,25 @@ const toLines = ({ entries }: ScanPage, keysOnly: boolean): Buffer =>
     ),
   );
 
+/**
+ * Reads pages until one has an entry or is the last, for up to half of the timeout. A page is empty when it ends among
+ * deleted or expired keys, and a script that continues after the last key it has seen would take that for the end.
+ */
+const firstNonEmptyPage = async (
+  operations: SingleOperations,
+  query: ScanQuery,
+  timeoutMs: number,
+): Promise<ScanPage> => {
+  let page = await operations.scan(query);
+  // A page of one hash tag is a snapshot, so it cannot be joined with another. The node gives it more time instead.
+  if (hashTagOf(query.prefix) !== query.prefix) return page;
+  while (page.entries.length === 0 && page.nextToken.length > 0) {
+    if (operations.deadline(timeoutMs / 2) >= query.deadlineMs) break;
+    page = await operations.scan({ ...query, token: page.nextToken });
+  }
+  return page;
+};
+
 /** Serves one page. @throws NodeError */
 export const sendScan = async (
   request: IncomingMessage,
@@ -73,7 +92,7 @@ export const sendScan = async (
   const problem = after && keyProblem(after);
   if (problem !== undefined) throw problem;
   const standard = `leave it out for ${LIMITS.scanLimitDefault}`;
-  const page = await operations.scan({
+  const scan: ScanQuery = {
     ...freshnessOf(query),
     prefix: bytesParameter(search, 'prefix') ?? NO_BYTES,
     start: bytesParameter(search, 'start'),
@@ -85,7 +104,8 @@ export const sendScan = async (
     token: after === undefined ? NO_TOKEN : encodeToken(after),
     deadlineMs: operations.deadline(timeoutMs),
     signal: goneSignal(response),
-  });
+  };
+  const page = await firstNonEmptyPage(operations, scan, timeoutMs);
   const last = page.nextToken.length === 0 ? undefined : decodeToken(page.nextToken);
   const next = last && nextPage(search, last);
   if (next !== undefined) response.setHeader('link', `<${next}>; rel="next"`);

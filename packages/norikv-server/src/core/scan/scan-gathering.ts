@@ -18,7 +18,10 @@ import { readPart } from './scan-part.js';
 
 /** Two elections: who can be elected has been by then, and the caller may have more luck with another node. */
 const PATIENCE_MS = 4_000;
-/** How long a node may take for its part. */
+/**
+ * How long a node may take for its part. It doubles after a slow failure: older versions cannot end a part among
+ * deleted or expired keys, and need the time to pass all of them.
+ */
 const PART_TIMEOUT_MS = 1_000;
 const ROUND_MIN_MS = 25;
 const ROUND_MAX_MS = 200;
@@ -28,13 +31,15 @@ const RETRY_AFTER_MS = 50;
 export type PartQuestion = Omit<PartRequest, 'groups' | 'timeoutMs'>;
 
 export class ScanGathering {
-  readonly #runs: ScanRun[] = [];
+  readonly #parts: { readonly items: readonly RunItem[]; readonly resume: Uint8Array | undefined }[] = [];
   readonly #context: PartContext;
   readonly #query: ScanQuery;
   readonly #question: PartQuestion;
   readonly #coverage: ScanCoverage;
   /** Nodes that have a question, this one included. */
   readonly #asked = new Set<string>();
+  /** By node, where it is no longer {@link PART_TIMEOUT_MS}. */
+  readonly #timeoutsMs = new Map<string, number>();
   readonly #giveUpMs: number;
   #lastError: NodeError | undefined;
   #round = 0;
@@ -83,10 +88,15 @@ export class ScanGathering {
 
   #askNode(nodeId: string, groups: GroupSet): void {
     const { peers, clock } = this.#context;
-    const timeoutMs = Math.ceil(Math.min(PART_TIMEOUT_MS, this.#giveUpMs - clock.monotonic()));
+    const askedMs = clock.monotonic();
+    const timeoutMs = Math.ceil(Math.min(this.#timeoutsMs.get(nodeId) ?? PART_TIMEOUT_MS, this.#giveUpMs - askedMs));
     if (timeoutMs <= 0) return;
     const request = encodePartRequest({ ...this.#question, groups, timeoutMs });
-    this.#track(nodeId, peers.scanPart(nodeId, request, timeoutMs).then(decodePartAnswer));
+    const response = peers.scanPart(nodeId, request, timeoutMs);
+    response.catch(() => {
+      if (clock.monotonic() - askedMs > timeoutMs / 2) this.#timeoutsMs.set(nodeId, 2 * timeoutMs);
+    });
+    this.#track(nodeId, response.then(decodePartAnswer));
   }
 
   /** This node may lead by now what it did not lead at first. */
@@ -132,8 +142,7 @@ export class ScanGathering {
       if (!isWhole && !taken.has(router.groupOf(key))) continue;
       items.push({ key, stored: { value, term: version.term, index: version.index, expiresAtMs: 0 } });
     }
-    if (resume !== undefined) items.push({ key: resume, stored: undefined });
-    this.#runs.push(new PartRun(items, resume === undefined));
+    this.#parts.push({ items, resume });
   }
 
   noteFailure(error: NodeError): void {
@@ -155,7 +164,7 @@ export class ScanGathering {
       this.ask();
       this.#askItself();
     }
-    return this.#runs;
+    return this.#parts.map(({ items, resume }) => new PartRun(items, resume));
   }
 
   #wait(ms: number): Promise<void> {
@@ -194,19 +203,19 @@ export class ScanGathering {
 /** What another node has read. Nothing more of it can be had than that: the page ends where it does. */
 class PartRun implements ScanRun {
   readonly items: readonly RunItem[];
-  readonly exhausted: boolean;
+  readonly exhausted = true;
+  /** A bound, not an item: the key may be of a group that another node has served, and equal a key of that run. */
+  readonly completeTo: Uint8Array | undefined;
   at = 0;
 
-  constructor(items: readonly RunItem[], exhausted: boolean) {
+  constructor(items: readonly RunItem[], completeTo: Uint8Array | undefined) {
     this.items = items;
-    this.exhausted = exhausted;
+    this.completeTo = completeTo;
   }
 
   current(): StoredValue | undefined {
     return undefined;
   }
 
-  refill(): boolean {
-    return false;
-  }
+  refill(): void {}
 }

@@ -2,11 +2,14 @@
 // cursor that is placed anew for each, so that a page costs a seek per group and no more than a run of keys in memory. Of a short
 // page most groups have no key: once it could be filled, nothing is read of a group but whether it has a nearer one (scan-nearest). Small
 // values are kept from the run if most of them are going to be needed; others are read when their turn comes. All of it is the state at one moment.
+// A run that meets many deleted or expired keys ends with a placeholder for the last one. The merge thus advances all
+// groups evenly through such keys, and can end the page among them.
 import type { Clock } from 'nori-io';
 import { asNodeError, type NodeError } from '../../domain/node-error.js';
 import type { ReadConsistency } from '../../ports/kv.js';
 import type { StorageCursor, StoredValue } from '../../ports/storage.js';
 import type { Store } from '../store/store.js';
+import type { ExpiryVerdict, GroupExpiry, ScanExpiry } from './scan-expiry.js';
 import type { RunItem, ScanRun } from './scan-heap.js';
 import { NearestKeys } from './scan-nearest.js';
 import { compareKeys, isBeyond, type ScanRange } from './scan-range.js';
@@ -16,6 +19,11 @@ import type { ScanSlicer } from './scan-slicer.js';
 const KEPT_VALUE_BYTES_MAX = 2048;
 /** Bytes of a run. */
 const RUN_BYTES_MAX = 64 * 1024;
+/** Deleted or expired entries that the first run of a group skips. Each further run may skip twice as many. */
+const FIRST_SKIPS_MAX = 64;
+const SKIPS_MAX = 1024;
+/** About how many entries a cursor has passed when it interrupts a move. */
+const SKIPS_PER_MOVE = 64;
 
 /** A group, and the store that has it. */
 export interface GroupSource {
@@ -68,20 +76,23 @@ export const readableGroups = async (
 /** How groups are to be read. */
 export interface GroupReading {
   readonly range: ScanRange;
-  readonly consistency: ReadConsistency;
-  /** On the node's monotonic clock; Infinity: none. */
-  readonly deadlineMs: number;
   /** Keys that are wanted of all groups together. */
   readonly limit: number;
-  readonly clock: Clock;
   readonly slicer: ScanSlicer;
+  readonly expiry: ScanExpiry;
+}
+
+/** A group, with its applied index and time when the cursor was opened. */
+interface OpenedGroup extends GroupSource {
+  readonly index: number;
+  readonly timeMs: number;
 }
 
 /** Reads the groups of one page. */
 export class GroupReader {
   readonly reading: GroupReading;
   readonly #cursors = new Map<Store, StorageCursor>();
-  readonly #sources: readonly GroupSource[];
+  readonly #sources: OpenedGroup[] = [];
   /** Undefined: there are too few groups to fill a page with the first key of each. */
   readonly #nearest: NearestKeys | undefined;
   /** Keys of a run. */
@@ -91,8 +102,11 @@ export class GroupReader {
   /** The state that is read is that of now. */
   constructor(sources: readonly GroupSource[], reading: GroupReading) {
     this.reading = reading;
-    // Nothing is to be found where nothing was ever applied.
-    this.#sources = sources.filter(({ store, group }) => store.isActive(group));
+    for (const { store, group } of sources) {
+      // Nothing is to be found where nothing was ever applied.
+      if (!store.isActive(group)) continue;
+      this.#sources.push({ store, group, index: store.position(group)?.index ?? 0, timeMs: store.shardTimeMs(group) });
+    }
     const perGroup = reading.limit / Math.max(1, this.#sources.length);
     this.runKeys = Math.ceil(perGroup * 1.25) + (perGroup < 1 ? 0 : 1);
     this.keepsValues = perGroup > 0.5;
@@ -108,8 +122,8 @@ export class GroupReader {
   async runs(): Promise<ScanRun[]> {
     const { slicer } = this.reading;
     const runs: ScanRun[] = [];
-    for (const { store, group } of this.#sources) {
-      const opened = GroupRun.open(this, store, group, this.#cursors.get(store)!);
+    for (const source of this.#sources) {
+      const opened = GroupRun.open(this, source, this.#cursors.get(source.store)!);
       const run = opened instanceof Promise ? await opened : opened;
       if (run !== undefined) {
         runs.push(run);
@@ -136,6 +150,13 @@ export class GroupReader {
     }
   }
 
+  /** A replica that was removed since would look empty to a new reader. @throws NodeError `NOT_LEADER` */
+  checkReplicas(): void {
+    for (const { store, group, index } of this.#sources) {
+      if (!store.isActive(group) || (store.position(group)?.index ?? 0) < index) throw store.notLeader(group);
+    }
+  }
+
   close(): void {
     for (const cursor of this.#cursors.values()) cursor.close();
   }
@@ -146,106 +167,129 @@ class GroupRun implements ScanRun {
   at = 0;
   exhausted = false;
   readonly #reader: GroupReader;
-  readonly #store: Store;
-  readonly #group: number;
+  readonly #source: OpenedGroup;
   readonly #cursor: StorageCursor;
+  #expiry: GroupExpiry | undefined;
+  /** The expiry of the due key that ends this run; 0: there is none. */
+  #dueMs = 0;
+  #skipsMax = FIRST_SKIPS_MAX;
 
-  private constructor(reader: GroupReader, store: Store, group: number, cursor: StorageCursor) {
+  private constructor(reader: GroupReader, source: OpenedGroup, cursor: StorageCursor) {
     this.#reader = reader;
-    this.#store = store;
-    this.#group = group;
+    this.#source = source;
     this.#cursor = cursor;
   }
 
   /** The run of a group; undefined: there is no key in the range that may be needed. */
   static open(
     reader: GroupReader,
-    store: Store,
-    group: number,
+    source: OpenedGroup,
     cursor: StorageCursor,
   ): GroupRun | undefined | Promise<GroupRun | undefined> {
     const { lower, upper, lowerExclusive, upperExclusive, reverse } = reader.reading.range;
     const from = reverse ? upper : lower;
-    cursor.seek(group, from, reader.completeTo);
+    cursor.seek(source.group, from, reader.completeTo);
     if (!cursor.valid && !cursor.isUnderWay) return undefined;
-    const run = new GroupRun(reader, store, group, cursor);
+    const run = new GroupRun(reader, source, cursor);
     const unlessEmpty = () => (run.items.length > 0 ? run : undefined);
-    const filling = run.#fill(reverse ? upperExclusive : lowerExclusive, from);
+    const filling = run.#fill((reverse ? upperExclusive : lowerExclusive) ? from : undefined);
     return filling === undefined ? unlessEmpty() : filling.then(unlessEmpty);
   }
 
-  async refill(): Promise<boolean> {
+  async refill(): Promise<void> {
     const after = this.items.at(-1)?.key;
-    this.#cursor.seek(this.#group, after, this.#reader.completeTo);
-    await this.#fill(true, after);
-    return true;
+    this.#cursor.seek(this.#source.group, after, this.#reader.completeTo);
+    await this.#fill(after);
+  }
+
+  /** Values that were not kept are read from the same cursor as the run. */
+  current({ key, isExpired }: RunItem): StoredValue | undefined | Promise<StoredValue | undefined> {
+    if (isExpired) {
+      this.#reader.reading.expiry.noteDue(this.#expiry!, this.#dueMs);
+      return undefined;
+    }
+    const cursor = this.#cursor;
+    cursor.seek(this.#source.group, key);
+    // A key that has been written again and again since, perhaps.
+    return cursor.isUnderWay ? this.#reader.arrive(cursor).then(() => cursor.entry()) : cursor.entry();
+  }
+
+  #judge(expiresAtMs: number): ExpiryVerdict {
+    if (expiresAtMs === 0) return 'live';
+    const { store, group, timeMs } = this.#source;
+    if (expiresAtMs <= timeMs) return 'expired';
+    this.#expiry ??= this.#reader.reading.expiry.of(store, group);
+    return this.#expiry.judge(expiresAtMs);
   }
 
   /**
-   * Values that were not kept are read from the state that the run was read from. Those that have expired are looked up anew, since they may have
-   * been renewed before their shard's time went past that.
+   * Reads the next run from where the cursor stands.
+   * @param after a key to leave out: the exclusive start of the range, or the end of the previous run
+   * @returns a promise if the run is not complete yet, or the event loop is due a turn
    */
-  current({ key }: RunItem): StoredValue | undefined | Promise<StoredValue | undefined> {
+  #fill(after: Uint8Array | undefined): Promise<void> | undefined {
+    const { range, slicer } = this.#reader.reading;
     const cursor = this.#cursor;
-    cursor.seek(this.#group, key);
-    // A key that has been written again and again since, perhaps.
-    return cursor.isUnderWay ? this.#reader.arrive(cursor).then(() => this.#read(key)) : this.#read(key);
-  }
-
-  #read(key: Uint8Array): StoredValue | undefined | Promise<StoredValue | undefined> {
-    const { consistency, deadlineMs } = this.#reader.reading;
-    const cursor = this.#cursor;
-    if (cursor.valid && compareKeys(cursor.key(), key) === 0) {
-      if (!this.#isExpired(cursor.expiresAtMs)) return cursor.entry();
-    }
-    if (consistency === 'stale_ok') return undefined;
-    return this.#store.reads.readLive(this.#group, key, deadlineMs);
-  }
-
-  #isExpired(expiresAtMs: number): boolean {
-    return expiresAtMs !== 0 && this.#store.hasCome(this.#group, expiresAtMs);
-  }
-
-  /** Reads the next keys, from where the cursor was placed; `from` itself only if it is not `exclusive`. @returns undefined: it has */
-  #fill(exclusive: boolean, from: Uint8Array | undefined): Promise<void> | undefined {
-    const { runKeys, keepsValues } = this.#reader;
-    const { range, slicer, consistency, deadlineMs } = this.#reader.reading;
-    const cursor = this.#cursor;
-    const items: RunItem[] = [];
-    let bytes = 0;
-    let isLast = false;
-    let expiredMs = 0;
-    for (; cursor.valid; cursor.next()) {
-      const key = cursor.key();
-      if (isBeyond(key, range)) break;
-      if (exclusive && from !== undefined && compareKeys(key, from) === 0) continue;
-      const { expiresAtMs } = cursor;
-      if (this.#isExpired(expiresAtMs)) {
-        expiredMs = Math.max(expiredMs, expiresAtMs);
-        items.push({ key, stored: undefined, isExpired: true });
-      } else if (keepsValues) {
-        const stored = cursor.entry();
-        const isLarge = stored.value.length > KEPT_VALUE_BYTES_MAX;
-        items.push({ key, stored: isLarge ? undefined : stored });
-        bytes += stored.value.length;
-        isLast = isLarge || bytes >= RUN_BYTES_MAX;
-      } else items.push({ key, stored: undefined });
-      isLast ||= items.length === runKeys;
-      // The cursor does not go on: the next run begins with a seek.
-      if (isLast) break;
-    }
-    if (cursor.isUnderWay) {
-      if (items.length === 0) return this.#reader.arrive(cursor).then(() => this.#fill(exclusive, from));
-      isLast = true;
-    }
-    this.items = items;
+    const isNew = (key: Uint8Array): boolean => after === undefined || compareKeys(key, after) !== 0;
+    this.items = [];
     this.at = 0;
-    this.exhausted = !isLast;
-    slicer.read(bytes);
-    // Keys that have expired will be looked up: the time of their shard is moved on meanwhile.
-    if (expiredMs > this.#store.shardTimeMs(this.#group) && consistency !== 'stale_ok') {
-      this.#store.commitTime(this.#group, expiredMs, deadlineMs, () => {});
+    this.exhausted = false;
+    let bytes = 0;
+    let skips = 0;
+    while (cursor.valid || cursor.isUnderWay) {
+      const verdict = cursor.isUnderWay ? undefined : this.#judge(cursor.expiresAtMs);
+      if (verdict === 'live' || verdict === 'due') {
+        const key = cursor.key();
+        if (isBeyond(key, range)) break;
+        if (isNew(key)) {
+          if (verdict === 'due') {
+            // If the merge gets this far, the page is read again. Nothing behind this key is needed until then.
+            this.#dueMs = cursor.expiresAtMs;
+            this.items.push({ key, stored: undefined, isExpired: true });
+            break;
+          }
+          const valueBytes = this.#add(key);
+          bytes += valueBytes;
+          const isFull = bytes >= RUN_BYTES_MAX || this.items.length === this.#reader.runKeys;
+          // The cursor does not go on: the next run begins with a seek.
+          if (isFull || valueBytes > KEPT_VALUE_BYTES_MAX) return undefined;
+        }
+      } else {
+        skips += cursor.isUnderWay ? SKIPS_PER_MOVE : 1;
+        const pause = slicer.pause();
+        if (skips >= this.#skipsMax || pause !== undefined) {
+          const passed = cursor.isUnderWay ? cursor.passedKey() : cursor.key();
+          if (passed !== undefined && isBeyond(passed, range)) {
+            this.exhausted = true;
+            return pause;
+          }
+          if (passed !== undefined && isNew(passed)) this.#addPlaceholder(passed);
+          if (this.items.length > 0) return pause;
+          // Still among the versions of the first key.
+          if (pause !== undefined) return pause.then(() => this.#fill(after));
+        }
+      }
+      if (cursor.isUnderWay) cursor.resume();
+      else cursor.next();
     }
+    this.exhausted = true;
     return undefined;
+  }
+
+  /** Adds the live key under the cursor. @returns the bytes of its value that were read */
+  #add(key: Uint8Array): number {
+    const stored = this.#reader.keepsValues ? this.#cursor.entry() : undefined;
+    const bytes = stored?.value.length ?? 0;
+    this.items.push({ key, stored: bytes > KEPT_VALUE_BYTES_MAX ? undefined : stored });
+    this.#reader.reading.slicer.read(bytes);
+    return bytes;
+  }
+
+  #addPlaceholder(key: Uint8Array): void {
+    // The cursor may have passed nothing but older versions of the last live key.
+    const last = this.items.at(-1);
+    if (last !== undefined && compareKeys(last.key, key) === 0) return;
+    this.items.push({ key, stored: undefined, isSkipped: true });
+    this.#skipsMax = Math.min(SKIPS_MAX, 2 * this.#skipsMax);
   }
 }

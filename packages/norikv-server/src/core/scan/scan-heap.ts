@@ -7,20 +7,24 @@ export interface RunItem {
   readonly key: Uint8Array;
   /** Undefined: {@link ScanRun.current} tells when its turn comes. */
   readonly stored: StoredValue | undefined;
-  /** It had expired when it was read: it may turn out not to be there. */
+  /** It has expired by the clock but not by its group's applied time. */
   readonly isExpired?: true;
+  /** A placeholder: the last of many deleted or expired keys. It is not returned, but a page may end at it. */
+  readonly isSkipped?: true;
 }
 
 /** The next keys of one source, in scan order. */
 export interface ScanRun {
   readonly items: readonly RunItem[];
   at: number;
-  /** No key beyond the last item. */
+  /** No items follow the last one. */
   readonly exhausted: boolean;
+  /** The source may have keys behind this one that the run does not give. Undefined: it gives all. */
+  readonly completeTo?: Uint8Array | undefined;
   /** The value of an item that came without one; undefined: the key is not there. */
   current(item: RunItem): StoredValue | undefined | Promise<StoredValue | undefined>;
-  /** Replaces the items by those behind the last one. False: it cannot, and nothing may be said of keys behind it. */
-  refill(): boolean | Promise<boolean>;
+  /** Replaces the items by those behind the last one. */
+  refill(): void | Promise<void>;
 }
 
 /** A binary heap of runs by the key each stands at. */

@@ -26,7 +26,7 @@ export interface MergeLimits {
 }
 
 /**
- * @param completeTo nothing may be said of keys behind this one, which the runs do not have all; undefined: they have
+ * @param localCompleteTo like {@link ScanRun.completeTo}, for all local runs together
  * @throws NodeError what reading a value throws, and what the slicer does
  */
 export const mergeRuns = async (
@@ -34,12 +34,13 @@ export const mergeRuns = async (
   reverse: boolean,
   limits: MergeLimits,
   slicer: ScanSlicer,
-  completeTo?: Uint8Array,
+  localCompleteTo?: Uint8Array,
 ): Promise<Merged> => {
-  const isPast = (key: Uint8Array): boolean => {
-    if (completeTo === undefined) return false;
-    return reverse ? compareKeys(key, completeTo) < 0 : compareKeys(key, completeTo) > 0;
-  };
+  const sign = reverse ? -1 : 1;
+  let completeTo = localCompleteTo;
+  const isPast = (key: Uint8Array): boolean => completeTo !== undefined && compareKeys(key, completeTo) * sign > 0;
+  // The page ends at the nearest key behind which any source is unknown.
+  for (const run of runs) if (run.completeTo !== undefined && !isPast(run.completeTo)) completeTo = run.completeTo;
   const heap = new RunHeap(reverse);
   for (const run of runs) if (run.items.length > 0) heap.push(run);
   const entries: ScanEntry[] = [];
@@ -49,7 +50,11 @@ export const mergeRuns = async (
     const item = run.items[run.at]!;
     if (isPast(item.key)) break;
     let stored = item.stored;
-    if (stored === undefined) {
+    if (item.isSkipped) {
+      // A full page does not search on just to learn whether it is the last one.
+      if (entries.length === limits.entries) return { entries, resume: last };
+      if (!slicer.maySkip) return { entries, resume: item.key };
+    } else if (stored === undefined) {
       const current = run.current(item);
       stored = current instanceof Promise ? await current : current;
     }
@@ -62,7 +67,7 @@ export const mergeRuns = async (
     }
     last = item.key;
     run.at++;
-    if (run.at === run.items.length && !run.exhausted && !(await run.refill())) return { entries, resume: last };
+    if (run.at === run.items.length && !run.exhausted) await run.refill();
     if (run.at === run.items.length) heap.pop();
     else heap.sink();
     const pause = slicer.pause();

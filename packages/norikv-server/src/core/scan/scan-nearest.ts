@@ -19,11 +19,11 @@ export class NearestKeys {
     return this.#keys[this.#count - 1];
   }
 
-  /** Keys in scan order; those that have expired do not count. */
+  /** Keys in scan order; expired keys and placeholders do not count. */
   add(items: readonly RunItem[]): void {
     const keys = this.#keys;
-    for (const { key, isExpired } of items) {
-      if (isExpired) continue;
+    for (const { key, isExpired, isSkipped } of items) {
+      if (isExpired || isSkipped) continue;
       const at = this.#placeOf(key);
       if (at === this.#count) return;
       if (keys.length === this.#count) keys.pop();

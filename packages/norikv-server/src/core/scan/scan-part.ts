@@ -12,8 +12,8 @@ import type { GroupPeers } from '../../ports/group-peers.js';
 import type { ReadFreshness } from '../../ports/kv.js';
 import type { Store } from '../store/store.js';
 import type { PartContext } from './scan-context.js';
-import { GroupReader, type GroupSource, readableGroups } from './scan-groups.js';
-import { mergeRuns } from './scan-merge.js';
+import { type GroupSource, readableGroups } from './scan-groups.js';
+import { readMerged, SHARED_SKIP_BUDGET } from './scan-read.js';
 import { ScanSlicer } from './scan-slicer.js';
 
 /** Parts that are made at the same time. */
@@ -54,7 +54,8 @@ export const sortGroups = (
 /** Makes a node's part. @throws NodeError `DEADLINE_EXCEEDED` and what reading throws */
 export const readPart = async (request: PartRequest, context: PartContext): Promise<PartAnswer> => {
   const { clock } = context;
-  const { groups, consistency, limit, bytesMax, timeoutMs, reverse } = request;
+  const { groups, consistency, limit, bytesMax, timeoutMs } = request;
+  const deadlineMs = clock.monotonic() + timeoutMs;
   const { groupCount } = context.router;
   const blank = GroupSet.ofSize(groupCount);
   const known = GroupSet.ofSize(groupCount);
@@ -64,21 +65,16 @@ export const readPart = async (request: PartRequest, context: PartContext): Prom
   const { sources } = await readableGroups(candidates, consistency, patienceMs, clock);
   const served = GroupSet.ofSize(groupCount);
   for (const { group } of sources) served.add(group);
-  const deadlineMs = clock.monotonic() + timeoutMs;
-  const slicer = new ScanSlicer({ deadlineMs, signal: undefined }, clock);
-  const reader = new GroupReader(sources, { range: request, consistency, deadlineMs, limit, clock, slicer });
-  try {
-    const { entries, resume } = await mergeRuns(
-      await reader.runs(),
-      reverse,
-      { entries: limit, bytes: bytesMax },
-      slicer,
-      reader.completeTo,
-    );
-    return { served, blank, resume, entries };
-  } finally {
-    reader.close();
-  }
+  const { entries, resume } = await readMerged(sources, {
+    range: request,
+    consistency,
+    limits: { entries: limit, bytes: bytesMax },
+    skipBudget: SHARED_SKIP_BUDGET,
+    deadlineMs,
+    clock,
+    slicer: new ScanSlicer({ deadlineMs, signal: undefined }, clock),
+  });
+  return { served, blank, resume, entries };
 };
 
 /** Answers other nodes. */

@@ -16,11 +16,22 @@ export class ScanSlicer {
   #sliceStartMs: number;
   #steps = 0;
   #bytes = 0;
+  #skipUntilMs = Number.POSITIVE_INFINITY;
 
   constructor(query: Pick<ScanQuery, 'deadlineMs' | 'signal'>, clock: Clock) {
     this.#query = query;
     this.#clock = clock;
     this.#sliceStartMs = clock.monotonic();
+  }
+
+  /** Lets the scan skip deleted and expired keys for so long from now. */
+  allowSkipping(durationMs: number): void {
+    this.#skipUntilMs = this.#clock.monotonic() + durationMs;
+  }
+
+  /** False: the page should end with the progress it has made. */
+  get maySkip(): boolean {
+    return this.#clock.monotonic() < this.#skipUntilMs;
   }
 
   /** Counts bytes that were read since the last look at the clock. */

@@ -4,10 +4,12 @@
 //
 //   scan-range      which keys            scan-groups   what is read here       scan-merge, scan-heap   in order
 //   scan-nearest    what a short page leaves unread
+//   scan-expiry     which keys have expired           scan-read     reads again once an expiry is committed
 //   scan-coverage   which groups          scan-part     for another node        scan-gathering          from other nodes
 //
 // Each key that is returned, or absent, is linearizable within the call: each group is read once, after the call has begun, by its leader.
 // A page may end before its limit: where the part of another node does, since its groups would have to be read a second time.
+// It also ends, possibly empty, when it has spent its time on deleted and expired keys.
 import { LIMITS } from 'norikv-protocol';
 import { groupAt } from '../../domain/placement.js';
 import type { ScanPage, ScanQuery } from '../../ports/kv.js';
@@ -15,11 +17,17 @@ import { freshnessProblem } from '../validation.js';
 import type { ScanContext } from './scan-context.js';
 import { ScanCoverage } from './scan-coverage.js';
 import { type PartQuestion, ScanGathering } from './scan-gathering.js';
-import { GroupReader, type GroupSource, readableGroups } from './scan-groups.js';
-import type { ScanRun } from './scan-heap.js';
-import { type Merged, mergeRuns } from './scan-merge.js';
+import { readableGroups } from './scan-groups.js';
+import type { Merged } from './scan-merge.js';
 import { BARRIER_MS_MAX, isFreshEnough, sortGroups } from './scan-part.js';
 import { encodeToken, NO_TOKEN, pageLimit, rangeOf, type ScanRange } from './scan-range.js';
+import {
+  type PageRead,
+  readMerged,
+  SHARED_SKIP_BUDGET,
+  SINGLE_GROUP_SKIP_BUDGET,
+  type SkipBudget,
+} from './scan-read.js';
 import { ScanSlicer } from './scan-slicer.js';
 
 /** Up to this limit every node is asked for as much as the page can hold. */
@@ -58,7 +66,7 @@ export const scanPage = async (query: ScanQuery, context: ScanContext): Promise<
   if (consistency === 'stale_ok') {
     if (!isFreshEnough(only, maxStalenessMs, store, peers)) return readGroups([only], page);
   } else if (consistency === 'linearizable' || !store.reads.leases()(only)) await store.reads.barrier(only);
-  return pageOf(await mergeWith([{ store, group: only }], async () => [], page));
+  return pageOf(await readMerged([{ store, group: only }], readOf(page, SINGLE_GROUP_SKIP_BUDGET)));
 };
 
 const readGroups = async (groups: readonly number[], page: PageContext): Promise<ScanPage> => {
@@ -71,10 +79,10 @@ const readGroups = async (groups: readonly number[], page: PageContext): Promise
     gathering.ask(own.map(({ group }) => group));
     const { sources, failure } = await readableGroups(own, consistency, BARRIER_MS_MAX, clock);
     if (failure !== undefined) gathering.noteFailure(failure);
-    const merged = await mergeWith(
+    const merged = await readMerged(
       sources.filter(({ group }) => coverage.serve(group)),
+      readOf(page, SHARED_SKIP_BUDGET),
       () => gathering.finish(),
-      page,
     );
     return pageOf(merged);
   } finally {
@@ -82,24 +90,15 @@ const readGroups = async (groups: readonly number[], page: PageContext): Promise
   }
 };
 
-/** Merges groups of this node with the runs that come meanwhile. */
-const mergeWith = async (
-  sources: readonly GroupSource[],
-  others: () => Promise<readonly ScanRun[]>,
-  page: PageContext,
-): Promise<Merged> => {
-  const { query, range, limit, slicer, clock } = page;
-  const { consistency, deadlineMs } = query;
-  const reader = new GroupReader(sources, { range, consistency, deadlineMs, limit, clock, slicer });
-  try {
-    const runs = await reader.runs();
-    runs.push(...(await others()));
-    const limits = { entries: limit, bytes: LIMITS.scanPageBytesMax };
-    return await mergeRuns(runs, range.reverse, limits, slicer, reader.completeTo);
-  } finally {
-    reader.close();
-  }
-};
+const readOf = ({ query, range, limit, slicer, clock }: PageContext, skipBudget: SkipBudget): PageRead => ({
+  range,
+  consistency: query.consistency,
+  limits: { entries: limit, bytes: LIMITS.scanPageBytesMax },
+  skipBudget,
+  deadlineMs: query.deadlineMs,
+  clock,
+  slicer,
+});
 
 /** What other nodes are asked for: of a large page their share and half as much again. */
 const questionOf = ({ query, range, limit, peers }: PageContext): PartQuestion => {

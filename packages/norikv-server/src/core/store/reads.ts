@@ -97,7 +97,7 @@ export class Reads {
     else {
       this.#settleExpiry(
         group,
-        stored,
+        stored.expiresAtMs,
         deadlineMs,
         () => this.#answerStored(group, key, consistency, deadlineMs, sink, tag),
         () => sink.absent(tag),
@@ -106,19 +106,21 @@ export class Reads {
     }
   }
 
-  /** What a linearizable read finds now; the barrier is the caller's. */
-  readLive(group: number, key: Uint8Array, deadlineMs: number): Promise<StoredValue | undefined> {
+  /**
+   * Commits an expiry that {@link ShardTimes.hasCome} has confirmed.
+   * @returns false: the log is full and the group has no other replica, so keys count as expired without the commit
+   * @throws NodeError
+   */
+  commitExpiry(group: number, expiresAtMs: number, deadlineMs: number): Promise<boolean> {
     return new Promise((resolve, reject) => {
-      const look = () => {
-        try {
-          const stored = this.#storage.get(group, key);
-          if (stored === undefined || !this.#isExpired(group, stored)) resolve(stored);
-          else this.#settleExpiry(group, stored, deadlineMs, look, () => resolve(undefined), reject);
-        } catch (error) {
-          reject(error);
-        }
-      };
-      look();
+      this.#settleExpiry(
+        group,
+        expiresAtMs,
+        deadlineMs,
+        () => resolve(true),
+        () => resolve(false),
+        reject,
+      );
     });
   }
 
@@ -134,13 +136,13 @@ export class Reads {
    */
   #settleExpiry(
     group: number,
-    stored: StoredValue,
+    expiresAtMs: number,
     deadlineMs: number,
     again: () => void,
     absent: () => void,
     failed: (error: unknown) => void,
   ): void {
-    this.#writes.commitTime(group, stored.expiresAtMs, deadlineMs, (error) => {
+    this.#writes.commitTime(group, expiresAtMs, deadlineMs, (error) => {
       if (error === undefined) again();
       else if (error.code === 'RESOURCE_EXHAUSTED' && this.#log.isAlone(group)) absent();
       else failed(error);

@@ -148,3 +148,14 @@ test('a scan ends with its client, and is as fresh as asked for', async () => {
   await expect(gone).rejects.toThrow();
   await eventually(() => asked!.signal!.aborted);
 });
+
+test('empty pages are followed until one has an entry, except within a hash tag', async () => {
+  const entry = { key: Buffer.from('d'), value: Buffer.from('v'), version: { term: 1, index: 1 } };
+  server.node.scan = async ({ token }) => {
+    const step = token.length === 0 ? 0 : token[1]! - 96;
+    return { entries: step === 3 ? [entry] : [], nextToken: Uint8Array.of(1, 97 + step) };
+  };
+  expect(await page('/kv/')).toMatchObject({ entries: [{ key: 'd' }], after: 'd', next: '/kv/?after=d' });
+  expect((await get('/kv/?format=text')).text).toBe('d\tv\n');
+  expect(await page('/kv/?prefix=%7Bt%7D')).toEqual({ entries: [], after: 'a', next: '/kv/?prefix=%7Bt%7D&after=a' });
+});

@@ -1,0 +1,68 @@
+// Reads the local groups of a page and merges them with the parts of other nodes. The page is read again if it depends
+// on a key whose expiry is not committed yet (scan-expiry.ts). Each repetition commits the time of at least one more
+// group, and no group needs that twice.
+import type { Clock } from 'nori-io';
+import type { ReadConsistency } from '../../ports/kv.js';
+import { ScanExpiry } from './scan-expiry.js';
+import { GroupReader, type GroupSource } from './scan-groups.js';
+import type { ScanRun } from './scan-heap.js';
+import { type Merged, type MergeLimits, mergeRuns } from './scan-merge.js';
+import type { ScanRange } from './scan-range.js';
+import type { ScanSlicer } from './scan-slicer.js';
+
+/** How long a merge may skip deleted and expired keys before it ends the page. */
+export interface SkipBudget {
+  /** Of the time that is left until the deadline. */
+  readonly share: number;
+  readonly maxMs: number;
+}
+
+/** For pages of several groups: a remote part must arrive within its timeout, and other scans wait for admission. */
+export const SHARED_SKIP_BUDGET: SkipBudget = { share: 1 / 4, maxMs: 250 };
+/** For pages of one hash tag, which are snapshots and therefore should not be split without need. */
+export const SINGLE_GROUP_SKIP_BUDGET: SkipBudget = { share: 1 / 2, maxMs: 5_000 };
+
+/** What {@link readMerged} reads. */
+export interface PageRead {
+  readonly range: ScanRange;
+  readonly consistency: ReadConsistency;
+  readonly limits: MergeLimits;
+  readonly skipBudget: SkipBudget;
+  /** On the node's monotonic clock; Infinity: none. */
+  readonly deadlineMs: number;
+  readonly clock: Clock;
+  readonly slicer: ScanSlicer;
+}
+
+/**
+ * @param sources groups that may be read now; the barrier is the caller's
+ * @param remoteRuns gives the parts of other nodes, unread, each time it is called
+ * @throws NodeError
+ */
+export const readMerged = async (
+  sources: readonly GroupSource[],
+  read: PageRead,
+  remoteRuns: () => Promise<readonly ScanRun[]> = async () => [],
+): Promise<Merged> => {
+  const { range, limits, skipBudget, deadlineMs, clock, slicer } = read;
+  const expiry = new ScanExpiry(read.consistency, deadlineMs);
+  for (;;) {
+    const reader = new GroupReader(sources, { range, limit: limits.entries, slicer, expiry });
+    let merged: Merged;
+    try {
+      const runs = await reader.runs();
+      runs.push(...(await remoteRuns()));
+      slicer.allowSkipping(Math.min(skipBudget.maxMs, skipBudget.share * (deadlineMs - clock.monotonic())));
+      merged = await mergeRuns(runs, range.reverse, limits, slicer, reader.completeTo);
+    } finally {
+      reader.close();
+    }
+    if (!expiry.hasDue) {
+      expiry.finish();
+      return merged;
+    }
+    await expiry.commitDue();
+    slicer.check();
+    reader.checkReplicas();
+  }
+};

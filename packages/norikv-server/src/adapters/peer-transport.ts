@@ -308,8 +308,10 @@ const watchCaller = (peer: Peer, requestLane: Lane): ((responseLane: Lane) => bo
 
 const connectionEnded = ({ id }: Peer): string => `The connection to node ${id} ended.`;
 
+const READ_METHODS: readonly number[] = [PEER_METHOD.fetchMeta, PEER_METHOD.scanPart, PEER_METHOD.report];
+
 const isRead = ({ method, body }: CallFrame): boolean =>
-  method === PEER_METHOD.operate ? isPassedRead(body) : method !== PEER_METHOD.proposeMeta;
+  method === PEER_METHOD.operate ? isPassedRead(body) : READ_METHODS.includes(method);
 
 const congested = (from: string, to: string): NodeError =>
   new NodeError('UNAVAILABLE', `The connection from node ${from} to node ${to} is congested. Try again later.`);

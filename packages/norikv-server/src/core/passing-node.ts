@@ -1,20 +1,9 @@
-// The node for callers who do not know which node leads a key: any node will do. What this node cannot do since another one leads, it passes on.
-//
-//   here ─ done, or failed for good ──────────────────────────────▶ answered
-//    │ another node leads            ┌─ done, or failed for good ──▶ answered
-//    ├──────────────▶ there, once ───┤
-//    │                               └─ it does not lead any more ─┐
-//    └─ the leader is changing ─▶ wait a moment ─▶ here again ◀────┘
-//
-// One hop: the other node never passes it on (passed-operations.ts). A write without an identity is repeated only if it was certainly not
-// done. One with an identity is repeated after its answer was lost, too; from then on no refusal can say that it did not happen.
-
+// The node as seen by callers who do not know which node leads a key. It tries each request locally, and hands those
+// that belong to another leader to the forwarder (forwarding/forwarder.ts).
 import type { Clock } from 'nori-io';
 import type { Counter, Meter } from 'nori-observe';
-import { mustAscend } from 'nori-observe/invariants';
-import type { ErrorCodeName } from 'norikv-protocol';
 import { asNodeError, NodeError } from '../domain/node-error.js';
-import { decodeResults, encodePassed, type PassedResult } from '../domain/passed-operation.js';
+import { encodePassed, type PassedResult } from '../domain/passed-operation.js';
 import type { GroupPeers } from '../ports/group-peers.js';
 import type {
   ClusterSnapshot,
@@ -25,39 +14,26 @@ import type {
   ResultSink,
   ScanPage,
   ScanQuery,
+  WriteIdentity,
   WriteRequest,
 } from '../ports/kv.js';
 import type { Trace } from '../ports/trace.js';
+import { type ForwardedRequest, Forwarder, isElsewhere } from './forwarding/forwarder.js';
+import { IdempotencyKeys } from './forwarding/idempotency-keys.js';
+import { WriteAttempts } from './forwarding/write-attempts.js';
+import { requestBytes } from './store/entry-packer.js';
 
-/** How long an operation is followed that has no deadline. */
-const PATIENCE_MS = 30_000;
-/** Between two attempts while the leader changes. */
-const RETRY_DELAY_MS = 50;
-/** Longer than the other node may take, so that it says itself that the time is up. */
-const ANSWER_SLACK_MS = 1_000;
-/** Operations and bytes that may be on their way to other nodes. */
-const PENDING_MAX = 16_384;
-const PENDING_BYTES_MAX = 64 * 1024 * 1024;
-
-/** An operation that is followed until it is answered. */
-interface Followed {
-  readonly bytes: number;
-  readonly deadlineMs: number;
-  /** Told that the other node may have done it, and not said so. Returns what the caller hears then; undefined: it is asked again. */
-  lost(leader: string, cause: unknown): NodeError | undefined;
-  readonly isCancelled: () => boolean;
-  /** Tries it on this node. Resolves once it is answered, or with the reason to ask elsewhere or later. */
-  here(): Promise<NodeError | undefined>;
-  /** As it is sent. */
-  encode(timeoutMs: number): Uint8Array;
-  /** Tells the caller. */
-  settle(results: readonly PassedResult[]): void;
-  fail(error: NodeError): void;
+/** What forwarding needs besides the peers. */
+export interface ForwardingDependencies {
+  readonly groupOf: (key: Uint8Array) => number;
+  readonly randomBytes: (length: number) => Uint8Array;
 }
 
-/** Whether an operation was not done since another node leads, or none at the moment. */
-const isElsewhere = (error: NodeError): boolean =>
-  error.code === 'NOT_LEADER' || (error.code === 'UNAVAILABLE' && error.retryAfterMs !== undefined);
+interface Forwarding {
+  readonly forwarder: Forwarder;
+  readonly keys: IdempotencyKeys | undefined;
+  readonly groupOf: (key: Uint8Array) => number;
+}
 
 /** Hands the answers on, but for refusals that mean another node: of these, `refused` is told once all operations have had theirs. */
 class OwnAnswers implements ResultSink {
@@ -96,43 +72,6 @@ class OwnAnswers implements ResultSink {
   }
 }
 
-/** What became of a write, whichever attempt did it. Other errors speak of one attempt alone. */
-const VERDICTS: ReadonlySet<ErrorCodeName> = new Set(['ALREADY_EXISTS', 'VERSION_MISMATCH', 'OUTCOME_UNKNOWN']);
-
-/** Answers to a write with an identity. Once an attempt may have done it, a refusal of a later one is no longer the whole truth. */
-class HonestAnswers implements ResultSink {
-  readonly #sink: ResultSink;
-  /** Why it may have been done. */
-  doubt: NodeError | undefined;
-
-  constructor(sink: ResultSink) {
-    this.#sink = sink;
-  }
-
-  value(tag: number, value: Uint8Array, term: number, index: number): void {
-    this.#sink.value(tag, value, term, index);
-  }
-
-  absent(tag: number): void {
-    this.#sink.absent(tag);
-  }
-
-  written(tag: number, term: number, index: number, existed: boolean): void {
-    this.#sink.written(tag, term, index, existed);
-  }
-
-  failed(tag: number, error: NodeError): void {
-    this.#sink.failed(tag, this.doubt === undefined || VERDICTS.has(error.code) ? error : this.doubt);
-  }
-}
-
-const unanswered = (leader: string, code: ErrorCodeName, advice: string, cause: unknown): NodeError =>
-  new NodeError(
-    code,
-    `Node ${leader} was asked to write, and has not answered: it may or may not have happened. ${advice}`,
-    { cause },
-  );
-
 const leftOut = (): NodeError => new NodeError('INTERNAL', 'The other node has left out an answer.');
 
 const tell = (sink: ResultSink, tag: number, result: PassedResult | undefined): void => {
@@ -152,9 +91,7 @@ export class PassingNode implements KvNode {
   readonly #node: KvNode;
   readonly #clock: Clock;
   readonly #passed: Counter;
-  #peers: GroupPeers | undefined;
-  #pending = 0;
-  #pendingBytes = 0;
+  #forwarding: Forwarding | undefined;
 
   constructor(node: KvNode, clock: Clock, meter: Meter) {
     this.#node = node;
@@ -163,8 +100,12 @@ export class PassingNode implements KvNode {
   }
 
   /** From now on there are other nodes to pass operations on to. */
-  connect(peers: GroupPeers): void {
-    this.#peers = peers;
+  connect(peers: GroupPeers, dependencies?: ForwardingDependencies): void {
+    this.#forwarding = {
+      forwarder: new Forwarder(this.#node, peers, this.#clock, this.#passed),
+      keys: dependencies && new IdempotencyKeys(dependencies.randomBytes),
+      groupOf: dependencies?.groupOf ?? (() => 0),
+    };
   }
 
   get(
@@ -177,132 +118,90 @@ export class PassingNode implements KvNode {
     trace?: Trace,
   ): void {
     const ask = (to: ResultSink): void => this.#node.get(key, consistency, deadlineMs, to, tag, maxStalenessMs);
-    if (this.#peers === undefined) {
+    const forwarding = this.#forwarding;
+    if (forwarding === undefined) {
       ask(sink);
       return;
     }
     // A node without a replica asks the leader, the freshest: else what it says could be older than what it has said.
     const there = consistency === 'stale_ok' ? 'lease' : consistency;
     const operation = { kind: 'get', key, consistency: there, maxStalenessMs: 0 } as const;
-    const refused = (error: NodeError): void =>
-      this.#follow(error, {
+    const refused = (error: NodeError): void => {
+      const request: ForwardedRequest = {
+        group: forwarding.groupOf(key),
+        key,
         bytes: key.length,
         deadlineMs,
-        lost: nothing,
         isCancelled: () => false,
-        here: () => new Promise((resolve) => ask(new OwnAnswers(sink, 1, () => resolve(undefined), resolve))),
+        tryLocally: () => new Promise((resolve) => ask(new OwnAnswers(sink, 1, () => resolve(undefined), resolve))),
         encode: (timeoutMs) => encodePassed({ timeoutMs, operation, ...inTrace(trace) }),
         settle: ([result]) => tell(sink, tag, result),
         fail: (failure) => sink.failed(tag, failure),
-      });
+      };
+      forwarding.forwarder.forward(request, error);
+    };
     ask(new OwnAnswers(sink, 1, nothing, refused));
   }
 
   write(request: WriteRequest): void {
-    if (this.#peers === undefined) {
+    const forwarding = this.#forwarding;
+    if (forwarding === undefined) {
       this.#node.write(request);
       return;
     }
-    const { operations, identity, deadlineMs, sink, trace } = request;
-    const startedMs = this.#clock.monotonic();
-    const ageMs = (): number => Math.round(this.#clock.monotonic() - startedMs);
-    const aged = () => (identity === undefined ? undefined : { ...identity, ageMs: identity.ageMs + ageMs() });
-    /** The request as this node has it, whose caller may still cancel it. */
-    const attempt = (to: ResultSink): void =>
-      this.#node.write({
-        operations,
-        identity: aged(),
-        deadlineMs,
-        sink: to,
-        trace,
-        get cancelled() {
-          return request.cancelled;
-        },
-        set cancelled(value) {
-          request.cancelled = value;
-        },
-      });
-    const refused = (error: NodeError): void => {
-      const answers = new HonestAnswers(sink);
-      this.#follow(error, {
-        bytes: operations.reduce((sum, { key, value }) => sum + key.length + value.length, 0),
-        deadlineMs,
-        lost: (leader, cause) => {
-          if (identity === undefined) return unanswered(leader, 'OUTCOME_UNKNOWN', 'Read the key.', cause);
-          answers.doubt = unanswered(leader, 'COMMIT_TIMEOUT', 'Repeat the write with the same identity.', cause);
-          return undefined;
-        },
-        isCancelled: () => request.cancelled,
-        here: () =>
-          new Promise((resolve) =>
-            attempt(new OwnAnswers(answers, operations.length, () => resolve(undefined), resolve)),
-          ),
-        encode: (timeoutMs) =>
-          encodePassed({ timeoutMs, operation: { kind: 'write', operations, identity: aged() }, ...inTrace(trace) }),
-        settle: (results) => {
-          for (const [at, { tag }] of operations.entries()) tell(answers, tag, results[at]);
-        },
-        fail: (failure) => {
-          for (const { tag } of operations) answers.failed(tag, failure);
-        },
-      });
+    const arrivedMs = this.#clock.monotonic();
+    const refused = (error: NodeError): void =>
+      forwarding.forwarder.forward(this.#forwardedWrite(request, arrivedMs, forwarding), error);
+    const sink = new OwnAnswers(request.sink, request.operations.length, nothing, refused);
+    this.#writeLocally(request, request.identity, sink);
+  }
+
+  /** One attempt on this node. The caller may still cancel it. */
+  #writeLocally(request: WriteRequest, identity: WriteIdentity | undefined, sink: ResultSink): void {
+    const { operations, deadlineMs, trace } = request;
+    this.#node.write({
+      operations,
+      identity,
+      deadlineMs,
+      sink,
+      trace,
+      get cancelled() {
+        return request.cancelled;
+      },
+      set cancelled(value) {
+        request.cancelled = value;
+      },
+    });
+  }
+
+  #forwardedWrite(request: WriteRequest, arrivedMs: number, { keys, groupOf }: Forwarding): ForwardedRequest {
+    const { operations, deadlineMs, trace } = request;
+    const { key } = operations[0]!;
+    const group = groupOf(key);
+    const attempts = new WriteAttempts(request, arrivedMs, this.#clock, () => keys?.assign(group));
+    return {
+      group,
+      key,
+      bytes: requestBytes(request),
+      deadlineMs,
+      isCancelled: () => request.cancelled,
+      tryLocally: () =>
+        new Promise((resolve) => {
+          const sink = new OwnAnswers(attempts, operations.length, () => resolve(undefined), resolve);
+          this.#writeLocally(request, attempts.nextIdentity(), sink);
+        }),
+      encode: (timeoutMs) => {
+        const operation = { kind: 'write', operations, identity: attempts.nextIdentity() } as const;
+        return encodePassed({ timeoutMs, operation, ...inTrace(trace) });
+      },
+      onUnknownOutcome: (nodeId, cause) => attempts.onUnknownOutcome(nodeId, cause),
+      settle: (results) => {
+        for (const [at, { tag }] of operations.entries()) tell(attempts, tag, results[at]);
+      },
+      fail: (failure) => {
+        for (const { tag } of operations) attempts.failed(tag, failure);
+      },
     };
-    attempt(new OwnAnswers(sink, operations.length, nothing, refused));
-  }
-
-  #follow(refusal: NodeError, operation: Followed): void {
-    if (this.#pending >= PENDING_MAX || this.#pendingBytes > PENDING_BYTES_MAX) {
-      const message = `Too many operations wait for other nodes (${this.#pending}); nothing was done. Try again later.`;
-      operation.fail(new NodeError('RESOURCE_EXHAUSTED', message, { retryAfterMs: RETRY_DELAY_MS }));
-      return;
-    }
-    this.#pending++;
-    this.#pendingBytes += operation.bytes;
-    this.#passOn(refusal, operation)
-      .catch((error: unknown) => operation.fail(asNodeError(error)))
-      .finally(() => {
-        this.#pending--;
-        this.#pendingBytes -= operation.bytes;
-        globalThis.NORI_CHECKS && mustAscend('0 <= bytes on their way', 0, this.#pendingBytes);
-      });
-  }
-
-  async #passOn(first: NodeError, operation: Followed): Promise<void> {
-    const untilMs = Math.min(operation.deadlineMs, this.#clock.monotonic() + PATIENCE_MS);
-    let refusal: NodeError | undefined = first;
-    while (refusal !== undefined) {
-      if (operation.isCancelled()) throw new NodeError('CANCELLED', 'The caller has gone; nothing was written.');
-      refusal = await this.#there(refusal, operation, untilMs);
-      if (refusal === undefined) return;
-      if (this.#clock.monotonic() + RETRY_DELAY_MS >= untilMs) throw refusal;
-      await new Promise<void>((resolve) => this.#clock.setTimer(RETRY_DELAY_MS, resolve));
-      refusal = await operation.here();
-    }
-  }
-
-  /** Asks the node that leads, if that is known. Undefined: the operation is answered. @throws NodeError what the caller shall hear */
-  async #there(refusal: NodeError, operation: Followed, untilMs: number): Promise<NodeError | undefined> {
-    const peers = this.#peers!;
-    const leader = refusal.leader?.id;
-    if (leader === undefined || !peers.reachable().includes(leader)) return refusal;
-    const leftMs = Math.max(1, Math.ceil(untilMs - this.#clock.monotonic()));
-    let results: readonly PassedResult[];
-    try {
-      this.#passed.inc();
-      results = decodeResults(await peers.operate(leader, operation.encode(leftMs), leftMs + ANSWER_SLACK_MS));
-    } catch (cause) {
-      const error = asNodeError(cause);
-      // An older version: the caller is told who leads.
-      if (error.code === 'UNIMPLEMENTED') throw refusal;
-      if (error.code !== 'UNAVAILABLE') throw error;
-      const final = error.isLost ? operation.lost(leader, cause) : undefined;
-      if (final !== undefined) throw final;
-      return refusal;
-    }
-    const [result] = results;
-    if (result?.kind === 'failed' && isElsewhere(result.error)) return result.error;
-    operation.settle(results);
-    return undefined;
   }
 
   /** The node asks others for their parts by itself, unless all keys are of one shard: then it refuses as for a get. */
@@ -311,18 +210,28 @@ export class PassingNode implements KvNode {
       return await this.#node.scan(query);
     } catch (cause) {
       const refusal = asNodeError(cause);
-      if (this.#peers === undefined || refusal.code !== 'NOT_LEADER') throw refusal;
-      return new Promise((resolve, reject) => this.#follow(refusal, this.#followedScan(query, resolve, reject)));
+      const forwarding = this.#forwarding;
+      if (forwarding === undefined || refusal.code !== 'NOT_LEADER') throw refusal;
+      const group = forwarding.groupOf(query.prefix);
+      return new Promise((resolve, reject) =>
+        forwarding.forwarder.forward(this.#forwardedScan(query, group, resolve, reject), refusal),
+      );
     }
   }
 
-  #followedScan(query: ScanQuery, resolve: (page: ScanPage) => void, fail: (error: NodeError) => void): Followed {
+  #forwardedScan(
+    query: ScanQuery,
+    group: number,
+    resolve: (page: ScanPage) => void,
+    fail: (error: NodeError) => void,
+  ): ForwardedRequest {
     return {
+      group,
+      key: query.prefix,
       bytes: 0,
       deadlineMs: query.deadlineMs,
-      lost: nothing,
       isCancelled: () => query.signal?.aborted === true,
-      here: async () => {
+      tryLocally: async () => {
         try {
           resolve(await this.#node.scan(query));
         } catch (error) {

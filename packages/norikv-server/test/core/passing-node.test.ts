@@ -1,6 +1,6 @@
 // Operations that reach a node which does not lead: what it passes on, what it repeats, and what it never does twice.
 import { noopMeter } from 'nori-observe';
-import { VirtualClock } from 'nori-testkit';
+import { Rng, VirtualClock } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { PassedOperations } from '../../src/core/passed-operations.js';
 import { PassingNode } from '../../src/core/passing-node.js';
@@ -9,17 +9,20 @@ import type { GroupPeers } from '../../src/ports/group-peers.js';
 import type { KvNode, ResultSink, WriteIdentity, WriteRequest } from '../../src/ports/kv.js';
 import { utf8 } from './fixture.js';
 
-const notLeader = (id?: string): NodeError =>
-  new NodeError('NOT_LEADER', 'another one', id === undefined ? {} : { leader: { id, address: '' } });
+const notLeader = (id?: string, term?: number): NodeError =>
+  new NodeError('NOT_LEADER', 'another one', id ? { leader: { id, address: '', ...(term && { term }) } } : {});
 const changing = new NodeError('UNAVAILABLE', 'changing', { retryAfterMs: 50 });
 const identity: WriteIdentity = { clientId: 'ab'.repeat(16), sequence: 1, floor: 1, ageMs: 0 };
 
 /** A node that answers with what it is given, one after the other, the last one for ever. */
 class FakeNode {
   readonly writes: WriteRequest[] = [];
-  constructor(readonly answers: (NodeError | 'done')[]) {}
+  /** It takes requests and never responds. */
+  isFrozen = false;
+  constructor(public answers: (NodeError | 'done')[]) {}
 
   #answer(done: () => void, fail: (error: NodeError) => void): void {
+    if (this.isFrozen) return;
     const next = this.answers.length > 1 ? this.answers.shift()! : this.answers[0]!;
     if (next === 'done') done();
     else fail(next);
@@ -54,6 +57,7 @@ const makeWorld = (own: FakeNode, others: Record<string, FakeNode>, lost: (NodeE
   const peers = {
     nodeId: 'n1',
     reachable: () => Object.keys(others),
+    hostsOf: () => Object.keys(others),
     operate: async (nodeId: string, request: Uint8Array) => {
       asked.push(nodeId);
       const answer = await new PassedOperations(others[nodeId] as unknown as KvNode, clock).answer(request);
@@ -63,7 +67,8 @@ const makeWorld = (own: FakeNode, others: Record<string, FakeNode>, lost: (NodeE
     },
   } as unknown as GroupPeers;
   const node = new PassingNode(own as unknown as KvNode, clock, noopMeter);
-  node.connect(peers);
+  const rng = new Rng(1);
+  node.connect(peers, { groupOf: (key) => key[0]!, randomBytes: (length) => rng.bytes(length) });
   return { clock, node, asked };
 };
 
@@ -119,11 +124,21 @@ test('it waits while the leader changes, and follows it', async () => {
   expect(world.asked).toEqual(['n2', 'n3']);
 });
 
-test('a write without an identity whose answer is lost is not repeated, and not said to have failed', async () => {
+test('a write without an identity is retried with the key that the forwarding node assigned', async () => {
   const leader = new FakeNode(['done']);
   const world = makeWorld(new FakeNode([notLeader('n2')]), { n2: leader }, [lostAnswer()]);
+  expect([await write(world), await write(world)]).toEqual(['written 4, written 5', 'written 4, written 5']);
+  const [first, retry, next] = leader.writes.map((request) => request.identity!);
+  expect(first).toMatchObject({ sequence: 1, floor: 1, ageMs: 0 });
+  expect({ ...retry, ageMs: 0 }).toEqual(first);
+  expect(retry!.ageMs).toBeGreaterThan(0);
+  expect(next).toEqual({ clientId: first!.clientId, sequence: 2, floor: 2, ageMs: 0 });
+});
+
+test('a write without an identity ends as OUTCOME_UNKNOWN if its retry is refused', async () => {
+  const own = new FakeNode([notLeader('n2'), new NodeError('QUORUM_UNAVAILABLE', 'no quorum')]);
+  const world = makeWorld(own, { n2: new FakeNode(['done']) }, [lostAnswer()]);
   expect(await write(world)).toBe('OUTCOME_UNKNOWN, OUTCOME_UNKNOWN');
-  expect(leader.writes.length).toBe(1);
 });
 
 test('a write with an identity whose answer is lost is sent again, as a retry', async () => {
@@ -167,4 +182,56 @@ test('without a leader it gives up in the end, and says why', async () => {
   const world = makeWorld(new FakeNode([notLeader()]), { n2: new FakeNode(['done']) });
   expect(await read(world)).toBe('NOT_LEADER');
   expect(world.asked).toEqual([]);
+});
+
+const frozen = (): FakeNode => Object.assign(new FakeNode(['done']), { isFrozen: true });
+
+test.each([
+  ['another node', notLeader('n3', 2)],
+  ['this node', 'done'],
+] as const)('requests that wait for a frozen leader are retried when %s takes over', async (_, afterwards) => {
+  const own = new FakeNode([notLeader('n2', 1)]);
+  const [n2, n3] = [frozen(), new FakeNode(['done'])];
+  const world = makeWorld(own, { n2, n3 });
+  world.clock.setTimer(1_000, () => {
+    own.answers = [afterwards];
+  });
+  expect(await Promise.all([read(world), write(world)])).toEqual(['v', 'written 4, written 5']);
+  expect(world.clock.monotonic()).toBeLessThan(1_500);
+  const retry = (afterwards === 'done' ? own : n3).writes.at(-1)!.identity!;
+  expect({ ...retry, ageMs: 0 }).toEqual(n2.writes[0]!.identity);
+  expect(retry.ageMs).toBeGreaterThanOrEqual(1_000);
+});
+
+test('a node without a replica learns of a failover from another replica', async () => {
+  const n3 = new FakeNode([notLeader('n2', 1)]);
+  const n4 = new FakeNode([notLeader('n2', 1)]);
+  const world = makeWorld(new FakeNode([notLeader('n2')]), { n2: frozen(), n3, n4 });
+  world.clock.setTimer(1_000, () => {
+    n3.answers = [notLeader('n4', 2)];
+    n4.answers = ['done'];
+  });
+  expect(await write(world, identity)).toBe('written 4, written 5');
+  expect(world.clock.monotonic()).toBeLessThan(1_500);
+  expect(n4.writes).toHaveLength(1);
+});
+
+test("follows the target's hint when the placement names the wrong leader", async () => {
+  const others = { n2: new FakeNode([notLeader('n3', 2)]), n3: new FakeNode(['done']) };
+  const world = makeWorld(new FakeNode([notLeader('n2')]), others);
+  expect(await write(world)).toBe('written 4, written 5');
+  expect(world.asked).toEqual(['n2', 'n3']);
+});
+
+test('does not take a hint from an earlier term for a failover', async () => {
+  const n3 = frozen();
+  const world = makeWorld(new FakeNode([notLeader('n2', 1)]), { n2: new FakeNode([notLeader('n3', 2)]), n3 });
+  expect(await write(world)).toBe('nothing');
+  expect(n3.writes).toHaveLength(1);
+});
+
+test('retries a write that a leader refuses because it is shutting down', async () => {
+  const own = new FakeNode([notLeader('n2', 1), notLeader('n3', 2)]);
+  const n2 = new FakeNode([new NodeError('UNAVAILABLE', 'shutting down')]);
+  expect(await write(makeWorld(own, { n2, n3: new FakeNode(['done']) }))).toBe('written 4, written 5');
 });

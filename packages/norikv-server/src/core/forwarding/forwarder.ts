@@ -1,0 +1,159 @@
+// Takes a request that this node has refused because it does not lead the group, and sees it through to a response.
+//
+//   forward to the leader ── result, or a final error ───────────────────▶ response
+//     ▲  ▲       ├── it names another leader, or a failover is seen ─┐
+//     │  └───────│───────────────────────────────────────────────────┘
+//     │          └── no leader, no connection or no response ─▶ pause ─▶ try locally ─▶ response
+//     └──────────────────────── another node leads ─────────────────────────┘
+//
+// The target never forwards the request again (passed-operations.ts).
+import type { Clock } from 'nori-io';
+import type { Counter } from 'nori-observe';
+import { asNodeError, type LeaderHint, NodeError } from '../../domain/node-error.js';
+import { decodeResults, type PassedResult } from '../../domain/passed-operation.js';
+import type { GroupPeers } from '../../ports/group-peers.js';
+import type { KvNode } from '../../ports/kv.js';
+import { FailoverWatch } from './failover-watch.js';
+import { ForwardingBudget, type Reservation } from './forwarding-budget.js';
+
+/** The longest that a request is retried, whatever its deadline. */
+const TIMEOUT_MS = 30_000;
+const RETRY_DELAY_MS = 50;
+/** The delay doubles up to this while calls fail: each retry of a read over a congested link costs the leader a read. */
+const RETRY_DELAY_MAX_MS = 400;
+/** Leader hints that are followed without a pause. Stale hints can form a cycle. */
+const REDIRECTS_MAX = 2;
+/** Added to the call's timeout, so that the target reports an expired deadline itself. */
+const RESPONSE_SLACK_MS = 1_000;
+
+/** A get, a write or a scan, as the forwarder sees it. */
+export interface ForwardedRequest {
+  readonly group: number;
+  /** Any key of the group. */
+  readonly key: Uint8Array;
+  readonly bytes: number;
+  readonly deadlineMs: number;
+  isCancelled(): boolean;
+  /** Tries it on this node. Resolves once the caller has its response, or with the reason to try elsewhere or later. */
+  tryLocally(): Promise<NodeError | undefined>;
+  /** The body of the next call. */
+  encode(timeoutMs: number): Uint8Array;
+  /** The last call may have been executed, or may still be. @throws NodeError if the request must not be retried */
+  onUnknownOutcome?(nodeId: string, cause: unknown): void;
+  /** Gives the caller the target's results. */
+  settle(results: readonly PassedResult[]): void;
+  fail(error: NodeError): void;
+}
+
+/** An attempt that has given the caller no response. */
+interface Setback {
+  /** What the caller gets if there is no time for another attempt. */
+  readonly error: NodeError;
+  /** Where to go next without a pause. */
+  readonly redirect?: LeaderHint | undefined;
+  readonly isCallFailure?: boolean;
+}
+
+/** Whether a request was refused because another node leads, or none at the moment. */
+export const isElsewhere = (error: NodeError): boolean =>
+  error.code === 'NOT_LEADER' || (error.code === 'UNAVAILABLE' && error.retryAfterMs !== undefined);
+
+const notForwarded = (leader: LeaderHint, why: string): NodeError =>
+  new NodeError('NOT_LEADER', `Forwarding the request to node ${leader.id} failed. ${why}`, { leader });
+
+export class Forwarder {
+  readonly #peers: GroupPeers;
+  readonly #clock: Clock;
+  readonly #forwarded: Counter;
+  readonly #budget = new ForwardingBudget();
+  readonly #failovers: FailoverWatch;
+
+  constructor(node: KvNode, peers: GroupPeers, clock: Clock, forwarded: Counter) {
+    this.#peers = peers;
+    this.#clock = clock;
+    this.#forwarded = forwarded;
+    this.#failovers = new FailoverWatch(node, peers, clock);
+  }
+
+  /** Ends with exactly one response to the request's caller. @param refusal of the first local attempt */
+  forward(request: ForwardedRequest, refusal: NodeError): void {
+    const reservation = this.#budget.reserve(request.group, refusal.leader?.id, request.bytes);
+    if (reservation === undefined) {
+      const message =
+        `Too many forwarded requests are waiting for Raft group ${request.group} or its leader. ` +
+        'The request was not applied. Try again later.';
+      request.fail(new NodeError('RESOURCE_EXHAUSTED', message, { retryAfterMs: RETRY_DELAY_MS }));
+      return;
+    }
+    this.#run(request, refusal, reservation)
+      .catch((error: unknown) => request.fail(asNodeError(error)))
+      .finally(reservation.release);
+  }
+
+  async #run(request: ForwardedRequest, first: NodeError, reservation: Reservation): Promise<void> {
+    const clock = this.#clock;
+    const untilMs = Math.min(request.deadlineMs, clock.monotonic() + TIMEOUT_MS);
+    let callFailures = 0;
+    for (let refusal: NodeError | undefined = first; refusal !== undefined; refusal = await request.tryLocally()) {
+      let setback: Setback | undefined = { error: refusal, redirect: refusal.leader };
+      for (let calls = 0; calls <= REDIRECTS_MAX; calls++) {
+        if (request.isCancelled()) throw new NodeError('CANCELLED', 'The caller has gone; nothing was written.');
+        const leader: LeaderHint | undefined = setback.redirect;
+        if (leader === undefined || !this.#peers.reachable().includes(leader.id)) break;
+        if (calls > 0 && clock.monotonic() >= untilMs) throw setback.error;
+        reservation.moveTo(leader.id);
+        setback = await this.#call(request, leader, untilMs);
+        if (setback === undefined) return;
+      }
+      reservation.moveTo(undefined);
+      const backoffMs = Math.min(RETRY_DELAY_MS * 2 ** callFailures, RETRY_DELAY_MAX_MS);
+      const delayMs = setback.isCallFailure ? backoffMs : RETRY_DELAY_MS;
+      if (setback.isCallFailure) callFailures++;
+      if (clock.monotonic() + delayMs >= untilMs) throw setback.error;
+      await new Promise<void>((resolve) => clock.setTimer(delayMs, resolve));
+    }
+  }
+
+  /** Returns undefined once the caller has its response. @throws NodeError a final error for the caller */
+  async #call(request: ForwardedRequest, leader: LeaderHint, untilMs: number): Promise<Setback | undefined> {
+    let results: readonly PassedResult[];
+    try {
+      const outcome = await this.#responseOrFailover(request, leader, untilMs);
+      if (!(outcome instanceof Uint8Array)) {
+        request.onUnknownOutcome?.(leader.id, undefined);
+        return { error: notForwarded(outcome, `It has just replaced node ${leader.id} as leader.`), redirect: outcome };
+      }
+      results = decodeResults(outcome);
+    } catch (cause) {
+      const error = asNodeError(cause);
+      // An older release cannot take forwarded requests. The caller is told who leads.
+      if (error.code === 'UNIMPLEMENTED') throw notForwarded(leader, 'It runs an older release.');
+      if (error.isLost || error.code === 'INTERNAL') request.onUnknownOutcome?.(leader.id, cause);
+      if (error.code !== 'UNAVAILABLE') throw error;
+      return { error: notForwarded(leader, error.message), isCallFailure: true };
+    }
+    const [result] = results;
+    // UNAVAILABLE includes a leader that is shutting down: another replica is about to take over.
+    if (result?.kind === 'failed' && (result.error.code === 'NOT_LEADER' || result.error.code === 'UNAVAILABLE')) {
+      return { error: result.error, redirect: result.error.leader };
+    }
+    request.settle(results);
+    return undefined;
+  }
+
+  /** Resolves with the response, or with the group's new leader if there is one first. */
+  #responseOrFailover(
+    request: ForwardedRequest,
+    leader: LeaderHint,
+    untilMs: number,
+  ): Promise<Uint8Array | LeaderHint> {
+    const leftMs = Math.max(1, Math.ceil(untilMs - this.#clock.monotonic()));
+    this.#forwarded.inc();
+    const response = this.#peers.operate(leader.id, request.encode(leftMs), leftMs + RESPONSE_SLACK_MS);
+    return new Promise((resolve, reject) => {
+      const watched = { key: request.key, term: leader.term ?? 0, onFailover: resolve };
+      const unwatch = this.#failovers.add(request.group, leader.id, watched);
+      void response.then(resolve, reject).then(unwatch);
+    });
+  }
+}

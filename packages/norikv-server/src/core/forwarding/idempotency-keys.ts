@@ -1,0 +1,53 @@
+// Idempotency keys for forwarded writes that arrived without one. With a key the forwarding node can retry a write
+// after a failover, and the group applies it once (docs/rules.md, 9).
+//
+// The node acts as a separate client of each group, so a write that is stuck in one group does not hold back the floor
+// in the others. A group's deduplication table gains one client for each forwarding process, and the writes in flight.
+import { LIMITS } from 'norikv-protocol';
+import { toHex } from '../../domain/hex.js';
+import type { WriteIdentity } from '../../domain/operation.js';
+
+interface Session {
+  readonly clientId: string;
+  /** Sequences that may still be sent. */
+  readonly open: Set<number>;
+  /** The lowest of them, or `next`. */
+  floor: number;
+  next: number;
+}
+
+/** The key of one write. */
+export interface AssignedKey {
+  identity(ageMs: number): WriteIdentity;
+  /** The write will not be sent with this key again. */
+  release(): void;
+}
+
+export class IdempotencyKeys {
+  readonly #randomBytes: (length: number) => Uint8Array;
+  readonly #sessions = new Map<number, Session>();
+
+  constructor(randomBytes: (length: number) => Uint8Array) {
+    this.#randomBytes = randomBytes;
+  }
+
+  assign(group: number): AssignedKey {
+    const session = this.#sessions.get(group) ?? this.#openSession(group);
+    const sequence = session.next++;
+    session.open.add(sequence);
+    return {
+      identity: (ageMs) => ({ clientId: session.clientId, sequence, floor: session.floor, ageMs }),
+      release: () => {
+        session.open.delete(sequence);
+        while (session.floor < session.next && !session.open.has(session.floor)) session.floor++;
+      },
+    };
+  }
+
+  #openSession(group: number): Session {
+    const clientId = toHex(this.#randomBytes(LIMITS.clientIdBytes));
+    const session: Session = { clientId, open: new Set(), floor: 1, next: 1 };
+    this.#sessions.set(group, session);
+    return session;
+  }
+}

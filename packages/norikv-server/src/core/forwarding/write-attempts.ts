@@ -1,0 +1,71 @@
+// The attempts of one forwarded write: the idempotency key that each carries, and the response that the caller gets.
+// Once an attempt has an unknown outcome, all later ones reuse its key, and their refusals no longer mean "not applied".
+import type { Clock } from 'nori-io';
+import type { ErrorCodeName } from 'norikv-protocol';
+import { NodeError } from '../../domain/node-error.js';
+import type { ResultSink, WriteIdentity, WriteRequest } from '../../ports/kv.js';
+import type { AssignedKey } from './idempotency-keys.js';
+
+/** These describe the write, whichever attempt was applied. Other errors describe one attempt. */
+const VERDICTS: ReadonlySet<ErrorCodeName> = new Set(['ALREADY_EXISTS', 'VERSION_MISMATCH', 'OUTCOME_UNKNOWN']);
+
+export class WriteAttempts implements ResultSink {
+  readonly #request: WriteRequest;
+  readonly #clock: Clock;
+  readonly #assignKey: () => AssignedKey | undefined;
+  /** What the age in the idempotency key is counted from. */
+  #sinceMs: number;
+  #key: AssignedKey | undefined;
+  /** Replaces refusals, once the write may have been applied. */
+  #unknownOutcome: NodeError | undefined;
+
+  /** @param arrivedMs when the node received the request */
+  constructor(request: WriteRequest, arrivedMs: number, clock: Clock, assignKey: () => AssignedKey | undefined) {
+    this.#request = request;
+    this.#sinceMs = arrivedMs;
+    this.#clock = clock;
+    this.#assignKey = assignKey;
+  }
+
+  /** The idempotency key for the next attempt. */
+  nextIdentity(): WriteIdentity | undefined {
+    const { identity } = this.#request;
+    const nowMs = this.#clock.monotonic();
+    const isRetry = this.#unknownOutcome !== undefined;
+    const elapsedMs = Math.max(isRetry ? 1 : 0, Math.round(nowMs - this.#sinceMs));
+    if (identity !== undefined) return { ...identity, ageMs: identity.ageMs + elapsedMs };
+    if (isRetry) return this.#key?.identity(elapsedMs);
+    // All earlier attempts were refused. A fresh key cannot have been evicted by the writes that overtook this one.
+    this.#key?.release();
+    this.#key = this.#assignKey();
+    this.#sinceMs = nowMs;
+    return this.#key?.identity(0);
+  }
+
+  onUnknownOutcome(nodeId: string, cause: unknown): void {
+    const message = `The write was forwarded to node ${nodeId}, which did not respond. It may or may not be applied.`;
+    this.#unknownOutcome =
+      this.#request.identity === undefined
+        ? new NodeError('OUTCOME_UNKNOWN', `${message} Read the key.`, { cause })
+        : new NodeError('COMMIT_TIMEOUT', `${message} Retry it with the same identity.`, { cause });
+    if (this.#request.identity === undefined && this.#key === undefined) throw this.#unknownOutcome;
+  }
+
+  value(tag: number, value: Uint8Array, term: number, index: number): void {
+    this.#request.sink.value(tag, value, term, index);
+  }
+
+  absent(tag: number): void {
+    this.#request.sink.absent(tag);
+  }
+
+  written(tag: number, term: number, index: number, existed: boolean): void {
+    this.#key?.release();
+    this.#request.sink.written(tag, term, index, existed);
+  }
+
+  failed(tag: number, error: NodeError): void {
+    this.#key?.release();
+    this.#request.sink.failed(tag, VERDICTS.has(error.code) ? error : (this.#unknownOutcome ?? error));
+  }
+}

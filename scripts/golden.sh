@@ -3,6 +3,7 @@
 #
 #   sh scripts/golden.sh COMMIT packages/nori-lsm/test v1-in-use
 #   sh scripts/golden.sh COMMIT packages/norikv-server/test/end-to-end level-1
+#   sh scripts/golden.sh d8ed619 packages/norikv-server/test/end-to-end level-3-d8ed619
 #
 # What is there already is never changed: remove it first.
 set -eu

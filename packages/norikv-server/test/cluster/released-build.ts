@@ -6,13 +6,16 @@ import { fileURLToPath } from 'node:url';
 import { build, type Plugin } from 'esbuild';
 
 const ROOT = fileURLToPath(new URL('../../../../', import.meta.url));
-/** What counts as released: programs and data of this commit go on working. */
-export const RELEASED = '0a0fee2';
+/** The released commits, whose programs and data must keep working, and the feature level of each. */
+export const RELEASES: readonly { readonly commit: string; readonly level: number }[] = [
+  { commit: '0a0fee2', level: 1 },
+  { commit: 'd8ed619', level: 3 },
+];
 
 /** Whether the history is here: a copy without it, or a shallow clone, has none. */
-export const hasReleased = (): boolean => {
+export const hasReleased = (commit: string): boolean => {
   try {
-    execFileSync('git', ['-C', ROOT, 'cat-file', '-e', `${RELEASED}^{commit}`], { stdio: 'ignore' });
+    execFileSync('git', ['-C', ROOT, 'cat-file', '-e', `${commit}^{commit}`], { stdio: 'ignore' });
     return true;
   } catch {
     return false;
@@ -20,10 +23,10 @@ export const hasReleased = (): boolean => {
 };
 
 /** Builds the command into `dir`, with the third-party packages of today. @returns the file to run */
-export const buildReleased = async (dir: string): Promise<string> => {
+export const buildReleased = async (commit: string, dir: string): Promise<string> => {
   const sources = join(dir, 'sources');
   mkdirSync(sources, { recursive: true });
-  const archive = execFileSync('git', ['-C', ROOT, 'archive', RELEASED, 'packages'], { maxBuffer: 1 << 28 });
+  const archive = execFileSync('git', ['-C', ROOT, 'archive', commit, 'packages'], { maxBuffer: 1 << 28 });
   execFileSync('tar', ['-x', '-C', sources], { input: archive });
   // The root depends on what any of the packages needs.
   symlinkSync(join(ROOT, 'node_modules'), join(dir, 'node_modules'));

@@ -1,4 +1,4 @@
-// A cluster of the released build is upgraded node by node while it is in use: nobody notices, what was stored with it is there, and what
+// A cluster of each released build is upgraded node by node while it is in use: nobody notices, what was stored with it is there, and what
 // only new nodes can read is written once all of them are new.
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -7,7 +7,7 @@ import { Rng, seedFromEnv } from 'nori-testkit';
 import { afterEach, expect, test } from 'vitest';
 import { FEATURE_LEVEL } from '../../src/domain/features.js';
 import { Load } from './load.js';
-import { buildReleased, hasReleased, RELEASED } from './released-build.js';
+import { buildReleased, hasReleased, RELEASES } from './released-build.js';
 import { ServerCluster, textOf } from './server-cluster.js';
 import { ServerProcess } from './server-process.js';
 import { pause } from './store-client.js';
@@ -31,40 +31,51 @@ const untilLevel = async (one: ServerCluster, level: number): Promise<void> => {
   }
 };
 
-// A copy without the history cannot build it; continuous integration has one with it.
-test.skipIf(!hasReleased() && process.env.CI === undefined)(
-  `a cluster of ${RELEASED} is upgraded node by node, under load`,
-  { timeout: 300_000 },
-  async () => {
-    dir = await mkdtemp(join(tmpdir(), 'norikv-released-'));
-    const binary = await buildReleased(dir);
-    cluster = await ServerCluster.start({ nodes: 3, clientProxies: true, binary });
-    const one = cluster;
-    const load = new Load(one, new Rng(seedFromEnv()), 'upgrade');
-    let isUpgraded = false;
-    const running = load.run(() => isUpgraded && load.isEnough());
-    running.catch(() => {});
-    try {
-      for (const number of one.numbers) {
-        await pause(2000);
-        await Promise.race([one.upgrade(number), one.broken, running]);
-        if (number < one.numbers.length) expect(await one.metric(number, LEVEL)).toBe(1);
-      }
-      await Promise.race([untilLevel(one, FEATURE_LEVEL), one.broken]);
-      await pause(1000);
-      isUpgraded = true;
-      await Promise.race([running, one.broken]);
-      // What was written in the new forms is read again.
-      for (const number of one.numbers) await one.upgrade(number);
-      await Promise.race([load.readEverything(), one.broken]);
-      load.judge();
-    } finally {
-      isUpgraded = true;
-      await load.close();
+for (const { commit, level } of RELEASES) {
+  // A copy without the history cannot build it; continuous integration has one with it.
+  test.skipIf(!hasReleased(commit) && process.env.CI === undefined)(
+    `a cluster of ${commit} is upgraded node by node, under load`,
+    { timeout: 300_000 },
+    () => upgradeUnderLoad(commit, level),
+  );
+}
+
+const upgradeUnderLoad = async (commit: string, level: number): Promise<void> => {
+  dir = await mkdtemp(join(tmpdir(), 'norikv-released-'));
+  const binary = await buildReleased(commit, dir);
+  cluster = await ServerCluster.start({ nodes: 3, clientProxies: true, binary });
+  const one = cluster;
+  const hasNewFormats = level < FEATURE_LEVEL;
+  const load = new Load(one, new Rng(seedFromEnv()), 'upgrade');
+  let isUpgraded = false;
+  const running = load.run(() => isUpgraded && load.isEnough());
+  running.catch(() => {});
+  try {
+    for (const number of one.numbers) {
+      await pause(2000);
+      await Promise.race([one.upgrade(number), one.broken, running]);
+      // As an operator does: the next node is stopped only when this one is ready, with old leaders or new ones.
+      await Promise.race([untilReady(one, number), one.broken, running]);
+      if (number < one.numbers.length) expect(await one.metric(number, LEVEL)).toBe(level);
     }
-    await expectRefused(one, binary);
-  },
-);
+    await Promise.race([untilLevel(one, FEATURE_LEVEL), one.broken]);
+    await pause(1000);
+    isUpgraded = true;
+    await Promise.race([running, one.broken]);
+    // What was written in the new forms is read again.
+    if (hasNewFormats) for (const number of one.numbers) await one.upgrade(number);
+    await Promise.race([load.readEverything(), one.broken]);
+    load.judge();
+  } finally {
+    isUpgraded = true;
+    await load.close();
+  }
+  if (hasNewFormats) await expectRefused(one, binary);
+};
+
+const untilReady = async (one: ServerCluster, number: number): Promise<void> => {
+  while (!(await fetch(`${one.http(number)}/readyz`)).ok) await pause(100);
+};
 
 /** A node of the released build could not read what the others have written. */
 const expectRefused = async (one: ServerCluster, binary: string): Promise<void> => {

@@ -34,6 +34,8 @@ export interface StoreSettings {
   /** 0: none. */
   readonly ballastBytes: number;
   readonly fsync: 'always' | 'batch' | 'os';
+  /** Share of the earlier write rate that pacing always admits. Default: 25. */
+  readonly pacingFloorPercent?: number | undefined;
   /** Each shard has a group of its own. */
   readonly hasGroupPerShard: boolean;
 }
@@ -103,6 +105,8 @@ export const openStore = async (
     clock,
     random,
     meter,
+    logger,
+    pacingFloorPercent: settings.pacingFloorPercent,
     ...(cluster === undefined
       ? {}
       : { wrap: cluster.wrap, onLeadersChanged: cluster.onLeadersChanged, keepLogMs: cluster.keepLogMs }),

@@ -47,6 +47,8 @@ export interface NodeConfig {
   readonly drainTimeoutMs: number;
   /** How long a node may be away before its replicas are given to others, milliseconds. */
   readonly replaceAfterMs: number;
+  /** Percentage of the earlier write rate that pacing always admits; 100 disables pacing. Default: 25. */
+  readonly pacingFloorPercent?: number;
   /** Largest tolerated clock difference from the majority, milliseconds; 0 disables the check. Default: 2,000. */
   readonly maxClockSkewMs?: number;
   /** Raft groups that the shards share, if this node forms a cluster. Default: each shard has its own. */

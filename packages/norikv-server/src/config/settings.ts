@@ -224,6 +224,17 @@ export const SETTINGS: readonly Setting[] = [
     description: 'How long a node may be away before its replicas are given to others; the same on all nodes',
   },
   {
+    key: 'pacing-floor-percent',
+    field: 'pacingFloorPercent',
+    kind: { type: 'integer', min: 1, max: 100 },
+    default: 25,
+    unit: '%',
+    placeholder: 'N',
+    description:
+      'Percentage of the earlier write rate that is still admitted while a lagging node catches up. ' +
+      '100 disables write pacing.',
+  },
+  {
     key: 'max-clock-skew-ms',
     field: 'maxClockSkewMs',
     kind: { type: 'integer', min: 100, max: 86_400_000, zeroDisables: true },

@@ -74,7 +74,7 @@ export interface NodeMachine {
   drop(group: number): Promise<void>;
   /** {@link ReplicatedLog.refusal} has come, or gone. */
   refusalChanged(): void;
-  /** The log takes a turn again, or no entry that this node proposed is on its way any more. */
+  /** The log may accept writes that it had held back, or no entry that this node proposed is on its way any more. */
   idle(): void;
   /** The log has failed and takes no turn any more. */
   stopped(error: NodeError): void;
@@ -88,6 +88,19 @@ export interface LogStats {
   readonly bytes: number;
   /** Of these, what tables do not hold yet. The rest is kept for other nodes. */
   readonly neededBytes: number;
+}
+
+/** How far a peer node is behind, over the groups that this node leads. */
+export interface PeerLag {
+  readonly nodeId: string;
+  /** Committed bytes that the peer lacks, snapshots included. */
+  readonly bytes: number;
+  /** This node slows writes so that the peer can catch up. */
+  readonly isPaced: boolean;
+  /** Its debt grew even at the pacing floor. */
+  readonly isAbandoned: boolean;
+  /** It is far behind and acknowledges nothing: it is down, frozen or unable to store. */
+  readonly isStalled: boolean;
 }
 
 /** What a restart found. */
@@ -108,6 +121,11 @@ export interface ReplicatedLog {
   start(machine: NodeMachine): Promise<ReplayReport>;
   /** False while so much is on its way that more would only wait, and once the log has failed or is closed. */
   readonly accepting: boolean;
+  /**
+   * Bytes that a group may add to a turn that already has `packedBytes`; the last request may exceed them. At 0 its
+   * writes wait until {@link NodeMachine.idle} is called. Time entries are exempt.
+   */
+  allowance(group: number, packedBytes: number): number;
   /** True while an entry that this node proposed is on its way. */
   readonly busy: boolean;
   /** Proposes one turn. Never throws: a failure comes as `refused` for each entry. */

@@ -2,21 +2,32 @@
 // durable, agreed and applied comes back through the state machine, on this node and on all others alike.
 //
 // A replica is made when it is first needed, from the descriptor that names this node (Placement).
-import type { Clock } from 'nori-io';
+import type { Clock, TimerHandle } from 'nori-io';
 import type { Counter, Meter } from 'nori-observe';
 import { MultiRaft, type PeerTransport, type ProposalOutcome, type RaftEvent, type RaftGroup } from 'nori-raft';
 import { votersOnly } from '../../domain/group-config.js';
 import { NodeError } from '../../domain/node-error.js';
 import { GROUP_COUNT_MAX, META_GROUP } from '../../domain/placement.js';
 import { dataOutdated } from '../../domain/startup-error.js';
+import type { Logger } from '../../ports/logger.js';
 import type { Placement } from '../../ports/placement.js';
-import type { LogStats, NodeMachine, Proposal, ReplayReport, ReplicatedLog } from '../../ports/replicated-log.js';
+import type {
+  LogStats,
+  NodeMachine,
+  PeerLag,
+  Proposal,
+  ReplayReport,
+  ReplicatedLog,
+} from '../../ports/replicated-log.js';
 import type { EntryTimeline } from '../../ports/trace.js';
+import { CatchUpMonitor } from './catch-up-monitor.js';
 import { GroupMachine } from './group-machine.js';
 import type { GuardedStorage } from './guarded-storage.js';
+import { InFlightBudget } from './in-flight-budget.js';
 import { leaderChanging, makingError, noSpace, readError, writeError } from './raft-errors.js';
 import { RaftGroupControl } from './raft-group-control.js';
 import { RoleWaiters } from './role-waiters.js';
+import { WritePacer } from './write-pacer.js';
 
 /** Twice nori-raft's default: under load no group is at rest, and half as many heartbeats give more writes (docs/decisions.md). */
 const HEARTBEAT_MS = 300;
@@ -24,11 +35,9 @@ const HEARTBEAT_MS = 300;
 const SNAPSHOTS_MAX = 8;
 /** Bytes of an entry: a request of the greatest length, behind others that share the entry. */
 const ENTRY_BYTES_MAX = 6 * 1024 * 1024;
-/** Bytes on their way, beyond which the store gathers rather than proposes: below what one group may have uncommitted. */
-const UNDER_WAY_BYTES_MAX = 8 * 1024 * 1024;
-
-/** Groups without a leader are waited for so long after a start: more of their replicas may be starting. */
-const LEADER_PATIENCE_MS = 10_000;
+/** How often the lag of peers and of this node's own replicas is sampled. */
+const SAMPLE_INTERVAL_MS = 500;
+const PACING_FLOOR_PERCENT = 25;
 
 /** What a log is made of. */
 export interface RaftLogParts {
@@ -40,6 +49,9 @@ export interface RaftLogParts {
   /** Source of randomness in [0, 1). */
   readonly random: () => number;
   readonly meter: Meter;
+  readonly logger: Logger;
+  /** Share of the earlier write rate that pacing always admits. Default: 25. */
+  readonly pacingFloorPercent?: number | undefined;
   /** How long the log is kept for nodes that are away. Default: not at all. */
   readonly keepLogMs?: number | undefined;
   /** Stands between the log and the state machine that it is started with. */
@@ -65,20 +77,26 @@ export class RaftLog implements ReplicatedLog {
   readonly #quorumReads: Counter;
   readonly #shardSnapshots: Counter;
   readonly #metaSnapshots: Counter;
+  readonly #budget = new InFlightBudget();
+  readonly #pacer: WritePacer;
+  #catchUp!: CatchUpMonitor;
+  #sampleTimer: TimerHandle | undefined;
   #machine!: NodeMachine;
   #multi!: MultiRaft;
   #open = false;
   #underWay = 0;
-  #underWayBytes = 0;
+  /** The store has writes that wait for the in-flight budget or for the pacer. */
+  #hasHeldWrites = false;
+  #isLeaderEligible = true;
   #refusal: NodeError | undefined;
-  #startedMs = 0;
-  #hasCaughtUp = false;
   #closing: Promise<void> | undefined;
   #fail!: (error: Error) => void;
 
   constructor(parts: RaftLogParts) {
     this.#parts = parts;
     this.#roles = new RoleWaiters(parts.clock);
+    const { clock, meter, logger, pacingFloorPercent: floorPercent = PACING_FLOOR_PERCENT } = parts;
+    this.#pacer = new WritePacer({ clock, meter, logger, floorPercent, onCredit: () => this.#wakeHeldWrites() });
     const reads = (by: 'lease' | 'quorum') =>
       parts.meter.counter('raft_reads_total', { by }, { help: 'Reads by how they were made sure to be fresh.' });
     this.#leaseReads = reads('lease');
@@ -117,7 +135,8 @@ export class RaftLog implements ReplicatedLog {
     });
     void this.#multi.failed.then((error) => this.#stop(error));
     this.#open = true;
-    this.#startedMs = clock.monotonic();
+    this.#catchUp = new CatchUpMonitor(clock.monotonic());
+    if (!this.#isLeaderEligible) this.#multi.setLeaderEligible(false);
     const groups = new Set(this.#machine.activeGroups());
     for (const group of groups) this.#touched.add(group);
     for (const { groupId } of storage.storedGroups) this.#touched.add(groupId);
@@ -129,6 +148,7 @@ export class RaftLog implements ReplicatedLog {
       entriesReplayed += Math.max(0, storage.log(groupId).lastIndex() - applied);
     }
     await Promise.all([...groups].map((group) => this.#make(group)));
+    this.#scheduleSample();
     // Of groups that others take part in there may be no leader for long.
     await Promise.all([...groups].filter((group) => this.#hasNoOthers(group)).map((group) => this.#caughtUp(group)));
     return { groups: groups.size, entriesReplayed, cut: storage.cut };
@@ -188,7 +208,22 @@ export class RaftLog implements ReplicatedLog {
   }
 
   get accepting(): boolean {
-    return this.#open && this.#underWayBytes < UNDER_WAY_BYTES_MAX;
+    return this.#open && !this.#budget.isExhausted;
+  }
+
+  allowance(group: number, packedBytes: number): number {
+    // These writes are about to be refused, and their callers can go to the new leader at once.
+    if (this.#led[group] === 0 && this.leaderTerm(group) === undefined) return Number.POSITIVE_INFINITY;
+    const bytes = Math.min(this.#budget.allowance(group, packedBytes), this.#pacer.allowance(group, packedBytes));
+    if (bytes > 0) return bytes;
+    this.#hasHeldWrites = true;
+    return 0;
+  }
+
+  #wakeHeldWrites(): void {
+    if (!this.#hasHeldWrites || this.#budget.isExhausted) return;
+    this.#hasHeldWrites = false;
+    this.#machine.idle();
   }
 
   get busy(): boolean {
@@ -199,19 +234,20 @@ export class RaftLog implements ReplicatedLog {
     this.#underWay += turn.length;
     const replicas: RaftGroup[] = [];
     for (let i = 0; i < turn.length; i++) {
-      const { group, data } = turn[i]!;
-      this.#underWayBytes += data.length;
-      const replica = this.#multi.group(group);
+      const replica = this.#multi.group(turn[i]!.group);
       if (replica !== undefined) replicas.push(replica);
     }
     this.#multi.prefetch(replicas);
     for (let i = 0; i < turn.length; i++) {
       const { group, data, context, timeline } = turn[i]!;
-      const outcome = new Outcome(this, group, context, data.length, timeline);
+      if (this.#led[group] === 1) this.#pacer.spend(group, data.length);
+      const epoch = this.#budget.acquire(group, data.length);
+      const outcome = new Outcome(this, group, context, data.length, epoch, timeline);
       const replica = this.#multi.group(group);
       if (replica !== undefined) replica.proposeDirect(data, outcome);
       else outcome.refused(this.notLeader(group));
     }
+    if (this.#budget.isExhausted) this.#hasHeldWrites = true;
   }
 
   /** Who is told what becomes of proposals. */
@@ -220,10 +256,10 @@ export class RaftLog implements ReplicatedLog {
   }
 
   /** A proposal of so many bytes is not under way any more. */
-  done(bytes: number): void {
-    const wasFull = this.#underWayBytes >= UNDER_WAY_BYTES_MAX;
-    this.#underWayBytes -= bytes;
-    if (--this.#underWay === 0 || (wasFull && this.#underWayBytes < UNDER_WAY_BYTES_MAX)) this.#machine.idle();
+  done(group: number, bytes: number, epoch: number): void {
+    this.#budget.release(group, bytes, epoch);
+    if (--this.#underWay === 0) this.#machine.idle();
+    else this.#wakeHeldWrites();
   }
 
   settled(group: number): Promise<void> | undefined {
@@ -371,6 +407,10 @@ export class RaftLog implements ReplicatedLog {
   #onEvent(event: RaftEvent): void {
     if (event.type === 'raft.role_changed') {
       this.#led[event.groupId] = event.role === 'leader' ? 1 : 0;
+      if (event.role !== 'leader') {
+        this.#budget.releaseGroup(event.groupId);
+        this.#wakeHeldWrites();
+      }
       if (event.leader !== 0) this.#roles.settle(event.groupId);
       this.#parts.onLeadersChanged?.();
     } else if (event.type === 'raft.snapshot_installed') {
@@ -387,26 +427,50 @@ export class RaftLog implements ReplicatedLog {
 
   #stop(cause: Error): void {
     if (!this.#open) return;
-    this.#open = false;
-    this.#roles.settleAll();
+    this.#end();
     const message = 'The log has failed and the node ends; nothing was written.';
     this.#machine.stopped(new NodeError('UNAVAILABLE', message, { cause }));
     this.#fail(cause);
   }
 
-  /**
-   * Replicas that may still lack what was written while this node was away. Once there are none it stays so: who falls behind later is
-   * looked after by the others.
-   */
+  #end(): void {
+    this.#open = false;
+    this.#sampleTimer?.cancel();
+    this.#pacer.close();
+    this.#roles.settleAll();
+  }
+
+  #scheduleSample(): void {
+    if (!this.#open) return;
+    const { clock } = this.#parts;
+    const sample = (): void => {
+      this.#catchUp.sample(this.#multi.groups, clock.monotonic());
+      this.#pacer.sample(this.#multi.peerLag());
+      this.#scheduleSample();
+    };
+    this.#sampleTimer = clock.setTimer(SAMPLE_INTERVAL_MS, sample, { unref: true });
+  }
+
+  /** How many replicas keep this node from being ready: after a start, and when it has fallen far behind later. */
   get catchingUp(): number {
-    if (this.#hasCaughtUp || !this.#open) return 0;
-    const isEarly = this.#parts.clock.monotonic() - this.#startedMs < LEADER_PATIENCE_MS;
-    let count = 0;
-    for (const { leader, role, stalenessMs } of this.#multi.groups) {
-      if (role !== 'leader' && stalenessMs === Number.POSITIVE_INFINITY && (leader !== 0 || isEarly)) count++;
-    }
-    this.#hasCaughtUp = count === 0;
-    return count;
+    if (!this.#open || !this.#catchUp.isBehind) return 0;
+    return this.#catchUp.sample(this.#multi.groups, this.#parts.clock.monotonic());
+  }
+
+  /** The nodes that have a voter in a group that this node leads. */
+  peerLag(): readonly PeerLag[] {
+    if (!this.#open) return [];
+    return Array.from(this.#multi.peerLag(), ([nodeId, { debtBytes }]) => ({
+      nodeId,
+      bytes: debtBytes,
+      ...this.#pacer.stateOf(nodeId),
+    }));
+  }
+
+  /** A node that is not eligible transfers its leaderships away. May be called before the log has started. */
+  setLeaderEligible(eligible: boolean): void {
+    this.#isLeaderEligible = eligible;
+    if (this.#open) this.#multi.setLeaderEligible(eligible);
   }
 
   /** Replicas that are on this node. */
@@ -428,8 +492,7 @@ export class RaftLog implements ReplicatedLog {
   }
 
   close(): Promise<void> {
-    this.#open = false;
-    this.#roles.settleAll();
+    this.#end();
     this.#closing ??= this.#multi === undefined ? this.#parts.storage.close() : this.#multi.close();
     return this.#closing;
   }
@@ -441,19 +504,28 @@ class Outcome implements ProposalOutcome<unknown> {
   readonly #group: number;
   readonly #context: unknown;
   readonly #bytes: number;
+  readonly #epoch: number;
   readonly timeline: EntryTimeline | undefined;
 
-  constructor(log: RaftLog, group: number, context: unknown, bytes: number, timeline: EntryTimeline | undefined) {
+  constructor(
+    log: RaftLog,
+    group: number,
+    context: unknown,
+    bytes: number,
+    epoch: number,
+    timeline: EntryTimeline | undefined,
+  ) {
     this.#log = log;
     this.#group = group;
     this.#context = context;
     this.#bytes = bytes;
+    this.#epoch = epoch;
     this.timeline = timeline;
   }
 
   applied(result: unknown): void {
     this.#log.machine.applied(this.#context, result);
-    this.#log.done(this.#bytes);
+    this.#log.done(this.#group, this.#bytes, this.#epoch);
   }
 
   failed(error: Error): void {
@@ -462,6 +534,6 @@ class Outcome implements ProposalOutcome<unknown> {
 
   refused(error: NodeError): void {
     this.#log.machine.refused(this.#context, error);
-    this.#log.done(this.#bytes);
+    this.#log.done(this.#group, this.#bytes, this.#epoch);
   }
 }

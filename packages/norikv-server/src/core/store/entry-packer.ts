@@ -30,6 +30,10 @@ export interface PackingMoment {
   readonly entryFormat: EntryFormat;
   /** The time an entry of the group gets. */
   entryTimeMs(group: number): number;
+  /** Bytes that the group may add after `packedBytes` of other groups. Default: no limit. */
+  allowance?(group: number, packedBytes: number): number;
+  /** These requests of the group are no longer pending. */
+  taken?(group: number, requests: number, bytes: number): void;
 }
 
 /** Builds turns in one buffer that it uses again and again. */
@@ -44,19 +48,23 @@ export class EntryPacker {
     const writer = this.#writer;
     writer.reset(BUFFER_KEEP_BYTES_MAX);
     const entries: { group: number; requests: WriteRequest[]; start: number; end: number }[] = [];
+    // A group with requests left over moves to the end of the map, so that groups take turns.
+    let unvisited = pending.size;
     for (const [group, requests] of pending) {
-      if (writer.length >= TURN_BYTES_MAX) break;
+      if (unvisited-- === 0 || writer.length >= TURN_BYTES_MAX) break;
+      const allowance = context.allowance?.(group, writer.length) ?? TURN_BYTES_MAX;
+      const bytesMax = Math.min(allowance, TURN_BYTES_MAX - writer.length);
+      const { count, bytes } = headOf(requests, bytesMax, context.monotonicMs);
+      if (count === 0) continue;
       pending.delete(group);
-      const taken = takeUpTo(requests, TURN_BYTES_MAX - writer.length);
+      const taken = count === requests.length ? requests : requests.splice(0, count);
+      if (taken !== requests) pending.set(group, requests);
+      context.taken?.(group, count, bytes);
       for (const entryRequests of splitIntoEntries(startable(taken, context.monotonicMs))) {
         const start = writer.length;
         writer.varint(context.entryTimeMs(group));
         encodeCommands(entryRequests, writer, context.entryFormat);
         entries.push({ group, requests: entryRequests, start, end: writer.length });
-      }
-      if (taken.length < requests.length) {
-        pending.set(group, requests.slice(taken.length));
-        break;
       }
     }
     // The log keeps what it gets, and the writer writes on.
@@ -89,23 +97,35 @@ export const requestBytes = (request: WriteRequest): number => {
   return bytes;
 };
 
-/** The first requests that together have about `bytesMax`: at least one. */
-const takeUpTo = (requests: WriteRequest[], bytesMax: number): WriteRequest[] => {
+/**
+ * The first requests, until they reach `bytesMax`. Time entries, and requests that are only going to be failed, do not
+ * wait for an allowance.
+ */
+const headOf = (
+  requests: readonly WriteRequest[],
+  bytesMax: number,
+  monotonicMs: number,
+): { readonly count: number; readonly bytes: number } => {
+  let count = 0;
   let bytes = 0;
-  for (let i = 0; i < requests.length; i++) {
-    if (bytes >= bytesMax) return requests.slice(0, i);
-    bytes += requestBytes(requests[i]!);
+  for (; count < requests.length; count++) {
+    const request = requests[count]!;
+    if (bytes >= bytesMax && request.operations.length > 0 && !isLate(request, monotonicMs)) break;
+    bytes += requestBytes(request);
   }
-  return requests;
+  return { count, bytes };
 };
+
+const isLate = (request: WriteRequest, monotonicMs: number): boolean =>
+  request.cancelled || request.deadlineMs <= monotonicMs;
 
 /** The requests that may still be started; the others are answered. */
 const startable = (requests: WriteRequest[], monotonicMs: number): WriteRequest[] => {
   let late = false;
-  for (const request of requests) late ||= request.cancelled || request.deadlineMs <= monotonicMs;
+  for (const request of requests) late ||= isLate(request, monotonicMs);
   if (!late) return requests;
   return requests.filter((request) => {
-    if (!request.cancelled && request.deadlineMs > monotonicMs) return true;
+    if (!isLate(request, monotonicMs)) return true;
     const error = request.cancelled
       ? new NodeError('CANCELLED', 'The write was cancelled before it was started; nothing was done.')
       : new NodeError('DEADLINE_EXCEEDED', 'The deadline passed before the write was started; nothing was done.');

@@ -3,19 +3,15 @@
 
 import type { Clock } from 'nori-io';
 import type { Gauge, Meter } from 'nori-observe';
-import { mustAscend } from 'nori-observe/invariants';
 import { FORGOTTEN_CLIENTS_LEVEL } from '../../domain/features.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import type { ResultSink, WriteRequest } from '../../ports/kv.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
 import type { Storage } from '../../ports/storage.js';
-import { EntryPacker, failRequest, type PendingWrites, requestBytes, type TimeRequest } from './entry-packer.js';
+import { EntryPacker, failRequest, type TimeRequest } from './entry-packer.js';
+import { GroupQueues } from './group-queues.js';
 import type { ShardTimes } from './shard-times.js';
 
-/** Bytes of keys and values that may wait for the log; beyond it writes are refused. */
-const PENDING_BYTES_MAX = 64 * 1024 * 1024;
-/** Requests that may wait for the log. */
-const PENDING_REQUESTS_MAX = 100_000;
 const RETRY_AFTER_MS = 50;
 
 const NO_SINK: ResultSink = { value() {}, absent() {}, written() {}, failed() {} };
@@ -46,16 +42,15 @@ export class WriteQueue {
   readonly #level: () => number;
   readonly #pendingGauge: Gauge;
   readonly #packer = new EntryPacker();
-  /**
-   * A new one for each turn: of a Map that lives for long V8 keeps the tables that it has outgrown, and all that was in them, until it
-   * collects the whole heap.
-   */
-  #pending: PendingWrites = new Map();
+  /** Writes that wait for the log. */
+  readonly #pending = new GroupQueues();
+  /** Writes that wait to know who leads their group. */
+  readonly #unsettled = new GroupQueues();
+  /** The groups whose leader is being waited for. */
+  readonly #settling = new Set<number>();
   readonly #times: ShardTimes;
   /** Writes of time on their way. */
   readonly #timeRequests = new Set<TimeRequest>();
-  #pendingRequests = 0;
-  #pendingBytes = 0;
   #turnScheduled = false;
   #waitingForStorage = false;
   #waitingForTime = false;
@@ -63,9 +58,6 @@ export class WriteQueue {
   #ended: NodeError | undefined;
   /** Why no write can be done any more, accepted or not. */
   #failure: NodeError | undefined;
-  /** Accepted writes that wait to know who leads their group. */
-  #unsettled = 0;
-  #unsettledBytes = 0;
   #drain: Promise<void> | undefined;
   #drained: (() => void) | undefined;
 
@@ -111,29 +103,33 @@ export class WriteQueue {
       failRequest(request, this.#ended);
       return;
     }
+    if (this.#settling.size > 0 && this.#settling.has(group)) {
+      this.#enqueue(this.#unsettled, group, request);
+      return;
+    }
     const settled = this.#log.settled(group);
-    if (settled === undefined) this.#write(group, request);
-    else if (this.#unsettledBytes > PENDING_BYTES_MAX || this.#unsettled > PENDING_REQUESTS_MAX) {
-      const message = `Too many writes wait for a leader (${this.#unsettled}); nothing was written. Try again later.`;
-      failRequest(request, new NodeError('RESOURCE_EXHAUSTED', message, { retryAfterMs: RETRY_AFTER_MS }));
-    } else void this.#writeSettled(settled, group, request);
+    if (settled === undefined) {
+      this.#write(group, request);
+      return;
+    }
+    void this.#writeWhenSettled(settled, group);
+    this.#enqueue(this.#unsettled, group, request);
   }
 
-  async #writeSettled(settled: Promise<void>, group: number, request: WriteRequest): Promise<void> {
-    const bytes = requestBytes(request);
-    this.#unsettled++;
-    this.#unsettledBytes += bytes;
+  async #writeWhenSettled(settled: Promise<void>, group: number): Promise<void> {
+    this.#settling.add(group);
+    let failure: NodeError | undefined;
     try {
       await settled;
-      this.#write(group, request);
     } catch (error) {
-      failRequest(request, asNodeError(error));
-    } finally {
-      this.#unsettled--;
-      this.#unsettledBytes -= bytes;
-      globalThis.NORI_CHECKS && mustAscend('0 <= unsettled bytes', 0, this.#unsettledBytes);
-      this.#settleDrain();
+      failure = asNodeError(error);
     }
+    this.#settling.delete(group);
+    for (const request of this.#unsettled.take(group)) {
+      if (failure === undefined) this.#write(group, request);
+      else failRequest(request, failure);
+    }
+    this.#settleDrain();
   }
 
   #write(group: number, request: WriteRequest): void {
@@ -142,22 +138,32 @@ export class WriteQueue {
       failRequest(request, refusal);
       return;
     }
-    const waiting = this.#pending.get(group);
-    if (waiting === undefined) this.#pending.set(group, [request]);
-    else waiting.push(request);
-    this.#pendingRequests++;
-    this.#pendingBytes += requestBytes(request);
-    this.#pendingGauge.set(this.#pendingRequests);
+    this.#enqueue(this.#pending, group, request);
+    this.#pendingGauge.set(this.#pending.requests);
     this.#scheduleTurn();
+  }
+
+  /** Adds a request. If the queues are full, either it or the newest writes of a longer queue are refused. */
+  #enqueue(queues: GroupQueues, group: number, request: WriteRequest): void {
+    if (!queues.isFull) {
+      queues.add(group, request);
+      return;
+    }
+    const awaited = queues === this.#pending ? 'the log' : 'a leader';
+    const message =
+      `Too many writes wait for ${awaited} (${queues.requests} with ${queues.bytes} bytes); ` +
+      'nothing was written. Try again later.';
+    const refused = queues.evictFor(group);
+    // A time entry has no bytes, so a queue that is full of large writes has room for it.
+    if (request.operations.length > 0 ? queues.isFull : queues.hasTooManyRequests) refused.push(request);
+    else queues.add(group, request);
+    const error = new NodeError('RESOURCE_EXHAUSTED', message, { retryAfterMs: RETRY_AFTER_MS });
+    for (const each of refused) failRequest(each, error);
   }
 
   #refusalOf(group: number): NodeError | undefined {
     if (this.#failure !== undefined) return this.#failure;
     if (this.#log.leaderTerm(group) === undefined) return this.#log.notLeader(group);
-    if (this.#pendingBytes > PENDING_BYTES_MAX || this.#pendingRequests > PENDING_REQUESTS_MAX) {
-      const message = `Too many writes wait for the log (${this.#pendingRequests} with ${this.#pendingBytes} bytes); nothing was written. Try again later.`;
-      return new NodeError('RESOURCE_EXHAUSTED', message, { retryAfterMs: RETRY_AFTER_MS });
-    }
     if (this.#log.refusal !== undefined) return this.#log.refusal;
     const refusal = this.#storage.refusal;
     if (refusal !== undefined) return new NodeError('RESOURCE_EXHAUSTED', refusal);
@@ -174,7 +180,7 @@ export class WriteQueue {
   }
 
   #proposeTurn(): void {
-    if (!this.#log.accepting || this.#pending.size === 0) return;
+    if (!this.#log.accepting || this.#pending.requests === 0) return;
     if (this.#storage.stalled) {
       this.#waitForStorage();
       return;
@@ -182,20 +188,23 @@ export class WriteQueue {
     if (!this.#times.cluster.isConfirmed() && !this.#proceedWithoutTime()) return;
     const nowMs = this.#times.cluster.now();
     const monotonicMs = this.#clock.monotonic();
-    const turn = this.#packer.pack(this.#pending, {
+    let hasTaken = false;
+    const turn = this.#packer.pack(this.#pending.byGroup, {
       monotonicMs,
       entryFormat: this.#level() >= FORGOTTEN_CLIENTS_LEVEL ? 2 : 1,
       entryTimeMs: (group) => this.#times.ofEntry(group, nowMs, monotonicMs),
+      allowance: (group, packedBytes) => this.#log.allowance(group, packedBytes),
+      taken: (group, requests, bytes) => {
+        hasTaken = true;
+        this.#pending.removed(group, requests, bytes);
+      },
     });
-    if (this.#pending.size === 0) {
-      this.#pending = new Map();
-      this.#pendingRequests = 0;
-      this.#pendingBytes = 0;
-    } else this.#countPending();
-    this.#pendingGauge.set(this.#pendingRequests);
+    this.#pending.renewIfEmpty();
+    this.#pendingGauge.set(this.#pending.requests);
     if (turn.length > 0) this.#log.propose(turn);
     else this.#settleDrain();
-    if (this.#pending.size > 0) this.#scheduleTurn();
+    // If every group was held back, the log calls wake().
+    if (hasTaken && this.#pending.requests > 0) this.#scheduleTurn();
   }
 
   /**
@@ -213,25 +222,8 @@ export class WriteQueue {
       return false;
     }
     const hasTtl = ({ operations }: WriteRequest): boolean => operations.some(({ ttlMs }) => ttlMs > 0);
-    const refused: WriteRequest[] = [];
-    for (const [group, requests] of this.#pending) {
-      for (const request of requests) if (hasTtl(request)) refused.push(request);
-      this.#pending.set(
-        group,
-        requests.filter((request) => !hasTtl(request)),
-      );
-    }
-    for (const request of refused) failRequest(request, timeUnconfirmed());
+    for (const request of this.#pending.takeWhere(hasTtl)) failRequest(request, timeUnconfirmed());
     return true;
-  }
-
-  #countPending(): void {
-    this.#pendingRequests = 0;
-    this.#pendingBytes = 0;
-    for (const requests of this.#pending.values()) {
-      this.#pendingRequests += requests.length;
-      for (const request of requests) this.#pendingBytes += requestBytes(request);
-    }
   }
 
   #waitForStorage(): void {
@@ -252,18 +244,15 @@ export class WriteQueue {
 
   /** Answers everything that waits for a turn. */
   #failPending(error: NodeError): void {
-    const waiting = [...this.#pending.values()];
-    this.#pending.clear();
-    this.#pendingRequests = 0;
-    this.#pendingBytes = 0;
+    const waiting = this.#pending.takeWhere(() => true);
     this.#pendingGauge.set(0);
-    for (const requests of waiting) for (const request of requests) failRequest(request, error);
+    for (const request of waiting) failRequest(request, error);
     this.#settleDrain();
   }
 
   /** The log takes a turn again. */
   wake(): void {
-    if (this.#pending.size > 0) this.#scheduleTurn();
+    if (this.#pending.requests > 0) this.#scheduleTurn();
     else this.#settleDrain();
   }
 
@@ -290,7 +279,7 @@ export class WriteQueue {
 
   /** No write waits or is on its way. */
   get #quiet(): boolean {
-    return this.#pending.size === 0 && this.#unsettled === 0 && !this.#log.busy;
+    return this.#pending.requests === 0 && this.#unsettled.requests === 0 && !this.#log.busy;
   }
 
   #settleDrain(): void {

@@ -1,0 +1,118 @@
+// Writes that wait, in one queue for each group, under one bound for all groups.
+//
+// When the bound is reached, the longest queue loses its newest writes. Groups that cannot commit therefore never take
+// the room of those that can, however many of them there are.
+import { mustAscend } from 'nori-observe/invariants';
+import { GROUP_COUNT_MAX } from '../../domain/placement.js';
+import type { WriteRequest } from '../../ports/kv.js';
+import { type PendingWrites, requestBytes } from './entry-packer.js';
+
+/** Bytes of keys and values in all queues. */
+const BYTES_MAX = 64 * 1024 * 1024;
+const REQUESTS_MAX = 100_000;
+
+export class GroupQueues {
+  readonly #bytesOf = new Float64Array(GROUP_COUNT_MAX);
+  #byGroup: PendingWrites = new Map();
+  #requests = 0;
+  #bytes = 0;
+
+  /** A caller that takes requests out of this map reports them to {@link GroupQueues.removed}. */
+  get byGroup(): PendingWrites {
+    return this.#byGroup;
+  }
+
+  get requests(): number {
+    return this.#requests;
+  }
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  get isFull(): boolean {
+    return this.#bytes > BYTES_MAX || this.hasTooManyRequests;
+  }
+
+  get hasTooManyRequests(): boolean {
+    return this.#requests > REQUESTS_MAX;
+  }
+
+  /** Time entries go first: reads wait for them, and they are not held back with the writes of their group. */
+  add(group: number, request: WriteRequest): void {
+    const queue = this.#byGroup.get(group);
+    if (queue === undefined) this.#byGroup.set(group, [request]);
+    else if (request.operations.length === 0) queue.unshift(request);
+    else queue.push(request);
+    const bytes = requestBytes(request);
+    this.#requests++;
+    this.#bytes += bytes;
+    this.#bytesOf[group]! += bytes;
+  }
+
+  /**
+   * Makes room for a write to `group` at the expense of longer queues. The queues stay full if there is no longer one.
+   * @returns the evicted requests, which the caller must fail
+   */
+  evictFor(group: number): WriteRequest[] {
+    const evicted: WriteRequest[] = [];
+    while (this.isFull) {
+      const longest = this.#longerThan(group);
+      if (longest === undefined) break;
+      const queue = this.#byGroup.get(longest)!;
+      const request = queue.pop()!;
+      if (queue.length === 0) this.#byGroup.delete(longest);
+      this.removed(longest, 1, requestBytes(request));
+      evicted.push(request);
+    }
+    return evicted;
+  }
+
+  /** The longest queue, measured by the bound that is exceeded, unless `group` already has an even share. */
+  #longerThan(group: number): number | undefined {
+    const isByBytes = this.#bytes > BYTES_MAX;
+    const lengthOf = (each: number): number =>
+      isByBytes ? this.#bytesOf[each]! : (this.#byGroup.get(each)?.length ?? 0);
+    if (lengthOf(group) * this.#byGroup.size >= (isByBytes ? this.#bytes : this.#requests)) return undefined;
+    let longest = group;
+    for (const other of this.#byGroup.keys()) if (lengthOf(other) > lengthOf(longest)) longest = other;
+    return longest;
+  }
+
+  removed(group: number, requests: number, bytes: number): void {
+    this.#requests -= requests;
+    this.#bytes -= bytes;
+    this.#bytesOf[group]! -= bytes;
+    globalThis.NORI_CHECKS && mustAscend('0 <= queued bytes of a group <= all', 0, this.#bytesOf[group]!, this.#bytes);
+  }
+
+  /** Removes the queue of a group. */
+  take(group: number): WriteRequest[] {
+    const queue = this.#byGroup.get(group) ?? [];
+    this.#byGroup.delete(group);
+    this.removed(group, queue.length, this.#bytesOf[group]!);
+    return queue;
+  }
+
+  /** Removes the requests that match. */
+  takeWhere(matches: (request: WriteRequest) => boolean): WriteRequest[] {
+    const taken: WriteRequest[] = [];
+    for (const [group, queue] of this.#byGroup) {
+      const kept: WriteRequest[] = [];
+      for (const request of queue) {
+        if (matches(request)) {
+          taken.push(request);
+          this.removed(group, 1, requestBytes(request));
+        } else kept.push(request);
+      }
+      if (kept.length === 0) this.#byGroup.delete(group);
+      else this.#byGroup.set(group, kept);
+    }
+    return taken;
+  }
+
+  /** V8 keeps the outgrown tables of a long-lived Map, and their contents, until a full collection. */
+  renewIfEmpty(): void {
+    if (this.#requests === 0) this.#byGroup = new Map();
+  }
+}

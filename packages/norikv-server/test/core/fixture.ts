@@ -60,6 +60,7 @@ export interface Fixture extends OpenedStore {
 export interface FixtureOptions extends Partial<StoreSettings> {
   readonly fs?: MemoryFileSystem;
   readonly clock?: StoreEnvironment['clock'];
+  readonly time?: StoreEnvironment['time'];
   readonly meter?: StoreEnvironment['meter'];
   /** The replica that the node has of a group. Default: 1 */
   readonly replicaIdOf?: (group: number) => number;
@@ -95,14 +96,14 @@ const clusterOf = (
 };
 
 export const openFixture = async (options: FixtureOptions = {}): Promise<Fixture> => {
-  const { replicaIdOf, transport, absent, ...others } = options;
+  const { replicaIdOf, transport, absent, time, ...others } = options;
   const { fs = new MemoryFileSystem(), clock = systemClock, meter = noopMeter, ...settings } = others;
   await fs.mkdir('/data/raft');
   await fs.mkdir('/data/tables');
   for (const dir of ['/data', '/']) await fs.syncDir(dir);
   const opened = await openStore(
     { ...SETTINGS, ...settings },
-    { fs, clock, meter, logger: silentLogger, random: Math.random, executor: inlineExecutor(fs) },
+    { fs, clock, time, meter, logger: silentLogger, random: Math.random, executor: inlineExecutor(fs) },
     replicaIdOf && clusterOf(replicaIdOf, transport, absent),
   );
   return { ...opened, fs, node: await serviceOf(opened.store, clock) };

@@ -83,3 +83,29 @@ test('a key that a read has found expired does not come back when another one is
   expect(await get(node, '{pair}first')).toBeUndefined();
   expect(await get(node, '{pair}second', 'stale_ok')).toBeUndefined();
 });
+
+test('writes wait for the time to be confirmed; when that is overdue only those with a TTL are refused', async () => {
+  const clock = new HeldClock();
+  let isConfirmed = false;
+  let endWait!: () => void;
+  let waiting: Promise<void> | undefined = new Promise((resolve) => {
+    endWait = resolve;
+  });
+  const time = {
+    now: () => (isConfirmed ? clock.now() : 0),
+    isConfirmed: () => isConfirmed,
+    confirming: () => waiting,
+  };
+  fixture = await openFixture({ clock, time });
+  const { node } = fixture;
+  const writes = Promise.allSettled([put(node, '{a}ttl', 'x', { ttlMs: 5000 }), put(node, '{a}plain', 'y')]);
+  expect(await get(node, '{a}plain')).toBeUndefined();
+  waiting = undefined;
+  endWait();
+  expect(await writes).toMatchObject([{ reason: { code: 'UNAVAILABLE' } }, { status: 'fulfilled' }]);
+  expect(await get(node, '{a}ttl')).toBeUndefined();
+  isConfirmed = true;
+  await put(node, '{a}ttl', 'x', { ttlMs: 5000 });
+  clock.advance(4999);
+  expect((await get(node, '{a}ttl'))?.value).toBe('x');
+});

@@ -24,12 +24,33 @@ groups:
           summary: "A replica on {{ $labels.instance }} is {{ $value | humanizeDuration }} behind"
           description: Its shards have no leader, or the node cannot keep up. Look for nodes that are down first, then at the disk.
       - alert: NoriKVMemberDead
-        expr: max by (job) (norikv_swim_members{state="dead"}) > 0
+        expr: max by (job) (norikv_cluster_nodes_down or norikv_swim_members{state="dead"}) > 0
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $value }} nodes are gone from the cluster"
+          summary: "{{ $value }} nodes of the cluster are down"
           description: Start them again, or take them out with `norikv decommission`.
+      - alert: NoriKVGroupsUnavailable
+        expr: max by (job) (norikv_cluster_groups_unavailable) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value }} Raft groups have no majority of live replicas"
+          description: Their keys cannot be read or written. Start the nodes that are down.
+      - alert: NoriKVGroupsUnderReplicated
+        expr: max by (job) (norikv_cluster_groups_under_replicated) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} Raft groups are under-replicated"
+          description: Another failure can make their keys unavailable. Start or replace the nodes that are down.
+      - alert: NoriKVClockSkew
+        expr: abs(norikv_clock_skew_seconds) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The clock of {{ $labels.instance }} is off by {{ $value | humanizeDuration }}"
+          description: The node does not lead Raft groups until its clock is corrected. Synchronize it with NTP.
       - alert: NoriKVLeadersMove
         expr: sum by (job) (rate(norikv_raft_leader_changes_total[10m])) * 600 > 100 and on (job) min by (job) (time() - process_start_time_seconds{job="norikv"}) > 900
         for: 10m
@@ -45,7 +66,7 @@ groups:
           summary: "The disk of {{ $labels.instance }} takes {{ $value | humanizeDuration }} to make a write durable"
           description: Every write waits for it. Look for others that use the disk, or give the node a faster one.
       - alert: NoriKVDiskFills
-        expr: norikv_disk_free_bytes / norikv_disk_size_bytes < 0.05 or predict_linear(norikv_disk_free_bytes[1h], 4 * 3600) < 0
+        expr: norikv_disk_free_bytes / (norikv_disk_free_bytes + norikv_disk_used_bytes) < 0.05 or predict_linear(norikv_disk_free_bytes[1h], 4 * 3600) < 0
         for: 10m
         labels: { severity: critical }
         annotations:

@@ -8,7 +8,7 @@ interface Sentence {
 }
 
 const sentenceOf = ({ problems, nodes }: ClusterReport): Sentence => {
-  const silent = nodes.find(({ state }) => state === 'dead' || state === 'suspect');
+  const silent = nodes.find(({ state }) => state !== 'alive');
   if (problems.some(({ isCritical }) => isCritical)) return { mood: 'bad', text: 'Needs help now' };
   if (problems.length > 0) return { mood: 'warn', text: 'Needs attention' };
   // What is wrong is told when it has lasted for some seconds.

@@ -3,7 +3,7 @@
 import { randomBytes as systemRandomBytes } from 'node:crypto';
 import { type Clock, type FileSystem, nodeFileSystem, systemClock } from 'nori-io';
 import type { TaskExecutor } from 'nori-lsm';
-import { type Meter, MetricRegistry } from 'nori-observe';
+import { type Meter, MetricRegistry, type VizEvent } from 'nori-observe';
 import { loadKeyHasher } from 'norikv-protocol';
 import { version as VERSION } from '../package.json';
 import { ClusterParts } from './adapters/cluster-parts.js';
@@ -18,6 +18,8 @@ import { Telemetry, type TelemetryOptions } from './adapters/telemetry.js';
 import { usableMemoryBytes } from './adapters/usable-memory.js';
 import type { NodeConfig } from './config/node-config.js';
 import { shown } from './config/text.js';
+import { healthGauges } from './core/health/health-gauges.js';
+import { replicationHealth } from './core/health/replication.js';
 import { ClusterWatcher, encodeReport } from './core/insight/cluster-watcher.js';
 import { NodeInsight } from './core/insight/node-insight.js';
 import { KvService } from './core/kv-service.js';
@@ -28,6 +30,9 @@ import { Router } from './core/router.js';
 import { ScanPartServer } from './core/scan/scan-part.js';
 import { SlowOperations } from './core/slow-operations.js';
 import type { Store } from './core/store/store.js';
+import { clockReporter } from './core/time/clock-reporter.js';
+import { ClusterClock } from './core/time/cluster-clock.js';
+import { encodeClockReading } from './domain/clock-reading.js';
 import { hexToBytes, toHex } from './domain/hex.js';
 import { GROUP_COUNT_MAX, SHARD_COUNT } from './domain/placement.js';
 import { StartupError } from './domain/startup-error.js';
@@ -49,6 +54,8 @@ const STOP_MS = 7_000;
 const FLUSH_MS = 2_000;
 /** How long a collector may take to answer when the node ends. */
 const LAST_TELEMETRY_MS = 500;
+/** For a configuration that does not name one. */
+const MAX_CLOCK_SKEW_MS = 2_000;
 /** Of a node that does not serve yet. */
 const NO_WRITES = new Float64Array(SHARD_COUNT);
 /** Made by the build. This file lies as deep in `src` as what is made of it lies in `dist`; a bundle in CommonJS does not know where it lies. */
@@ -134,11 +141,13 @@ class NodeLife {
   readonly #executor: TaskExecutor | undefined;
   readonly #signal: AbortSignal;
   readonly #insight = new NodeInsight();
-  readonly #registry = new MetricRegistry({ onEvent: (event) => this.#insight.note(event) });
+  readonly #registry = new MetricRegistry({ onEvent: (event) => this.#insight.note(this.#restamp(event)) });
   readonly #events = new EventHub();
   readonly #meter: Meter;
   readonly #telemetry: Telemetry;
   readonly #slow: SlowOperations;
+  readonly #time: ClusterClock;
+  readonly #exportHealth: ReturnType<typeof healthGauges>;
   readonly #startedMs: number;
   readonly #undo: (() => Promise<unknown> | unknown)[] = [];
   readonly #late: LateNode;
@@ -172,6 +181,20 @@ class NodeLife {
     const build = { version: VERSION, nodejs: process.version };
     this.#meter.gauge('norikv_build_info', build, { help: 'Always 1: versions are its labels.' }).set(1);
     const { nodeId } = config;
+    const reportClock = clockReporter(this.#meter, this.#logger);
+    this.#time = new ClusterClock({
+      nodeId,
+      clock: this.#clock,
+      maxSkewMs: config.maxClockSkewMs ?? MAX_CLOCK_SKEW_MS,
+      members: () => this.#cluster?.members ?? [],
+      calls: () => this.#cluster?.calls,
+      onStatus: (status) => {
+        reportClock(status);
+        this.#opened?.log.setLeaderEligible(status.state !== 'skewed');
+      },
+    });
+    this.#undo.push(() => this.#time.close());
+    this.#exportHealth = healthGauges(this.#meter);
     const parts = { nodeId, version: VERSION, registry: this.#registry, clock: this.#clock, logger: this.#logger };
     this.#telemetry = new Telemetry(dependencies.telemetry ?? {}, parts);
     this.#undo.push(() => this.#telemetry.stop(LAST_TELEMETRY_MS));
@@ -189,7 +212,7 @@ class NodeLife {
     );
     this.#passing = new PassingNode(this.#late, this.#clock, this.#meter);
     this.#watcher = new ClusterWatcher({
-      clock: this.#clock,
+      clock: { now: () => this.#nowMs(), monotonic: () => this.#clock.monotonic() },
       nodeId,
       report: (sinceMs) => this.#report(sinceMs),
       view: () => this.#view(),
@@ -216,12 +239,22 @@ class NodeLife {
     const cluster = await this.#belong(signal);
     this.#cluster = cluster;
     this.#undo.push(() => cluster.close());
+    const time = this.#time;
+    cluster.serveClock(
+      async () => encodeClockReading(time.reading()),
+      () => time.onPeerConnected(),
+    );
     const opened = await this.#openStore(cluster);
     this.#opened = opened;
     this.#undo.push(() => opened.store.close({ flush: false }));
     void opened.log.failed.then((error) => this.#fail(error));
     void cluster.failed.then((error) => this.#fail(error));
-    await cluster.start(opened.log, () => this.#late.clusterChanged(), signal);
+    const onViewChange = (): void => {
+      time.onMembersChanged();
+      this.#late.clusterChanged();
+    };
+    await cluster.start(opened.log, onViewChange, signal);
+    await time.synchronize();
     await this.#serve(opened, cluster);
     const stopProcessMetrics = this.#host.watchProcess(this.#registry, dir, (process) => this.#look(process));
     this.#undo.push(stopProcessMetrics);
@@ -269,6 +302,7 @@ class NodeLife {
     if (unflushed !== undefined) {
       this.#logger.warn({ err: unflushed }, 'Memory was not written to tables; the next start replays the log instead');
     }
+    this.#time.close();
     await cluster.close();
     await this.#telemetry.stop(LAST_TELEMETRY_MS);
     try {
@@ -334,11 +368,13 @@ class NodeLife {
       ballastPath: dirs.ballast,
       ballastBytes,
       fsync,
+      pacingFloorPercent: this.#config.pacingFloorPercent,
       hasGroupPerShard: this.#dataDir.identity?.groups === undefined,
     };
     const environment = {
       fs: this.#fs,
       clock: this.#clock,
+      time: this.#time,
       meter: this.#meter,
       logger: this.#logger,
       random: this.#random,
@@ -394,21 +430,42 @@ class NodeLife {
     this.#service = service;
     this.#isServing = true;
     this.#late.become(service);
-    this.#passing.connect(peers);
+    this.#passing.connect(peers, { groupOf: (key) => router.groupOf(key), randomBytes: this.#randomBytes });
+  }
+
+  /** The time of reports and history: the cluster's, so that a skewed clock does not scramble them. */
+  #nowMs(): number {
+    return this.#time.now() || this.#clock.now();
+  }
+
+  #restamp(event: VizEvent): VizEvent {
+    return this.#time.status.state === 'agreed' ? event : { ...event, atMs: this.#nowMs() };
   }
 
   #look(process: ProcessLook): void {
-    const atMs = this.#clock.now();
+    const atMs = this.#nowMs();
     const measures = measuresOf(this.#registry, this.#service?.writes ?? NO_WRITES, process.lateMs);
     // What passes by itself is no fault: that the node starts, or catches up.
     const refusal = this.#opened?.store.refusal ?? this.#cluster?.refusal;
     const refusals = refusal === undefined ? [] : [refusal];
-    const facts = { atMs, cluster: this.#view(), refusals, measures };
+    const view = this.#view();
+    const facts = {
+      atMs,
+      monotonicMs: this.#clock.monotonic(),
+      nodes: view.nodes,
+      replaceAfterMs: this.#config.replaceAfterMs,
+      replication: replicationHealth(view, this.#watcher.groupsOf(view)),
+      lags: this.#opened?.log.peerLag() ?? [],
+      clock: this.#time.status,
+      refusals,
+      measures,
+    };
+    this.#exportHealth(facts);
     this.#insight.look(facts, countsOf(this.#registry, measures, process, atMs));
   }
 
   #report(sinceMs: number): NodeReport {
-    return this.#insight.report(this.#status(), this.#view(), this.#clock.now(), sinceMs);
+    return this.#insight.report(this.#status(), this.#view(), this.#nowMs(), sinceMs);
   }
 
   #status(): NodeStatus {
@@ -442,7 +499,7 @@ class NodeLife {
     const refusal = store.refusal ?? this.#cluster.refusal;
     if (refusal !== undefined) return refusal;
     if (!this.#isServing) return 'The node is starting';
-    return log.catchingUp === 0 ? undefined : 'The node catches up with what was written while it was away';
+    return log.catchingUp === 0 ? undefined : 'The node is catching up with the leaders of its Raft groups';
   }
 
   #view(): ClusterSnapshot {

@@ -1,16 +1,22 @@
-// How much space the disk of the data has, as metrics: a node whose disk is full refuses writes.
+// The space on the data volume, as metrics: a node whose disk is full refuses writes.
 import { statfs } from 'node:fs/promises';
 import type { MetricRegistry } from 'nori-observe';
 
-/** @returns what looks, and shows what it has found a moment later */
+/**
+ * Returns a function that samples the volume; the gauges change a moment later. They are the Size, Used and Avail of
+ * `df`. Blocks that the file system reserves are part of the size, but neither used nor free.
+ */
 export const diskSpace = (registry: MetricRegistry, dir: string): (() => void) => {
-  const size = registry.gauge('disk_size_bytes', undefined, { help: 'Size of the disk that holds the data.' });
-  const free = registry.gauge('disk_free_bytes', undefined, { help: 'Space of it that is free.' });
-  const look = async (): Promise<void> => {
-    const { bsize, blocks, bavail } = await statfs(dir);
+  const gauge = (name: string, help: string) => registry.gauge(name, undefined, { help });
+  const size = gauge('disk_size_bytes', 'Size of the data volume, including reserved blocks.');
+  const used = gauge('disk_used_bytes', 'Used bytes on the data volume.');
+  const free = gauge('disk_free_bytes', 'Free bytes on the data volume.');
+  const sample = async (): Promise<void> => {
+    const { bsize, blocks, bfree, bavail } = await statfs(dir);
     size.set(blocks * bsize);
+    used.set((blocks - bfree) * bsize);
     free.set(bavail * bsize);
   };
-  // Of a directory that is gone the node tells by itself.
-  return () => void look().catch(() => {});
+  // The node reports a missing data directory elsewhere.
+  return () => void sample().catch(() => {});
 };

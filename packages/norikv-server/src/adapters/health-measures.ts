@@ -19,7 +19,7 @@ export const measuresOf = (registry: MetricRegistry, writes: Readonly<Float64Arr
     syncSeconds: syncs.sum,
     stalls: sumOf(registry, 'lsm_stalls_total'),
     aheadSeconds: sumOf(registry, 'kv_shard_time_ahead_seconds'),
-    diskBytes: sumOf(registry, 'disk_size_bytes'),
+    diskBytes: sumOf(registry, 'disk_used_bytes') + sumOf(registry, 'disk_free_bytes'),
     diskFreeBytes: sumOf(registry, 'disk_free_bytes'),
     answers,
     writes: writes.slice(),

@@ -1,7 +1,8 @@
 // How commands ask the Admin service of nodes, and the Meta service for the view that one node has of the cluster.
 import type { Client } from '@connectrpc/connect';
-import type { Admin, Meta } from 'norikv-protocol';
+import type { Admin, ClusterView, Meta } from 'norikv-protocol';
 import { CommandFailure } from './failure.js';
+import type { SessionOptions } from './session.js';
 
 /** Calls one node. The libraries are loaded only here. @throws CommandFailure with the code of what went wrong */
 export const askAdmin = async <T>(
@@ -22,4 +23,37 @@ export const askAdmin = async <T>(
     const code = Code[failure.code].replace(/(?<=[a-z])(?=[A-Z])/g, '_').toUpperCase();
     throw new CommandFailure(code, failure.rawMessage);
   }
+};
+
+/** Tries the endpoints in order, until one responds. */
+export const askAny = async <T>({ endpoints }: SessionOptions, ask: (endpoint: string) => Promise<T>): Promise<T> => {
+  let failure: unknown;
+  for (const endpoint of endpoints) {
+    try {
+      return await ask(endpoint);
+    } catch (error) {
+      if (!(error instanceof CommandFailure) || error.code === 'INVALID_ARGUMENT') throw error;
+      failure = error;
+    }
+  }
+  throw failure;
+};
+
+/** The cluster as the first endpoint that responds sees it. */
+export const readView = (session: SessionOptions): Promise<ClusterView> => {
+  const { timeoutMs } = session;
+  return askAny(session, (endpoint) =>
+    askAdmin(endpoint, async (_, meta) => {
+      for await (const { view } of meta.watchCluster({}, { timeoutMs })) if (view !== undefined) return view;
+      throw new CommandFailure('UNAVAILABLE', `${endpoint} sent no view of the cluster.`);
+    }),
+  );
+};
+
+/** The shards that a node has replicas of, each as the nodes that have one. */
+export const shardsOf = ({ stores, shardReplicas, shardReplicaCounts }: ClusterView, nodeId: string): string[][] => {
+  let end = 0;
+  return shardReplicaCounts
+    .map((count) => shardReplicas.slice(end, (end += count)).map((position) => stores[position - 1]?.nodeId ?? ''))
+    .filter((nodeIds) => nodeIds.includes(nodeId));
 };

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Command } from 'commander';
 import type { ClusterView, DecommissionResponse, NodeState } from 'norikv-protocol';
-import { askAdmin } from './admin.js';
+import { askAdmin, askAny, readView, shardsOf } from './admin.js';
 import { CommandFailure } from './failure.js';
 import { formatTable, writeJson, writeOut } from './output.js';
 import { type SessionOptions, sessionOptions, withClient } from './session.js';
@@ -33,34 +33,10 @@ export const decommissionCommand = (): Command =>
       } else await writeOut(removed ? `OK ${nodeId} has left\n` : `OK ${nodeId} stays\n`);
     });
 
-/** Any node can be asked; the first that answers is. */
-const askAny = async <T>({ endpoints }: SessionOptions, ask: (endpoint: string) => Promise<T>): Promise<T> => {
-  let failure: unknown;
-  for (const endpoint of endpoints) {
-    try {
-      return await ask(endpoint);
-    } catch (error) {
-      if (!(error instanceof CommandFailure) || error.code === 'INVALID_ARGUMENT') throw error;
-      failure = error;
-    }
-  }
-  throw failure;
-};
-
 const ask = (session: SessionOptions, nodeId: string, cancel: boolean): Promise<DecommissionResponse> => {
   const { timeoutMs } = session;
   return askAny(session, (endpoint) =>
     askAdmin(endpoint, (admin) => admin.decommission({ nodeId, cancel }, { timeoutMs })),
-  );
-};
-
-const look = (session: SessionOptions): Promise<ClusterView> => {
-  const { timeoutMs } = session;
-  return askAny(session, (endpoint) =>
-    askAdmin(endpoint, async (_, meta) => {
-      for await (const { view } of meta.watchCluster({}, { timeoutMs })) if (view !== undefined) return view;
-      throw new CommandFailure('UNAVAILABLE', `${endpoint} does not say how the cluster is.`);
-    }),
   );
 };
 
@@ -89,7 +65,7 @@ const untilRemoved = async (session: SessionOptions, nodeId: string): Promise<De
     if (state !== told) process.stderr.write(state);
     told = state;
     await sleep(LOOK_INTERVAL_MS);
-    const view = await look(session);
+    const view = await readView(session);
     obstacle = obstacleOf(view, nodeId);
     const node = view.nodes.find((each) => each.nodeId === nodeId);
     if (node?.leaving) {
@@ -99,14 +75,6 @@ const untilRemoved = async (session: SessionOptions, nodeId: string): Promise<De
     else if (view.epoch > leavingEpoch) throw new CommandFailure('CANCELLED', `${nodeId} stays: it was told to.`);
   }
   return answer;
-};
-
-/** The shards that a node has replicas of, each as the nodes that have one. */
-const shardsOf = ({ stores, shardReplicas, shardReplicaCounts }: ClusterView, nodeId: string): string[][] => {
-  let end = 0;
-  return shardReplicaCounts
-    .map((count) => shardReplicas.slice(end, (end += count)).map((position) => stores[position - 1]?.nodeId ?? ''))
-    .filter((nodeIds) => nodeIds.includes(nodeId));
 };
 
 /** Why replicas stay where they are, as the end of a sentence. The cluster decides what moves in domain/placement-plan.ts. */

@@ -1,9 +1,13 @@
 // norikv status: what each named node says of itself, and what is wrong.
-import { Command } from 'commander';
-import type { Problem, StatusResponse } from 'norikv-protocol';
+import { Command, Option } from 'commander';
+import type { StatusResponse } from 'norikv-protocol';
+import { trimmed } from '../config/text.js';
+import { mergeProblems } from '../core/insight/problems.js';
+import type { Problem } from '../ports/health.js';
 import { askAdmin } from './admin.js';
 import { CommandFailure } from './failure.js';
 import { formatTable, writeJson, writeOut } from './output.js';
+import { checkSafeToStop } from './safe-to-stop.js';
 import { type SessionOptions, sessionOptions } from './session.js';
 import { formatBytes, formatDuration } from './units.js';
 
@@ -13,11 +17,24 @@ type NodeAnswer = { readonly endpoint: string } & (
   | { readonly code: string; readonly message: string }
 );
 
+interface StatusFlags {
+  readonly failOnCritical?: true;
+  readonly safeToStop?: string;
+}
+
 export const statusCommand = (): Command =>
   new Command('status')
     .description('show the state of each node of --endpoints; exit 1 if one does not answer or is not ready')
-    .action(async (_flags: object, command: Command) => {
+    .option('--fail-on-critical', 'also exit 1 if a node reports a critical problem')
+    .addOption(
+      new Option(
+        '--safe-to-stop <node-id>',
+        'instead, exit 0 only if every Raft group keeps a caught-up majority without this node',
+      ).conflicts('failOnCritical'),
+    )
+    .action(async (flags: StatusFlags, command: Command) => {
       const session = sessionOptions(command);
+      if (flags.safeToStop !== undefined) return reportSafeToStop(session, trimmed(flags.safeToStop));
       const answers = await askAll(session);
       if (session.output === 'json') await writeJson(answers.map(answerObject));
       else {
@@ -25,11 +42,21 @@ export const statusCommand = (): Command =>
         const state = session.output === 'table' ? formatTable([HEADER, ...answers.map(answerRow)]) : told.join('\n');
         await writeOut(state + problemsText(answers));
       }
+      const critical = flags.failOnCritical ? problemsOf(answers).find(({ isCritical }) => isCritical) : undefined;
+      if (critical !== undefined) throw new CommandFailure(critical.code, critical.message);
       const failed = answers.find((answer) => 'code' in answer || !answer.status.ready);
       if (failed === undefined) return;
       if ('code' in failed) throw new CommandFailure(failed.code, `${failed.endpoint}: ${failed.message}`);
       throw new CommandFailure('UNAVAILABLE', `${failed.endpoint}: the node is not ready.`);
     });
+
+const reportSafeToStop = async (session: SessionOptions, nodeId: string): Promise<void> => {
+  const reasons = await checkSafeToStop(session, nodeId);
+  const safe = reasons.length === 0;
+  if (session.output === 'json') await writeJson({ nodeId, safe, reasons });
+  else if (safe) await writeOut(`OK ${nodeId} is safe to stop\n`);
+  if (!safe) throw new CommandFailure('NOT_SAFE_TO_STOP', `Node ${nodeId} is not safe to stop. ${reasons.join(' ')}`);
+};
 
 const askAll = async (session: SessionOptions): Promise<NodeAnswer[]> => {
   const { endpoints, timeoutMs } = session;
@@ -44,27 +71,24 @@ const askAll = async (session: SessionOptions): Promise<NodeAnswer[]> => {
   return Promise.all(endpoints.map(ask));
 };
 
-/** What is wrong, the worst first. What several nodes say alike stands once, with the earliest time. */
-const problemsText = (answers: readonly NodeAnswer[]): string => {
-  const problems = new Map<string, Problem>();
-  for (const answer of answers) {
-    if (!('status' in answer)) continue;
-    for (const problem of answer.status.problems) {
-      const known = problems.get(problem.message);
-      if (known === undefined || problem.sinceMs < known.sinceMs) problems.set(problem.message, problem);
-    }
-  }
-  const worstFirst = [...problems.values()].sort(
-    (a, b) => Number(b.critical) - Number(a.critical) || Number(a.sinceMs - b.sinceMs),
-  );
-  return worstFirst
-    .map(({ critical, sinceMs, message, advice }) => {
-      const since = new Date(Number(sinceMs));
-      const lasted = formatDuration(Math.max(0, Date.now() - since.getTime()));
-      return `\n${critical ? 'WRONG' : 'WARNING'}, since ${since.toLocaleTimeString('en-GB')} (${lasted}): ${message}\n  ${advice}\n`;
+/** The problems of all nodes, the worst first, each naming its node. */
+const problemsOf = (answers: readonly NodeAnswer[]): Problem[] => {
+  const statuses = answers.flatMap((answer) => ('status' in answer ? [answer.status] : []));
+  const found = statuses.map(({ nodeId, problems }): [string, Problem[]] => [
+    nodeId,
+    problems.map((problem) => ({ ...problem, isCritical: problem.critical, sinceMs: Number(problem.sinceMs) })),
+  ]);
+  return mergeProblems(found);
+};
+
+const problemsText = (answers: readonly NodeAnswer[]): string =>
+  problemsOf(answers)
+    .map(({ isCritical, sinceMs, message, advice }) => {
+      const since = new Date(sinceMs);
+      const lasted = formatDuration(Math.max(0, Date.now() - sinceMs));
+      return `\n${isCritical ? 'WRONG' : 'WARNING'}, since ${since.toLocaleTimeString('en-GB')} (${lasted}): ${message}\n  ${advice}\n`;
     })
     .join('');
-};
 
 const HEADER = ['ENDPOINT', 'NODE', 'STATE', 'VERSION', 'UPTIME', 'SHARDS', 'TABLES', 'LOG'];
 

@@ -38,6 +38,7 @@ export const SAMPLE_FIELDS = [
 /**
  * A node over some seconds. `cpu` is in cores; `stalled` is the share of time in which writes waited for the storage; `getMs` is a median,
  * `getP99Ms` what one in a hundred exceeds; `behindMs` is of the replica that is furthest behind.
+ * `diskBytes` is the used and the free space together, without blocks that the file system reserves.
  */
 export type Sample = Readonly<Record<(typeof SAMPLE_FIELDS)[number], number>>;
 

@@ -27,6 +27,8 @@ export const testConfig = (ports: readonly NodePorts[], index: number, nodeId: s
     drainTimeoutMs: 0,
     // A node that a test has killed keeps its place until it is restarted.
     replaceAfterMs: 86_400_000,
+    // The nodes share one clock, and `advanceTime` must take effect at once.
+    maxClockSkewMs: 0,
     memtableBytes: 16 * MIB,
     blockCacheBytes: 16 * MIB,
     logSegmentBytes: 16 * MIB,

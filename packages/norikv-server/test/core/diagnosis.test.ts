@@ -3,8 +3,10 @@ import { expect, test } from 'vitest';
 import { findingsOf } from '../../src/core/health/checks.js';
 import { Diagnosis } from '../../src/core/health/diagnosis.js';
 import type { Facts, Measures } from '../../src/core/health/facts.js';
+import { replicationHealth } from '../../src/core/health/replication.js';
+import { groupsOf } from '../../src/core/insight/cluster-groups.js';
 
-type NodeState = 'alive' | 'suspect' | 'dead';
+type NodeState = 'alive' | 'suspect' | 'dead' | 'left';
 
 const WELL: Measures = {
   ...{ syncs: 0, syncSeconds: 0, stalls: 0, aheadSeconds: 0, diskBytes: 100e9, diskFreeBytes: 60e9, lateMs: 2 },
@@ -12,14 +14,31 @@ const WELL: Measures = {
   writes: new Float64Array(1024),
 };
 
-const clusterOf = (states: readonly NodeState[], leaderless = 0, copies = 3): Facts['cluster'] => ({
-  nodes: states.map((state, i) => ({ nodeId: `n${i + 1}`, state, version: '', httpAddress: '', leaving: false })),
-  replicationFactor: 3,
-  shardLeaders: Array.from({ length: 1024 }, (_, shard) => (shard < leaderless ? 0 : 1)),
-  replicaCounts: new Array(1024).fill(copies),
-});
+/** 24 groups, each with replicas on three consecutive nodes. As in a real view, every group has an expected leader. */
+const clusterOf = (states: readonly NodeState[], copies = 3): Pick<Facts, 'nodes' | 'replication'> => {
+  const nodes = states.map((state, i) => ({
+    nodeId: `n${i + 1}`,
+    state,
+    version: '',
+    httpAddress: '',
+    leaving: false,
+  }));
+  const each = <T>(make: (group: number) => T) => Array.from({ length: 24 }, (_, group) => make(group));
+  const view = {
+    ...{ clusterId: new Uint8Array(16), epoch: 1, revision: 1, shardCount: 24, replicationFactor: 3, nodes },
+    stores: nodes.map(({ nodeId }) => ({ nodeId, store: 0, address: '' })),
+    shardLeaders: each(() => 1),
+    shardTerms: each(() => 0),
+    replicaCounts: each(() => copies),
+    replicas: each((group) => [0, 1, 2].slice(0, copies).map((i) => ((group + i) % nodes.length) + 1)).flat(),
+  };
+  return { nodes, replication: replicationHealth(view, groupsOf(view, Uint16Array.from(each((group) => group + 1)))) };
+};
 const THREE = clusterOf(['alive', 'alive', 'alive']);
-const IDLE: Facts = { atMs: 0, cluster: THREE, refusals: [], measures: WELL };
+const IDLE: Facts = {
+  ...{ atMs: 0, monotonicMs: 0, ...THREE, replaceAfterMs: 60_000 },
+  ...{ lags: [], clock: { state: 'agreed' }, refusals: [], measures: WELL },
+};
 
 /** Looks once a second, for as long as `facts` gives something. */
 const diagnose = (
@@ -30,9 +49,9 @@ const diagnose = (
   for (let second = 0; second < seconds; second++) {
     const { measures, ...others } = facts(second);
     diagnosis.look({
+      ...IDLE,
       atMs: second * 1000,
-      cluster: THREE,
-      refusals: [],
+      monotonicMs: second * 1000,
       ...others,
       measures: { ...WELL, ...measures },
     });
@@ -62,7 +81,7 @@ test('a node without load finds nothing, however long it looks', () => {
 });
 
 test('a node that is away is named from the moment on in which it went, and no more once it is back', () => {
-  const gone = (s: number) => ({ cluster: s < 10 ? THREE : clusterOf(['alive', 'alive', 'dead']) });
+  const gone = (s: number) => (s < 10 ? THREE : clusterOf(['alive', 'alive', 'dead']));
   expect(diagnose(30, gone)).toMatchObject([
     {
       code: 'NODE_AWAY',
@@ -71,19 +90,20 @@ test('a node that is away is named from the moment on in which it went, and no m
       message: expect.stringContaining('n3'),
       advice: expect.stringContaining('start it again'),
     },
+    { code: 'FEW_COPIES', isCritical: false },
   ]);
-  expect(codesOf(60, (s) => ({ cluster: s === 10 ? clusterOf(['alive', 'dead', 'alive']) : THREE }))).toEqual([]);
+  expect(codesOf(60, (s) => (s === 10 ? clusterOf(['alive', 'dead', 'alive']) : THREE))).toEqual([]);
 });
 
 test('a node that comes and goes is told as that', () => {
-  const flapping = (s: number) => ({ cluster: s % 20 < 10 ? THREE : clusterOf(['alive', 'suspect', 'alive']) });
+  const flapping = (s: number) => ({ nodes: (s % 20 < 10 ? THREE : clusterOf(['alive', 'suspect', 'alive'])).nodes });
   expect(diagnose(80, flapping)).toMatchObject([{ code: 'NODE_FLAPS', message: expect.stringMatching(/n2 .*times/) }]);
 });
 
 test('shards without a majority come before everything else', () => {
-  const lost = { cluster: clusterOf(['alive', 'dead', 'dead'], 300), measures: { lateMs: 500 } };
+  const lost = { ...clusterOf(['alive', 'dead', 'dead']), measures: { lateMs: 500 } };
   expect(codesOf(20, () => lost)).toEqual(['NODE_AWAY', 'NODE_AWAY', 'NO_LEADER', 'PROCESS_BUSY']);
-  expect(codesOf(20, () => ({ cluster: clusterOf(['alive', 'alive', 'alive'], 0, 2) }))).toEqual(['FEW_COPIES']);
+  expect(codesOf(20, () => clusterOf(['alive', 'alive', 'alive'], 2))).toEqual(['FEW_COPIES']);
 });
 
 test('disks that are full, nearly full or slow are told apart', () => {
@@ -116,4 +136,38 @@ test('clocks apart, a shard that gets most writes, and a program that repeats wh
   expect(diagnose(20, retries)).toMatchObject([
     { code: 'REQUESTS_FAIL', message: expect.stringContaining('VERSION_MISMATCH, 90 %') },
   ]);
+});
+
+test('two dead nodes of six make only the groups that they share unavailable', () => {
+  const problems = diagnose(20, () => clusterOf(['alive', 'dead', 'dead', 'alive', 'alive', 'alive']));
+  expect(problems.slice(2)).toMatchObject([
+    { code: 'NO_LEADER', isCritical: true, message: expect.stringContaining('8 Raft groups have no majority') },
+    { code: 'FEW_COPIES', message: expect.stringContaining('8 Raft groups are under-replicated') },
+  ]);
+});
+
+test('a node that was stopped is a warning, and critical after replace-after-s', () => {
+  const stopped = () => clusterOf(['alive', 'alive', 'left']);
+  expect(diagnose(20, stopped)[0]).toMatchObject({ code: 'NODE_AWAY', isCritical: false });
+  expect(diagnose(70, stopped)[0]).toMatchObject({ code: 'NODE_AWAY', isCritical: true });
+});
+
+test('a lagging node is reported with its debt and trend, unless it is down', () => {
+  const lagging = (mebibytes: number, isAbandoned = false) => ({
+    lags: [{ nodeId: 'n3', bytes: mebibytes * 2 ** 20, isPaced: !isAbandoned, isAbandoned, isStalled: false }],
+  });
+  expect(codesOf(20, () => lagging(4))).toEqual([]);
+  expect(diagnose(20, (s) => lagging(119 - s))).toMatchObject([
+    { code: 'REPLICA_BEHIND', isCritical: false, message: expect.stringMatching(/n3 is 100 MiB .* is catching up/) },
+  ]);
+  expect(diagnose(20, (s) => lagging(100 + s, true))).toMatchObject([
+    { code: 'REPLICA_BEHIND', isCritical: true, message: expect.stringContaining('is not catching up') },
+  ]);
+  const down = clusterOf(['alive', 'alive', 'dead']);
+  expect(codesOf(20, () => ({ ...lagging(100), ...down }))).not.toContain('REPLICA_BEHIND');
+});
+
+test('problems are still found after the wall clock was set back', () => {
+  const setBack = (s: number) => (s < 5 ? { atMs: 1e9 + s * 1000 } : { measures: { lateMs: 500 } });
+  expect(diagnose(20, setBack)).toMatchObject([{ code: 'PROCESS_BUSY', sinceMs: 5000 }]);
 });

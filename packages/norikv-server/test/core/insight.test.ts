@@ -186,7 +186,8 @@ const pair = (aheadMs = 0) => {
         lateMs: 0,
       };
       const facts: Facts = {
-        ...{ atMs, cluster: { ...view, shardLeaders: [1, 1, 2, 2], replicaCounts: [2, 2, 2, 2] }, refusals: [] },
+        ...{ atMs, monotonicMs: clock.monotonic(), nodes: view.nodes, replaceAfterMs: 60_000, refusals: [] },
+        ...{ replication: { wanted: 2, unavailable: [], underReplicated: [] }, lags: [], clock: { state: 'agreed' } },
         measures: { ...measures, answers: new Map(), writes: new Float64Array(4) },
       };
       for (const { insight } of nodes) insight.look(facts, countsAt(atMs));

@@ -1,5 +1,6 @@
 // What can be wrong with a node or its cluster: how it is noticed, what is said of it, and what helps. Each check compares the facts of now with those
 // of some seconds ago.
+import { describeSkew } from '../time/clock-reporter.js';
 import { type Facts, isFailure, type Measures } from './facts.js';
 
 export type ProblemCode =
@@ -7,6 +8,7 @@ export type ProblemCode =
   | 'NODE_FLAPS'
   | 'NO_LEADER'
   | 'FEW_COPIES'
+  | 'REPLICA_BEHIND'
   | 'WRITES_REFUSED'
   | 'DISK_FILLS'
   | 'DISK_SLOW'
@@ -23,6 +25,8 @@ export interface Finding {
   readonly subject: string;
   /** Something does not work. Else it may soon, or is slow. */
   readonly isCritical: boolean;
+  /** It becomes critical once it has lasted this long. */
+  readonly criticalAfterMs?: number;
   /** What is wrong, as a sentence. */
   readonly message: string;
   /** What to do about it, likewise. */
@@ -32,7 +36,12 @@ export interface Finding {
 type Check = (now: Facts, before: Facts) => readonly Finding[];
 
 const SYNC_SLOW_MS = 20;
-const AHEAD_SECONDS = 1;
+/** Groups are routinely ahead by the difference between two leaders' clocks. */
+const AHEAD_SECONDS = 5;
+/** A node that gossip has only suspected for so long, or never heard of, is as good as dead. */
+const SUSPECT_CRITICAL_MS = 30_000;
+/** Less than this is ordinary replication delay under load. */
+const BEHIND_BYTES = 16 * 2 ** 20;
 const LATE_MS = 100;
 const FREE_SHARE_MIN = 0.1;
 /** Of a single shard, once there are so many writes a second. */
@@ -44,47 +53,70 @@ const FAILURES_SHARE = 0.2;
 
 const NONE: readonly Finding[] = [];
 const count = (number: number, one: string, many = `${one}s`): string => `${number} ${number === 1 ? one : many}`;
+const size = (bytes: number): string =>
+  bytes >= 2 ** 30 ? `${(bytes / 2 ** 30).toFixed(1)} GiB` : `${Math.round(bytes / 2 ** 20)} MiB`;
 
-const nodesAway: Check = ({ cluster }) =>
-  cluster.nodes
-    .filter(({ state }) => state === 'dead' || state === 'suspect')
+const nodesAway: Check = ({ nodes, replaceAfterMs }) =>
+  nodes
+    .filter(({ state }) => state !== 'alive')
     .map(({ nodeId, state }) => ({
       code: 'NODE_AWAY',
       subject: nodeId,
       isCritical: state === 'dead',
-      message: `Node ${nodeId} does not answer.`,
-      advice: 'See whether its process and its machine run, and start it again.',
+      criticalAfterMs: state === 'left' ? replaceAfterMs : SUSPECT_CRITICAL_MS,
+      message:
+        state === 'left' ? `Node ${nodeId} was stopped and has not returned.` : `Node ${nodeId} does not answer.`,
+      advice: 'Check its process and its machine, and start it again. If it is lost, decommission it.',
     }));
 
-const noLeader: Check = ({ cluster }) => {
-  const shards = cluster.shardLeaders.filter((leader) => leader === 0).length;
-  if (shards === 0) return NONE;
+const noLeader: Check = ({ replication: { unavailable } }) => {
+  if (unavailable.length === 0) return NONE;
+  const shards = unavailable.reduce((sum, group) => sum + group.shards, 0);
   return [
     {
       code: 'NO_LEADER',
       subject: '',
       isCritical: true,
-      message: `${count(shards, 'shard')} of ${cluster.shardLeaders.length} cannot be read or written: no majority of the copies is there.`,
-      advice: 'Start the nodes that are away.',
+      message: `${count(unavailable.length, 'Raft group has', 'Raft groups have')} no majority of live replicas. The keys of ${count(shards, 'shard')} cannot be read or written.`,
+      advice: 'Start the nodes that are down.',
     },
   ];
 };
 
-const fewCopies: Check = ({ cluster }) => {
-  const wanted = Math.min(cluster.replicationFactor, cluster.nodes.filter(({ leaving }) => !leaving).length);
-  const shards = cluster.replicaCounts.filter((copies) => copies > 0 && copies < wanted).length;
-  if (shards === 0) return NONE;
+const fewCopies: Check = ({ nodes, replication: { underReplicated, wanted } }) => {
+  if (underReplicated.length === 0) return NONE;
   return [
     {
       code: 'FEW_COPIES',
       subject: '',
       isCritical: false,
-      message: `${count(shards, 'shard')} ${shards === 1 ? 'has' : 'have'} fewer than ${wanted} copies.`,
-      advice:
-        'They are being made: wait. If it takes long, look at the disk and the network of the nodes that came last.',
+      message: `${count(underReplicated.length, 'Raft group is', 'Raft groups are')} under-replicated, with fewer than ${wanted} live replicas.`,
+      advice: nodes.every(({ state }) => state === 'alive')
+        ? 'Replicas are being added. If that takes long, check the disk and the network of the newest nodes.'
+        : 'Start or replace the nodes that are down, and do not stop another node meanwhile.',
     },
   ];
 };
+
+const replicasBehind: Check = (now, before) =>
+  now.lags
+    .filter(({ bytes, isAbandoned }) => bytes >= BEHIND_BYTES || isAbandoned)
+    // A node that is down is reported as that.
+    .filter((lag) => now.nodes.some(({ nodeId, state }) => nodeId === lag.nodeId && state === 'alive'))
+    .map(({ nodeId, bytes, isPaced, isAbandoned, isStalled }) => {
+      const earlier = before.lags.find((lag) => lag.nodeId === nodeId)?.bytes ?? 0;
+      const trend = bytes < earlier ? 'and is catching up' : 'and is not catching up';
+      return {
+        code: 'REPLICA_BEHIND',
+        subject: nodeId,
+        isCritical: isAbandoned || isStalled,
+        message: `Node ${nodeId} is ${size(bytes)} behind in the groups that this node leads, ${trend}.${isPaced ? ' Writes are being slowed down for it.' : ''}`,
+        advice:
+          isAbandoned || isStalled
+            ? `Node ${nodeId} cannot keep up. Check its disk, network and CPU, or replace it.`
+            : `Do not stop another node until node ${nodeId} has caught up.`,
+      };
+    });
 
 const writesRefused: Check = ({ refusals }) =>
   refusals.map((reason) => ({
@@ -99,16 +131,12 @@ const diskFills: Check = ({ refusals, measures: { diskBytes, diskFreeBytes } }) 
   // It is told already.
   if (refusals.some((reason) => /disk.* full/.test(reason))) return NONE;
   if (diskBytes === 0 || diskFreeBytes >= FREE_SHARE_MIN * diskBytes) return NONE;
-  const free =
-    diskFreeBytes >= 2 ** 30
-      ? `${(diskFreeBytes / 2 ** 30).toFixed(1)} GiB`
-      : `${Math.round(diskFreeBytes / 2 ** 20)} MiB`;
   return [
     {
       code: 'DISK_FILLS',
       subject: '',
       isCritical: false,
-      message: `The disk of this node is nearly full: ${free} are free, ${Math.round((100 * diskFreeBytes) / diskBytes)} %.`,
+      message: `The disk of this node is nearly full: ${Math.ceil(100 * (1 - diskFreeBytes / diskBytes))} % used, ${size(diskFreeBytes)} free.`,
       advice: 'Free some space, or add a node. Once the disk is full, writes are refused.',
     },
   ];
@@ -155,21 +183,38 @@ const processBusy: Check = ({ measures: { lateMs } }) => {
   ];
 };
 
-const clocksApart: Check = ({ measures: { aheadSeconds } }) => {
-  if (aheadSeconds < AHEAD_SECONDS) return NONE;
+const clockSkewed: Check = ({ clock }) => {
+  if (clock.state !== 'skewed' && clock.state !== 'disputed') return NONE;
+  const skew = `The clock of this node is ${describeSkew(clock.aheadMs)}`;
   return [
     {
       code: 'CLOCKS_APART',
       subject: '',
+      isCritical: clock.state === 'disputed',
+      message:
+        clock.state === 'disputed'
+          ? `${skew} that of node ${clock.nodeId}, and no majority agrees on the time. Writes with a TTL may be refused.`
+          : `${skew} the majority's. The node does not lead Raft groups until the clock is corrected.`,
+      advice: 'Synchronize the clock with NTP.',
+    },
+  ];
+};
+
+const groupsAhead: Check = ({ measures: { aheadSeconds } }) => {
+  if (aheadSeconds < AHEAD_SECONDS) return NONE;
+  return [
+    {
+      code: 'CLOCKS_APART',
+      subject: 'groups',
       isCritical: false,
-      message: `The clock of this node is ${Math.round(aheadSeconds)} s behind that of another one, or was set back. Keys with a time to live stay too long.`,
-      advice: 'Set the clocks of all machines by a time server.',
+      message: `The time of a Raft group on this node is ${describeSkew(aheadSeconds * 1000)} the clock, which was set back or was ahead earlier. Keys with a TTL can expire late.`,
+      advice: 'Keep the clocks of all nodes synchronized with NTP.',
     },
   ];
 };
 
 const hotShard: Check = (now, before) => {
-  const seconds = (now.atMs - before.atMs) / 1000;
+  const seconds = (now.monotonicMs - before.monotonicMs) / 1000;
   let all = 0;
   let most = 0;
   let hottest = 0;
@@ -194,7 +239,7 @@ const hotShard: Check = (now, before) => {
 };
 
 const requestsFail: Check = (now, before) => {
-  const seconds = (now.atMs - before.atMs) / 1000;
+  const seconds = (now.monotonicMs - before.monotonicMs) / 1000;
   const since = ({ answers }: Measures, status: string): number => answers.get(status) ?? 0;
   const rates = [...now.measures.answers].map(([status, answers]) => {
     return { status, perSecond: (answers - since(before.measures, status)) / seconds };
@@ -218,8 +263,8 @@ const requestsFail: Check = (now, before) => {
 };
 
 const CHECKS: readonly Check[] = [
-  ...[nodesAway, noLeader, writesRefused, fewCopies, diskFills, diskSlow, writesStall],
-  ...[processBusy, clocksApart, hotShard, requestsFail],
+  ...[nodesAway, noLeader, writesRefused, fewCopies, replicasBehind, diskFills, diskSlow, writesStall],
+  ...[processBusy, clockSkewed, groupsAhead, hotShard, requestsFail],
 ];
 
 /** Everything that is wrong now. */

@@ -16,6 +16,10 @@ const MEMORY_MS = 15_000;
 const FLAPS = 3;
 const FLAPS_MS = 10 * 60_000;
 
+/** A change of the wall clock by more than this, against the monotonic clock, is a jump. */
+const JUMP_MS = 1000;
+
+/** Times are monotonic. */
 interface Seen {
   finding: Finding;
   readonly sinceMs: number;
@@ -29,14 +33,17 @@ export class Diagnosis {
   /** When nodes went, by name. */
   readonly #departures = new Map<string, number[]>();
   #away: ReadonlySet<string> = new Set();
+  /** Turns monotonic times into wall times. It follows only jumps, so that `sinceMs` identifies a problem. */
+  #wallOffsetMs = 0;
 
   /** Takes note of the facts of now. */
   look(facts: Facts): void {
-    const { atMs } = facts;
+    const atMs = facts.monotonicMs;
+    if (Math.abs(facts.atMs - atMs - this.#wallOffsetMs) > JUMP_MS) this.#wallOffsetMs = facts.atMs - atMs;
     const last = this.#facts.at(-1);
-    if (last !== undefined && atMs - last.atMs < LOOK_MS / 2) return;
+    if (last !== undefined && atMs - last.monotonicMs < LOOK_MS / 2) return;
     this.#facts.push(facts);
-    while (this.#facts.length > 2 && atMs - this.#facts[1]!.atMs >= WINDOW_MS) this.#facts.shift();
+    while (this.#facts.length > 2 && atMs - this.#facts[1]!.monotonicMs >= WINDOW_MS) this.#facts.shift();
     const findings = [...findingsOf(facts, this.#facts[0]!), ...this.#flapping(facts)];
     for (const finding of findings) {
       const id = `${finding.code} ${finding.subject}`;
@@ -50,9 +57,9 @@ export class Diagnosis {
     for (const [id, { lastMs }] of this.#seen) if (atMs - lastMs > MEMORY_MS) this.#seen.delete(id);
   }
 
-  #flapping({ atMs, cluster }: Facts): Finding[] {
+  #flapping({ monotonicMs: atMs, nodes }: Facts): Finding[] {
     const away = new Set(
-      cluster.nodes.flatMap(({ nodeId, state }) => (state === 'dead' || state === 'suspect' ? [nodeId] : [])),
+      nodes.flatMap(({ nodeId, state }) => (state === 'dead' || state === 'suspect' ? [nodeId] : [])),
     );
     for (const nodeId of away) {
       if (this.#away.has(nodeId)) continue;
@@ -75,8 +82,14 @@ export class Diagnosis {
     const flapping = new Set(told.flatMap(({ finding }) => (finding.code === 'NODE_FLAPS' ? [finding.subject] : [])));
     return told
       .filter(({ finding: { code, subject } }) => !(code === 'NODE_AWAY' && flapping.has(subject)))
-      .sort((a, b) => Number(b.finding.isCritical) - Number(a.finding.isCritical) || a.sinceMs - b.sinceMs)
-      .map(({ finding: { subject: _, ...finding }, sinceMs }) => ({ ...finding, sinceMs }));
+      .map(({ finding: { code, isCritical, criticalAfterMs, message, advice }, sinceMs, lastMs }) => ({
+        code,
+        isCritical: isCritical || lastMs - sinceMs >= (criticalAfterMs ?? Number.POSITIVE_INFINITY),
+        message,
+        advice,
+        sinceMs: Math.round(sinceMs + this.#wallOffsetMs),
+      }))
+      .sort((a, b) => Number(b.isCritical) - Number(a.isCritical) || a.sinceMs - b.sinceMs);
   }
 }
 

@@ -1,5 +1,8 @@
 // What a node knows of itself and its cluster at one moment, as far as it shows whether something is wrong.
 import type { ClusterSnapshot } from '../../ports/kv.js';
+import type { PeerLag } from '../../ports/replicated-log.js';
+import type { ClockStatus } from '../time/cluster-clock.js';
+import type { ReplicationHealth } from './replication.js';
 
 /** Outcomes that are no failures. */
 const GOOD: ReadonlySet<string> = new Set(['OK', 'NOT_FOUND', 'NOT_LEADER']);
@@ -14,8 +17,9 @@ export interface Measures {
   readonly syncSeconds: number;
   /** Times writes had to wait for tables to be merged. */
   readonly stalls: number;
-  /** By how much shards are ahead of this node's clock. */
+  /** How far the time of the most advanced group is ahead of the cluster's time. */
   readonly aheadSeconds: number;
+  /** Used and free space together, as `df` counts them for its percentage. */
   readonly diskBytes: number;
   readonly diskFreeBytes: number;
   /** Operations answered, by outcome. */
@@ -26,10 +30,18 @@ export interface Measures {
   readonly lateMs: number;
 }
 
-/** Everything that is looked at. */
+/** One sample of everything that the health checks read. */
 export interface Facts {
+  /** Milliseconds since the epoch. It can jump; durations are measured with `monotonicMs`. */
   readonly atMs: number;
-  readonly cluster: Pick<ClusterSnapshot, 'nodes' | 'replicationFactor' | 'shardLeaders' | 'replicaCounts'>;
+  readonly monotonicMs: number;
+  readonly nodes: ClusterSnapshot['nodes'];
+  /** How long a node may be down before its replicas are replaced. */
+  readonly replaceAfterMs: number;
+  readonly replication: ReplicationHealth;
+  /** Of the peers in the groups that this node leads. */
+  readonly lags: readonly PeerLag[];
+  readonly clock: ClockStatus;
   /** Why the node refuses writes. */
   readonly refusals: readonly string[];
   readonly measures: Measures;

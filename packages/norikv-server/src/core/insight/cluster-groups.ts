@@ -2,9 +2,13 @@
 import type { ClusterGroup } from '../../ports/insight.js';
 import type { ClusterSnapshot } from '../../ports/kv.js';
 
+/** @param replicas positions in `nodes` */
+export const liveReplicas = (nodes: readonly { readonly state: string }[], replicas: readonly number[]): number =>
+  replicas.filter((position) => nodes[position]?.state === 'alive').length;
+
 /** @param groupOfShard which shards are replicated together */
 export const groupsOf = (
-  { nodes, stores, shardLeaders, shardTerms, replicaCounts, replicas }: ClusterSnapshot,
+  { nodes, stores, shardLeaders, shardTerms, replicaCounts, replicas, replicationFactor }: ClusterSnapshot,
   groupOfShard: Readonly<Uint16Array>,
 ): ClusterGroup[] => {
   const positions = new Map(nodes.map(({ nodeId }, position) => [nodeId, position]));
@@ -17,13 +21,14 @@ export const groupsOf = (
     const group = groups.get(id);
     if (group !== undefined) group.shards++;
     else {
-      groups.set(id, {
-        shards: 1,
-        firstShard: shard,
-        leader: nodeOf(shardLeaders[shard]!),
-        term: shardTerms[shard] ?? 0,
-        replicas: replicas.slice(at, at + count).map(nodeOf),
-      });
+      const own = replicas.slice(at, at + count).map(nodeOf);
+      const term = shardTerms[shard] ?? 0;
+      const live = liveReplicas(nodes, own);
+      // During a move the list includes a learner. Half of it can then be a quorum, which a known leader shows.
+      const hasQuorum = 2 * live > count || (2 * live === count && count > replicationFactor && term > 0);
+      // The view names an expected leader even for a group that cannot elect one.
+      const leader = hasQuorum ? nodeOf(shardLeaders[shard]!) : -1;
+      groups.set(id, { shards: 1, firstShard: shard, leader, term, replicas: own });
     }
     at += count;
   }

@@ -22,7 +22,7 @@ const KEPT_MS = 3_600_000;
 
 /** What it needs of its node. */
 export interface WatchedNode {
-  readonly clock: Clock;
+  readonly clock: Pick<Clock, 'now' | 'monotonic'>;
   readonly nodeId: string;
   /** What this node tells of itself that is newer than this time on its clock. */
   readonly report: (sinceMs: number) => NodeReport;
@@ -103,13 +103,14 @@ export class ClusterWatcher implements ClusterWatch {
       epoch: cluster.epoch,
       replicationFactor: cluster.replicationFactor,
       nodes,
-      groups: this.#groupsOf(cluster),
+      groups: this.groupsOf(cluster),
       problems: mergeProblems(new Map(nodes.map((node) => [node.nodeId, node.report?.problems ?? []]))),
     };
     return { next: this.#position, report };
   }
 
-  #groupsOf(cluster: ClusterSnapshot): readonly ClusterGroup[] {
+  /** The groups of a view, computed once for each revision. */
+  groupsOf(cluster: ClusterSnapshot): readonly ClusterGroup[] {
     if (this.#groups?.revision !== cluster.revision) {
       this.#groups = { revision: cluster.revision, groups: groupsOf(cluster, this.#node.groupOfShard()) };
     }

@@ -35,8 +35,12 @@ export class NodeInsight {
     this.#chronicle.follow(this.#diagnosis.problems, facts.atMs);
     this.#recorder.look(counts);
     const last = this.#last;
-    if (last !== undefined && facts.atMs > last.atMs) {
-      this.#hotShards = hottest(facts.measures.writes, last.measures.writes, (facts.atMs - last.atMs) / 1000);
+    if (last !== undefined && facts.monotonicMs > last.monotonicMs) {
+      this.#hotShards = hottest(
+        facts.measures.writes,
+        last.measures.writes,
+        (facts.monotonicMs - last.monotonicMs) / 1000,
+      );
     }
     this.#last = facts;
   }

@@ -6,7 +6,7 @@ export const named = (message: string, nodeId: string): string =>
   message.replaceAll('This node', `Node ${nodeId}`).replaceAll('this node', `node ${nodeId}`);
 
 /** The worst first, then what has lasted for longest. @param found by node */
-export const mergeProblems = (found: ReadonlyMap<string, readonly Problem[]>): Problem[] => {
+export const mergeProblems = (found: Iterable<readonly [string, readonly Problem[]]>): Problem[] => {
   const merged = new Map<string, Problem>();
   for (const [nodeId, problems] of found) {
     for (const problem of problems) {

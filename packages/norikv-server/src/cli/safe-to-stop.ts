@@ -1,0 +1,59 @@
+// Decides whether every Raft group keeps a caught-up majority without one node.
+import type { ClusterView, StatusResponse } from 'norikv-protocol';
+import { named } from '../core/insight/problems.js';
+import { askAdmin, readView, shardsOf } from './admin.js';
+import { CommandFailure, usageFailure } from './failure.js';
+import type { SessionOptions } from './session.js';
+
+/** Of each member; undefined if it did not respond. */
+export type MemberStatuses = ReadonlyMap<string, Pick<StatusResponse, 'ready' | 'problems'> | undefined>;
+
+/** Why stopping the node would make data unavailable, as sentences. Empty: it is safe to stop. */
+export const obstaclesToStop = (view: ClusterView, statuses: MemberStatuses, nodeId: string): string[] => {
+  const isReady = (id: string): boolean => statuses.get(id)?.ready === true;
+  const atRisk = shardsOf(view, nodeId).filter(
+    (replicas) => 2 * replicas.filter((id) => id !== nodeId && isReady(id)).length <= replicas.length,
+  );
+  const obstacles: string[] = [];
+  if (atRisk.length > 0) {
+    obstacles.push(`${atRisk.length} of ${view.shardCount} shards would have no majority of ready replicas.`);
+    for (const id of new Set(atRisk.flat().sort())) {
+      if (id === nodeId || isReady(id)) continue;
+      obstacles.push(`Node ${id} ${statuses.get(id) === undefined ? 'does not respond' : 'is not ready'}.`);
+    }
+    return obstacles;
+  }
+  // No group depends on a node that is not ready. It may itself be the one that leaders report as behind.
+  if (!isReady(nodeId)) return obstacles;
+  const others = view.nodes.map((node) => node.nodeId).filter((id) => !isReady(id));
+  // The view does not name the voters of the meta group, of which there are at most five.
+  if (others.length >= 2) obstacles.push(`The meta group could lose its majority: ${others.join(', ')} are not ready.`);
+  for (const [id, status] of statuses) {
+    for (const { code, message } of status?.problems ?? []) {
+      if (code === 'REPLICA_BEHIND') obstacles.push(named(message, id));
+    }
+  }
+  return obstacles;
+};
+
+/** Asks every member, at the address that the cluster advertises for it. @throws CommandFailure */
+export const checkSafeToStop = async (session: SessionOptions, nodeId: string): Promise<string[]> => {
+  const view = await readView(session);
+  const ids = view.nodes.map((node) => node.nodeId);
+  if (!ids.includes(nodeId)) {
+    throw usageFailure(`--safe-to-stop: the cluster has no node ${JSON.stringify(nodeId)}. Nodes: ${ids.join(', ')}.`);
+  }
+  const { timeoutMs } = session;
+  const statuses = new Map<string, StatusResponse | undefined>();
+  const ask = async (endpoint: string): Promise<void> => {
+    try {
+      const status = await askAdmin(endpoint, (admin) => admin.status({}, { timeoutMs }));
+      // Another process may have taken over a member's address.
+      if (Buffer.compare(status.clusterId, view.clusterId) === 0) statuses.set(status.nodeId, status);
+    } catch (error) {
+      if (!(error instanceof CommandFailure)) throw error;
+    }
+  };
+  await Promise.all([...new Set([...session.endpoints, ...view.stores.map(({ address }) => address)])].map(ask));
+  return obstaclesToStop(view, statuses, nodeId);
+};

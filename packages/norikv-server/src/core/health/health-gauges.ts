@@ -1,0 +1,18 @@
+import type { Meter } from 'nori-observe';
+import type { Facts } from './facts.js';
+
+/** Returns a function that exports the cluster's health, as this node sees it, as metrics. */
+export const healthGauges = (meter: Meter): ((facts: Facts) => void) => {
+  const gauge = (name: string, help: string) => meter.gauge(name, undefined, { help });
+  const down = gauge('cluster_nodes_down', 'Members that are stopped, dead or unreachable.');
+  const unavailable = gauge('cluster_groups_unavailable', 'Raft groups without a majority of live replicas.');
+  const underReplicated = gauge(
+    'cluster_groups_under_replicated',
+    'Available Raft groups with fewer live replicas than the replication factor.',
+  );
+  return ({ nodes, replication }) => {
+    down.set(nodes.filter(({ state }) => state !== 'alive').length);
+    unavailable.set(replication.unavailable.length);
+    underReplicated.set(replication.underReplicated.length);
+  };
+};

@@ -1,0 +1,38 @@
+import { create } from '@bufbuild/protobuf';
+import { ClusterViewSchema, ProblemSchema } from 'norikv-protocol';
+import { expect, test } from 'vitest';
+import { obstaclesToStop } from '../../src/cli/safe-to-stop.js';
+
+const IDS = ['n1', 'n2', 'n3', 'n4', 'n5'];
+/** One shard on n1, n2 and n3, and one on n3, n4 and n5. */
+const VIEW = create(ClusterViewSchema, {
+  shardCount: 2,
+  nodes: IDS.map((nodeId) => ({ nodeId })),
+  stores: IDS.map((nodeId) => ({ nodeId })),
+  shardReplicaCounts: [3, 3],
+  shardReplicas: [1, 2, 3, 3, 4, 5],
+});
+const READY = { ready: true, problems: [] };
+const safeNodes = (others: object): string[] => {
+  const statuses = new Map(Object.entries({ ...Object.fromEntries(IDS.map((id) => [id, READY])), ...others }));
+  return IDS.filter((id) => obstaclesToStop(VIEW, statuses, id).length === 0);
+};
+
+test('any node of a healthy cluster is safe to stop', () => {
+  expect(safeNodes({})).toEqual(IDS);
+});
+
+test('a node that is down or not ready blocks only those that share a group with it', () => {
+  expect(safeNodes({ n1: undefined })).toEqual(['n1', 'n4', 'n5']);
+  expect(safeNodes({ n5: { ready: false, problems: [] } })).toEqual(['n1', 'n2', 'n5']);
+});
+
+test('no third node is safe to stop, even if it shares no group with the two that are down', () => {
+  expect(safeNodes({ n1: undefined, n2: undefined })).toEqual([]);
+});
+
+test('a lagging replica blocks every node but the one that is not ready', () => {
+  const leader = { ready: true, problems: [create(ProblemSchema, { code: 'REPLICA_BEHIND', message: 'Behind.' })] };
+  expect(safeNodes({ n2: leader })).toEqual([]);
+  expect(safeNodes({ n2: leader, n1: { ready: false, problems: [] } })).toEqual(['n1']);
+});

@@ -11,7 +11,7 @@ from norikv._core import check_batch
 from norikv._endpoints import parse_endpoints
 from norikv._errors import error
 from norikv._messages import OperationFrame, ResultFrame
-from norikv._operations import Frames, Operation, Writer, settle, take
+from norikv._operations import Frames, Operation, Writer, settle, take, timed_out
 from norikv._rows import Delete, Get, Put
 
 
@@ -75,7 +75,7 @@ class FramesTest(unittest.TestCase):
         queue = deque(get(str(number)) for number in range(600))
         queue[1].over = True
         queue.append(Operation((Put("large", b"x" * 200_000),), 10, 1))
-        self.assertEqual([len(take(queue)) for _ in range(4)], [512, 87, 1, 0])
+        self.assertEqual([len(take(queue, "a:1")) for _ in range(4)], [512, 87, 1, 0])
 
     def test_answers_find_their_operations_in_any_order(self) -> None:
         writer = Writer()
@@ -130,6 +130,23 @@ class RepetitionTest(unittest.TestCase):
         self.assertIsNone(settle(operation, error("QUORUM_UNAVAILABLE", "")))
         self.frames.lose("gone")
         self.assertIsNotNone(settle(operation, error("QUORUM_UNAVAILABLE", "")))
+
+    def test_a_write_is_either_taken_or_withdrawn_at_its_deadline(self) -> None:
+        taken, queued = (Operation((Put("a", "1"),), 10, sequence) for sequence in (1, 2))
+        take(deque([taken]), "a:1")
+        for operation in (taken, queued):
+            settle(operation, timed_out(operation, ""))
+        self.assertEqual([taken.outcome.code, queued.outcome.code], ["OUTCOME_UNKNOWN", "DEADLINE_EXCEEDED"])
+        self.assertEqual(take(deque([queued]), "a:1"), [])
+
+    def test_a_connection_does_not_change_the_outcome_of_a_batch_that_timed_out(self) -> None:
+        batch = Operation((Put("a", "1"),), 10, 1, atomic=True)
+        taken = take(deque([batch]), "a:1")
+        settle(batch, timed_out(batch, ""))
+        frames = Frames(Writer(), "a:1")
+        frames.encode(taken)
+        frames.decode(ResultFrame(ids=[1], statuses=b"\0", term=1, indexes=[1]).SerializeToString())
+        self.assertIsInstance(batch.outcome, norikv.OutcomeUnknownError)
 
     def test_only_what_may_pass_is_repeated(self) -> None:
         repeated = ("UNAVAILABLE", "NOT_LEADER", "COMMIT_TIMEOUT")

@@ -25,7 +25,7 @@ from ._core import (
 )
 from ._endpoints import Endpoints
 from ._errors import NoriError, error
-from ._operations import Frames, Operation, settle, take, timed_out
+from ._operations import Frames, Operation, abandon, settle, take, timed_out
 from ._rows import Delete, Get, Page, Put, scan_request
 from ._types import Bytes, Consistency, Deletion, Entry, Seconds, Version, Written
 
@@ -141,13 +141,14 @@ class AsyncClient(Core):
                 yield entry
 
     async def close(self) -> None:
-        """Ends all connections. Operations that are not done fail with ``CLIENT_CLOSED``: await them before."""
+        """Ends all connections. Pending operations fail with ``CLIENT_CLOSED``, sent writes with ``OUTCOME_UNKNOWN``."""
         if self._closed:
             return
         self._closed = True
         if self._sweeper is not None:
             self._sweeper.cancel()
         for operation in self._pending():
+            abandon(operation)
             self._settle(operation, error("CLIENT_CLOSED", "The client was closed"))
         await asyncio.gather(*(link.close() for link in self._links))
 
@@ -220,10 +221,10 @@ class AsyncClient(Core):
                 link.set_result(None)
                 self._woken = True
 
-    async def _take(self) -> list[Operation]:
+    async def _take(self, address: str) -> list[Operation]:
         """What the next frame is made of."""
         while True:
-            taken = take(self._queue)
+            taken = take(self._queue, address)
             if taken:
                 self._wake()
                 return taken
@@ -331,7 +332,7 @@ class _Link:
     async def _send(self, call: Any) -> None:
         try:
             while True:
-                await call.write(self.frames.encode(await self._client._take()))
+                await call.write(self.frames.encode(await self._client._take(self._address)))
         except Exception:
             # Whoever receives hears why the stream has ended. If it has not, it does now.
             await call.done_writing()

@@ -68,7 +68,7 @@ class Core:
         return Operation(rows, seconds, self._writer.begin() if rows[0].writes else 0, atomic)
 
     def _reasons(self) -> str:
-        return "; ".join(f"{address}: {trouble}" for address, trouble in self._troubles.items())
+        return "; ".join(f"{address}: {trouble}" for address, trouble in self._troubles.copy().items())
 
     def _unreachable(self) -> NoriError:
         reasons = self._reasons() or f"no answer from {', '.join(self._addresses)}"

@@ -75,6 +75,8 @@ class Operation:
         "missing",
         "outcome",
         "over",
+        "reply",
+        "results",
         "rows",
         "sent",
         "sent_wall",
@@ -97,10 +99,14 @@ class Operation:
         """Of an atomic batch: id of the first row, and how many have no result."""
         self.waiter: Any = None
         """By which the client tells the caller."""
+        self.results: list[Any] = []
+        """Of an atomic batch: the results of its rows as they arrive."""
+        self.reply: Any = None
+        """What a connection's thread hands to the caller's thread. A late reply may still overwrite it."""
         self.outcome: Any = None
-        """Of the last attempt: a ``NoriError``, or the result; of an atomic batch the list of them."""
+        """Final, set by the caller only: a ``NoriError`` or the result; of an atomic batch the list of results."""
         self.over = False
-        """Nobody waits for it any more."""
+        """Nobody waits for it any more, and no connection may take it."""
         self.sent: Optional[float] = None
         self.sent_wall = 0.0
         """When it was sent first. The wall clock goes on while the machine sleeps."""
@@ -114,8 +120,8 @@ class Operation:
 Outcome = Any
 
 
-def take(queue: "deque[Operation]") -> "list[Operation]":
-    """The next operations of a queue that fit into one frame, without those that nobody waits for any more."""
+def take(queue: "deque[Operation]", address: str) -> "list[Operation]":
+    """The next operations that fit into one frame, without abandoned ones. From here on they count as sent."""
     taken: list[Operation] = []
     rows = size = 0
     while queue:
@@ -125,6 +131,7 @@ def take(queue: "deque[Operation]") -> "list[Operation]":
             size += operation.size
             if taken and (rows > _FRAME_ROWS or size > _FRAME_BYTES):
                 break
+            operation.where = address
             taken.append(operation)
         queue.popleft()
     return taken
@@ -134,11 +141,11 @@ class Frames:
     """What is sent to one node, and comes back, on one stream."""
 
     def __init__(self, writer: Writer, address: str) -> None:
+        self.address = address
         self.in_flight: dict[int, tuple[Operation, Row]] = {}
         self.ended = False
         """Nothing more can be sent."""
         self._writer = writer
-        self._address = address
         self._next_id = 1
 
     def encode(self, operations: "Sequence[Operation]") -> bytes:
@@ -153,13 +160,12 @@ class Frames:
         first = id_ = self._next_id
         in_flight = self.in_flight
         for operation in operations:
-            operation.where = self._address
             timeout = max(1, int((operation.deadline - now) * 1000))
             if operation.atomic:
                 starts.append(id_ - first)
                 counts.append(len(operation.rows))
                 operation.first_id, operation.missing = id_, len(operation.rows)
-                operation.outcome = [None] * len(operation.rows)
+                operation.results = [None] * len(operation.rows)
             if operation.sequence:
                 # 0 says that there was no earlier attempt. That is why gRPC's own retries are off: they would send a frame again as it was.
                 age = 0
@@ -219,12 +225,12 @@ class Frames:
                 value = next(values) if row.has_value and status == 0 else b""
                 outcome = row.read(status == 0, value, Version(int(term), int(index)))
             if operation.atomic:
-                operation.outcome[id_ - operation.first_id] = outcome
+                operation.results[id_ - operation.first_id] = outcome
                 operation.missing -= 1
                 if operation.missing > 0:
                     continue
                 # If one row has failed, all have, with the same error.
-                outcome = outcome if isinstance(outcome, NoriError) else operation.outcome
+                outcome = outcome if isinstance(outcome, NoriError) else operation.results
             answered.append((operation, outcome))
         return answered
 
@@ -235,7 +241,7 @@ class Frames:
             _, (operation, _) = self.in_flight.popitem()
             lost[id(operation)] = operation
             operation.ambiguous = operation.sequence > 0
-        return [(operation, error("UNAVAILABLE", f"{self._address}: {reason}")) for operation in lost.values()]
+        return [(operation, error("UNAVAILABLE", f"{self.address}: {reason}")) for operation in lost.values()]
 
 
 def _read_error(detail: Any) -> NoriError:
@@ -285,11 +291,15 @@ def _final(operation: Operation, failure: NoriError) -> NoriError:
     return error("OUTCOME_UNKNOWN", message, retry_after=failure.retry_after)
 
 
+def abandon(operation: Operation) -> None:
+    """Withdraws an operation that has no reply. Must not run concurrently with :func:`take`."""
+    operation.over = True
+    if operation.where is not None and operation.sequence:
+        operation.ambiguous = True
+
+
 def timed_out(operation: Operation, reasons: str) -> NoriError:
-    """What the caller hears when the deadline of an operation has passed."""
-    if operation.where is not None:
-        operation.ambiguous = operation.sequence > 0
-        where = f"sent to {operation.where}, no answer"
-    else:
-        where = reasons or "waiting to be sent"
+    """Abandons an operation whose deadline has passed, and returns the error of this attempt."""
+    abandon(operation)
+    where = f"sent to {operation.where}, no answer" if operation.where else reasons or "waiting to be sent"
     return error("DEADLINE_EXCEEDED", f"Not done within {operation.timeout:g} s: {where}")

@@ -147,7 +147,7 @@ class Client(Core):
             yield from page or ()
 
     def close(self) -> None:
-        """Ends all connections. Operations of other threads that are not done fail with ``CLIENT_CLOSED``."""
+        """Ends all connections. Pending operations fail with ``CLIENT_CLOSED``, sent writes with ``OUTCOME_UNKNOWN``."""
         with self._work:
             if self._closed:
                 return
@@ -203,8 +203,10 @@ class Client(Core):
 
     def _wait(self, operation: Operation) -> Any:
         if operation.waiter.acquire(timeout=max(0, operation.deadline - time.monotonic())):
-            return operation.outcome
-        return timed_out(operation, self._reasons())
+            return operation.reply
+        # Under the queue's lock, a connection has either taken the operation or never will.
+        with self._work:
+            return timed_out(operation, self._reasons())
 
     def _send(self, operation: Operation) -> None:
         if self._process != os.getpid():
@@ -236,7 +238,7 @@ class Client(Core):
                     if self._queue:
                         self._wake()
                     return []
-                taken = take(self._queue)
+                taken = take(self._queue, frames.address)
                 if self._queue:
                     self._wake()
                 if taken:
@@ -245,7 +247,7 @@ class Client(Core):
 
 
 def _settle(operation: Operation, outcome: Any) -> None:
-    operation.outcome = outcome
+    operation.reply = outcome
     operation.waiter.release()
 
 

@@ -3,13 +3,14 @@
 import type { GroupConfig } from '../../domain/group-config.js';
 import type { GroupDescriptor, GroupReplica, MetaState } from '../../domain/meta-state.js';
 import { asNodeError } from '../../domain/node-error.js';
-import { groupAt, META_GROUP } from '../../domain/placement.js';
+import { groupAt, META_GROUP, REPLICATION_FACTOR } from '../../domain/placement.js';
 import { type NodeStanding, planChanges, replicaLoads, surplusOf } from '../../domain/placement-plan.js';
 import type { GroupControl } from '../../ports/group-control.js';
-import type { ReplicatedLog } from '../../ports/replicated-log.js';
+import type { PeerLag, ReplicatedLog } from '../../ports/replicated-log.js';
 import { Absences, type AbsencesParts } from './absences.js';
 import type { MetaClient } from './meta-client.js';
 import type { MetaPlacement } from './meta-placement.js';
+import { SlowNodes, type SlowNodesOptions } from './slow-nodes.js';
 import { Upkeep, type UpkeepParts } from './upkeep.js';
 
 const INTERVAL_MS = 500;
@@ -20,16 +21,19 @@ const UNDER_WAY_MAX = 64;
 const STEP_DELAY_MS = 20;
 /** Who has not taken part for so long is not expected to lead what nobody leads. */
 const MISSED_AFTER_MS = 3_000;
+/** A slow node may lose its connections now and then. One that is away for longer counts as down instead. */
+const DOWN_AFTER_MS = 10_000;
 /** After so many steps a shard waits for the next look. */
 const STEPS_MAX = 100;
 
 /** The log, and its groups as such. */
 export interface PlacedLog extends ReplicatedLog {
   control(group: number): GroupControl | undefined;
+  peerLag?(): readonly PeerLag[];
 }
 
 /** What a keeper is made of. */
-export interface PlacementKeeperParts extends UpkeepParts, AbsencesParts {
+export interface PlacementKeeperParts extends UpkeepParts, AbsencesParts, SlowNodesOptions {
   readonly placement: MetaPlacement;
   readonly client: MetaClient;
   readonly state: () => MetaState;
@@ -41,6 +45,7 @@ export interface PlacementKeeperParts extends UpkeepParts, AbsencesParts {
 export class PlacementKeeper extends Upkeep {
   readonly #parts: PlacementKeeperParts;
   readonly #absences: Absences;
+  readonly #slowNodes: SlowNodes;
   /** What groups were told last, by shard. */
   readonly #told: (GroupDescriptor | undefined)[] = [];
   /** Shards as they were when all of their replicas voted, by number: they need not be looked at again. */
@@ -56,6 +61,7 @@ export class PlacementKeeper extends Upkeep {
     super(parts, 'The placement of shards', INTERVAL_MS);
     this.#parts = parts;
     this.#absences = new Absences(parts);
+    this.#slowNodes = new SlowNodes(parts);
     parts.directory.miss((id) => (this.#absences.awayMs(id) ?? 0) >= MISSED_AFTER_MS);
   }
 
@@ -63,6 +69,8 @@ export class PlacementKeeper extends Upkeep {
     const state = this.#parts.state();
     if (state.settings === undefined) return;
     this.#absences.look(state.nodes.keys());
+    const isPresent = (id: string): boolean => (this.#absences.awayMs(id) ?? 0) < DOWN_AFTER_MS;
+    this.#slowNodes.update(this.#parts.log.peerLag?.() ?? [], isPresent);
     // Most of the time nothing has changed, and looking at a thousand shards is not for nothing.
     const things = this.#describe(state);
     if (things === this.#quiet) return;
@@ -71,6 +79,13 @@ export class PlacementKeeper extends Upkeep {
     const isSettled = this.#change(state);
     const isDecided = await this.#decide(state);
     this.#quiet = isSettled && isDecided ? things : '';
+  }
+
+  /** Serves `PEER_METHOD.reportSlowNode`. */
+  async handleSlowNodeReport(body: Uint8Array): Promise<Uint8Array> {
+    const nodeId = new TextDecoder().decode(body);
+    if (this.#parts.state().nodes.has(nodeId)) this.#slowNodes.accept(nodeId);
+    return new Uint8Array(0);
   }
 
   /** All that what is to be done depends on. */
@@ -82,10 +97,19 @@ export class PlacementKeeper extends Upkeep {
   readonly #standingOf = (nodeId: string): NodeStanding => {
     const awayMs = this.#absences.awayMs(nodeId);
     const isLeaving = this.#parts.state().leavingNodes.has(nodeId);
-    if (awayMs === undefined) return isLeaving ? 'leaving' : 'here';
+    if (awayMs === undefined) return isLeaving || this.#isDrainedAsSlow(nodeId) ? 'leaving' : 'here';
     // Who is to leave is not waited for.
     return isLeaving || awayMs >= this.#parts.replaceAfterMs ? 'gone' : 'away';
   };
+
+  /** A slow node gives up its replicas but stays a member. It is used again as soon as too few other nodes are left. */
+  #isDrainedAsSlow(nodeId: string): boolean {
+    if (!this.#slowNodes.has(nodeId)) return false;
+    const { nodes, leavingNodes, settings } = this.#parts.state();
+    const isUsable = (id: string): boolean =>
+      !this.#slowNodes.has(id) && !leavingNodes.has(id) && this.#absences.awayMs(id) === undefined;
+    return [...nodes.keys()].filter(isUsable).length >= Math.max(REPLICATION_FACTOR, settings!.replicationFactor);
+  }
 
   /** Where replicas are, and which one is to lead. */
   #tellGroups({ groups }: MetaState): void {

@@ -1,0 +1,141 @@
+// Stores with real Raft logs and tables on simulated disks, connected in memory and run in virtual time.
+import { MemoryFileSystem } from 'nori-io/memory';
+import { inlineExecutor } from 'nori-lsm';
+import { noopMeter } from 'nori-observe';
+import { MemoryNodeNetwork, type PeerTransport } from 'nori-raft';
+import { VirtualClock } from 'nori-testkit';
+import { type OpenedStore, openStore } from '../../src/adapters/store-parts.js';
+import { FEATURE_LEVEL } from '../../src/domain/features.js';
+import type { NodeError } from '../../src/domain/node-error.js';
+import { silentLogger } from '../../src/ports/logger.js';
+import type { Placement } from '../../src/ports/placement.js';
+
+export const MIB = 1024 * 1024;
+
+/** A write, and its outcome once it has one. */
+export interface TrackedWrite {
+  outcome: 'pending' | 'written' | NodeError['code'];
+}
+
+export class StoreCluster {
+  readonly clock = new VirtualClock();
+  readonly network = new MemoryNodeNetwork({ schedule: (deliver) => void this.clock.setTimer(1, deliver) });
+  /** Bytes per second of entries and snapshots that reach a node from each other node. Default: no limit. */
+  readonly bandwidths = new Map<string, number>();
+  readonly #nodes = new Map<string, OpenedStore>();
+  readonly #hostsOf: (group: number) => readonly string[];
+
+  /** @param hostsOf the nodes of a group; the first leads it */
+  constructor(hostsOf: (group: number) => readonly string[]) {
+    this.#hostsOf = hostsOf;
+  }
+
+  node(nodeId: string): OpenedStore {
+    return this.#nodes.get(nodeId)!;
+  }
+
+  async start(...nodeIds: readonly string[]): Promise<void> {
+    for (const nodeId of nodeIds) this.#nodes.set(nodeId, await this.#complete(this.#open(nodeId)));
+  }
+
+  async #open(nodeId: string): Promise<OpenedStore> {
+    const fs = new MemoryFileSystem();
+    for (const dir of ['/raft', '/tables']) await fs.mkdir(dir);
+    const settings = {
+      ...{ nodeId, clusterId: '00112233445566778899aabbccddeeff', fsync: 'batch', hasGroupPerShard: false },
+      ...{ raftDir: '/raft', tablesDir: '/tables', snapshotsDir: '/snapshots', ballastPath: '/ballast' },
+      ...{ memtableBytes: 256 * MIB, blockCacheBytes: MIB, logSegmentBytes: 8 * MIB, ballastBytes: 0 },
+    } as const;
+    const random = (): number => 0.5;
+    return openStore(
+      settings,
+      { fs, clock: this.clock, meter: noopMeter, logger: silentLogger, random, executor: inlineExecutor(fs) },
+      {
+        transport: () => this.#transport(nodeId),
+        placement: this.#placement(nodeId),
+        wrap: (machine) => machine,
+        onLeadersChanged: () => {},
+        level: () => FEATURE_LEVEL,
+        keepLogMs: 300_000,
+      },
+    );
+  }
+
+  #placement(nodeId: string): Placement {
+    return {
+      expectedLeader: (group) => this.#hostsOf(group)[0],
+      clientAddressOf: () => undefined,
+      replicaOf: (group) => {
+        const hosts = this.#hostsOf(group);
+        if (!hosts.includes(nodeId)) return undefined;
+        const peers = new Map(hosts.map((host, i) => [i + 1, host]));
+        const replicaId = hosts.indexOf(nodeId) + 1;
+        return { replicaId, voters: [...peers.keys()], learners: [], peers, preferredLeader: 1, bootstrap: true };
+      },
+    };
+  }
+
+  #transport(nodeId: string): PeerTransport {
+    const inner = this.network.transport(nodeId);
+    const links = new Map<string, { freeAtMs: number; bytes: number }>();
+    return {
+      ...inner,
+      queuedBytes: (to, lane) => inner.queuedBytes(to, lane) + (lane === 'bulk' ? (links.get(to)?.bytes ?? 0) : 0),
+      send: (to, lane, frame) => {
+        const bandwidth = this.bandwidths.get(to);
+        if (bandwidth === undefined || lane !== 'bulk') return inner.send(to, lane, frame);
+        const link = links.get(to) ?? { freeAtMs: 0, bytes: 0 };
+        links.set(to, link);
+        const nowMs = this.clock.monotonic();
+        link.freeAtMs = Math.max(link.freeAtMs, nowMs) + (1000 * frame.length) / bandwidth;
+        link.bytes += frame.length;
+        this.clock.setTimer(link.freeAtMs - nowMs, () => {
+          link.bytes -= frame.length;
+          inner.send(to, lane, frame);
+        });
+        return true;
+      },
+    };
+  }
+
+  /** Writes to a group on the node that should lead it. */
+  put(group: number, value: Uint8Array, deadlineMs = Number.POSITIVE_INFINITY): TrackedWrite {
+    const write: TrackedWrite = { outcome: 'pending' };
+    const key = Uint8Array.of(1);
+    this.node(this.#hostsOf(group)[0]!).store.write(group, {
+      operations: [{ kind: 'put', key, value, ttlMs: 0, ifAbsent: false, ifVersion: undefined, tag: 0 }],
+      identity: undefined,
+      deadlineMs,
+      cancelled: false,
+      sink: {
+        value: () => {},
+        absent: () => {},
+        written: () => {
+          write.outcome = 'written';
+        },
+        failed: (_tag, { code }) => {
+          write.outcome = code;
+        },
+      },
+    });
+    return write;
+  }
+
+  async pass(ms: number): Promise<void> {
+    await this.clock.advanceAsync(ms);
+  }
+
+  async #complete<T>(work: Promise<T>): Promise<T> {
+    let isDone = false;
+    const done = (): void => {
+      isDone = true;
+    };
+    work.then(done, done);
+    while (!isDone) await this.pass(10);
+    return work;
+  }
+
+  async close(): Promise<void> {
+    await this.#complete(Promise.all(Array.from(this.#nodes.values(), ({ store }) => store.close({ flush: false }))));
+  }
+}

@@ -39,8 +39,16 @@ export interface Candidacy {
   readonly avoidsElections: boolean;
 }
 
-/** Lets a driver account for a leader's appends across groups. Called synchronously; must not call into the core. */
+/** Lets a driver limit a leader's appends across groups. Called synchronously; must not change the core. */
 export interface FlowControl {
+  /**
+   * Decides on the next append to a follower that lacks entries. After `wait`, call `RaftCore.resumeAppends`.
+   * `snapshot` sends a snapshot instead of the entries, and needs `inflightBytes` to be 0.
+   * @param isCatchUp the leader has already applied the next entry that the follower lacks
+   */
+  admit(follower: FollowerProgress, isCatchUp: boolean): 'send' | 'wait' | 'snapshot';
+  /** An admitted append with `bytes` of entry data was sent. */
+  sent(follower: FollowerProgress, bytes: number, isCatchUp: boolean): void;
   /** A follower has acknowledged appends with `bytes` of entry data. */
   acknowledged(follower: FollowerProgress, bytes: number): void;
 }

@@ -29,6 +29,11 @@ export type FollowerProgress = Readonly<
   Pick<Progress, 'id' | 'match' | 'next' | 'state' | 'learner' | 'recentActive' | 'wasActive' | 'inflightBytes'>
 >;
 
+/** Whether the leader has heard from a replica within the last one to two election timeouts. */
+export function isResponding({ recentActive, wasActive }: FollowerProgress): boolean {
+  return recentActive || wasActive;
+}
+
 // Slots of a new ring, and what a ring that ran empty may keep. Powers of two.
 const RING_SLOTS_MIN = 4;
 const RING_SLOTS_KEPT_MAX = 32;

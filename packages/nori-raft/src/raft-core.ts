@@ -12,7 +12,7 @@ import type { FollowerProgress } from './progress.js';
 import { propose, proposeConfChange, refuseToFollow } from './proposals.js';
 import { applyConfChange, autoLeave, restoreConfig } from './reconfigure.js';
 import { type Payload, Replica } from './replica.js';
-import { sendNewEntries } from './replicate.js';
+import { sendAppend, sendNewEntries } from './replicate.js';
 import { mayRestAsFollower, mayRestAsLeader, resumeFollower, resumeLeader } from './rest.js';
 import { none, withLast, withoutFirst } from './short-list.js';
 import { step, tick } from './step.js';
@@ -126,12 +126,13 @@ export class RaftCore {
   }
 
   /** Calls `tell` with each replica that this leader has not heard of lately, or that lacks what was applied before. */
-  forLagging(tell: (replicaId: number) => void): void {
+  forLagging(tell: (replicaId: number, isSilent: boolean) => void): void {
     const { role, id: own, progress, log } = this.#r;
     if (role !== 'leader') return;
     for (const { id, recentActive, wasActive, state, next } of progress) {
       if (id === own) continue;
-      if (state !== 'replicate' || next <= log.applied || !(recentActive || wasActive)) tell(id);
+      const isSilent = !(recentActive || wasActive);
+      if (state !== 'replicate' || next <= log.applied || isSilent) tell(id, isSilent);
     }
   }
 
@@ -402,6 +403,13 @@ export class RaftCore {
   /** The storage can give a snapshot now that it could not when a follower needed it; else that waits for the next heartbeat's answer. */
   retrySnapshots(): void {
     if (this.#r.role === 'leader') sendNewEntries(this.#r);
+  }
+
+  /** Flow control has room again for a follower that it told to wait. */
+  resumeAppends(id: number): void {
+    const r = this.#r;
+    const pr = r.role === 'leader' && id !== r.id ? r.progressOf(id) : undefined;
+    if (pr?.state === 'replicate') while (sendAppend(r, pr, false)) {}
   }
 
   /** A snapshot sent to `id` has arrived or has been given up. */

@@ -2,6 +2,7 @@
 import { payloadBytes } from './entry-size.js';
 import { RaftError } from './errors.js';
 import { blankMessage, NO_ENTRIES } from './message.js';
+import type { FlowControl } from './options.js';
 import type { Progress } from './progress.js';
 import type { Replica } from './replica.js';
 import type { Entry } from './types.js';
@@ -12,7 +13,7 @@ interface SharedEntries {
   entries: readonly Entry[];
 }
 
-/** Appends on the way to a replica that lacks what is applied long since: they come from disk, and for many groups at the same time. */
+/** Catch-up appends in flight to one follower, unless the driver has flow control. Their entries come from disk. */
 const OLD_APPENDS_MAX = 2;
 /** Of each of them: everybody waits while they are read. */
 const OLD_APPEND_BYTES = 256 * 1024;
@@ -40,27 +41,24 @@ export function sendAppend(r: Replica, pr: Progress, evenIfEmpty: boolean, share
   const from = pr.next;
   const previousTerm = log.term(from - 1);
   if (previousTerm === undefined) return sendSnapshot(r, pr);
-  let entries: readonly Entry[] | undefined = NO_ENTRIES;
   const isEmptyProbe = pr.state === 'probe' && r.options.etcd === undefined;
+  const isCatchUp = isOld(r, pr);
+  const admission = isEmptyProbe ? 'wait' : admit(r, pr, isCatchUp);
+  if (admission === 'snapshot' && sendSnapshot(r, pr)) return true;
+  let entries: readonly Entry[] | undefined = NO_ENTRIES;
   if (isEmptyProbe) entries = probeEntries(r, from);
-  // With its window full a follower gets an empty append now and then: all on the way may have been lost, and only an
-  // answer makes room.
-  else if (pr.state !== 'replicate' || !isWindowFull(r, pr)) {
-    if (shared?.from === from) entries = shared.entries;
-    else {
-      try {
-        const { appendBytesMax } = r.options;
-        entries = log.entriesFrom(from, isOld(r, pr) ? Math.min(appendBytesMax, OLD_APPEND_BYTES) : appendBytesMax);
-      } catch (error) {
-        // No file can be opened for them now: the follower's next answer to a heartbeat asks again.
-        if (error instanceof RaftError && error.code === 'RAFT_NO_SPACE') return false;
-        throw error;
-      }
-      if (shared !== undefined && entries !== undefined) {
-        shared.from = from;
-        shared.entries = entries;
-      }
+  else if (admission === 'send') {
+    try {
+      entries = readEntries(r, from, isCatchUp, shared);
+    } catch (error) {
+      // No file can be opened for them now: the follower's next answer to a heartbeat asks again.
+      if (error instanceof RaftError && error.code === 'RAFT_NO_SPACE') return false;
+      throw error;
     }
+  } else if (shared !== undefined && r.flow !== undefined && !pr.canBumpCommit(log.committed)) {
+    // A broadcast has no news for it. After a heartbeat it does get an empty append, because everything in flight may
+    // have been lost and only a response makes room.
+    return false;
   }
   if (entries === undefined) return sendSnapshot(r, pr);
   if (entries.length === 0 && !evenIfEmpty && !(isEmptyProbe && from <= log.lastIndex)) return false;
@@ -71,10 +69,36 @@ export function sendAppend(r: Replica, pr: Progress, evenIfEmpty: boolean, share
   m.entries = entries;
   m.transfer = r.transfersGivenUp;
   r.send(m);
-  pr.sentEntries(entries.length, payloadBytes(entries));
+  const bytes = payloadBytes(entries);
+  pr.sentEntries(entries.length, bytes);
+  if (bytes > 0) r.flow?.sent(pr, bytes, isCatchUp);
   if (isEmptyProbe) pr.paused = true;
   pr.sentCommit = log.committed;
   return true;
+}
+
+function admit(r: Replica, pr: Progress, isCatchUp: boolean): ReturnType<FlowControl['admit']> {
+  if (pr.state !== 'replicate') return 'send';
+  if (pr.inflightFull) return 'wait';
+  if (r.flow === undefined) return isCatchUp && pr.inflightCount >= OLD_APPENDS_MAX ? 'wait' : 'send';
+  return pr.next > r.log.lastIndex ? 'send' : r.flow.admit(pr, isCatchUp);
+}
+
+/** The entries of one append; undefined: they are compacted. */
+function readEntries(
+  r: Replica,
+  from: number,
+  isCatchUp: boolean,
+  shared?: SharedEntries,
+): readonly Entry[] | undefined {
+  if (shared?.from === from) return shared.entries;
+  const { appendBytesMax } = r.options;
+  const entries = r.log.entriesFrom(from, isCatchUp ? Math.min(appendBytesMax, OLD_APPEND_BYTES) : appendBytesMax);
+  if (shared !== undefined && entries !== undefined) {
+    shared.from = from;
+    shared.entries = entries;
+  }
+  return entries;
 }
 
 /**
@@ -85,10 +109,6 @@ function probeEntries({ log }: Replica, from: number): readonly Entry[] {
   if (from <= log.applied) return NO_ENTRIES;
   const first = log.entriesFrom(from, 0) ?? NO_ENTRIES;
   return payloadBytes(first) === 0 ? first : NO_ENTRIES;
-}
-
-function isWindowFull(r: Replica, pr: Progress): boolean {
-  return pr.inflightFull || (isOld(r, pr) && pr.inflightCount >= OLD_APPENDS_MAX);
 }
 
 /** What it lacks next is applied here. */

@@ -8,14 +8,16 @@ import type { NodeId, PeerTransport } from './ports.js';
 /** What a group knows of nodes. */
 export interface GroupOfNodes {
   readonly peers: PeerMap;
-  /** Adds the nodes that do not answer this leader, or lack much. */
-  addLagging(nodes: Set<NodeId>): void;
+  /** Adds the nodes that lack much or do not respond to this leader to `lagging`, and the latter to `silent`, too. */
+  addLagging(lagging: Set<NodeId>, silent: Set<NodeId>): void;
 }
 
 export class AwayNodes {
   readonly #transport: PeerTransport;
   readonly #keepMs: number;
+  /** Since when nodes have been silent or lagging. */
   readonly #sinceMs = new Map<NodeId, number>();
+  readonly #silentSinceMs = new Map<NodeId, number>();
   /** Nodes that are back, and until when they are waited for. */
   readonly #untilMs = new Map<NodeId, number>();
 
@@ -29,15 +31,19 @@ export class AwayNodes {
   look(nowMs: number, groups: Iterable<GroupOfNodes>): void {
     const maps = new Set<PeerMap>();
     const lagging = new Set<NodeId>();
+    const silent = new Set<NodeId>();
     for (const group of groups) {
       maps.add(group.peers);
-      group.addLagging(lagging);
+      group.addLagging(lagging, silent);
     }
     const nodes = new Set<NodeId>();
     for (const map of maps) for (const node of map.values()) nodes.add(node);
     const reachable = this.#transport.reachable === undefined ? undefined : new Set(this.#transport.reachable());
     for (const node of nodes) {
-      const isAway = lagging.has(node) || (reachable?.has(node) === false && node !== this.#transport.nodeId);
+      const isSilent = silent.has(node) || (reachable?.has(node) === false && node !== this.#transport.nodeId);
+      if (!isSilent) this.#silentSinceMs.delete(node);
+      else if (!this.#silentSinceMs.has(node)) this.#silentSinceMs.set(node, nowMs);
+      const isAway = isSilent || lagging.has(node);
       const sinceMs = this.#sinceMs.get(node);
       if (isAway) {
         if (sinceMs === undefined) this.#sinceMs.set(node, nowMs);
@@ -47,19 +53,19 @@ export class AwayNodes {
         this.#untilMs.set(node, nowMs + Math.min(nowMs - sinceMs, this.#keepMs));
       }
     }
-    for (const map of [this.#sinceMs, this.#untilMs])
+    for (const map of [this.#sinceMs, this.#silentSinceMs, this.#untilMs])
       for (const node of map.keys()) if (!nodes.has(node)) map.delete(node);
   }
 
-  /** A node has been away for so long that it gets snapshots, should it come back. */
+  /** A node has been silent for so long that it gets snapshots, should it come back. Lag alone does not count. */
   isGivenUp(node: NodeId, nowMs: number): boolean {
-    const sinceMs = this.#sinceMs.get(node);
+    const sinceMs = this.#silentSinceMs.get(node);
     return sinceMs !== undefined && nowMs - sinceMs >= this.#keepMs;
   }
 
-  /** Whether logs are kept for a node. */
+  /** Whether all replicas here keep their logs for a node, without knowing what it lacks. */
   isAwaited(node: NodeId, nowMs: number): boolean {
     const sinceMs = this.#sinceMs.get(node);
-    return sinceMs === undefined ? nowMs < (this.#untilMs.get(node) ?? 0) : !this.isGivenUp(node, nowMs);
+    return sinceMs === undefined ? nowMs < (this.#untilMs.get(node) ?? 0) : nowMs - sinceMs < this.#keepMs;
   }
 }

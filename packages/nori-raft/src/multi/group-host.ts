@@ -14,6 +14,7 @@ import type { Outbox } from './outbox.js';
 import type { PeerLags } from './peer-lag.js';
 import type { PeerMaps } from './peer-maps.js';
 import type { RestTable } from './rest-table.js';
+import type { SendWindows } from './send-windows.js';
 import type { SnapshotRoom } from './snapshot-room.js';
 import type { Turns } from './turns.js';
 
@@ -33,6 +34,7 @@ export interface GroupHost<Group> {
   readonly peerMaps: PeerMaps;
   /** For whom logs are kept. */
   readonly away: AwayNodes;
+  readonly windows: SendWindows;
   readonly lags: PeerLags;
   readonly candidacy: Candidacy;
   readonly oldEntries: OldEntries;

@@ -4,20 +4,19 @@ import { entriesBytes } from '../entry-size.js';
 import { NO_ENTRIES } from '../message.js';
 import type { ConfState, Entry, HardState, LogReader, Snapshot } from '../types.js';
 import type { GroupSnapshots } from './group-snapshots.js';
-import type { LeaseClock } from './lease-clock.js';
 import type { OldEntries } from './old-entries.js';
-import type { GroupLog, Mark } from './ports.js';
+import type { DriverClock, GroupLog, Mark } from './ports.js';
 
 export class GroupReader implements LogReader {
   readonly #log: GroupLog;
   readonly #mark: Mark;
   readonly #snapshots: GroupSnapshots;
   readonly #old: OldEntries;
-  readonly #clock: LeaseClock;
+  readonly #clock: DriverClock;
   /** Entries up to here are applied: who asks for them wants them for another replica. */
   appliedIndex: number;
 
-  constructor(log: GroupLog, mark: Mark, snapshots: GroupSnapshots, old: OldEntries, clock: LeaseClock) {
+  constructor(log: GroupLog, mark: Mark, snapshots: GroupSnapshots, old: OldEntries, clock: DriverClock) {
     this.#log = log;
     this.#mark = mark;
     this.#snapshots = snapshots;
@@ -46,7 +45,7 @@ export class GroupReader implements LogReader {
 
   entries(from: number, to: number, bytesMax: number): readonly Entry[] | undefined {
     if (from > this.appliedIndex || from < this.#log.firstIndex()) return this.#log.entries(from, to, bytesMax);
-    if (!this.#old.mayRead(this.#clock.nowMs())) return NO_ENTRIES;
+    if (!this.#old.mayRead(this.#clock.monotonic())) return NO_ENTRIES;
     const entries = this.#log.entries(from, to, bytesMax);
     if (entries !== undefined) this.#old.read(entriesBytes(entries));
     return entries;

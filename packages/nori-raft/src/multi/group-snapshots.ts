@@ -6,6 +6,7 @@ import { RaftError } from '../errors.js';
 import type { Message, Ready, Snapshot } from '../types.js';
 import type { Applier } from './applier.js';
 import type { GroupCalls } from './calls.js';
+import type { Followers } from './followers.js';
 import type { GroupHost } from './group-host.js';
 import type { GroupWrites } from './group-writes.js';
 import { OpenedSnapshots } from './opened-snapshots.js';
@@ -22,6 +23,7 @@ export interface SnapshotGroup extends TurnGroup {
   readonly applier: Applier;
   readonly writes: GroupWrites;
   readonly calls: GroupCalls;
+  readonly followers: Followers;
   nodeOf(replicaId: number): NodeId | undefined;
   fail(cause: unknown): void;
 }
@@ -51,9 +53,10 @@ export class GroupSnapshots implements WaitsForRoom {
       return undefined;
     }
     const node = this.#group.nodeOf(to);
-    if (node === undefined) return undefined;
+    if (node === undefined || this.#group.followers.defersSnapshot(to, node)) return undefined;
     const place = this.#host.snapshotRoom.take(node, this, machine.snapshotBytes?.());
     if (place === undefined) return undefined;
+    this.#group.followers.snapshotStarted(to, node);
     try {
       return this.#opened.add({ source: machine.snapshot(), place });
     } catch (error) {

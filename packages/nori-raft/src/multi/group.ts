@@ -20,6 +20,7 @@ import { GroupReader } from './group-reader.js';
 import { GroupSnapshots } from './group-snapshots.js';
 import { GroupWrites } from './group-writes.js';
 import { KeptLog } from './kept-log.js';
+import { LogRetention } from './log-retention.js';
 import { coreOptions } from './multi-options.js';
 import type { PeerMap } from './peer-maps.js';
 import type { GroupLog, NodeId, StagedSnapshot, StateMachine } from './ports.js';
@@ -58,6 +59,7 @@ export class GroupDriver implements RaftGroup, TurnGroup, ApplyListener, Resting
   awake = false;
   isCalled = false;
   readonly #kept: KeptLog | undefined;
+  readonly #retention: LogRetention;
   failure: RaftError | undefined;
 
   constructor(host: GroupHost<GroupDriver>, log: GroupLog, options: GroupOptions<unknown>) {
@@ -71,9 +73,10 @@ export class GroupDriver implements RaftGroup, TurnGroup, ApplyListener, Resting
     const { mark } = this.machine;
     const { clock, options: o } = host;
     if (o.keepLogMs > 0) this.#kept = new KeptLog(log.firstIndex(), clock.nowMs());
+    this.#retention = new LogRetention(host, this);
     this.calls = new GroupCalls(host);
     this.#snapshots = new GroupSnapshots(host, this);
-    this.#reader = new GroupReader(log, mark, this.#snapshots, host.oldEntries, clock);
+    this.#reader = new GroupReader(log, mark, this.#snapshots, host.oldEntries, o.clock);
     this.followers = new Followers(host, this, log);
     this.#core = new RaftCore({
       ...coreOptions(o, clock.nowMs()),
@@ -236,12 +239,14 @@ export class GroupDriver implements RaftGroup, TurnGroup, ApplyListener, Resting
     return this.#peers;
   }
 
-  /** Adds the nodes that do not answer this leader, or lack much. */
-  addLagging(nodes: Set<NodeId>): void {
+  /** See `GroupOfNodes.addLagging`. */
+  addLagging(lagging: Set<NodeId>, silent: Set<NodeId>): void {
     if (this.failure !== undefined || this.rest.isResting) return;
-    this.#core.forLagging((id) => {
+    this.#core.forLagging((id, isSilent) => {
       const node = this.#peers.get(id);
-      if (node !== undefined) nodes.add(node);
+      if (node === undefined) return;
+      lagging.add(node);
+      if (isSilent) silent.add(node);
     });
   }
 
@@ -330,7 +335,8 @@ export class GroupDriver implements RaftGroup, TurnGroup, ApplyListener, Resting
 
   /** Once a read of now may be answered here, the replica has all that was acknowledged before. */
   #askHowFar(leaseNowMs: number): void {
-    this.read({ timeoutMs: this.#host.options.electionTimeoutMs }).then(
+    // With the default timeout, so that a replica that is steadily some seconds behind still learns by how much.
+    this.read().then(
       (index) => {
         if (this.failure === undefined) this.#freshness.note(index, leaseNowMs);
       },
@@ -470,23 +476,37 @@ export class GroupDriver implements RaftGroup, TurnGroup, ApplyListener, Resting
     return this.#log.firstIndex() <= this.#log.lastIndex();
   }
 
-  /** Lets the log drop what the state machine has made durable, except what followers need soon. */
+  /** Lets the log drop what the state machine has made durable, and asks it to retain what followers lack. */
   compact(): void {
     if (this.failure !== undefined) return;
     try {
       const stored = Math.min(this.machine.durableIndex(), this.#core.appliedIndex);
-      const index = Math.min(stored, this.#core.lowestMatch);
       const first = this.#log.firstIndex();
       if (stored < first) return;
       const { away, clock, options } = this.#host;
-      const wantedFrom = this.#kept?.wantedFrom(this.#core, this.#peers, away, clock.nowMs());
-      options.storage.compact(this.groupId, Math.max(index, first - 1), wantedFrom, stored);
+      const keptFrom = this.#kept?.wantedFrom(this.#core, this.#peers, away, clock.nowMs()) ?? stored + 1;
+      const wantedFrom = Math.min(keptFrom, this.#retention.wantedFrom(this.#core.progress, first, stored));
+      options.storage.compact(this.groupId, stored, wantedFrom, stored);
     } catch (error) {
       this.fail(error);
     }
   }
 
-  snapshotSent(to: number, ok: boolean): void {
+  resumeAppends(replicaId: number): void {
+    // A quiesced leader has nothing to send.
+    if (this.failure !== undefined || this.rest.isResting) return;
+    try {
+      this.#core.resumeAppends(replicaId);
+    } catch (error) {
+      this.fail(error);
+      return;
+    }
+    if (this.#core.hasReady()) this.#host.turns.wake(this);
+  }
+
+  snapshotSent(to: number, ok: boolean, isRefused: boolean): void {
+    this.followers.snapshotEnded(to, isRefused);
+    if (ok) this.#retention.snapshotArrived(to, this.core.heldBy(to));
     this.core.reportSnapshot(to, ok);
     this.#host.turns.wake(this);
   }

@@ -84,6 +84,8 @@ export class Incoming {
       this.framesRefused++;
       options.onEvent({ type: 'raft.bad_frame', from, message: (error as Error).message });
     }
+    // Acknowledgements may have made room.
+    this.#host.windows.serve();
     // Somebody waits for what acknowledgements commit, while entries are better written together with those of the next frames.
     if (lane === 'control') turns.now();
     // Answers to heartbeats, of groups that need no turn.

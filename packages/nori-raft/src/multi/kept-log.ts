@@ -5,7 +5,7 @@
 //           #from         #next                 last index
 //             5 to 10 s ago   at most 5 s ago          both stand still while somebody is away
 //
-// A leader also knows what each of the others has, and keeps what any of them lacks.
+// Every replica does this, since it may lead next. A leader also knows what each follower lacks: see log-retention.ts.
 import type { RaftCore } from '../raft-core.js';
 import type { AwayNodes } from './away-nodes.js';
 import type { PeerMap } from './peer-maps.js';
@@ -33,20 +33,16 @@ export class KeptLog {
     const { id, config, commitIndex } = core;
     let hasOthers = false;
     let isSomebodyAway = false;
-    let lowest = Number.POSITIVE_INFINITY;
     for (const ids of [config.voters, config.votersOutgoing, config.learners]) {
       for (const other of ids) {
         if (other === id) continue;
         hasOthers = true;
         const node = peers.get(other);
-        if (node === undefined || away.isGivenUp(node, nowMs)) continue;
-        isSomebodyAway ||= away.isAwaited(node, nowMs);
-        const held = core.heldBy(other);
-        if (held > 0 && held < lowest) lowest = held;
+        isSomebodyAway ||= node !== undefined && away.isAwaited(node, nowMs);
       }
     }
     const from = this.#keptFrom(nowMs, commitIndex, isSomebodyAway);
-    return hasOthers ? Math.min(from, lowest + 1) : undefined;
+    return hasOthers ? from : undefined;
   }
 
   /** Index of the first entry that is kept. */

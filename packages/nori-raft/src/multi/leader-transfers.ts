@@ -3,7 +3,7 @@
 // A group refuses proposals from the start of a transfer until the target has all entries and is elected. So a target
 // must be nearly up to date, and a node that declined or ignored a transfer is retried with exponential backoff, one
 // group at a time.
-import type { FollowerProgress } from '../progress.js';
+import { type FollowerProgress, isResponding } from '../progress.js';
 import type { GroupDriver } from './group.js';
 import type { PeerLags } from './peer-lag.js';
 import type { DriverClock, NodeId } from './ports.js';
@@ -107,10 +107,10 @@ export class LeaderTransfers {
 
 /** Whether a replica is a voter that responds and receives entries, however far behind it is. */
 export function isReplicatingVoter(group: GroupDriver, follower: FollowerProgress): boolean {
-  const { id, learner, state, recentActive, wasActive } = follower;
-  return id !== group.replicaId && !learner && state === 'replicate' && (recentActive || wasActive);
+  const { id, learner, state } = follower;
+  return id !== group.replicaId && !learner && state === 'replicate' && isResponding(follower);
 }
 
 function isClose(group: GroupDriver, follower: FollowerProgress): boolean {
-  return isReplicatingVoter(group, follower) && group.followers.debtBytes(follower) <= REPLICA_DEBT_BYTES_MAX;
+  return isReplicatingVoter(group, follower) && group.followers.replayBytes(follower) <= REPLICA_DEBT_BYTES_MAX;
 }

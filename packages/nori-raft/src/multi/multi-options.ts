@@ -35,6 +35,16 @@ export interface MultiRaftOptions {
   readonly unappliedBytesMax?: number;
   /** Bytes that one group has appended here and not applied, above which its proposals are refused. Default 16 MiB. */
   readonly uncommittedBytesMax?: number;
+  /**
+   * Bytes of entries in flight to one peer, over all groups. Keep it well below the transport's queue limit. Entries
+   * for a peer that is catching up take at most half. Default: a quarter of `unappliedBytesMax`, from 1 to 16 MiB.
+   */
+  readonly peerInflightBytesMax?: number;
+  /**
+   * A follower gets a snapshot instead of the log if it lacks this many bytes more than twice the size of a snapshot.
+   * Needs `StateMachine.snapshotBytes`. Default 8 MiB.
+   */
+  readonly snapshotLagBytes?: number;
   /** Snapshots sent at once, and received at once. Default 2. */
   readonly snapshotsMax?: number;
   /** Bytes of a snapshot in one frame. Default 256 KiB, at most 7 MiB. */
@@ -42,8 +52,9 @@ export interface MultiRaftOptions {
   /** Bytes of snapshots sent in a second, all together. Default 32 MiB. */
   readonly snapshotBytesPerSecond?: number;
   /**
-   * How long logs are kept for replicas on nodes that are away, so that they need no snapshot when they are back; also how long such
-   * nodes are waited for. The log may set a limit of its own (`keptBytesMax` of `WalStorage`). Default 0: what state machines have made durable is dropped.
+   * How long logs are retained for a node that is silent or makes no progress, so that it needs no snapshots when it
+   * recovers. The log's size limits (`keptBytesMax` of `WalStorage`) come first. Default 0: logs are retained only for
+   * followers that respond.
    */
   readonly keepLogMs?: number;
   /** Leaderships handed back to preferred replicas in a second. Default 20. */
@@ -70,6 +81,7 @@ export type ResolvedMultiOptions = Required<MultiRaftOptions> & {
 export function resolveMultiOptions(options: MultiRaftOptions): ResolvedMultiOptions {
   const heartbeatMs = options.heartbeatMs ?? 150;
   const electionTimeoutMs = options.electionTimeoutMs ?? 1000;
+  const unappliedBytesMax = options.unappliedBytesMax ?? 64 * MIB;
   const resolved = {
     nodeId: options.nodeId,
     clock: options.clock,
@@ -82,8 +94,10 @@ export function resolveMultiOptions(options: MultiRaftOptions): ResolvedMultiOpt
     timeoutMs: options.timeoutMs ?? 10_000,
     entryBytesMax: options.entryBytesMax ?? 2 * MIB,
     proposalBytesMax: options.proposalBytesMax ?? 64 * MIB,
-    unappliedBytesMax: options.unappliedBytesMax ?? 64 * MIB,
+    unappliedBytesMax,
     uncommittedBytesMax: options.uncommittedBytesMax ?? 16 * MIB,
+    peerInflightBytesMax: options.peerInflightBytesMax ?? peerWindowFor(unappliedBytesMax),
+    snapshotLagBytes: options.snapshotLagBytes ?? 8 * MIB,
     snapshotsMax: options.snapshotsMax ?? 2,
     snapshotChunkBytes: options.snapshotChunkBytes ?? 256 * 1024,
     snapshotBytesPerSecond: options.snapshotBytesPerSecond ?? 32 * MIB,
@@ -109,6 +123,8 @@ export function resolveMultiOptions(options: MultiRaftOptions): ResolvedMultiOpt
     'proposalBytesMax',
     'unappliedBytesMax',
     'uncommittedBytesMax',
+    'peerInflightBytesMax',
+    'snapshotLagBytes',
     'snapshotsMax',
     'snapshotChunkBytes',
     'snapshotBytesPerSecond',
@@ -140,6 +156,11 @@ export function resolveMultiOptions(options: MultiRaftOptions): ResolvedMultiOpt
   };
 }
 
+/** Followers drop what exceeds their `unappliedBytesMax`, and several leaders send to each. */
+function peerWindowFor(unappliedBytesMax: number): number {
+  return Math.min(Math.max(unappliedBytesMax / 4, MIB), 16 * MIB);
+}
+
 /** Those that the cores of all groups of a node have in common. */
 export function coreOptions(options: ResolvedMultiOptions, nowMs: number): Omit<RaftOptions, 'id' | 'storage'> {
   const { random, electionTicks, heartbeatTicks, entryBytesMax, uncommittedBytesMax, unappliedBytesMax } = options;
@@ -150,6 +171,8 @@ export function coreOptions(options: ResolvedMultiOptions, nowMs: number): Omit<
     heartbeatTicks,
     entryBytesMax,
     uncommittedBytesMax,
+    // A replica that stops acknowledging must leave room for the other groups.
+    inflightBytesMax: Math.ceil(0.75 * options.peerInflightBytesMax),
     // One group alone must be able to exceed `unappliedBytesMax`: only then are no more entries taken.
     applyingBytesMax: Math.min(Math.ceil(unappliedBytesMax) + entryBytesWith(entryBytesMax), Number.MAX_SAFE_INTEGER),
     lease: {

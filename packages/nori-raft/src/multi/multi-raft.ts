@@ -25,6 +25,7 @@ import type { NodeId, StoredGroup } from './ports.js';
 import { prefetch } from './prefetch.js';
 import type { GroupOptions, RaftGroup } from './raft-group.js';
 import { RestTable } from './rest-table.js';
+import { SendWindows } from './send-windows.js';
 import { SnapshotReceiver } from './snapshot-receiver.js';
 import { SnapshotRoom } from './snapshot-room.js';
 import { SnapshotSender } from './snapshot-sender.js';
@@ -127,6 +128,7 @@ export class MultiRaft {
     );
     const turns = new Turns(options.clock, outbox, log);
     const backlog = new Backlog(options, log);
+    const oldEntries = new OldEntries();
     return {
       options,
       clock,
@@ -144,7 +146,8 @@ export class MultiRaft {
       away: new AwayNodes(options.transport, options.keepLogMs),
       lags: this.#lags,
       candidacy: this.#candidacy,
-      oldEntries: new OldEntries(),
+      oldEntries,
+      windows: new SendWindows(options, oldEntries, this.#groups),
       snapshotRoom: new SnapshotRoom(options),
       sendSnapshot: (group, message, opened) => this.#sender.send(group, message, opened),
       roleChanged: (group) => this.#balance.note(group),
@@ -435,6 +438,7 @@ export class MultiRaft {
     rests.tick(tick, leaseNowMs, disk.isAlive);
     turns.tick(tick, nowMs, leaseNowMs);
     heldAnswers.tick();
+    this.#host.windows.tick();
     if (tick % HOUSEKEEPING_TICKS === 0) this.#keepHouse(leaseNowMs);
     // Heartbeats of groups that need no turn.
     if (!outbox.isEmpty) turns.schedule();

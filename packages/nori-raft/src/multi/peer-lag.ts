@@ -24,6 +24,7 @@ interface LedGroup {
 export class PeerLags {
   readonly #groups: ReadonlyMap<number, LedGroup>;
   readonly #acknowledgedBytes = new Map<NodeId, number>();
+  readonly #snapshotProgressMs = new Map<NodeId, number>();
 
   constructor(groups: ReadonlyMap<number, LedGroup>) {
     this.#groups = groups;
@@ -31,6 +32,15 @@ export class PeerLags {
 
   acknowledged(node: NodeId, bytes: number): void {
     this.#acknowledgedBytes.set(node, (this.#acknowledgedBytes.get(node) ?? 0) + bytes);
+  }
+
+  snapshotProgressed(node: NodeId, nowMs: number): void {
+    this.#snapshotProgressMs.set(node, nowMs);
+  }
+
+  /** When a node last acknowledged part of a snapshot. */
+  snapshotProgressMs(node: NodeId): number {
+    return this.#snapshotProgressMs.get(node) ?? Number.NEGATIVE_INFINITY;
   }
 
   /** One pass over the groups. It wakes none and reads no entries. */

@@ -91,7 +91,8 @@ export interface RaftStorage {
    * Entries up to `index` are durable in the state machine; the log may drop them. Costs nothing: disk space comes back
    * when no group needs it any more. They are committed; a later write that states a lower commit, because it was made before
    * and waited, is stored with this one.
-   * @param wantedFrom replicas that are away may want entries from here on: a log that has room for them keeps them. Default: none are wanted
+   * @param wantedFrom replicas that lag or are down need entries from here on. The log should retain them as far as its
+   * size limits allow, or those replicas need snapshots. Default: none are needed
    * @param storedTo up to where the state machine is durable, `index` or more: what is between them is kept for other replicas alone
    */
   compact(groupId: number, index: number, wantedFrom?: number, storedTo?: number): void;
@@ -182,7 +183,10 @@ export interface StateMachine<Result = unknown> {
   durableIndex(): number;
   /** The state as applied now. */
   snapshot(): SnapshotSource;
-  /** About how large a snapshot would be: large ones are sent one after another. Default: all are small. */
+  /**
+   * About how large a snapshot would be; 0: unknown. Large ones are sent one after another, and a follower that lacks
+   * much more log than this gets a snapshot instead. Default: unknown.
+   */
   snapshotBytes?(): number;
   /**
    * Receives a snapshot without touching the state yet. Chunks come as the leader's {@link SnapshotSource} gave them;

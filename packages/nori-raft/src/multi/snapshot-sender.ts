@@ -16,6 +16,8 @@ const BURST_CHUNKS = 2;
 /** Without an answer for so many election timeouts a transfer begins again where the receiver stands, or ends. */
 const RESUME_TIMEOUTS = 2;
 const GIVE_UP_TIMEOUTS = 20;
+/** Instead of `RESUME_TIMEOUTS` on a congested link, where chunks are late rather than lost. */
+const CONGESTED_RESUME_TIMEOUTS = 10;
 
 interface Stream {
   readonly id: number;
@@ -100,7 +102,7 @@ export class SnapshotSender {
     else if (ack.status !== 'accepted') {
       this.#end(stream, ack.status, `The receiver answered "${ack.status}".`);
     } else if (ack.offset > stream.acked && ack.offset <= stream.sent) {
-      stream.group.followers.snapshotAcknowledged(stream.to, ack.offset, ack.offset - stream.acked);
+      stream.group.followers.snapshotAcknowledged(stream.to, from, ack.offset, ack.offset - stream.acked);
       stream.acked = ack.offset;
       stream.answeredAtMs = this.#nowMs;
       stream.source.passed?.(ack.offset);
@@ -117,13 +119,19 @@ export class SnapshotSender {
     for (const stream of [...this.#streams.values()]) {
       if (nowMs - stream.answeredAtMs > GIVE_UP_TIMEOUTS * electionTimeoutMs) {
         this.#end(stream, 'given-up', 'The receiver does not answer.');
-      } else if (nowMs - Math.max(stream.answeredAtMs, stream.resumedAtMs) > RESUME_TIMEOUTS * electionTimeoutMs) {
+      } else if (nowMs - Math.max(stream.answeredAtMs, stream.resumedAtMs) > this.#resumeAfterMs(stream)) {
         stream.resumedAtMs = nowMs;
         stream.attempt++;
         stream.wake?.();
         void this.#run(stream);
       } else stream.wake?.();
     }
+  }
+
+  #resumeAfterMs({ place }: Stream): number {
+    const { electionTimeoutMs, transport } = this.#options;
+    const isCongested = transport.queuedBytes(place.node, 'bulk') > 0;
+    return (isCongested ? CONGESTED_RESUME_TIMEOUTS : RESUME_TIMEOUTS) * electionTimeoutMs;
   }
 
   drop(groupId: number): void {
@@ -195,7 +203,7 @@ export class SnapshotSender {
     if (stream.done) return;
     this.#close(stream, end);
     const ok = end === 'arrived';
-    stream.group.snapshotSent(stream.to, ok);
+    stream.group.snapshotSent(stream.to, ok, end === 'refused');
     const { groupId } = stream.group;
     const to = stream.place.node;
     if (ok) this.#options.onEvent({ type: 'raft.snapshot_sent', groupId, to, bytes: stream.sent });
@@ -207,7 +215,6 @@ export class SnapshotSender {
     stream.done = true;
     this.#streams.delete(stream.id);
     stream.wake?.();
-    stream.group.followers.snapshotEnded(stream.to);
     stream.source.release();
     stream.place.release(end);
   }

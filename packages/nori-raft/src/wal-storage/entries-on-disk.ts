@@ -4,6 +4,7 @@
 //   written ─► durable, at a known place ─► applied: a row of StoredEntries ─► compacted
 //              (DataPlaces)                 read(): Entry
 import { crc32c } from 'nori-io';
+import { WalError } from 'nori-wal';
 import { entryBytesWith } from '../entry-size.js';
 import type { Entry } from '../types.js';
 import { corrupt } from './storage-error.js';
@@ -19,6 +20,9 @@ const ROW = 4;
 const [TERM, TOTAL, POSITION, CRC] = [0, 1, 2, 3];
 /** Numbers of a chunk. */
 const CHUNK = 32 * ROW;
+/** Reading across a gap of this size costs about as much as another system call. */
+const GAP_BYTES_MAX = 4096;
+const RUN_BYTES_MAX = 256 * 1024;
 const NO_CHUNKS: Float64Array[] = [];
 const NO_ROWS = new Float64Array(0);
 
@@ -112,8 +116,34 @@ export class StoredEntries {
     const position = this.#number(index, POSITION);
     const data = new Uint8Array(this.dataBytes(index));
     if (data.length > 0) readLog(position, data);
+    return this.#checked(index, data);
+  }
+
+  /** The entries in [from, to). Those that lie close together take one read. @throws as {@link StoredEntries.read} */
+  readRange(from: number, to: number, readLog: ReadLog): Entry[] {
+    const entries: Entry[] = [];
+    for (let first = from; first < to; first = from + entries.length) {
+      const start = this.#number(first, POSITION);
+      let end = start + this.dataBytes(first);
+      let next = first + 1;
+      for (; next < to && end - start < RUN_BYTES_MAX; next++) {
+        const position = this.#number(next, POSITION);
+        if (position < end || position - end > GAP_BYTES_MAX) break;
+        end = position + this.dataBytes(next);
+      }
+      const run = next - first > 1 ? readRun(start, end, readLog) : undefined;
+      for (let index = first; index < next; index++) {
+        const at = this.#number(index, POSITION) - start;
+        const data = run?.subarray(at, at + this.dataBytes(index));
+        entries.push(data === undefined ? this.read(index, readLog) : this.#checked(index, data));
+      }
+    }
+    return entries;
+  }
+
+  #checked(index: number, data: Uint8Array): Entry {
     if (crc32c(data) !== this.#number(index, CRC)) {
-      throw corrupt(`entry ${index} is no longer what was written`, position);
+      throw corrupt(`entry ${index} is no longer what was written`, this.#number(index, POSITION));
     }
     const type = this.#number(index, TOTAL) % 2 === 1 ? 'conf-change' : 'normal';
     return { term: this.term(index), index, type, data };
@@ -156,6 +186,19 @@ export class StoredEntries {
   #place(index: number): number {
     return this.#head + (index - this.#first) * ROW;
   }
+}
+
+/** The bytes of the log in [start, end); undefined: they are not in one segment. */
+function readRun(start: number, end: number, readLog: ReadLog): Uint8Array | undefined {
+  const buffer = new Uint8Array(end - start);
+  try {
+    if (buffer.length > 0) readLog(start, buffer);
+  } catch (error) {
+    const { cause } = error as Error;
+    if (cause instanceof WalError && cause.code === 'WAL_TRUNCATED') return undefined;
+    throw error;
+  }
+  return buffer;
 }
 
 const NO_RUNS: readonly number[] = [];

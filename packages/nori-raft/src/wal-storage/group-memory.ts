@@ -138,15 +138,13 @@ export class GroupMemory implements GroupLog {
   /** As {@link GroupLog.entries}, of entries that are there. @throws RaftError `RAFT_CORRUPT_STATE`, `RAFT_STORAGE_FAILED` */
   #read(from: number, end: number, bytesMax: number): readonly Entry[] {
     const { next } = this.#stored;
-    const read: Entry[] = [];
-    let bytes = 0;
-    for (let index = from; index < end; index++) {
-      const entry = index < next ? undefined : this.#entries[index - next]!;
-      bytes += entry === undefined ? entryBytesWith(this.#stored.dataBytes(index)) : entryBytes(entry);
-      if (index > from && bytes > bytesMax) break;
-      read.push(entry ?? this.#stored.read(index, this.#readLog));
+    let to = from;
+    for (let bytes = 0; to < end; to++) {
+      bytes += to < next ? entryBytesWith(this.#stored.dataBytes(to)) : entryBytes(this.#entries[to - next]!);
+      if (to > from && bytes > bytesMax) break;
     }
-    return read;
+    const read = this.#stored.readRange(from, Math.min(to, next), this.#readLog);
+    return to > next ? read.concat(this.#entries.slice(Math.max(0, from - next), to - next)) : read;
   }
 
   /** See ../multi/prefetch.ts. */

@@ -327,6 +327,17 @@ const oneBehind = async () => {
   return { c, leader, behind, next };
 };
 
+/** As `oneBehind`, but the follower is reached again, and the leader's next read of the missing entry fails. */
+const oneBehindAnUnreadableLog = async () => {
+  const { c, leader, behind, next } = await oneBehind();
+  const fault = leader.fs.inject({ on: 'open', code: 'IO_TOO_MANY_FILES', times: Number.POSITIVE_INFINITY });
+  for (const node of [leader, next]) c.network.reconnect(node.id, behind.id);
+  await c.run(300);
+  fault.remove();
+  leader.fs.inject({ on: 'read', times: Number.POSITIVE_INFINITY });
+  return { c, leader, behind };
+};
+
 test('a leader that can open no files for a while serves a follower that is behind when it can', async () => {
   const { c, leader, behind, next } = await oneBehind();
   const fault = leader.fs.inject({ on: 'open', code: 'IO_TOO_MANY_FILES', times: Number.POSITIVE_INFINITY });
@@ -340,13 +351,11 @@ test('a leader that can open no files for a while serves a follower that is behi
 });
 
 test('a leader that cannot read its log for a follower that is behind fails, and does not say that what it has appended failed', async () => {
-  const { c, leader, behind, next } = await oneBehind();
-  leader.fs.inject({ on: 'read', times: Number.POSITIVE_INFINITY });
+  const { c, leader } = await oneBehindAnUnreadableLog();
   const proposal = outcomeOf(leader.group(0).propose(bytes('b')));
   await c.run(10);
   expect(proposal.code).toBe('RAFT_OUTCOME_UNKNOWN');
   expect(leader.events.at(-1)).toMatchObject({ type: 'raft.group_failed', code: 'RAFT_STORAGE_FAILED' });
-  for (const node of [leader, next]) c.network.reconnect(node.id, behind.id);
   await c.until(() => leaderAmong(others(c, leader)) !== undefined);
   expect((await c.settled(leaderAmong(others(c, leader))!.group(0).propose(bytes('c')))).term).toBeGreaterThan(1);
   expect(leader.multi.stats().proposalBytes).toBe(0);
@@ -354,8 +363,7 @@ test('a leader that cannot read its log for a follower that is behind fails, and
 });
 
 test('a leader that cannot read its log for the one that it hands over to fails, and throws nothing', async () => {
-  const { c, leader, behind } = await oneBehind();
-  leader.fs.inject({ on: 'read', times: Number.POSITIVE_INFINITY });
+  const { c, leader, behind } = await oneBehindAnUnreadableLog();
   leader.group(0).transferLeader(behind.number);
   expect(leader.events.at(-1)).toMatchObject({ type: 'raft.group_failed', code: 'RAFT_STORAGE_FAILED' });
   await c.close();

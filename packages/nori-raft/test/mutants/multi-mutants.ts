@@ -167,6 +167,7 @@ const DURABILITY_MUTANTS: readonly Mutant[] = [
     ['general'],
     'Of entries that are on disk alone nothing is read.',
     storage('entries-on-disk', 'if (data.length > 0) readLog(position, data);', 'void readLog;'),
+    storage('entries-on-disk', 'if (buffer.length > 0) readLog(start, buffer);', 'void readLog;'),
     storage('entries-on-disk', 'if (crc32c(data) !== this.#number(index, CRC)) {', 'if (data.length < 0) {'),
   ),
   mutant(

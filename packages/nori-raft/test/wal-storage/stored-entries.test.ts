@@ -68,3 +68,22 @@ test('an entry that is not what was written is refused', () => {
   expect(stored.read(1, (_, buffer) => buffer.set(data)).data).toEqual(data);
   expect(() => stored.read(1, (_, buffer) => buffer.fill(9))).toThrow('no longer what was written');
 });
+
+test('neighbouring entries take one read, and ranges are sized without any', () => {
+  const disk = Uint8Array.from({ length: 20_000 }, (_, i) => i % 251);
+  const stored = new StoredEntries(1);
+  const entries = [100, 110, 300, 10_000, 10_010, 50].map((position, i): Entry => {
+    const entry: Entry = { term: 1, index: i + 1, type: 'normal', data: disk.slice(position, position + 10) };
+    stored.push(entry, position);
+    return entry;
+  });
+  const reads: number[] = [];
+  const read = stored.readRange(1, 7, (position, buffer) => {
+    reads.push(position);
+    buffer.set(disk.subarray(position, position + buffer.length));
+  });
+  expect(read).toEqual(entries);
+  expect(reads).toEqual([100, 10_000, 50]);
+  stored.drop(2);
+  expect([stored.bytesBetween(1, 5), stored.bytesBetween(4, 99), stored.bytesBetween(5, 5)]).toEqual([20, 30, 0]);
+});

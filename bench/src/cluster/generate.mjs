@@ -1,4 +1,5 @@
 // Runs a load generator in a process of its own, and sees what CPU servers and generator use in the measured time.
+import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { cpuSecondsOf } from '../process-stats.mjs';
@@ -50,6 +51,22 @@ export const generate = async (store, job, servers, { onMeasuring, execArgv = []
   if (result === undefined) throw new Error(`the load generator of ${store} failed: ${generator.lastWords()}`);
   if (onMeasuring === undefined) assertAlive(servers);
   return { ...result, serverCpu: cpu.slice(0, servers.length), generatorCpu: cpu.at(-1) };
+};
+
+/**
+ * Starts a closed loop that runs until `end()`.
+ * @returns `totals()`: resolves with the generator's next report, `{ atMs, done, failed }`
+ */
+export const startLoad = async (store, job) => {
+  const [command, ...args] = await commandOf(store, { ...job, task: 'endless' }, []);
+  const generator = startProcess('the load generator', command, args);
+  const lines = createInterface({ input: generator.child.stdout });
+  const totals = async () => {
+    const next = await Promise.race([once(lines, 'line'), generator.over]);
+    if (next === undefined) throw new Error(`the load generator of ${store} failed: ${generator.lastWords()}`);
+    return JSON.parse(next[0]);
+  };
+  return { totals, end: () => generator.end() };
 };
 
 /** Refuses results with failed or empty answers: a figure made of errors is none. */

@@ -4,7 +4,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { DRIVERS } from './drivers.mjs';
 import { keyAt, valuesOf } from './keys.mjs';
-import { closedLoop, gaps, openLoop, writeAll } from './loops.mjs';
+import { closedLoop, endlessLoop, gaps, openLoop, writeAll } from './loops.mjs';
 
 const VALUES = 64;
 const WARMING_CALLERS = 64;
@@ -44,6 +44,8 @@ const run = async (job, driver) => {
       return closedLoop(job, call, announce);
     case 'open':
       return warmOpenLoop(job, call, announce);
+    case 'endless':
+      return endlessLoop(job, call, (totals) => tell({ event: 'totals', atMs: performance.now(), ...totals }));
     case 'gaps':
       return gaps(job, write, announce);
     default:

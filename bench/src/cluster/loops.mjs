@@ -8,6 +8,7 @@ const NS_PER_MS = 1e6;
 const PAUSE_AFTER_ERROR_MS = 10;
 const ATTEMPTS_MAX = 100;
 const TICK_MS = 1;
+const REPORT_MS = 500;
 const STARTED_AT_ONCE = 1024;
 /** A tick that comes no later than this is in time; then what it starts is timed from the tick, else from when it was planned. */
 const TICK_LATE_MS = 2;
@@ -249,4 +250,22 @@ export const gaps = async (job, write, announce) => {
     perSecond: (writes * 1000) / job.durationMs,
     failed,
   };
+};
+
+/** A closed loop without an end. Calls `report` twice a second with the operations that have succeeded and failed. */
+export const endlessLoop = async ({ callers }, call, report) => {
+  const totals = { done: 0, failed: 0 };
+  setInterval(() => report(totals), REPORT_MS);
+  const run = async () => {
+    for (;;) {
+      try {
+        await call();
+        totals.done++;
+      } catch {
+        totals.failed++;
+        await sleep(PAUSE_AFTER_ERROR_MS);
+      }
+    }
+  };
+  await Promise.all(Array.from({ length: callers }, run));
 };

@@ -53,8 +53,10 @@ const ledBy = ({ shardLeaders, stores }) =>
   stores.map((_, at) => shardLeaders.filter((leader) => leader === at + 1).length);
 
 class NoriCluster {
-  constructor(servers, ready) {
+  /** @param start starts the node at a position */
+  constructor(servers, ready, start) {
     this.servers = servers;
+    this.start = start;
     this.endpoints = ready.map(({ rpc }) => rpc);
     this.https = ready.map(({ http }) => http);
   }
@@ -75,6 +77,20 @@ class NoriCluster {
         );
       });
     });
+  }
+
+  /** Starts a stopped node with its data, on new ports. Resolves when it listens, which is before it has caught up. */
+  async restart(at) {
+    this.servers[at] = this.start(at);
+    const { rpc, http } = await readyLineOf(this.servers[at]);
+    this.endpoints[at] = rpc;
+    this.https[at] = http;
+  }
+
+  async isReady(at) {
+    const response = await fetch(`${this.https[at]}/readyz`, { signal: AbortSignal.timeout(ANSWER_TIMEOUT_MS) });
+    await response.arrayBuffer();
+    return response.ok;
   }
 
   /** How many shards each node holds a replica of. */
@@ -98,8 +114,9 @@ class NoriCluster {
  */
 export const openNori = async ({ nodes, dir, servers, root = ROOT, execArgv = () => [] }) => {
   const gossip = (await freePorts(nodes)).map((port) => `127.0.0.1:${port}`);
-  for (let at = 0; at < nodes; at++) servers.push(startNode(at, gossip, dir, root, execArgv));
-  const cluster = new NoriCluster(servers, await Promise.all(servers.map(readyLineOf)));
+  const start = (at) => startNode(at, gossip, dir, root, execArgv);
+  for (let at = 0; at < nodes; at++) servers.push(start(at));
+  const cluster = new NoriCluster(servers, await Promise.all(servers.map(readyLineOf)), start);
   await cluster.settle();
   return cluster;
 };

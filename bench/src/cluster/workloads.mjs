@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { cpuSecondsOf, peakResidentMibOf, residentMibOf } from '../process-stats.mjs';
 import { syncDisks } from '../storage/children.mjs';
 import { inEmptyDirectory } from '../storage/directories.mjs';
-import { assertClean, generate } from './generate.mjs';
+import { assertClean, generate, startLoad } from './generate.mjs';
 import { keysOfAllShards } from './keys.mjs';
 import { openNori } from './nori-cluster.mjs';
 import { openEtcd, openRedis } from './peers.mjs';
@@ -24,6 +24,13 @@ const QUICK_TRIAL = { warmupMs: 200, durationMs: 500 };
 /** How long writes go on before and after the node is killed. */
 const BEFORE_KILL_MS = 5000;
 const AFTER_KILL_MS = 20_000;
+
+const OUTAGE_MS = 30_000;
+const QUICK_OUTAGE_MS = 4000;
+/** The healthy rate is measured for at most this long. */
+const HEALTHY_MS = 20_000;
+const CATCH_UP_TIMEOUT_MS = 300_000;
+const READY_POLL_MS = 200;
 
 const OPEN = { nori: openNori, etcd: openEtcd, etcd3: openEtcd, redis: openRedis };
 
@@ -148,3 +155,50 @@ export const failover =
       const onMeasuring = () => setTimeout(() => victim.end(), BEFORE_KILL_MS);
       return { ...(await generate(store, { ...job, clients: 32 }, servers, { onMeasuring })), victim: victim.name };
     });
+
+const rateBetween = (from, to) => ((to.done - from.done) * 1000) / (to.atMs - from.atMs);
+
+/** One of three nodes is killed under saturating writes, and restarted after 30 s while the writes continue. */
+export const catchUp =
+  ({ callers }) =>
+  (store, plan) =>
+    withCluster(store, 3, plan, async (cluster) => {
+      const { servers, endpoints } = cluster;
+      const victim = servers.length - 1;
+      const writes = await startLoad(store, { ...base(plan), operation: 'put', callers, endpoints });
+      try {
+        await sleep(plan.warmupS * 1000);
+        const start = await writes.totals();
+        await sleep(Math.min(HEALTHY_MS, plan.durationS * 1000));
+        const killed = await writes.totals();
+        await servers[victim].end();
+        await sleep(plan.quick ? QUICK_OUTAGE_MS : OUTAGE_MS);
+        const restarted = await writes.totals();
+        const readyS = await restartUntilReady(cluster, victim);
+        const ready = await writes.totals();
+        return {
+          readyS,
+          keptPercent: (100 * rateBetween(restarted, ready)) / rateBetween(start, killed),
+          healthyPerSecond: rateBetween(start, killed),
+          outagePerSecond: rateBetween(killed, restarted),
+          catchUpPerSecond: rateBetween(restarted, ready),
+          failed: ready.failed - start.failed,
+        };
+      } finally {
+        await writes.end();
+      }
+    });
+
+/** @returns seconds from the start of the process until `/readyz` responds with 200 */
+const restartUntilReady = async (cluster, at) => {
+  const startMs = performance.now();
+  await cluster.restart(at);
+  while (!(await cluster.isReady(at).catch(() => false))) {
+    assertAlive(cluster.servers);
+    if (performance.now() - startMs > CATCH_UP_TIMEOUT_MS) {
+      throw new Error(`the restarted node was not ready after ${CATCH_UP_TIMEOUT_MS / 1000} s`);
+    }
+    await sleep(READY_POLL_MS);
+  }
+  return (performance.now() - startMs) / 1000;
+};

@@ -5,7 +5,7 @@ import { mkdirSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { goClient } from '../cluster/go-client.mjs';
 import { stopServers } from '../cluster/servers.mjs';
-import { failover, halfLoad, idle, load } from '../cluster/workloads.mjs';
+import { catchUp, failover, halfLoad, idle, load } from '../cluster/workloads.mjs';
 import { fineMilliseconds, milliseconds, percent, perSecond, seconds } from '../figures.mjs';
 import { describeProfiles } from '../profile.mjs';
 import { stopChildren, temporaryPath } from '../storage/children.mjs';
@@ -41,6 +41,10 @@ const idleText = ({ eachCpu, eachResident, peakResidentMib, shards }) =>
 
 const failoverText = ({ medianGapS, perSecond: rate, failed, victim }) =>
   `median key ${seconds(medianGapS)}; ${perSecond(rate)} over the whole time; ${failed} writes failed; killed: ${victim}`;
+
+const catchUpText = ({ healthyPerSecond, outagePerSecond, catchUpPerSecond, failed }) =>
+  `healthy ${perSecond(healthyPerSecond)}, with two nodes ${perSecond(outagePerSecond)}, ` +
+  `during catch-up ${perSecond(catchUpPerSecond)}; ${failed} writes failed`;
 
 /** What the first measurement of each store says beside its figure. */
 export const notesOf = (text) => (runs) => Object.entries(runs).map(([store, [first]]) => `${store}: ${text(first)}`);
@@ -193,6 +197,30 @@ const measurements = [
       },
     ],
     notesOf: notesOf(failoverText),
+  },
+  {
+    id: 'catch-up',
+    stores: ['nori'],
+    measure: catchUp({ callers: MANY }),
+    rows: [
+      {
+        what: 'node down for 30 s under saturating writes, time until it is ready again',
+        quickWhat: 'node down for 4 s under saturating writes, time until it is ready again',
+        figure: 'readyS',
+        smallerIsBetter: true,
+        floor: 90,
+        goal: 45,
+        format: seconds,
+      },
+      {
+        what: '… put rate meanwhile, of the healthy rate',
+        figure: 'keptPercent',
+        floor: 40,
+        goal: 60,
+        format: percent,
+      },
+    ],
+    notesOf: notesOf(catchUpText),
   },
 ];
 

@@ -2,12 +2,12 @@
 import { afterEach, expect, test } from 'vitest';
 import { MIB, StoreCluster, type TrackedWrite } from './store-cluster.js';
 
-const VALUE = new Uint8Array(MIB / 8);
+const VALUE = new Uint8Array(MIB / 32);
 
 let cluster: StoreCluster;
 afterEach(() => cluster.close());
 
-/** Offers 5 MiB/s for one second, with at most 8 writes in flight. @returns the MiB that were offered */
+/** Offers 1.25 MiB/s for one second, with at most 8 writes in flight. @returns the MiB that were offered */
 const loadOneSecond = async (writes: TrackedWrite[]): Promise<number> => {
   const before = writes.length;
   for (let ms = 0; ms < 1000; ms += 25) {
@@ -32,7 +32,7 @@ test('a slow follower turns unready, slows the writes, and catches up under load
       .find(({ nodeId }) => nodeId === id)!;
   expect(catchingUp('n3')).toBe(0);
 
-  cluster.bandwidths.set('n3', 2 * MIB);
+  cluster.bandwidths.set('n3', 0.4 * MIB);
   const writes: TrackedWrite[] = [];
   const rates: number[] = [];
   const readiness: boolean[] = [];
@@ -46,10 +46,10 @@ test('a slow follower turns unready, slows the writes, and catches up under load
     expect(lagOf('n3').isAbandoned).toBe(false);
   }
   expect(readiness).toEqual([true, false, true]);
-  expect(lagOf('n3').bytes).toBeLessThan(4 * MIB);
+  expect(lagOf('n3').bytes).toBeLessThan(MIB);
   const paced = rates.slice(pacing.indexOf(true) + 2);
-  expect(Math.min(...paced)).toBeGreaterThanOrEqual(1);
-  expect(Math.max(...paced)).toBeLessThan(2.5);
+  expect(Math.min(...paced)).toBeGreaterThanOrEqual(0.25);
+  expect(Math.max(...paced)).toBeLessThan(0.5);
 
   // Idle groups quiesce, and stay fresh.
   await cluster.pass(30_000);

@@ -108,16 +108,20 @@ test('a peer that catches up by itself is not waited for', () => {
   expect(model.debtBytes).toBe(0);
 });
 
-test('a somewhat slower peer sets a steady pace and stays within a second of the leader', () => {
-  const model = new Model();
-  model.capacity = 20;
-  model.run(40);
-  for (let second = 0; second < 60; second++) {
-    expect(model.run(1)[0]).toBeCloseTo(20, 0);
-    expect(model.debtBytes).toBeLessThan(20 * MIB);
-  }
-  expect(model.state.isAbandoned).toBe(false);
-});
+test.each([2, 20, 200])(
+  'a peer that stores %i MiB/s, half the load, sets a steady pace and stays close',
+  (capacity) => {
+    const model = new Model();
+    model.capacity = capacity;
+    model.demand = 2 * capacity;
+    model.run(40);
+    for (let second = 0; second < 60; second++) {
+      expect(model.run(1)[0]! / capacity).toBeCloseTo(1, 1);
+      expect(model.debtBytes).toBeLessThan(capacity * MIB);
+    }
+    expect(model.state.isAbandoned).toBe(false);
+  },
+);
 
 test('only groups with a replica on the peer wait, and never the meta group', () => {
   const model = new Model();

@@ -12,8 +12,11 @@
 
 const MIB = 1024 * 1024;
 
-/** Pacing begins when both the debt and the time that the peer needs for it exceed these. */
-const START_DEBT_BYTES = 16 * MIB;
+/**
+ * A peer is far behind when both its debt and its lag, the time that it needs for the debt, exceed these. The lag is
+ * what matters, because readiness is judged in seconds. The bytes keep one large write from counting.
+ */
+const START_DEBT_BYTES = 2 * MIB;
 const START_LAG_S = 1;
 /** The peer has caught up when either has been below these for `SETTLED_MS`. */
 const CAUGHT_UP_BYTES = MIB / 4;
@@ -31,6 +34,7 @@ const FLOOR_RATE_MIN = MIB / 4;
 /** A peer that acknowledges nothing for this long is down or frozen, and slowing writes would not help it. */
 const SILENT_MS = 2_000;
 const STALLED_MS = 10_000;
+const STALLED_DEBT_BYTES = 16 * MIB;
 /** Pacing that has held no write for this long ends, so that the floor follows a later, higher load. */
 const UNUSED_MS = 5_000;
 const TREND_WINDOW_MS = 10_000;
@@ -102,6 +106,10 @@ export class PeerPace {
     return this.#debtBytes / Math.max(1, this.#acknowledgedRate);
   }
 
+  get #isFarBehind(): boolean {
+    return this.#debtBytes > START_DEBT_BYTES && this.#lagS > START_LAG_S;
+  }
+
   get #earnedRate(): number {
     return Math.max(GAIN_MIN, GAIN_MAX - GAIN_PER_LAG_S * this.#lagS) * this.#acknowledgedRate;
   }
@@ -109,7 +117,7 @@ export class PeerPace {
   update(sample: PeerSample): void {
     const { nowMs, elapsedMs, debtBytes, acknowledgedBytes } = sample;
     // A peer that froze during this interval has acknowledged something too, but it was not behind before.
-    const isCatchingUp = this.#debtBytes > START_DEBT_BYTES && acknowledgedBytes > 0;
+    const isCatchingUp = this.#isFarBehind && acknowledgedBytes > 0;
     const weight = 1 - Math.exp(-elapsedMs / SMOOTHING_MS);
     const writtenRate = (sample.writtenBytes * 1000) / elapsedMs;
     this.#acknowledgedRate += weight * ((acknowledgedBytes * 1000) / elapsedMs - this.#acknowledgedRate);
@@ -120,7 +128,7 @@ export class PeerPace {
     if (sample.hasHeldWrites) this.#heldMs = nowMs;
 
     const silentMs = nowMs - this.#progressMs;
-    this.#isStalled = silentMs >= STALLED_MS && debtBytes > START_DEBT_BYTES;
+    this.#isStalled = silentMs >= STALLED_MS && debtBytes > STALLED_DEBT_BYTES;
     if (silentMs >= STALLED_MS || nowMs - this.#behindMs >= SETTLED_MS) {
       this.#reset();
       return;
@@ -139,22 +147,22 @@ export class PeerPace {
   }
 
   #mayStart(nowMs: number): boolean {
-    if (this.#debtBytes <= START_DEBT_BYTES || this.#lagS <= START_LAG_S) return false;
+    if (!this.#isFarBehind) return false;
     const floorRate = Math.max(FLOOR_RATE_MIN, this.#floorShare * this.#writtenRate);
     return !this.#isAbandoned || (nowMs >= this.#retryAtMs && this.#acknowledgedRate > floorRate);
   }
 
   #followTrend(sample: PeerSample): void {
     const start = this.#window;
+    const next = this.#isPaced || this.#isAbandoned ? sample : undefined;
     // A group that this node has begun to lead, or that has moved to the peer, brings debt of its own.
     if (start === undefined || sample.groups > start.groups) {
-      if (this.#isPaced || this.#isAbandoned) this.#window = sample;
-      else this.#window = undefined;
+      this.#window = next;
       return;
     }
     if (sample.nowMs - start.nowMs < TREND_WINDOW_MS) return;
-    this.#window = this.#isPaced || this.#isAbandoned ? sample : undefined;
-    if (sample.debtBytes < start.debtBytes || sample.debtBytes <= START_DEBT_BYTES) {
+    this.#window = next;
+    if (sample.debtBytes < start.debtBytes || !this.#isFarBehind) {
       this.#isAtFloor = false;
       if (++this.#shrinkingWindows >= WINDOWS_TO_RECOVER) this.#isAbandoned = false;
       return;

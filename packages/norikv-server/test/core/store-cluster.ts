@@ -4,7 +4,7 @@ import { inlineExecutor } from 'nori-lsm';
 import { noopMeter } from 'nori-observe';
 import { MemoryNodeNetwork, type PeerTransport } from 'nori-raft';
 import { VirtualClock } from 'nori-testkit';
-import { type OpenedStore, openStore } from '../../src/adapters/store-parts.js';
+import { type OpenedStore, openStore, type StoreSettings } from '../../src/adapters/store-parts.js';
 import { FEATURE_LEVEL } from '../../src/domain/features.js';
 import type { NodeError } from '../../src/domain/node-error.js';
 import { silentLogger } from '../../src/ports/logger.js';
@@ -41,11 +41,20 @@ export class StoreCluster {
   async #open(nodeId: string): Promise<OpenedStore> {
     const fs = new MemoryFileSystem();
     for (const dir of ['/raft', '/tables']) await fs.mkdir(dir);
-    const settings = {
-      ...{ nodeId, clusterId: '00112233445566778899aabbccddeeff', fsync: 'batch', hasGroupPerShard: false },
-      ...{ raftDir: '/raft', tablesDir: '/tables', snapshotsDir: '/snapshots', ballastPath: '/ballast' },
-      ...{ memtableBytes: 256 * MIB, blockCacheBytes: MIB, logSegmentBytes: 8 * MIB, ballastBytes: 0 },
-    } as const;
+    const settings: StoreSettings = {
+      nodeId,
+      clusterId: '00112233445566778899aabbccddeeff',
+      raftDir: '/raft',
+      tablesDir: '/tables',
+      snapshotsDir: '/snapshots',
+      memtableBytes: 256 * MIB,
+      blockCacheBytes: MIB,
+      logSegmentBytes: 8 * MIB,
+      ballastPath: '/ballast',
+      ballastBytes: 0,
+      fsync: 'batch',
+      hasGroupPerShard: false,
+    };
     const random = (): number => 0.5;
     return openStore(
       settings,

@@ -324,6 +324,11 @@ export class Compactor {
     }
     if (pick.reason !== 'tombstones' && pick.reason !== 'expired') return;
     const after = tables.reduce((sum, { entries }) => sum + entries, 0);
+    // A few large values that expired may be what was promised.
+    const bytesBefore = inputs.reduce((sum, { meta }) => sum + meta.fileBytes, 0);
+    const bytesAfter = tables.reduce((sum, { fileBytes }) => sum + fileBytes, 0);
+    const wasSampled = inputs.some(({ expirySample }) => expirySample !== undefined);
+    if (wasSampled && bytesBefore - bytesAfter >= (PAYOFF_MIN / 2) * bytesBefore) return;
     // What was pushed down has come nearer to its end. What was rewritten in place has not, if little of it is gone.
     const isInPlace = pick.level === pick.outputLevel || pick.outputLevel === LAST_LEVEL;
     const rest = isInPlace ? restAfter(before, after, this.#background.snapshots.oldest, payoffMin) : undefined;

@@ -3,6 +3,7 @@
 // Each other table is judged by its payoff: the entries that would go, for each entry that has to be rewritten. A
 // table with nothing below it is rewritten where it is; any other is merged into the first level that has something below
 // it, where its tombstones meet what they hide; one in which all has expired, with nothing below, just goes.
+// Tables whose expiries were sampled (expiry-sample.ts) are also judged by the bytes that would go.
 //
 // It comes to rest. What an open snapshot may still see is left alone until the snapshot is closed. A compaction that
 // reclaimed less than it promised leaves tables of which more is asked (`Rest`); what has not expired is looked at again
@@ -27,6 +28,9 @@ import type { Version } from './version.js';
 /** From this payoff on a table is worth a compaction. */
 export const PAYOFF_MIN = 0.25;
 const PAYOFF_MAX = 0.95;
+/** A table that is not worth merging down is rewritten in place if so much of it has expired, in entries of this mean size. */
+const IN_PLACE_SHARE_MIN = 0.5;
+const IN_PLACE_ENTRY_BYTES_MIN = 128;
 
 /** What a compaction for reclaiming left behind, for a table that it wrote. */
 export interface Rest {
@@ -74,7 +78,12 @@ export const pickGarbage = (view: GarbageView, base: number): GarbageFound => {
       if (isWhollyExpired(view, level, table)) return { pick: pickDrop('expired', level, [table]), isHeldBySnapshot };
       // L0 overlaps itself: what is judged there is all of it, with its newest table.
       const upper = level === 0 ? view.version.tablesIn(0) : [table];
-      if (!isWorthIt(view, level, upper, base)) continue;
+      if (!isWorthIt(view, level, upper, base)) {
+        if (!hasManyExpiredValues(view, table)) continue;
+        if (!isHeld(view, [table])) return { pick: pickRewrite('expired', level, table), isHeldBySnapshot };
+        isHeldBySnapshot = true;
+        continue;
+      }
       if (isHeld(view, upper)) isHeldBySnapshot = true;
       else if (!upper.some(view.isBlocked)) {
         const pick = pickDown(view, level, upper, base);
@@ -125,6 +134,17 @@ const isWhollyExpired = (view: GarbageView, level: number, table: Table): boolea
   return table.latestExpiryMs <= horizonOf(view, table, 'strict') && isBottom(view.version, level, table);
 };
 
+/** Rewriting the table alone turns its expired entries into tombstones, which frees their values. */
+const hasManyExpiredValues = (view: GarbageView, table: Table): boolean => {
+  const { fileBytes, entries } = table.meta;
+  if (fileBytes < IN_PLACE_ENTRY_BYTES_MIN * entries || view.restOf(table) !== undefined) return false;
+  return expiredBytesIn(view, table) >= IN_PLACE_SHARE_MIN * fileBytes;
+};
+
+/** 0 for a table without a sample. */
+const expiredBytesIn = ({ horizon }: GarbageView, { meta, expirySample }: Table): number =>
+  expirySample === undefined ? 0 : (meta.fileBytes * expirySample.expiredBy(horizon)) / expirySample.size;
+
 /** True if a snapshot may see what would go. */
 const isHeld = ({ oldestSnapshot }: GarbageView, upper: readonly Table[]): boolean =>
   upper.some(({ meta }) => meta.largestSeq > oldestSnapshot);
@@ -136,10 +156,14 @@ const isWorthIt = (view: GarbageView, level: number, upper: readonly Table[], ba
   const lower = level === LAST_LEVEL ? [] : version.overlapping(next, smallest, largest);
   let rewritten = 0;
   let gone = 0;
+  let rewrittenBytes = 0;
+  let goneBytes = 0;
   let payoffMin = PAYOFF_MIN;
   for (const table of [...upper, ...lower]) {
     rewritten += table.meta.entries;
     gone += table.meta.shadowed + expiredIn(view, table);
+    rewrittenBytes += table.meta.fileBytes;
+    goneBytes += expiredBytesIn(view, table);
     const rest = view.restOf(table);
     const isAtRest = rest !== undefined && view.oldestSnapshot <= rest.oldestSnapshot;
     if (isAtRest) payoffMin = Math.max(payoffMin, rest.payoffMin);
@@ -149,7 +173,7 @@ const isWorthIt = (view: GarbageView, level: number, upper: readonly Table[], ba
   for (const { meta } of upper) tombstones += meta.tombstones;
   gone += Math.min(tombstones, entriesBelow(version, next, smallest, largest, level === LAST_LEVEL));
   if (entriesBelow(version, next, smallest, largest, true) === 0) gone += tombstones;
-  return gone > 0 && gone >= payoffMin * rewritten;
+  return (gone > 0 && gone >= payoffMin * rewritten) || goneBytes >= payoffMin * rewrittenBytes;
 };
 
 /** Entries of the tables from level `first` on (or below it) that overlap the range. */
@@ -167,10 +191,14 @@ const entriesBelow = (
   return entries;
 };
 
-/** How many entries of a table have probably expired: expiries are taken to be spread evenly. */
+/** How many entries of a table have probably expired. Without a sample, expiries are taken to be spread evenly. */
 const expiredIn = (view: GarbageView, table: Table): number => {
   const { expiring, earliestExpiryMs } = table.meta;
   if (expiring === 0) return 0;
+  const { expirySample } = table;
+  if (expirySample !== undefined && expirySample.expiriesMs.length > 0) {
+    return (expiring * expirySample.expiredBy(view.horizon)) / expirySample.expiriesMs.length;
+  }
   const nowMs = horizonOf(view, table, 'likely');
   const latest = table.latestExpiryMs;
   if (nowMs < earliestExpiryMs) return 0;

@@ -32,6 +32,7 @@ export type {
   Cursor,
   CursorOptions,
   Durability,
+  ExpiringTable,
   ExpirySource,
   ExportedTable,
   ExportOptions,

@@ -2,13 +2,14 @@
 import { copyOf } from './bytes.js';
 import type { Database } from './database.js';
 import { LsmError } from './errors.js';
+import { sampleExpiries } from './expiry-sampler.js';
 import { storedBatch } from './gather.js';
 import { KeyedStore } from './keyed-store.js';
 import { Keyspace } from './keyspace.js';
 import type { Scope } from './keyspace-list.js';
 import { checkKeyspaceName, checkKeyspaceSettings, nextKeyspaceId } from './keyspaces.js';
 import { openDatabase } from './open.js';
-import type { KeyspaceOptions, LsmOptions, LsmStats, VerifyReport } from './types.js';
+import type { ExpiringTable, KeyspaceOptions, LsmOptions, LsmStats, VerifyReport } from './types.js';
 import type { WriteBatch } from './write-batch.js';
 
 /** An open database. All methods may be called at any time and concurrently; after `close` they fail with `LSM_CLOSED`. */
@@ -99,6 +100,20 @@ export class Lsm extends KeyedStore {
   /** Number of the active memtable: grows by one with each seal, from 1 at open. */
   get sealSequence(): number {
     return this.#database.engine.sealSequence;
+  }
+
+  /**
+   * Estimates when the bytes of tables expire, for an owner that decides when to advance `expiry.durableNowMs`. A table is
+   * sampled once, by reading up to 64 blocks. From then on compaction judges it by the sample, too.
+   * @param hasExpired selects the tables by their earliest expiry
+   * @throws LsmError `LSM_CLOSED`
+   */
+  async sampleExpiries(
+    hasExpired: (smallestKey: Uint8Array, earliestExpiryMs: number) => boolean,
+  ): Promise<ExpiringTable[]> {
+    this.#database.assertOpen();
+    const { background, compactor } = this.#database.engine;
+    return sampleExpiries(background, hasExpired, () => compactor.poke());
   }
 
   /** What keeps flushes or compactions from getting on, if anything. */

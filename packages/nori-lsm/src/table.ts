@@ -3,6 +3,7 @@
 // does not touch it can be read, what does fails with the error that names file and offset.
 import type { KeyHash, SSTableReader, TableCursor, TableCursorOptions, TableEntry } from 'nori-sstable';
 import type { LsmError } from './errors.js';
+import type { ExpirySample } from './expiry-sample.js';
 import type { TableMeta } from './table-meta.js';
 import type { SourceTable } from './table-source.js';
 
@@ -14,6 +15,8 @@ export class Table implements SourceTable {
   readonly #reader: SSTableReader | LsmError;
   readonly #unused: (table: Table) => void;
   #references = 0;
+  /** Undefined until the database's owner asks for it: see `Lsm.sampleExpiries`. */
+  expirySample: ExpirySample | undefined;
 
   /**
    * @param reader the open table, or why it could not be opened

@@ -397,3 +397,14 @@ export interface VerifyReport {
   /** Empty if all is well; each names file and offset. */
   readonly problems: readonly LsmError[];
 }
+
+/** When the bytes of a table expire, estimated from a sample. */
+export interface ExpiringTable {
+  /** As stored: keys of keyspaces include the keyspace's prefix. */
+  readonly smallestKey: Uint8Array;
+  readonly largestKey: Uint8Array;
+  readonly fileBytes: number;
+  /** Ascending. About `bytesPerExpiry` bytes of the table expire at each of these times. */
+  readonly expiriesMs: readonly number[];
+  readonly bytesPerExpiry: number;
+}

@@ -745,10 +745,10 @@ test('an interrupted move reports the last key that it has passed, and never pas
     const shown: string[] = [];
     while (cursor.valid || cursor.isUnderWay) {
       const key = cursor.valid ? cursor.key : cursor.passedKey;
-      if (key !== undefined && text(key) !== reported.at(-1)) reported.push(text(key));
+      if (key !== undefined && text(key) !== reported.at(-1)) reported.push(text(key)!);
       if (cursor.valid) {
         expect(cursor.passedKey).toBeUndefined();
-        shown.push(text(cursor.key));
+        shown.push(text(cursor.key)!);
         cursor.next();
       } else {
         // A live key is shown before it counts as passed.

@@ -190,3 +190,33 @@ test('a timer for the next expiry does not outlive the database', async () => {
   await db.close();
   expect(clock.timers).toBe(0);
 });
+
+test('a sample shows that most of a table has expired though its last expiry is far off', async () => {
+  const { clock, db: opening } = open({ memtableBytes: 1 << 20, tableBytes: 1 << 20 });
+  const db = await opening;
+  const soonMs = clock.now() + DAY_MS;
+  await fill(db, (i) => (i % 10 === 0 ? soonMs + 1000 * DAY_MS : soonMs));
+  const { tableBytes } = db.stats();
+  const hasExpired = (_key: Uint8Array, expiryMs: number): boolean => expiryMs <= clock.now();
+  expect(await db.sampleExpiries(hasExpired)).toEqual([]);
+  clock.jump(2 * DAY_MS);
+  await atRest(db);
+  expect(db.stats().tableBytes).toBe(tableBytes);
+  const { expiriesMs, bytesPerExpiry, fileBytes } = (await db.sampleExpiries(hasExpired))[0]!;
+  const expiredShare = (expiriesMs.filter((expiryMs) => expiryMs === soonMs).length * bytesPerExpiry) / fileBytes;
+  expect(Math.abs(expiredShare - 0.9)).toBeLessThan(0.1);
+  await atRest(db);
+  expect(db.stats().tableBytes).toBeLessThan(tableBytes / 4);
+  expect([...db.scanSync()]).toHaveLength(COUNT / 10);
+  await db.close();
+});
+
+test('closing the database ends sampling', async () => {
+  const { clock, db: opening } = open();
+  const db = await opening;
+  await fill(db, () => clock.now() + DAY_MS);
+  const sampling = db.sampleExpiries(() => true);
+  await db.close();
+  await expect(sampling).resolves.toBeInstanceOf(Array);
+  await expect(db.sampleExpiries(() => true)).rejects.toMatchObject({ code: 'LSM_CLOSED' });
+});

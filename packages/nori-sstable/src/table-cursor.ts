@@ -19,6 +19,18 @@ const READ_AHEAD_BYTES_DEFAULT = 256 * 1024;
 const KEY_BYTES_INITIAL = 64;
 const RUN_INITIAL = 16;
 
+/** The last of `count` ascending offsets that is not beyond `offset`; 0 if there is none. */
+const lastAtOrBefore = (count: number, offsetOf: (at: number) => number, offset: number): number => {
+  let low = 0;
+  let high = count - 1;
+  while (low < high) {
+    const middle = (low + high + 1) >>> 1;
+    if (offsetOf(middle) <= offset) low = middle;
+    else high = middle - 1;
+  }
+  return low;
+};
+
 /** How a cursor sees and reads its table. */
 export interface TableCursorOptions {
   /** Hides entries with a higher sequence number. Default: none are hidden. */
@@ -163,6 +175,20 @@ export class TableCursor {
     if (this.#valid) this.#stepBackward();
     else this.#enterLast();
     this.#skipBackward();
+  }
+
+  /** Moves to the first entry of the block that holds byte `offset` of the data region, 0 to `properties.dataBytes`. */
+  seekOffset(offset: number): void {
+    this.#valid = false;
+    const { partCount } = this.#table;
+    if (partCount === 0) return;
+    const p = lastAtOrBefore(partCount, (at) => this.#loadPart(at).offset(0), offset);
+    const part = this.#loadPart(p);
+    this.#enterFront(
+      p,
+      lastAtOrBefore(part.count, (at) => part.offset(at), offset),
+    );
+    this.#skipForward();
   }
 
   /** Moves to the next entry: an older version of the key, or the next key. */

@@ -91,3 +91,16 @@ test('opening reads once what stays in memory, and no partition', async () => {
   expect(reads).toHaveLength(1);
   expect(reads[0]).toBeLessThan(fileBytes / 4);
 });
+
+test.each([small, { blockBytes: 128 }])('seekOffset reaches every block in order: %o', async (options) => {
+  const table = await tableOf(entries, options);
+  const cursor = table.cursor();
+  const firstSeqs = new Set<number>();
+  for (let offset = 0; offset <= table.properties.dataBytes; offset += 16) {
+    cursor.seekOffset(offset);
+    expect(cursor.key).toEqual(entries[cursor.seq]!.key);
+    firstSeqs.add(cursor.seq);
+  }
+  expect(firstSeqs.size).toBe(table.properties.dataBlocks);
+  expect([...firstSeqs]).toEqual([...firstSeqs].sort((a, b) => a - b));
+});

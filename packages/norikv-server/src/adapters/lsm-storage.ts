@@ -8,7 +8,9 @@ import { ByteReader } from '../domain/byte-reader.js';
 import { ByteWriter } from '../domain/byte-writer.js';
 import { NodeError } from '../domain/node-error.js';
 import type {
+  ExpiringTable,
   GroupCopy,
+  HasCome,
   ReceivedGroup,
   Storage,
   StorageCursor,
@@ -17,10 +19,13 @@ import type {
   StoredValue,
 } from '../ports/storage.js';
 import { GroupCopies } from './group-copies.js';
+import { MemtableExpiries } from './memtable-expiries.js';
 
 const GROUP_BYTES = 2;
 /** Entries that a move of a cursor looks at in one go: far fewer than take a slice of a scan. */
 const CURSOR_STEPS_MAX = 64;
+/** About what a memtable needs for an entry besides its key and value. */
+const ENTRY_OVERHEAD_BYTES = 48;
 const SCRATCH_KEEP_BYTES_MAX = 4 * 1024 * 1024;
 
 /** How the storage is opened. */
@@ -41,12 +46,14 @@ export interface LsmStorageOptions {
 export class LsmStorage implements Storage {
   readonly #lsm: Lsm;
   readonly #copies: GroupCopies;
+  readonly #memtableExpiries: MemtableExpiries;
   readonly #batch = new WriteBatch();
   /** Keys and values of the staged batch. */
   readonly #staging = new ByteWriter(64 * 1024);
   #lookup = new Uint8Array(GROUP_BYTES + 1024);
 
-  private constructor(lsm: Lsm, copies: GroupCopies) {
+  private constructor(lsm: Lsm, copies: GroupCopies, memtableExpiries: MemtableExpiries) {
+    this.#memtableExpiries = memtableExpiries;
     this.#lsm = lsm;
     this.#copies = copies;
   }
@@ -54,6 +61,7 @@ export class LsmStorage implements Storage {
   /** Opens the storage; its lock is the caller's. */
   static async open(options: LsmStorageOptions, hooks: StorageHooks): Promise<LsmStorage> {
     let opened: Lsm | undefined;
+    const memtableExpiries = new MemtableExpiries();
     const lsm = await Lsm.open({
       dir: options.dir,
       fs: options.fs,
@@ -65,15 +73,19 @@ export class LsmStorage implements Storage {
       ...(options.executor === undefined ? {} : { executor: options.executor }),
       wal: false,
       lock: false,
-      collectMarks: () => (opened === undefined ? [] : hooks.collectMarks(opened.sealSequence)),
+      collectMarks: () => {
+        memtableExpiries.clear();
+        return opened === undefined ? [] : hooks.collectMarks(opened.sealSequence);
+      },
       onDurable: (seal) => hooks.onDurable(seal),
       expiry: {
-        readNowMs: (key) => hooks.shardTimeMs((key[0]! << 8) | key[1]!),
+        readNowMs: (key) => hooks.shardTimeMs(groupOfStored(key)),
         durableNowMs: () => ({ prefixBytes: 2, nowMs: hooks.durableShardTimesMs() }),
       },
     });
     opened = lsm;
-    return new LsmStorage(lsm, await GroupCopies.open(lsm, options.fs, options.clock, options.snapshotsDir));
+    const copies = await GroupCopies.open(lsm, options.fs, options.clock, options.snapshotsDir);
+    return new LsmStorage(lsm, copies, memtableExpiries);
   }
 
   marks(): ReadonlyMap<number, Uint8Array> {
@@ -104,6 +116,8 @@ export class LsmStorage implements Storage {
     to.varint(index);
     to.bytes(value);
     this.#batch.put(storedKey, to.view(start), expiresAtMs);
+    if (expiresAtMs !== 0)
+      this.#memtableExpiries.add(group, expiresAtMs, key.length + value.length + ENTRY_OVERHEAD_BYTES);
   }
 
   stageDelete(group: number, key: Uint8Array): void {
@@ -173,6 +187,19 @@ export class LsmStorage implements Storage {
 
   flush(): Promise<void> {
     return this.#lsm.flush();
+  }
+
+  async expiringTables(hasCome: HasCome): Promise<readonly ExpiringTable[]> {
+    const tables = await this.#lsm.sampleExpiries((smallestKey, timeMs) => hasCome(groupOfStored(smallestKey), timeMs));
+    return tables.map(({ smallestKey, largestKey, ...sample }) => ({
+      ...sample,
+      firstGroup: groupOfStored(smallestKey),
+      lastGroup: groupOfStored(largestKey),
+    }));
+  }
+
+  expiredMemtableBytes(hasCome: HasCome): number {
+    return this.#memtableExpiries.expiredBytes(hasCome);
   }
 
   releaseMemory(): Promise<void> {
@@ -291,6 +318,8 @@ class GroupCursor implements StorageCursor {
     this.#cursor.close();
   }
 }
+
+const groupOfStored = (key: Uint8Array): number => (key[0]! << 8) | key[1]!;
 
 const decodeStored = (stored: Uint8Array, expiresAtMs: number): StoredValue => {
   const reader = new ByteReader(stored);

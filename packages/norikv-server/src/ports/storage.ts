@@ -69,6 +69,20 @@ export interface ReceivedGroup {
   discard(): Promise<void>;
 }
 
+/** Whether a group's time has reached `timeMs`. */
+export type HasCome = (group: number, timeMs: number) => boolean;
+
+/** When the bytes of a table expire, estimated from a sample. */
+export interface ExpiringTable {
+  /** The table's keys belong to groups in this range, both ends included. */
+  readonly firstGroup: number;
+  readonly lastGroup: number;
+  readonly fileBytes: number;
+  /** Ascending. About `bytesPerExpiry` bytes of the table expire at each of these times. */
+  readonly expiriesMs: readonly number[];
+  readonly bytesPerExpiry: number;
+}
+
 /** Sizes for status and metrics. */
 export interface StorageStats {
   readonly memtableBytes: number;
@@ -113,6 +127,10 @@ export interface Storage {
   dropGroup(group: number): Promise<void>;
   /** Makes everything committed durable, marks included, and resolves after `onDurable`. */
   flush(): Promise<void>;
+  /** The tables in which at least one key has expired. Reads a few blocks of each, the first time only. */
+  expiringTables(hasCome: HasCome): Promise<readonly ExpiringTable[]>;
+  /** About how many of the bytes that were committed since the last seal have expired. */
+  expiredMemtableBytes(hasCome: HasCome): number;
   /** Gives memory back that a storage without writes need not hold. */
   releaseMemory(): Promise<void>;
   stats(): StorageStats;

@@ -49,6 +49,11 @@ export class Durability implements StorageHooks {
     return index;
   }
 
+  /** The time of a group's durable mark. */
+  durableTimeMs(group: number): number {
+    return this.#durableTimesMs[group]!;
+  }
+
   shardTimeMs(group: number): number {
     return this.#shards[group]?.timeMs ?? 0;
   }

@@ -25,6 +25,7 @@ import type { Storage, StorageHooks } from '../../ports/storage.js';
 import { answer } from './answer.js';
 import { Durability } from './durability.js';
 import { failRequest, type TimeRequest } from './entry-packer.js';
+import { ExpiryReclaimer } from './expiry-reclaimer.js';
 import { Reads } from './reads.js';
 import { Shard, type Verdict } from './shard.js';
 import { receiveSnapshot, takeSnapshot } from './shard-snapshot.js';
@@ -37,6 +38,8 @@ import { WriteQueue } from './write-queue.js';
  */
 export const LOG_BYTES_MAX = 1024 * 1024 * 1024;
 const MAINTENANCE_INTERVAL_MS = 1_000;
+/** Every so many maintenance rounds, the store checks for expired data. */
+const RECLAIM_EVERY_ROUNDS = 5;
 /** What clocks of machines that ask a time server do not differ by. */
 const AHEAD_TOLD_MS = 5_000;
 /** How often a full disk is looked at again. */
@@ -79,6 +82,8 @@ export class Store implements NodeMachine {
   #storage!: Storage;
   #writes!: WriteQueue;
   #reads!: Reads;
+  #reclaimer!: ExpiryReclaimer;
+  #maintenanceRounds = 0;
   /** Groups that are being let go of: nobody may read what is left of them. */
   readonly #leaving = new Set<number>();
   #maintenance: TimerHandle | undefined;
@@ -109,6 +114,14 @@ export class Store implements NodeMachine {
     store.#storage = storage;
     store.#writes = writes;
     store.#reads = new Reads({ ...parts, storage, writes, times });
+    store.#reclaimer = new ExpiryReclaimer(storage, {
+      hasCome: (group, timeMs) => times.hasCome(group, timeMs),
+      isActive: (group) => store.isActive(group),
+      leads: (group) => store.leads(group),
+      appliedTimeMs: (group) => store.shardTimeMs(group),
+      durableTimeMs: (group) => store.#durability.durableTimeMs(group),
+      commitTime: (group, timeMs, settled) => writes.commitTime(group, timeMs, Number.POSITIVE_INFINITY, settled),
+    });
     try {
       store.#restore();
       await parts.adopt?.(store, () => store.flush());
@@ -345,6 +358,7 @@ export class Store implements NodeMachine {
     if (this.#writes.hasEnded) return;
     this.#compareTimes();
     if (this.#storage.isFull) this.#log.giveUpReserve();
+    if (++this.#maintenanceRounds % RECLAIM_EVERY_ROUNDS === 0) this.#reclaimer.run();
     const done = () => this.#scheduleMaintenance();
     // A flush that is under way is going to make it shorter; with one more behind it writers would have to wait.
     const isLogTooLong = this.#log.stats().neededBytes > LOG_BYTES_MAX && this.#storage.stats().memtables === 1;
@@ -370,6 +384,7 @@ export class Store implements NodeMachine {
   /** Refuses new writes and resolves when those accepted are answered. */
   drain(): Promise<void> {
     this.#maintenance?.cancel();
+    this.#reclaimer.stop();
     return this.#writes.drain();
   }
 

@@ -141,6 +141,30 @@ func TestWriteThatWasSentIsRepeatedWithItsIdentityWhenTheConnectionIsLost(t *tes
 	}
 }
 
+func TestCommitTimeoutInABatchThatIsCancelledHasAnUnknownOutcome(t *testing.T) {
+	n, db := connect(t)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	var results []Result
+	ended := start(func() (err error) {
+		results, err = db.Batch(ctx, Put("a", nil), Put("b", nil))
+		return err
+	})
+	n.fail(<-n.frames, &norikvpb.ErrorDetail{Code: norikvpb.ErrorCode_ERROR_CODE_COMMIT_TIMEOUT})
+	// Responses arrive in order: once this read has its own, the client has seen the one above.
+	read := start(func() error {
+		_, err := db.Get(t.Context(), "c")
+		return err
+	})
+	n.done(<-n.frames)
+	<-read
+	cancel()
+	<-ended
+	for _, result := range results {
+		wantCode(t, result.Err, ErrOutcomeUnknown)
+	}
+}
+
 func TestWriteWithoutAnAnswerHasAnUnknownOutcomeAndIsGivenUp(t *testing.T) {
 	n, db := connect(t, WithTimeout(50*time.Millisecond))
 	_, err := db.Put(t.Context(), "key", []byte("value"))

@@ -98,6 +98,9 @@ func (c *Client) signal() {
 // settle says what came of an attempt. It returns calls that are over, to be told without the lock that the caller holds.
 func (c *Client) settle(o *operation, failure *Error, over []*call) []*call {
 	o.settled, o.lane, o.failure = true, nil, failure
+	if failure != nil && failure.Code == commitTimeout {
+		o.doubtful = true
+	}
 	if failure == nil && o.sequence > 0 {
 		c.identity.resolve(o.sequence)
 		o.sequence = 0
@@ -172,9 +175,6 @@ func (c *Client) repeatable(operations []*operation, attempt int, deadline time.
 	for _, o := range operations {
 		if o.failure == nil {
 			continue
-		}
-		if o.failure.Code == commitTimeout {
-			o.doubtful = true
 		}
 		delay := o.failure.RetryAfter
 		switch o.failure.Code {

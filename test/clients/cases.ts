@@ -187,3 +187,32 @@ export const CASES: readonly Case[] = [
     ],
   },
 ];
+
+const put = (script: string, fails: string): Case['steps'][number] => ({
+  tell: { op: 'put', key: script, value: script, timeoutMs: 1_500 },
+  fails,
+});
+
+const REFUSALS = ['UNAVAILABLE', 'NOT_LEADER', 'QUORUM_UNAVAILABLE', 'RESOURCE_EXHAUSTED', 'DEADLINE_EXCEEDED'];
+
+/** Against scripted-node.ts. The steps of a case run concurrently. */
+export const SCRIPTED_CASES: readonly Case[] = [
+  {
+    name: 'a scan follows empty and short pages, up to its limit',
+    steps: [
+      { tell: { op: 'scan' }, gives: { entries: ['a', 'b', 'c', 'd'] } },
+      { tell: { op: 'scan', limit: 1 }, gives: { entries: ['a'] } },
+      { tell: { op: 'scan', limit: 2 }, gives: { entries: ['a', 'b'] } },
+      { tell: { op: 'scan', limit: 4 }, gives: { entries: ['a', 'b', 'c', 'd'] } },
+      { tell: { op: 'scan', limit: 5 }, gives: { entries: ['a', 'b', 'c', 'd'] } },
+    ],
+  },
+  {
+    name: 'a write that may have been applied is never reported as not applied',
+    steps: [
+      put('SILENCE', 'OUTCOME_UNKNOWN'),
+      put('COMMIT_TIMEOUT', 'OUTCOME_UNKNOWN'),
+      ...[...REFUSALS, 'CANCELLED', 'STALE_SEQUENCE'].map((code) => put(`COMMIT_TIMEOUT ${code}`, 'OUTCOME_UNKNOWN')),
+    ],
+  },
+];

@@ -9,8 +9,9 @@ import type { LaunchedNode } from '../../packages/norikv-server/test/end-to-end/
 import { launchMember, planCluster } from '../../packages/norikv-server/test/end-to-end/launch-cluster.js';
 import { type RunningNode, startNode } from '../running-node.js';
 import { root } from '../workspace.js';
-import { CASES } from './cases.js';
+import { CASES, SCRIPTED_CASES } from './cases.js';
 import { CLIENTS, type TestedClient } from './clients.js';
+import { startScriptedNode } from './scripted-node.js';
 import { type Answer, ownKeys, readable, Testee } from './testee.js';
 
 const scratch = mkdtempSync(join(tmpdir(), 'nori-clients-'));
@@ -67,6 +68,25 @@ describe.each(CLIENTS)('$name', (client) => {
       }
     }
     expect(await testee.end()).toMatchObject({ code: 0 });
+  });
+
+  test.skipIf(!isTestable(client))('handles sparse scan pages and writes with an unknown outcome', async () => {
+    const scripted = await startScriptedNode();
+    const testee = new Testee(command, root, [scripted.address]);
+    try {
+      for (const { name, steps } of SCRIPTED_CASES) {
+        const answers = await Promise.all(steps.map(({ tell }) => testee.tell(tell)));
+        for (const [at, { tell, gives = {}, fails }] of steps.entries()) {
+          const answer = answers[at]!;
+          const what = `${name}: ${JSON.stringify(tell)}: ${answer.error?.message}`;
+          expect(answer.error?.code, what).toBe(fails);
+          expect(readable(answer), what).toMatchObject(gives);
+        }
+      }
+    } finally {
+      await testee.end();
+      await scripted.stop();
+    }
   });
 
   test.skipIf(!isTestable(client))('a call ends in time where no node answers', async () => {

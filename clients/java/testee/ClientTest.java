@@ -144,6 +144,21 @@ final class ClientTest {
     hold(CANCELLED.tryAcquire(10, TimeUnit.SECONDS), "the node hears of a thread that is interrupted");
   }
 
+  private static void anInterruptedWriteInFlightIsUnknown(NoriClient db) {
+    var caller = Thread.currentThread();
+    CompletableFuture.runAsync(() -> {
+      while (PUTS.poll() == null) Thread.yield();
+      caller.interrupt();
+    });
+    try {
+      db.put("key", "value");
+      hold(false, "an interrupted put fails");
+    } catch (NoriException e) {
+      hold(e.code() == Code.OUTCOME_UNKNOWN, "its outcome is unknown, not " + e);
+    }
+    hold(Thread.interrupted(), "the thread stays interrupted");
+  }
+
   public static void main(String[] args) throws Exception {
     Server server = NettyServerBuilder.forAddress(new InetSocketAddress("127.0.0.1", 0)).addService(new Node()).build().start();
     NoriClient db = NoriClient.connect("127.0.0.1:" + server.getPort());
@@ -151,6 +166,7 @@ final class ClientTest {
     aWriteWithoutAnswerIsGivenUp(db);
     whatMayPassIsRepeated(db);
     whoeverDoesNotWaitAnyMoreTellsTheNode(db);
+    anInterruptedWriteInFlightIsUnknown(db);
     var pending = db.getAsync("key");
     db.close();
     hold(codeOf(pending) == Code.CLIENT_CLOSED && codeOf(db.getAsync("key")) == Code.CLIENT_CLOSED, "a closed client says so");

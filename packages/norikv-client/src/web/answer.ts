@@ -16,6 +16,8 @@ export interface Failure {
   readonly isFromNode?: boolean;
   /** Said for certain by somebody else, who would say it again. */
   readonly isRefusal?: boolean;
+  /** A proxy may have sent this refusal after it had forwarded the request to a node. */
+  readonly mayBeForwarded?: boolean;
 }
 
 /** Statuses below 500 that may pass: timeout, too early, too many requests. */
@@ -49,7 +51,9 @@ export const readAnswer = async (url: string, response: Response): Promise<Uint8
   if (status > 501 || PASSING.includes(status)) return { code: 'UNAVAILABLE', message };
   const hint =
     status === 200 || status === 404 ? `. That is no node's client port, which is ${PORTS.client} by default` : '';
-  return { code: 'UNAVAILABLE', message: message + hint, isRefusal: true };
+  // Some proxies respond with 500 when their connection to the node breaks; others replace the body of any response.
+  const mayBeForwarded = status === 500 || response.ok;
+  return { code: 'UNAVAILABLE', message: message + hint, isRefusal: true, mayBeForwarded };
 };
 
 const isLoopback = ({ hostname }: URL): boolean => /^(localhost|127\..*|\[::1\])$/.test(hostname);

@@ -68,8 +68,8 @@ const CHECK_INTERVAL_MS = 1_000;
 const LATE_MS = 100;
 const ABANDONED_AFTER_MS = 10_000;
 /** Whether this attempt of a write has certainly changed nothing. With `COMMIT_TIMEOUT` only a retry with the same sequence can tell. */
-const isNotApplied = ({ code, isFromNode, isRefusal }: Failure): boolean =>
-  isRefusal === true || (isFromNode === true && code !== 'COMMIT_TIMEOUT');
+const isNotApplied = ({ code, isFromNode, isRefusal, mayBeForwarded }: Failure): boolean =>
+  isFromNode === true ? code !== 'COMMIT_TIMEOUT' : isRefusal === true && mayBeForwarded !== true;
 
 const NO_TIME_LEFT = '(no time is left for another attempt)';
 
@@ -247,7 +247,7 @@ export class Call<Answer> {
     }
     const wasInDoubt = this.#isInDoubt;
     const answer = await this.#ask(endpoint, method, () => write(this.#identify()), failures);
-    if (answer instanceof Uint8Array || isNotApplied(answer)) this.#isInDoubt = wasInDoubt;
+    if (!(answer instanceof Uint8Array) && isNotApplied(answer)) this.#isInDoubt = wasInDoubt;
     return answer;
   }
 

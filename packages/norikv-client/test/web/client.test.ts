@@ -219,6 +219,20 @@ describe('proxies', () => {
     await db.put('a', 'one');
   });
 
+  test.each([500, 200])(
+    'that replace the response to a write with HTTP %i leave its outcome unknown',
+    async (status) => {
+      const { db } = await start(
+        once(isWrite, (_, serve) => {
+          serve();
+          return new Response('socket hang up', { status });
+        }),
+      );
+      expect(await failure(db.put('a', 'one'))).toMatchObject({ code: 'OUTCOME_UNKNOWN' });
+      expect(await db.getString('a')).toBe('one');
+    },
+  );
+
   test('that refuse are quoted at once', async () => {
     const { web, db } = await start(() => new Response('Who are you?', { status: 401 }));
     expect(await failure(db.put('a', 'one'))).toMatchObject({

@@ -48,6 +48,10 @@ final class Operation<Q, A, R> {
   private @Nullable NoriException lastFailure;
   /** A write that an earlier attempt may have applied. */
   private volatile boolean unsettled;
+  /** From the start of an attempt until {@code unsettled} reflects its result. Guarded by this. */
+  private boolean inFlight;
+  /** The caller was interrupted, so no further attempt starts. Guarded by this. */
+  private boolean abandoned;
 
   Operation(Connection connection, Request<Q, A, R> request, long timeoutMs) {
     this(connection, request, timeoutMs, timeoutMs);
@@ -78,7 +82,10 @@ final class Operation<Q, A, R> {
   }
 
   private void attempt() {
-    if (future.isDone()) return;
+    synchronized (this) {
+      if (abandoned || future.isDone()) return;
+      inFlight = true;
+    }
     long ageMs = failures == 0 ? 0 : TimeUnit.NANOSECONDS.toMillis(spentNanos()) + 1;
     Q message = request.message().apply(request.writes() ? connection.writes.of(sequence, ageMs) : null);
     var options = CallOptions.DEFAULT.withDeadlineAfter(attemptNanos(), TimeUnit.NANOSECONDS);
@@ -109,6 +116,7 @@ final class Operation<Q, A, R> {
         } catch (NoriException refusal) {
           refused(refusal);
         } catch (RuntimeException defect) {
+          unsettled = true;
           refused(new NoriException(Code.INTERNAL, "The answer makes no sense: " + defect.getMessage(), defect));
         }
       }
@@ -120,10 +128,6 @@ final class Operation<Q, A, R> {
   private long attemptNanos() {
     long left = timeoutNanos - spentNanos();
     return left / 2 < LAST_ATTEMPT_NANOS || request.method() == KvGrpc.getScanMethod() ? left : left / 2;
-  }
-
-  private static boolean wasSent(@Nullable ClientCall<?, ?> call) {
-    return call != null && call.getAttributes().get(Grpc.TRANSPORT_ATTR_REMOTE_ADDR) != null;
   }
 
   private void failed(ClientCall<Q, A> attempt, Throwable failure) {
@@ -151,6 +155,9 @@ final class Operation<Q, A, R> {
   }
 
   private void retry(NoriException failure) {
+    synchronized (this) {
+      inFlight = false;
+    }
     failures++;
     lastFailure = failure;
     if (connection.channel.isShutdown()) {
@@ -203,7 +210,11 @@ final class Operation<Q, A, R> {
       future.get();
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
-      if (wasSent(call)) unsettled = true;
+      synchronized (this) {
+        abandoned = true;
+        // gRPC may send an attempt that is still waiting for its connection before the cancellation takes effect.
+        if (inFlight) unsettled = true;
+      }
       end(new NoriException(Code.CANCELLED, "The thread was interrupted", e));
     } catch (ExecutionException e) {
       // Told by those who want to know.

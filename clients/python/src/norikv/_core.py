@@ -4,6 +4,7 @@ Each node that is named has a connection. Whichever has nothing to send takes wh
 gets none. Every node serves every key.
 """
 
+import os
 import re
 from collections import deque
 from collections.abc import Iterable, Sequence
@@ -55,6 +56,7 @@ class Core:
         self._addresses = parse_endpoints(endpoints)
         self._timeout = to_seconds("timeout", timeout)
         self._connect_timeout = to_seconds("connect_timeout", connect_timeout)
+        self._process = os.getpid()
         self._writer = Writer()
         self._queue: deque[Operation] = deque()
         self._troubles: dict[str, str] = {}
@@ -64,6 +66,10 @@ class Core:
     def _operation(self, rows: Sequence[Row], timeout: Optional[Seconds], atomic: bool = False) -> Operation:
         if self._closed:
             raise error("CLIENT_CLOSED", "The client is closed")
+        if self._process != os.getpid():
+            # A child would reuse the parent's client id and sequences, and get the results of the parent's writes.
+            # gRPC 1.51 needs GRPC_ENABLE_FORK_SUPPORT=1 for a new client to work in the child.
+            raise error("CLIENT_CLOSED", "The client belongs to the parent process: make one after the fork")
         seconds = self._timeout if timeout is None else to_seconds("timeout", timeout)
         return Operation(rows, seconds, self._writer.begin() if rows[0].writes else 0, atomic)
 

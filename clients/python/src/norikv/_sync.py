@@ -42,7 +42,6 @@ class Client(Core):
 
     def __init__(self, endpoints: Endpoints, *, timeout: Seconds = 10.0, connect_timeout: Seconds = 3.0) -> None:
         super().__init__(endpoints, timeout, connect_timeout)
-        self._process = os.getpid()
         self._work = threading.Condition()
         """Told to a connection that has nothing to send. Its lock guards the queue."""
         self._woken = False
@@ -209,9 +208,6 @@ class Client(Core):
             return timed_out(operation, self._reasons())
 
     def _send(self, operation: Operation) -> None:
-        if self._process != os.getpid():
-            # Threads are not copied. gRPC 1.51 needs GRPC_ENABLE_FORK_SUPPORT=1 to work in the child at all.
-            raise error("CLIENT_CLOSED", "The client belongs to the parent process: make one after the fork")
         operation.where = None
         # Released when there is an outcome.
         operation.waiter = threading.Lock()

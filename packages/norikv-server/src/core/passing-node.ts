@@ -31,7 +31,7 @@ export interface ForwardingDependencies {
 
 interface Forwarding {
   readonly forwarder: Forwarder;
-  readonly keys: IdempotencyKeys | undefined;
+  readonly keys: IdempotencyKeys;
   readonly groupOf: (key: Uint8Array) => number;
 }
 
@@ -100,11 +100,11 @@ export class PassingNode implements KvNode {
   }
 
   /** From now on there are other nodes to pass operations on to. */
-  connect(peers: GroupPeers, dependencies?: ForwardingDependencies): void {
+  connect(peers: GroupPeers, { groupOf, randomBytes }: ForwardingDependencies): void {
     this.#forwarding = {
       forwarder: new Forwarder(this.#node, peers, this.#clock, this.#passed),
-      keys: dependencies && new IdempotencyKeys(dependencies.randomBytes),
-      groupOf: dependencies?.groupOf ?? (() => 0),
+      keys: new IdempotencyKeys(randomBytes),
+      groupOf,
     };
   }
 
@@ -178,7 +178,7 @@ export class PassingNode implements KvNode {
     const { operations, deadlineMs, trace } = request;
     const { key } = operations[0]!;
     const group = groupOf(key);
-    const attempts = new WriteAttempts(request, arrivedMs, this.#clock, () => keys?.assign(group));
+    const attempts = new WriteAttempts(request, arrivedMs, this.#clock, () => keys.assign(group));
     return {
       group,
       key,

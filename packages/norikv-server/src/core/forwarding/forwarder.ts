@@ -38,7 +38,7 @@ export interface ForwardedRequest {
   tryLocally(): Promise<NodeError | undefined>;
   /** The body of the next call. */
   encode(timeoutMs: number): Uint8Array;
-  /** The last call may have been executed, or may still be. @throws NodeError if the request must not be retried */
+  /** The last call may have been executed, or may still be. */
   onUnknownOutcome?(nodeId: string, cause: unknown): void;
   /** Gives the caller the target's results. */
   settle(results: readonly PassedResult[]): void;

@@ -12,7 +12,7 @@ const VERDICTS: ReadonlySet<ErrorCodeName> = new Set(['ALREADY_EXISTS', 'VERSION
 export class WriteAttempts implements ResultSink {
   readonly #request: WriteRequest;
   readonly #clock: Clock;
-  readonly #assignKey: () => AssignedKey | undefined;
+  readonly #assignKey: () => AssignedKey;
   /** What the age in the idempotency key is counted from. */
   #sinceMs: number;
   #key: AssignedKey | undefined;
@@ -20,7 +20,7 @@ export class WriteAttempts implements ResultSink {
   #unknownOutcome: NodeError | undefined;
 
   /** @param arrivedMs when the node received the request */
-  constructor(request: WriteRequest, arrivedMs: number, clock: Clock, assignKey: () => AssignedKey | undefined) {
+  constructor(request: WriteRequest, arrivedMs: number, clock: Clock, assignKey: () => AssignedKey) {
     this.#request = request;
     this.#sinceMs = arrivedMs;
     this.#clock = clock;
@@ -28,18 +28,18 @@ export class WriteAttempts implements ResultSink {
   }
 
   /** The idempotency key for the next attempt. */
-  nextIdentity(): WriteIdentity | undefined {
+  nextIdentity(): WriteIdentity {
     const { identity } = this.#request;
     const nowMs = this.#clock.monotonic();
     const isRetry = this.#unknownOutcome !== undefined;
     const elapsedMs = Math.max(isRetry ? 1 : 0, Math.round(nowMs - this.#sinceMs));
     if (identity !== undefined) return { ...identity, ageMs: identity.ageMs + elapsedMs };
-    if (isRetry) return this.#key?.identity(elapsedMs);
+    if (isRetry) return this.#key!.identity(elapsedMs);
     // All earlier attempts were refused. A fresh key cannot have been evicted by the writes that overtook this one.
     this.#key?.release();
     this.#key = this.#assignKey();
     this.#sinceMs = nowMs;
-    return this.#key?.identity(0);
+    return this.#key.identity(0);
   }
 
   onUnknownOutcome(nodeId: string, cause: unknown): void {
@@ -48,7 +48,6 @@ export class WriteAttempts implements ResultSink {
       this.#request.identity === undefined
         ? new NodeError('OUTCOME_UNKNOWN', `${message} Read the key.`, { cause })
         : new NodeError('COMMIT_TIMEOUT', `${message} Retry it with the same identity.`, { cause });
-    if (this.#request.identity === undefined && this.#key === undefined) throw this.#unknownOutcome;
   }
 
   value(tag: number, value: Uint8Array, term: number, index: number): void {

@@ -37,8 +37,8 @@ export interface WalStorageOptions {
    */
   readonly pinnedBytesMax?: number;
   /**
-   * How long the log may get, in bytes, for replicas that are away: beyond it, what only they need is dropped, the oldest first. It is at most a
-   * quarter of what the disk has free for it, too. Default: 4 GiB.
+   * How long the log may get, in bytes, for replicas that lag or are down. Beyond it, what only they need is dropped,
+   * the oldest first. It is at most a quarter of what the disk has free for it, too. Default: 4 GiB.
    */
   readonly keptBytesMax?: number;
   /** Whether to take the file `LOCK` in the directory. Default true; false if the caller holds a lock of its own. */

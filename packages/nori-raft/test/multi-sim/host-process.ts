@@ -104,6 +104,8 @@ export class HostProcess {
       ...{ nodeId: name, clock, random, storage: this.#storage, transport: this.transport },
       ...{ heartbeatMs, electionTimeoutMs, maxClockDrift, timeoutMs: config.callTimeoutMs },
       ...{ keepLogMs, snapshotChunkBytes, snapshotsMax, unappliedBytesMax, uncommittedBytesMax },
+      peerInflightBytesMax: config.peerInflightBytesMax,
+      snapshotLagBytes: config.snapshotLagBytes,
       onEvent: (event) => this.#onEvent(event),
     });
     this.multi = multi;

@@ -156,6 +156,11 @@ export class MapMachine implements StateMachine<number> {
     });
   }
 
+  /** An underestimate, so that followers get snapshots while the log still has their entries. */
+  snapshotBytes(): number {
+    return 100;
+  }
+
   snapshot(): SnapshotSource {
     const { term, index, config } = this.#mark;
     const content = this.#serialize();

@@ -23,6 +23,8 @@ export interface MultiConfig {
   /** How long, and how much, the log is kept for nodes that are away. */
   readonly keepLogMs: number;
   readonly keptBytesMax: number;
+  readonly peerInflightBytesMax: number;
+  readonly snapshotLagBytes: number;
   readonly durability: 'sync' | 'batch';
   readonly snapshotChunkBytes: number;
   readonly snapshotsMax: number;
@@ -139,12 +141,19 @@ export function makeMultiPlan(seed: number): MultiPlan {
   };
 }
 
+type Keeping = 'keepLogMs' | 'keptBytesMax' | 'peerInflightBytesMax' | 'snapshotLagBytes';
+
 /** Drawn apart, so that seeds that are known for something go on showing it. */
-function makeKeeping(rng: Rng): Pick<MultiConfig, 'keepLogMs' | 'keptBytesMax'> {
-  return { keepLogMs: rng.pick([0, 0, 1000, 60_000]), keptBytesMax: rng.pick([16_384, 65_536, 2 ** 32]) };
+function makeKeeping(rng: Rng): Pick<MultiConfig, Keeping> {
+  return {
+    keepLogMs: rng.pick([0, 0, 1000, 60_000]),
+    keptBytesMax: rng.pick([16_384, 65_536, 2 ** 32]),
+    peerInflightBytesMax: rng.pick([2000, 2 ** 24, 2 ** 24]),
+    snapshotLagBytes: rng.pick([100, 2 ** 23, 2 ** 23]),
+  };
 }
 
-function makeConfig(rng: Rng): Omit<MultiConfig, 'keepLogMs' | 'keptBytesMax'> {
+function makeConfig(rng: Rng): Omit<MultiConfig, Keeping> {
   const isSmall = rng.chance(0.4);
   const segmentBytesMax = rng.pick([4096, 8192, 8192, 16_384]);
   const electionTimeoutMs = rng.pick([500, 500, 1000]);

@@ -126,6 +126,8 @@ export interface ReplicatedLog {
    * writes wait until {@link NodeMachine.idle} is called. Time entries are exempt.
    */
   allowance(group: number, packedBytes: number): number;
+  /** Bytes per second to which pacing limits the group, together with other groups; Infinity: it is not paced. */
+  pacedRate(group: number): number;
   /** True while an entry that this node proposed is on its way. */
   readonly busy: boolean;
   /** Proposes one turn. Never throws: a failure comes as `refused` for each entry. */

@@ -7,6 +7,21 @@ const VALUE = new Uint8Array(MIB / 32);
 let cluster: StoreCluster;
 afterEach(() => cluster.close());
 
+const start = async (): Promise<void> => {
+  cluster = new StoreCluster(() => ['n1', 'n2', 'n3']);
+  await cluster.start('n1', 'n2', 'n3');
+  await cluster.pass(3_000);
+  for (const group of [1, 2]) cluster.put(group, VALUE);
+  await cluster.pass(3_000);
+};
+
+const catchingUp = (nodeId: string): number => cluster.node(nodeId).log.catchingUp;
+const lagOf = (id: string) =>
+  cluster
+    .node('n1')
+    .log.peerLag()
+    .find(({ nodeId }) => nodeId === id)!;
+
 /** Offers 1.25 MiB/s for one second, with at most 8 writes in flight. @returns the MiB that were offered */
 const loadOneSecond = async (writes: TrackedWrite[]): Promise<number> => {
   const before = writes.length;
@@ -19,17 +34,7 @@ const loadOneSecond = async (writes: TrackedWrite[]): Promise<number> => {
 };
 
 test('a slow follower turns unready, slows the writes, and catches up under load', { timeout: 120_000 }, async () => {
-  cluster = new StoreCluster(() => ['n1', 'n2', 'n3']);
-  await cluster.start('n1', 'n2', 'n3');
-  await cluster.pass(3_000);
-  for (const group of [1, 2]) cluster.put(group, VALUE);
-  await cluster.pass(3_000);
-  const catchingUp = (nodeId: string): number => cluster.node(nodeId).log.catchingUp;
-  const lagOf = (id: string) =>
-    cluster
-      .node('n1')
-      .log.peerLag()
-      .find(({ nodeId }) => nodeId === id)!;
+  await start();
   expect(catchingUp('n3')).toBe(0);
 
   cluster.bandwidths.set('n3', 0.4 * MIB);
@@ -56,4 +61,20 @@ test('a slow follower turns unready, slows the writes, and catches up under load
   expect(writes.filter(({ outcome }) => outcome !== 'written')).toEqual([]);
   expect(lagOf('n3')).toMatchObject({ bytes: 0, isPaced: false });
   expect(catchingUp('n3')).toBe(0);
+});
+
+test('a paced write that would miss its deadline is refused at once', { timeout: 120_000 }, async () => {
+  await start();
+  cluster.bandwidths.set('n3', 0.4 * MIB);
+  for (let second = 0; second < 10 && !lagOf('n3').isPaced; second++) await loadOneSecond([]);
+  const deadlineMs = cluster.clock.monotonic() + 4_000;
+  const writes = Array.from({ length: 100 }, () => cluster.put(1, VALUE, deadlineMs));
+  const refused = writes.filter(({ outcome }) => outcome === 'RESOURCE_EXHAUSTED');
+  expect(refused.length).toBeGreaterThan(50);
+  // The other group has a queue of its own.
+  const other = cluster.put(2, VALUE, deadlineMs);
+  await cluster.pass(4_500);
+  expect(other.outcome).toBe('written');
+  expect(writes.filter(({ outcome }) => outcome === 'written')).toHaveLength(writes.length - refused.length);
+  expect(refused.length).toBeLessThan(90);
 });

@@ -220,6 +220,10 @@ export class RaftLog implements ReplicatedLog {
     return 0;
   }
 
+  pacedRate(group: number): number {
+    return this.#pacer.rateOf(group);
+  }
+
   #wakeHeldWrites(): void {
     if (!this.#hasHeldWrites || this.#budget.isExhausted) return;
     this.#hasHeldWrites = false;

@@ -76,6 +76,12 @@ export class WritePacer {
     return bytes;
   }
 
+  /** Bytes per second; Infinity: the group is not paced. */
+  rateOf(group: number): number {
+    const accounts = this.#pacedGroups.size === 0 ? undefined : this.#pacedGroups.get(group);
+    return accounts === undefined ? Number.POSITIVE_INFINITY : Math.min(...accounts.map(({ pace }) => pace.rate));
+  }
+
   spend(group: number, bytes: number): void {
     this.#writtenBytes[group]! += bytes;
     if (this.#pacedGroups.size === 0) return;

@@ -38,6 +38,11 @@ export class GroupQueues {
     return this.#requests > REQUESTS_MAX;
   }
 
+  /** About how many bytes leave before a new write to `group` does, given that groups take turns. */
+  bytesAhead(group: number): number {
+    return Math.min(this.#bytes, this.#bytesOf[group]! * this.#byGroup.size);
+  }
+
   /** Time entries go first: reads wait for them, and they are not held back with the writes of their group. */
   add(group: number, request: WriteRequest): void {
     const queue = this.#byGroup.get(group);

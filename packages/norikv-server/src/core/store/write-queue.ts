@@ -13,6 +13,10 @@ import { GroupQueues } from './group-queues.js';
 import type { ShardTimes } from './shard-times.js';
 
 const RETRY_AFTER_MS = 50;
+/** A paced write is refused if its expected wait exceeds this share of the time to its deadline, or the maximum. */
+const PACED_WAIT_SHARE = 0.75;
+const PACED_WAIT_MAX_MS = 10_000;
+const PACED_RETRY_AFTER_MS = 250;
 
 const NO_SINK: ResultSink = { value() {}, absent() {}, written() {}, failed() {} };
 
@@ -133,7 +137,7 @@ export class WriteQueue {
   }
 
   #write(group: number, request: WriteRequest): void {
-    const refusal = this.#refusalOf(group);
+    const refusal = this.#refusalOf(group) ?? this.#pacingRefusalOf(group, request);
     if (refusal !== undefined) {
       failRequest(request, refusal);
       return;
@@ -168,6 +172,20 @@ export class WriteQueue {
     const refusal = this.#storage.refusal;
     if (refusal !== undefined) return new NodeError('RESOURCE_EXHAUSTED', refusal);
     return undefined;
+  }
+
+  /** A write that timed out in the queue would leave its client unsure whether it was applied. A refusal does not. */
+  #pacingRefusalOf(group: number, request: WriteRequest): NodeError | undefined {
+    if (request.operations.length === 0) return undefined;
+    const rate = this.#log.pacedRate(group);
+    if (rate === Number.POSITIVE_INFINITY) return undefined;
+    const waitMs = (1000 * this.#pending.bytesAhead(group)) / rate;
+    const remainingMs = Math.max(0, request.deadlineMs - this.#clock.monotonic());
+    if (waitMs <= Math.min(PACED_WAIT_MAX_MS, PACED_WAIT_SHARE * remainingMs)) return undefined;
+    const message =
+      `Writes to Raft group ${group} are paced while a lagging node catches up, and this one would wait about ` +
+      `${Math.round(waitMs)} ms. It was not applied. Retry later.`;
+    return new NodeError('RESOURCE_EXHAUSTED', message, { retryAfterMs: PACED_RETRY_AFTER_MS });
   }
 
   #scheduleTurn(): void {

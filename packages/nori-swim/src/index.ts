@@ -4,6 +4,7 @@
 export type { SelfOptions } from './core/context.js';
 export type * from './core/messages.js';
 export type { CoreAction, CoreInput, IgnoredReason, Random } from './core/ports.js';
+export type { AdmissionPolicy, Announcement } from './core/realms.js';
 export { SwimCore } from './core/swim-core.js';
 export { SwimError, type SwimErrorCode } from './errors.js';
 export type * from './member.js';

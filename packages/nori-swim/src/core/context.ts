@@ -2,13 +2,14 @@
 import type { Address, Member, NodeId } from '../member.js';
 import type { MembershipEvent } from '../membership-events.js';
 import type { ProtocolOptions } from '../protocol-options.js';
-import { ENVELOPE_BYTES_MAX, MESSAGES_PER_PACKET_MAX } from '../wire/limits.js';
+import { ENVELOPE_BYTES_MAX, MESSAGES_PER_PACKET_MAX, REALM_BYTES_MAX } from '../wire/limits.js';
 import { messageBytes, payloadOverhead } from '../wire/message-size.js';
 import { pushPullIntervalMs, retransmitLimit } from './formulas.js';
 import { LocalHealth } from './local-health.js';
 import { type MemberEntry, MemberTable } from './member-table.js';
 import { type Alive, type MemberRecord, type Message, type Rumour, WIRE_VERSION } from './messages.js';
 import type { CoreAction, IgnoredReason, Random } from './ports.js';
+import { type AdmissionPolicy, Realms, TAGGING_VERSION } from './realms.js';
 import { RumourQueue } from './rumour-queue.js';
 
 /** Who a node is. */
@@ -24,6 +25,7 @@ export interface SelfOptions {
   readonly metadata?: Uint8Array;
   /** Counts towards the size of packets. */
   readonly cluster?: string;
+  readonly admission?: AdmissionPolicy | undefined;
 }
 
 /**
@@ -44,6 +46,7 @@ export class CoreContext {
   readonly system = new RumourQueue();
   readonly user = new RumourQueue();
   readonly health: LocalHealth;
+  readonly realms: Realms;
   /** `stopped`: an earlier node of this id is alive. */
   phase: 'running' | 'leaving' | 'left' | 'stopped' = 'running';
   alive: Alive;
@@ -72,10 +75,12 @@ export class CoreContext {
       zone: self.zone ?? '',
       metadata: self.metadata ?? new Uint8Array(),
       versionMin: WIRE_VERSION,
-      versionMax: WIRE_VERSION,
+      versionMax: self.admission === undefined ? WIRE_VERSION : TAGGING_VERSION,
     };
     this.#reserved = self.incarnation;
-    this.#room = options.packetBytesMax - ENVELOPE_BYTES_MAX - payloadOverhead(self.cluster ?? '');
+    const longestTag = self.admission === undefined ? '' : '/'.padEnd(1 + REALM_BYTES_MAX);
+    this.#room = options.packetBytesMax - ENVELOPE_BYTES_MAX - payloadOverhead((self.cluster ?? '') + longestTag);
+    this.realms = new Realms(this, self.admission);
   }
 
   /** Alive and suspect members, this node included. */
@@ -124,22 +129,27 @@ export class CoreContext {
   /** Sends messages, and with them as many rumours as fit. */
   send(to: Address, lead: readonly Message[]): void {
     if (this.system.size === 0 && this.user.size === 0) {
-      this.act({ type: 'send', to, messages: lead });
+      this.#datagram(to, lead);
       return;
     }
     let room = this.#room;
     for (const message of lead) room -= messageBytes(message);
     const rumours: Rumour[] = [];
     this.#fill(room, rumours);
-    this.act({ type: 'send', to, messages: rumours.length === 0 ? lead : [...lead, ...rumours] });
+    this.#datagram(to, rumours.length === 0 ? lead : [...lead, ...rumours]);
   }
 
   /** Sends rumours alone; false if there are none. */
   sendRumours(to: Address): boolean {
     const rumours: Rumour[] = [];
     this.#fill(this.#room, rumours);
-    if (rumours.length > 0) this.act({ type: 'send', to, messages: rumours });
+    if (rumours.length > 0) this.#datagram(to, rumours);
     return rumours.length > 0;
+  }
+
+  #datagram(to: Address, messages: readonly Message[]): void {
+    const realm = this.realms.tagFor(to);
+    this.act(realm === '' ? { type: 'send', to, messages } : { type: 'send', to, messages, realm });
   }
 
   /** User messages have half of the room for themselves, if they want it. */

@@ -13,6 +13,8 @@ const CHECKS_MAX = 64;
 type Exchange =
   | { readonly purpose: 'sync'; readonly peer: MemberEntry | undefined }
   | { readonly purpose: 'join'; readonly ticket: number; readonly wasAlone: boolean }
+  /** Reads the view of a seed, to learn its realm before joining it. */
+  | { readonly purpose: 'inspect'; readonly ticket: number; readonly to: Address }
   | { readonly purpose: 'check'; readonly check: Check };
 
 /** Is the member that has the id of one that joins, elsewhere, still there? */
@@ -70,6 +72,12 @@ export class Exchanges {
   }
 
   join(ticket: number, to: Address): void {
+    const { realms } = this.#c;
+    if (realms.own === '') this.#join(ticket, to);
+    else this.#send(to, realms.viewRequest(), { purpose: 'inspect', ticket, to });
+  }
+
+  #join(ticket: number, to: Address): void {
     this.#request(to, true, { purpose: 'join', ticket, wasAlone: this.#c.table.size === 0 });
   }
 
@@ -86,6 +94,11 @@ export class Exchanges {
     const c = this.#c;
     const [first] = request.records;
     if (first === undefined || c.phase !== 'running') return;
+    if (c.realms.rejectsSender(first.alive)) {
+      c.ignore('other-cluster');
+      c.act({ type: 'reply', stream, message: { type: 'push-pull-reply', records: [] } });
+      return;
+    }
     if (request.join) {
       const { id, boot, address } = first.alive;
       if (id === c.id && boot !== c.alive.boot) {
@@ -93,7 +106,12 @@ export class Exchanges {
         return;
       }
       const entry = c.table.get(id);
-      if (entry?.isActive && entry.alive.boot !== boot && entry.alive.address !== address) {
+      if (
+        entry?.isActive &&
+        entry.alive.boot !== boot &&
+        entry.alive.address !== address &&
+        !c.realms.ownsId(first.alive)
+      ) {
         this.#check(stream, request, entry);
         return;
       }
@@ -108,7 +126,12 @@ export class Exchanges {
     const c = this.#c;
     if (open.purpose === 'check') {
       if (message.type === 'ack') this.ack(message);
-    } else if (message.type === 'push-pull-reply') {
+    } else if (message.type === 'push-pull-reply' && c.realms.rejectsSender(message.records[0]?.alive)) {
+      c.ignore('other-cluster');
+      if (open.purpose !== 'sync') c.act({ type: 'join-failed', ticket: open.ticket, reason: 'failed' });
+    } else if (message.type === 'push-pull-reply' && open.purpose === 'inspect') {
+      this.#join(open.ticket, open.to);
+    } else if (message.type === 'push-pull-reply' && open.purpose !== 'inspect') {
       if (open.purpose === 'sync' && open.peer !== undefined) setTcp(c, open.peer, true);
       const from = message.records[0]?.alive.id ?? c.id;
       this.#membership.merge(message.records, from, open.purpose === 'sync' || !open.wasAlone);
@@ -121,7 +144,7 @@ export class Exchanges {
         // Whoever answered may know of an earlier run of this node: `merge` has risen above it. Everybody is told.
         if (!c.system.has(c.id)) c.spread({ ...c.alive });
       }
-    } else if (open.purpose === 'join') {
+    } else if (open.purpose !== 'sync') {
       c.act({ type: 'join-failed', ticket: open.ticket, reason: message.type === 'refusal' ? message : 'failed' });
     }
     return true;
@@ -131,7 +154,7 @@ export class Exchanges {
     const open = this.#open.get(exchange);
     if (open === undefined) return false;
     this.#open.delete(exchange);
-    if (open.purpose === 'join') this.#c.act({ type: 'join-failed', ticket: open.ticket, reason });
+    if ('ticket' in open) this.#c.act({ type: 'join-failed', ticket: open.ticket, reason });
     else if (open.purpose === 'sync' && open.peer !== undefined) setTcp(this.#c, open.peer, false);
     return true;
   }
@@ -174,10 +197,13 @@ export class Exchanges {
   }
 
   #request(to: Address, join: boolean, exchange: Exchange): void {
+    this.#send(to, { type: 'push-pull', join, records: this.#c.records() }, exchange);
+  }
+
+  #send(to: Address, message: PushPull, exchange: Exchange): void {
     const c = this.#c;
     const number = c.nextExchange();
     this.#open.set(number, exchange);
-    const message: PushPull = { type: 'push-pull', join, records: c.records() };
     c.act({ type: 'request', exchange: number, to, message, timeoutMs: c.options.streamTimeoutMs });
   }
 

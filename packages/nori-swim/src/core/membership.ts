@@ -174,7 +174,7 @@ export class Membership {
    */
   merge(records: readonly MemberRecord[], from: NodeId, spread: boolean): void {
     for (const { alive, state, ageMs } of records) {
-      if (!this.#c.isPossible(alive.id, alive.incarnation)) continue;
+      if (!this.#c.isPossible(alive.id, alive.incarnation) || !this.#c.realms.admits(alive)) continue;
       if (state === 'alive') this.alive(alive, spread);
       else if (state === 'left') this.#mergeLeft(alive, ageMs);
       else this.#mergeAccused(alive, state, ageMs, from);
@@ -198,7 +198,7 @@ export class Membership {
     if (this.#doubt?.seq !== ack.seq || ack.from !== c.id) return false;
     const { address: otherAddress } = this.#doubt;
     this.#doubt = undefined;
-    if (ack.boot >= c.alive.boot) return true;
+    if (ack.boot >= c.alive.boot || !c.realms.yieldsId) return true;
     c.phase = 'stopped';
     c.emit({ type: 'conflict', id: c.id, address: c.alive.address, otherAddress });
     return true;
@@ -257,7 +257,12 @@ export class Membership {
 
   #refute(accused: number): void {
     const c = this.#c;
-    if (c.phase !== 'running' || accused < c.alive.incarnation) return;
+    if (c.phase !== 'running') return;
+    if (accused < c.alive.incarnation) {
+      // The accuser's policy may have rejected this run's record while an earlier run still seemed alive.
+      if (c.realms.own !== '' && accused > 0 && !c.system.has(c.id)) c.spread(c.alive);
+      return;
+    }
     c.health.change(1);
     c.raise(accused);
   }

@@ -11,8 +11,8 @@ export type Random = () => number;
 export type CoreInput =
   /** The time that `nextWakeMs` named has come. Harmless at any other time. */
   | { readonly type: 'tick' }
-  /** A packet has arrived; `from` is where it came from. */
-  | { readonly type: 'packet'; readonly from: Address; readonly messages: readonly Message[] }
+  /** A packet has arrived; `from` is where it came from, `realm` its tag. */
+  | { readonly type: 'packet'; readonly from: Address; readonly messages: readonly Message[]; readonly realm?: string }
   /** A request has arrived on a stream, to be answered by a `reply` with the same number. */
   | { readonly type: 'request'; readonly stream: number; readonly from: Address; readonly message: StreamRequest }
   /** A `request` of this node was answered, or was not. */
@@ -30,8 +30,8 @@ export type CoreInput =
 
 /** What a node wants done. */
 export type CoreAction =
-  /** Send one datagram. */
-  | { readonly type: 'send'; readonly to: Address; readonly messages: readonly Message[] }
+  /** Send one datagram, tagged with `realm` if there is one. */
+  | { readonly type: 'send'; readonly to: Address; readonly messages: readonly Message[]; readonly realm?: string }
   /** Send a request over a stream of its own; step with `reply` or `no-reply`, after `timeoutMs` at the latest. */
   | {
       readonly type: 'request';
@@ -59,6 +59,8 @@ export type CoreAction =
 /** Why something that was well-formed was not used. */
 export type IgnoredReason =
   | 'misdirected'
+  /** It comes from another realm. */
+  | 'other-cluster'
   | 'members-full'
   | 'messages-full'
   | 'relays-full'

@@ -143,12 +143,16 @@ export class SwimCore {
       case 'tick':
         return;
       case 'packet':
-        for (const message of input.messages) this.#message(message, input.from);
+        this.#packet(input.messages, input.from, input.realm ?? '');
         return;
       case 'request':
         this.#request(input.stream, input.message, input.from);
         return;
       case 'reply':
+        if (input.message.type === 'ack' && !c.realms.isFromKnownRun(input.message)) {
+          this.#take({ type: 'no-reply', exchange: input.exchange, reason: 'failed' });
+          return;
+        }
         if (input.message.type === 'ack' && c.isPossible(input.message.from, input.message.incarnation)) {
           this.#prober.tcp(input.exchange, input.message);
         }
@@ -171,6 +175,7 @@ export class SwimCore {
       case 'metadata':
         // Who has said goodbye does not come back with it.
         if (c.phase === 'running') c.raise(0, { metadata: input.metadata });
+        c.realms.refresh();
         return;
       case 'loop-delay': {
         // Half of the direct timeout spent waiting for the event loop, and this node's judgement is worth less.
@@ -178,6 +183,15 @@ export class SwimCore {
         c.health.change(Math.min(2, Math.floor(input.delayMs / unit)));
       }
     }
+  }
+
+  #packet(messages: readonly Message[], from: Address, realm: string): void {
+    const { realms } = this.#c;
+    const usable = realms.screen(messages, from, realm);
+    if (usable.length === 0 && messages.length > 0) this.#c.ignore('other-cluster');
+    realms.untaggedSender = realm === '' ? from : undefined;
+    for (const message of usable) this.#message(message, from);
+    realms.untaggedSender = undefined;
   }
 
   #message(message: Message, from: Address): void {
@@ -197,7 +211,7 @@ export class SwimCore {
         this.#relays.request(message, from);
         return;
       case 'alive':
-        this.#membership.alive(message);
+        if (this.#c.realms.admits(message)) this.#membership.alive(message);
         return;
       case 'suspect':
         this.#membership.suspect(message);
@@ -246,7 +260,7 @@ export class SwimCore {
       this.#exchanges.answer(stream, message);
       return;
     }
-    if (message.target !== this.#c.id) {
+    if (message.target !== this.#c.id || !this.#c.realms.isForThisRun(message)) {
       this.#c.ignore('misdirected');
       return;
     }

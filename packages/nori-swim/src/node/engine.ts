@@ -29,6 +29,8 @@ export interface EngineParts {
   readonly core: SwimCore;
   readonly protocol: ProtocolOptions;
   readonly cluster: string;
+  /** Whether datagrams may be tagged with a realm. */
+  readonly hasRealms?: boolean;
   readonly keyring: Keyring | undefined;
   readonly sockets: Sockets;
   readonly server: StreamServer;
@@ -150,8 +152,10 @@ export class Engine implements StreamReceiver {
       return;
     }
     try {
-      const messages = this.#codec.decodePacket(bytes);
-      this.step({ type: 'packet', from, messages });
+      const packet = this.#parts.hasRealms
+        ? this.#codec.decodeTaggedPacket(bytes)
+        : { messages: this.#codec.decodePacket(bytes) };
+      this.step({ type: 'packet', from, ...packet });
     } catch (error) {
       if (!(error instanceof SwimError)) throw error;
       this.metrics.dropped(dropReason(error.code));
@@ -161,7 +165,7 @@ export class Engine implements StreamReceiver {
   #act(action: CoreAction): void {
     switch (action.type) {
       case 'send':
-        this.#send(action.to, this.#codec.encode(action.messages));
+        this.#send(action.to, this.#codec.encode(action.messages, action.realm));
         break;
       case 'request':
         this.#request(action);

@@ -10,7 +10,6 @@ export type DropReason =
   | 'malformed'
   | 'not-encrypted'
   | 'unknown-key'
-  | 'other-cluster'
   | 'oversize'
   | 'overload'
   | 'send-failed'

@@ -1,10 +1,11 @@
 // The options of `Swim.start`, checked.
 import { types } from 'node:util';
 import type { Meter } from 'nori-observe';
+import type { AdmissionPolicy } from '../core/realms.js';
 import { SwimError, shown } from '../errors.js';
 import type { Address, NodeId } from '../member.js';
 import { METADATA_BYTES_MAX, type ProtocolOptions, resolveProtocol } from '../protocol-options.js';
-import { CLUSTER_BYTES_MAX, ID_BYTES_MAX, ZONE_BYTES_MAX } from '../wire/limits.js';
+import { CLUSTER_BYTES_MAX, ID_BYTES_MAX, REALM_BYTES_MAX, ZONE_BYTES_MAX } from '../wire/limits.js';
 import { isValidId } from '../wire/message-codec.js';
 import { utf8Bytes } from '../wire/msgpack-writer.js';
 
@@ -22,6 +23,8 @@ export interface SwimOptions {
   readonly metadata?: Uint8Array;
   /** Packets of clusters with another name are refused. Up to 64 bytes; default none. */
   readonly cluster?: string;
+  /** Separates clusters that share a name, and settles id conflicts. Limits `cluster` to 31 bytes. Default none. */
+  readonly admission?: AdmissionPolicy;
   /** Keys of 32 bytes for AES-256-GCM: the first one encrypts, all decrypt. Default none: plain text. */
   readonly keys?: readonly Uint8Array[];
   /** With keys: encrypt what is sent. Turn it off in the first step of turning encryption on while the cluster runs. Default true. */
@@ -47,6 +50,7 @@ export interface ResolvedOptions {
   readonly zone: string;
   readonly metadata: Uint8Array;
   readonly cluster: string;
+  readonly admission: AdmissionPolicy | undefined;
   readonly keys: readonly Uint8Array[];
   readonly encryptOutgoing: boolean;
   readonly requireEncrypted: boolean;
@@ -62,8 +66,12 @@ export function resolveOptions(options: SwimOptions): ResolvedOptions {
     throw new SwimError('SWIM_INVALID_OPTION', `id must be ${what}, not ${shown(id)}.`);
   }
   checkText('zone', zone, ZONE_BYTES_MAX);
-  checkText('cluster', cluster, CLUSTER_BYTES_MAX);
-  checkMetadata(metadata);
+  const { admission } = options;
+  if (admission !== undefined && typeof admission?.realmOf !== 'function') {
+    throw new SwimError('SWIM_INVALID_OPTION', `admission must have a function realmOf; it is ${shown(admission)}.`);
+  }
+  checkText('cluster', cluster, CLUSTER_BYTES_MAX - (admission === undefined ? 0 : 1 + REALM_BYTES_MAX));
+  checkMetadata(metadata, admission);
   // Text of no length, say of a variable that is not set, would be no keys, and all that is sent be plain.
   if (!Array.isArray(keys)) throw new SwimError('SWIM_INVALID_OPTION', `keys must be an array, not ${shown(keys)}.`);
   for (const name of ['encryptOutgoing', 'requireEncrypted'] as const) {
@@ -85,6 +93,7 @@ export function resolveOptions(options: SwimOptions): ResolvedOptions {
     zone,
     metadata: new Uint8Array(metadata),
     cluster,
+    admission,
     keys,
     encryptOutgoing,
     requireEncrypted: options.requireEncrypted ?? encryptOutgoing,
@@ -93,9 +102,10 @@ export function resolveOptions(options: SwimOptions): ResolvedOptions {
   });
 }
 
-/** @throws SwimError SWIM_METADATA_TOO_LARGE */
-export function checkMetadata(metadata: Uint8Array): void {
+/** @throws SwimError SWIM_METADATA_TOO_LARGE, SWIM_INVALID_OPTION */
+export function checkMetadata(metadata: Uint8Array, admission: AdmissionPolicy | undefined): void {
   if (!types.isUint8Array(metadata)) throw new SwimError('SWIM_INVALID_OPTION', 'metadata must be a Uint8Array.');
+  if (admission !== undefined) checkText('A realm', admission.realmOf(metadata), REALM_BYTES_MAX);
   if (metadata.length <= METADATA_BYTES_MAX) return;
   const what = `Metadata of ${metadata.length} bytes: ${METADATA_BYTES_MAX} are allowed`;
   throw new SwimError('SWIM_METADATA_TOO_LARGE', `${what}. Keep a reference in it, and the rest elsewhere.`);

@@ -3,6 +3,7 @@ import { randomInt } from 'node:crypto';
 import { types } from 'node:util';
 import { noopMeter } from 'nori-observe';
 import { monotonic, now } from 'nori-observe/time';
+import type { AdmissionPolicy } from '../core/realms.js';
 import { SwimCore } from '../core/swim-core.js';
 import { SwimError, shown } from '../errors.js';
 import type { Address, Member, NodeId, SwimView } from '../member.js';
@@ -23,6 +24,7 @@ export class Swim implements AsyncDisposable {
   readonly #engine: Engine;
   readonly #keyring: Keyring | undefined;
   readonly #bindHost: string;
+  readonly #admission: AdmissionPolicy | undefined;
   readonly #streams = new Set<EventStream>();
   /** By ticket. */
   readonly #joins = new Map<number, Join>();
@@ -32,7 +34,8 @@ export class Swim implements AsyncDisposable {
   #failure: SwimError | undefined;
   #closed: Promise<void> | undefined;
 
-  private constructor(engine: Engine, keyring: Keyring | undefined, bindHost: string) {
+  private constructor(engine: Engine, keyring: Keyring | undefined, bindHost: string, admission?: AdmissionPolicy) {
+    this.#admission = admission;
     this.#engine = engine;
     this.#keyring = keyring;
     this.#bindHost = bindHost;
@@ -67,16 +70,17 @@ export class Swim implements AsyncDisposable {
     const sockets = await listen(bind, (socket) => server.accept(socket));
     try {
       const address = await resolveAdvertised(options.advertise, { host: bind.host, port: sockets.port });
-      const { id, zone, metadata, cluster, protocol } = options;
+      const { id, zone, metadata, cluster, protocol, admission } = options;
       const boot = nextBoot(kept?.boot ?? 0);
       const incarnation = (kept?.incarnation ?? 0) + 1;
       await stateFile?.write({ id, boot, incarnation });
-      const self = { id, address, boot, incarnation, zone, metadata, cluster };
+      const self = { id, address, boot, incarnation, zone, metadata, cluster, admission };
       const core = new SwimCore(self, protocol, monotonic(), Math.random);
       const metrics = new Metrics(given.meter ?? noopMeter, now);
       const state = stateFile === undefined ? undefined : { file: stateFile, boot };
-      const engine = new Engine({ core, protocol, cluster, keyring, sockets, server, metrics, state });
-      return new Swim(engine, keyring, bind.host);
+      const hasRealms = admission !== undefined;
+      const engine = new Engine({ core, protocol, cluster, hasRealms, keyring, sockets, server, metrics, state });
+      return new Swim(engine, keyring, bind.host, admission);
     } catch (error) {
       sockets.udp.close();
       await server.close(sockets.server);
@@ -179,7 +183,7 @@ export class Swim implements AsyncDisposable {
   /** Changes the metadata of this node; all members will know them. @throws SwimError SWIM_METADATA_TOO_LARGE, SWIM_CLOSED */
   setMetadata(metadata: Uint8Array): void {
     this.#assertOpen();
-    checkMetadata(metadata);
+    checkMetadata(metadata, this.#admission);
     this.#engine.step({ type: 'metadata', metadata: new Uint8Array(metadata) });
   }
 

@@ -2,6 +2,8 @@
 export const ID_BYTES_MAX = 128;
 export const ZONE_BYTES_MAX = 64;
 export const CLUSTER_BYTES_MAX = 64;
+/** A realm follows the cluster name and a slash, within {@link CLUSTER_BYTES_MAX}. */
+export const REALM_BYTES_MAX = 32;
 /** `[v6]:port` with a scope id takes fewer. */
 export const ADDRESS_BYTES_MAX = 80;
 /** Accusers that a message about a death names. */

@@ -19,40 +19,51 @@ export class PacketCodec {
     this.#sealer = sealer;
   }
 
-  encode(messages: readonly AnyMessage[]): Uint8Array {
+  /** @param realm the tag of a datagram; empty for none */
+  encode(messages: readonly AnyMessage[], realm = ''): Uint8Array {
     this.#writer.array(1 + messages.length);
-    this.#writer.text(this.#cluster);
+    this.#writer.text(realm === '' ? this.#cluster : `${this.#cluster}/${realm}`);
     for (const message of messages) writeMessage(this.#writer, message);
     return wrap(this.#writer.finish(PLAIN_HEAD_BYTES), this.#sealer);
   }
 
   /** @throws SwimError, see {@link unwrap} */
   decodePacket(bytes: Uint8Array): Message[] {
-    return this.#decode(bytes, readMessage);
+    return this.#decode(bytes, readMessage).messages;
+  }
+
+  /** As {@link PacketCodec.decodePacket}, but also accepts a datagram that is tagged with a realm. */
+  decodeTaggedPacket(bytes: Uint8Array): { readonly messages: Message[]; readonly realm: string } {
+    return this.#decode(bytes, readMessage, true);
   }
 
   /** @throws SwimError, see {@link unwrap} */
   decodeRequest(bytes: Uint8Array): StreamRequest {
-    return only(this.#decode(bytes, readRequest));
+    return only(this.#decode(bytes, readRequest).messages);
   }
 
   /** @throws SwimError, see {@link unwrap} */
   decodeReply(bytes: Uint8Array): StreamReply {
-    return only(this.#decode(bytes, readReply));
+    return only(this.#decode(bytes, readReply).messages);
   }
 
-  #decode<T>(bytes: Uint8Array, read: (reader: MsgpackReader) => T): T[] {
+  #decode<T>(
+    bytes: Uint8Array,
+    read: (reader: MsgpackReader) => T,
+    allowsTag = false,
+  ): { messages: T[]; realm: string } {
     const reader = new MsgpackReader(unwrap(bytes, this.#sealer));
     const count = reader.array(MESSAGES_PER_PACKET_MAX + 1) - 1;
     if (count < 1) throw reader.bad('a message');
     const cluster = reader.text(CLUSTER_BYTES_MAX);
-    if (cluster !== this.#cluster) {
+    const isTagged = allowsTag && cluster.startsWith(`${this.#cluster}/`);
+    if (cluster !== this.#cluster && !isTagged) {
       throw new SwimError('SWIM_OTHER_CLUSTER', `It belongs to cluster ${JSON.stringify(cluster)}.`);
     }
     const messages: T[] = [];
     for (let i = 0; i < count; i++) messages.push(read(reader));
     reader.end();
-    return messages;
+    return { messages, realm: cluster.slice(this.#cluster.length + 1) };
   }
 }
 

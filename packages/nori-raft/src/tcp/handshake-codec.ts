@@ -21,6 +21,7 @@ const VERDICTS: readonly (Verdict | undefined)[] = [
   'unknown-node',
   'certificate',
   'incarnation',
+  'deferred',
 ];
 const LANES: readonly (Lane | undefined)[] = [undefined, 'control', 'bulk'];
 

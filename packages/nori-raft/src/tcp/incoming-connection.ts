@@ -139,10 +139,7 @@ export class IncomingConnection {
     if (!this.#host.isPeer(from)) return ['unknown-node', `"${nodeId}" does not know "${from}"`];
     const problem = certificateProblem(options, this.#socket, from);
     if (problem !== undefined) return ['certificate', problem];
-    if (!this.#context.accepts(from, incarnation)) {
-      return ['incarnation', `log "${incarnation}" of "${from}" is not the one it had before`];
-    }
-    return undefined;
+    return this.#context.objection(from, incarnation);
   }
 
   #confirm({ version, body }: HandshakeMessage): void {

@@ -42,6 +42,11 @@ export interface TcpTransportOptions {
    * Default: only if both are the same, or there is nothing known. A node that remembers across restarts compares here.
    */
   readonly acceptIncarnation?: (peer: NodeId, incarnation: string, known: string | undefined) => boolean;
+  /**
+   * Called before `acceptIncarnation`. Returns a reason to refuse `peer` for now, with the verdict `deferred`, or
+   * undefined. `connected` is the incarnation at the other end of this node's open control connection to that id.
+   */
+  readonly deferIncarnation?: (peer: NodeId, incarnation: string, connected: string | undefined) => string | undefined;
   /** Is told of connections that come and go, of refusals, of frames that are dropped. Must not throw. */
   readonly onEvent?: (event: PeerEvent) => void;
   /** Bytes of one frame. Default 8 MiB, which MultiRaft needs. The same on all nodes. */
@@ -81,6 +86,7 @@ export function resolveTcpOptions(options: TcpTransportOptions): ResolvedTcpOpti
     onEvent: options.onEvent,
     acceptIncarnation:
       acceptIncarnation ?? ((_peer, incarnation, known) => known === undefined || known === incarnation),
+    deferIncarnation: options.deferIncarnation ?? (() => undefined),
     frameBytesMax,
     controlQueueBytesMax: options.controlQueueBytesMax ?? 16 * MIB,
     bulkQueueBytesMax: options.bulkQueueBytesMax ?? 64 * MIB,

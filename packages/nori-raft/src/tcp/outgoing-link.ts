@@ -158,7 +158,7 @@ export class OutgoingLink {
     const { clusterId } = this.#context.options;
     const { nodeId, incarnation, verdict } = answer;
     if (verdict !== 'accepted') {
-      this.#refused('peer', verdict, answer.detail);
+      this.#refused('peer', verdict, answer.detail, { incarnation });
       return false;
     }
     if (answer.clusterId !== clusterId) {
@@ -169,8 +169,9 @@ export class OutgoingLink {
       this.#refuse('wrong-node', `the node at this address is "${nodeId}", not "${this.#peer}"`);
       return false;
     }
-    if (!this.#context.accepts(nodeId, incarnation)) {
-      this.#refuse('incarnation', `log "${incarnation}" of "${nodeId}" is not the one it had before`);
+    const objection = this.#context.objection(nodeId, incarnation);
+    if (objection !== undefined) {
+      this.#refuse(...objection);
       return false;
     }
     this.#opened(incarnation);
@@ -193,6 +194,7 @@ export class OutgoingLink {
       () => this.#fail('silent', 'nothing was heard from it'),
     );
     this.#context.remember(this.#peer, incarnation);
+    if (this.#lane === 'control') this.#context.connected.set(this.#peer, incarnation);
     this.#context.emit({ type: 'connected', peer: this.#peer, lane: this.#lane, direction: 'out' });
     this.#flush();
   }
@@ -262,14 +264,14 @@ export class OutgoingLink {
     this.#refused('us', reason, detail);
   }
 
-  #refused(by: 'us' | 'peer', reason: RefusalReason, detail: string): void {
+  #refused(by: 'us' | 'peer', reason: RefusalReason, detail: string, shown: { incarnation?: string } = {}): void {
     const socket = this.#socket!;
     const address = addressOf(socket);
     const peer = this.#peer;
     if (by === 'peer') socket.destroy();
     else this.#context.destroyLater(socket);
     this.#retry();
-    this.#context.emit({ type: 'refused', by, direction: 'out', peer, reason, detail, address });
+    this.#context.emit({ type: 'refused', by, direction: 'out', peer, reason, detail, address, ...shown });
     this.#context.unreachable(peer);
   }
 
@@ -314,6 +316,7 @@ export class OutgoingLink {
   }
 
   #forget(): void {
+    if (this.#lane === 'control' && this.#life !== undefined) this.#context.connected.delete(this.#peer);
     this.#timer?.cancel();
     this.#life?.stop();
     this.#life = undefined;

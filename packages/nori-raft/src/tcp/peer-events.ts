@@ -14,6 +14,8 @@ export type RefusalReason =
   | 'unknown-node'
   | 'certificate'
   | 'incarnation'
+  /** Not accepted for now, for example because another process is connected under this node id. */
+  | 'deferred'
   /** The TLS handshake failed before ours began. */
   | 'tls'
   /** The other side did not say what it should in time. */
@@ -65,6 +67,8 @@ export type PeerEvent =
       readonly reason: RefusalReason;
       readonly detail: string;
       readonly address: string;
+      /** The incarnation of a peer that refused this node's dial. */
+      readonly incarnation?: string;
     }
   /** A frame was not accepted by `send`. */
   | {

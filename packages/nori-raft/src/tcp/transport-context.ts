@@ -25,6 +25,8 @@ export class TransportContext {
   };
   /** Every socket that is not closed yet, whatever it is for. */
   readonly sockets = new Set<Socket>();
+  /** The incarnation at the other end of each open outgoing control connection. */
+  readonly connected = new Map<NodeId, string>();
   /** What each peer has shown. */
   readonly #incarnations = new Map<NodeId, string>();
 
@@ -44,6 +46,14 @@ export class TransportContext {
 
   accepts(peer: NodeId, incarnation: string): boolean {
     return this.options.acceptIncarnation(peer, incarnation, this.#incarnations.get(peer));
+  }
+
+  /** Why a peer with this incarnation is refused; undefined if it is accepted. */
+  objection(peer: NodeId, incarnation: string): ['deferred' | 'incarnation', string] | undefined {
+    const reason = this.options.deferIncarnation(peer, incarnation, this.connected.get(peer));
+    if (reason !== undefined) return ['deferred', reason];
+    if (this.accepts(peer, incarnation)) return undefined;
+    return ['incarnation', `log "${incarnation}" of "${peer}" is not the one it had before`];
   }
 
   /** The handshake with `peer` has succeeded. */

@@ -374,6 +374,19 @@ describe('a handshake is refused, and both sides know why,', () => {
     expect(asked).toContainEqual(['b', 'made today', 'log of b']);
   });
 
+  test('for now, while another process with that id is connected', async () => {
+    const deferIncarnation = (_peer: string, shown: string, connected: string | undefined) =>
+      connected === undefined || connected === shown ? undefined : `${connected} is connected`;
+    const [a, b] = [new TestNode('a', { deferIncarnation, acceptIncarnation: () => true }), new TestNode('b')];
+    await startNodes(a, b);
+    const twin = await new TestNode('b', { incarnation: 'twin' }).start();
+    twin.transport.setPeers(new Map([['a', a.address]]));
+    const refusal = { by: 'peer', reason: 'deferred', detail: 'log of b is connected', incarnation: 'log of a' };
+    expect(await twin.event('refused', { direction: 'out' })).toMatchObject(refusal);
+    await b.transport.close();
+    await twin.connectedTo('a');
+  });
+
   test('when the version of whoever dials is unknown', async () => {
     const b = new TestNode('b');
     b.transport.setPeers(nowhere);

@@ -5,19 +5,21 @@ import { ClusterViewBuilder } from '../core/cluster/cluster-view.js';
 import { type Belonging, Founding } from '../core/cluster/founding.js';
 import { GossipKeeper } from '../core/cluster/gossip-keeper.js';
 import { ClusterGroupPeers } from '../core/cluster/group-peers.js';
+import { IdentityGuard } from '../core/cluster/identity-guard.js';
 import { MetaClient } from '../core/cluster/meta-client.js';
 import { MetaGroup } from '../core/cluster/meta-group.js';
 import { MetaKeeper } from '../core/cluster/meta-keeper.js';
 import { MetaPlacement } from '../core/cluster/meta-placement.js';
 import { PlacementKeeper } from '../core/cluster/placement-keeper.js';
 import { logPresence } from '../core/cluster/presence-log.js';
+import { addressesToIgnore, hasMoved } from '../core/cluster/relocation.js';
 import { GroupMachines } from '../core/store/group-machines.js';
-import { incarnationOf, mayFollow, nextStart } from '../domain/incarnation.js';
+import { incarnationOf, nextStart } from '../domain/incarnation.js';
 import type { MetaResult, MetaState } from '../domain/meta-state.js';
 import { encodeCard } from '../domain/node-card.js';
 import { NodeError } from '../domain/node-error.js';
 import { META_GROUP, placeOf, SHARD_COUNT } from '../domain/placement.js';
-import { dataOutdated, StartupError } from '../domain/startup-error.js';
+import { StartupError } from '../domain/startup-error.js';
 import type { GroupPeers } from '../ports/group-peers.js';
 import type { ClusterSnapshot, Departure } from '../ports/kv.js';
 import type { Membership } from '../ports/membership.js';
@@ -34,6 +36,7 @@ import { makeTransport, validAddresses } from './peer-links.js';
 import type { NodeTransport } from './peer-transport.js';
 import { noPeers } from './raft-log/no-peers.js';
 import type { RaftLog } from './raft-log/raft-log.js';
+import { StartQuarantine } from './start-quarantine.js';
 
 const JOIN_TIMEOUT_MS = 5_000;
 const DECOMMISSION_TIMEOUT_MS = 5_000;
@@ -47,6 +50,9 @@ export class ClusterParts {
   readonly #membership: Membership | undefined;
   readonly #directory: ClusterDirectory;
   readonly #belonging: Belonging;
+  readonly #guard: IdentityGuard;
+  /** Undefined: this node has no peers, or has never acknowledged anything to them. */
+  readonly #quarantine: StartQuarantine | undefined;
   readonly #placement: MetaPlacement;
   readonly #client: MetaClient;
   readonly #view: ClusterViewBuilder;
@@ -58,6 +64,7 @@ export class ClusterParts {
   #onConnected: () => void = () => {};
   #tellChange: () => void = () => {};
   #incarnation = '';
+  #savingIgnored: Promise<void> = Promise.resolve();
   #transport: NodeTransport | undefined;
   #log: RaftLog | undefined;
   #keeper: MetaKeeper | undefined;
@@ -71,7 +78,9 @@ export class ClusterParts {
     directory: ClusterDirectory,
     membership: Membership | undefined,
     belonging: Belonging,
+    guard: IdentityGuard,
   ) {
+    this.#guard = guard;
     this.#options = options;
     this.#meta = meta;
     this.#directory = directory;
@@ -83,6 +92,19 @@ export class ClusterParts {
       this.#fail = resolve;
     });
     void membership?.failed.then((error) => this.#fail(error));
+    guard.attach({
+      connected: () => this.#transport?.reachable() ?? [],
+      metaLeader: () => this.#log?.control(META_GROUP)?.leaderNode,
+      gossipAddressOf: (nodeId) => directory.seen.get(nodeId)?.address ?? directory.storedGossipOf(nodeId),
+      fail: (error) => this.#fail(error),
+    });
+    if (meta.state.nodes.size > 1 && meta.state.nodes.get(directory.nodeId)?.incarnation) {
+      this.#quarantine = new StartQuarantine({
+        clock,
+        expected: () => [...state().nodes.keys()].filter((id) => directory.seen.get(id)?.presence === 'alive'),
+        onEnd: () => this.#keeper?.wake(),
+      });
+    }
     this.#placement = new MetaPlacement(state, directory, belonging.founders);
     const parts = this;
     this.#client = new MetaClient({
@@ -107,7 +129,7 @@ export class ClusterParts {
 
   /** Finds out where the node belongs; waits for the nodes that are to form the cluster with it. @throws StartupError */
   static async open(options: ClusterPartsOptions): Promise<ClusterParts> {
-    const { config, dataDir, meter } = options;
+    const { clock, config, dataDir, logger, meter } = options;
     // A blank directory has no store yet, and gets none before the node belongs somewhere.
     const isBlank = dataDir.identity === undefined || dataDir.identity.phase === 'accepted';
     let meta = isBlank ? undefined : await openMeta(options);
@@ -115,6 +137,7 @@ export class ClusterParts {
     const isAlone = config.join.length === 0 && others.length === 0 && !hasUnknownPeers(dataDir, meta);
     const card = firstCard(options);
     if (!isAlone) checkRoom(card, config);
+    const guard = new IdentityGuard({ nodeId: config.nodeId, clock, state: () => meta?.state });
     const membership = isAlone
       ? undefined
       : await options.host.membership({
@@ -122,11 +145,17 @@ export class ClusterParts {
           bind: config.gossipAddr,
           card: encodeCard(card),
           meter,
+          logger,
+          policy: guard,
         });
+    if (membership !== undefined) guard.listensAt(membership.address);
     const directory = new ClusterDirectory({ nodeId: config.nodeId, card, membership });
     if (membership !== undefined) directory.announce({ ...addresses(options, membership.address) });
     try {
-      const join = config.join.length > 0 ? config.join : others.flatMap(({ gossip }) => gossip || []);
+      const { isMoved, ignored } = await relocate(options, meta?.state, membership);
+      directory.ignoreStored(ignored);
+      const storedAddresses = others.flatMap(({ gossip }) => (gossip === '' || ignored.includes(gossip) ? [] : gossip));
+      const join = config.join.length > 0 ? config.join : storedAddresses;
       const founding = new Founding({
         clock: options.clock,
         logger: options.logger,
@@ -134,6 +163,8 @@ export class ClusterParts {
         keeper: dataDir,
         directory,
         join,
+        storedAddresses,
+        isSettledMember: others.length > 0 && !isMoved,
         expect: config.expect,
         groups: config.replicationGroups === SHARD_COUNT ? undefined : config.replicationGroups,
         newClusterId: options.newClusterId,
@@ -147,7 +178,8 @@ export class ClusterParts {
       meta ??= await openMeta(options);
       const known = meta.state.nodes.get(config.nodeId)?.incarnation;
       await dataDir.countStart(nextStart(dataDir.identity!.start, known, options.newStartId));
-      return new ClusterParts(options, meta, directory, membership, belonging);
+      if (ignored.join() !== (dataDir.identity!.ignoredAddresses ?? []).join()) await dataDir.ignoreAddresses(ignored);
+      return new ClusterParts(options, meta, directory, membership, belonging, guard);
     } catch (error) {
       directory.close();
       await membership?.leave();
@@ -162,7 +194,13 @@ export class ClusterParts {
   /** Why this node can decide nothing; undefined when it can, as far as it knows. */
   get refusal(): string | undefined {
     const control = this.#log?.control(META_GROUP);
-    return control?.leaderNode === undefined ? 'No majority of the nodes of the cluster can be reached' : undefined;
+    if (control?.leaderNode === undefined) return 'No majority of the nodes of the cluster can be reached';
+    return this.#isQuarantined() ? 'The node is checking its log against the leaders after a restart' : undefined;
+  }
+
+  /** A node that leads the meta group without sending anything is its only voter, and needs nobody's check. */
+  #isQuarantined(): boolean {
+    return this.#quarantine?.isActive === true && this.#log?.control(META_GROUP)?.leads !== true;
   }
 
   /** The nodes that share the shards with this one. */
@@ -239,17 +277,19 @@ export class ClusterParts {
   } {
     return {
       transport: (log) => {
-        const incarnation = incarnationOf(log, this.#options.dataDir.identity!.start);
+        const registered = this.#meta.state.nodes.get(this.#directory.nodeId)?.incarnation;
+        const incarnation = incarnationOf(log, this.#options.dataDir.identity!.start, registered);
         this.#incarnation = incarnation;
         if (this.#membership === undefined) return noPeers(this.#directory.nodeId);
         this.#transport = makeTransport(this.#options, this.clusterId, incarnation, {
-          accepts: (peer, shown, known) => this.#accepts(peer, shown, known),
+          accepts: (peer, shown, known) => this.#guard.accepts(peer, shown, known),
+          deferral: (peer, shown, connected) => this.#guard.deferral(peer, shown, connected),
           handler: (_from, method, body) => this.#answer(method, body),
           onEvent: (event) => this.#onPeerEvent(event),
         });
         this.#directory.follow(() => this.#meta.state);
         this.#transport.setPeers(validAddresses(this.#directory));
-        return this.#transport;
+        return this.#quarantine?.wrap(this.#transport) ?? this.#transport;
       },
       placement: this.#placement,
       wrap: (machine) => new GroupMachines(this.#meta, machine),
@@ -324,6 +364,8 @@ export class ClusterParts {
       groupCount: this.#options.dataDir.identity?.groups ?? SHARD_COUNT,
       incarnation: this.#incarnation,
       replaceAfterMs: config.replaceAfterMs,
+      mayRegister: () => !this.#isQuarantined(),
+      onRegistered: () => this.#guard.confirm(),
       onRefused: (refusal) => this.#fail(notTaken(refusal)),
     });
     this.#keeper.wake();
@@ -347,8 +389,34 @@ export class ClusterParts {
     if (this.#membership === undefined) return;
     const { clock, logger, config } = this.#options;
     const state = () => this.#meta.state;
-    this.#gossip = new GossipKeeper({ clock, logger, directory: this.#directory, state, seeds: config.join });
+    this.#gossip = new GossipKeeper({
+      clock,
+      logger,
+      directory: this.#directory,
+      guard: this.#guard,
+      state,
+      seeds: config.join,
+    });
     this.#gossip.wake();
+    if (this.#options.dataDir.identity?.ignoredAddresses !== undefined) this.#watchIgnoredAddresses();
+  }
+
+  /** Stops ignoring a stored address once gossip has found a member of this cluster there. */
+  #watchIgnoredAddresses(): void {
+    const { dataDir, logger } = this.#options;
+    let ignored = dataDir.identity!.ignoredAddresses!;
+    const update = (): void => {
+      const found = [...this.#directory.seen.values()].filter(({ presence }) => presence === 'alive');
+      const remaining = ignored.filter((each) => !found.some(({ address }) => address === each));
+      if (remaining.length === ignored.length) return;
+      ignored = remaining;
+      this.#directory.ignoreStored(remaining);
+      this.#savingIgnored = this.#savingIgnored
+        .then(() => dataDir.ignoreAddresses(remaining))
+        .catch((err: unknown) => logger.warn({ err }, 'Could not update the ignored addresses'));
+    };
+    this.#directory.onChange(update);
+    update();
   }
 
   /** Asks the cluster to take this node in, until it answers. */
@@ -377,21 +445,15 @@ export class ClusterParts {
     this.#directory.announce({ stores: [{ client, peer }] });
   }
 
-  /** A node that the cluster knows must show the log that it registered with, and a start that is not past. */
-  #accepts(peer: string, shown: string, known: string | undefined): boolean {
-    const node = this.#meta.state.nodes.get(peer);
-    // Whoever only asks to be taken in has no log that promised anything.
-    if (node === undefined) return true;
-    const before = node.incarnation === '' ? known : node.incarnation;
-    return before === undefined || mayFollow(before, shown);
-  }
-
   #onPeerEvent(event: PeerEvent): void {
     const { logger } = this.#options;
     if (event.type === 'connected' && event.lane === 'control') this.#onConnected();
+    this.#quarantine?.onPeerEvent(event);
     if (event.type !== 'refused') return;
-    if (event.by === 'peer' && event.reason === 'incarnation') {
-      this.#fail(dataOutdated(`Node ${event.peer} knows later data of this node`));
+    // Anybody can dial this node, so only the verdict of a peer that this node dialled counts.
+    if (event.by === 'peer' && event.direction === 'out' && event.peer !== undefined) {
+      if (event.reason === 'incarnation') this.#guard.onOutdated(event.peer, event.incarnation ?? '');
+      if (event.reason === 'deferred') this.#guard.onDeferred(event.peer, event.detail);
     }
     const key = `${event.peer}:${event.by}:${event.reason}`;
     if (this.#told.has(key) || this.#told.size >= REFUSALS_TOLD_MAX) return;
@@ -414,8 +476,10 @@ export class ClusterParts {
     this.#keeper?.close();
     this.#placementKeeper?.close();
     this.#gossip?.close();
+    this.#quarantine?.close();
     this.#view.close();
     this.#directory.close();
+    await this.#savingIgnored;
     await this.#membership?.close();
     await this.#meta.close();
   }
@@ -427,6 +491,30 @@ const shardsOn = ({ groups, groupOfShard }: MetaState, nodeId: string): number =
 
 const notTaken = ({ code, why }: MetaResult & { readonly ok: false }): StartupError =>
   new StartupError(code === 'NODE_REMOVED' ? code : code === 'TOO_OLD' ? 'PROTOCOL_MISMATCH' : 'NODE_ID_KNOWN', why);
+
+/** Whether the node has moved, and which stored addresses it does not contact. */
+const relocate = async (
+  { config, dataDir, logger }: ClusterPartsOptions,
+  state: MetaState | undefined,
+  membership: Membership | undefined,
+): Promise<{ readonly isMoved: boolean; readonly ignored: readonly string[] }> => {
+  if (state === undefined || membership === undefined) return { isMoved: false, ignored: [] };
+  const facts = {
+    nodeId: config.nodeId,
+    state,
+    address: membership.address,
+    named: config.join.length === 0 ? undefined : await membership.resolve(config.join),
+    ignored: dataDir.identity?.ignoredAddresses ?? [],
+  };
+  const [isMoved, ignored] = [hasMoved(facts), addressesToIgnore(facts)];
+  if (isMoved && ignored.length > 0) {
+    logger.warn(
+      { ignored, join: config.join },
+      'This node has a new address and may be a copy, so it contacts only the nodes in --join. To rejoin the original cluster, name one of its running members there',
+    );
+  }
+  return { isMoved, ignored };
+};
 
 const openMeta = async ({ dataDir, fs, clock }: ClusterPartsOptions): Promise<MetaGroup> => {
   const { meta } = await dataDir.store(0);

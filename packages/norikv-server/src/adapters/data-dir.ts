@@ -1,7 +1,7 @@
 // A node's data directory (docs/formats/data-directory.md): who owns it, and in which format it is.
 //
-//   DIR/NORIKV          identity, JSON: { format, clusterId, nodeId, shardCount, createdAtMs, phase, members, groups, start }; missing while the
-//                       node has not accepted a proposal to form a cluster and joined none
+//   DIR/NORIKV          identity, JSON: { format, clusterId, nodeId, shardCount, createdAtMs, phase, members, groups, start,
+//                       ignoredAddresses }; missing while the node has not accepted a proposal to form a cluster and joined none
 //   DIR/LOCK, LOCK.*    held while a node runs (nori-io)
 //   DIR/store-0/raft    the replicated log of store 0
 //   DIR/store-0/snapshots  copies of shards on their way to or from other nodes
@@ -41,6 +41,8 @@ export interface DataIdentity extends Identity {
   readonly createdAtMs: number;
   /** The last start of the node; missing until the first one has got so far. */
   readonly start?: NodeStart;
+  /** Stored gossip addresses of other members that this node does not contact (core/cluster/relocation.ts). */
+  readonly ignoredAddresses?: readonly string[];
 }
 
 type IdentityChange = Identity & { readonly phase: IdentityPhase };
@@ -53,6 +55,8 @@ export interface DataDir extends IdentityKeeper {
   become(change: IdentityChange): Promise<DataIdentity>;
   /** Makes the number of this start durable. On a full disk it has that of the last one. */
   countStart(start: NodeStart): Promise<void>;
+  /** Makes {@link DataIdentity.ignoredAddresses} durable, unless the disk is full. */
+  ignoreAddresses(addresses: readonly string[]): Promise<void>;
   readonly lock: DirectoryLock;
   /**
    * Resolves when the directory, or a part of it that the node writes to, is no longer in its place. Open files go on taking writes then,
@@ -114,6 +118,13 @@ export const openDataDir = async (options: DataDirOptions): Promise<DataDir> => 
     try {
       let identity = await look(options);
       await syncParents(fs, dir);
+      const update = async (change: Pick<DataIdentity, 'start' | 'ignoredAddresses'>): Promise<void> => {
+        try {
+          identity = await write(options, { ...identity!, ...change });
+        } catch (error) {
+          if (!(error instanceof IoError && error.code === 'IO_NO_SPACE')) throw explain(dir, error);
+        }
+      };
       return {
         get identity() {
           return identity;
@@ -126,13 +137,8 @@ export const openDataDir = async (options: DataDirOptions): Promise<DataDir> => 
           }
           return identity;
         },
-        countStart: async (start) => {
-          try {
-            identity = await write(options, { ...identity!, start });
-          } catch (error) {
-            if (!(error instanceof IoError && error.code === 'IO_NO_SPACE')) throw explain(dir, error);
-          }
-        },
+        countStart: (start) => update({ start }),
+        ignoreAddresses: (ignoredAddresses) => update({ ignoredAddresses }),
         lock,
         lost: new Promise((resolve) => lock.watch?.lost.then((error) => resolve(lostError(dir, error)))),
         assertThere: async () => {
@@ -184,6 +190,8 @@ const look = async (options: DataDirOptions): Promise<DataIdentity | undefined> 
   return identity;
 };
 
+const isTextList = (list: unknown): boolean => Array.isArray(list) && list.every((each) => typeof each === 'string');
+
 const parse = (dir: string, text: string): DataIdentity => {
   let value: Partial<DataIdentity>;
   try {
@@ -191,7 +199,7 @@ const parse = (dir: string, text: string): DataIdentity => {
   } catch (cause) {
     throw new StartupError('DATA_CORRUPT', `${dir}/${IDENTITY_FILE} is damaged; restore it from a backup.`, { cause });
   }
-  const { format, clusterId, nodeId, shardCount, phase, members, groups, start } = value ?? {};
+  const { format, clusterId, nodeId, shardCount, phase, members, groups, start, ignoredAddresses } = value ?? {};
   if (typeof format === 'number' && format > DATA_FORMAT) {
     throw new StartupError(
       'DATA_DIR_NEWER_FORMAT',
@@ -212,7 +220,7 @@ const parse = (dir: string, text: string): DataIdentity => {
     /^[0-9a-f]{32}$/.test(clusterId) &&
     shardCount === SHARD_COUNT &&
     (phase === undefined || ['accepted', 'formed', 'joining'].includes(phase)) &&
-    (members === undefined || (Array.isArray(members) && members.every((member) => typeof member === 'string'))) &&
+    [members, ignoredAddresses].every((list) => list === undefined || isTextList(list)) &&
     (groups === undefined) === (format === DATA_FORMAT_WITHOUT_GROUPS) &&
     (groups === undefined || (Number.isInteger(groups) && groups >= 1 && groups <= SHARD_COUNT)) &&
     (start === undefined || (Number.isSafeInteger(start.number) && typeof start.id === 'string'));
@@ -224,9 +232,9 @@ const parse = (dir: string, text: string): DataIdentity => {
 
 const write = async (
   { fs, dir, nodeId }: DataDirOptions,
-  change: Identity & Pick<DataIdentity, 'createdAtMs' | 'start'>,
+  change: Identity & Pick<DataIdentity, 'createdAtMs' | 'start' | 'ignoredAddresses'>,
 ): Promise<DataIdentity> => {
-  const { clusterId, createdAtMs, phase, members, groups, start } = change;
+  const { clusterId, createdAtMs, phase, members, groups, start, ignoredAddresses = [] } = change;
   const identity: DataIdentity = {
     format: groups === undefined ? DATA_FORMAT_WITHOUT_GROUPS : DATA_FORMAT,
     clusterId,
@@ -237,6 +245,7 @@ const write = async (
     ...(members === undefined ? {} : { members }),
     ...(groups === undefined ? {} : { groups }),
     ...(start === undefined ? {} : { start }),
+    ...(ignoredAddresses.length === 0 ? {} : { ignoredAddresses }),
   };
   const temporary = `${dir}/${IDENTITY_TEMPORARY}`;
   if ((await fs.stat(temporary)) !== undefined) await fs.unlink(temporary);

@@ -33,7 +33,12 @@ export const knock = async (
     accepts: () => true,
     handler: () => Promise.reject(new Error('nothing can be asked here')),
     onEvent: (event) => {
-      if (event.type === 'refused' && event.by === 'peer' && event.reason === 'incarnation') isRefused = true;
+      if (
+        event.type === 'refused' &&
+        event.by === 'peer' &&
+        (event.reason === 'incarnation' || event.reason === 'deferred')
+      )
+        isRefused = true;
     },
   });
   const client = new MetaClient({

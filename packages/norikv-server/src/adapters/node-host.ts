@@ -4,7 +4,8 @@ import type { Meter, MetricRegistry } from 'nori-observe';
 import type { PeerTransport } from 'nori-raft';
 import type { TcpTransportOptions } from 'nori-raft/tcp-transport';
 import type { Address } from '../config/address.js';
-import type { Membership } from '../ports/membership.js';
+import type { Logger } from '../ports/logger.js';
+import type { Membership, MembershipPolicy } from '../ports/membership.js';
 import type { ProcessLook } from './insight-counts.js';
 import type { NodePorts, NodePortsParts } from './node-ports.js';
 
@@ -14,6 +15,9 @@ export interface MembershipOptions {
   readonly bind: Address;
   readonly card: Uint8Array;
   readonly meter: Meter;
+  readonly logger?: Logger;
+  /** Default: the process that started later gives way. */
+  readonly policy?: MembershipPolicy;
 }
 
 /** Connections to other nodes. */

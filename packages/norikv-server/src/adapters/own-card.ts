@@ -1,19 +1,27 @@
 // What a node tells others of itself when it comes: who it is, and where it can be reached.
 import { formatAddress, parseAddress } from '../config/address.js';
 import type { NodeConfig } from '../config/node-config.js';
-import { MEMBERS_KEY_MAX } from '../domain/bootstrap.js';
+import { MEMBERS_KEY_MAX, membersKey } from '../domain/bootstrap.js';
 import { CARD_BYTES_MAX, encodeCard, type NodeCard, PROTOCOL_VERSION } from '../domain/node-card.js';
 import { SHARD_COUNT } from '../domain/placement.js';
 import type { ClusterPartsOptions } from './cluster-options.js';
 import { namesTooLong } from './swim-membership.js';
 
+const formedMembers = ({ dataDir: { identity } }: ClusterPartsOptions): string =>
+  identity?.phase === 'formed' && identity.members !== undefined ? membersKey(identity.members) : '';
+
+/** A member names its cluster from its first packet on, so that it never merges with another one. */
+const clusterOnCard = ({ dataDir: { identity } }: ClusterPartsOptions): Pick<NodeCard, 'phase' | 'clusterId'> =>
+  identity === undefined || identity.phase === 'accepted'
+    ? { phase: 'blank', clusterId: '' }
+    : { phase: identity.phase ?? 'formed', clusterId: identity.clusterId };
+
 export const firstCard = (options: ClusterPartsOptions): NodeCard => ({
   protocolVersion: PROTOCOL_VERSION,
   shardCount: SHARD_COUNT,
   groups: (options.dataDir.identity ?? { groups: options.config.replicationGroups }).groups ?? SHARD_COUNT,
-  phase: 'blank',
-  clusterId: '',
-  members: '',
+  ...clusterOnCard(options),
+  members: formedMembers(options),
   version: options.version,
   http: options.config.httpAdvertise || options.httpAddress,
   stores: [{ client: options.config.rpcAdvertise || options.rpcAddress, peer: '' }],

@@ -10,6 +10,8 @@ export const validAddresses = (directory: ClusterDirectory): ReadonlyMap<string,
 
 export interface TransportHooks {
   readonly accepts: (peer: string, shown: string, known: string | undefined) => boolean;
+  /** Why a peer is refused for now, if it is. */
+  readonly deferral?: (peer: string, shown: string, connected: string | undefined) => string | undefined;
   readonly handler: (from: string, method: number, body: Uint8Array) => Promise<Uint8Array>;
   readonly onEvent: (event: PeerEvent) => void;
 }
@@ -18,7 +20,7 @@ export const makeTransport = (
   { config, clock, host, random }: ClusterPartsOptions,
   clusterId: string,
   incarnation: string,
-  hooks: TransportHooks,
+  { deferral = () => undefined, ...hooks }: TransportHooks,
 ): NodeTransport => {
   const { nodeId, peerAddr } = config;
   return new NodeTransport({
@@ -26,7 +28,7 @@ export const makeTransport = (
     clusterId,
     incarnation,
     listen: formatAddress(peerAddr),
-    connect: host.peers,
+    connect: (options) => host.peers({ ...options, deferIncarnation: deferral }),
     clock,
     random,
     ...hooks,

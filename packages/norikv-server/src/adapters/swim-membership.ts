@@ -1,22 +1,62 @@
 // The Membership port over nori-swim: events become "something has changed", names of seeds become addresses.
 import { lookup } from 'node:dns/promises';
-import { Swim, SwimError, SwimJoinError } from 'nori-swim';
+import { type AdmissionPolicy, type Announcement, Swim, SwimError, SwimJoinError } from 'nori-swim';
 import { formatAddress, parseAddress } from '../config/address.js';
+import { clusterOf, decodeCard } from '../domain/node-card.js';
 import { StartupError } from '../domain/startup-error.js';
-import type { Membership, Peer } from '../ports/membership.js';
+import type { Logger } from '../ports/logger.js';
+import type { Membership, MembershipPolicy, Peer } from '../ports/membership.js';
 import type { MembershipOptions } from './node-host.js';
 import { asOthersKnowIt } from './own-addresses.js';
 
-/** All clusters speak under one name, so that nodes of different ones can say so; cards tell them apart. */
+/** All clusters share this name, as older releases require. The cluster id on a card is the node's realm. */
 const GOSSIP_NAME = 'norikv';
+/** Bounds the foreign clusters that are logged and the foreign addresses that are remembered. */
+const FOREIGN_MAX = 256;
+
+/** Contacts with nodes of other clusters. */
+class Foreigners {
+  readonly byAddress = new Map<string, Peer>();
+  readonly #logged = new Set<string>();
+  readonly #logger: Logger | undefined;
+
+  constructor(logger: Logger | undefined) {
+    this.#logger = logger;
+  }
+
+  add(clusterId: string, address: string, member: Announcement | undefined): void {
+    if (member !== undefined && (this.byAddress.has(address) || this.byAddress.size < FOREIGN_MAX)) {
+      this.byAddress.set(address, { nodeId: member.id, address, state: 'alive', card: member.metadata.slice() });
+    }
+    if (this.#logged.has(clusterId) || this.#logged.size >= FOREIGN_MAX) return;
+    this.#logged.add(clusterId);
+    this.#logger?.warn(
+      { cluster: clusterId, gossip: address },
+      `Ignoring gossip of another cluster (${clusterId}) from ${address}. An address was reused, or a --join entry is wrong`,
+    );
+  }
+}
+
+const admission = (policy: MembershipPolicy | undefined, foreigners: Foreigners): AdmissionPolicy => {
+  const ownsId = ({ id, address }: Announcement): boolean => policy?.isRegisteredAt(id, address) ?? false;
+  return {
+    realmOf: (metadata) => clusterOf(decodeCard(metadata)),
+    ownsId,
+    mayReplace: ({ id }, candidate) => policy === undefined || ownsId(candidate) || !policy.isConnected(id),
+    yieldsId: () => policy?.isNewcomer() ?? true,
+    onForeign: (clusterId, address, member) => foreigners.add(clusterId, address, member),
+  };
+};
 
 export class SwimMembership implements Membership {
   readonly failed: Promise<Error>;
   readonly #swim: Swim;
+  readonly #foreigners: Foreigners;
   readonly #listeners = new Set<() => void>();
   readonly #ended: Promise<void>;
 
-  private constructor(swim: Swim) {
+  private constructor(swim: Swim, foreigners: Foreigners) {
+    this.#foreigners = foreigners;
     this.#swim = swim;
     let fail!: (error: Error) => void;
     this.failed = new Promise((resolve) => {
@@ -26,11 +66,12 @@ export class SwimMembership implements Membership {
   }
 
   /** @throws StartupError when the address cannot be used, or what is to be told does not fit */
-  static async start({ nodeId, bind, card, meter }: MembershipOptions): Promise<SwimMembership> {
+  static async start({ nodeId, bind, card, meter, logger, policy }: MembershipOptions): Promise<SwimMembership> {
+    const foreigners = new Foreigners(logger);
+    const options = { id: nodeId, bind: formatAddress(bind), metadata: card, cluster: GOSSIP_NAME, meter };
     try {
-      return new SwimMembership(
-        await Swim.start({ id: nodeId, bind: formatAddress(bind), metadata: card, cluster: GOSSIP_NAME, meter }),
-      );
+      const swim = await Swim.start({ ...options, admission: admission(policy, foreigners) });
+      return new SwimMembership(swim, foreigners);
     } catch (error) {
       throw asStartupError(error, formatAddress(bind));
     }
@@ -58,6 +99,10 @@ export class SwimMembership implements Membership {
     return this.#swim
       .view()
       .others.map(({ id, address, state, metadata }) => ({ nodeId: id, address, state, card: metadata }));
+  }
+
+  foreigners(): readonly Peer[] {
+    return [...this.#foreigners.byAddress.values()];
   }
 
   announce(card: Uint8Array): void {
@@ -111,7 +156,7 @@ export class SwimMembership implements Membership {
 const idInUse = (id: string, where: string | undefined, cause?: unknown): StartupError =>
   new StartupError(
     'NODE_ID_IN_USE',
-    `Another node that runs${where === undefined ? '' : ` at ${where}`} has the id ${id}: if this is a new node, give it another --node-id.`,
+    `Another node that runs${where === undefined ? '' : ` at ${where}`} has the id ${id}. A new node needs another --node-id. If this data directory is a copy, name only the nodes of the copy in --join.`,
     { cause },
   );
 

@@ -86,6 +86,10 @@ export const decodeCard = (bytes: Uint8Array): NodeCard | undefined => {
   }
 };
 
+/** The cluster that a node belongs to or is joining; empty while it is blank or has only accepted a proposal. */
+export const clusterOf = (card: NodeCard | undefined): string =>
+  card?.phase === 'formed' || card?.phase === 'joining' ? card.clusterId : '';
+
 /** What a card says about forming a cluster. */
 export const noticeOf = (nodeId: string, { phase, clusterId, members }: NodeCard): BootstrapNotice => ({
   nodeId,

@@ -11,12 +11,24 @@ export interface Peer {
   readonly card: Uint8Array;
 }
 
+/** What membership asks the node when two processes claim one id. */
+export interface MembershipPolicy {
+  /** Whether the meta group has this node at this gossip address. Such a process wins. */
+  isRegisteredAt(nodeId: string, gossipAddress: string): boolean;
+  /** Whether this node has a peer connection to that node. No other process replaces it meanwhile. */
+  isConnected(nodeId: string): boolean;
+  /** Whether this process is the one that gives way if another one has its id. */
+  isNewcomer(): boolean;
+}
+
 /** Membership of this node in a cluster. */
 export interface Membership {
   /** Where others reach this node's gossip. */
   readonly address: string;
   /** All others, those included that are gone and not forgotten. */
   peers(): readonly Peer[];
+  /** Nodes of other clusters that were contacted directly, the latest one of each address. They are not members. */
+  foreigners?(): readonly Peer[];
   /** Changes what this node tells of itself. */
   announce(card: Uint8Array): void;
   /**

@@ -19,7 +19,7 @@ afterEach(async () => {
 test('a key that a leader with a fast clock and a full disk calls expired does not come back under the next one', {
   timeout: 400_000,
 }, async () => {
-  const one = (cluster = await ServerCluster.start({ nodes: 3 }));
+  const one = (cluster = await ServerCluster.start({ nodes: 3, args: ['--max-clock-skew-ms', '0'] }));
   const client = await one.client();
   const lasting = await keyLedBy(one, 1);
   // Of the same shard.

@@ -5,13 +5,14 @@ import { Rng, seedFromEnv } from 'nori-testkit';
 import { afterEach, expect, test } from 'vitest';
 import { keepFailure, keepHistory } from './judge.js';
 import { Load } from './load.js';
-import { misfortunes } from './misfortunes.js';
+import { IDENTITY_KINDS, misfortunes, SOAK_KINDS } from './misfortunes.js';
 import { ServerCluster } from './server-cluster.js';
 import { pause } from './store-client.js';
 
 const SOAK_MINUTES = Number(process.env.NORI_SOAK_MINUTES ?? 0);
 /** Sizes of clusters, one after the other; a soak divides its time among them. */
 const NODES = (process.env.NORI_SOAK_NODES ?? (SOAK_MINUTES > 0 ? '3,5' : '3')).split(',').map(Number);
+const KINDS = process.env.NORI_SOAK_FAULTS === 'identity' ? IDENTITY_KINDS : SOAK_MINUTES > 0 ? SOAK_KINDS : undefined;
 const FAULTS_MS = 20_000;
 /** When all is well again, everything must be answered within this time, even on a busy machine. */
 const RECOVERY_MS = 120_000;
@@ -32,7 +33,7 @@ const round = async (one: ServerCluster, rng: Rng, load: Load, tell: Tell): Prom
   const untilMs = performance.now() + FAULTS_MS;
   let isHealed = false;
   let isOver = false;
-  const bad = misfortunes(one, rng, untilMs, tell).then(async () => {
+  const bad = misfortunes(one, rng, untilMs, tell, KINDS).then(async () => {
     await one.heal();
     tell('healed');
     isHealed = true;

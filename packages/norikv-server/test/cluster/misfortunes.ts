@@ -1,6 +1,7 @@
 // What happens to a cluster, drawn from a seed: to its processes, disks and clocks on the one hand, to the ways between them on the
 // other, both at the same time.
 import type { Rng } from 'nori-testkit';
+import { Outsider } from './identity-faults.js';
 import type { ServerCluster } from './server-cluster.js';
 import type { FaultCommand } from './server-process.js';
 import { pause } from './store-client.js';
@@ -148,6 +149,54 @@ export const answersLost: Misfortune = async (cluster, rng, tell) => {
   }
 };
 
+/** A snapshot of a running node starts on other addresses, with the cluster's `join` or with its stored addresses. */
+const cloneStarts: Misfortune = async (cluster, rng, tell) => {
+  const number = rng.pick(cluster.numbers);
+  const seeds = rng.chance(0.5) ? cluster.numbers.map((each) => cluster.gossip(each)) : [];
+  tell(`a clone of n${number} starts ${seeds.length > 0 ? 'with' : 'without'} --join`);
+  const clone = await Outsider.clone(cluster, number);
+  try {
+    await Promise.race([clone.start(seeds).exited, pause(6000)]);
+  } finally {
+    await clone.remove();
+  }
+};
+
+/** A node dies, and a namesake of another cluster gets its addresses for a while. */
+const addressReused: Misfortune = async (cluster, rng, tell) => {
+  const number = rng.pick(cluster.numbers);
+  const stayMs = rng.range(1000, 6000);
+  tell(`a node of another cluster has the addresses of n${number} for ${stayMs} ms`);
+  const foreign = await Outsider.blank(cluster, number);
+  await cluster.kill(number);
+  try {
+    await foreign.takeAddresses(cluster);
+    await pause(stayMs);
+  } finally {
+    await foreign.remove();
+  }
+  await cluster.startNode(number);
+};
+
+/** A server with a member's name, blank or a cluster of one, names this cluster in its `join`. */
+const wrongJoin: Misfortune = async (cluster, rng, tell) => {
+  const number = rng.pick(cluster.numbers);
+  const isBlank = rng.chance(0.5);
+  const seed = cluster.gossip(rng.pick(cluster.numbers));
+  tell(`a ${isBlank ? 'blank' : 'single-node'} server named n${number} joins at ${seed}`);
+  const outsider = await Outsider.blank(cluster, number);
+  try {
+    if (!isBlank) {
+      const alone = outsider.start([]);
+      await Promise.race([alone.ready, alone.exited]);
+      await outsider.stop();
+    }
+    await Promise.race([outsider.start([seed]).exited, pause(6000)]);
+  } finally {
+    await outsider.remove();
+  }
+};
+
 const OF_NODES: readonly Misfortune[] = [
   ...[killed, killed, killed, goneForLong, allKilled, stopped, stopped, stopped],
   ...[diskIsSlow, diskStalls, diskStalls, diskIsFull, diskFails, clockJumps],
@@ -166,6 +215,14 @@ const OF_LINKS: readonly Misfortune[] = [
 
 /** What may happen, in series that run beside each other; what stands there twice happens twice as often. */
 const ALL_KINDS: readonly (readonly Misfortune[])[] = [OF_NODES, OF_LINKS];
+
+const OF_IDENTITY: readonly Misfortune[] = [cloneStarts, addressReused, wrongJoin];
+
+/** For a soak: identity faults start further processes, which takes too long for a single short round. */
+export const SOAK_KINDS: readonly (readonly Misfortune[])[] = [[...OF_NODES, ...OF_IDENTITY, ...OF_IDENTITY], OF_LINKS];
+
+/** Only the identity faults, beside the faults of links. */
+export const IDENTITY_KINDS: readonly (readonly Misfortune[])[] = [OF_IDENTITY, OF_LINKS];
 
 /** Lets misfortunes happen until `untilMs`, by `performance.now()`, and each end as it does. */
 export const misfortunes = async (

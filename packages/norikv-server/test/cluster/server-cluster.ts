@@ -1,5 +1,5 @@
 // Nodes of one cluster as processes of their own, and the ways between them, all of which can be disturbed.
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type FaultLink, FaultProxy, freePort } from 'nori-testkit';
@@ -249,6 +249,22 @@ export class ServerCluster {
   /** What clients send to a node, and its answers, go this way. Only with `clientProxies`. */
   clientLink(number: number): FaultLink {
     return this.#clientProxies[number]!.link();
+  }
+
+  gossip(number: number): string {
+    return `${HOST}:${this.#ports[number]!.gossip}`;
+  }
+
+  /** Where a node listens for its peers, behind its proxy. */
+  peer(number: number): string {
+    return `${HOST}:${this.#ports[number]!.peer}`;
+  }
+
+  /** Whether a node has stored a meta state in which its latest start is registered. */
+  async isRegistered(number: number): Promise<boolean> {
+    const dir = join(this.dir, `n${number}`);
+    const { start } = JSON.parse(await readFile(join(dir, 'NORIKV'), 'utf8')) as { start: { id: string } };
+    return (await readFile(join(dir, 'store-0', 'meta'))).includes(start.id);
   }
 
   http(number: number): string {

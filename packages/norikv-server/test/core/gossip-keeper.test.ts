@@ -14,10 +14,13 @@ const asked = async (nodes: readonly string[], heard: readonly string[]): Promis
   const calls: (readonly string[])[] = [];
   const directory = {
     presence: (id: string) => (heard.includes(id) ? 'alive' : 'unknown'),
+    isGone: () => false,
+    storedGossipOf: (id: string) => `${id}:7946`,
     membership: { join: async (addresses: readonly string[]) => calls.push(addresses) },
   } as unknown as ClusterDirectory;
   const state = { nodes: new Map(nodes.map((id) => [id, { id, gossip: `${id}:7946` }])) } as unknown as MetaState;
-  const keeper = new GossipKeeper({ clock, logger: silentLogger, directory, state: () => state, seeds: SEEDS });
+  const guard = { isConfirmed: true, onIdConflict: () => {} };
+  const keeper = new GossipKeeper({ clock, logger: silentLogger, directory, guard, state: () => state, seeds: SEEDS });
   keeper.wake();
   await clock.advanceAsync(2_900);
   keeper.close();

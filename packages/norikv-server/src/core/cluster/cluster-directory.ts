@@ -3,8 +3,8 @@
 
 import { plainVersion, registeredVersion } from '../../domain/features.js';
 import type { NodeDescription } from '../../domain/meta-command.js';
-import type { MetaState } from '../../domain/meta-state.js';
-import { decodeCard, encodeCard, type NodeCard } from '../../domain/node-card.js';
+import type { MetaNode, MetaState } from '../../domain/meta-state.js';
+import { clusterOf, decodeCard, encodeCard, type NodeCard } from '../../domain/node-card.js';
 import type { Membership, Peer } from '../../ports/membership.js';
 
 /** A node as this one sees it. `unknown`: nothing was heard of it yet. */
@@ -26,6 +26,13 @@ export interface SeenNode {
   readonly card: NodeCard | undefined;
 }
 
+const seenNode = ({ nodeId, address, state, card }: Peer): SeenNode => ({
+  nodeId,
+  address,
+  presence: state,
+  card: card.length === 0 ? undefined : decodeCard(card),
+});
+
 export class ClusterDirectory {
   readonly nodeId: string;
   readonly membership: Membership | undefined;
@@ -35,6 +42,8 @@ export class ClusterDirectory {
   #seen: ReadonlyMap<string, SeenNode> = new Map();
   /** What the cluster has agreed on; set once it is known. */
   #state: (() => MetaState) | undefined;
+
+  #ignored: readonly string[] = [];
 
   /** Nodes that are heard of, and have not taken part for so long that nobody should wait for them. */
   #isMissed: (nodeId: string) => boolean = () => false;
@@ -65,6 +74,7 @@ export class ClusterDirectory {
   announce(change: Partial<NodeCard>): void {
     this.#card = { ...this.#card, ...change };
     this.membership?.announce(encodeCard(this.#card));
+    if (change.phase !== undefined) this.#look();
     this.#tell();
   }
 
@@ -82,14 +92,41 @@ export class ClusterDirectory {
 
   #look(): void {
     const seen = new Map<string, SeenNode>();
-    for (const { nodeId, address, state, card } of this.membership?.peers() ?? []) {
-      seen.set(nodeId, { nodeId, address, presence: state, card: card.length === 0 ? undefined : decodeCard(card) });
+    const own = clusterOf(this.#card);
+    for (const node of (this.membership?.peers() ?? []).map(seenNode)) {
+      const theirs = clusterOf(node.card);
+      if (own === '' || theirs === '' || theirs === own) seen.set(node.nodeId, node);
     }
     this.#seen = seen;
   }
 
+  /** The nodes of other clusters that this one has contacted. */
+  get foreigners(): readonly SeenNode[] {
+    return (this.membership?.foreigners?.() ?? []).map(seenNode);
+  }
+
+  /** From now on the stored addresses of the members registered at these gossip addresses are not used. */
+  ignoreStored(gossipAddresses: readonly string[]): void {
+    this.#ignored = gossipAddresses;
+  }
+
+  #stored(nodeId: string): MetaNode | undefined {
+    const node = this.#state?.().nodes.get(nodeId);
+    return node === undefined || this.#ignored.includes(node.gossip) ? undefined : node;
+  }
+
+  /** Where the meta group has a member's gossip; empty if that is unknown or ignored. */
+  storedGossipOf(nodeId: string): string {
+    return this.#stored(nodeId)?.gossip ?? '';
+  }
+
   presence(nodeId: string): Presence {
-    return nodeId === this.nodeId ? 'alive' : (this.#seen.get(nodeId)?.presence ?? 'unknown');
+    if (nodeId === this.nodeId) return 'alive';
+    const seen = this.#seen.get(nodeId);
+    if (seen === undefined) return 'unknown';
+    // A blank server that uses a member's name is not that member.
+    const isBlank = seen.card?.clusterId === '' && (this.#state?.().nodes.get(nodeId)?.incarnation ?? '') !== '';
+    return isBlank ? 'dead' : seen.presence;
   }
 
   /** From now on nodes are {@link isMissed} that this function says it of. */
@@ -118,11 +155,11 @@ export class ClusterDirectory {
   /** Where a node's stores are. */
   storesOf(nodeId: string): NodeCard['stores'] {
     const stores = this.#cardOf(nodeId)?.stores;
-    return stores !== undefined && stores.length > 0 ? stores : (this.#state?.().nodes.get(nodeId)?.stores ?? []);
+    return stores !== undefined && stores.length > 0 ? stores : (this.#stored(nodeId)?.stores ?? []);
   }
 
   httpOf(nodeId: string): string {
-    return this.#cardOf(nodeId)?.http ?? this.#state?.().nodes.get(nodeId)?.http ?? '';
+    return this.#cardOf(nodeId)?.http ?? this.#stored(nodeId)?.http ?? '';
   }
 
   versionOf(nodeId: string): string {

@@ -28,6 +28,10 @@ export interface FoundingParts {
   readonly keeper: IdentityKeeper;
   readonly directory: ClusterDirectory;
   readonly join: readonly string[];
+  /** The stored gossip addresses of the other members that this node may contact. */
+  readonly storedAddresses: readonly string[];
+  /** The node is one of several members, and has not moved since it last registered. */
+  readonly isSettledMember: boolean;
   readonly expect: number;
   /** Raft groups that a new cluster is to have; undefined: one a shard. */
   readonly groups: number | undefined;
@@ -89,35 +93,47 @@ export class Founding {
 
   /** A node that belongs to a cluster looks whether the nodes named are of the same one. */
   async #return(identity: Identity): Promise<Belonging> {
-    const { directory, clock } = this.#parts;
+    const { directory, isSettledMember, storedAddresses } = this.#parts;
+    const { clusterId } = identity;
     directory.announce({
-      clusterId: identity.clusterId,
+      clusterId,
       phase: identity.phase === 'joining' ? 'joining' : 'formed',
       members: identity.members === undefined ? '' : membersKey(identity.members),
     });
+    await this.#greet(this.#parts.join);
+    const addresses = await this.#addresses();
+    const named = [...this.#at(addresses), ...directory.foreigners.filter(({ address }) => addresses.has(address))];
+    const foundOwn = (): boolean =>
+      [...directory.seen.values()].some(({ card, presence }) => presence === 'alive' && card?.clusterId === clusterId);
+    if (foundOwn()) return this.#belong(identity);
+    this.#checkAlike(named);
+    const other = named.find(({ card }) => card !== undefined && card.clusterId !== '' && card.clusterId !== clusterId);
+    // A member that has stayed at its address waits for its own cluster, whatever --join leads to.
+    if (other === undefined || isSettledMember) return this.#belong(identity);
+    await this.#greet(storedAddresses);
+    if (foundOwn()) return this.#belong(identity);
+    const wasAlone = identity.members?.length === 1;
+    const hint = wasAlone
+      ? ' This node was started alone before, which made a cluster of one: if its directory holds nothing, empty it.'
+      : '';
+    throw new StartupError(
+      'CLUSTER_MISMATCH',
+      `${this.#parts.dataDir} belongs to cluster ${clusterId}, node ${other.nodeId} at ${other.address} to cluster ${other.card!.clusterId}: name nodes of this node's cluster with --join, or another directory with --data-dir.${hint}`,
+    );
+  }
+
+  /** Joins these seeds and waits briefly for a response. @throws StartupError `NODE_ID_IN_USE` */
+  async #greet(seeds: readonly string[]): Promise<void> {
+    const { clock, isSettledMember } = this.#parts;
     const deadlineMs = clock.monotonic() + GREETING_MS;
-    this.#joinSeeds();
+    this.#joinSeeds(seeds);
     while (this.#joining !== undefined && clock.monotonic() < deadlineMs) {
       await Promise.race([this.#joining, this.#pause()]);
     }
-    // Who was met is in the directory a moment later.
+    // The directory learns of the members a moment later.
     await this.#pause(MEETING_MS);
-    this.#checkJoin();
-    const named = this.#at(await this.#addresses());
-    this.#checkAlike(named);
-    const others = named.map(({ card }) => card?.clusterId ?? '').filter((id) => id !== '');
-    if (others.length > 0 && others.every((id) => id !== identity.clusterId)) {
-      const [other] = named.filter(({ card }) => card?.clusterId !== undefined && card.clusterId !== '');
-      const wasAlone = identity.members?.length === 1;
-      const hint = wasAlone
-        ? ' This node was started alone before, which made a cluster of one: if its directory holds nothing, empty it.'
-        : '';
-      throw new StartupError(
-        'CLUSTER_MISMATCH',
-        `${this.#parts.dataDir} belongs to cluster ${identity.clusterId}, node ${other!.nodeId} at ${other!.address} to cluster ${other!.card!.clusterId}: name nodes of this node's cluster with --join, or another directory with --data-dir.${hint}`,
-      );
-    }
-    return this.#belong(identity);
+    // A settled member outwaits a copy that holds its id (IdentityGuard).
+    if (!isSettledMember) this.#checkJoin();
   }
 
   #belong({ clusterId, phase, members }: Identity): Belonging {
@@ -146,7 +162,7 @@ export class Founding {
   async #step(): Promise<Belonging | undefined> {
     const { clock, directory, expect, join, keeper, newClusterId } = this.#parts;
     this.#checkJoin();
-    if (clock.monotonic() - this.#lastJoinMs >= JOIN_INTERVAL_MS) this.#joinSeeds();
+    if (clock.monotonic() - this.#lastJoinMs >= JOIN_INTERVAL_MS) this.#joinSeeds(join);
     const addresses = await this.#addresses();
     const named = this.#at(addresses);
     this.#checkAlike(named);
@@ -201,12 +217,12 @@ export class Founding {
   }
 
   /** Looks for the nodes that were named; one try at a time. */
-  #joinSeeds(): void {
-    const { clock, directory, join } = this.#parts;
+  #joinSeeds(seeds: readonly string[]): void {
+    const { clock, directory } = this.#parts;
     if (this.#joining !== undefined) return;
     this.#lastJoinMs = clock.monotonic();
     this.#joining = directory
-      .membership!.join(join)
+      .membership!.join(seeds)
       .catch((error: unknown) => {
         this.#joinFailure = error;
       })

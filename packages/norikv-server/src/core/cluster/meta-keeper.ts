@@ -26,6 +26,10 @@ export interface MetaKeeperParts extends UpkeepParts, AbsencesParts {
   readonly incarnation: string;
   /** How long a node may be away before another one votes in its place. */
   readonly replaceAfterMs: number;
+  /** Whether this start may be registered yet. Default: at once. */
+  readonly mayRegister?: () => boolean;
+  /** The meta group has registered this start. */
+  readonly onRegistered?: () => void;
   /** This node must not go on. */
   readonly onRefused: (result: MetaResult & { readonly ok: false }) => void;
 }
@@ -70,13 +74,15 @@ export class MetaKeeper extends Upkeep {
 
   /** The cluster is to know where this node is. */
   async #register(): Promise<void> {
-    const { directory, state, client, incarnation, onRefused } = this.#parts;
+    const { directory, state, client, incarnation, mayRegister, onRegistered, onRefused } = this.#parts;
+    if (mayRegister?.() === false) return;
     const node = directory.describe(incarnation);
     const known = state().nodes.get(node.id);
     if (this.#isConfirmed && known !== undefined && isSameNode(known, node)) return;
     const { result } = await client.propose({ type: 'register', node }, PROPOSE_TIMEOUT_MS);
     this.#isConfirmed = result.ok;
-    if (!result.ok) onRefused(result);
+    if (result.ok) onRegistered?.();
+    else onRefused(result);
   }
 
   /** Whether a node has been away for so long that it is not waited for any more. */

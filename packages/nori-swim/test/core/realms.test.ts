@@ -136,7 +136,7 @@ describe('two realms', () => {
     net.run(90_000);
     expect(viewOf(a[0]!)).toEqual(['n2 A 2 alive', 'n3 A 3 dead']);
     expect(viewOf(b[0]!)).toEqual(['n2 B 12 alive', 'n3 B 3 alive']);
-    expect([...a.slice(0, 2), ...b].map(({ core }) => core.phase)).toEqual(Array(4).fill('running'));
+    expect([...a.slice(0, 2), ...b].map(({ core }) => core.phase)).toEqual(new Array(4).fill('running'));
   });
 
   test.each([

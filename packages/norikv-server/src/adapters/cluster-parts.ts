@@ -263,6 +263,7 @@ export class ClusterParts {
     if (method === PEER_METHOD.scanPart) return this.#answerScan(body);
     if (method === PEER_METHOD.readClock) return this.#readClock();
     if (method === PEER_METHOD.report) return this.#report(body);
+    if (method === PEER_METHOD.reportSlowNode) return this.#placementKeeper?.handleSlowNodeReport(body) ?? notYet();
     return method === PEER_METHOD.operate ? this.#operate(body) : this.#client.handle(method, body);
   }
 
@@ -379,6 +380,7 @@ export class ClusterParts {
       client: this.#client,
       state,
       log: this.#log!,
+      calls: this.#transport,
       replaceAfterMs: config.replaceAfterMs,
     });
     this.#placementKeeper.wake();

@@ -89,7 +89,7 @@ test('what comes together is told once, and what only components want to know is
     [5000, 'Node n3 did not answer n2, nor 1 of 2 others who were asked.'],
     [60_000, 'Leads one more group.'],
   ]);
-  expect(chronicle.since(4000).map(({ id }) => id)).toEqual([3, 4]);
+  expect(chronicle.since(4000)).toEqual(chronicle.since(0).slice(2, 4));
 });
 
 test('a problem lasts until it is over, and is found an hour later still, but not after that', () => {
@@ -98,7 +98,7 @@ test('a problem lasts until it is over, and is found an hour later still, but no
   chronicle.follow([{ ...problem, message: 'It takes 30 ms.' }], 8000);
   chronicle.follow([{ ...problem, message: 'It takes 50 ms.' }], 20_000);
   chronicle.follow([], 22_000);
-  const told = { id: 1, atMs: 5000, lastMs: 20_000, isBad: true, message: 'It takes 50 ms.' };
+  const told = { id: 8000, atMs: 5000, lastMs: 20_000, isBad: true, message: 'It takes 50 ms.' };
   expect(chronicle.since(0)).toEqual([told]);
   chronicle.note(became(3_600_000, 1));
   expect(chronicle.since(0)).toHaveLength(2);
@@ -248,4 +248,13 @@ test('what several nodes notice is one line, and what one notices again another'
     [9000, 'n1'],
     [5000, 'n1', 'n2'],
   ]);
+});
+
+test('incidents of a restarted node do not reuse the ids of its previous process', () => {
+  const ids = [1000, 9000].map((atMs) => {
+    const chronicle = new Chronicle();
+    chronicle.note(became(atMs, 1));
+    return chronicle.since(0)[0]!.id;
+  });
+  expect(ids[1]).toBeGreaterThan(ids[0]!);
 });

@@ -151,7 +151,9 @@ export class Chronicle {
   }
 
   #add(kind: string, incident: Omit<Incident, 'id'>): Kept {
-    const kept = { kind, count: 0, sumMs: 0, maxMs: 0, incident: { id: ++this.#lastId, ...incident } };
+    // Derived from the time, so that an open dashboard does not confuse it with an incident of an earlier process.
+    this.#lastId = Math.max(this.#lastId + 1, Math.floor(incident.lastMs));
+    const kept = { kind, count: 0, sumMs: 0, maxMs: 0, incident: { id: this.#lastId, ...incident } };
     this.#kept.push(kept);
     const oldestMs = incident.lastMs - KEPT_MS;
     if (this.#kept.length > KEPT_MAX || this.#kept[0]!.incident.lastMs < oldestMs) {

@@ -8,7 +8,7 @@
 //       ^                 an acknowledgement at or beyond the log's start            |
 //       +----------------------------------------------------------------------------+
 //
-// - probe: one append (without data, except in etcd mode), then silence until it is answered or a heartbeat is.
+// - probe: one small append, then silence until it is answered or a heartbeat is.
 // - replicate: appends follow each other, up to a window of messages and of bytes.
 // - snapshot: nothing until the snapshot has arrived.
 //

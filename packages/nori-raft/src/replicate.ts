@@ -17,6 +17,12 @@ interface SharedEntries {
 const OLD_APPENDS_MAX = 2;
 /** Of each of them: everybody waits while they are read. */
 const OLD_APPEND_BYTES = 256 * 1024;
+/**
+ * A probe is repeated on each heartbeat response, and on a slow link large duplicates would crowd out everything else.
+ * So a probe with more data than this is sent without it. Under flow control many groups share the link, and probes
+ * carry no data at all.
+ */
+const PROBE_BYTES_MAX = 16 * 1024;
 
 /** Sends new entries, or at least the commit index, to all. */
 export function broadcastAppend(r: Replica): void {
@@ -41,7 +47,7 @@ export function sendAppend(r: Replica, pr: Progress, evenIfEmpty: boolean, share
   const from = pr.next;
   const previousTerm = log.term(from - 1);
   if (previousTerm === undefined) return sendSnapshot(r, pr);
-  const isEmptyProbe = pr.state === 'probe' && r.options.etcd === undefined;
+  const isEmptyProbe = pr.state === 'probe' && r.flow !== undefined;
   const isCatchUp = isOld(r, pr);
   const admission = isEmptyProbe ? 'wait' : admit(r, pr, isCatchUp);
   if (admission === 'snapshot' && sendSnapshot(r, pr)) return true;
@@ -61,7 +67,9 @@ export function sendAppend(r: Replica, pr: Progress, evenIfEmpty: boolean, share
     return false;
   }
   if (entries === undefined) return sendSnapshot(r, pr);
-  if (entries.length === 0 && !evenIfEmpty && !(isEmptyProbe && from <= log.lastIndex)) return false;
+  const isProbe = pr.state === 'probe' && r.options.etcd === undefined && from <= log.lastIndex;
+  if (isProbe && payloadBytes(entries) > PROBE_BYTES_MAX) entries = NO_ENTRIES;
+  if (entries.length === 0 && !evenIfEmpty && !isProbe) return false;
   const m = blankMessage('append', r.id, pr.id, r.term);
   m.index = from - 1;
   m.logTerm = previousTerm;
@@ -72,7 +80,7 @@ export function sendAppend(r: Replica, pr: Progress, evenIfEmpty: boolean, share
   const bytes = payloadBytes(entries);
   pr.sentEntries(entries.length, bytes);
   if (bytes > 0) r.flow?.sent(pr, bytes, isCatchUp);
-  if (isEmptyProbe) pr.paused = true;
+  if (isProbe || isEmptyProbe) pr.paused = true;
   pr.sentCommit = log.committed;
   return true;
 }
@@ -101,10 +109,7 @@ function readEntries(
   return entries;
 }
 
-/**
- * A probe is repeated on each heartbeat response, so it carries no data: on a slow link the duplicates would crowd out
- * everything else. A new leader's empty entry is included, which saves a round trip after an election.
- */
+/** The entries of a probe without data: at most a new leader's empty entry, which saves a round trip. */
 function probeEntries({ log }: Replica, from: number): readonly Entry[] {
   if (from <= log.applied) return NO_ENTRIES;
   const first = log.entriesFrom(from, 0) ?? NO_ENTRIES;

@@ -302,3 +302,23 @@ test('what a follower lacks that was heard of a moment ago is kept for it, at th
   c.tick(25, [1]);
   expect(core.lowestMatch).toBe(core.lastIndex);
 });
+
+test('a probe carries small entries but not large ones', () => {
+  const c = new Cluster();
+  const { core } = c.elect(1);
+  c.settle();
+  const probeOf = (data: Uint8Array): number[] => {
+    const counts: number[] = [];
+    c.passes = ({ to, type, entries }) => {
+      if (to === 3 && type === 'append') counts.push(entries.length);
+      return true;
+    };
+    core.reportUnreachable(3);
+    core.propose(data);
+    c.settle();
+    expect(core.heldBy(3)).toBe(core.lastIndex);
+    return counts.slice(0, 1);
+  };
+  expect(probeOf(new Uint8Array(100))).toEqual([1]);
+  expect(probeOf(new Uint8Array(100_000))).toEqual([0]);
+});

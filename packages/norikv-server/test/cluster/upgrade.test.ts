@@ -1,5 +1,5 @@
-// A cluster of each released build is upgraded node by node while it is in use: nobody notices, what was stored with it is there, and what
-// only new nodes can read is written once all of them are new.
+// A cluster of each released build is upgraded node by node under load. Clients notice nothing, no data is lost, and
+// new formats are written only once all nodes can read them.
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,7 +1,7 @@
 // Bounds the bytes that this node has proposed and not yet applied, without letting one group block another.
 //
 // Groups draw on a shared pool. When the pool is used up, each group may still have an even share of it in flight, so
-// groups that have lost their quorum hold back only their own writes. Their bytes are released when the leader steps down.
+// groups that have lost their quorum hold back only their own writes. A step-down releases their bytes.
 import { GROUP_COUNT_MAX } from '../../domain/placement.js';
 
 /** Below what nori-raft lets one group have uncommitted. */

@@ -1,6 +1,6 @@
 // Tracks nodes that are up but cannot keep up with writes, so that their replicas can move to other nodes.
 //
-// Only the leaders of a node's groups see that it lags, whereas the meta leader decides on moves and each group's leader
+// Only the leaders of a node's groups see that it lags, but the meta leader decides on moves and each group's leader
 // picks the replica to remove. A leader that has given up on a node for `replaceAfterMs` therefore reports it to all
 // nodes. Nothing is stored: a node that restarts learns the verdict from the next report, if there is one.
 import type { Clock } from 'nori-io';
@@ -10,8 +10,8 @@ import type { PeerLag } from '../../ports/replicated-log.js';
 
 const REPORT_INTERVAL_MS = 5_000;
 /**
- * A node without replicas has no lag, so the verdict must outlast the reports or rebalancing would undo the moves at once.
- * It holds for this many times `replaceAfterMs`.
+ * A node without replicas has no lag, so the verdict must outlast the reports or rebalancing would undo the moves
+ * at once. It holds for this many times `replaceAfterMs`.
  */
 const VERDICT_FACTOR = 12;
 

@@ -5,7 +5,14 @@ import { Dispatcher } from '../../../norikv-client/src/dispatcher.js';
 import { NoriClient, type NoriClientOptions, NoriError } from '../../../norikv-client/src/index.js';
 import { resolveOptions } from '../../../norikv-client/src/options.js';
 import type { NodeError } from '../../src/domain/node-error.js';
-import type { ResultSink, WriteIdentity, WriteOperation } from '../../src/ports/kv.js';
+import type {
+  KvNode,
+  ReadConsistency,
+  ResultSink,
+  ScanQuery,
+  WriteIdentity,
+  WriteOperation,
+} from '../../src/ports/kv.js';
 import type { Process } from './virtual-net.js';
 import { clientAddress, type Surroundings } from './world-node.js';
 
@@ -13,7 +20,25 @@ import { clientAddress, type Surroundings } from './world-node.js';
 export type Wish =
   | { readonly kind: 'get'; readonly key: string; readonly consistency: 'lease' | 'linearizable' }
   | { readonly kind: 'delete'; readonly key: string }
-  | ({ readonly kind: 'put'; readonly key: string; readonly value: string } & PutConditions);
+  | ({ readonly kind: 'put' } & Put)
+  /** Atomic. `key` is the common prefix. */
+  | { readonly kind: 'batch'; readonly key: string; readonly puts: readonly Put[] }
+  | ScanWish;
+
+interface Put extends PutConditions {
+  readonly key: string;
+  readonly value: string;
+}
+
+/** One page. `key` is the prefix. */
+interface ScanWish {
+  readonly kind: 'scan';
+  readonly key: string;
+  readonly consistency: ReadConsistency;
+  readonly reverse: boolean;
+  readonly limit: number;
+  readonly token: Uint8Array;
+}
 
 export interface PutConditions {
   readonly ttlMs?: number;
@@ -29,6 +54,11 @@ export interface Version {
 export type Answer =
   | { readonly kind: 'value'; readonly value: string; readonly version: Version }
   | { readonly kind: 'absent' }
+  | {
+      readonly kind: 'page';
+      readonly entries: readonly { readonly key: string; readonly value: string }[];
+      readonly nextToken: Uint8Array;
+    }
   | { readonly kind: 'written'; readonly version: Version; readonly existed: boolean }
   /** Its condition did not hold. */
   | { readonly kind: 'refused' }
@@ -93,6 +123,7 @@ export const sdkAsker = async (all: Surroundings, process: Process): Promise<Ask
       const { deleted, version } = await client.delete(wish.key, { timeoutMs });
       return { kind: 'written', version, existed: deleted };
     }
+    if (wish.kind !== 'put') throw new Error(`A ${wish.kind} needs a plain caller`);
     const { key, value, ttlMs, ifAbsent, ifVersion } = wish;
     const { version } = await client.put(key, value, { ttlMs, ifAbsent, ifVersion, timeoutMs });
     return { kind: 'written', version, existed: true };
@@ -126,11 +157,36 @@ const PUT: WriteOperation = {
 /** What callers know of it: keys with the same hash tag are together. */
 export const shardOf = (key: string): string => key.slice(0, key.indexOf('}') + 1);
 
-const operationOf = (wish: Wish): WriteOperation => {
-  const key = encoder.encode(wish.key);
-  if (wish.kind !== 'put') return { ...PUT, kind: 'delete', key };
-  const { value, ttlMs = 0, ifAbsent = false, ifVersion } = wish;
-  return { ...PUT, key, value: encoder.encode(value), ttlMs, ifAbsent, ifVersion };
+const putOf = ({ key, value, ttlMs = 0, ifAbsent = false, ifVersion }: Put, tag = 0): WriteOperation => ({
+  ...PUT,
+  key: encoder.encode(key),
+  value: encoder.encode(value),
+  ttlMs,
+  ifAbsent,
+  ifVersion,
+  tag,
+});
+
+/** Undefined for a read. */
+const operationsOf = (wish: Wish): WriteOperation[] | undefined => {
+  if (wish.kind === 'put') return [putOf(wish)];
+  if (wish.kind === 'batch') return wish.puts.map(putOf);
+  return wish.kind === 'delete' ? [{ ...PUT, kind: 'delete', key: encoder.encode(wish.key) }] : undefined;
+};
+
+const scan = async (node: KvNode, wish: ScanWish, deadlineMs: number): Promise<Result> => {
+  const { key, consistency, reverse, limit, token } = wish;
+  const query: ScanQuery = {
+    ...{ prefix: encoder.encode(key), consistency, maxStalenessMs: 0, reverse, limit, token, deadlineMs },
+    ...{ start: undefined, startExclusive: false, end: undefined, endInclusive: false, signal: undefined },
+  };
+  try {
+    const page = await node.scan(query);
+    const entries = page.entries.map(({ key, value }) => ({ key: decoder.decode(key), value: decoder.decode(value) }));
+    return { kind: 'page', entries, nextToken: page.nextToken };
+  } catch (error) {
+    return { kind: 'error', error: error as NodeError };
+  }
 };
 
 type Result = Answer | { readonly kind: 'error'; readonly error: NodeError };
@@ -159,12 +215,13 @@ export class PlainAsker implements Asker {
 
   /** Asks until there is a verdict, or no time. */
   async ask(wish: Wish, { ms: patienceMs, asksOnce }: Patience): Promise<Answer> {
-    const { clock, nodeIds, wires } = this.#all;
+    const { clock, wires } = this.#all;
     const startedMs = clock.monotonic();
     const shard = shardOf(wish.key);
     const known = this.#rng.chance(ANY_NODE_SHARE) ? undefined : this.#leaders.get(shard);
-    let node = known ?? this.#rng.pick(nodeIds);
-    const write = wish.kind === 'get' ? undefined : { operation: operationOf(wish), identity: this.#nextIdentity() };
+    let node = known ?? this.#anyNode();
+    const operations = operationsOf(wish);
+    const write = operations && { operations, identity: this.#nextIdentity() };
     /** Something that was sent may still be done, or has been. */
     let isOpen = false;
     for (let attempt = 0; clock.monotonic() - startedMs < patienceMs; attempt++) {
@@ -175,7 +232,7 @@ export class PlainAsker implements Asker {
         isOpen = true;
         // Another connection, and perhaps another node.
         wires.renew(this.#process.name, node);
-        if (this.#rng.chance(0.5)) node = this.#rng.pick(nodeIds);
+        if (this.#rng.chance(0.5)) node = this.#anyNode();
         continue;
       }
       const isAnswer = result.kind !== 'error' || REFUSALS.has(result.error.code);
@@ -188,7 +245,7 @@ export class PlainAsker implements Asker {
       else if (!EXPECTED.has(code)) {
         throw new Error(`${this.#process.name} was told ${code}: ${message}`, { cause: result.error });
       }
-      node = leader?.id ?? this.#rng.pick(nodeIds);
+      node = leader?.id ?? this.#anyNode();
       if (asksOnce && code !== 'NOT_LEADER') break;
       await new Promise<void>((resolve) => clock.setTimer(this.#rng.next() * RETRY_MS, resolve));
     }
@@ -196,6 +253,18 @@ export class PlainAsker implements Asker {
   }
 
   close(): void {}
+
+  /** The next call for `key` goes to this node first, most of the time. */
+  prefer(key: string, nodeId: string): void {
+    this.#leaders.set(shardOf(key), nodeId);
+  }
+
+  /** In a slow-follower scenario the load must keep its rate, so it avoids the node that is down. */
+  #anyNode(): string {
+    const { nodeIds, nodeOf, profile } = this.#all;
+    const up = profile.scenario === undefined ? [] : nodeIds.filter((id) => nodeOf(id)!.isUp);
+    return this.#rng.pick(up.length > 0 ? up : nodeIds);
+  }
 
   #nextIdentity(): WriteIdentity {
     if (this.#clientId === '' || this.#rng.chance(NEW_CLIENT_SHARE)) {
@@ -215,7 +284,7 @@ export class PlainAsker implements Asker {
         const wish = { kind: 'put', key, value: '' } as const;
         const clientId = Buffer.from(this.#rng.bytes(16)).toString('hex');
         const identity = { clientId, sequence: 1, floor: 1, ageMs: 0 };
-        return this.attempt(node, wish, { operation: operationOf(wish), identity });
+        return this.attempt(node, wish, { operations: [putOf(wish)], identity });
       }),
     );
   }
@@ -224,7 +293,7 @@ export class PlainAsker implements Asker {
   attempt(
     nodeId: string,
     wish: Wish,
-    write: { readonly operation: WriteOperation; readonly identity: WriteIdentity } | undefined,
+    write: { readonly operations: readonly WriteOperation[]; readonly identity: WriteIdentity } | undefined,
     waitsMs = ATTEMPT_MS,
   ): Promise<Result | undefined> {
     const { clock, wires, nodeOf } = this.#all;
@@ -250,10 +319,8 @@ export class PlainAsker implements Asker {
           // Nodes know no clock but their own: a timeout goes with the question, and begins when that arrives.
           const deadlineMs = clock.monotonic() + waitsMs - SOONER_MS;
           if (wish.kind === 'get') node.get(encoder.encode(wish.key), wish.consistency, deadlineMs, sink, 0);
-          else {
-            const { operation, identity } = write!;
-            node.write({ operations: [operation], identity, deadlineMs, sink, cancelled: false });
-          }
+          else if (wish.kind === 'scan') void scan(node, wish, deadlineMs).then(tell);
+          else node.write({ ...write!, deadlineMs, sink, cancelled: false });
         }, name),
       );
     });

@@ -1,18 +1,19 @@
-// Defects that nodes have had, or that their notes warn of, put back into the store: the world must find them.
+// Known bugs, put back into the source text of the simulation's bundle. The simulation must find each one.
 import type { Patch } from '../../../nori-raft/test/mutants/build.js';
+import type { ProfileName } from './profiles.js';
 
 export interface WorldMutant {
   readonly id: string;
-  /** A seed that finds it; null: none is known. */
-  readonly seed: number | null;
-  /** The defect, as a sentence. */
+  /** The profile whose seeds are searched. mutant-seeds.json records a seed that finds the mutant. */
+  readonly profile: ProfileName;
+  /** The bug, as a sentence. */
   readonly what: string;
   readonly patches: readonly Patch[];
 }
 
-const mutant = (id: string, seed: number | null, what: string, ...patches: readonly Patch[]): WorldMutant => ({
+const mutant = (id: string, profile: ProfileName, what: string, ...patches: readonly Patch[]): WorldMutant => ({
   id,
-  seed,
+  profile,
   what,
   patches,
 });
@@ -24,11 +25,10 @@ const patch = (path: string, find: string, replace: string) => ({
 });
 const raft = (path: string, find: string, replace: string) => ({ file: `src/${path}.ts`, find, replace });
 
-/** The short form of mutants.test.ts takes every fifth, from the first on: these are found by many seeds, and soon again after a change. */
 export const WORLD_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'expired-value-counts',
-    1,
+    'clockDrift',
     'A condition is judged by a value that has expired.',
     patch(
       'core/store/shard',
@@ -38,7 +38,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'late-copy',
-    416,
+    'retries',
     'A first copy of a write that arrives after its retry is applied again, once its client was forgotten.',
     patch(
       'domain/client-outcomes',
@@ -48,13 +48,13 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'below-the-floor',
-    171,
+    'retries',
     'A copy of a write that its client has done with is applied again.',
     patch('domain/client-outcomes', "if (sequence < client.floor) return 'below_floor';", ''),
   ),
   mutant(
     'mark-ahead-of-its-tables',
-    461,
+    'crashes',
     'A mark that is collected while an entry is stored says that it is there.',
     patch(
       'core/store/shard',
@@ -64,7 +64,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'snapshot-without-outcomes',
-    470,
+    'membership',
     'A replica that comes from a snapshot knows no outcomes of writes.',
     patch(
       'core/store/store',
@@ -74,7 +74,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'log-applied-again',
-    1,
+    'crashes',
     'After a restart a replica applies all that its log still has, onto newer tables.',
     patch(
       'core/store/store',
@@ -84,7 +84,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'marks-without-outcomes',
-    89,
+    'crashes',
     'After a restart a shard knows no outcomes of what is in its tables.',
     patch(
       'core/store/shard',
@@ -95,7 +95,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'lease-kept-in-a-pause',
-    277,
+    'failover',
     'A leader that was stopped answers reads by the lease that it had before.',
     raft(
       'multi/lease-clock',
@@ -105,13 +105,13 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'read-without-a-barrier',
-    248,
+    'failover',
     'A linearizable read asks nobody whether its node still leads.',
     patch('core/store/reads', 'await this.#log.readBarrier(group);', ''),
   ),
   mutant(
     'log-cut-too-early',
-    268,
+    'crashes',
     'The log forgets what was applied, though no table has it yet.',
     patch(
       'core/store/durability',
@@ -121,7 +121,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'expired-without-agreement',
-    243,
+    'clockDrift',
     'A leader calls a key expired by its own clock alone: under the next one it is back.',
     patch(
       'core/store/reads',
@@ -131,28 +131,153 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'one-seal-for-all',
-    268,
+    'crashes',
     'When one memtable is durable, those behind it count as durable, too.',
     patch('core/store/durability', 'if (number > seal) continue;', ''),
   ),
   mutant(
     'unknown-said-to-have-failed',
-    255,
+    'failover',
     'A write that was given up on its way is said not to have happened.',
     patch('adapters/raft-log/raft-errors', "'COMMIT_TIMEOUT',", "'UNAVAILABLE',"),
   ),
   mutant(
     'one-key-twice-in-an-entry',
-    246,
+    'mixed',
     'Two writes of one key share an entry, and each is decided without the other.',
     patch('core/store/entry-packer', '|| own.some((key) => keys.has(key))', ''),
   ),
   mutant(
     'time-goes-back',
-    277,
+    'clockDrift',
     'The time of a shard goes back to that of a new leader, whose clock is behind.',
     patch('core/store/shard', 'const timeMs = Math.max(entryTimeMs, this.timeMs);', 'const timeMs = entryTimeMs;'),
     patch('core/store/shard-times', 'if (timeMs <= leastMs) return;', 'if (timeMs >= 0) return;'),
     patch('core/store/shard-times', 'return leastMs <= nowMs ? nowMs :', 'return leastMs < Infinity ? nowMs :'),
+  ),
+  mutant(
+    'response-to-earlier-process',
+    'forwarding',
+    'A restarted node takes responses to the calls of its previous process for responses to its own.',
+    patch('adapters/peer-transport', 'Math.floor(options.random() * FIRST_CALL_IDS);', '0;'),
+    patch('adapters/peer-transport', '= watchCaller(peer, requestLane);', '= () => true;'),
+  ),
+  mutant(
+    'scan-skips-key',
+    'scans',
+    'A page ends behind a key that it has not returned, when two nodes serve the same group.',
+    patch(
+      'core/scan/scan-gathering',
+      'this.#parts.push({ items, resume });',
+      'this.#parts.push({ items: resume ? [...items, { key: resume, stored: undefined }] : items, resume });',
+    ),
+    patch(
+      'core/scan/scan-merge',
+      'run.at++;',
+      'if (++run.at === run.items.length && run.completeTo !== undefined) return { entries, resume: last };',
+    ),
+  ),
+  mutant(
+    'scan-half-a-batch',
+    'scans',
+    'A scan takes an expired key from the live state, and the other keys of its batch from the cursor.',
+    patch(
+      'core/scan/scan-groups',
+      'this.items.push({ key, stored: undefined, isExpired: true });',
+      'this.items.push({ key, stored: undefined, isExpired: true }); cursor.next(); if (this.items.length > 0) continue;',
+    ),
+    patch(
+      'core/scan/scan-groups',
+      'this.#reader.reading.expiry.noteDue(this.#expiry!, this.#dueMs);',
+      'const { store, group } = this.#source; if (this.#dueMs > 0) ' +
+        'return store.reads.commitExpiry(group, this.#dueMs, Infinity).then(() => store.storage.get(group, key));',
+    ),
+  ),
+  mutant(
+    'clock-trusted-at-boot',
+    'wrongClocks',
+    'A node uses its own clock, whatever the others say.',
+    patch('core/time/cluster-clock', 'this.#trustsOwnClock = options.maxSkewMs === 0;', 'this.#trustsOwnClock = true;'),
+    patch('core/time/cluster-clock', 'this.#trustsOwnClock = false;', ''),
+  ),
+  mutant(
+    'jump-used-before-next-round',
+    'wrongClocks',
+    'A clock that has jumped is used until the next comparison with the other nodes.',
+    patch(
+      'core/time/cluster-clock',
+      'if (this.#isNear(wallMs, heldMs)) return wallMs;',
+      'if (this.#isNear(this.#checkedMs, this.#heldMs)) return wallMs;',
+    ),
+  ),
+  mutant(
+    'stamped-without-confirmed-time',
+    'wrongClocks',
+    'A write with a TTL is stamped before the time is confirmed.',
+    patch('core/store/write-queue', '!this.#times.cluster.isConfirmed() && !this.#proceedWithoutTime()', 'false'),
+  ),
+  mutant(
+    'skewed-node-leads',
+    'wrongClocks',
+    'A node with a wrong clock keeps its leaderships.',
+    patch('node', "setLeaderEligible(status.state !== 'skewed')", 'setLeaderEligible(true)'),
+  ),
+  mutant(
+    'ready-while-behind',
+    'slowFollower',
+    'A node that has been ready once stays ready, however far it falls behind.',
+    patch('adapters/raft-log/catch-up-monitor', 'stalenessMs > FAR_BEHIND_MS', 'false'),
+  ),
+  mutant(
+    'ready-too-early',
+    'returningFollower',
+    'A node is ready at any finite staleness.',
+    patch('adapters/raft-log/catch-up-monitor', 'stalenessMs < FRESH_MS', 'stalenessMs < Infinity'),
+  ),
+  mutant(
+    'no-pacing',
+    'returningFollower',
+    'Leaders do not slow writes for a node that is catching up.',
+    patch('adapters/raft-log/write-pacer', 'if (this.#pacedGroups.size === 0) return bytes;', 'return bytes;'),
+  ),
+  mutant(
+    'paced-for-a-dead-node',
+    'returningFollower',
+    'Leaders slow writes for a node that acknowledges nothing.',
+    patch('adapters/raft-log/peer-pace', 'this.#isFarBehind && acknowledgedBytes > 0', 'this.#isFarBehind'),
+  ),
+  mutant(
+    'probes-carry-entries',
+    'slowFollower',
+    'Each heartbeat response makes the leader send the same entries again while it probes.',
+    raft('replicate', "const isEmptyProbe = pr.state === 'probe' &&", 'const isEmptyProbe = false &&'),
+  ),
+  mutant(
+    'follower-pins-the-log',
+    'slowFollower',
+    'The log keeps all that a slow follower lacks, beyond its size limits.',
+    raft(
+      'multi/group',
+      'compact(this.groupId, stored, wantedFrom, stored);',
+      'compact(this.groupId, Math.max(first - 1, Math.min(stored, this.#core.lowestMatch)), wantedFrom, stored);',
+    ),
+  ),
+  mutant(
+    'no-peer-window',
+    'slowFollower',
+    'The groups of a leader together send more to one peer than its queue holds.',
+    raft('multi/followers', "this.#host.windows.admit(node, this, follower.id, isCatchUp) ? 'send' : 'wait'", "'send'"),
+  ),
+  mutant(
+    'log-cut-behind-snapshot',
+    'rebuiltFollower',
+    'The log is truncated behind a snapshot that the follower is still installing.',
+    raft('multi/log-retention', '|| follower.next < first)', "|| follower.next < first || follower.state === 'probe')"),
+  ),
+  mutant(
+    'skewed-node-campaigns',
+    'wrongClocks',
+    'A node with a wrong clock campaigns although another voter could lead.',
+    raft('election', 'candidacy === undefined || r.isSoleVoter', 'candidacy === undefined || r.id > 0'),
   ),
 ];

@@ -67,7 +67,10 @@ export class NodeClock implements Clock {
   goOn(rng: Rng): void {
     const waiting = this.#waiting ?? new Map<string, (() => void)[]>();
     this.#waiting = undefined;
-    for (const fns of rng.shuffle([...waiting.values()])) for (const fn of fns) this.nextTurn(fn);
+    for (const [over, fns] of rng.shuffle([...waiting])) {
+      // If the process is stopped again meanwhile, these stay ahead of what arrives later on their connection.
+      for (const fn of fns) this.#world.nextTurn(() => this.run(fn, over));
+    }
   }
 
   get hasEnded(): boolean {
@@ -80,7 +83,10 @@ export class NodeClock implements Clock {
   }
 }
 
-/** How far wall clocks have been from the right time. */
+/** The default of `max-clock-skew-ms`. */
+const TOLERATED_SKEW_MS = 2000;
+
+/** How far the time that nodes may use has been from the right time. */
 export class ClockSpread {
   #behindMs = 0;
   #aheadMs = 0;
@@ -88,6 +94,12 @@ export class ClockSpread {
   note(offsetMs: number): void {
     this.#behindMs = Math.max(this.#behindMs, -offsetMs);
     this.#aheadMs = Math.max(this.#aheadMs, offsetMs);
+  }
+
+  /** A minority's clock is far off. Nodes must not use it, but they tolerate a small skew. */
+  noteWrongMinority(): void {
+    this.note(TOLERATED_SKEW_MS / 2);
+    this.note(-TOLERATED_SKEW_MS / 2);
   }
 
   /** Between any two clocks, at any two times. */

@@ -1,12 +1,12 @@
-// What is to happen in a world, drawn from its seed: written down before it begins, so that a run that fails can be told again with less.
+// The faults and callers of one run, drawn from its seed in advance, so that a failing run can be repeated with fewer.
 import { Rng } from 'nori-testkit';
-import { SHARD_COUNT } from '../../src/domain/placement.js';
 import type { Manners } from './caller.js';
-import { FAULTS, type FaultName } from './faults.js';
+import type { FaultName } from './faults.js';
+import { type Job, PROFILES, type Profile, type ProfileName, profileOf } from './profiles.js';
 
-/** One misfortune. What it draws comes from a seed of its own, and is the same whatever else happens. */
+/** One injected fault. It has its own seed, so it draws the same numbers whatever else happens. */
 export interface Blow {
-  /** After the one before it has passed. */
+  /** After the end of the previous fault of its sequence. */
   readonly afterMs: number;
   readonly fault: FaultName;
   readonly seed: number;
@@ -14,40 +14,26 @@ export interface Blow {
 
 export interface Plan {
   readonly seed: number;
+  readonly profile: ProfileName;
   /** Virtual time with faults. */
   readonly forMs: number;
-  /** Raft groups that the shards share. */
-  readonly groups: number;
-  /** Each is one after the other; they go on at the same time. */
+  /** Initial members. */
+  readonly nodes: number;
+  /** Sequences of faults that run concurrently. */
   readonly blows: readonly (readonly Blow[])[];
-  readonly callers: readonly { readonly number: number; readonly manners: Manners; readonly job: 'write' | 'watch' }[];
+  readonly callers: readonly { readonly number: number; readonly manners: Manners; readonly job: Job }[];
 }
 
-/** Virtual time with faults that a seed gets in tests: the seeds that find mutants are known for it. */
+/** The default of `forMs`. The recorded seeds of mutants are valid for this value. */
 export const SHORT_MS = 3_000;
-const QUEUES = 2;
-/** Between two misfortunes of a queue, at most. */
+/** Between two faults of a sequence. */
 const PAUSE_MS_MAX = 1500;
-/** Of so many clusters the members change meanwhile. */
-const CHANGING_SHARE = 0.3;
-/** Most clusters have so many; where each shard has its own, other rules hold for clients, and members take long to come and go. */
-const FEW_GROUPS = 24;
-const WRITERS: readonly Manners[] = ['sdk', 'plain', 'anybody', 'plain', 'sdk', 'plain', 'plain', 'plain'];
-/** They only see keys expire, and have little to do. */
-const WATCHERS: readonly Manners[] = ['plain', 'anybody', 'plain', 'plain', 'plain', 'plain'];
-
-/** Each as often as it weighs. */
-const namesOf = (changesMembers: boolean): readonly FaultName[] =>
-  Object.entries(FAULTS).flatMap(([name, { weight, movesData }]) =>
-    new Array<FaultName>(movesData === changesMembers ? weight : 0).fill(name as FaultName),
-  );
 
 export const planOf = (seed: number, forMs: number): Plan => {
   const rng = new Rng(seed);
-  const groups = seed % 4 === 0 ? SHARD_COUNT : FEW_GROUPS;
-  const changesMembers = groups !== SHARD_COUNT && rng.chance(CHANGING_SHARE);
-  const queue = (ms: number, movesData: boolean): Blow[] => {
-    const names = namesOf(movesData);
+  const profile = profileOf(seed);
+  const { nodes = [3], faults, changesMembers, callers }: Profile = PROFILES[profile];
+  const sequence = (ms: number, names: readonly FaultName[]): Blow[] => {
     const blows: Blow[] = [];
     for (let left = ms; ; ) {
       const afterMs = rng.range(50, PAUSE_MS_MAX);
@@ -56,16 +42,16 @@ export const planOf = (seed: number, forMs: number): Plan => {
       blows.push({ afterMs, fault: rng.pick(names), seed: rng.uint32() });
     }
   };
-  const blows = Array.from({ length: QUEUES }, () => queue(forMs, false));
+  const blows = faults.map((names) => sequence(forMs, names));
+  if (changesMembers) blows.push(sequence(forMs / 10, ['nodeReplaced', 'diskReplaced']));
   return {
     seed,
+    profile,
     forMs,
-    groups,
-    blows: changesMembers ? [...blows, queue(forMs / 10, true)] : blows,
-    callers: [...WRITERS, ...WATCHERS].map((manners, i) => ({
-      number: i + 1,
-      manners,
-      job: i < WRITERS.length ? 'write' : 'watch',
-    })),
+    nodes: rng.pick(nodes),
+    blows,
+    callers: Object.entries(callers)
+      .flatMap(([job, all]) => all.map((manners) => ({ manners, job: job as Job })))
+      .map((caller, i) => ({ number: i + 1, ...caller })),
   };
 };

@@ -1,5 +1,4 @@
-// What a bundle of the world does in its worker thread: it runs seeds until one is violated, and reports each. That one it tells again with as little
-// as is needed, if that is asked for.
+// The entry point of the simulation's bundle: runs seeds in a worker thread and reports the result of each.
 import { parentPort, workerData } from 'node:worker_threads';
 import { type KeyHasher, loadKeyHasher } from 'norikv-protocol';
 import { type Plan, planOf, SHORT_MS } from './plan.js';
@@ -7,50 +6,50 @@ import { shrink } from './shrink.js';
 import { runWorld, type WorldReport } from './world.js';
 
 export interface WorldWork {
-  readonly from: number;
-  readonly to: number;
-  /** Every so many. Default: 1. */
-  readonly step?: number;
+  readonly seeds: readonly number[];
   /** Virtual time with faults. Default: {@link SHORT_MS}. */
   readonly forMs?: number;
+  /** Reduces the plan of a failing seed before it is reported. */
   readonly shrinks?: boolean;
+  /** Default: all workers stop after the first failing seed. */
+  readonly keepsGoing?: boolean;
 }
 
-export interface SeedTold extends WorldReport {
-  /** What happened, for a seed that was violated. */
+export interface SeedResult extends WorldReport {
+  /** The event log of a failing seed. */
   readonly lines: readonly string[];
 }
 
-const { from, to, step = 1, forMs = SHORT_MS, shrinks = false } = workerData as WorldWork;
-const tell = (told: SeedTold) => parentPort!.postMessage(told);
+/** `next` holds the position of the next seed, and is shared by all workers. */
+const { work, next } = workerData as { readonly work: WorldWork; readonly next: Int32Array };
+const { seeds, forMs = SHORT_MS, shrinks = false, keepsGoing = false } = work;
 
-/** Runs a plan, and keeps what happened in the order of time. */
-const runTold = async (plan: Plan, hasher: KeyHasher): Promise<SeedTold> => {
-  const told: { readonly line: string; readonly atMs: number }[] = [];
-  const report = await runWorld(plan, hasher, (line, atMs) => told.push({ line, atMs }));
-  if (report.violation === undefined) return { ...report, lines: [] };
-  return { ...report, lines: told.sort((a, b) => a.atMs - b.atMs).map(({ line }) => line) };
-};
-
-const run = async (): Promise<void> => {
-  const hasher = await loadKeyHasher();
-  for (let seed = from; seed <= to; seed += step) {
-    const plan = planOf(seed, forMs);
-    let report = await runTold(plan, hasher);
-    if (report.violation !== undefined && shrinks) {
-      const least = await shrink(plan, async (less) => (await runWorld(less, hasher)).violation !== undefined);
-      report = await runTold(least, hasher);
-      report = { ...report, lines: [`What is left of the plan: ${JSON.stringify(least)}`, ...report.lines] };
-    }
-    tell(report);
-    if (report.violation !== undefined) return;
-  }
-};
-
-// A promise that nobody waits for has failed: that ends a process, and is a catch as any other.
+/** An unhandled rejection would end a node's process, so it fails the seed that is running. */
+let rejection: string | undefined;
 process.on('unhandledRejection', (reason) => {
-  const text = reason instanceof Error ? String(reason.stack) : String(reason);
-  const nothing = { operations: 0, unknown: 0, late: 0, virtualMs: 0 };
-  tell({ seed: from, violation: `A rejection that nobody handles: ${text}`, lines: [], ...nothing });
+  rejection ??= `Unhandled rejection: ${reason instanceof Error ? reason.stack : reason}`;
 });
-void run();
+
+const runPlan = async (plan: Plan, hasher: KeyHasher): Promise<SeedResult> => {
+  const events: { readonly line: string; readonly atMs: number }[] = [];
+  rejection = undefined;
+  const report = await runWorld(plan, hasher, (line, atMs) => events.push({ line, atMs }));
+  const violation = rejection ?? report.violation;
+  if (violation === undefined) return { ...report, lines: [] };
+  return { ...report, violation, lines: events.sort((a, b) => a.atMs - b.atMs).map(({ line }) => line) };
+};
+
+const hasher = await loadKeyHasher();
+for (let at = Atomics.add(next, 0, 1); at < seeds.length; at = Atomics.add(next, 0, 1)) {
+  const plan = planOf(seeds[at]!, forMs);
+  let result = await runPlan(plan, hasher);
+  if (result.violation !== undefined && !keepsGoing) Atomics.store(next, 0, seeds.length);
+  if (result.violation !== undefined && shrinks) {
+    const least = await shrink(plan, async (less) => (await runPlan(less, hasher)).violation !== undefined);
+    const reduced = await runPlan(least, hasher);
+    if (reduced.violation !== undefined) {
+      result = { ...reduced, lines: [`Reduced plan: ${JSON.stringify(least)}`, ...reduced.lines] };
+    }
+  }
+  parentPort!.postMessage(result);
+}

@@ -38,6 +38,8 @@ class VirtualSocket extends Duplex {
   readonly #lane: string;
   readonly #received: (Buffer | null)[] = [];
   #wantsMore = false;
+  /** Sent and not arrived yet, oldest first. */
+  readonly #inFlight: ((other: VirtualSocket) => void)[] = [];
   #underWay = 0;
   #blocked: (() => void) | undefined;
 
@@ -72,14 +74,17 @@ class VirtualSocket extends Duplex {
   }
 
   /** Lets `arrive` happen at the other side, after all that was sent before. */
-  send(arrive: (other: VirtualSocket) => void): void {
+  send(arrive: (other: VirtualSocket) => void, bytes = 0): void {
     const { other } = this;
     if (other === undefined) return;
-    this.#net.wires.send(this.process.name, other.process.name, this.#lane, () => {
-      arrive(other);
+    this.#inFlight.push(arrive);
+    const deliver = () => {
+      // After healing, a later segment is due before those that were held back. It takes them along, in order.
+      for (const earlier of this.#inFlight.splice(0, this.#inFlight.indexOf(arrive) + 1)) earlier(other);
       // A machine that came back knows nothing of the connection, and says so.
       if (other.process.hasEnded && this.#net.isUp(other.process.name)) this.reset();
-    });
+    };
+    this.#net.wires.send(this.process.name, other.process.name, this.#lane, deliver, bytes);
   }
 
   override _write(chunk: Buffer, _encoding: string, done: () => void): void {
@@ -98,15 +103,26 @@ class VirtualSocket extends Duplex {
     if (this.#isHttp2) this.#net.stir();
     this.bytesWritten += bytes.length;
     this.#underWay += bytes.length;
-    this.send((other) => {
-      this.#underWay -= bytes.length;
-      const unblock = this.#blocked;
-      this.#blocked = undefined;
-      if (unblock !== undefined) this.process.run(unblock, this.#lane);
-      other.process.run(() => other.#receive(bytes), this.#lane);
-    });
-    if (this.#underWay > SENT_BYTES_MAX) this.#blocked = done;
+    const segmentBytes = this.#net.wires.segmentBytes(this.process.name, this.remoteAddress);
+    for (let at = 0; at < bytes.length; at += segmentBytes) {
+      const segment = bytes.subarray(at, at + segmentBytes);
+      const read = (other: VirtualSocket) => {
+        this.#acknowledge(segment.length);
+        other.#receive(segment);
+      };
+      this.send((other) => other.process.run(() => read(other), this.#lane), segment.length);
+    }
+    if (this.#underWay > this.#net.bufferBytes) this.#blocked = done;
     else done();
+  }
+
+  /** The other process has read these bytes. A blocked write completes once the rest fits into the socket buffer. */
+  #acknowledge(bytes: number): void {
+    this.#underWay -= bytes;
+    const unblock = this.#blocked;
+    if (unblock === undefined || this.#underWay > this.#net.bufferBytes) return;
+    this.#blocked = undefined;
+    this.process.run(unblock, this.#lane);
   }
 
   override _final(done: () => void): void {
@@ -191,14 +207,17 @@ class VirtualServer extends EventEmitter {
 
 export class VirtualNet {
   readonly wires: Wires;
+  /** Of each socket. */
+  readonly bufferBytes: number;
   /** By address. */
   readonly servers = new Map<string, VirtualServer>();
   readonly sockets = new Set<VirtualSocket>();
   #connections = 0;
   #turns = 0;
 
-  constructor(wires: Wires) {
+  constructor(wires: Wires, sizeDivisor: number) {
     this.wires = wires;
+    this.bufferBytes = SENT_BYTES_MAX / sizeDivisor;
   }
 
   /** Bytes have moved, to or from a client. */

@@ -5,6 +5,11 @@ import type { Rng, VirtualClock } from 'nori-testkit';
 /** A silent connection is cut after this time: so old can bytes be that arrive. */
 export const HELD_MS_MAX = 40_000;
 
+/** Latency without faults. */
+export const DELAY_MAX_MS = 2;
+/** Between two deliveries of a connection: it keeps their order despite rounding. */
+const GAP_MS = 0.001;
+
 interface Connection {
   /** Nothing arrives before this, nor before what was sent earlier. */
   freeAtMs: number;
@@ -21,7 +26,8 @@ export class Wires {
   readonly #rng: Rng;
   readonly #connections = new Map<string, Connection>();
   readonly #held = new Map<string, number>();
-  quality: WireQuality = { delayMaxMs: 2 };
+  readonly #bytesPerSecond = new Map<string, number>();
+  quality: WireQuality = { delayMaxMs: DELAY_MAX_MS };
   delivered = 0;
   /** Deliveries that were under way for seconds. */
   late = 0;
@@ -31,13 +37,15 @@ export class Wires {
     this.#rng = rng;
   }
 
-  /** Delivers by calling `arrive`, some time later, or never. */
-  send(from: string, to: string, lane: string, arrive: () => void): void {
-    const name = `${from}>${to}/${lane}`;
+  /** Delivers by calling `arrive`, some time later, or never. `bytes` take time on a link with a bandwidth limit. */
+  send(from: string, to: string, lane: string, arrive: () => void, bytes = 0): void {
+    const link = `${from}>${to}`;
     const nowMs = this.#clock.monotonic();
-    const connection = this.#connection(name);
-    const heldUntilMs = this.#held.get(`${from}>${to}`) ?? 0;
-    const dueMs = Math.max(nowMs, heldUntilMs, connection.freeAtMs) + this.#rng.next() * this.quality.delayMaxMs;
+    const connection = this.#connection(`${link}/${lane}`);
+    const heldUntilMs = this.#held.get(link) ?? 0;
+    const transferMs = (1000 * bytes) / (this.#bytesPerSecond.get(link) ?? Number.POSITIVE_INFINITY);
+    const latencyMs = this.#rng.next() * this.quality.delayMaxMs;
+    const dueMs = Math.max(Math.max(nowMs, heldUntilMs) + latencyMs, connection.freeAtMs + GAP_MS) + transferMs;
     connection.freeAtMs = dueMs;
     this.#clock.setTimer(dueMs - nowMs, () => {
       if (connection.isReset) return;
@@ -61,6 +69,16 @@ export class Wires {
     this.#held.set(`${from}>${to}`, Math.max(untilMs, this.#held.get(`${from}>${to}`) ?? 0));
   }
 
+  /** Limits the bandwidth of each connection from one to the other; Infinity lifts the limit. */
+  limit(from: string, to: string, bytesPerSecond: number): void {
+    this.#bytesPerSecond.set(`${from}>${to}`, bytesPerSecond);
+  }
+
+  /** Bytes that arrive together: on a limited link, what it carries in 50 ms. */
+  segmentBytes(from: string, to: string): number {
+    return Math.ceil((this.#bytesPerSecond.get(`${from}>${to}`) ?? Number.POSITIVE_INFINITY) / 20);
+  }
+
   /** Holds back what goes over the present connections; new ones work. */
   stall(from: string, to: string, forMs: number): void {
     const untilMs = this.#clock.monotonic() + Math.min(forMs, HELD_MS_MAX);
@@ -72,6 +90,7 @@ export class Wires {
   /** What is sent from now on goes at once, over new connections. What was held back arrives when it would have. */
   release(): void {
     this.#held.clear();
+    this.#bytesPerSecond.clear();
     this.#connections.clear();
   }
 

@@ -2,6 +2,7 @@
 // its gossip is simulated.
 import { MemoryFileSystem } from 'nori-io/memory';
 import { inlineExecutor } from 'nori-lsm';
+import type { MetricRegistry } from 'nori-observe';
 import { TcpTransport } from 'nori-raft/tcp-transport';
 import type { Rng, VirtualClock } from 'nori-testkit';
 import type { KeyHasher } from 'norikv-protocol';
@@ -15,13 +16,18 @@ import type { NodeError } from '../../src/domain/node-error.js';
 import { type RunningNode, startNodeOn } from '../../src/node.js';
 import type { Departure, KvNode, ResultSink } from '../../src/ports/kv.js';
 import { type Logger, silentLogger } from '../../src/ports/logger.js';
+import type { Version } from './askers.js';
 import { type GossipPlaces, startGossip } from './gossip.js';
 import { type ClockSpread, NodeClock } from './node-clock.js';
+import type { Profile } from './profiles.js';
+import { DISK_BYTES } from './slow-follower.js';
 import type { Process, VirtualNet } from './virtual-net.js';
 import type { Wires } from './wires.js';
 
 /** How long a sync takes at most. */
 const SYNC_MS_MAX = 2;
+/** Between two health checks, as in a real process. */
+const HEALTH_INTERVAL_MS = 2000;
 const KIB = 1024;
 const PORTS = { rpc: 7447, peer: 7448, gossip: 7946, http: 8080 };
 
@@ -32,6 +38,9 @@ export interface Surroundings {
   readonly net: VirtualNet;
   readonly places: GossipPlaces;
   readonly hasher: KeyHasher;
+  readonly profile: Profile;
+  /** The version that callers have seen of each value, by its label. */
+  readonly versions: Map<string, string>;
   /** Who forms the cluster. */
   readonly founders: readonly string[];
   /** Raft groups that the shards share. */
@@ -49,7 +58,7 @@ export interface Surroundings {
 export const clientAddress = (nodeId: string): string => `${nodeId}:${PORTS.rpc}`;
 
 /** Who founds the cluster is told of its founders; who comes later, of those that are there then. */
-const configOf = (nodeId: string, { founders, groups, nodeIds }: Surroundings): NodeConfig => {
+const configOf = (nodeId: string, { founders, groups, nodeIds, profile }: Surroundings): NodeConfig => {
   const isFounder = founders.includes(nodeId);
   const at = (port: number) => ({ host: nodeId, port });
   return {
@@ -68,7 +77,7 @@ const configOf = (nodeId: string, { founders, groups, nodeIds }: Surroundings): 
     logLevel: 'silent',
     logFormat: 'json',
     drainTimeoutMs: 1000,
-    replaceAfterMs: 30_000,
+    replaceAfterMs: profile.replaceAfterMs ?? 30_000,
     replicationGroups: groups,
     memtableBytes: 64 * KIB,
     blockCacheBytes: 256 * KIB,
@@ -91,17 +100,23 @@ interface Life {
   node: KvNode | undefined;
   anybody: KvNode | undefined;
   running: RunningNode | undefined;
+  registry?: MetricRegistry;
+  transport?: TcpTransport;
 }
 
 export class WorldNode {
   readonly nodeId: string;
   readonly #all: Surroundings;
   readonly #rng: Rng;
-  #fs = new MemoryFileSystem();
+  #fs: MemoryFileSystem;
   #life: Life | undefined;
   #wallOffsetMs = 0;
   /** How long threads that write tables wait before each. */
   #tableMs = 0;
+  /** Added to each sync. */
+  #syncMs = 0;
+  /** Sees each frame that arrives from a peer. */
+  onFrame: ((frame: Uint8Array) => void) | undefined;
   /** Set when a node has ended by itself. */
   failure: Error | undefined;
 
@@ -109,6 +124,7 @@ export class WorldNode {
     this.nodeId = nodeId;
     this.#all = all;
     this.#rng = rng;
+    this.#fs = new MemoryFileSystem(all.profile.scenario === undefined ? {} : { capacityBytes: DISK_BYTES });
   }
 
   get isUp(): boolean {
@@ -138,7 +154,7 @@ export class WorldNode {
     // Disks take their time, so that a process can die in the middle.
     fs.onOperation = ({ kind }) =>
       kind === 'datasync' || kind === 'sync-dir'
-        ? new Promise((resolve) => clock.setTimer(this.#rng.next() * SYNC_MS_MAX, resolve))
+        ? new Promise((resolve) => clock.setTimer(this.#syncMs + this.#rng.next() * SYNC_MS_MAX, resolve))
         : undefined;
     const executor = inlineExecutor(fs);
     const run: typeof executor.run = async (task) => {
@@ -196,7 +212,7 @@ export class WorldNode {
   }
 
   #host(life: Life): NodeHost {
-    const { net, places, wires } = this.#all;
+    const { net, places, wires, profile } = this.#all;
     const { clock, process } = life;
     const own = net.of(process);
     return {
@@ -222,8 +238,30 @@ export class WorldNode {
       },
       membership: async ({ nodeId, bind, card }) =>
         startGossip(places, wires, process, clock, { nodeId, address: formatAddress(bind), card }),
-      peers: (options) => new TcpTransport({ ...options, net: own }),
-      watchProcess: () => () => {},
+      peers: (options) => {
+        const transport = new TcpTransport({ ...options, net: own });
+        life.transport = transport;
+        const start = transport.start.bind(transport);
+        transport.start = (receiver) =>
+          start({
+            onUnreachable: (peer) => receiver.onUnreachable(peer),
+            onFrame: (from, lane, frame) => {
+              this.onFrame?.(frame);
+              receiver.onFrame(from, lane, frame);
+            },
+          });
+        return transport;
+      },
+      watchProcess: (registry, _dir, look) => {
+        life.registry = registry;
+        const check = () => {
+          look({ lateMs: 0, cpuSeconds: 0, memoryBytes: 0 });
+          clock.setTimer(HEALTH_INTERVAL_MS, check);
+        };
+        // Health checks cost time, and only these profiles look at their results.
+        if (profile.hasWrongClocks || profile.scenario !== undefined) check();
+        return () => {};
+      },
     };
   }
 
@@ -243,10 +281,39 @@ export class WorldNode {
   }
 
   /** What its own replica has of a key. */
-  holds(key: string): Promise<string> {
+  async holds(key: string): Promise<string> {
+    const held = await this.#read(key);
+    return typeof held === 'string' ? held : `${Buffer.from(held.value)} (${held.term}.${held.index})`;
+  }
+
+  async versionOf(key: string): Promise<Version | undefined> {
+    const held = await this.#read(key);
+    return typeof held === 'string' ? undefined : held;
+  }
+
+  /** A counter or gauge of the present process. @param label the value of a label, if the metric has several series */
+  metric(name: string, label?: string): number {
+    const metric = this.#life?.registry?.read(name);
+    if (metric === undefined || metric.type === 'histogram') return 0;
+    const series = metric.series.find(({ labels }) => label === undefined || labels.some(([, text]) => text === label));
+    return series?.value ?? 0;
+  }
+
+  /** Bytes that wait in the bulk queue to a peer. */
+  queuedBytes(peer: string): number {
+    return this.#life?.transport?.queuedBytes(peer, 'bulk') ?? 0;
+  }
+
+  /** Of data groups, by the present process. */
+  get snapshotsInstalled(): number {
+    return this.metric('raft_snapshots_installed_total', 'shard');
+  }
+
+  /** A stale read. A string stands for no value: `nothing`, or an error code. */
+  #read(key: string): Promise<string | (Version & { readonly value: Uint8Array })> {
     return new Promise((resolve) => {
       const sink: ResultSink = {
-        value: (_tag, value, term, index) => resolve(`${Buffer.from(value)} (${term}.${index})`),
+        value: (_tag, value, term, index) => resolve({ value, term, index }),
         absent: () => resolve('nothing'),
         written: () => {},
         failed: (_tag, { code }) => resolve(code),
@@ -268,13 +335,17 @@ export class WorldNode {
   }
 
   /** Writes memory to tables, as far as the process lives. */
-  flush(): void {
-    void this.#life?.running?.releaseMemory().catch(() => {});
+  async flush(): Promise<void> {
+    await this.#life?.running?.releaseMemory().catch(() => {});
   }
 
   /** Threads that write tables have to wait so long before each from now on. */
   delayTables(ms: number): void {
     this.#tableMs = ms;
+  }
+
+  delaySyncs(ms: number): void {
+    this.#syncMs = ms;
   }
 
   stop(): void {
@@ -285,6 +356,18 @@ export class WorldNode {
     this.#life?.clock.goOn(this.#rng);
   }
 
+  get hasWrongClock(): boolean {
+    return this.#wallOffsetMs !== 0;
+  }
+
+  /** Sets the clock far from the right time, which the other nodes must mask; 0 corrects it. */
+  setWrongClock(offsetMs: number): void {
+    this.#all.clocks.noteWrongMinority();
+    this.#life?.clock.jumpWallTime(offsetMs - this.#wallOffsetMs);
+    this.#wallOffsetMs = offsetMs;
+  }
+
+  /** Any number of clocks may jump like this: the oracles of expiry allow for the whole jump. */
   jumpWallTime(deltaMs: number): void {
     this.#wallOffsetMs += deltaMs;
     this.#all.clocks.note(this.#wallOffsetMs);

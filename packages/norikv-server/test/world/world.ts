@@ -2,21 +2,31 @@
 import { checkLinearizability, Rng, registerMap, VirtualClock } from 'nori-testkit';
 import type { KeyHasher } from 'norikv-protocol';
 import type { Logger } from '../../src/ports/logger.js';
-import { Caller, type WorldOperation } from './caller.js';
+import { Caller, type Manners, type WorldOperation } from './caller.js';
 import { FAULTS } from './faults.js';
 import { ClockSpread } from './node-clock.js';
 import type { Blow, Plan } from './plan.js';
+import { type Job, PROFILES, type Profile, type ProfileName } from './profiles.js';
+import { scanDuringBatch, scanFixedKeys, scanLiveKeys, writeFixedKeys } from './scans.js';
+import { runScenario, SIZE_DIVISOR } from './slow-follower.js';
 import { brief, lineAt, type Tell, tellOfKey, wrongKey } from './story.js';
 import { VirtualNet } from './virtual-net.js';
 import { live } from './virtual-time.js';
 import { Wires } from './wires.js';
 import { type Surroundings, WorldNode } from './world-node.js';
+import { checkWrongClocksAreIsolated, setMinorityWrong, writeLongLivedKeys } from './wrong-clocks.js';
 
-const FOUNDERS = ['n1', 'n2', 'n3'];
+const GROUPS = 8;
 const SHARDS = 8;
 const KEYS_PER_SHARD = 8;
 /** Between two calls of a caller. */
-const REST_MS = 80;
+const REST_MS = 100;
+/** `forMs` counts the pauses between faults. With their durations, none starts later than this multiple of it. */
+const FAULT_WINDOW = 3;
+/** The same for scans, and for the callers beside a slow-follower scenario. */
+const LONG_REST_MS = 500;
+/** Callers that are created during a run are numbered from here. */
+const EXTRA_CALLERS_FROM = 100;
 /** When all is well again, everything is answered and alike within this time. */
 const HEALING_MS = 60_000;
 /** So long may it take until a node has given its replicas away, whatever else happens. */
@@ -24,6 +34,7 @@ const LEAVING_MS = 10 * 60_000;
 
 export interface WorldReport {
   readonly seed: number;
+  readonly profile: ProfileName;
   /** What was wrong; undefined: nothing. */
   readonly violation: string | undefined;
   readonly operations: number;
@@ -33,9 +44,17 @@ export interface WorldReport {
   readonly virtualMs: number;
 }
 
+/** Divides the size limits that scaled-sizes.ts has made adjustable. */
+const divideSizes = (divisor: number): void => {
+  const { NORI_SIZE_SETTERS: setters } = globalThis as { NORI_SIZE_SETTERS?: ((divisor: number) => void)[] };
+  for (const set of setters!) set(divisor);
+};
+
 export class World {
   readonly clock = new VirtualClock({ needsTurn: () => this.#net.needsTurn() });
   readonly rng: Rng;
+  readonly profile: Profile;
+  readonly groups: number;
   readonly wires: Wires;
   nodes: readonly WorldNode[];
   readonly callers: readonly Caller[];
@@ -48,16 +67,27 @@ export class World {
   readonly #all: Surroundings;
   readonly #tell: Tell;
   #burnt = 0;
-  #joined = FOUNDERS.length;
+  #joined: number;
+  readonly #freshKeys: string[] = [];
+  readonly #background: Promise<unknown>[] = [];
+  readonly #extraCallers: Caller[] = [];
+  /** Keys that scans must return, with their values. */
+  #fixed: ReadonlyMap<string, string> = new Map();
   /** Members come and go one after the other: two disks lost at a time would lose data by right. */
   #isChanging = false;
   #isOver = false;
 
   constructor(plan: Plan, hasher: KeyHasher, tell: Tell, logger?: Logger) {
     this.#plan = plan;
+    this.profile = PROFILES[plan.profile];
+    this.groups = this.profile.groups ?? GROUPS;
+    this.#joined = plan.nodes;
+    const founders = Array.from({ length: plan.nodes }, (_, i) => `n${i + 1}`);
+    const sizeDivisor = this.profile.scenario === undefined ? 1 : SIZE_DIVISOR;
+    divideSizes(sizeDivisor);
     this.rng = new Rng(plan.seed);
     this.wires = new Wires(this.clock, this.rng.fork());
-    this.#net = new VirtualNet(this.wires);
+    this.#net = new VirtualNet(this.wires, sizeDivisor);
     this.#tell = tell;
     const world = this;
     this.#all = {
@@ -66,8 +96,10 @@ export class World {
       net: this.#net,
       places: new Map(),
       hasher,
-      founders: FOUNDERS,
-      groups: plan.groups,
+      profile: this.profile,
+      versions: new Map(),
+      founders,
+      groups: this.groups,
       clocks: new ClockSpread(),
       get nodeIds() {
         return world.nodes.map(({ nodeId }) => nodeId);
@@ -75,7 +107,7 @@ export class World {
       nodeOf: (nodeId) => this.nodes.find((node) => node.nodeId === nodeId),
       ...(logger === undefined ? {} : { logger }),
     };
-    this.nodes = FOUNDERS.map((nodeId) => new WorldNode(nodeId, this.#all, this.rng.fork()));
+    this.nodes = founders.map((nodeId) => new WorldNode(nodeId, this.#all, this.rng.fork()));
     this.callers = plan.callers.map(
       ({ number, manners }) => new Caller(number, manners, this.#all, new Rng(plan.seed * 100 + number)),
     );
@@ -84,6 +116,40 @@ export class World {
     this.families = Array.from({ length: SHARDS }, (_, shard) =>
       Array.from({ length: KEYS_PER_SHARD }, (_, i) => `{s${shard}}${i}`),
     );
+  }
+
+  get isOver(): boolean {
+    return this.#isOver;
+  }
+
+  /** A caller beside those of the plan. Its history is checked with theirs. */
+  newCaller(manners: Exclude<Manners, 'sdk'>): Caller {
+    const caller = new Caller(EXTRA_CALLERS_FROM + this.#extraCallers.length, manners, this.#all, this.rng.fork());
+    this.#extraCallers.push(caller);
+    return caller;
+  }
+
+  /** A key that nobody else writes, so no later write hides a lost or repeated one. It is checked at the end. */
+  freshKey(rng: Rng): string {
+    const key = `{s${rng.int(SHARDS)}} fresh ${this.#freshKeys.length}`;
+    this.#freshKeys.push(key);
+    return key;
+  }
+
+  /** Lets a call run in the background. The run waits for it before the final checks, and fails if it does. */
+  background(call: Promise<unknown>): void {
+    // Handled here so that it is reported once, by the run.
+    call.catch(() => {});
+    this.#background.push(call);
+  }
+
+  /** Polls until `problem` returns none. @throws Error with the problem that remains after `ms` */
+  async eventually(ms: number, problem: () => string | undefined): Promise<void> {
+    const untilMs = this.clock.monotonic() + ms;
+    for (let text = problem(); text !== undefined; text = problem()) {
+      if (this.clock.monotonic() > untilMs) throw new Error(text);
+      await this.pause(500);
+    }
   }
 
   tell(line: string): void {
@@ -152,31 +218,37 @@ export class World {
 
   /** Calls and faults for so long, then healing. @throws Error that says what was wrong */
   async live(): Promise<void> {
+    const { blows, forMs, seed, callers } = this.#plan;
+    const { hasWrongClocks, scenario } = this.profile;
+    const rng = this.rng.fork();
+    if (hasWrongClocks && rng.chance(0.3)) setMinorityWrong(this, rng);
     await Promise.all(this.nodes.map((node) => node.start()));
     this.#checkNodes();
     this.tell('the cluster serves');
     await Promise.all(this.callers.map((caller) => caller.connect()));
-    const calls = this.callers.map((caller, i) => {
-      const { job, number } = this.#plan.callers[i]!;
-      const rng = new Rng(this.#plan.seed * 100 + 50 + number);
-      return job === 'watch' ? this.#watch(caller, rng) : this.#call(caller, rng);
-    });
+    if (callers.some(({ job }) => job === 'scan')) this.#fixed = await writeFixedKeys(this, rng);
+    const checkLongLivedKeys = hasWrongClocks ? await writeLongLivedKeys(this) : undefined;
     // What a caller finds wrong ends the world at once.
-    const wrong = Promise.all(calls);
-    const { blows, forMs } = this.#plan;
-    await Promise.race([Promise.all([this.pause(forMs), ...blows.map((queue) => this.#befall(queue))]), wrong]);
+    const wrong = Promise.all(
+      callers.map(({ job, number }, i) => this.#work(job, this.callers[i]!, new Rng(seed * 100 + 50 + number))),
+    );
+    const faults = blows.map((queue) => this.#befall(queue));
+    if (scenario !== undefined) faults.push(runScenario(scenario, this, rng));
+    await Promise.race([Promise.all([this.pause(forMs), ...faults]), wrong]);
     await this.#heal();
     await Promise.race([this.pause(2000), wrong]);
     this.#isOver = true;
-    await wrong;
+    await Promise.all([wrong, ...this.#background]);
     this.#checkNodes();
     await this.#readEverything();
-    await this.#becomeAlike();
+    await this.converge([...this.families.flat(), ...this.#freshKeys]);
+    await checkLongLivedKeys?.();
+    if (hasWrongClocks) await checkWrongClocksAreIsolated(this);
     this.#judge();
   }
 
   get history(): WorldOperation[] {
-    return this.callers.flatMap(({ history }) => history);
+    return [...this.callers, ...this.#extraCallers].flatMap(({ history }) => history);
   }
 
   #checkNodes(): void {
@@ -185,33 +257,46 @@ export class World {
     }
   }
 
-  async #call(caller: Caller, rng: Rng): Promise<void> {
-    while (!this.#isOver) {
-      const key = this.#key(rng);
-      const dice = rng.int(100);
-      if (dice < 25) await caller.get(key);
-      else if (dice < 35) await caller.get(key, 'linearizable');
-      else if (dice < 65) await caller.put(key);
-      else if (dice < 90) await caller.compareAndSet(key);
-      else await caller.delete(key);
-      await this.pause(rng.next() * REST_MS);
+  async #work(job: Job, caller: Caller, rng: Rng): Promise<void> {
+    for (let round = 1; !this.#isOver; round++) {
+      if (job === 'write') await this.#call(caller, rng);
+      else if (job === 'watch') await this.#watch(caller, rng);
+      else if (job === 'batch') await scanDuringBatch(this, caller, rng, round);
+      else await this.#scan(caller, rng);
     }
+  }
+
+  async #call(caller: Caller, rng: Rng): Promise<void> {
+    const key = this.#key(rng);
+    const dice = rng.int(100);
+    if (this.profile.insertsKeys && rng.chance(0.3)) await caller.put(this.freshKey(rng));
+    else if (dice < 25) await caller.get(key);
+    else if (dice < 35) await caller.get(key, 'linearizable');
+    else if (dice < 65) await caller.put(key);
+    else if (dice < 90) await caller.compareAndSet(key);
+    else await caller.delete(key);
+    await this.pause(rng.next() * (this.profile.scenario === undefined ? REST_MS : LONG_REST_MS));
   }
 
   /** Sees keys expire, in shards where little else moves time on. */
   async #watch(caller: Caller, rng: Rng): Promise<void> {
-    while (!this.#isOver) {
-      const key = `{quiet ${rng.int(SHARDS)}} burns ${++this.#burnt}`;
-      if (rng.chance(0.5)) await caller.burn(key, () => this.#isOver);
-      else await caller.lock(key);
-    }
+    const key = `{quiet ${rng.int(SHARDS)}} burns ${++this.#burnt}`;
+    if (rng.chance(0.5)) await caller.burn(key, () => this.#isOver);
+    else await caller.lock(key);
+  }
+
+  async #scan(caller: Caller, rng: Rng): Promise<void> {
+    if (rng.chance(0.75)) await scanFixedKeys(this, caller, rng, this.#fixed);
+    else await scanLiveKeys(this, caller, rng);
+    await this.pause(rng.next() * LONG_REST_MS);
   }
 
   async #befall(blows: readonly Blow[]): Promise<void> {
+    const untilMs = this.clock.monotonic() + FAULT_WINDOW * this.#plan.forMs;
     for (const { afterMs, fault, seed } of blows) {
       await this.pause(afterMs);
-      if (this.#isOver) return;
-      await FAULTS[fault].happen(this, new Rng(seed));
+      if (this.#isOver || this.clock.monotonic() > untilMs) return;
+      await FAULTS[fault](this, new Rng(seed));
     }
   }
 
@@ -228,17 +313,17 @@ export class World {
   async #readEverything(): Promise<void> {
     const [reader] = this.callers;
     const untilMs = this.clock.monotonic() + HEALING_MS;
-    for (const key of this.families.flat()) {
+    for (const key of [...this.families.flat(), ...this.#freshKeys]) {
       while ((await reader!.get(key, 'linearizable')) === undefined) {
         if (this.clock.monotonic() > untilMs) throw wrongKey(key, `${key} cannot be read though all is well`);
       }
     }
   }
 
-  /** All replicas hold the same in the end. */
-  async #becomeAlike(): Promise<void> {
+  /** Waits until all replicas hold the same values for `keys`. @throws Error when they do not */
+  async converge(keys: readonly string[]): Promise<void> {
     const untilMs = this.clock.monotonic() + HEALING_MS;
-    for (const key of this.families.flat()) {
+    for (const key of keys) {
       for (;;) {
         const held = await Promise.all(this.nodes.map((node) => node.holds(key)));
         // Others have no replica.
@@ -282,28 +367,28 @@ export const runWorld = async (
   Math.random = () => dice.next();
   let isDone = false;
   let violation: string | undefined;
-  const life = world.live().then(
-    () => {
-      isDone = true;
-    },
-    (error: Error) => {
-      isDone = true;
-      violation = brief(error.message);
-      tellOfKey(error, world.history, tell);
-      world.tell(String(error.stack));
-    },
-  );
-  while (!isDone && world.clock.monotonic() < END_MS) await world.clock.advanceAsync(STEP_MS);
-  if (!isDone) violation = 'There is no end.';
-  else await life;
+  const fail = (error: Error) => {
+    if (isDone) return;
+    isDone = true;
+    violation = brief(error.message);
+    tellOfKey(error, world.history, tell);
+    world.tell(String(error.stack));
+  };
+  world.live().then(() => {
+    isDone = true;
+  }, fail);
+  // An exception in a timer callback would end a node's process.
+  while (!isDone && world.clock.monotonic() < END_MS) await world.clock.advanceAsync(STEP_MS).catch(fail);
+  if (!isDone) fail(new Error('The run does not end'));
   Math.random = random;
   for (const caller of world.callers) caller.close();
   for (const node of world.nodes) node.kill(false);
   // Connections end in the time of the world.
-  await world.clock.advanceAsync(STEP_MS);
+  await world.clock.advanceAsync(STEP_MS).catch(fail);
   const { history } = world;
   return {
     seed: plan.seed,
+    profile: plan.profile,
     violation,
     operations: history.length,
     unknown: history.filter(({ output }) => typeof output === 'symbol' && output.description === 'unknown').length,

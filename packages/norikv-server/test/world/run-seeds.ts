@@ -1,0 +1,47 @@
+// Bundles the simulation, with a mutant's patches if there are any, and runs seeds in worker threads.
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Worker } from 'node:worker_threads';
+import { buildSimulator, type Patch } from '../../../nori-raft/test/mutants/build.js';
+import { sizePatches } from './scaled-sizes.js';
+import type { SeedResult, WorldWork } from './seeds-worker.js';
+
+export interface SeedRun extends WorldWork {
+  readonly patches?: readonly Patch[];
+  /** Default: 1. */
+  readonly workers?: number;
+  readonly onResult?: (result: SeedResult) => void;
+}
+
+/** Resolves with the results in the order of their seeds. */
+export const runSeeds = async ({ patches = [], workers = 1, onResult, ...work }: SeedRun): Promise<SeedResult[]> => {
+  const dir = mkdtempSync(join(tmpdir(), 'norikv-world-'));
+  const threads: Worker[] = [];
+  try {
+    const bundle = join(dir, 'world.mjs');
+    await buildSimulator(bundle, [...patches, ...sizePatches()], 'world');
+    const results: SeedResult[] = [];
+    // Seeds differ widely in cost, so each worker takes the next one when it is free.
+    const next = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
+    const runWorker = (): Promise<unknown> =>
+      new Promise((resolve, reject) => {
+        const worker = new Worker(bundle, {
+          workerData: { work, next },
+          resourceLimits: { maxYoungGenerationSizeMb: 96 },
+        });
+        threads.push(worker);
+        worker.on('message', (result: SeedResult) => {
+          results.push(result);
+          onResult?.(result);
+        });
+        worker.once('error', reject);
+        worker.once('exit', resolve);
+      });
+    await Promise.all(Array.from({ length: Math.min(workers, work.seeds.length) }, runWorker));
+    return results.sort((a, b) => a.seed - b.seed);
+  } finally {
+    await Promise.all(threads.map((worker) => worker.terminate()));
+    rmSync(dir, { recursive: true, force: true });
+  }
+};

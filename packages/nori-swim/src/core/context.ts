@@ -12,6 +12,9 @@ import type { CoreAction, IgnoredReason, Random } from './ports.js';
 import { type AdmissionPolicy, Realms, TAGGING_VERSION } from './realms.js';
 import { RumourQueue } from './rumour-queue.js';
 
+/** 2^32 divided by the golden ratio: maps neighbouring boot numbers to sequence numbers that are far apart. */
+const SEQ_SPREAD = 0x9e3779b1;
+
 /** Who a node is. */
 export interface SelfOptions {
   readonly id: NodeId;
@@ -54,7 +57,7 @@ export class CoreContext {
   nowMs = 0;
   random: Random = () => 0.5;
   actions: CoreAction[] = [];
-  #seq = 0;
+  #seq: number;
   #exchange = 0;
   #reserved: number;
   readonly #startedMs: number;
@@ -65,6 +68,8 @@ export class CoreContext {
     this.id = self.id;
     this.nowMs = nowMs;
     this.#startedMs = nowMs;
+    // Each process starts elsewhere, so that a late ack to the previous one matches no ping of this one.
+    this.#seq = Math.imul(self.boot, SEQ_SPREAD) >>> 0;
     this.health = new LocalHealth(options.lifeguard.localHealth);
     this.alive = {
       type: 'alive',

@@ -13,6 +13,14 @@ describe('a probe', () => {
     expect(messages(node.run(400))).toEqual([]);
   });
 
+  test("is not ended by an ack to a ping of this node's previous process", () => {
+    const { seq } = new Harness(['b'], {}, { boot: 499 }).untilPing('b');
+    const node = new Harness(['b']);
+    node.untilPing('b');
+    const actions = node.packet('b', { type: 'ack', seq, from: 'b', boot: 100, incarnation: 1, via: '' });
+    expect(actions.filter(({ type }) => type === 'probed')).toEqual([]);
+  });
+
   test('asks three helpers and TCP after the timeout, and suspects at the end of the interval', () => {
     const node = new Harness(['b', 'c', 'd', 'e', 'f']);
     const { seq } = node.untilPing('b');

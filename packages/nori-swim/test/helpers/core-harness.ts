@@ -45,7 +45,7 @@ export class Harness {
   constructor(
     others: readonly (string | ReturnType<typeof record>)[],
     protocol: Partial<ProtocolOptions> = {},
-    self: { zone?: string; incarnation?: number } = {},
+    self: { zone?: string; incarnation?: number; boot?: number } = {},
   ) {
     this.#rng = new Rng(5);
     this.protocol = resolveProtocol({ healIntervalMs: 86_400_000, pushPullIntervalMs: 86_400_000, ...protocol });

@@ -149,6 +149,16 @@ export const answersLost: Misfortune = async (cluster, rng, tell) => {
   }
 };
 
+/** Waits up to 10 s for a second in which all links of a node are open, so that it acknowledges further writes. */
+const staysConnected = async (cluster: ServerCluster, number: number): Promise<boolean> => {
+  for (let polls = 0, openPolls = 0; polls < 100; polls++) {
+    openPolls = cluster.linksOf(number).every(({ mode }) => mode === 'open') ? openPolls + 1 : 0;
+    if (openPolls > 10) return true;
+    await pause(100);
+  }
+  return false;
+};
+
 /** A snapshot of a running node starts on other addresses, with the cluster's `join` or with its stored addresses. */
 const cloneStarts: Misfortune = async (cluster, rng, tell) => {
   const number = rng.pick(cluster.numbers);
@@ -156,7 +166,8 @@ const cloneStarts: Misfortune = async (cluster, rng, tell) => {
   tell(`a clone of n${number} starts ${seeds.length > 0 ? 'with' : 'without'} --join`);
   const clone = await Outsider.clone(cluster, number);
   try {
-    await Promise.race([clone.start(seeds).exited, pause(6000)]);
+    // A clone that lacks nothing and starts while the original is cut off is a move, and rightly replaces it.
+    if (await staysConnected(cluster, number)) await Promise.race([clone.start(seeds).exited, pause(6000)]);
   } finally {
     await clone.remove();
   }

@@ -1,5 +1,5 @@
 // A sample of when the bytes of a table expire. A table's properties give only the number of expiring entries and the
-// first and last expiry. That misleads when TTLs or value sizes differ widely, or when key prefixes have different times.
+// first and last expiry. That misleads when TTLs or value sizes differ widely, or each key prefix has its own time.
 import type { ExpiryHorizon } from './task.js';
 
 export interface SampledEntry {

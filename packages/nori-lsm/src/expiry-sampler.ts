@@ -38,7 +38,7 @@ export const sampleExpiries = async (
     }));
 };
 
-/** Reads one block in each turn of the event loop. The sample is empty if the table is removed meanwhile, or damaged. */
+/** Reads one block per event loop iteration. The sample is empty if the table is removed meanwhile, or damaged. */
 const sampleTable = async (table: Table, background: Background): Promise<ExpirySample> => {
   const count = Math.min(SAMPLES_MAX, table.meta.entries);
   const entries: SampledEntry[] = [];

@@ -28,7 +28,7 @@ import type { Version } from './version.js';
 /** From this payoff on a table is worth a compaction. */
 export const PAYOFF_MIN = 0.25;
 const PAYOFF_MAX = 0.95;
-/** A table that is not worth merging down is rewritten in place if so much of it has expired, in entries of this mean size. */
+/** A table not worth merging down is rewritten in place if so much has expired, in entries of this mean size. */
 const IN_PLACE_SHARE_MIN = 0.5;
 const IN_PLACE_ENTRY_BYTES_MIN = 128;
 

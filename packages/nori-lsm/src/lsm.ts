@@ -103,8 +103,8 @@ export class Lsm extends KeyedStore {
   }
 
   /**
-   * Estimates when the bytes of tables expire, for an owner that decides when to advance `expiry.durableNowMs`. A table is
-   * sampled once, by reading up to 64 blocks. From then on compaction judges it by the sample, too.
+   * Estimates when the bytes of tables expire, for an owner that decides when to advance `expiry.durableNowMs`.
+   * A table is sampled once, by reading up to 64 blocks. From then on compaction judges it by the sample, too.
    * @param hasExpired selects the tables by their earliest expiry
    * @throws LsmError `LSM_CLOSED`
    */

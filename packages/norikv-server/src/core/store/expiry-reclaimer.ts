@@ -10,7 +10,7 @@
 // own tables, and one without enough expired data writes nothing.
 import type { ExpiringTable, HasCome, Storage } from '../../ports/storage.js';
 
-/** Share of a table that must have expired, as for a compaction. The time advances again with each further such share. */
+/** Share of a table that must have expired, as for a compaction. The time advances again with each further share. */
 const EXPIRED_SHARE = 1 / 4;
 /** Less than this is left alone. */
 const RECLAIM_BYTES_MIN = 256 * 1024;

@@ -141,7 +141,7 @@ class AsyncClient(Core):
                 yield entry
 
     async def close(self) -> None:
-        """Ends all connections. Pending operations fail with ``CLIENT_CLOSED``, sent writes with ``OUTCOME_UNKNOWN``."""
+        """Disconnects. Pending operations fail with ``CLIENT_CLOSED``, sent writes with ``OUTCOME_UNKNOWN``."""
         if self._closed:
             return
         self._closed = True

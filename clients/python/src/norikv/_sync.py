@@ -146,7 +146,7 @@ class Client(Core):
             yield from page or ()
 
     def close(self) -> None:
-        """Ends all connections. Pending operations fail with ``CLIENT_CLOSED``, sent writes with ``OUTCOME_UNKNOWN``."""
+        """Disconnects. Pending operations fail with ``CLIENT_CLOSED``, sent writes with ``OUTCOME_UNKNOWN``."""
         with self._work:
             if self._closed:
                 return

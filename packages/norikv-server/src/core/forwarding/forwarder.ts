@@ -19,7 +19,7 @@ import { ForwardingBudget, type Reservation } from './forwarding-budget.js';
 /** The longest that a request is retried, whatever its deadline. */
 const TIMEOUT_MS = 30_000;
 const RETRY_DELAY_MS = 50;
-/** The delay doubles up to this while calls fail: each retry of a read over a congested link costs the leader a read. */
+/** The delay doubles up to this while calls fail: on a congested link, each retry costs the leader a read. */
 const RETRY_DELAY_MAX_MS = 400;
 /** Leader hints that are followed without a pause. Stale hints can form a cycle. */
 const REDIRECTS_MAX = 2;

@@ -1,5 +1,5 @@
 // The attempts of one forwarded write: the idempotency key that each carries, and the response that the caller gets.
-// Once an attempt has an unknown outcome, all later ones reuse its key, and their refusals no longer mean "not applied".
+// Once an attempt has an unknown outcome, later ones reuse its key, and their refusals no longer mean "not applied".
 import type { Clock } from 'nori-io';
 import type { ErrorCodeName } from 'norikv-protocol';
 import { NodeError } from '../../domain/node-error.js';

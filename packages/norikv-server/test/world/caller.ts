@@ -146,6 +146,16 @@ export class Caller {
     if (again.kind === 'refused') throw new Error(`${key} had expired, and nothing can take its place`);
   }
 
+  /** Writes a key that expires, and reads it just before it may be gone. @throws Error if it is gone early */
+  async awaitExpiry(key: string, ttlMs: number): Promise<void> {
+    const { clock, clocks } = this.#all;
+    const expiresMs = clock.monotonic() + ttlMs - CLOCK_STEP_MS;
+    if ((await this.ask({ kind: 'put', key, value: '', ttlMs })).kind !== 'written') return;
+    await this.#pause(expiresMs - clocks.ms - 200 - clock.monotonic());
+    if ((await this.ask({ kind: 'get', key, consistency: 'lease' })).kind === 'absent')
+      this.#checkNotEarly(key, expiresMs);
+  }
+
   #checkNotEarly(key: string, expiresMs: number): void {
     const earlyMs = expiresMs - this.#all.clock.monotonic();
     if (earlyMs > this.#all.clocks.ms) throw new Error(`${key} expired at least ${Math.round(earlyMs)} ms early`);

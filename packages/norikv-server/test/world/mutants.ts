@@ -251,6 +251,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     'slowFollower',
     'Each heartbeat response makes the leader send the same entries again while it probes.',
     raft('replicate', "const isEmptyProbe = pr.state === 'probe' &&", 'const isEmptyProbe = false &&'),
+    raft('replicate', 'payloadBytes(entries) > PROBE_BYTES_MAX', 'false'),
   ),
   mutant(
     'follower-pins-the-log',

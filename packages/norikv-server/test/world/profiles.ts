@@ -82,8 +82,8 @@ export const PROFILES = {
   wrongClocks: {
     nodes: [3, 3, 5],
     faults: [
-      ['clockWrong'],
-      ['bootedWithoutAgreement', 'bootedWithoutAgreement', 'killed', 'stopped', 'cutOff', 'allRestarted', 'jitter'],
+      ['clockWrong', 'clockWrong', 'bootedWithoutAgreement'],
+      ['killed', 'stopped', 'cutOff', 'allRestarted', 'jitter'],
     ],
     callers: { write: ['anybody'], watch: PLAIN, batch: ['anybody'] },
     hasWrongClocks: true,

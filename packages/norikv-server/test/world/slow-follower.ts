@@ -21,9 +21,9 @@ const READY_LAG_MS_MAX = 4_000;
 const RUNNING_LAG_MS_MAX = 10_000;
 /** Half the capacity of the bulk queue. A full queue drops appends. */
 const QUEUED_BYTES_MAX = 256 * KIB;
-const DUPLICATE_SHARE_MAX = 0.1;
+const DUPLICATE_SHARE_MAX = 0.05;
 /** What a leader change or a reconnect may send again, however little was sent before. */
-const DUPLICATE_SLACK_BYTES = 32 * KIB;
+const DUPLICATE_SLACK_BYTES = 24 * KIB;
 const POLL_MS = 100;
 
 const isOlder = (one: Version, other: Version): boolean => one.index < other.index;

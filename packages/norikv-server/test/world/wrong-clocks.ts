@@ -45,6 +45,7 @@ export const clockWrong = async (world: World, rng: Rng): Promise<void> => {
 
 /** The fault: after a full stop a quorum returns that includes the wrong clocks, so no time has a majority in it. */
 export const bootedWithoutAgreement = async (world: World, rng: Rng): Promise<void> => {
+  if (!world.nodes.some((node) => node.hasWrongClock)) setMinorityWrong(world, rng);
   const wrong = world.nodes.filter((node) => node.hasWrongClock);
   const right = rng.shuffle(world.nodes.filter((node) => !node.hasWrongClock));
   const quorum = [...wrong, ...right].slice(0, (world.nodes.length >> 1) + 1);
@@ -53,7 +54,11 @@ export const bootedWithoutAgreement = async (world: World, rng: Rng): Promise<vo
   await world.pause(rng.range(3000, 8000));
   world.tell(`only ${quorum.map(({ nodeId }) => nodeId).join(', ')} return`);
   for (const node of quorum) void world.bringBack(node);
-  await world.pause(rng.range(5000, 8000));
+  await world.pause(3000);
+  for (let i = 0; i < 6; i++) {
+    world.background(world.newCaller('anybody').awaitExpiry(`{after boot ${rng.uint32()}}`, 10_000));
+  }
+  await world.pause(rng.range(2000, 5000));
   await Promise.all(world.nodes.map((node) => world.bringBack(node)));
 };
 

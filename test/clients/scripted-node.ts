@@ -1,7 +1,8 @@
 // The server's client port in front of a node that misbehaves in ways which a real cluster shows only by chance.
-import { systemClock } from 'nori-io';
-import { noopMeter } from 'nori-observe';
+
 import type { ErrorCodeName } from 'norikv-protocol';
+import { systemClock } from '../../packages/nori-io/src/index.js';
+import { noopMeter } from '../../packages/nori-observe/src/index.js';
 import { ClientPort } from '../../packages/norikv-server/src/adapters/connect-transport/client-port.js';
 import { Readiness } from '../../packages/norikv-server/src/adapters/net/readiness.js';
 import { RequestMetrics } from '../../packages/norikv-server/src/adapters/net/request-metrics.js';

@@ -1,4 +1,4 @@
-// Keeps clusters apart that share a cluster name. A member's realm is derived from its metadata, and may be assigned while it runs.
+// Keeps clusters apart that share a cluster name. A member's realm comes from its metadata, and may be set later.
 //
 //   records     a member of another realm is never added to the table, so it is never probed or gossiped about
 //   datagrams   are tagged with the sender's realm; those of another realm are dropped

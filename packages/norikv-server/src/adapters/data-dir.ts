@@ -1,7 +1,7 @@
 // A node's data directory (docs/formats/data-directory.md): who owns it, and in which format it is.
 //
-//   DIR/NORIKV          identity, JSON: { format, clusterId, nodeId, shardCount, createdAtMs, phase, members, groups, start,
-//                       ignoredAddresses }; missing while the node has not accepted a proposal to form a cluster and joined none
+//   DIR/NORIKV          identity, JSON: { format, clusterId, nodeId, shardCount, createdAtMs, phase, members, groups,
+//                       start, ignoredAddresses }; missing until the node has accepted a proposal or joined a cluster
 //   DIR/LOCK, LOCK.*    held while a node runs (nori-io)
 //   DIR/store-0/raft    the replicated log of store 0
 //   DIR/store-0/snapshots  copies of shards on their way to or from other nodes

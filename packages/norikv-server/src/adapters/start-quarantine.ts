@@ -1,6 +1,6 @@
 // After a restart, a node listens to its Raft leaders before it sends anything or registers its start.
 //
-// A leader's heartbeat names an index that this node has acknowledged, so a node with an outdated log exits on reading it.
+// A leader's heartbeat names an index that this node has acknowledged, so a node with an outdated log exits.
 // By then it has cast no vote, acknowledged no entry and registered no start, and the real node can still return.
 import type { Clock, TimerHandle } from 'nori-io';
 import type { PeerTransport } from 'nori-raft';

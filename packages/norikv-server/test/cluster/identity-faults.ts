@@ -1,4 +1,4 @@
-// Processes that are not members but look like members: clones, nodes of another cluster, and servers with a wrong `join`.
+// Processes that only look like members: clones, nodes of another cluster, and servers with a wrong `join`.
 // No member may exit because of them, which `ServerCluster.broken` checks, and each member must be able to restart.
 import { cp, mkdtemp, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';

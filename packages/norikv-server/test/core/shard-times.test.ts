@@ -109,3 +109,38 @@ test('writes wait for the time to be confirmed; when that is overdue only those 
   clock.advance(4999);
   expect((await get(node, '{a}ttl'))?.value).toBe('x');
 });
+
+test('a retry is applied to a new group while the time is unknown', async () => {
+  const time = { now: () => 0, isConfirmed: () => false, confirming: () => undefined };
+  fixture = await openFixture({ clock: new HeldClock(), time });
+  const identity = { clientId: '01'.repeat(16), sequence: 1, floor: 1, ageMs: 200 };
+  const first = await put(fixture.node, 'key', 'x', { identity });
+  expect(await put(fixture.node, 'key', 'x', { identity })).toEqual(first);
+});
+
+test('a key of an idle group expires on time after the clock was set back, and stays expired', async () => {
+  const clock = new HeldClock();
+  fixture = await openFixture({ clock });
+  const { node } = fixture;
+  const idle = async (seconds: number): Promise<void> => {
+    for (let i = 0; i < seconds; i++) await clock.advanceAsync(1000);
+  };
+  await put(node, '{a}seen', 'x', { ttlMs: 40_000 });
+  await put(node, '{b}unseen', 'x', { ttlMs: 40_000 });
+  clock.jumpWallTime(-60_000);
+  await idle(42);
+  expect(await get(node, '{a}seen', 'stale_ok')).toBeUndefined();
+  await idle(20);
+  expect([await get(node, '{a}seen'), await get(node, '{b}unseen')]).toEqual([undefined, undefined]);
+});
+
+test('a time that has come stays so when an idle group slows down', () => {
+  const clock = new VirtualClock();
+  const times = new ShardTimes(clock);
+  const startMs = times.ofEntry(1, clock.now(), clock.monotonic());
+  clock.jumpWallTime(-10_500);
+  clock.advance(400);
+  expect(times.hasCome(1, startMs + 390)).toBe(true);
+  clock.advance(200);
+  expect(times.hasCome(1, startMs + 390)).toBe(true);
+});

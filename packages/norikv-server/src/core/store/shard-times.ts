@@ -50,7 +50,24 @@ export class ShardTimes {
   /** Whether the group's time has reached `timeMs`. */
   hasCome(group: number, timeMs: number): boolean {
     const nowMs = this.cluster.now();
-    return timeMs <= nowMs || timeMs <= this.#at(group, nowMs, this.#clock.monotonic());
+    return timeMs <= nowMs || timeMs <= this.#advance(group, nowMs, this.#clock.monotonic());
+  }
+
+  /** To be called every second. Otherwise the clock would overtake an idle group's last entry and undo its progress. */
+  advanceAll(): void {
+    const nowMs = this.cluster.now();
+    const monotonicMs = this.#clock.monotonic();
+    for (let group = 0; group < GROUP_COUNT_MAX; group++) this.#advance(group, nowMs, monotonicMs);
+  }
+
+  /** Returns the group's time, and records it if the group is ahead. */
+  #advance(group: number, nowMs: number, monotonicMs: number): number {
+    const timeMs = this.#at(group, nowMs, monotonicMs);
+    if (timeMs > nowMs) {
+      this.#timesMs[group] = timeMs;
+      this.#sinceMs[group] = monotonicMs;
+    }
+    return timeMs;
   }
 
   #at(group: number, nowMs: number, monotonicMs: number): number {

@@ -356,6 +356,7 @@ export class Store implements NodeMachine {
 
   #maintain(): void {
     if (this.#writes.hasEnded) return;
+    this.#times.advanceAll();
     this.#compareTimes();
     if (this.#storage.isFull) this.#log.giveUpReserve();
     if (++this.#maintenanceRounds % RECLAIM_EVERY_ROUNDS === 0) this.#reclaimer.run();

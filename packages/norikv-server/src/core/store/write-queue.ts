@@ -17,6 +17,8 @@ const RETRY_AFTER_MS = 50;
 const PACED_WAIT_SHARE = 0.75;
 const PACED_WAIT_MAX_MS = 10_000;
 const PACED_RETRY_AFTER_MS = 250;
+/** Stamps entries while the time is unknown. At time 0, a new group would take each retry for one it has forgotten. */
+const UNKNOWN_TIME_MS = 86_400_000;
 
 const NO_SINK: ResultSink = { value() {}, absent() {}, written() {}, failed() {} };
 
@@ -204,7 +206,7 @@ export class WriteQueue {
       return;
     }
     if (!this.#times.cluster.isConfirmed() && !this.#proceedWithoutTime()) return;
-    const nowMs = this.#times.cluster.now();
+    const nowMs = this.#times.cluster.now() || UNKNOWN_TIME_MS;
     const monotonicMs = this.#clock.monotonic();
     let hasTaken = false;
     const turn = this.#packer.pack(this.#pending.byGroup, {

@@ -126,7 +126,7 @@ export class Caller {
     await this.#write({ f: 'cas', key, expected: known?.value, value }, condition, value);
   }
 
-  /** Writes a key that expires, and looks at it: it is not gone early, stays gone, and is no hindrance. @throws Error if not */
+  /** Writes a key with a TTL and polls it. @throws Error if it expires early, reappears or blocks a later write */
   async burn(key: string, isOver: () => boolean): Promise<void> {
     const ttlMs = this.#rng.range(100, 8000);
     const value = `${ttlMs}`;

@@ -99,6 +99,15 @@ const cutOff: Fault = async (world, rng) => {
   await world.pause(forMs);
 };
 
+/** No node hears another for longer than a proposal may take. Writes that time out may commit afterwards. */
+const quorumLost: Fault = async (world, rng) => {
+  const forMs = rng.range(10_500, 12_000);
+  world.tell(`no node hears another for ${forMs} ms`);
+  for (const from of world.nodes) for (const to of world.nodes) world.wires.hold(from.nodeId, to.nodeId, forMs);
+  for (let i = 0; i < 3 * BURST_CALLS; i++) world.background(world.newCaller('plain').put(world.freshKey(rng)));
+  await world.pause(forMs);
+};
+
 const peersReset: Fault = async (world, rng) => {
   const [one, other] = rng.shuffle(world.nodes);
   world.tell(`${one!.nodeId} and ${other!.nodeId} lose their connections`);
@@ -314,6 +323,7 @@ export const FAULTS = {
   peersHeldBack,
   peersReset,
   cutOff,
+  quorumLost,
   slowLink,
   jitter,
   nodeReplaced,

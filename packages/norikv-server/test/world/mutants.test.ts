@@ -32,10 +32,6 @@ test('the patches of every mutant apply', () => {
   }
 });
 
-test('every mutant has a recorded seed', () => {
-  expect(Object.keys(recorded).sort()).toEqual(WORLD_MUTANTS.map(({ id }) => id).sort());
-});
-
 for (const { id, profile, what, patches } of WORLD_MUTANTS) {
   if (!SELECTED?.includes('all') && !(SELECTED ?? SHORT_FORM).includes(id)) continue;
   test(`${id}: ${what}`, { timeout: 3_600_000 }, async () => {
@@ -51,3 +47,7 @@ for (const { id, profile, what, patches } of WORLD_MUTANTS) {
     writeFileSync(SEEDS_FILE, `${JSON.stringify(seedsById, undefined, 2)}\n`);
   });
 }
+
+test('every mutant has a recorded seed', () => {
+  expect(Object.keys(recorded).sort()).toEqual(WORLD_MUTANTS.map(({ id }) => id).sort());
+});

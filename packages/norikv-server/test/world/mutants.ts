@@ -184,7 +184,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     patch(
       'core/scan/scan-groups',
       'this.items.push({ key, stored: undefined, isExpired: true });',
-      'this.items.push({ key, stored: undefined, isExpired: true }); cursor.next(); if (this.items.length > 0) continue;',
+      'this.items.push({ key, stored: undefined, isExpired: true }); cursor.next(); if (key) continue;',
     ),
     patch(
       'core/scan/scan-groups',

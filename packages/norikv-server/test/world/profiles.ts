@@ -54,7 +54,10 @@ export const PROFILES = {
   },
   // No log is kept for other nodes, so truncation follows the tables closely.
   crashes: { replaceAfterMs: 0, faults: [CRASHES, CRASHES], callers: { write: PLAIN }, insertsKeys: true },
-  failover: { faults: [['cutOff', 'peersHeldBack'], ['readsAtDeposedLeader']], callers: { write: PLAIN } },
+  failover: {
+    faults: [['cutOff', 'peersHeldBack', 'quorumLost'], ['readsAtDeposedLeader']],
+    callers: { write: PLAIN },
+  },
   forwarding: {
     nodes: [3, 3, 5],
     faults: [['restartedWhileForwarding'], ['peersReset', 'jitter', 'paused']],

@@ -13,8 +13,8 @@ const DIRECTORIES = [
   '../norikv-server/src/core/store/',
 ];
 /** A top-level constant given in MiB, or as 256 or 512 KiB. Smaller sizes belong to formats and buffers. */
-const LIMIT =
-  /^(export )?const (\w*(?:BYTES|RATE)\w*|MIB) = (?:\d+ \* )?(?:MIB(?: \/ \d+)?|2 \*\* 20|(?:256|512|1024) \* 1024);$/gm;
+const SIZE = /(?:\d+ \* )?(?:MIB(?: \/ \d+)?|2 \*\* 20|(?:256|512|1024) \* 1024)/;
+const LIMIT = new RegExp(`^(export )?const (\\w*(?:BYTES|RATE)\\w*|MIB) = ${SIZE.source};$`, 'gm');
 
 const adjustable = (file: string): Patch[] =>
   [...readFileSync(new URL(file, RAFT_PACKAGE), 'utf8').matchAll(LIMIT)].map(([, exported = '', name]) => ({

@@ -32,5 +32,6 @@ test(`a cluster keeps its guarantees under injected faults (${SEEDS} seeds from 
     `${again}:\n${failed[0]?.lines.join('\n')}`,
   ).toEqual([]);
   expect(results).toHaveLength(SEEDS);
-  for (const { seed, operations } of results) expect(operations, `operations of seed ${seed}`).toBeGreaterThan(50);
+  // The final check alone reads 64 keys.
+  for (const { seed, operations } of results) expect(operations, `operations of seed ${seed}`).toBeGreaterThan(64);
 });

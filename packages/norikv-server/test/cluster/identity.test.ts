@@ -29,6 +29,9 @@ const writeThroughN3 = async (value: string): Promise<void> => {
   const client = await cluster.client({ timeoutMs: 60_000 });
   await Promise.race([Promise.all(Array.from({ length: 200 }, (_, i) => client.put(`k${i}`, value))), cluster.broken]);
   await cluster.startNode(2);
+  // Without n2, n1 would lose its quorum when n3 dies, and with its leadership the record of what n3 acknowledged.
+  await expect.poll(() => isReady(2), POLL).toBe(true);
+  await expect.poll(() => cluster.isRegistered(2), POLL).toBe(true);
 };
 
 test('a member survives its clone and a foreign node on its addresses', OPTIONS, async () => {

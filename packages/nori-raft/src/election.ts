@@ -27,7 +27,8 @@ function isUnwilling(r: Replica, transfer: number): boolean {
   const { candidacy } = r;
   if (candidacy === undefined || r.isSoleVoter) return false;
   if (transfer !== 0) return candidacy.declinesTransfers;
-  return candidacy.avoidsElections && r.leaderlessTimeouts < LAST_RESORT_TIMEOUTS;
+  // Before any timeout only the owner asks, to start a new group. The other nodes may not have a replica until then.
+  return candidacy.avoidsElections && r.leaderlessTimeouts > 0 && r.leaderlessTimeouts < LAST_RESORT_TIMEOUTS;
 }
 
 /** Begins the election, or the round before it that asks who would vote. */

@@ -35,7 +35,7 @@ export interface EtcdOptions {
 export interface Candidacy {
   /** Decline leadership transfers. The leader is notified and resumes at once. */
   readonly declinesTransfers: boolean;
-  /** Campaign only as the sole voter, or after several election timeouts without a leader. */
+  /** Campaign only as the sole voter, on request, or after several election timeouts without a leader. */
   readonly avoidsElections: boolean;
 }
 

@@ -338,7 +338,8 @@ export class MultiRaft {
   /**
    * While `eligible` is false, this node does not campaign, declines leadership transfers, and transfers away what it
    * leads as soon as another voter has caught up. It still votes and replicates. It leads groups in which it is the
-   * only voter, and campaigns as a last resort in a group that has had no leader for three election timeouts.
+   * only voter. It campaigns in a new group that prefers it, and as a last resort in a group that has had no leader for
+   * three election timeouts.
    */
   setLeaderEligible(eligible: boolean): void {
     this.#candidacy.avoidsElections = !eligible;

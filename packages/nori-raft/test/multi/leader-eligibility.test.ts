@@ -50,12 +50,12 @@ test('an ineligible node votes but does not campaign when the leader fails', asy
   expect(campaignsOf(1)).toBe(campaigns);
 });
 
-test('an ineligible node does not campaign for a new group that prefers it', async () => {
+test('an ineligible node starts a new group that prefers it, and transfers the leadership away', async () => {
   c = await MultiCluster.start({ groups: 0 });
   c.node(1).multi.setLeaderEligible(false);
   await c.settled(Promise.all(c.nodes.map((node) => node.create(0, { preferredLeader: 1 }))));
-  await c.until(() => c.leader(0) !== undefined);
-  expect(campaignsOf(1)).toBe(0);
+  await c.run(500);
+  expect([ledBy(1), ledBy(2) + ledBy(3)]).toEqual([0, 1]);
 });
 
 test('an ineligible node with the only complete log leads until another voter has caught up', async () => {

@@ -1,6 +1,11 @@
 // What `join` does with seeds whose names take long to be looked up, that are wrong, or that lead back to the node itself.
+
 import { Swim } from 'nori-swim';
+import { freePort } from 'nori-testkit';
 import { afterEach, expect, test, vi } from 'vitest';
+
+/** A listener was opened there and closed again. */
+const DEAD = `127.0.0.1:${await freePort()}`;
 
 const names = vi.hoisted(() => ({ found: (_address: string) => {} }));
 
@@ -56,6 +61,6 @@ test('a node that answers itself, under another address, has joined nobody', asy
   const a = await start('a', { bind: '0.0.0.0:0', advertise: '127.0.0.9:0' });
   const itself = `127.0.0.1:${portOf(a)}`;
   expect(await a.join([itself])).toEqual({ contacted: [] });
-  const error = await a.join([itself, '127.0.0.1:1']).catch((reason: unknown) => reason);
-  expect(error).toMatchObject({ code: 'SWIM_JOIN_FAILED', attempts: [{ seed: '127.0.0.1:1' }] });
+  const error = await a.join([itself, DEAD]).catch((reason: unknown) => reason);
+  expect(error).toMatchObject({ code: 'SWIM_JOIN_FAILED', attempts: [{ seed: DEAD }] });
 });

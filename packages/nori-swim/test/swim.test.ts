@@ -1,4 +1,5 @@
 // `Swim` on real sockets of this process: its surface, and what it does with bad input.
+
 import { randomBytes } from 'node:crypto';
 import { createSocket } from 'node:dgram';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
@@ -7,8 +8,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { RecordingMeter } from 'nori-observe';
 import { type MembershipEvent, PacketCodec, Swim, SwimJoinError, type SwimOptions } from 'nori-swim';
+import { freePort } from 'nori-testkit';
 import { afterEach, describe, expect, test } from 'vitest';
 import { until } from './helpers/processes.js';
+
+/** A listener was opened there and closed again. */
+const DEAD = `127.0.0.1:${await freePort()}`;
+/** Too long for a DNS label, so the resolver rejects it without sending a query. */
+const UNRESOLVABLE = 'x'.repeat(64);
 
 const running: Swim[] = [];
 afterEach(async () => {
@@ -46,7 +53,7 @@ describe('joining', () => {
   test('resolves with who answered, and all get to know each other', async () => {
     const a = await start('a', { zone: 'z1', metadata: text('hi') });
     const b = await start('b');
-    expect(await b.join(['127.0.0.1:1', a.address])).toEqual({ contacted: [{ seed: a.address, id: 'a' }] });
+    expect(await b.join([DEAD, a.address])).toEqual({ contacted: [{ seed: a.address, id: 'a' }] });
     const [self, other] = b.members();
     expect(self).toMatchObject({ id: 'b', state: 'alive', address: b.address });
     expect(other).toMatchObject({ id: 'a', state: 'alive', zone: 'z1', metadata: text('hi'), incarnation: 1 });
@@ -55,16 +62,16 @@ describe('joining', () => {
 
   test('rejects when nobody answers, and says who was tried and what became of it', async () => {
     const a = await start('a');
-    const error = await a.join(['127.0.0.1:1', 'no.such.host.invalid:7449']).catch((reason: unknown) => reason);
+    const error = await a.join([DEAD, `${UNRESOLVABLE}:7449`]).catch((reason: unknown) => reason);
     expect(error).toBeInstanceOf(SwimJoinError);
     expect(error).toMatchObject({ code: 'SWIM_JOIN_FAILED' });
     const { attempts, message } = error as SwimJoinError;
-    expect(message).toContain('127.0.0.1:1');
-    expect(message).toContain('no.such.host.invalid:7449');
+    expect(message).toContain(DEAD);
+    expect(message).toContain(`${UNRESOLVABLE}:7449`);
     expect(attempts.map(({ seed, error: { code } }) => [seed, code])).toEqual(
       expect.arrayContaining([
-        ['127.0.0.1:1', 'SWIM_SEED_UNREACHABLE'],
-        ['no.such.host.invalid:7449', 'SWIM_SEED_UNRESOLVED'],
+        [DEAD, 'SWIM_SEED_UNREACHABLE'],
+        [`${UNRESOLVABLE}:7449`, 'SWIM_SEED_UNRESOLVED'],
       ]),
     );
   });
@@ -72,7 +79,7 @@ describe('joining', () => {
   test('with one answer the other seeds do not matter', async () => {
     const a = await start('a');
     const b = await start('b');
-    expect((await b.join(['no.such.host.invalid:1', '127.0.0.1:1', a.address])).contacted).toHaveLength(1);
+    expect((await b.join([`${UNRESOLVABLE}:7449`, DEAD, a.address])).contacted).toHaveLength(1);
   });
 
   test('through a host name', async () => {
@@ -201,7 +208,7 @@ describe('bad options', () => {
     [{ id: 'a\nb' }, 'SWIM_INVALID_OPTION', /id must be/],
     [{ id: 'a\ud800' }, 'SWIM_INVALID_OPTION', /id must be/],
     [{ id: 'a', bind: 'nowhere' }, 'SWIM_INVALID_OPTION', /bind must be host:port/],
-    [{ id: 'a', bind: 'no.such.host.invalid:0' }, 'SWIM_INVALID_OPTION', /cannot be resolved/],
+    [{ id: 'a', bind: `${UNRESOLVABLE}:0` }, 'SWIM_INVALID_OPTION', /cannot be resolved/],
     [{ id: 'a', zone: 'z'.repeat(65) }, 'SWIM_INVALID_OPTION', /zone must be/],
     [{ id: 'a', cluster: 'z'.repeat(65) }, 'SWIM_INVALID_OPTION', /cluster must be/],
     [{ id: 'a', metadata: new Uint8Array(513) }, 'SWIM_METADATA_TOO_LARGE', /513 bytes: 512 are allowed/],
@@ -476,7 +483,7 @@ describe('events', () => {
     const alive = {
       type: 'alive',
       id: 'b',
-      address: '127.0.0.1:1',
+      address: DEAD,
       boot: 1,
       zone: '',
       versionMin: 1,

@@ -1,6 +1,10 @@
 // What is given up is given up once, and nothing of it is left.
+import { freePort } from 'nori-testkit';
 import { expect, test, vi } from 'vitest';
 import { connect, failure, startNode, text, until } from './support/harness.js';
+
+/** A listener was opened there and closed again. */
+const DEAD = `127.0.0.1:${await freePort()}`;
 
 vi.mock('nori-observe/time', () => import('./support/faked-time.js'));
 
@@ -97,7 +101,7 @@ test('a connection that its first view has ended leaves no timer behind', async 
     await until(() => client.stats().channels.filter(({ state }) => state === 'ready').length === 2);
     // It comes back, has left the cluster, and is the first to say so.
     await other.stop();
-    const gone = { nodeId: 'n3', store: 0, address: '127.0.0.1:1' };
+    const gone = { nodeId: 'n3', store: 0, address: DEAD };
     other.view = { ...other.view, epoch: 5n, stores: [stores[0]!, gone] };
     await other.listen();
     await until(() => client.stats().channels.every(({ address }) => address !== other.address));

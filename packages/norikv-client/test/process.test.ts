@@ -1,9 +1,14 @@
 // The built package in a process of its own.
+
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { freePort } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { startNode } from './support/harness.js';
+
+/** A listener was opened there and closed again. */
+const DEAD = `127.0.0.1:${await freePort()}`;
 
 const run = promisify(execFile);
 const dist = fileURLToPath(new URL('../dist/index.js', import.meta.url));
@@ -17,7 +22,7 @@ test('a process that closes its client exits by itself; so does one that failed 
     const pending = client.get('b').catch((error) => error.code);
     await new Promise((resolve) => setTimeout(resolve, 20));
     await client.close();
-    const refused = await NoriClient.connect({ endpoints: ['127.0.0.1:1'] }).catch((error) => error.code);
+    const refused = await NoriClient.connect({ endpoints: ['${DEAD}'] }).catch((error) => error.code);
     console.log(await pending, refused);
   `;
   const { stdout } = await run(process.execPath, ['--input-type=module', '-e', script]);

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { readdirSync, readFileSync } from 'node:fs';
 import { Socket } from 'node:net';
-import { Rng, seedFromEnv } from 'nori-testkit';
+import { freePort, Rng, seedFromEnv } from 'nori-testkit';
 import { describe, expect, test, vi } from 'vitest';
 import { RaftError } from '../../src/errors.js';
 import type { Lane } from '../../src/multi/ports.js';
@@ -16,6 +16,9 @@ import {
   TestNode,
   tcpHandles,
 } from '../helpers/tcp-nodes.js';
+
+/** A listener was opened there and closed again. */
+const DEAD = `127.0.0.1:${await freePort()}`;
 
 const seed = seedFromEnv();
 
@@ -248,7 +251,7 @@ describe('connections', () => {
 
   test('that a node makes anew replace its old ones', async () => {
     const a = await new TestNode('a').start();
-    a.transport.setPeers(new Map([['b', '127.0.0.1:1']]));
+    a.transport.setPeers(new Map([['b', DEAD]]));
     const first = await dialAs('b', a);
     await a.event('connected', { direction: 'in' });
     const second = await dialAs('b', a);
@@ -272,7 +275,7 @@ describe('connections', () => {
 
   test('from a peer that has fallen silent are given up', async () => {
     const a = await new TestNode('a', { lifeIntervalMs: 5 }).start();
-    a.transport.setPeers(new Map([['b', '127.0.0.1:1']]));
+    a.transport.setPeers(new Map([['b', DEAD]]));
     const bare = await dialAs('b', a);
     await a.event('disconnected', { direction: 'in', reason: 'silent' });
     await bare.closed;
@@ -295,7 +298,7 @@ describe('connections', () => {
 });
 
 describe('a handshake is refused, and both sides know why,', () => {
-  const nowhere = new Map([['a', '127.0.0.1:1']]);
+  const nowhere = new Map([['a', DEAD]]);
 
   /** Lets `a` dial `b`, whom it takes for the node `meant`. */
   async function refusal(a: TestNode, b: TestNode, meant = 'b') {
@@ -451,7 +454,7 @@ describe('a handshake is refused, and both sides know why,', () => {
 });
 
 describe('bytes that are wrong', () => {
-  const toB = new Map([['a', '127.0.0.1:1']]);
+  const toB = new Map([['a', DEAD]]);
 
   async function victim(options = {}): Promise<TestNode> {
     const b = new TestNode('b', options);
@@ -508,7 +511,7 @@ describe('bytes that are wrong', () => {
     await startNodes(a, b);
     const peers = new Map([
       ['a', a.address],
-      ['x', '127.0.0.1:1'],
+      ['x', DEAD],
     ]);
     b.transport.setPeers(peers);
     const hello = encodeHello({ lane: 'bulk', clusterId: 'test', from: 'x', to: 'b', incarnation: '' });
@@ -568,9 +571,7 @@ describe('a transport', () => {
     const [a, b] = [new TestNode('a'), new TestNode('b')];
     await startNodes(a, b);
     const server = await BareServer.listen();
-    a.transport.setPeers(
-      new Map([...[['b', b.address]], ['c', server.address], ['d', '127.0.0.1:1']] as [string, string][]),
-    );
+    a.transport.setPeers(new Map([...[['b', b.address]], ['c', server.address], ['d', DEAD]] as [string, string][]));
     const stranger = await BareSocket.dial(a.address);
     await a.event('dial-failed', { peer: 'd' });
     await server.connection('bulk');

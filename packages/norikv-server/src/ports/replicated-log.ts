@@ -101,6 +101,8 @@ export interface PeerLag {
   readonly isAbandoned: boolean;
   /** It is far behind and acknowledges nothing: it is down, frozen or unable to store. */
   readonly isStalled: boolean;
+  /** Groups with fewer than three voters in which its replica does not vote yet. Default: none. */
+  readonly missingVoters?: number;
 }
 
 /** What a restart found. */

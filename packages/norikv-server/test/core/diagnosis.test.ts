@@ -100,6 +100,13 @@ test('a node that comes and goes is told as that', () => {
   expect(diagnose(80, flapping)).toMatchObject([{ code: 'NODE_FLAPS', message: expect.stringMatching(/n2 .*times/) }]);
 });
 
+test('a node that stays down after it has flapped is critical', () => {
+  const stateAt = (s: number): NodeState => (s < 60 && s % 20 < 10 ? 'alive' : 'dead');
+  const problems = diagnose(120, (s) => clusterOf(['alive', stateAt(s), 'alive']));
+  expect(problems[0]).toMatchObject({ code: 'NODE_AWAY', isCritical: true });
+  expect(problems.map(({ code }) => code)).toContain('NODE_FLAPS');
+});
+
 test('shards without a majority come before everything else', () => {
   const lost = { ...clusterOf(['alive', 'dead', 'dead']), measures: { lateMs: 500 } };
   expect(codesOf(20, () => lost)).toEqual(['NODE_AWAY', 'NODE_AWAY', 'NO_LEADER', 'PROCESS_BUSY']);
@@ -165,6 +172,13 @@ test('a lagging node is reported with its debt and trend, unless it is down', ()
   ]);
   const down = clusterOf(['alive', 'alive', 'dead']);
   expect(codesOf(20, () => ({ ...lagging(100), ...down }))).not.toContain('REPLICA_BEHIND');
+});
+
+test('a node is behind while groups wait for it as their second or third voter', () => {
+  const lag = { nodeId: 'n3', bytes: 0, isPaced: false, isAbandoned: false, isStalled: false, missingVoters: 5 };
+  expect(diagnose(20, () => ({ lags: [lag] }))).toMatchObject([
+    { code: 'REPLICA_BEHIND', isCritical: false, message: expect.stringMatching(/n3 .* 5 Raft groups/) },
+  ]);
 });
 
 test('problems are still found after the wall clock was set back', () => {

@@ -24,9 +24,14 @@ export class StoreCluster {
   readonly bandwidths = new Map<string, number>();
   readonly #nodes = new Map<string, OpenedStore>();
   readonly #hostsOf: (group: number) => readonly string[];
+  readonly #voterCount: number;
 
-  /** @param hostsOf the nodes of a group; the first leads it */
-  constructor(hostsOf: (group: number) => readonly string[]) {
+  /**
+   * @param hostsOf the nodes of a group; the first leads it
+   * @param voterCount how many of them begin as voters; the others begin as learners
+   */
+  constructor(hostsOf: (group: number) => readonly string[], voterCount = Number.POSITIVE_INFINITY) {
+    this.#voterCount = voterCount;
     this.#hostsOf = hostsOf;
   }
 
@@ -79,7 +84,9 @@ export class StoreCluster {
         if (!hosts.includes(nodeId)) return undefined;
         const peers = new Map(hosts.map((host, i) => [i + 1, host]));
         const replicaId = hosts.indexOf(nodeId) + 1;
-        return { replicaId, voters: [...peers.keys()], learners: [], peers, preferredLeader: 1, bootstrap: true };
+        const learners = [...peers.keys()];
+        const voters = learners.splice(0, this.#voterCount);
+        return { replicaId, voters, learners, peers, preferredLeader: 1, bootstrap: true };
       },
     };
   }

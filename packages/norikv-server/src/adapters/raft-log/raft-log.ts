@@ -24,6 +24,7 @@ import { CatchUpMonitor } from './catch-up-monitor.js';
 import { GroupMachine } from './group-machine.js';
 import type { GuardedStorage } from './guarded-storage.js';
 import { InFlightBudget } from './in-flight-budget.js';
+import { MissingVoters } from './missing-voters.js';
 import { leaderChanging, makingError, noSpace, readError, writeError } from './raft-errors.js';
 import { RaftGroupControl } from './raft-group-control.js';
 import { RoleWaiters } from './role-waiters.js';
@@ -79,6 +80,7 @@ export class RaftLog implements ReplicatedLog {
   readonly #metaSnapshots: Counter;
   readonly #budget = new InFlightBudget();
   readonly #pacer: WritePacer;
+  readonly #missingVoters = new MissingVoters();
   #catchUp!: CatchUpMonitor;
   #sampleTimer: TimerHandle | undefined;
   #machine!: NodeMachine;
@@ -461,12 +463,15 @@ export class RaftLog implements ReplicatedLog {
     return this.#catchUp.sample(this.#multi.groups, this.#parts.clock.monotonic());
   }
 
-  /** The nodes that have a voter in a group that this node leads. */
+  /** The nodes that have a voter in a group that this node leads, or that such a group needs as one. */
   peerLag(): readonly PeerLag[] {
     if (!this.#open) return [];
-    return Array.from(this.#multi.peerLag(), ([nodeId, { debtBytes }]) => ({
+    const lags = this.#multi.peerLag();
+    const missing = this.#missingVoters.byNode(this.#multi.groups, this.#parts.placement);
+    return Array.from(new Set([...lags.keys(), ...missing.keys()]), (nodeId) => ({
       nodeId,
-      bytes: debtBytes,
+      bytes: lags.get(nodeId)?.debtBytes ?? 0,
+      missingVoters: missing.get(nodeId) ?? 0,
       ...this.#pacer.stateOf(nodeId),
     }));
   }

@@ -118,6 +118,17 @@ const replicasBehind: Check = (now, before) =>
       };
     });
 
+const votersMissing: Check = ({ lags, nodes }) =>
+  lags
+    .filter((lag) => lag.missingVoters && nodes.some(({ nodeId, state }) => nodeId === lag.nodeId && state === 'alive'))
+    .map(({ nodeId, missingVoters = 0 }) => ({
+      code: 'REPLICA_BEHIND',
+      subject: `${nodeId} as a voter`,
+      isCritical: false,
+      message: `Node ${nodeId} is still receiving ${count(missingVoters, 'Raft group')} that this node leads. A group with fewer than three complete replicas cannot lose one.`,
+      advice: `Do not stop a node until node ${nodeId} has caught up.`,
+    }));
+
 const writesRefused: Check = ({ refusals }) =>
   refusals.map((reason) => ({
     code: 'WRITES_REFUSED',
@@ -263,7 +274,7 @@ const requestsFail: Check = (now, before) => {
 };
 
 const CHECKS: readonly Check[] = [
-  ...[nodesAway, noLeader, writesRefused, fewCopies, replicasBehind, diskFills, diskSlow, writesStall],
+  ...[nodesAway, noLeader, writesRefused, fewCopies, replicasBehind, votersMissing, diskFills, diskSlow, writesStall],
   ...[processBusy, clockSkewed, groupsAhead, hotShard, requestsFail],
 ];
 

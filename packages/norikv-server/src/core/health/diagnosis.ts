@@ -80,8 +80,9 @@ export class Diagnosis {
   get problems(): Problem[] {
     const told = [...this.#seen.values()].filter(({ sinceMs, lastMs }) => lastMs - sinceMs >= PATIENCE_MS);
     const flapping = new Set(told.flatMap(({ finding }) => (finding.code === 'NODE_FLAPS' ? [finding.subject] : [])));
+    // NODE_FLAPS is only a warning, so it must not hide that the node is dead.
     return told
-      .filter(({ finding: { code, subject } }) => !(code === 'NODE_AWAY' && flapping.has(subject)))
+      .filter(({ finding }) => finding.isCritical || finding.code !== 'NODE_AWAY' || !flapping.has(finding.subject))
       .map(({ finding: { code, isCritical, criticalAfterMs, message, advice }, sinceMs, lastMs }) => ({
         code,
         isCritical: isCritical || lastMs - sinceMs >= (criticalAfterMs ?? Number.POSITIVE_INFINITY),

@@ -30,7 +30,7 @@ export const obstaclesToStop = (view: ClusterView, statuses: MemberStatuses, nod
   if (others.length >= 2) obstacles.push(`The meta group could lose its majority: ${others.join(', ')} are not ready.`);
   for (const [id, status] of statuses) {
     for (const { code, message } of status?.problems ?? []) {
-      if (code === 'REPLICA_BEHIND') obstacles.push(named(message, id));
+      if (code === 'REPLICA_BEHIND' || code === 'PEER_UNREACHABLE') obstacles.push(named(message, id));
     }
   }
   return obstacles;

@@ -1,5 +1,5 @@
 // norikv status: what each named node says of itself, and what is wrong.
-import { Command, Option } from 'commander';
+import { Command, InvalidArgumentError, Option } from 'commander';
 import type { StatusResponse } from 'norikv-protocol';
 import { trimmed } from '../config/text.js';
 import { mergeProblems } from '../core/insight/problems.js';
@@ -22,6 +22,12 @@ interface StatusFlags {
   readonly safeToStop?: string;
 }
 
+/** A repeated option would check only the last node, and seem to approve stopping both. */
+const onlyOnce = (nodeId: string, previous: string | undefined): string => {
+  if (previous !== undefined) throw new InvalidArgumentError('Check and stop one node at a time.');
+  return nodeId;
+};
+
 export const statusCommand = (): Command =>
   new Command('status')
     .description('show the state of each node of --endpoints; exit 1 if one does not answer or is not ready')
@@ -30,7 +36,9 @@ export const statusCommand = (): Command =>
       new Option(
         '--safe-to-stop <node-id>',
         'instead, exit 0 only if every Raft group keeps a caught-up majority without this node',
-      ).conflicts('failOnCritical'),
+      )
+        .conflicts('failOnCritical')
+        .argParser(onlyOnce),
     )
     .action(async (flags: StatusFlags, command: Command) => {
       const session = sessionOptions(command);

@@ -103,6 +103,8 @@ export interface PeerLag {
   readonly isStalled: boolean;
   /** Groups with fewer than three voters in which its replica does not vote yet. Default: none. */
   readonly missingVoters?: number;
+  /** This node has no connection to it. Default: it has one. */
+  readonly isDisconnected?: boolean;
 }
 
 /** What a restart found. */

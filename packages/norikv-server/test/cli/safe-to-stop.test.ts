@@ -36,3 +36,8 @@ test('a lagging replica blocks every node but the one that is not ready', () => 
   expect(safeNodes({ n2: leader })).toEqual([]);
   expect(safeNodes({ n2: leader, n1: { ready: false, problems: [] } })).toEqual(['n1']);
 });
+
+test('no node is safe to stop while two ready nodes cannot reach each other', () => {
+  const problems = [create(ProblemSchema, { code: 'PEER_UNREACHABLE', message: 'No connection.' })];
+  expect(safeNodes({ n2: { ready: true, problems } })).toEqual([]);
+});

@@ -181,6 +181,15 @@ test('a node is behind while groups wait for it as their second or third voter',
   ]);
 });
 
+test('a node that gossips but has no peer connection is reported, unless it is only starting or down', () => {
+  const cut = {
+    lags: [{ nodeId: 'n3', bytes: 0, isPaced: false, isAbandoned: false, isStalled: false, isDisconnected: true }],
+  };
+  expect(diagnose(20, () => cut)).toMatchObject([{ code: 'PEER_UNREACHABLE', message: expect.stringContaining('n3') }]);
+  expect(codesOf(20, (s) => (s < 8 ? cut : {}))).toEqual([]);
+  expect(codesOf(20, () => ({ ...cut, ...clusterOf(['alive', 'alive', 'dead']) }))).not.toContain('PEER_UNREACHABLE');
+});
+
 test('problems are still found after the wall clock was set back', () => {
   const setBack = (s: number) => (s < 5 ? { atMs: 1e9 + s * 1000 } : { measures: { lateMs: 500 } });
   expect(diagnose(20, setBack)).toMatchObject([{ code: 'PROCESS_BUSY', sinceMs: 5000 }]);

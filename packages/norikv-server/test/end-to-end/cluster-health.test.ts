@@ -49,6 +49,8 @@ test('status says when a node is safe to stop, and fails on critical problems if
   await expect.poll(async () => (await status([1], '--safe-to-stop', 'n3')).code, EVENTUALLY).toBe(0);
   const typo = await status([1], '--safe-to-stop', 'm3');
   expect([typo.code, typo.stderr]).toEqual([2, expect.stringContaining('Nodes: n1, n2, n3')]);
+  const twice = await status([1], '--safe-to-stop', 'n2', '--safe-to-stop', 'n3');
+  expect([twice.code, twice.stderr]).toEqual([2, expect.stringContaining('one node at a time')]);
 
   const stopped = cluster.dismiss(3)!;
   stopped.signal('SIGTERM');

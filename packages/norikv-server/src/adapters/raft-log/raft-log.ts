@@ -468,9 +468,11 @@ export class RaftLog implements ReplicatedLog {
     if (!this.#open) return [];
     const lags = this.#multi.peerLag();
     const missing = this.#missingVoters.byNode(this.#multi.groups, this.#parts.placement);
+    const reachable = new Set(this.#parts.transport.reachable?.() ?? [...lags.keys(), ...missing.keys()]);
     return Array.from(new Set([...lags.keys(), ...missing.keys()]), (nodeId) => ({
       nodeId,
       bytes: lags.get(nodeId)?.debtBytes ?? 0,
+      isDisconnected: !reachable.has(nodeId),
       missingVoters: missing.get(nodeId) ?? 0,
       ...this.#pacer.stateOf(nodeId),
     }));

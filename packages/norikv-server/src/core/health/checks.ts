@@ -6,6 +6,7 @@ import { type Facts, isFailure, type Measures } from './facts.js';
 export type ProblemCode =
   | 'NODE_AWAY'
   | 'NODE_FLAPS'
+  | 'PEER_UNREACHABLE'
   | 'NO_LEADER'
   | 'FEW_COPIES'
   | 'REPLICA_BEHIND'
@@ -42,6 +43,8 @@ const AHEAD_SECONDS = 5;
 const SUSPECT_CRITICAL_MS = 30_000;
 /** Less than this is ordinary replication delay under load. */
 const BEHIND_BYTES = 16 * 2 ** 20;
+/** A node that starts gossips before it accepts peers, and one that crashed is not suspected at once. */
+const DISCONNECTED_MS = 10_000;
 const LATE_MS = 100;
 const FREE_SHARE_MIN = 0.1;
 /** Of a single shard, once there are so many writes a second. */
@@ -68,6 +71,25 @@ const nodesAway: Check = ({ nodes, replaceAfterMs }) =>
         state === 'left' ? `Node ${nodeId} was stopped and has not returned.` : `Node ${nodeId} does not answer.`,
       advice: 'Check its process and its machine, and start it again. If it is lost, decommission it.',
     }));
+
+const isAlive = ({ nodes }: Facts, id: string): boolean =>
+  nodes.some(({ nodeId, state }) => nodeId === id && state === 'alive');
+
+const disconnected = (facts: Facts): string[] =>
+  facts.lags.flatMap(({ nodeId, isDisconnected }) => (isDisconnected && isAlive(facts, nodeId) ? [nodeId] : []));
+
+const peersUnreachable: Check = (now, before) => {
+  if (now.monotonicMs - before.monotonicMs < DISCONNECTED_MS) return NONE;
+  return disconnected(now)
+    .filter((nodeId) => disconnected(before).includes(nodeId))
+    .map((nodeId) => ({
+      code: 'PEER_UNREACHABLE',
+      subject: nodeId,
+      isCritical: false,
+      message: `Node ${nodeId} is up, but this node has no peer connection to it and cannot replicate to it.`,
+      advice: `Check peer-addr and peer-advertise of node ${nodeId}, the firewall, and both logs. Do not stop another node meanwhile.`,
+    }));
+};
 
 const noLeader: Check = ({ replication: { unavailable } }) => {
   if (unavailable.length === 0) return NONE;
@@ -102,7 +124,7 @@ const replicasBehind: Check = (now, before) =>
   now.lags
     .filter(({ bytes, isAbandoned }) => bytes >= BEHIND_BYTES || isAbandoned)
     // A node that is down is reported as that.
-    .filter((lag) => now.nodes.some(({ nodeId, state }) => nodeId === lag.nodeId && state === 'alive'))
+    .filter((lag) => isAlive(now, lag.nodeId))
     .map(({ nodeId, bytes, isPaced, isAbandoned, isStalled }) => {
       const earlier = before.lags.find((lag) => lag.nodeId === nodeId)?.bytes ?? 0;
       const trend = bytes < earlier ? 'and is catching up' : 'and is not catching up';
@@ -118,9 +140,9 @@ const replicasBehind: Check = (now, before) =>
       };
     });
 
-const votersMissing: Check = ({ lags, nodes }) =>
-  lags
-    .filter((lag) => lag.missingVoters && nodes.some(({ nodeId, state }) => nodeId === lag.nodeId && state === 'alive'))
+const votersMissing: Check = (now) =>
+  now.lags
+    .filter((lag) => lag.missingVoters && isAlive(now, lag.nodeId))
     .map(({ nodeId, missingVoters = 0 }) => ({
       code: 'REPLICA_BEHIND',
       subject: `${nodeId} as a voter`,
@@ -274,7 +296,8 @@ const requestsFail: Check = (now, before) => {
 };
 
 const CHECKS: readonly Check[] = [
-  ...[nodesAway, noLeader, writesRefused, fewCopies, replicasBehind, votersMissing, diskFills, diskSlow, writesStall],
+  ...[nodesAway, peersUnreachable, noLeader, writesRefused, fewCopies, replicasBehind, votersMissing],
+  ...[diskFills, diskSlow, writesStall],
   ...[processBusy, clockSkewed, groupsAhead, hotShard, requestsFail],
 ];
 

@@ -147,8 +147,8 @@ const votersMissing: Check = (now) =>
       code: 'REPLICA_BEHIND',
       subject: `${nodeId} as a voter`,
       isCritical: false,
-      message: `Node ${nodeId} is still receiving ${count(missingVoters, 'Raft group')} that this node leads. A group with fewer than three complete replicas cannot lose one.`,
-      advice: `Do not stop a node until node ${nodeId} has caught up.`,
+      message: `Node ${nodeId} does not vote yet in ${count(missingVoters, 'Raft group')} that this node leads. A group with fewer than three voters cannot lose one.`,
+      advice: 'Do not stop a node until the new nodes have received their replicas.',
     }));
 
 const writesRefused: Check = ({ refusals }) =>

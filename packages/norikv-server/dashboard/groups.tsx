@@ -1,7 +1,6 @@
 // Which node leads which shards. Shards that are replicated together are a group.
 
 import { useState } from 'preact/hooks';
-import { liveReplicas } from '../src/core/insight/cluster-groups.js';
 import { colorOf } from './colors.js';
 import { count, plural } from './format.js';
 import { IncidentList } from './incidents.js';
@@ -66,9 +65,8 @@ export const Groups = ({ model }: { readonly model: Model }) => {
             : led by <b>{nameOf(group.leader)}</b>
             {group.term > 0 && ` in term ${count(group.term)}`}; copies on{' '}
             {group.replicas.map(nameOf).join(', ') || 'no node'}
-            {liveReplicas(nodes, group.replicas) < Math.min(replicationFactor, nodes.length) && (
-              <span class="bad"> (under-replicated)</span>
-            )}
+            {group.replicas.filter((at) => nodes[at]?.state === 'alive').length <
+              Math.min(replicationFactor, nodes.length) && <span class="bad"> (under-replicated)</span>}
             .
           </p>
         )}

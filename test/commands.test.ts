@@ -16,7 +16,8 @@ const documents = ['README.md', 'packages/norikv-server/README.md', ...filesBelo
 
 /** What can be tried here: questions to a node, and what is prepared for them. */
 const TRIED = /^(curl|(npx )?norikv|until norikv|[A-Z]+=)/;
-const LEFT_OUT = /norikv (start|cluster|decommission)\b/;
+/** These start nodes or need several. */
+const LEFT_OUT = /norikv (start|cluster|decommission|status --safe-to-stop)\b/;
 
 const blocks = documents.flatMap((path) =>
   [...readText(path).matchAll(/^( *)```sh\n(.*?)^ *```/gms)].flatMap(([, , text], at) => {

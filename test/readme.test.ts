@@ -45,3 +45,15 @@ test('the embedded example runs on a directory', async () => {
   const output = await runBlock('embedded', blocks[1]!.replace('./my-data', join(dir, 'embedded')));
   expect(output).toContain('Uint8Array');
 });
+
+test('the headline figures are those of the benchmark table', async () => {
+  const figuresOf = async (file: string, row: RegExp): Promise<string[][]> =>
+    (await readFile(join(root, file), 'utf8'))
+      .split('\n')
+      .filter((line) => row.test(line))
+      .map((line) => (line.match(/[\d.]+k\/s/g) ?? []).slice(0, 2));
+  const headline = await figuresOf('README.md', /^\|.*k\/s/);
+  expect(headline).toHaveLength(4);
+  const rows = /^\| `(put-512|get-linearizable-512|one-put-64|one-get-64)`/;
+  expect(headline).toEqual(await figuresOf('bench/README.md', rows));
+});

@@ -4,13 +4,14 @@
 // As on a real network, connections stand: what was written to them waits, arrives when the partition is healed in time, and is lost when one
 // side gives the connection up. The parts of a node open their sockets themselves, so these are held where Node opens them, in this thread alone.
 import { Socket as UdpSocket } from 'node:dgram';
+import { subscribe } from 'node:diagnostics_channel';
 import { Socket } from 'node:net';
 
 /** Ways to other nodes. */
 export interface Ways {
   /** Opens and cuts what has changed. */
   look(): void;
-  /** Takes no more datagrams. */
+  /** Stops receiving. Node aborts the process if datagrams or HTTP/2 frames reach a thread that is exiting. */
   end(): void;
 }
 
@@ -29,6 +30,13 @@ export const watchWays = (isCut: (port: number) => boolean): Ways => {
     this.once('close', () => connections.delete(this));
     return isHeld ? this : dial();
   } as typeof connect;
+
+  const accepted = new Set<Socket>();
+  subscribe('net.server.socket', (message) => {
+    const { socket } = message as { readonly socket: Socket };
+    accepted.add(socket);
+    socket.once('close', () => accepted.delete(socket));
+  });
 
   const udpSockets = new Set<UdpSocket>();
   const { send } = UdpSocket.prototype;
@@ -63,6 +71,7 @@ export const watchWays = (isCut: (port: number) => boolean): Ways => {
     },
     end() {
       for (const socket of udpSockets) socket.close();
+      for (const socket of accepted) socket.destroy();
     },
   };
 };

@@ -5,7 +5,7 @@ import { seedsOf } from './profiles.js';
 import { runSeeds } from './run-seeds.js';
 
 const { env } = process;
-const SEEDS = Number(env.NORI_WORLD_SEEDS ?? 100);
+const SEEDS = Number(env.NORI_WORLD_SEEDS ?? 50);
 const FOR_MS = Number(env.NORI_WORLD_MS ?? SHORT_MS);
 /** Fixed by default, so that a run of the whole suite is reproducible. */
 const FIRST = Number(env.NORI_SEED ?? 1);

@@ -163,7 +163,8 @@ test('a lagging node is reported with its debt and trend, unless it is down', ()
   const lagging = (mebibytes: number, isAbandoned = false) => ({
     lags: [{ nodeId: 'n3', bytes: mebibytes * 2 ** 20, isPaced: !isAbandoned, isAbandoned, isStalled: false }],
   });
-  expect(codesOf(20, () => lagging(4))).toEqual([]);
+  expect(codesOf(20, () => ({ lags: [{ ...lagging(4).lags[0]!, isPaced: false }] }))).toEqual([]);
+  expect(codesOf(20, () => lagging(4))).toEqual(['REPLICA_BEHIND']);
   expect(diagnose(20, (s) => lagging(119 - s))).toMatchObject([
     { code: 'REPLICA_BEHIND', isCritical: false, message: expect.stringMatching(/n3 is 100 MiB .* is catching up/) },
   ]);

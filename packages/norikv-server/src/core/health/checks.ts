@@ -122,7 +122,7 @@ const fewCopies: Check = ({ nodes, replication: { underReplicated, wanted } }) =
 
 const replicasBehind: Check = (now, before) =>
   now.lags
-    .filter(({ bytes, isAbandoned }) => bytes >= BEHIND_BYTES || isAbandoned)
+    .filter(({ bytes, isPaced, isAbandoned }) => bytes >= BEHIND_BYTES || isPaced || isAbandoned)
     // A node that is down is reported as that.
     .filter((lag) => isAlive(now, lag.nodeId))
     .map(({ nodeId, bytes, isPaced, isAbandoned, isStalled }) => {

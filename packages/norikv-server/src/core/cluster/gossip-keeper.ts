@@ -1,4 +1,4 @@
-// Repeats the gossip join while it can still find somebody: at the stored addresses of members that were not heard of
+// Repeats the gossip join while it can still find a member: at the stored addresses of members that were not heard of
 // since this start, and at the addresses of --join. It also repeats the join until this start is registered, to detect
 // an id conflict.
 import type { MetaState } from '../../domain/meta-state.js';

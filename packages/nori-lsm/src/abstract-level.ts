@@ -1,6 +1,6 @@
 // nori-lsm as a member of the abstract-level family (`nori-lsm/abstract-level`): what uses classic-level can use this in its place.
 //
-//   NoriLevel ─ Lsm        encodings: level/encoding.ts        iterators: level/level-iterator.ts        errors: level/level-error.ts
+//   NoriLevel ─ Lsm        encodings: level-adapter/encoding.ts        iterators: level-adapter/level-iterator.ts        errors: level-adapter/level-error.ts
 import {
   type AbstractBatchOperation,
   type AbstractBatchOptions,
@@ -24,17 +24,17 @@ import {
   type AbstractValueIteratorOptions,
 } from 'abstract-level';
 import { type Clock, systemClock } from 'nori-io';
-import { rangeOf } from './cursor-bounds.js';
-import type { LsmError } from './errors.js';
-import { LevelChainedBatch } from './level/chained-batch.js';
-import type { Format, Stored } from './level/encoding.js';
-import { decode, keyOf, ownArgument, ownBytes, ownOperations } from './level/encoding.js';
-import { levelError, levelErrorOf } from './level/level-error.js';
-import { LevelIterator, type LevelIteratorOptions, type LevelRange } from './level/level-iterator.js';
-import { arePlainOptions, deletionOf, plainBatch, putOf } from './level/plain-batch.js';
+import type { LsmError } from './base/errors.js';
+import { rangeOf } from './base/key-range.js';
+import type { BatchOperation, Bytes, LsmOptions, Snapshot, WriteOptions } from './base/types.js';
+import { LevelChainedBatch } from './level-adapter/chained-batch.js';
+import type { Format, Stored } from './level-adapter/encoding.js';
+import { decode, keyOf, ownArgument, ownBytes, ownOperations } from './level-adapter/encoding.js';
+import { levelError, levelErrorOf } from './level-adapter/level-error.js';
+import { LevelIterator, type LevelIteratorOptions, type LevelRange } from './level-adapter/level-iterator.js';
+import { arePlainOptions, deletionOf, plainBatch, putOf } from './level-adapter/plain-batch.js';
 import { Lsm } from './lsm.js';
-import { STEPS_MAX } from './scan.js';
-import type { BatchOperation, Bytes, LsmOptions, Snapshot, WriteOptions } from './types.js';
+import { STEPS_MAX } from './read/scan.js';
 
 /** What `multithreading: true` is told where it would make a difference. */
 const ONE_THREAD =

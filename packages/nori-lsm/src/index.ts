@@ -5,16 +5,12 @@ export type {
   CompactionFilterEntry,
   CompactionFilterFactory,
   CompactionFilterOptions,
-} from './compaction-filter.js';
-export { LsmError, type LsmErrorCode, type LsmErrorDetails } from './errors.js';
+} from './base/compaction-filter.js';
+export { LsmError, type LsmErrorCode, type LsmErrorDetails } from './base/errors.js';
 // For those who bring their own threads or file system.
-export type { TaskExecutor } from './executor.js';
-export { type InlineExecutorOptions, inlineExecutor } from './inline-executor.js';
-export { KeyedStore } from './keyed-store.js';
-export { Keyspace } from './keyspace.js';
-export { BATCH_BYTES_MAX, BATCH_OPERATIONS_MAX, KEY_BYTES_MAX, VALUE_BYTES_MAX } from './limits.js';
-export { Lsm } from './lsm.js';
-export { type TableMeta, tableName } from './table-meta.js';
+export type { TaskExecutor } from './base/executor.js';
+export { BATCH_BYTES_MAX, BATCH_OPERATIONS_MAX, KEY_BYTES_MAX, VALUE_BYTES_MAX } from './base/limits.js';
+export { type TableMeta, tableName } from './base/table-meta.js';
 export type {
   CompactTask,
   ExpiryHorizon,
@@ -24,7 +20,7 @@ export type {
   Task,
   TaskInput,
   TaskResult,
-} from './task.js';
+} from './base/task.js';
 export type {
   BatchOperation,
   Bytes,
@@ -53,6 +49,10 @@ export type {
   VerifyReport,
   WriteConditions,
   WriteOptions,
-} from './types.js';
+} from './base/types.js';
+export { KeyedStore } from './keyed-store.js';
+export { Keyspace } from './keyspace.js';
+export { Lsm } from './lsm.js';
+export { type InlineExecutorOptions, inlineExecutor } from './task/inline-executor.js';
 export { workerExecutor } from './worker-executor.js';
-export { WriteBatch } from './write-batch.js';
+export { WriteBatch } from './write/write-batch.js';

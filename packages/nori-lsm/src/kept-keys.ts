@@ -1,7 +1,7 @@
 // The keys of a call that goes on after its caller has the thread again, who may then change them or transfer their memory.
-import { copyBytes } from './bytes.js';
-import { checkedKey } from './gather.js';
-import type { Bytes } from './types.js';
+import { copyBytes } from './base/bytes.js';
+import type { Bytes } from './base/types.js';
+import { checkedKey } from './write/operations.js';
 
 /** Keys as they were given. Copies lie in one piece of memory, so that many thousands are made in a moment. */
 export class KeptKeys {

@@ -1,15 +1,9 @@
 // Reads and writes of one keyspace: what a database and its keyspaces have in common.
 import { isTaken } from 'nori-io';
-import type { RangeCursor } from './cursor.js';
-import { rangeOf, withOwnBounds } from './cursor-bounds.js';
-import type { Database } from './database.js';
-import { assertObject, invalid } from './errors.js';
-import { checkedKey, checkedValue, NO_VALUE } from './gather.js';
-import { KeptKeys } from './kept-keys.js';
-import type { Scope } from './keyspace-list.js';
-import { KIND_PUT, KIND_TOMBSTONE } from './limits.js';
-import { scanEntries, scanEntriesSync } from './scan.js';
-import { Slice } from './slice.js';
+import { assertObject, invalid } from './base/errors.js';
+import { rangeOf, withOwnBounds } from './base/key-range.js';
+import { KIND_PUT, KIND_TOMBSTONE } from './base/limits.js';
+import { Slice } from './base/time-slice.js';
 import type {
   BatchOperation,
   Bytes,
@@ -26,7 +20,13 @@ import type {
   ScanOptions,
   Snapshot,
   WriteOptions,
-} from './types.js';
+} from './base/types.js';
+import type { Database } from './db/database.js';
+import { KeptKeys } from './kept-keys.js';
+import type { Scope } from './manifest/keyspace-registry.js';
+import type { RangeCursor } from './read/db-cursor.js';
+import { scanEntries, scanEntriesSync } from './read/scan.js';
+import { checkedKey, checkedValue, NO_VALUE } from './write/operations.js';
 
 /** A sorted set of keys and their values. All methods may be called at any time and concurrently. */
 export abstract class KeyedStore {

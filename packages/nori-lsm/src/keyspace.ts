@@ -1,8 +1,9 @@
 // A named keyspace of a database: keys of its own, settings of its own, and one log, one order of writes, one snapshot with all others.
-import type { Database } from './database.js';
+
+import type { KeyspaceSettings } from './base/types.js';
+import type { Database } from './db/database.js';
 import { KeyedStore } from './keyed-store.js';
-import { type Scope, scopes } from './keyspace-list.js';
-import type { KeyspaceSettings } from './types.js';
+import { type Scope, scopes } from './manifest/keyspace-registry.js';
 
 /** Made by `Lsm.openKeyspace` and `Lsm.keyspace`. After it was dropped its methods fail with `LSM_UNKNOWN_KEYSPACE`. */
 export class Keyspace extends KeyedStore {

@@ -2,10 +2,10 @@
 // those of other databases go on.
 import { parentPort } from 'node:worker_threads';
 import { nodeFileSystem, systemClock } from 'nori-io';
-import { codeOf, toLsmError } from './errors.js';
-import { runTask } from './run-task.js';
+import { codeOf, toLsmError } from './base/errors.js';
+import { runTask } from './task/run-task.js';
+import { timerPacer } from './task/throttle.js';
 import { lowerThreadPriority } from './thread-priority.js';
-import { timerPacer } from './throttle.js';
 import type { TaskReply, TaskRequest } from './worker-executor.js';
 
 /** Enough for the event loop to come first; a thread alone on a core is not slower for it. */

@@ -1,16 +1,16 @@
 // The database: its public surface, with its own log or without. Reads and writes: keyed-store.ts; beneath it: database.ts.
-import { copyOf } from './bytes.js';
-import type { Database } from './database.js';
-import { LsmError } from './errors.js';
-import { sampleExpiries } from './expiry-sampler.js';
-import { storedBatch } from './gather.js';
+import { copyOf } from './base/bytes.js';
+import { LsmError } from './base/errors.js';
+import type { ExpiringTable, KeyspaceOptions, LsmOptions, LsmStats, VerifyReport } from './base/types.js';
+import { sampleExpiries } from './compaction/expiry-sampler.js';
+import type { Database } from './db/database.js';
 import { KeyedStore } from './keyed-store.js';
 import { Keyspace } from './keyspace.js';
-import type { Scope } from './keyspace-list.js';
-import { checkKeyspaceName, checkKeyspaceSettings, nextKeyspaceId } from './keyspaces.js';
-import { openDatabase } from './open.js';
-import type { ExpiringTable, KeyspaceOptions, LsmOptions, LsmStats, VerifyReport } from './types.js';
-import type { WriteBatch } from './write-batch.js';
+import { checkKeyspaceName, checkKeyspaceSettings, nextKeyspaceId } from './manifest/keyspace-meta.js';
+import type { Scope } from './manifest/keyspace-registry.js';
+import { openDatabase } from './recovery/open.js';
+import { storedBatch } from './write/operations.js';
+import type { WriteBatch } from './write/write-batch.js';
 
 /** An open database. All methods may be called at any time and concurrently; after `close` they fail with `LSM_CLOSED`. */
 export class Lsm extends KeyedStore {

@@ -5,19 +5,19 @@
 // Nothing is deleted: see repair/lost-folder.ts. A crash in the middle leaves a directory that can be repaired again.
 import { resolve } from 'node:path';
 import { type FileSystem, nodeFileSystem } from 'nori-io';
-import { refuseOtherStore } from './directory.js';
-import { takeLock } from './directory-open.js';
-import { LsmError, toLsmError } from './errors.js';
-import type { KeyspaceMeta } from './keyspaces.js';
+import { LsmError, toLsmError } from './base/errors.js';
+import { refuseOtherStore } from './manifest/directory.js';
+import type { KeyspaceMeta } from './manifest/keyspace-meta.js';
+import { takeLock } from './recovery/open-directory.js';
+import { reportOf } from './repair/build-report.js';
 import { type Examination, examine } from './repair/examine.js';
 import { LostFolder } from './repair/lost-folder.js';
-import { mendLog } from './repair/mend-log.js';
-import { mendTables } from './repair/mend-tables.js';
 import { rebuild } from './repair/rebuild.js';
+import { mendLog } from './repair/repair-log.js';
+import { mendTables } from './repair/repair-tables.js';
 import type { RepairProgress, RepairReport } from './repair/report.js';
-import { reportOf } from './repair/report-of.js';
 
-export { LsmError, type LsmErrorCode, type LsmErrorDetails } from './errors.js';
+export { LsmError, type LsmErrorCode, type LsmErrorDetails } from './base/errors.js';
 export type {
   LostRange,
   RecoveredKeyspace,

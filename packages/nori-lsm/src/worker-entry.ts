@@ -1,7 +1,7 @@
 // Where the file lies that worker threads run: beside the module that starts them, built or bundled; from the sources, in the build's
 // folder. An application that bundles nori-lsm has to bundle `nori-lsm/lsm-worker` too: see "Bundling" in the README.
 import { fileURLToPath } from 'node:url';
-import { LsmError } from './errors.js';
+import { LsmError } from './base/errors.js';
 
 const PLACES = ['./lsm-worker.js', './lsm-worker.cjs', './lsm-worker.mjs', '../dist/lsm-worker.js'] as const;
 /** What an Electron application keeps out of `app.asar` lies in `app.asar.unpacked`. */

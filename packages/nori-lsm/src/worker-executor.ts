@@ -3,9 +3,9 @@
 // keep the process alive while idle, and end when the last database is closed, or when one of them gives memory back.
 import { existsSync } from 'node:fs';
 import { Worker } from 'node:worker_threads';
-import { LsmError, type LsmErrorCode } from './errors.js';
-import type { TaskExecutor } from './executor.js';
-import type { Task, TaskResult } from './task.js';
+import { LsmError, type LsmErrorCode } from './base/errors.js';
+import type { TaskExecutor } from './base/executor.js';
+import type { Task, TaskResult } from './base/task.js';
 import { workerEntry } from './worker-entry.js';
 
 /** What goes to the thread and what comes back. */

@@ -1,8 +1,8 @@
 // Tools to hurt a database with: bytes of its files, and syncs of directories that do nothing.
 import type { FileSystem } from 'nori-io';
 import type { MemoryFileSystem } from 'nori-io/memory';
-import { readWhole } from '../src/directory.js';
 import { Lsm, type LsmOptions } from '../src/index.js';
+import { readWhole } from '../src/manifest/directory.js';
 import { text } from './support.js';
 
 export const DIR = '/data/db';

@@ -3,7 +3,7 @@ import { MemoryFileSystem } from 'nori-io/memory';
 import { SSTableReader, SSTableWriter } from 'nori-sstable';
 import { expect, test } from 'vitest';
 import { type KeyedStore, Lsm, type LsmError, type LsmOptions, WriteBatch } from '../src/index.js';
-import { Manifest } from '../src/manifest.js';
+import { Manifest } from '../src/manifest/manifest.js';
 import { hex, TestClock, text, utf8 } from './support.js';
 
 const DIR = '/data/db';

@@ -4,8 +4,8 @@ import { MemoryFileSystem } from 'nori-io/memory';
 import { RecordingMeter } from 'nori-observe';
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
+import type { Task } from '../src/base/task.js';
 import { type Cursor, inlineExecutor, Lsm, type LsmOptions, WriteBatch } from '../src/index.js';
-import type { Task } from '../src/task.js';
 import { listCursor, TestClock, text, utf8 } from './support.js';
 
 const open = (options: Partial<LsmOptions> = {}): Promise<Lsm> =>

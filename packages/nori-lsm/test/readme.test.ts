@@ -29,6 +29,6 @@ test('the examples do what they say', async () => {
 
 test('the README lists every error code', async () => {
   const readme = await read('../README.md');
-  const codes = (await read('../src/errors.ts')).match(/'LSM_[A-Z_]+'/g)!;
+  const codes = (await read('../src/base/errors.ts')).match(/'LSM_[A-Z_]+'/g)!;
   for (const code of new Set(codes)) expect(readme).toContain(`\`${code.slice(1, -1)}\``);
 });

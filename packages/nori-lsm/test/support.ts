@@ -1,7 +1,7 @@
 // What the tests share: a clock whose wall time is set by hand, random options, a model of the database.
 import { systemClock, type TimerHandle } from 'nori-io';
 import type { Rng } from 'nori-testkit';
-import { compareKeys } from '../src/bytes.js';
+import { compareKeys } from '../src/base/bytes.js';
 import type { Cursor, LsmOptions } from '../src/index.js';
 
 /** Real timers and turns, wall time by hand. */

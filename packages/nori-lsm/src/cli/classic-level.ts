@@ -2,7 +2,7 @@
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { LsmError } from '../errors.js';
+import { LsmError } from '../base/errors.js';
 
 /** An iterator over a source. */
 export interface SourceIterator {

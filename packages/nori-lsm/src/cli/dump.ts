@@ -1,6 +1,7 @@
 // nori-lsm dump: all entries of a range, one a line.
+
+import type { Cursor, CursorOptions } from '../base/types.js';
 import type { KeyedStore } from '../keyed-store.js';
-import type { Cursor, CursorOptions } from '../types.js';
 import type { Arguments, Command } from './command.js';
 import { encodingOf, read, show, type TextEncoding } from './encoding.js';
 import { EXIT, usageFailure } from './failure.js';

@@ -1,5 +1,5 @@
 // How a command ends: exit codes, and the line on stderr that says why.
-import { LsmError, toLsmError } from '../errors.js';
+import { LsmError, toLsmError } from '../base/errors.js';
 
 /** Exit codes. */
 export const EXIT = { done: 0, failed: 1, usage: 2 } as const;

@@ -1,10 +1,10 @@
 // nori-lsm import: copies a database of classic-level.
 import { nodeFileSystem } from 'nori-io';
-import { compareKeys } from '../bytes.js';
-import { LsmError } from '../errors.js';
+import { compareKeys } from '../base/bytes.js';
+import { LsmError } from '../base/errors.js';
+import type { BatchOperation } from '../base/types.js';
+import { isHarmless } from '../fs/foreign-files.js';
 import { Lsm } from '../lsm.js';
-import { isHarmless } from '../other-files.js';
-import type { BatchOperation } from '../types.js';
 import { openSource, type Source } from './classic-level.js';
 import type { Command } from './command.js';
 import { EXIT, usageFailure } from './failure.js';

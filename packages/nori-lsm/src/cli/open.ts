@@ -1,13 +1,13 @@
 // How commands open a database.
 import { nodeFileSystem } from 'nori-io';
 import { SSTableReader } from 'nori-sstable';
-import { compareKeys } from '../bytes.js';
+import { compareKeys } from '../base/bytes.js';
+import { tableName } from '../base/table-meta.js';
+import type { ExpirySource, LsmOptions } from '../base/types.js';
 import { Lsm } from '../lsm.js';
-import type { ManifestState } from '../manifest-edit.js';
+import type { ManifestState } from '../manifest/version-edit.js';
 import { findManifest } from '../repair/find-manifest.js';
 import { writerSettings } from '../repair/rewrite-table.js';
-import { tableName } from '../table-meta.js';
-import type { ExpirySource, LsmOptions } from '../types.js';
 
 /** By whose time a program without own log judges expiry is not known here: nothing is dropped. */
 const KEEP_EXPIRED: ExpirySource = { readNowMs: () => 0, durableNowMs: () => 0 };

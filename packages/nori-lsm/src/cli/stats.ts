@@ -1,8 +1,8 @@
 // nori-lsm stats: levels, sizes, sequence number, keyspaces, deletes of ranges, marks.
 import { nodeFileSystem } from 'nori-io';
-import { toBytes } from '../bytes.js';
-import { LOG_DIR } from '../directory.js';
-import type { KeyspaceSettings, LsmStats } from '../types.js';
+import { toBytes } from '../base/bytes.js';
+import type { KeyspaceSettings, LsmStats } from '../base/types.js';
+import { LOG_DIR } from '../manifest/directory.js';
 import type { Command } from './command.js';
 import { show } from './encoding.js';
 import { EXIT } from './failure.js';

@@ -1,6 +1,6 @@
 // nori-lsm verify: reads and checks everything, without opening the database or changing it, so that it does not end at the first damage.
 import { nodeFileSystem } from 'nori-io';
-import { toLsmError } from '../errors.js';
+import { toLsmError } from '../base/errors.js';
 import { type Examination, examine } from '../repair/examine.js';
 import { whileLocked } from '../repair.js';
 import type { Command } from './command.js';

@@ -1,11 +1,11 @@
 // Checks the own log: all of it, and whether it goes on where the tables end. Changes nothing.
 import type { FileSystem } from 'nori-io';
 import { readLog, salvageLog, type WalRecord } from 'nori-wal';
-import { LOG_DIR } from '../directory.js';
-import { codeOf, LsmError, toLsmError } from '../errors.js';
-import { LOG_RECORD_BYTES_MAX } from '../limits.js';
-import { gapBeforeLog } from '../replay.js';
-import { LogWalk } from './log-walk.js';
+import { codeOf, LsmError, toLsmError } from '../base/errors.js';
+import { LOG_RECORD_BYTES_MAX } from '../base/limits.js';
+import { LOG_DIR } from '../manifest/directory.js';
+import { gapBeforeLog } from '../recovery/replay.js';
+import { LogWalk } from './log-scan.js';
 
 /** The log, as it was found. */
 export interface LogFinding {

@@ -1,8 +1,8 @@
 // Checks table files: all of each, every block, and counts what can be read of those that are damaged. Changes nothing.
 import type { FileSystem } from 'nori-io';
 import { SSTableReader, salvageTable, type TableProperties } from 'nori-sstable';
-import { codeOf, LsmError, toLsmError } from '../errors.js';
-import { isDescribedBy, type TableMeta, tableName } from '../table-meta.js';
+import { codeOf, LsmError, toLsmError } from '../base/errors.js';
+import { isDescribedBy, type TableMeta, tableName } from '../base/table-meta.js';
 import type { LostRange } from './report.js';
 
 /** One table file, as it was found. */

@@ -4,15 +4,15 @@
 //   manifest ─ readable: the tables that it lists, then the log
 //            └ lost, or older than the rest: all tables that are there, then the log
 import type { FileSystem } from 'nori-io';
-import { compareKeys } from '../bytes.js';
-import { LOG_DIR, manifestNumber } from '../directory.js';
-import { LsmError } from '../errors.js';
-import type { ManifestState } from '../manifest-edit.js';
-import { type TableMeta, tableName, tableNumber } from '../table-meta.js';
+import { compareKeys } from '../base/bytes.js';
+import { LsmError } from '../base/errors.js';
+import { type TableMeta, tableName, tableNumber } from '../base/table-meta.js';
+import { LOG_DIR, manifestNumber } from '../manifest/directory.js';
+import type { ManifestState } from '../manifest/version-edit.js';
 import { examineLog, type LogFinding, NO_LOG } from './examine-log.js';
 import { examineTable, type TableFinding, type TableToExamine } from './examine-tables.js';
 import { findManifest, type ManifestFinding } from './find-manifest.js';
-import { areLeftovers } from './leftovers.js';
+import { areLeftovers } from './orphans.js';
 import type { RepairProgress } from './report.js';
 
 const OURS = ['NORILSMM', 'nori-lsm'];

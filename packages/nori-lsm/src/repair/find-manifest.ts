@@ -1,9 +1,9 @@
 // Finds the manifest that is in force, or the newest one if CURRENT cannot tell. Changes nothing.
 import type { FileSystem } from 'nori-io';
-import { inspectDirectory, LOST_DIR, manifestName, manifestNumber } from '../directory.js';
-import { codeOf, LsmError, toLsmError } from '../errors.js';
-import { Manifest } from '../manifest.js';
-import type { ManifestState } from '../manifest-edit.js';
+import { codeOf, LsmError, toLsmError } from '../base/errors.js';
+import { inspectDirectory, LOST_DIR, manifestName, manifestNumber } from '../manifest/directory.js';
+import { Manifest } from '../manifest/manifest.js';
+import type { ManifestState } from '../manifest/version-edit.js';
 
 const CURRENT = 'CURRENT';
 

@@ -1,15 +1,15 @@
 // Writes what is to be kept of an own log as tables, and gathers the range tombstones in it, through memtables as they are. The log stays.
 import type { FileSystem } from 'nori-io';
 import { salvageLog } from 'nori-wal';
-import { ArenaPool } from '../arena-pool.js';
-import { LOG_DIR } from '../directory.js';
-import { LOG_RECORD_BYTES_MAX } from '../limits.js';
-import { applyLogRecord, rangesOf } from '../log-record.js';
-import { Memtable } from '../memtable.js';
-import type { RangeTombstone } from '../range-tombstones.js';
-import { runTask } from '../run-task.js';
-import { type TableMeta, tableName } from '../table-meta.js';
-import { LogWalk } from './log-walk.js';
+import { LOG_RECORD_BYTES_MAX } from '../base/limits.js';
+import type { RangeTombstone } from '../base/range-tombstones.js';
+import { type TableMeta, tableName } from '../base/table-meta.js';
+import { LOG_DIR } from '../manifest/directory.js';
+import { ArenaPool } from '../memtable/arena-pool.js';
+import { Memtable } from '../memtable/memtable.js';
+import { runTask } from '../task/run-task.js';
+import { applyLogRecord, rangesOf } from '../write/log-record.js';
+import { LogWalk } from './log-scan.js';
 import type { LostFolder } from './lost-folder.js';
 import type { RepairProgress } from './report.js';
 import { writerSettings } from './rewrite-table.js';

@@ -6,8 +6,8 @@
 // A file that is to be replaced gets its second name, here, before that; it loses the first one only when what replaces
 // it is in force. A file that is in nobody's way is renamed.
 import type { FileSystem } from 'nori-io';
-import { copyFile, linkOrCopy } from '../checkpoint.js';
-import { LOG_DIR, LOST_DIR } from '../directory.js';
+import { copyFile, linkOrCopy } from '../db/checkpoint.js';
+import { LOG_DIR, LOST_DIR } from '../manifest/directory.js';
 
 const UNFINISHED = 'unfinished';
 

@@ -8,19 +8,19 @@
 // Until CURRENT is switched a crash leaves all that was there, and perhaps tables that repeat it; the next repair merges those too. After
 // that it leaves a log of which nothing is taken any more.
 import type { FileSystem } from 'nori-io';
-import { manifestNumber } from '../directory.js';
-import { type KeyspaceMeta, keyspaceTables } from '../keyspaces.js';
-import { LEVELS } from '../limits.js';
-import { Manifest } from '../manifest.js';
-import { runTask } from '../run-task.js';
-import { type TableMeta, tableName } from '../table-meta.js';
-import type { TaskInput } from '../task.js';
+import { LEVELS } from '../base/limits.js';
+import { type TableMeta, tableName } from '../base/table-meta.js';
+import type { TaskInput } from '../base/task.js';
+import { manifestNumber } from '../manifest/directory.js';
+import { type KeyspaceMeta, keyspaceTables } from '../manifest/keyspace-meta.js';
+import { Manifest } from '../manifest/manifest.js';
+import { runTask } from '../task/run-task.js';
+import { lookAtKeys } from './detect-keyspaces.js';
 import type { Examination } from './examine.js';
 import { type LogTables, writeLogTables } from './log-tables.js';
-import { lookAtKeys } from './look-at-keys.js';
 import type { LostFolder } from './lost-folder.js';
-import { nextTableNumber } from './mend-tables.js';
 import { recoveredState } from './recovered-state.js';
+import { nextTableNumber } from './repair-tables.js';
 import type { RepairProgress } from './report.js';
 import { rewriteTable, writerSettings } from './rewrite-table.js';
 import { taskSettings } from './task-settings.js';

@@ -6,12 +6,12 @@
 // - Range tombstones: those of the older manifest, and those in the log.
 // - Keyspaces: those of the older manifest. A number that it does not know of and that is larger than all it has known, or any if there is
 //   none, becomes a keyspace named `recovered-N`.
-import { LOG_DIR } from '../directory.js';
-import type { KeyspaceMeta } from '../keyspaces.js';
-import type { ManifestEdit, ManifestState } from '../manifest-edit.js';
+import { LOG_DIR } from '../manifest/directory.js';
+import type { KeyspaceMeta } from '../manifest/keyspace-meta.js';
+import type { ManifestEdit, ManifestState } from '../manifest/version-edit.js';
+import type { KeyFinding } from './detect-keyspaces.js';
 import type { Examination } from './examine.js';
 import type { LogTables } from './log-tables.js';
-import type { KeyFinding } from './look-at-keys.js';
 
 /** What was found on the way. */
 export interface Recovered {

@@ -1,5 +1,5 @@
 // What a repair found and did, for programs and for the command line.
-import type { LsmError } from '../errors.js';
+import type { LsmError } from '../base/errors.js';
 
 /** A range of keys whose entries are lost, both ends included; undefined: it is not known how far it goes. */
 export interface LostRange {

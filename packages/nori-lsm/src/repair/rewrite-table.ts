@@ -1,8 +1,8 @@
 // Writes what can be read of a damaged table as a new one.
 import type { FileSystem } from 'nori-io';
 import { SSTableWriter, salvageTable, type TableProperties } from 'nori-sstable';
-import { type TableMeta, tableName } from '../table-meta.js';
-import { metaOf } from '../table-output.js';
+import { type TableMeta, tableName } from '../base/table-meta.js';
+import { metaOf } from '../table/output-writer.js';
 import type { TableFinding } from './examine-tables.js';
 import type { LostFolder } from './lost-folder.js';
 

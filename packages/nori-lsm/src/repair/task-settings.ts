@@ -1,5 +1,5 @@
 // What the tasks of a repair have in common: nothing that can be read is left out, whatever hides it or has expired.
-import type { TableSettings, TaskSettings } from '../task.js';
+import type { TableSettings, TaskSettings } from '../base/task.js';
 
 export const taskSettings = (dir: string, tables: TableSettings): TaskSettings => ({
   dir,

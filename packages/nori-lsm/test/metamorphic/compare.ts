@@ -1,5 +1,5 @@
 // Comparing a database with its model. All of these throw an error that tells the difference.
-import { compareKeys } from '../../src/bytes.js';
+import { compareKeys } from '../../src/base/bytes.js';
 import type { Cursor, KeyedStore, Lsm } from '../../src/index.js';
 import { hex, text } from '../support.js';
 import type { HistoryView, KeyModel } from './model.js';

@@ -1,7 +1,7 @@
 // What a database should hold, over a fixed set of keys: one slot for each, in key order, so that copies, ranges and
 // comparisons cost next to nothing. And the history of all writes, which a crash cuts back.
 
-import { compareKeys } from '../../src/bytes.js';
+import { compareKeys } from '../../src/base/bytes.js';
 import type { RangeOptions } from '../../src/index.js';
 
 /** A key's value, and when it expires (0: never). */

@@ -5,7 +5,7 @@
 import { MemoryFileSystem, type MemoryOperation } from 'nori-io/memory';
 import { SSTableWriter } from 'nori-sstable';
 import { Rng } from 'nori-testkit';
-import { compareKeys } from '../../src/bytes.js';
+import { compareKeys } from '../../src/base/bytes.js';
 import type {
   BatchOperation,
   Cursor,

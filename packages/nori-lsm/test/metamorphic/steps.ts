@@ -1,8 +1,8 @@
 // What a run may do. A step draws everything from its own source of randomness, so that a step can be left out of a
 // failing run without changing the others.
 import type { Rng } from 'nori-testkit';
-import { compareKeys } from '../../src/bytes.js';
-import { rangeOf } from '../../src/cursor-bounds.js';
+import { compareKeys } from '../../src/base/bytes.js';
+import { rangeOf } from '../../src/base/key-range.js';
 import type { BatchOperation, Durability, RangeOptions } from '../../src/index.js';
 import { hex } from '../support.js';
 import { compareEntry, compareList, compareValue } from './compare.js';

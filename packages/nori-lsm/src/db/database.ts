@@ -1,0 +1,468 @@
+// An open database, beneath its public surface: writes on their way through the log or straight into the memtable, the work that callers
+// ask for, and closing. Keys are as they are stored (key-map.ts).
+import type { Clock, DirectoryLock, IoError } from 'nori-io';
+import type { Wal } from 'nori-wal';
+import { copyOf } from '../base/bytes.js';
+import { invalid, LsmError, toLsmError } from '../base/errors.js';
+import { DEFAULT_KEYS, type KeyMap, PLAIN_KEYS } from '../base/key-codec.js';
+import type { KeyRange } from '../base/key-range.js';
+import { checkEntrySize, KIND_PUT, LEVELS } from '../base/limits.js';
+import type {
+  BatchOperation,
+  ConditionalWriteOptions,
+  Durability,
+  ExportOptions,
+  ExportReport,
+  IngestOptions,
+  IngestReport,
+  KeyspaceSettings,
+  Snapshot,
+  VerifyReport,
+  WriteOptions,
+} from '../base/types.js';
+import { checkDurability, fixedPath, type ResolvedOptions } from '../context/options.js';
+import { KeyspaceList, type Scope } from '../manifest/keyspace-registry.js';
+import type { ManifestEdit } from '../manifest/version-edit.js';
+import type { Tree } from '../manifest/version-set.js';
+import { type Condition, conditionOf, Judge } from '../write/conditions.js';
+import { readLogHeader } from '../write/log-record.js';
+import { gathererOf, gatherOperations, refuseConditions } from '../write/operations.js';
+import { WriteBatch } from '../write/write-batch.js';
+import { closedError, WriteQueue, type WriteTarget } from '../write/write-pipeline.js';
+import { writeCheckpoint } from './checkpoint.js';
+import type { Engine } from './engine.js';
+import { exportTables } from './export.js';
+import { type IngestTarget, ingest } from './ingest.js';
+import { verifyTree } from './verify.js';
+import { LogUpkeep } from './wal-trimmer.js';
+
+/** Calls of one turn go to the log together, up to so many bytes. */
+const GROUP_BYTES_MAX = 1024 * 1024;
+
+/** What a database is made of. */
+export interface DatabaseParts {
+  readonly options: ResolvedOptions;
+  readonly engine: Engine;
+  readonly tree: Tree;
+  /** The own log, if there is one and it may be written. */
+  readonly wal: Wal | undefined;
+  readonly lock: DirectoryLock;
+}
+
+/** See the top of the file. */
+export class Database {
+  readonly options: ResolvedOptions;
+  readonly engine: Engine;
+  readonly tree: Tree;
+  /** The keyspaces, and the default one. */
+  readonly keyspaces: KeyspaceList;
+  readonly #wal: Wal | undefined;
+  readonly #queue: WriteQueue | undefined;
+  readonly #log: LogUpkeep | undefined;
+  readonly #lock: DirectoryLock;
+  /** Set once the directory is no longer in its place: files that are open take writes all the same, and nobody finds these again. */
+  #lost: IoError | undefined;
+  /** The next sequence number of a write that goes through the log. */
+  #nextSeq: number;
+  /** Writes without log that wait for room, in order. */
+  #waiting: Promise<void> = Promise.resolve();
+  #waitingCount = 0;
+  #closing: Promise<void> | undefined;
+  /** What is under way beside flushes and compactions: closing waits for it. */
+  readonly #works = new Set<Promise<unknown>>();
+  /** Aborted when the database closes. */
+  readonly #closer = new AbortController();
+
+  constructor({ options, engine, tree, wal, lock }: DatabaseParts) {
+    this.options = options;
+    this.engine = engine;
+    this.tree = tree;
+    this.#wal = wal;
+    this.#lock = lock;
+    void lock.watch?.lost.then((error) => (this.#lost = error));
+    this.#nextSeq = engine.lastSeq + 1;
+    this.#queue = wal && new WriteQueue(wal, this.#writeTarget(), Math.min(GROUP_BYTES_MAX, options.memtableBytes / 8));
+    this.#log = wal && new LogUpkeep(wal, this.#queue!, engine, options.memtableBytes);
+    const { mappedKeys, keyspaces } = tree.manifest.state;
+    this.keyspaces = new KeyspaceList(mappedKeys ? DEFAULT_KEYS : PLAIN_KEYS, keyspaces.values());
+  }
+
+  get clock(): Clock {
+    return this.options.clock;
+  }
+
+  /** @throws LsmError `LSM_CLOSED` */
+  assertOpen(): void {
+    if (this.#closing !== undefined) throw closedError();
+  }
+
+  /** @throws LsmError `LSM_CLOSED`, `LSM_READ_ONLY`, `LSM_DIRECTORY_LOST` */
+  assertWritable(): void {
+    if (this.#closing !== undefined) throw closedError();
+    if (this.#lost !== undefined) throw lostError(this.options.dir, this.#lost);
+    if (!this.options.readOnly) return;
+    const { dir } = this.options;
+    throw new LsmError('LSM_READ_ONLY', `${dir} is open with readOnly: open it without that to write to it.`);
+  }
+
+  snapshot(): Snapshot {
+    this.assertOpen();
+    return this.engine.snapshot();
+  }
+
+  /** Resolves as soon as writers need not wait. */
+  whenWritable(): Promise<void> {
+    try {
+      this.assertWritable();
+      return this.engine.stall.wait();
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  }
+
+  /** Writes one entry or tombstone of a keyspace, under its stored key. */
+  write(
+    kind: number,
+    key: Uint8Array,
+    value: Uint8Array,
+    options: ConditionalWriteOptions | undefined,
+    { keys, settings }: Scope,
+  ): Promise<void> {
+    this.assertWritable();
+    checkEntrySize(key.length, value.length);
+    const durability = this.#durability(options);
+    const expiresAtMs = kind === KIND_PUT ? this.#expiryOf(options?.ttlMs ?? settings.ttlMs) : 0;
+    const condition = options === undefined ? undefined : conditionOf(key, options, keys);
+    const queue = this.#queue;
+    if (queue === undefined) {
+      const batch = new WriteBatch();
+      gathererOf(batch).add(kind, key, value, expiresAtMs);
+      return this.#applyWhenWritable(batch, condition && [condition]);
+    }
+    if (condition === undefined) return queue.add(durability, kind, key, value, expiresAtMs);
+    const record = queue.takeRecord();
+    record.add(kind, key, value, expiresAtMs);
+    return queue.addConditional(durability, record, [condition]);
+  }
+
+  /** Writes operations that happen together or not at all. @param scope of those that name no keyspace */
+  writeBatch(operations: readonly BatchOperation[], options: WriteOptions | undefined, scope: Scope): Promise<void> {
+    this.assertWritable();
+    if (!Array.isArray(operations)) throw invalid('operations must be an array');
+    if (options !== undefined) refuseConditions(options, 'A batch');
+    const durability = this.#durability(options);
+    const queue = this.#queue;
+    const context = {
+      expiryOf: (ttlMs: number | undefined, settings: KeyspaceSettings) =>
+        this.#expiryOf(ttlMs ?? options?.ttlMs ?? settings.ttlMs),
+      scopeOf: (keyspace: BatchOperation['keyspace']) =>
+        keyspace === undefined ? scope : this.keyspaces.find(keyspace),
+    };
+    if (queue === undefined) {
+      const batch = new WriteBatch();
+      const conditions = gatherOperations(operations, gathererOf(batch), context);
+      const isEmpty = batch.count === 0 && conditions === undefined;
+      return isEmpty ? Promise.resolve() : this.#applyWhenWritable(batch, conditions);
+    }
+    // Into a record of its own, that becomes the group's if no group is open: an operation that is refused leaves nothing.
+    const record = queue.takeRecord();
+    try {
+      const conditions = gatherOperations(operations, record, context);
+      if (conditions !== undefined) return queue.addConditional(durability, record, conditions);
+      if (record.count > 0) return queue.addRecord(durability, record);
+    } catch (error) {
+      queue.dropRecord(record);
+      throw error;
+    }
+    queue.dropRecord(record);
+    return Promise.resolve();
+  }
+
+  /** Applies a batch of stored keys at once. @throws LsmError `LSM_BUSY`, `LSM_INVALID_ARGUMENT` if the database has its own log */
+  apply(batch: WriteBatch): void {
+    this.assertWritable();
+    if (this.#queue !== undefined) {
+      throw new LsmError('LSM_INVALID_ARGUMENT', 'apply is for databases opened with wal: false. Use batch.');
+    }
+    if (this.engine.stall.isHeld) {
+      throw new LsmError('LSM_BUSY', 'Tables are being taken in at this moment. Await whenWritable, then apply again.');
+    }
+    this.engine.apply(batch);
+  }
+
+  async flush(): Promise<void> {
+    this.assertWritable();
+    await this.settled();
+    await this.#flush();
+  }
+
+  async compact(): Promise<void> {
+    this.assertWritable();
+    await this.settled();
+    await this.#flush(true);
+    await this.engine.compactor.compactAll();
+  }
+
+  async releaseMemory(): Promise<void> {
+    this.assertWritable();
+    await this.settled();
+    await this.engine.releaseMemory(() => this.#flush());
+  }
+
+  /** Begins to give back space that is not needed, while others go on. To be called once, after the database was opened. */
+  beginUpkeep(): void {
+    // What keeps a flush from getting on is reported by the flusher, which goes on trying.
+    const flush = (): void => {
+      if (this.#lost === undefined) this.#atWork(this.#flush()).catch(() => {});
+    };
+    if (this.#log?.isDue) flush();
+    this.engine.deletions.begin(flush);
+  }
+
+  async checkpoint(path: string): Promise<void> {
+    const dir = fixedPath(this.options.fs, path);
+    await this.flush();
+    this.assertOpen();
+    const { current } = this.tree;
+    const { logPosition: _, ...edit } = this.tree.manifestEdit();
+    current.retain();
+    try {
+      await this.#atWork(writeCheckpoint(this.options.fs, { dir: this.options.dir, edit }, dir));
+    } catch (error) {
+      throw toLsmError(error, `Cannot make a checkpoint in ${dir}`);
+    } finally {
+      current.release();
+    }
+  }
+
+  /** Takes tables in. @param also what else changes in the manifest in the same moment */
+  async ingest(
+    paths: readonly string[],
+    options: IngestOptions,
+    scope: Scope,
+    also?: ManifestEdit,
+  ): Promise<IngestReport> {
+    this.assertWritable();
+    const { tree, engine } = this;
+    const takeSequence = (count: number): number => this.#takeSequence(count);
+    const wal = this.#wal;
+    const parts = { options: this.options, tree, engine, wal, queue: this.#queue, takeSequence };
+    const assertWanted = (): void => this.keyspaces.assertKnown(scope);
+    const target: IngestTarget = { ...parts, keys: scope.keys, ...(also ? { also } : { assertWanted }) };
+    try {
+      return await this.#atWork(ingest(target, paths, options));
+    } catch (error) {
+      throw toLsmError(error, 'Cannot take tables');
+    }
+  }
+
+  /** Writes a range of stored keys as tables with the keys that callers have. */
+  async exportTables(
+    path: string,
+    range: KeyRange,
+    keys: KeyMap,
+    { snapshot: given, tableBytes = this.options.tableBytes, bytesMax = Number.POSITIVE_INFINITY }: ExportOptions,
+  ): Promise<ExportReport> {
+    this.assertWritable();
+    for (const [name, value] of Object.entries({ tableBytes, bytesMax })) {
+      if (typeof value === 'number' && value > 0) continue;
+      throw invalid(`${name} must be a number above 0, not ${JSON.stringify(value)}`);
+    }
+    const dir = fixedPath(this.options.fs, path);
+    // One of its own: the owner of the given one may close it as soon as this has returned.
+    const snapshot = this.engine.snapshot(this.engine.seqOf(given));
+    try {
+      // Not for each part of a long range: what a snapshot holds is in tables from the first one on.
+      if (snapshot.seq > this.tree.flushedSeq) await this.flush();
+      this.assertOpen();
+      const version = this.tree.current;
+      version.retain();
+      try {
+        const { background } = this.engine;
+        const ranges = [...this.tree.ranges.values()];
+        const source = { background, version, ranges, keys, seq: snapshot.seq, tableBytes, bytesMax };
+        const end = version.endOfPart(range, 2 * bytesMax);
+        const part = end === undefined ? range : { ...range, upper: end };
+        const report = await this.#atWork(exportTables(this.options.fs, { ...source, range: part }, dir));
+        return end === undefined || report.next !== undefined
+          ? report
+          : { ...report, next: keys.toKey(end, end.length) };
+      } finally {
+        version.release();
+      }
+    } catch (error) {
+      throw toLsmError(error, `Cannot export to ${dir}`);
+    } finally {
+      snapshot.close();
+    }
+  }
+
+  /** About how many bytes the tables have of a range of stored keys. */
+  approximateSize({ lower, upper }: KeyRange): number {
+    this.assertOpen();
+    const end = upper ?? new Uint8Array(0);
+    let bytes = 0;
+    for (let level = 0; level < LEVELS; level++) {
+      for (const table of this.tree.current.overlappingRange(level, lower, end)) {
+        bytes +=
+          (upper === undefined ? table.dataBytes : table.approximateOffset(upper)) - table.approximateOffset(lower);
+      }
+    }
+    return bytes;
+  }
+
+  /** Reads and checks every table. @throws LsmError `LSM_CLOSED`, also if the database closes meanwhile */
+  verify(): Promise<VerifyReport> {
+    this.assertOpen();
+    return this.#atWork(verifyTree(this.tree.current, this.#closer.signal));
+  }
+
+  /** Makes a change of the manifest durable. If it fails, a crash before the next change may yet bring it about. */
+  async changeManifest(edit: ManifestEdit): Promise<void> {
+    this.assertWritable();
+    try {
+      await this.#atWork(this.tree.install(edit));
+    } catch (error) {
+      throw toLsmError(error, 'Cannot write the manifest');
+    }
+  }
+
+  /** Resolves once everything written so far is settled, whether it succeeded or not. */
+  async settled(): Promise<void> {
+    await this.#queue?.settled();
+    await this.#waiting;
+  }
+
+  /**
+   * Closes the database; again gives the same promise. In order: new calls are refused, writes in flight are settled,
+   * what a large log holds is flushed, background work stops, the log is synced and closed, cursors and tables are closed, the lock is given up.
+   */
+  close(): Promise<void> {
+    this.#closing ??= this.#close();
+    return this.#closing;
+  }
+
+  async #close(): Promise<void> {
+    this.#closer.abort(closedError());
+    try {
+      await this.#log?.settled();
+      await this.#queue?.close();
+      await this.#leaveLittle();
+      await this.engine.stop();
+      await Promise.allSettled(this.#works);
+      await this.#wal?.close();
+    } catch (error) {
+      throw toLsmError(error, `Cannot close ${this.options.dir} in order`);
+    } finally {
+      await this.tree.close();
+      this.options.executor.release();
+      await this.#lock.release();
+    }
+  }
+
+  /** Before the database closes: gives back space that takes no long work. What fails leaves all as it is. */
+  async #leaveLittle(): Promise<void> {
+    const { background, deletions, compactor } = this.engine;
+    if (this.#log === undefined || this.#lost !== undefined || background.flushError !== undefined) return;
+    try {
+      if (this.#log.isDue || deletions.hideMuch()) await this.#log.flush();
+      await compactor.dropped();
+    } catch {
+      // The next opening finds the same to do.
+    }
+  }
+
+  #flush(isThorough?: boolean): Promise<void> {
+    return this.#log === undefined ? this.engine.flush() : this.#log.flush(isThorough);
+  }
+
+  async #atWork<T>(work: Promise<T>): Promise<T> {
+    this.#works.add(work);
+    try {
+      return await work;
+    } finally {
+      this.#works.delete(work);
+    }
+  }
+
+  #writeTarget(): WriteTarget {
+    const engine = this.engine;
+    const next = (): number => this.#nextSeq;
+    return {
+      get nextSequence() {
+        return next();
+      },
+      versionOf: (key) => engine.versionOf(key),
+      isExpired: (key, expiresAtMs) => engine.isExpired(key, expiresAtMs),
+      takeSequence: (count) => this.#takeSequence(count),
+      nextTurn: (callback) => void this.clock.nextTurn(callback),
+      insertAhead: (record) => engine.insertAhead(record),
+      takeBack: (record) => engine.takeBack(record),
+      applyRecord: (record, position) => engine.applyRecord(record, readLogHeader(record), position),
+      waitWritable: () => (engine.stall.isStalled ? engine.stall.wait() : undefined),
+      flushApplied: () => engine.flush(),
+    };
+  }
+
+  /** Takes the next sequence numbers and tells the first. */
+  #takeSequence(count: number): number {
+    if (this.#wal === undefined) return this.engine.lastSeq + 1;
+    const first = this.#nextSeq;
+    this.#nextSeq += count;
+    return first;
+  }
+
+  /** Applies at once if writes go on and nobody waits before, else in turn; in either case if the conditions hold then. */
+  #applyWhenWritable(batch: WriteBatch, conditions: readonly Condition[] | undefined): Promise<void> {
+    if (this.#waitingCount === 0 && !this.engine.stall.isStalled) {
+      this.#applyIf(batch, conditions);
+      return Promise.resolve();
+    }
+    // The bytes are the caller's, who may change them from now on.
+    for (let i = 0; i < batch.count; i++) {
+      batch.keys[i] = copyOf(batch.keys[i]!);
+      batch.values[i] = copyOf(batch.values[i]!);
+    }
+    const ownConditions = conditions?.map((condition) => ({ ...condition, key: copyOf(condition.key) }));
+    this.#waitingCount++;
+    const done = this.#waiting.then(async () => {
+      try {
+        do await this.whenWritable();
+        while (this.engine.stall.isHeld);
+        this.#applyIf(batch, ownConditions);
+      } finally {
+        this.#waitingCount--;
+      }
+    });
+    this.#waiting = done.catch(() => {});
+    return done;
+  }
+
+  #applyIf(batch: WriteBatch, conditions: readonly Condition[] | undefined): void {
+    if (conditions !== undefined) new Judge(this.engine).check(conditions);
+    this.apply(batch);
+  }
+
+  #durability(options: WriteOptions | undefined): Durability {
+    const durability = options?.durability;
+    return durability === undefined ? this.options.durability : checkDurability(durability, this.options.wal);
+  }
+
+  #expiryOf(ttlMs: number | undefined): number {
+    if (ttlMs === undefined) return 0;
+    if (!(typeof ttlMs === 'number' && ttlMs > 0 && ttlMs <= Number.MAX_SAFE_INTEGER)) {
+      throw invalid(`ttlMs must be a number above 0, not ${JSON.stringify(ttlMs)}`);
+    }
+    return Math.min(Math.ceil(this.clock.now() + ttlMs), Number.MAX_SAFE_INTEGER);
+  }
+}
+
+const lostError = (dir: string, cause: IoError): LsmError =>
+  new LsmError(
+    'LSM_DIRECTORY_LOST',
+    `${dir} is no longer written: ${cause.message}. Close it, and open what is there.`,
+    {
+      file: cause.path,
+      cause,
+    },
+  );

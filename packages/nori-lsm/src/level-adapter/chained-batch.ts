@@ -1,0 +1,39 @@
+// A chained batch of abstract-level that has the bytes of each call at once, as that of classic-level has: callers use one Buffer for many keys.
+import { AbstractChainedBatch } from 'abstract-level';
+import type { BatchOperation } from '../base/types.js';
+import { ownBytes, type Stored } from './encoding.js';
+import { deletionOf, putOf } from './plain-batch.js';
+
+/** Writes operations together. */
+type Write<Options> = (operations: readonly BatchOperation[], options: Options) => Promise<void>;
+
+/** See the top of the file. */
+export class LevelChainedBatch<TDatabase, K, V, Options> extends AbstractChainedBatch<TDatabase, K, V> {
+  readonly #writeAll: Write<Options>;
+  #operations: BatchOperation[] = [];
+
+  constructor(db: TDatabase, write: Write<Options>) {
+    super(db);
+    this.#writeAll = write;
+  }
+
+  /** @internal */
+  _put(key: Stored, value: Stored, { ttlMs }: { readonly ttlMs?: number }): void {
+    this.#operations.push(putOf(ownBytes(key), ownBytes(value), ttlMs));
+  }
+
+  /** @internal */
+  _del(key: Stored): void {
+    this.#operations.push(deletionOf(ownBytes(key)));
+  }
+
+  /** @internal */
+  _clear(): void {
+    this.#operations = [];
+  }
+
+  /** @internal */
+  _write(options: Options): Promise<void> {
+    return this.#writeAll(this.#operations, options);
+  }
+}

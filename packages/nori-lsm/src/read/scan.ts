@@ -1,0 +1,75 @@
+// Scans: cursors as iterators. The asynchronous one works in slices and gives up the thread between them.
+import type { Clock } from 'nori-io';
+import { assertObject, LsmError } from '../base/errors.js';
+import { Slice } from '../base/time-slice.js';
+import type { CursorOptions, ScanOptions } from '../base/types.js';
+import { closedError } from '../write/write-pipeline.js';
+import type { RangeCursor } from './db-cursor.js';
+
+/** Entries that a cursor looks at between two looks at the slice: all of them may be deleted. */
+export const STEPS_MAX = 64;
+
+type OpenCursor = (options: CursorOptions) => RangeCursor;
+
+type Entry = [key: Uint8Array, value: Uint8Array];
+
+/** See `Lsm.scanSync`. */
+export function* scanEntriesSync(open: OpenCursor, options: ScanOptions): Generator<Entry, void, undefined> {
+  let left = limitOf(options);
+  if (left === 0) return;
+  const cursor = open(options);
+  try {
+    while (cursor.valid) {
+      yield [cursor.key, cursor.value];
+      if (--left === 0) return;
+      assertOpen(cursor);
+      cursor.next();
+    }
+  } finally {
+    cursor.close();
+  }
+}
+
+/** See `Lsm.scan`. */
+export async function* scanEntries(
+  open: OpenCursor,
+  clock: Clock,
+  options: ScanOptions,
+): AsyncGenerator<Entry, void, undefined> {
+  let left = limitOf(options);
+  if (left === 0) return;
+  const cursor = open({ ...options, unpositioned: true, stepsMax: STEPS_MAX });
+  try {
+    const slice = new Slice(clock);
+    cursor.first();
+    for (;;) {
+      const isThere = cursor.valid;
+      if (isThere) {
+        yield [cursor.key, cursor.value];
+        if (--left === 0) return;
+      } else if (!cursor.isUnderWay) {
+        assertOpen(cursor);
+        return;
+      }
+      if (slice.isOver()) await slice.next();
+      if (isThere) cursor.next();
+      else cursor.resume();
+    }
+  } finally {
+    cursor.close();
+  }
+}
+
+/** A database that is closed closes its cursors: what is missing then must not look like the end. */
+const assertOpen = (cursor: RangeCursor): void => {
+  if (!cursor.isOpen) throw closedError();
+};
+
+const limitOf = (options: ScanOptions): number => {
+  assertObject(options, 'options');
+  const { limit } = options;
+  if (limit === undefined || limit === -1) return Infinity;
+  if (Number.isInteger(limit) && limit >= 0) return limit;
+  if (limit === Infinity) return limit;
+  throw new LsmError('LSM_INVALID_ARGUMENT', `limit must be a whole number, or -1 for no limit, not ${limit}.`);
+};

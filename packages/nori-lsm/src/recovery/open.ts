@@ -1,0 +1,105 @@
+// Opening a database: lock, manifest, tables, log; in this order, so that what is refused has changed nothing.
+import type { DirectoryLock } from 'nori-io';
+import { BlockCache } from 'nori-sstable';
+import { Wal } from 'nori-wal';
+import { codeOf, LsmError, tableGone, toLsmError } from '../base/errors.js';
+import { LOG_RECORD_BYTES_MAX } from '../base/limits.js';
+import type { LsmOptions } from '../base/types.js';
+import { LsmMetrics } from '../context/metrics.js';
+import { type ResolvedOptions, resolveOptions } from '../context/options.js';
+import { Database } from '../db/database.js';
+import { Engine } from '../db/engine.js';
+import { inspectDirectory, LOG_DIR, manifestName } from '../manifest/directory.js';
+import type { Manifest } from '../manifest/manifest.js';
+import { Tree } from '../manifest/version-set.js';
+import { NO_LOCK, openDirectory, removeOrphans } from './open-directory.js';
+import { openView } from './read-only.js';
+import { checkLogMeetsTables, checkManifestIsNewEnough, LogReplay } from './replay.js';
+
+/** See `Lsm.open`. */
+export const openDatabase = async (options: LsmOptions): Promise<Database> => {
+  const resolved = resolveOptions(options);
+  try {
+    if (resolved.readOnly) return await openReadOnly(resolved, options.wal);
+    const { manifest, lock } = await openDirectory(resolved);
+    resolved.executor.acquire();
+    try {
+      return await openParts(resolved, manifest, lock);
+    } catch (error) {
+      resolved.executor.release();
+      await manifest.close();
+      await lock.release();
+      throw error;
+    }
+  } catch (thrown) {
+    const error = toLsmError(thrown, `Cannot open ${resolved.dir}`);
+    throw (await isReadable(error, resolved)) ? withAdvice(error) : error;
+  }
+};
+
+/** Whether a database is there that could only not be written to: it is another user's, or on a file system mounted for reading. */
+const isReadable = async (error: LsmError, { fs, dir, readOnly }: ResolvedOptions): Promise<boolean> => {
+  if (readOnly || codeOf(error.cause) !== 'IO_PERMISSION') return false;
+  const seen = await inspectDirectory(fs, dir).catch(() => undefined);
+  return seen?.kind === 'database';
+};
+
+const withAdvice = ({ code, message, file, offset, cause }: LsmError): LsmError =>
+  new LsmError(code, `${message.replace(/\.$/, '')}. To read what is there, open it with readOnly: true.`, {
+    file,
+    offset,
+    cause,
+  });
+
+const openReadOnly = async (options: ResolvedOptions, wal: boolean | undefined): Promise<Database> => {
+  const { engine, tree } = await openView(options, wal);
+  options.executor.acquire();
+  return new Database({ options, engine, tree, wal: undefined, lock: NO_LOCK });
+};
+
+const openParts = async (options: ResolvedOptions, manifest: Manifest, lock: DirectoryLock): Promise<Database> => {
+  const { fs, dir, clock, meter, blockCacheBytes, walSegmentBytesMax, autoCompact, openFiles } = options;
+  const cache = new BlockCache({ bytesMax: blockCacheBytes });
+  const damaged = (error: LsmError): void => {
+    if (meter.wantsEvents) meter.event({ type: 'lsm.background_error', atMs: clock.now(), message: error.message });
+  };
+  let wal: Wal | undefined;
+  let tree: Tree | undefined;
+  let engine: Engine | undefined;
+  try {
+    tree = await Tree.open(manifest, { fs: openFiles.bounded(fs, tableGone), dir, cache, meter, damaged });
+    engine = new Engine({ options, tree, cache, metrics: new LsmMetrics(meter) });
+    if (options.wal) {
+      const replay = new LogReplay(manifest.state, engine, clock);
+      wal = await Wal.open({
+        dir: `${dir}/${LOG_DIR}`,
+        fs: openFiles.withRoom(fs),
+        clock,
+        meter,
+        lock: false,
+        segmentBytesMax: walSegmentBytesMax,
+        recordBytesMax: LOG_RECORD_BYTES_MAX,
+        onRecords: (records) => replay.take(records),
+        onRecordsFrom: manifest.state.logPosition ?? 0,
+      });
+      await lock.watch?.add(`${dir}/${LOG_DIR}`);
+      // A manifest and a log that do not meet have lost something: what is unlisted may be what is missing.
+      checkLogMeetsTables(wal.recovery, manifest.state, replay);
+      checkManifestIsNewEnough(replay, manifest.state, `${dir}/${manifestName(manifest.number)}`);
+    }
+    engine.replayed();
+    await removeOrphans(options, manifest);
+    // Nothing was flushed before: a log that is refused must leave the directory as it is.
+    engine.flusher.begin(wal);
+    if (autoCompact) engine.compactor.poke();
+    engine.stall.update();
+    const database = new Database({ options, engine, tree, wal, lock });
+    database.beginUpkeep();
+    return database;
+  } catch (error) {
+    await engine?.stop();
+    await wal?.close().catch(() => {});
+    await tree?.close();
+    throw error;
+  }
+};

@@ -21,7 +21,7 @@ test('the README names every error code', async () => {
 
 test.each([
   ['MultiRaftOptions', '../src/multi/multi-options.ts', 15],
-  ['RaftOptions', '../src/options.ts', 15],
+  ['RaftOptions', '../src/core/options.ts', 15],
 ])('the README has a table of %s', async (name, file, least) => {
   const [readme, source] = await Promise.all(['../README.md', file].map(read));
   const [, body] = new RegExp(`export interface ${name} \\{\\n(.*?)\\n\\}`, 's').exec(source!)!;

@@ -1,22 +1,22 @@
 // What the groups of a node have in common. `Group` is GroupDriver, whose file imports this one; `never` says that no group is handed over.
-import type { Candidacy } from '../options.js';
+import type { Candidacy } from '../core/options.js';
 import type { Message } from '../types.js';
-import type { AwayNodes } from './away-nodes.js';
-import type { Backlog } from './backlog.js';
-import type { DiskState } from './disk-state.js';
-import type { HeldAnswers } from './held-answers.js';
-import type { LeaseClock } from './lease-clock.js';
-import type { LogQueue } from './log-queue.js';
+import type { Backlog } from './flow-control/backlog.js';
+import type { OldEntries } from './flow-control/catch-up-limiter.js';
+import type { HeldAnswers } from './flow-control/deferred-acks.js';
+import type { PeerLags } from './flow-control/peer-lag.js';
+import type { SendWindows } from './flow-control/send-windows.js';
+import type { LeaseClock } from './lease/lease-clock.js';
+import type { AwayNodes } from './log/absent-nodes.js';
+import type { DiskState } from './log/disk-state.js';
+import type { LogQueue } from './log/log-queue.js';
 import type { ResolvedMultiOptions } from './multi-options.js';
-import type { OldEntries } from './old-entries.js';
-import type { OpenedSnapshot } from './opened-snapshots.js';
-import type { Outbox } from './outbox.js';
-import type { PeerLags } from './peer-lag.js';
 import type { PeerMaps } from './peer-maps.js';
-import type { RestTable } from './rest-table.js';
-import type { SendWindows } from './send-windows.js';
-import type { SnapshotRoom } from './snapshot-room.js';
-import type { Turns } from './turns.js';
+import type { RestTable } from './quiescence/quiescence-table.js';
+import type { Turns } from './ready/ready-cycle.js';
+import type { OpenedSnapshot } from './snapshot/opened-snapshots.js';
+import type { SnapshotRoom } from './snapshot/snapshot-slots.js';
+import type { Outbox } from './wire/outbox.js';
 
 export interface GroupHost<Group> {
   readonly options: ResolvedMultiOptions;

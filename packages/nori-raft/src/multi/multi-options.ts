@@ -1,8 +1,8 @@
 // Options of MultiRaft, with their defaults.
 import { type Meter, noopMeter } from 'nori-observe';
+import type { RaftOptions } from '../core/options.js';
 import { entryBytesWith } from '../entry-size.js';
 import { RaftError } from '../errors.js';
-import type { RaftOptions } from '../options.js';
 import type { RaftEvent } from './events.js';
 import type { DriverClock, NodeId, PeerTransport, RaftStorage } from './ports.js';
 

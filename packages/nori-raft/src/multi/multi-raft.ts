@@ -1,35 +1,35 @@
 // Many Raft groups on one node: one clock, one log on disk, one frame a peer. Here groups come and go, and time passes; what they do is done
 // in turns, see turns.ts.
 import { RaftError } from '../errors.js';
-import { AwayNodes } from './away-nodes.js';
-import { Backlog } from './backlog.js';
-import { DiskState } from './disk-state.js';
-import { EchoClock } from './echo-clock.js';
 import type { RaftEvent } from './events.js';
-import { GroupDriver } from './group.js';
+import { Backlog } from './flow-control/backlog.js';
+import { OldEntries } from './flow-control/catch-up-limiter.js';
+import { HeldAnswers } from './flow-control/deferred-acks.js';
+import { type PeerLag, PeerLags } from './flow-control/peer-lag.js';
+import { SendWindows } from './flow-control/send-windows.js';
+import { GroupDriver } from './group-driver.js';
 import type { GroupHost } from './group-host.js';
-import { giveUpLeaderships, handOver } from './hand-over.js';
-import { HeldAnswers } from './held-answers.js';
-import { Incoming } from './incoming.js';
-import { LeaderBalance } from './leader-balance.js';
-import { LeaderTransfers } from './leader-transfers.js';
-import { LeaseClock } from './lease-clock.js';
-import { LogQueue } from './log-queue.js';
+import { giveUpLeaderships, handOver } from './leadership/hand-over.js';
+import { LeaderBalance } from './leadership/leader-balance.js';
+import { LeaderTransfers } from './leadership/leader-transfers.js';
+import { EchoClock } from './lease/echo-clock.js';
+import { LeaseClock } from './lease/lease-clock.js';
+import { AwayNodes } from './log/absent-nodes.js';
+import { DiskState } from './log/disk-state.js';
+import { LogQueue } from './log/log-queue.js';
 import { RaftMetrics } from './metrics.js';
 import { type MultiRaftOptions, type ResolvedMultiOptions, resolveMultiOptions } from './multi-options.js';
-import { OldEntries } from './old-entries.js';
-import { Outbox } from './outbox.js';
-import { type PeerLag, PeerLags } from './peer-lag.js';
 import { PeerMaps } from './peer-maps.js';
 import type { NodeId, StoredGroup } from './ports.js';
 import { prefetch } from './prefetch.js';
+import { RestTable } from './quiescence/quiescence-table.js';
 import type { GroupOptions, RaftGroup } from './raft-group.js';
-import { RestTable } from './rest-table.js';
-import { SendWindows } from './send-windows.js';
-import { SnapshotReceiver } from './snapshot-receiver.js';
-import { SnapshotRoom } from './snapshot-room.js';
-import { SnapshotSender } from './snapshot-sender.js';
-import { Turns } from './turns.js';
+import { Turns } from './ready/ready-cycle.js';
+import { SnapshotReceiver } from './snapshot/snapshot-receiver.js';
+import { SnapshotSender } from './snapshot/snapshot-sender.js';
+import { SnapshotRoom } from './snapshot/snapshot-slots.js';
+import { Incoming } from './wire/inbox.js';
+import { Outbox } from './wire/outbox.js';
 
 /** Ticks between looks at what may be compacted, and at how things stand. */
 const HOUSEKEEPING_TICKS = 10;

@@ -1,8 +1,8 @@
 // A group as its users see it.
 import type { ConfChange, ConfState, EntryId, RaftStatus, Role } from '../types.js';
 import type { NodeId, StateMachine } from './ports.js';
-import type { ProposalTimeline } from './timelines.js';
-import type { CallOptions } from './waiting.js';
+import type { ProposalTimeline } from './requests/timelines.js';
+import type { CallOptions } from './requests/waiter.js';
 
 /** What a new or returning replica is made of. */
 export interface GroupOptions<Result> {

@@ -14,7 +14,7 @@ import {
   PROTOCOL_VERSION,
   type Verdict,
 } from './handshake-codec.js';
-import { LifeWatch } from './life-watch.js';
+import { LifeWatch } from './keepalive.js';
 import type { DisconnectReason, RefusalReason } from './peer-events.js';
 import { addressOf, certificateProblem, describeError, plainBytes, type Socket } from './sockets.js';
 import type { TransportContext } from './transport-context.js';

@@ -16,7 +16,7 @@ import {
   PROTOCOL_VERSION,
   type Verdict,
 } from './handshake-codec.js';
-import { LifeWatch } from './life-watch.js';
+import { LifeWatch } from './keepalive.js';
 import type { PeerAddress } from './peer-address.js';
 import type { DisconnectReason, RefusalReason } from './peer-events.js';
 import { addressOf, describeError, dial, plainBytes, type Socket } from './sockets.js';

@@ -8,7 +8,7 @@
 //   |··a·b··············|c··c·c··c·····c·····|··c·····c····|···        c is hot and compacted, a and b are cold:
 //    └ pinned by a and b                                    └ the checkpoint that begins span 6 carries them
 //
-// Entries that state machines hold are kept for replicas that are away (../multi/kept-log.ts). They pin the log, too, but nobody carries or
+// Entries that state machines hold are kept for replicas that are away (../multi/log/retention-window.ts). They pin the log, too, but nobody carries or
 // flushes anything for them: when the log has got too long, they are dropped, the oldest first.
 //
 // Carrying costs writes, so it has a budget: half of what was written since the last checkpoint. What does not fit, as the long

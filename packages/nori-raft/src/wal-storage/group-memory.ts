@@ -9,8 +9,9 @@
 //
 // *Marks* say where in the log on disk the entries are, by the span (checkpoint to checkpoint) they were written in: pairs of the
 // first index and the number of the span, both ascending. Looked up by the position of the oldest entry only.
+
+import { NO_ENTRIES } from '../core/message.js';
 import { entriesBytes, entryBytes, entryBytesWith, fittingCount } from '../entry-size.js';
-import { NO_ENTRIES } from '../message.js';
 import type { GroupLog, GroupWrite } from '../multi/ports.js';
 import type { Entry, EntryId, HardState } from '../types.js';
 import { type DataPlaces, type ReadLog, StoredEntries } from './entries-on-disk.js';

@@ -4,8 +4,8 @@
 // The data of a group's entries in a record is copied into a buffer of its own: the record lies in a chunk of the file that it
 // shares with others, and an entry that is kept for long must not keep all of that in memory.
 import { readVarint, VarintCursor } from 'nori-io';
+import { NO_ENTRIES } from '../core/message.js';
 import { RaftError } from '../errors.js';
-import { NO_ENTRIES } from '../message.js';
 import type { Entry, EntryId, HardState } from '../types.js';
 import {
   CHECKPOINT_CARRIED,

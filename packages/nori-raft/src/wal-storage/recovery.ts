@@ -1,9 +1,9 @@
 // Rebuilds all groups from the records of the log, in one pass. What the log holds when it has been truncated from the front, and
 // what a reader must refuse, is in docs/formats/raft-log.md, "What is kept".
 import { payloadPosition } from 'nori-wal';
+import { NO_ENTRIES } from '../core/message.js';
 import { payloadBytes } from '../entry-size.js';
 import { RaftError } from '../errors.js';
-import { NO_ENTRIES } from '../message.js';
 import type { Entry, EntryId, HardState } from '../types.js';
 import { DataPlaces, StoredEntries } from './entries-on-disk.js';
 import type { GroupContent } from './group-memory.js';

@@ -7,9 +7,9 @@
 // Who reads a log (GroupMemory) sees a write at once. What must reach the disk in order goes through the queue in the order in which
 // memory was changed, checkpoints too: a checkpoint states memory as it is when it is queued, and is right where it lands.
 import { readLog, Wal, WalError } from 'nori-wal';
+import { NO_ENTRIES } from '../core/message.js';
 import { payloadBytes } from '../entry-size.js';
 import { RaftError } from '../errors.js';
-import { NO_ENTRIES } from '../message.js';
 import type { GroupLog, GroupWrite, NewGroup, RaftStorage, StoredGroup } from '../multi/ports.js';
 import type { Entry } from '../types.js';
 import { AppendQueue, finalError } from './append-queue.js';

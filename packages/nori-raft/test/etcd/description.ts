@@ -1,5 +1,5 @@
 // Messages, entries and states in the words of etcd's recorded tests.
-import { decodeConfChange } from '../../src/conf-change-codec.js';
+import { decodeConfChange } from '../../src/core/conf-change-codec.js';
 import type {
   ConfChangeType,
   ConfState,

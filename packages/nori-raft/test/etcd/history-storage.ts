@@ -1,6 +1,6 @@
 // The log of one replica of a transcript. As in etcd's harness it has two ideas of a snapshot: the one its log begins
 // with, and the latest state of the state machine, which is what a follower that is too far behind gets.
-import { MemoryStorage } from '../../src/memory-storage.js';
+import { MemoryStorage } from '../../src/core/memory-storage.js';
 import type { Entry, Snapshot } from '../../src/types.js';
 
 export class HistoryStorage extends MemoryStorage {

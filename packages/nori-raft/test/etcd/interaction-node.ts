@@ -4,10 +4,10 @@
 // In asynchronous mode etcd speaks to these threads in messages. The core has none of them; they are made up here from a
 // Ready, and their answers become calls of `appendDone` and `applyDone`. In synchronous mode each Ready is carried out at
 // once.
-import { decodeConfChange } from '../../src/conf-change-codec.js';
+import { decodeConfChange } from '../../src/core/conf-change-codec.js';
+import type { RaftOptions } from '../../src/core/options.js';
+import { RaftCore } from '../../src/core/raft-core.js';
 import { RaftError } from '../../src/errors.js';
-import type { RaftOptions } from '../../src/options.js';
-import { RaftCore } from '../../src/raft-core.js';
 import type { AppendToken, DropReason, Entry, HardState, Message, Ready, Snapshot } from '../../src/types.js';
 import {
   describeEntries,

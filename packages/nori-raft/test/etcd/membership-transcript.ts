@@ -1,7 +1,8 @@
 // etcd's recorded tests of configuration changes: `simple`, `enter-joint [autoleave=true]` and `leave-joint`, with steps
 // such as `v1 l2 r3 u4` as input, print the configuration and what is known of each replica, or why not.
+
+import { changeSimple, EMPTY_CONFIG, enterJoint, leaveJoint, type Membership } from '../../src/core/membership.js';
 import { RaftError } from '../../src/errors.js';
-import { changeSimple, EMPTY_CONFIG, enterJoint, leaveJoint, type Membership } from '../../src/membership.js';
 import type { ConfChangeStep, ConfChangeType, ConfState } from '../../src/types.js';
 import { type Directive, parseBoolean, parseId } from './data-driven.js';
 import { describeProgress } from './description.js';

@@ -8,7 +8,7 @@ import {
   majorityVote,
   UNLIMITED,
   type VoteResult,
-} from '../../src/quorum.js';
+} from '../../src/core/quorum.js';
 import { type Directive, parseId } from './data-driven.js';
 
 const VOTE_NAMES: Readonly<Record<VoteResult, string>> = { won: 'VoteWon', lost: 'VoteLost', pending: 'VotePending' };

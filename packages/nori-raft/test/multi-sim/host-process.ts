@@ -9,7 +9,7 @@ import {
   type RaftEvent,
   type RaftGroup,
 } from '../../src/index.js';
-import { LeaseClock } from '../../src/multi/lease-clock.js';
+import { LeaseClock } from '../../src/multi/lease/lease-clock.js';
 import { WalStorage } from '../../src/wal-storage.js';
 import type { ClientReply, ClientRequest } from './clients.js';
 import type { SimReplica } from './groups.js';

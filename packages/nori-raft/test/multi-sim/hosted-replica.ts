@@ -1,7 +1,7 @@
 // A replica that a process runs, as the invariants see it: its core is watched from within, call by call.
 import type { Entry, RaftCore, RaftGroup, Ready } from '../../src/index.js';
-import type { GroupDriver } from '../../src/multi/group.js';
-import type { LeaseClock } from '../../src/multi/lease-clock.js';
+import type { GroupDriver } from '../../src/multi/group-driver.js';
+import type { LeaseClock } from '../../src/multi/lease/lease-clock.js';
 import type { GroupLog } from '../../src/multi/ports.js';
 import type { Invariants } from '../sim/invariants.js';
 import { LogImage } from '../sim/log-image.js';

@@ -2,8 +2,8 @@
 // time, makes its state durable now and then, and tells the invariants all it does.
 
 import type { ConfState, Entry, Mark, Outcome, SnapshotSource, StagedSnapshot, StateMachine } from '../../src/index.js';
-import { ExactlyOnceMachine } from '../../src/multi/exactly-once.js';
-import { OUTCOME_LIMITS } from '../../src/multi/outcome-table.js';
+import { ExactlyOnceMachine } from '../../src/multi/dedup/exactly-once.js';
+import { OUTCOME_LIMITS } from '../../src/multi/dedup/outcome-table.js';
 import type { MapFunction, MapInput } from '../sim/replicated-map.js';
 import type { SimReplica } from './groups.js';
 import type { HostProcess } from './host-process.js';

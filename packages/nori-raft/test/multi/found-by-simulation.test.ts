@@ -2,14 +2,14 @@
 
 import { VirtualClock } from 'nori-testkit';
 import { expect, test } from 'vitest';
+import { blankMessage } from '../../src/core/message.js';
 import { MemoryNodeNetwork } from '../../src/index.js';
-import { blankMessage } from '../../src/message.js';
-import { decodeFrame, encodeSnapshotChunk } from '../../src/multi/frame-codec.js';
-import type { GroupDriver } from '../../src/multi/group.js';
+import type { GroupDriver } from '../../src/multi/group-driver.js';
 import { resolveMultiOptions } from '../../src/multi/multi-options.js';
 import type { PeerReceiver, RaftStorage } from '../../src/multi/ports.js';
-import { SnapshotRoom } from '../../src/multi/snapshot-room.js';
-import { SnapshotSender } from '../../src/multi/snapshot-sender.js';
+import { SnapshotSender } from '../../src/multi/snapshot/snapshot-sender.js';
+import { SnapshotRoom } from '../../src/multi/snapshot/snapshot-slots.js';
+import { decodeFrame, encodeSnapshotChunk } from '../../src/multi/wire/frame-codec.js';
 import { bytes, MultiCluster, outcomeOf, type TestNode } from './cluster.js';
 
 /** Lets what a node begins on its disk wait until the returned function is called. */

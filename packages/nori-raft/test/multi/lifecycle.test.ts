@@ -1,8 +1,8 @@
 // The end of nodes, and what comes over the network that must not end a replica.
 import { expect, test } from 'vitest';
-import { blankMessage } from '../../src/message.js';
-import { FrameEncoder } from '../../src/multi/frame-codec.js';
+import { blankMessage } from '../../src/core/message.js';
 import type { Mark } from '../../src/multi/ports.js';
+import { FrameEncoder } from '../../src/multi/wire/frame-codec.js';
 import { bytes, ListMachine, MultiCluster, outcomeOf } from './cluster.js';
 
 test('a second call of close waits for the first', async () => {

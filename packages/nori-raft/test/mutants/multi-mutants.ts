@@ -62,7 +62,7 @@ const DISK_MUTANTS: readonly Mutant[] = [
     [18],
     'The driver takes a failed write of the log for success.',
     multi(
-      'log-queue',
+      'log/log-queue',
       'if (this.#end === undefined) this.#host.failed(error);',
       'if (this.#end === undefined) {\n      for (const { done } of batch) done();\n      return;\n    }',
     ),
@@ -71,7 +71,11 @@ const DISK_MUTANTS: readonly Mutant[] = [
     'storage-failure-waited-out',
     [18],
     'The driver tries a failed write of the log again and again, as on a full disk.',
-    multi('log-queue', "error instanceof RaftError && error.code === 'RAFT_NO_SPACE';", 'error instanceof RaftError;'),
+    multi(
+      'log/log-queue',
+      "error instanceof RaftError && error.code === 'RAFT_NO_SPACE';",
+      'error instanceof RaftError;',
+    ),
   ),
   mutant(
     'node-lives-on-without-its-log',
@@ -180,20 +184,20 @@ const DURABILITY_MUTANTS: readonly Mutant[] = [
     'entries-written-before-their-term',
     [16],
     'Writes that go together lose the term and vote of the earlier one.',
-    multi('merge-writes', 'later.hardState ?? earlier.hardState', 'later.hardState'),
+    multi('log/merge-writes', 'later.hardState ?? earlier.hardState', 'later.hardState'),
   ),
   mutant(
     'merge-keeps-replaced-entries',
     [17],
     'Entries that are replaced before they are written are written all the same.',
-    multi('merge-writes', 'kept < earlier.length ? earlier.slice(0, kept) : earlier', 'earlier'),
+    multi('log/merge-writes', 'kept < earlier.length ? earlier.slice(0, kept) : earlier', 'earlier'),
   ),
   mutant(
     'later-ready-overtakes',
     [17, 20],
     'What needs no write of its own does not wait for the writes before it.',
     multi(
-      'group-writes',
+      'log/group-writes',
       'if (this.#unstored.length > 0) this.#unstored = withLast(this.#unstored, { ready, written: false });\n    else this.done(ready);',
       'this.done(ready);',
     ),
@@ -203,7 +207,7 @@ const DURABILITY_MUTANTS: readonly Mutant[] = [
     [17, 20],
     'When a write is durable, those that wait for the next one are taken to be, too.',
     multi(
-      'group-writes',
+      'log/group-writes',
       'while (this.#unstored.length > 0 && !this.#unstored[0]!.written) this.done(this.#take()!.ready!);',
       'for (let next = this.#take(); next !== undefined; next = this.#take()) {\n      if (next.ready === undefined) this.#storedAlone(next.term, next.index);\n      else this.done(next.ready);\n    }',
     ),
@@ -213,7 +217,7 @@ const DURABILITY_MUTANTS: readonly Mutant[] = [
     [16, 20],
     'Votes and acknowledgements go out with the rest, before the write.',
     multi(
-      'group-writes',
+      'log/group-writes',
       'store(ready: Ready, turn: Turn): void {',
       'store(ready: Ready, turn: Turn): void {\n    for (const message of ready.afterAppend) this.#group.send(message);',
     ),
@@ -223,7 +227,7 @@ const DURABILITY_MUTANTS: readonly Mutant[] = [
     [20],
     'A write counts as durable when it has been handed to the log.',
     multi(
-      'log-queue',
+      'log/log-queue',
       'await this.#host.storage.write(mergeWrites(batch.map(writesOfLiving)));',
       'void this.#host.storage.write(mergeWrites(batch.map(writesOfLiving))).catch(() => undefined);',
     ),
@@ -257,7 +261,7 @@ const STATE_MUTANTS: readonly Mutant[] = [
     [21],
     'The state machine is told how far it is before it has applied what the mark stands for.',
     multi(
-      'applier',
+      'ready/applier',
       'this.isBetweenMarks = true;\n    const results',
       'const { term, index } = slice[slice.length - 1]!;\n    this.#machine.applied({ term, index, config: this.#core.config });\n    this.isBetweenMarks = true;\n    const results',
     ),
@@ -266,26 +270,26 @@ const STATE_MUTANTS: readonly Mutant[] = [
     'snapshot-between-marks',
     [21, 22],
     'A snapshot is taken in the middle of an application: its data are ahead of its mark.',
-    multi('group-snapshots', 'if (applier.isBetweenMarks) {', 'if (this.#group.failure !== undefined) {'),
+    multi('snapshot/group-snapshots', 'if (applier.isBetweenMarks) {', 'if (this.#group.failure !== undefined) {'),
   ),
   mutant(
     'restart-at-the-commit-index',
     [21],
     'After a restart everything that is committed counts as applied, whatever the state machine holds.',
-    multi('group', 'appliedIndex: mark.index,', 'appliedIndex: Math.max(mark.index, log.hardState.commit),'),
+    multi('group-driver', 'appliedIndex: mark.index,', 'appliedIndex: Math.max(mark.index, log.hardState.commit),'),
   ),
   mutant(
     'log-dropped-before-the-state-is-durable',
     [21, 22],
     'The log is dropped up to what is applied, not up to what the state machine has made durable.',
-    multi('group', 'Math.min(this.machine.durableIndex(), this.#core.appliedIndex)', 'this.#core.appliedIndex'),
+    multi('group-driver', 'Math.min(this.machine.durableIndex(), this.#core.appliedIndex)', 'this.#core.appliedIndex'),
   ),
   mutant(
     'outcomes-not-in-marks',
     [21, 25],
     'What clients have done is not stored with the marks: after a restart, retries apply again.',
     multi(
-      'exactly-once',
+      'dedup/exactly-once',
       'return encodeOutcomes({ index, state: this.#table.settled });',
       'return encodeOutcomes({ index, state: EMPTY_OUTCOME_STATE });',
     ),
@@ -294,14 +298,14 @@ const STATE_MUTANTS: readonly Mutant[] = [
     'forgotten-clients-trusted',
     [25],
     'A first copy that arrives after its own retry is applied again, once its client was forgotten.',
-    multi('outcome-table', 'if (sequence <= this.#forgottenSequence(client))', 'if (false)'),
+    multi('dedup/outcome-table', 'if (sequence <= this.#forgottenSequence(client))', 'if (false)'),
   ),
   mutant(
     'outcomes-not-installed',
     [22, 25],
     'A snapshot brings the state, and leaves what was known of clients.',
     multi(
-      'exactly-once',
+      'dedup/exactly-once',
       'this.#table = new OutcomeTable(this.#limits, state);\n          this.#markIndex',
       'this.#markIndex',
     ),
@@ -310,14 +314,14 @@ const STATE_MUTANTS: readonly Mutant[] = [
     'install-amid-application',
     [22],
     'A snapshot is installed while the state machine still applies.',
-    multi('group-snapshots', 'applier.drop();\n      await applier.settled();', 'applier.drop();'),
+    multi('snapshot/group-snapshots', 'applier.drop();\n      await applier.settled();', 'applier.drop();'),
   ),
   mutant(
     'log-restarted-before-the-install',
     [22],
     'The log begins anew behind a snapshot before that is installed: a crash between leaves a gap.',
     multi(
-      'group-snapshots',
+      'snapshot/group-snapshots',
       'await staged.snapshot.install();',
       'await writes.restart(ready, snapshot);\n      await staged.snapshot.install();',
     ),
@@ -333,19 +337,23 @@ const STATE_MUTANTS: readonly Mutant[] = [
     'needless-snapshot-refused',
     [22],
     'A replica that has what a snapshot stands for refuses it, and is offered it for ever.',
-    multi('snapshot-receiver', "this.#answer(node, chunk, 'complete', 0);", "this.#answer(node, chunk, 'refused', 0);"),
+    multi(
+      'snapshot/snapshot-receiver',
+      "this.#answer(node, chunk, 'complete', 0);",
+      "this.#answer(node, chunk, 'refused', 0);",
+    ),
   ),
   mutant(
     'transfers-end-each-other',
     [22],
     'The end of a transfer that was replaced is taken for the end of the one that replaced it.',
-    multi('snapshot-sender', 'this.#replace(group, to);', ''),
+    multi('snapshot/snapshot-sender', 'this.#replace(group, to);', ''),
   ),
   mutant(
     'snapshot-chunks-not-in-order',
     [22],
     'A snapshot is put together from chunks as they come, whatever was lost between.',
-    multi('snapshot-receiver', 'const known = stream.received - chunk.offset;', 'const known = 0;'),
+    multi('snapshot/snapshot-receiver', 'const known = stream.received - chunk.offset;', 'const known = 0;'),
   ),
 ];
 
@@ -354,14 +362,18 @@ const CALL_MUTANTS: readonly Mutant[] = [
     'driver-lease-by-monotonic-time-alone',
     [8],
     'The driver checks leases with a clock that stands still while the machine is suspended.',
-    multi('lease-clock', 'const aheadMs = this.#clock.now() - this.#wallStartMs - monotonicMs;', 'const aheadMs = 0;'),
+    multi(
+      'lease/lease-clock',
+      'const aheadMs = this.#clock.now() - this.#wallStartMs - monotonicMs;',
+      'const aheadMs = 0;',
+    ),
   ),
   mutant(
     'driver-lease-read-before-applied',
     [6, 8],
     'A read by lease is answered though not all that is committed is applied.',
     multi(
-      'freshness',
+      'lease/freshness',
       '!this.#rest.hasAppliedAll || !this.#clock.holds(expiresAtMs)',
       '!this.#clock.holds(expiresAtMs)',
     ),
@@ -370,13 +382,17 @@ const CALL_MUTANTS: readonly Mutant[] = [
     'driver-read-before-applied',
     [6, 7],
     'A read is answered when its round is confirmed, without waiting until its index is applied.',
-    multi('reads', 'if (reader.index > index) this.#waiting = withLast(this.#waiting, reader);\n      else ', ''),
+    multi(
+      'requests/read-queue',
+      'if (reader.index > index) this.#waiting = withLast(this.#waiting, reader);\n      else ',
+      '',
+    ),
   ),
   mutant(
     'proposal-answered-by-another-entry',
     [24, 25],
     'Whatever is applied at its index is taken for the proposal.',
-    multi('proposals', 'next.index === index && next.term === term', 'next.index === index'),
+    multi('requests/proposal-queue', 'next.index === index && next.term === term', 'next.index === index'),
   ),
 ];
 
@@ -432,7 +448,7 @@ const NODE_MUTANTS: readonly Mutant[] = [
     [23, 'general'],
     'What a removed group had to store is handed to the log, which does not know it any more.',
     multi(
-      'log-queue',
+      'log/log-queue',
       'if (groups.every((group) => group?.failure === undefined)) return writes;',
       'if (groups.length >= 0) return writes;',
     ),
@@ -457,7 +473,7 @@ const NODE_MUTANTS: readonly Mutant[] = [
     'stalled-disk-leads',
     [26],
     'A node whose disk stands still goes on to send heartbeats and votes.',
-    multi('disk-state', 'this.#stalled === undefined && this.#noSpace', 'this.#noSpace'),
+    multi('log/disk-state', 'this.#stalled === undefined && this.#noSpace', 'this.#noSpace'),
   ),
   mutant(
     'stalled-disk-not-noticed',
@@ -470,17 +486,17 @@ const NODE_MUTANTS: readonly Mutant[] = [
     [26],
     'A leader whose disk stands still sends no heartbeats, but takes and sends entries, which keep it in office as well.',
     multi(
-      'group',
+      'group-driver',
       "const KEEPS_ALIVE: ReadonlySet<string> = new Set([\n  'append',",
       'const KEEPS_ALIVE: ReadonlySet<string> = new Set([',
     ),
-    multi('disk-state', 'return this.#noSpace ?? this.#stalled;', 'return this.#noSpace;'),
+    multi('log/disk-state', 'return this.#noSpace ?? this.#stalled;', 'return this.#noSpace;'),
   ),
   mutant(
     'full-disk-leads',
     [26, 'general'],
     'A node whose disk is full goes on to lead, though it cannot store anything.',
-    multi('disk-state', ' && this.#noSpace === undefined;\n  }', ';\n  }'),
+    multi('log/disk-state', ' && this.#noSpace === undefined;\n  }', ';\n  }'),
   ),
 ];
 
@@ -491,7 +507,7 @@ const REST_MUTANTS: readonly Mutant[] = [
     [8],
     'A round that was answered at rest counts from the last round on, not from when it was sent.',
     multi(
-      'rest-table',
+      'quiescence/quiescence-table',
       'this.#startsMs.slice(-rounds),',
       'this.#startsMs.slice(-rounds).map(() => this.#startsMs[this.#startsMs.length - 1]!),',
     ),
@@ -501,7 +517,7 @@ const REST_MUTANTS: readonly Mutant[] = [
     [8],
     'A leader at rest takes an answer to an earlier round for one to the latest.',
     multi(
-      'rest-table',
+      'quiescence/quiescence-table',
       'if (m.context > this.#followers[at + ANSWERED]!) this.#followers[at + ANSWERED] = m.context;',
       'this.#followers[at + ANSWERED] = this.#rows[row + ROUND]!;',
     ),
@@ -510,26 +526,30 @@ const REST_MUTANTS: readonly Mutant[] = [
     'rest-heard-nothing',
     [8, 10],
     'A follower that is woken is not told of the heartbeats that it has answered at rest.',
-    multi('resting-core', 'if (heard !== undefined) {', 'if (heard !== undefined && heard.tick < 0) {'),
+    multi('quiescence/quiescible-core', 'if (heard !== undefined) {', 'if (heard !== undefined && heard.tick < 0) {'),
   ),
   mutant(
     'rest-commit-not-compared',
     ['general'],
     'A follower at rest goes on resting when the leader tells of a later commit index.',
-    multi('rest-table', ' || m.commit !== rows[row + COMMIT]) return false;', ') return false;'),
+    multi('quiescence/quiescence-table', ' || m.commit !== rows[row + COMMIT]) return false;', ') return false;'),
   ),
   mutant(
     'rest-before-all-hold-all',
     ['general'],
     'A leader rests though a follower lacks entries, which are not sent again.',
-    patch('rest', "pr.state !== 'replicate' || pr.match !== last || pr.isPaused", "pr.state !== 'replicate'"),
+    patch(
+      'core/quiescence',
+      "pr.state !== 'replicate' || pr.match !== last || pr.isPaused",
+      "pr.state !== 'replicate'",
+    ),
   ),
   mutant(
     'rest-heard-with-a-stalled-disk',
     [26],
     'Replicas at rest send heartbeats and answers though the disk of their node stands still.',
-    multi('rest-table', 'if (isHeard) this.#sendRound(', 'this.#sendRound('),
-    multi('rest-table', 'if (isHeard) this.#answer(node, m);', 'this.#answer(node, m);'),
+    multi('quiescence/quiescence-table', 'if (isHeard) this.#sendRound(', 'this.#sendRound('),
+    multi('quiescence/quiescence-table', 'if (isHeard) this.#answer(node, m);', 'this.#answer(node, m);'),
   ),
 ];
 
@@ -540,30 +560,30 @@ const STALENESS_MUTANTS: readonly Mutant[] = [
     ['general'],
     'What a leader says counts as the latest there is, though another one may lead.',
     multi(
-      'rest-table',
+      'quiescence/quiescence-table',
       'const isCurrent = leaseNowMs + WALL_STEP_MS < this.leaseExpiresAtMs(slot);',
       'const isCurrent = true;',
     ),
-    multi('freshness', ' || !this.#clock.holds(core.leaseExpiresAtMs)) return false;', ') return false;'),
+    multi('lease/freshness', ' || !this.#clock.holds(core.leaseExpiresAtMs)) return false;', ') return false;'),
   ),
   mutant(
     'staleness-of-a-part',
     ['general'],
     'A follower that lacks entries takes the commit index that it is told, which is as far as it has them, for the latest there is.',
-    multi('freshness', 'if (commit !== core.commitIndex || ', 'if ('),
+    multi('lease/freshness', 'if (commit !== core.commitIndex || ', 'if ('),
   ),
   mutant(
     'staleness-before-it-is-applied',
     ['general'],
     'What is committed counts before it is applied.',
-    multi('freshness', ' || this.#rest.asleep.appliedIndex < this.#dueIndex) return;', ') return;'),
+    multi('lease/freshness', ' || this.#rest.asleep.appliedIndex < this.#dueIndex) return;', ') return;'),
   ),
   mutant(
     'staleness-as-of-the-receipt',
     ['general'],
     'A heartbeat counts from when it arrived on, however long it was on its way.',
     multi(
-      'echo-clock',
+      'lease/echo-clock',
       'return ms >= 0 && ms <= this.#clock.leaseNowMs() ? ms : undefined;',
       'return ms < 0 ? undefined : this.#clock.leaseNowMs();',
     ),

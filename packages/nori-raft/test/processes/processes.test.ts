@@ -4,9 +4,9 @@
 //   NORI_RAFT_PROCESS_ROUNDS=100 npx vitest run packages/nori-raft/test/processes/processes.test.ts    100 times 12 s of faults
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
+import { misfortunes } from './faults.js';
 import { expectLinearizable, historyOf } from './judge.js';
 import { freshValue, MapClient, type MapOperation, pause } from './map-client.js';
-import { misfortunes } from './misfortunes.js';
 import { NUMBERS, ProcessCluster } from './process-cluster.js';
 
 const ROUNDS = Number(process.env.NORI_RAFT_PROCESS_ROUNDS ?? 1);

@@ -1,7 +1,7 @@
 // Events of the simulation and what travels over its network.
 import type { DiskResult } from 'nori-testkit';
+import { MESSAGE_TYPES } from '../../src/core/message.js';
 import type { Message } from '../../src/index.js';
-import { MESSAGE_TYPES } from '../../src/message.js';
 import type { ReadKind } from './plan.js';
 import type { Command, MapInput } from './replicated-map.js';
 

@@ -1,0 +1,63 @@
+// What a candidate does with messages: it counts votes, and steps down for a leader.
+
+import type { DropReason, Message } from '../types.js';
+import { askForVotes } from './election.js';
+import { handleAppend, handleHeartbeat, handleSnapshot } from './follower.js';
+import { jointVote } from './quorum.js';
+import type { Replica } from './replica.js';
+import { broadcastAppend } from './replicate.js';
+
+/** Handles a message as candidate or pre-candidate; its term is this replica's, or none. */
+export function stepCandidate(r: Replica, m: Message): DropReason | undefined {
+  switch (m.type) {
+    case 'append':
+      r.becomeFollower(m.term, m.from);
+      return handleAppend(r, m);
+    case 'heartbeat':
+      r.becomeFollower(m.term, m.from);
+      return handleHeartbeat(r, m);
+    case 'snapshot':
+      r.becomeFollower(m.term, m.from);
+      return handleSnapshot(r, m);
+    case 'vote-response':
+      if (r.role === 'candidate') countVote(r, m);
+      return undefined;
+    case 'pre-vote-response':
+      if (r.role === 'pre-candidate') countVote(r, m);
+      return undefined;
+    case 'propose':
+    case 'read-index':
+      return 'not-leader';
+    default:
+      return undefined;
+  }
+}
+
+function countVote(r: Replica, m: Message): void {
+  if (m.reject && r.log.matches(m.index, m.logTerm)) {
+    // Who voters are may change by what is committed: the election ends here, with the next it will be known.
+    r.log.commitTo(m.index);
+    if (r.log.hasUnappliedConfChange()) {
+      r.becomeFollower(r.term, 0);
+      return;
+    }
+  }
+  const votes = r.votes!;
+  if (!votes.has(m.from)) votes.set(m.from, !m.reject);
+  const { voters, votersOutgoing } = r.config;
+  const result = jointVote(voters, votersOutgoing, (id) => votes.get(id));
+  if (result === 'lost') r.becomeFollower(r.term, 0);
+  else if (result === 'won') {
+    // A leader must know of its term after a crash: else the same voters could elect it for that term once more, and it
+    // would give other entries the places of those it has sent already. Its own vote comes once the term is durable.
+    if (r.role === 'candidate' && !votes.has(r.id) && r.options.etcd === undefined) return;
+    if (r.role === 'pre-candidate') {
+      // A leader may have been heard of since the election began.
+      if (r.guard.forbids(false, r.nowMs)) r.becomeFollower(r.term, 0);
+      else askForVotes(r, 'vote', 0);
+    } else {
+      r.becomeLeader();
+      broadcastAppend(r);
+    }
+  }
+}

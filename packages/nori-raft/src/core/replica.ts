@@ -1,0 +1,352 @@
+// The state of one replica and what all roles do with it: change roles, append, queue messages. What a role does with
+// messages is in leader.ts, follower.ts and candidate.ts, by way of step.ts. Internal: users see RaftCore.
+//
+//                  +--------------------- higher term, or a leader of this term ----------------------+
+//                  v                                                                                  |
+//   start --> follower -- timeout --> pre-candidate -- quorum would vote --> candidate -- quorum --> leader
+//                  ^                        |                                    |
+//                  +--- quorum refuses -----+------------------------------------+
+//
+// Source: Ongaro, "Consensus: Bridging Theory and Practice"; the shape is etcd/raft's.
+import { mustAscend } from 'nori-observe/invariants';
+import { payloadBytes } from '../entry-size.js';
+import { RaftError } from '../errors.js';
+import { none, withLast } from '../short-list.js';
+import type { ConfState, Entry, EntryType, Message, ReadState, Role } from '../types.js';
+import { HeartbeatRounds } from './heartbeat-rounds.js';
+import { type Membership, restoreMembership } from './membership.js';
+import { blankMessage } from './message.js';
+import type { Candidacy, FlowControl, ResolvedOptions, Settings } from './options.js';
+import type { Progress } from './progress.js';
+import { committedIndex } from './quorum.js';
+import { ReplicaLog } from './replica-log.js';
+import { VoteGuard } from './vote-guard.js';
+
+/** What is proposed: an entry without its place. */
+export interface Payload {
+  readonly type: EntryType;
+  readonly data: Uint8Array;
+}
+
+/** Whoever has nothing to do is asked again in months: as a small integer it needs no memory of its own. */
+const NEVER_TICKS = 2 ** 30;
+const NO_DATA = new Uint8Array(0);
+const EMPTY_PAYLOAD: Payload = { type: 'normal', data: NO_DATA };
+
+export class Replica implements Membership {
+  readonly id: number;
+  readonly options: Settings;
+  readonly #random: () => number;
+  readonly #tellHeartbeat: ((message: Message) => void) | undefined;
+  readonly candidacy: Candidacy | undefined;
+  readonly flow: FlowControl | undefined;
+  readonly log: ReplicaLog;
+  readonly guard: VoteGuard;
+  term = 0;
+  vote = 0;
+  /** The term that a crash cannot take back. */
+  durableTerm = 0;
+  role: Role = 'follower';
+  leader = 0;
+  config: ConfState;
+  progress: readonly Progress[];
+  /** The configuration in force is the one after this index. */
+  configIndex: number;
+  /** Of the election under way. */
+  votes: Map<number, boolean> | undefined;
+  /** Follower, candidate: ticks since the last sign of a leader. Leader: since the last check of its quorum. */
+  electionElapsed = 0;
+  /** Election timeouts since a leader was last known. */
+  leaderlessTimeouts = 0;
+  heartbeatElapsed = 0;
+  randomizedElectionTicks = 0;
+  /** Latest times told by the caller: monotonic for promises to others, of leases for what others promised. */
+  nowMs: number;
+  leaseNowMs = -Infinity;
+
+  // Leader only.
+  transferee = 0;
+  /** Transfers given up in this term. */
+  transfersGivenUp = 0;
+  /** Rounds up to this one give no lease: they began before the last transfer ended. */
+  roundsWithoutLease = 0;
+  /** Configuration changes are refused until this index is applied. */
+  pendingConfIndex = 0;
+  uncommittedBytes = 0;
+  readonly rounds = new HeartbeatRounds();
+
+  /** Reads that wait for the next Ready: a round at the leader, a message at followers. */
+  newReads: readonly number[] = none();
+  newRemoteReads: readonly { readonly from: number; readonly token: number }[] = none();
+  /** Followers: reads asked of the leader, by the token they were sent with. */
+  readonly forwardedReads = new Map<number, readonly number[]>();
+  readStates: readonly ReadState[] = none();
+  readsFailed: readonly number[] = none();
+
+  /** To be sent at once. */
+  messages: readonly Message[] = none();
+  /** To be sent, or stepped when to this replica, once all that is unstable now is durable. */
+  messagesAfterAppend: readonly Message[] = none();
+
+  constructor(resolved: ResolvedOptions) {
+    const { id, storage, random, appliedIndex, lease, sendHeartbeat, settings: options } = resolved;
+    const { hardState, config } = storage.initialState();
+    this.id = id;
+    this.options = options;
+    this.#random = random;
+    this.#tellHeartbeat = sendHeartbeat;
+    this.candidacy = resolved.candidacy;
+    this.flow = resolved.flow;
+    this.nowMs = lease?.nowMs ?? 0;
+    this.log = new ReplicaLog(storage, options.applyingBytesMax);
+    const members = restoreMembership(config, this.log.lastIndex, options.inflight);
+    this.config = members.config;
+    this.progress = members.progress;
+    if (hardState.commit > this.log.lastIndex) {
+      throw new RaftError(
+        'RAFT_CORRUPT_STATE',
+        `The stored commit index ${hardState.commit} lies behind the end of the log, ${this.log.lastIndex}: entries are ` +
+          'missing. Do not start this replica; replace it by a new one.',
+      );
+    }
+    this.term = hardState.term;
+    this.vote = hardState.vote;
+    this.log.commitTo(hardState.commit);
+    if (appliedIndex !== undefined) {
+      if (appliedIndex < this.log.applied || appliedIndex > this.log.committed) {
+        throw new RaftError(
+          'RAFT_CORRUPT_STATE',
+          `The state machine has applied up to ${appliedIndex}, but the log has ` +
+            `(${this.log.applied}, ${this.log.committed}] for it. Restore the one that is behind from a snapshot.`,
+        );
+      }
+      this.log.appliedTo(appliedIndex, 0);
+    }
+    this.configIndex = this.log.applied;
+    if (options.etcd === undefined && this.log.lastTerm > this.term) {
+      throw new RaftError(
+        'RAFT_CORRUPT_STATE',
+        `The log ends with an entry of term ${this.log.lastTerm}, but the stored term is ${this.term}: a write was lost. ` +
+          'Do not start this replica; replace it by a new one.',
+      );
+    }
+    this.durableTerm = this.term;
+    // Term 1 has no leader: who is still in it has neither voted nor heard from one.
+    const restarted = this.term > 1 || this.vote !== 0;
+    this.guard = new VoteGuard(lease, restarted && !this.#wasAlwaysAlone);
+    this.becomeFollower(this.term, 0);
+  }
+
+  /**
+   * Whether nobody else can lead, or have led just now: then the only voter need not wait before it leads again. A change in
+   * the log may add others; or it has removed them, and they may not know it yet.
+   */
+  get #wasAlwaysAlone(): boolean {
+    return this.isSoleVoter && !this.log.hasConfChange(this.log.firstIndex, this.log.lastIndex);
+  }
+
+  /** See multi/prefetch.ts. */
+  prefetch(level: number): number {
+    // Its beginning, middle and end.
+    if (level === 0) return this.term + this.electionElapsed + this.uncommittedBytes + this.messagesAfterAppend.length;
+    const { progress } = this;
+    if (level === 1) {
+      return (
+        this.log.prefetch() + this.rounds.last + this.guard.leaseMs + this.nowMs + this.leaseNowMs + progress.length
+      );
+    }
+    let sum = 0;
+    if (this.role === 'leader') for (let i = 0; i < progress.length; i++) sum += progress[i]!.prefetch();
+    return sum;
+  }
+
+  // Membership.
+
+  progressOf(id: number): Progress | undefined {
+    const { progress } = this;
+    for (let i = 0; i < progress.length; i++) if (progress[i]!.id === id) return progress[i];
+    return undefined;
+  }
+
+  /** Whether this replica may lead: a voter with nothing but its log to start from. */
+  get isPromotable(): boolean {
+    const own = this.progressOf(this.id);
+    return own !== undefined && !own.learner && this.log.pendingSnapshot === undefined;
+  }
+
+  get isSoleVoter(): boolean {
+    const { voters, votersOutgoing } = this.config;
+    return voters.length === 1 && votersOutgoing.length === 0 && voters[0] === this.id;
+  }
+
+  readonly #matchOf = (id: number): number | undefined => this.progressOf(id)?.match;
+  readonly #roundOf = (id: number): number | undefined => this.progressOf(id)?.ackedRound;
+
+  /** Commits what a quorum holds, if it is of this term; says whether anything was committed. */
+  maybeCommit(): boolean {
+    const { voters, votersOutgoing } = this.config;
+    return this.log.maybeCommit(committedIndex(voters, votersOutgoing, this.#matchOf), this.term);
+  }
+
+  /** The last heartbeat round that a quorum has acknowledged. */
+  get quorumRound(): number {
+    const { voters, votersOutgoing } = this.config;
+    return committedIndex(voters, votersOutgoing, this.#roundOf);
+  }
+
+  /** Whether an entry of this term is committed: before that a leader does not know what is. */
+  get hasCommittedInTerm(): boolean {
+    return this.log.term(this.log.committed) === this.term;
+  }
+
+  // Roles.
+
+  #reset(term: number): void {
+    globalThis.NORI_CHECKS && mustAscend('the term never goes back', this.term, term);
+    if (this.term !== term) {
+      this.term = term;
+      this.vote = 0;
+    }
+    this.setLeader(0);
+    this.electionElapsed = 0;
+    this.heartbeatElapsed = 0;
+    this.#drawElectionTicks();
+    this.transferee = 0;
+    this.transfersGivenUp = 0;
+    this.roundsWithoutLease = 0;
+    this.votes = undefined;
+    const last = this.log.lastIndex;
+    for (const pr of this.progress) pr.reset(pr.id === this.id ? last : 0, last + 1);
+    this.pendingConfIndex = 0;
+    this.uncommittedBytes = 0;
+    this.#failReads(this.rounds.reset());
+  }
+
+  #drawElectionTicks(): void {
+    const { electionTicks } = this.options;
+    this.randomizedElectionTicks = electionTicks + Math.floor(this.#random() * electionTicks);
+  }
+
+  /** Notes who leads. Reads that were asked of someone else before will not be answered. */
+  setLeader(id: number): void {
+    if (this.leader === id) return;
+    this.leader = id;
+    if (id !== 0) this.leaderlessTimeouts = 0;
+    for (const tokens of this.forwardedReads.values()) this.#failReads(tokens);
+    this.forwardedReads.clear();
+    if (this.newReads.length > 0) {
+      this.#failReads(this.newReads);
+      this.newReads = none();
+    }
+    this.newRemoteReads = none();
+  }
+
+  failOldestForwardedReads(): void {
+    for (const [context, tokens] of this.forwardedReads) {
+      this.forwardedReads.delete(context);
+      this.#failReads(tokens);
+      return;
+    }
+  }
+
+  #failReads(tokens: readonly number[]): void {
+    for (const token of tokens) this.readsFailed = withLast(this.readsFailed, token);
+  }
+
+  becomeFollower(term: number, leader: number): void {
+    this.#reset(term);
+    this.setLeader(leader);
+    this.role = 'follower';
+  }
+
+  becomePreCandidate(): void {
+    // Neither term nor vote change: nothing has been promised yet.
+    this.votes = new Map();
+    this.setLeader(0);
+    this.role = 'pre-candidate';
+  }
+
+  becomeCandidate(): void {
+    this.#reset(this.term + 1);
+    this.votes = new Map();
+    this.vote = this.id;
+    this.role = 'candidate';
+  }
+
+  becomeLeader(): void {
+    this.#reset(this.term);
+    this.setLeader(this.id);
+    this.role = 'leader';
+    const own = this.progressOf(this.id);
+    if (own === undefined) throw new RaftError('RAFT_MISUSE', `Replica ${this.id} cannot lead a group it is not in.`);
+    own.becomeReplicate();
+    own.recentActive = true;
+    // There may be a configuration change among the entries of earlier terms. etcd lets the next one follow those;
+    // here the first entry of the own term is waited for as well (Ongaro's correction of single-server changes, 2015).
+    this.pendingConfIndex = this.log.lastIndex + (this.options.etcd === undefined ? 1 : 0);
+    this.appendPayloads([EMPTY_PAYLOAD]);
+  }
+
+  // What roles have in common.
+
+  /** Queues a message that says nothing about what is durable here. */
+  send(message: Message): void {
+    this.messages = withLast(this.messages, message);
+  }
+
+  /** Sends a heartbeat, or an answer to one that says nothing about what is not durable here. */
+  sendHeartbeat(message: Message): void {
+    if (this.#tellHeartbeat === undefined) this.send(message);
+    else this.#tellHeartbeat(message);
+  }
+
+  /** Queues a vote or an acknowledgement: it promises what must be durable before it is sent. */
+  sendAfterAppend(message: Message): void {
+    this.messagesAfterAppend = withLast(this.messagesAfterAppend, message);
+  }
+
+  /** Leads, and nobody else takes part: what is durable here is committed. */
+  get isAlone(): boolean {
+    return this.role === 'leader' && this.progress.length === 1 && this.isSoleVoter && this.transferee === 0;
+  }
+
+  /** Appends to the own log as leader; false if that would exceed the limit of uncommitted bytes. */
+  appendPayloads(payloads: readonly Payload[]): boolean {
+    if (this.appendEntries(payloads) === undefined) return false;
+    // The leader acknowledges its own entries as followers do: once they are durable.
+    const ack = blankMessage('append-response', this.id, this.id, this.term);
+    ack.index = this.log.lastIndex;
+    this.sendAfterAppend(ack);
+    return true;
+  }
+
+  /** As {@link appendPayloads}, without the acknowledgement. @returns the entries; undefined: it would exceed the limit */
+  appendEntries(payloads: readonly Payload[]): readonly Entry[] | undefined {
+    const bytes = payloadBytes(payloads);
+    // Anything fits when nothing is uncommitted, and what has no data always does: the first entry of a term, the end
+    // of a joint configuration.
+    if (this.uncommittedBytes > 0 && bytes > 0 && this.uncommittedBytes + bytes > this.options.uncommittedBytesMax) {
+      return undefined;
+    }
+    this.uncommittedBytes += bytes;
+    const { term } = this;
+    const first = this.log.lastIndex + 1;
+    const entries: Entry[] = payloads.map(({ type, data }, i) => ({ term, index: first + i, type, data }));
+    this.log.append(entries);
+    return entries;
+  }
+
+  get ticksUntilDue(): number {
+    const { electionTicks, heartbeatTicks } = this.options;
+    // Nobody to send heartbeats to, and no quorum to lose.
+    if (this.isAlone) return NEVER_TICKS;
+    if (this.role !== 'leader') return Math.max(1, this.randomizedElectionTicks - this.electionElapsed);
+    return Math.max(1, Math.min(heartbeatTicks - this.heartbeatElapsed, electionTicks - this.electionElapsed));
+  }
+
+  skipTicks(count: number): void {
+    if (this.isAlone) return;
+    this.electionElapsed += count;
+    if (this.role === 'leader') this.heartbeatElapsed += count;
+  }
+}

@@ -1,0 +1,116 @@
+// Chooses the targets of the leadership transfers that a node starts by itself.
+//
+// A group refuses proposals from the start of a transfer until the target has all entries and is elected. So a target
+// must be nearly up to date, and a node that declined or ignored a transfer is retried with exponential backoff, one
+// group at a time.
+import { type FollowerProgress, isResponding } from '../../core/progress.js';
+import type { PeerLags } from '../flow-control/peer-lag.js';
+import type { GroupDriver } from '../group-driver.js';
+import type { DriverClock, NodeId } from '../ports.js';
+
+/** A replica that lacks more committed bytes than this is not a target. */
+const REPLICA_DEBT_BYTES_MAX = 512 * 1024;
+/** A node that lacks more than this over all groups would be a slow leader, even of a group that is up to date. */
+const NODE_DEBT_BYTES_MAX = 8 * 1024 * 1024;
+/** Node debts are measured at most this often. */
+const DEBTS_REFRESH_MS = 20;
+const BACKOFF_MIN_MS = 500;
+const BACKOFF_MAX_MS = 8_000;
+
+interface Backoff {
+  delayMs: number;
+  untilMs: number;
+  /** The group whose transfer tests whether the node accepts leadership again. */
+  trial: GroupDriver | undefined;
+}
+
+export class LeaderTransfers {
+  readonly #clock: DriverClock;
+  readonly #lags: PeerLags;
+  /** Transfers in progress, with the node of the target. */
+  readonly #pending = new Map<GroupDriver, NodeId>();
+  readonly #backoffs = new Map<NodeId, Backoff>();
+  #debts: ReadonlyMap<NodeId, number> = new Map();
+  #debtsAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(clock: DriverClock, lags: PeerLags) {
+    this.#clock = clock;
+    this.#lags = lags;
+  }
+
+  /** Ids of the voters that can take over promptly: those on nodes that keep up first, then by greatest match. */
+  candidates(group: GroupDriver): number[] {
+    const close = group.rest.asleep.progress.filter((follower) => isClose(group, follower));
+    // Rotate by group, so that equally good candidates get equal shares.
+    close.push(...close.splice(0, group.groupId % Math.max(1, close.length)));
+    const lags = ({ id }: FollowerProgress): number => Number(this.#isLagging(group.nodeOf(id)));
+    return close.sort((a, b) => lags(a) - lags(b) || b.match - a.match).map(({ id }) => id);
+  }
+
+  /** Whether the node of a replica keeps up and is not being backed off from. */
+  isWelcome(group: GroupDriver, replicaId: number): boolean {
+    const node = group.nodeOf(replicaId);
+    return !this.#isBackedOff(node) && !this.#isLagging(node);
+  }
+
+  start(group: GroupDriver, replicaId: number): void {
+    const node = group.nodeOf(replicaId);
+    group.transferLeader(replicaId);
+    if (node === undefined) return;
+    this.#pending.set(group, node);
+    const backoff = this.#backoffs.get(node);
+    if (backoff !== undefined) backoff.trial = group;
+  }
+
+  /** Starts a transfer for each led group that has none in progress and has a candidate. */
+  evacuate(groups: Iterable<GroupDriver>): void {
+    for (const group of groups) {
+      if (group.role !== 'leader' || group.failure !== undefined || group.rest.asleep.transferee !== 0) continue;
+      const target = this.candidates(group).find((id) => !this.#isBackedOff(group.nodeOf(id)));
+      if (target !== undefined) this.start(group, target);
+    }
+  }
+
+  /** Records the outcome of transfers that have ended. Called each tick, before new transfers start. */
+  tick(): void {
+    for (const [group, node] of this.#pending) {
+      const isLeader = group.role === 'leader' && group.failure === undefined;
+      if (isLeader && group.rest.asleep.transferee !== 0) continue;
+      this.#pending.delete(group);
+      if (isLeader) this.#backOff(node, group);
+      else this.#backoffs.delete(node);
+    }
+  }
+
+  #backOff(node: NodeId, group: GroupDriver): void {
+    const backoff = this.#backoffs.get(node);
+    // Transfers that started together count as one failure.
+    if (backoff !== undefined && backoff.trial !== group) return;
+    const delayMs = backoff === undefined ? BACKOFF_MIN_MS : Math.min(2 * backoff.delayMs, BACKOFF_MAX_MS);
+    this.#backoffs.set(node, { delayMs, untilMs: this.#clock.monotonic() + delayMs, trial: undefined });
+  }
+
+  #isBackedOff(node: NodeId | undefined): boolean {
+    const backoff = node === undefined ? undefined : this.#backoffs.get(node);
+    return backoff !== undefined && (backoff.trial !== undefined || this.#clock.monotonic() < backoff.untilMs);
+  }
+
+  #isLagging(node: NodeId | undefined): boolean {
+    const nowMs = this.#clock.monotonic();
+    if (nowMs - this.#debtsAtMs >= DEBTS_REFRESH_MS) {
+      this.#debtsAtMs = nowMs;
+      this.#debts = this.#lags.respondingDebts();
+    }
+    return node !== undefined && (this.#debts.get(node) ?? 0) > NODE_DEBT_BYTES_MAX;
+  }
+}
+
+/** Whether a replica is a voter that responds and receives entries, however far behind it is. */
+export function isReplicatingVoter(group: GroupDriver, follower: FollowerProgress): boolean {
+  const { id, learner, state } = follower;
+  return id !== group.replicaId && !learner && state === 'replicate' && isResponding(follower);
+}
+
+function isClose(group: GroupDriver, follower: FollowerProgress): boolean {
+  return isReplicatingVoter(group, follower) && group.followers.replayBytes(follower) <= REPLICA_DEBT_BYTES_MAX;
+}

@@ -1,0 +1,71 @@
+// For which nodes this one keeps its logs: those that are away and may come back, and those that are back and may still lack something.
+//
+// Who leads a group knows who does not answer, and who lacks something; followers may lead next, and know only whom they are connected to. What
+// is noticed in one group counts for all groups of the node.
+import type { PeerMap } from '../peer-maps.js';
+import type { NodeId, PeerTransport } from '../ports.js';
+
+/** What a group knows of nodes. */
+export interface GroupOfNodes {
+  readonly peers: PeerMap;
+  /** Adds the nodes that lack much or do not respond to this leader to `lagging`, and the latter to `silent`, too. */
+  addLagging(lagging: Set<NodeId>, silent: Set<NodeId>): void;
+}
+
+export class AwayNodes {
+  readonly #transport: PeerTransport;
+  readonly #keepMs: number;
+  /** Since when nodes have been silent or lagging. */
+  readonly #sinceMs = new Map<NodeId, number>();
+  readonly #silentSinceMs = new Map<NodeId, number>();
+  /** Nodes that are back, and until when they are waited for. */
+  readonly #untilMs = new Map<NodeId, number>();
+
+  /** @param keepMs nodes that are away for longer are given up */
+  constructor(transport: PeerTransport, keepMs: number) {
+    this.#transport = transport;
+    this.#keepMs = keepMs;
+  }
+
+  /** Sees who has gone, and who has come back, of the nodes with replicas of these groups. */
+  look(nowMs: number, groups: Iterable<GroupOfNodes>): void {
+    const maps = new Set<PeerMap>();
+    const lagging = new Set<NodeId>();
+    const silent = new Set<NodeId>();
+    for (const group of groups) {
+      maps.add(group.peers);
+      group.addLagging(lagging, silent);
+    }
+    const nodes = new Set<NodeId>();
+    for (const map of maps) for (const node of map.values()) nodes.add(node);
+    const reachable = this.#transport.reachable === undefined ? undefined : new Set(this.#transport.reachable());
+    for (const node of nodes) {
+      const isSilent = silent.has(node) || (reachable?.has(node) === false && node !== this.#transport.nodeId);
+      if (!isSilent) this.#silentSinceMs.delete(node);
+      else if (!this.#silentSinceMs.has(node)) this.#silentSinceMs.set(node, nowMs);
+      const isAway = isSilent || lagging.has(node);
+      const sinceMs = this.#sinceMs.get(node);
+      if (isAway) {
+        if (sinceMs === undefined) this.#sinceMs.set(node, nowMs);
+      } else if (sinceMs !== undefined) {
+        this.#sinceMs.delete(node);
+        // It may go again, or those that know what it lacks.
+        this.#untilMs.set(node, nowMs + Math.min(nowMs - sinceMs, this.#keepMs));
+      }
+    }
+    for (const map of [this.#sinceMs, this.#silentSinceMs, this.#untilMs])
+      for (const node of map.keys()) if (!nodes.has(node)) map.delete(node);
+  }
+
+  /** A node has been silent for so long that it gets snapshots, should it come back. Lag alone does not count. */
+  isGivenUp(node: NodeId, nowMs: number): boolean {
+    const sinceMs = this.#silentSinceMs.get(node);
+    return sinceMs !== undefined && nowMs - sinceMs >= this.#keepMs;
+  }
+
+  /** Whether all replicas here keep their logs for a node, without knowing what it lacks. */
+  isAwaited(node: NodeId, nowMs: number): boolean {
+    const sinceMs = this.#sinceMs.get(node);
+    return sinceMs === undefined ? nowMs < (this.#untilMs.get(node) ?? 0) : nowMs - sinceMs < this.#keepMs;
+  }
+}

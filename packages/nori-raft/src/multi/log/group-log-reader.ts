@@ -1,0 +1,57 @@
+// The log of a group as its core reads it: the state machine adds the configuration and snapshots.
+
+import { NO_ENTRIES } from '../../core/message.js';
+import { entriesBytes } from '../../entry-size.js';
+import type { ConfState, Entry, HardState, LogReader, Snapshot } from '../../types.js';
+import type { OldEntries } from '../flow-control/catch-up-limiter.js';
+import type { DriverClock, GroupLog, Mark } from '../ports.js';
+import type { GroupSnapshots } from '../snapshot/group-snapshots.js';
+
+export class GroupReader implements LogReader {
+  readonly #log: GroupLog;
+  readonly #mark: Mark;
+  readonly #snapshots: GroupSnapshots;
+  readonly #old: OldEntries;
+  readonly #clock: DriverClock;
+  /** Entries up to here are applied: who asks for them wants them for another replica. */
+  appliedIndex: number;
+
+  constructor(log: GroupLog, mark: Mark, snapshots: GroupSnapshots, old: OldEntries, clock: DriverClock) {
+    this.#log = log;
+    this.#mark = mark;
+    this.#snapshots = snapshots;
+    this.#old = old;
+    this.#clock = clock;
+    this.appliedIndex = mark.index;
+  }
+
+  initialState(): { readonly hardState: HardState; readonly config: ConfState } {
+    const { term, vote, commit } = this.#log.hardState;
+    const { index, config } = this.#mark;
+    return { hardState: { term, vote, commit: Math.max(commit, index) }, config };
+  }
+
+  firstIndex(): number {
+    return this.#log.firstIndex();
+  }
+
+  lastIndex(): number {
+    return this.#log.lastIndex();
+  }
+
+  term(index: number): number | undefined {
+    return this.#log.term(index);
+  }
+
+  entries(from: number, to: number, bytesMax: number): readonly Entry[] | undefined {
+    if (from > this.appliedIndex || from < this.#log.firstIndex()) return this.#log.entries(from, to, bytesMax);
+    if (!this.#old.mayRead(this.#clock.monotonic())) return NO_ENTRIES;
+    const entries = this.#log.entries(from, to, bytesMax);
+    if (entries !== undefined) this.#old.read(entriesBytes(entries));
+    return entries;
+  }
+
+  snapshot(to: number): Snapshot | undefined {
+    return this.#snapshots.open(to);
+  }
+}

@@ -1,0 +1,111 @@
+// Who waits for an answer of one group: for a proposal, a read, or a change of the configuration. Everybody gets one, at the deadline at
+// the latest. Whether a call is taken at all, the group decides before.
+import type { RaftError } from '../../errors.js';
+import type { ConfState, EntryId } from '../../types.js';
+import type { GroupHost } from '../group-host.js';
+import type { Applied, ProposalOutcome } from '../raft-group.js';
+import { ConfChangeCalls } from './conf-change-queue.js';
+import { DirectWaiter, ProposalQueue } from './proposal-queue.js';
+import { ReadQueue } from './read-queue.js';
+import { type CallOptions, outcomeUnknown, Waiter } from './waiter.js';
+
+export class GroupCalls {
+  readonly #host: GroupHost<never>;
+  readonly proposals: ProposalQueue<unknown>;
+  // Of these most groups have none. Undefined: nobody waits.
+  #reads: ReadQueue | undefined;
+  #confChanges: ConfChangeCalls | undefined;
+
+  constructor(host: GroupHost<never>) {
+    this.#host = host;
+    this.proposals = new ProposalQueue(host.proposalApplied);
+  }
+
+  /** See prefetch.ts. */
+  prefetch(level: number): number {
+    return level === 0 ? Number(this.#reads === undefined) : this.proposals.prefetch();
+  }
+
+  get reads(): ReadQueue | undefined {
+    return this.#reads;
+  }
+
+  get isEmpty(): boolean {
+    return this.proposals.pending === 0 && this.#reads?.isEmpty !== false && this.#confChanges?.isEmpty !== false;
+  }
+
+  propose(data: Uint8Array, options: CallOptions): Promise<Applied<unknown>> {
+    const nowMs = this.#host.clock.nowMs();
+    return Waiter.promise<Applied<unknown>>(
+      this.#deadline(options, nowMs),
+      options.signal,
+      (waiter, reason) => waiter.reject(waiter.sent ? outcomeUnknown(reason) : reason),
+      // A copy: the caller may use the buffer again, also when it has given up before the entry is written and sent.
+      (waiter) => this.proposals.push(new Uint8Array(data), waiter, nowMs),
+    );
+  }
+
+  proposeDirect(data: Uint8Array, outcome: ProposalOutcome<unknown>): void {
+    const nowMs = this.#host.clock.nowMs();
+    this.proposals.push(data, new DirectWaiter(this.#deadline(NO_OPTIONS, nowMs), outcome), nowMs);
+  }
+
+  read(options: CallOptions): Promise<number> {
+    return Waiter.promise<number>(
+      this.#deadline(options),
+      options.signal,
+      (waiter, reason) => waiter.reject(reason),
+      (waiter) => {
+        this.#reads ??= new ReadQueue();
+        this.#reads.push(waiter);
+      },
+    );
+  }
+
+  /** Waits for the change of the configuration that was proposed as entry `id`. */
+  changeConfig(id: EntryId, options: CallOptions): Promise<ConfState> {
+    return Waiter.promise<ConfState>(
+      this.#deadline(options),
+      options.signal,
+      (waiter, reason) => waiter.reject(outcomeUnknown(reason)),
+      (waiter) => {
+        this.#confChanges ??= new ConfChangeCalls();
+        this.#confChanges.push(id, waiter);
+      },
+    );
+  }
+
+  #deadline({ timeoutMs }: CallOptions, nowMs = this.#host.clock.nowMs()): number {
+    return nowMs + (timeoutMs ?? this.#host.options.timeoutMs);
+  }
+
+  /** Everything up to (term, index) is applied; `config`: what a change at that index has led to. What came of proposals is told beside. */
+  appliedTo(term: number, index: number, config: ConfState | undefined): void {
+    this.#confChanges?.applied(term, index, config);
+    this.#reads?.applied(index);
+  }
+
+  /** A snapshot stands for everything up to `index`: what became of the calls among it, it does not say. */
+  skippedTo(index: number): void {
+    this.proposals.skippedTo(index);
+    this.#confChanges?.skippedTo(index);
+  }
+
+  /** Ends calls that are past their deadline. */
+  expire(nowMs: number): void {
+    if (this.proposals.pending > 0) this.#host.backlog.releaseProposals(this.proposals.expire(nowMs));
+    this.#reads?.expire(nowMs, this.#host.options.electionTimeoutMs);
+    if (this.#reads?.isEmpty === true) this.#reads = undefined;
+    this.#confChanges?.expire(nowMs);
+    if (this.#confChanges?.isEmpty === true) this.#confChanges = undefined;
+  }
+
+  /** The end. */
+  fail(error: RaftError): void {
+    this.#host.backlog.releaseProposals(this.proposals.fail(error));
+    this.#reads?.fail(error);
+    this.#confChanges?.fail(error);
+  }
+}
+
+const NO_OPTIONS: CallOptions = {};

@@ -1,0 +1,36 @@
+// What must always hold is checked in tests: a state that is broken on purpose is noticed by its owner.
+import { expect, test } from 'vitest';
+import { MemoryStorage } from '../../src/core/memory-storage.js';
+import { Progress } from '../../src/core/progress.js';
+import { ReplicaLog } from '../../src/core/replica-log.js';
+
+/** A log of three entries behind the first configuration, of which the first is committed. */
+const logOfThree = (): ReplicaLog => {
+  const log = new ReplicaLog(new MemoryStorage({ voters: [1] }), 1000);
+  log.append([2, 3, 4].map((index) => ({ term: 1, index, type: 'normal', data: new Uint8Array(1) })));
+  log.commitTo(2);
+  return log;
+};
+
+test('nothing is applied that is not committed', () => {
+  const log = logOfThree();
+  log.appliedTo(2, 0);
+  expect(() => log.appliedTo(3, 0)).toThrow('applied <= committed <= last (3, 2, 4)');
+});
+
+test('what is applied stays so', () => {
+  const log = logOfThree();
+  log.appliedTo(2, 0);
+  expect(() => log.appliedTo(1, 0)).toThrow('the applied index never goes back (2, 1)');
+});
+
+test('entries are handed out without a gap', () => {
+  const log = logOfThree();
+  log.commitTo(4);
+  expect(() => log.acceptApplying(log.nextCommitted(true).slice(1), true)).toThrow('handed out without a gap');
+});
+
+test('a leader sends nothing that a follower has acknowledged', () => {
+  const progress = new Progress(2, 5, 5, false, { appendsMax: 1, bytesMax: 1 });
+  expect(() => progress.sentEntries(1, 1)).toThrow('match < next (6, 5)');
+});

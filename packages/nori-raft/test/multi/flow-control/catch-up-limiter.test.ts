@@ -1,0 +1,26 @@
+import { expect, test } from 'vitest';
+import { OldEntries } from '../../../src/multi/flow-control/catch-up-limiter.js';
+
+const MIB = 1024 * 1024;
+
+/** Reads a mebibyte whenever it may, and says how many it got. */
+const readAll = (old: OldEntries, nowMs: number): number => {
+  let count = 0;
+  for (; old.mayRead(nowMs); count++) old.read(MIB);
+  return count;
+};
+
+test('what replicas lack is read a little at a time, and fast on the whole', () => {
+  const old = new OldEntries();
+  expect(readAll(old, 1_000)).toBe(2);
+  expect(readAll(old, 1_000)).toBe(0);
+  let count = 0;
+  for (let nowMs = 1_001; nowMs <= 2_000; nowMs++) {
+    const now = readAll(old, nowMs);
+    expect(now).toBeLessThanOrEqual(1);
+    count += now;
+  }
+  expect(count).toBeGreaterThan(190);
+  // A long pause is not made up for.
+  expect(readAll(old, 60_000)).toBe(2);
+});

@@ -1,0 +1,21 @@
+// What a replica that has failed says of itself while other groups come and go on its node.
+import { expect, test } from 'vitest';
+import { bytes, MultiCluster } from '../cluster.js';
+
+test('a replica that has failed does not say that it is as fresh as a group that came after it', async () => {
+  const c = await MultiCluster.start({ groups: 1 });
+  await c.run(500);
+  const node = c.node(2);
+  node.machine(0).apply = () => {
+    throw new Error('cannot apply');
+  };
+  await c.settled(c.node(1).group(0).propose(bytes('a')));
+  await c.until(() => node.events.some(({ type }) => type === 'raft.group_failed'));
+  expect(node.group(0).stalenessMs).toBe(Number.POSITIVE_INFINITY);
+  for (const { number } of c.nodes) await c.settled(c.node(number).create(1, { preferredLeader: 1 }));
+  await c.run(5000);
+  expect(node.machine(0).list).toEqual([]);
+  // What was acknowledged five seconds ago is not there.
+  expect(node.group(0).stalenessMs).toBeGreaterThan(5000);
+  await c.close();
+});

@@ -1,0 +1,172 @@
+// Since when a leader at rest is known to have led: by the rounds that a majority has answered.
+import { expect, test } from 'vitest';
+import { RestTable } from '../../../src/multi/quiescence/quiescence-table.js';
+import type { HeartbeatNumbers } from '../../../src/multi/wire/frame-format.js';
+import type { Outbox } from '../../../src/multi/wire/outbox.js';
+import type { FollowerRest } from '../../../src/types.js';
+
+const GROUP = 7;
+
+const NO_LEASE = { leaseExpiresAtMs: 0, leaseMs: 0 };
+/** A lease lasts so long from the beginning of a round. */
+const LEASE_MS = 900;
+
+/** A leader (replica 1) at rest since round 10, with four that follow, some without a vote; `answer` lets one of them answer a round. */
+function resting(voters: readonly number[] = [1, 2, 3, 4, 5]) {
+  const outbox = { addHeartbeat: () => {} } as unknown as Outbox;
+  const table = new RestTable(outbox, 3, 20);
+  const slot = table.add(GROUP, 1);
+  const followers = [2, 3, 4, 5].map((id) => ({
+    id,
+    node: `n${id}`,
+    recentActive: false,
+    wasActive: false,
+    votes: voters.includes(id),
+  }));
+  table.restLeader(slot, 10, { term: 3, commit: 9, transfer: 0 }, followers, {
+    leaseExpiresAtMs: 1,
+    leaseMs: LEASE_MS,
+  });
+  const answer = (from: number, context: number) => {
+    const m = {
+      isAnswer: true,
+      isCurrent: false,
+      groupId: GROUP,
+      from,
+      to: 1,
+      term: 3,
+      commit: 0,
+      context,
+      transfer: 0,
+    };
+    expect(table.take(`n${from}`, m, 0, 0, true, undefined)).toBe(true);
+  };
+  /** When the round began that a majority has answered. */
+  const since = () => {
+    const expiresAtMs = table.leaseExpiresAtMs(slot);
+    return expiresAtMs === 1 ? undefined : expiresAtMs - LEASE_MS;
+  };
+  return { table, slot, answer, since };
+}
+
+test('a round counts from its beginning, once a majority has answered it or a later one', () => {
+  const { table, answer, since } = resting();
+  table.tick(3, 1000, true);
+  table.tick(6, 1150, true);
+  answer(2, 12);
+  expect(since()).toBeUndefined();
+  answer(3, 11);
+  expect(since()).toBe(1000);
+  answer(4, 12);
+  expect(since()).toBe(1150);
+});
+
+test('answers to rounds from before it rested, and of those without a vote, do not count', () => {
+  const { table, answer, since } = resting([1, 2, 3]);
+  table.tick(3, 1000, true);
+  answer(2, 10);
+  answer(3, 10);
+  expect(since()).toBeUndefined();
+  answer(4, 11);
+  answer(5, 11);
+  expect(since()).toBeUndefined();
+  answer(3, 11);
+  expect(since()).toBe(1000);
+});
+
+test('a leader goes on resting while a majority answers, and is asked what to do when it does not', () => {
+  const { table, slot, answer } = resting();
+  table.tick(21, 1000, true);
+  answer(2, 11);
+  expect(table.checkQuorum(slot, 21)).toBeUndefined();
+  answer(4, 11);
+  // At a round, so that it has just sent one when it is asked something.
+  expect(table.checkQuorum(slot, 22)).toBe(42);
+  expect(table.checkQuorum(slot, 42)).toBeUndefined();
+  table.tick(42, 1100, true);
+  answer(5, 12);
+  expect(table.checkQuorum(slot, 42)).toBeUndefined();
+  const { ticks, ticksSinceCheck, rounds, followers } = table.wakeLeader(slot, 20, 43);
+  expect({ ticks, ticksSinceCheck, rounds }).toEqual({ ticks: 23, ticksSinceCheck: 21, rounds: 2 });
+  expect(idsOf(followers, 'recentActive')).toEqual([5]);
+  expect(idsOf(followers, 'wasActive')).toEqual([2, 4]);
+});
+
+const idsOf = (followers: readonly FollowerRest[], which: 'recentActive' | 'wasActive') =>
+  followers.filter((follower) => follower[which]).map(({ id }) => id);
+
+test('what is being sent stays as it is when the transport answers at once', () => {
+  const told: [string, HeartbeatNumbers][] = [];
+  let table: RestTable;
+  // As the real one does when a frame is full: it sends, which may bring a heartbeat, before it takes the numbers.
+  const addHeartbeat = (to: string, heartbeat: HeartbeatNumbers) => {
+    if (!heartbeat.isAnswer) table.take('n9', { ...heard, context: heartbeat.to }, 3, 0, true, undefined);
+    told.push([to, { ...heartbeat }]);
+  };
+  const heard = {
+    isAnswer: false,
+    isCurrent: false,
+    groupId: 8,
+    from: 9,
+    to: 1,
+    term: 5,
+    commit: 4,
+    context: 0,
+    transfer: 0,
+  };
+  table = new RestTable({ addHeartbeat } as unknown as Outbox, 3, 20);
+  const followers = [2, 3].map((id) => ({ id, node: `n${id}`, recentActive: false, wasActive: false, votes: true }));
+  table.restLeader(table.add(GROUP, 1), 10, { term: 3, commit: 9, transfer: 0 }, followers, NO_LEASE);
+  table.restFollower(table.add(8, 1), 9, 'n9', { term: 5, commit: 4, transfer: 0 }, 0);
+  table.tick(3, 1000, true);
+  const beat = {
+    isAnswer: false,
+    isCurrent: false,
+    groupId: GROUP,
+    from: 1,
+    term: 3,
+    commit: 9,
+    context: 11,
+    transfer: 0,
+  };
+  const answer = { isAnswer: true, isCurrent: false, groupId: 8, from: 1, to: 9, term: 5, commit: 0, transfer: 0 };
+  expect(told).toEqual([
+    ['n9', { ...answer, context: 2 }],
+    ['n2', { ...beat, to: 2 }],
+    ['n9', { ...answer, context: 3 }],
+    ['n3', { ...beat, to: 3 }],
+  ]);
+});
+
+test('a heartbeat at rest is current while the lease holds, and then both sides know how fresh they are', () => {
+  const { table, slot, answer } = resting();
+  const sent: boolean[] = [];
+  const outbox = { addHeartbeat: (_to: string, { isCurrent }: HeartbeatNumbers) => sent.push(isCurrent) };
+  const other = new RestTable(outbox as unknown as Outbox, 3, 20);
+  const followers = [{ id: 2, node: 'n2', recentActive: true, wasActive: true, votes: true }];
+  const leader = other.add(GROUP, 1);
+  other.restLeader(leader, 10, { term: 3, commit: 9, transfer: 0 }, followers, {
+    leaseExpiresAtMs: 1100,
+    leaseMs: 900,
+  });
+  expect(other.asOfMs(leader)).toBe(-Infinity);
+  for (const ms of [1000, 1150]) other.tick(3, ms, true);
+  expect(sent).toEqual([true, false]);
+  expect(other.asOfMs(leader)).toBe(1000);
+  const follower = table.add(8, 1);
+  table.restFollower(follower, 9, 'n9', { term: 5, commit: 4, transfer: 0 }, 0);
+  const heard = { isAnswer: false, groupId: 8, from: 9, to: 1, term: 5, commit: 4, context: 0, transfer: 0 };
+  const take = (isCurrent: boolean, asOfMs: number | undefined) => {
+    expect(table.take('n9', { ...heard, isCurrent }, 3, 0, true, asOfMs)).toBe(true);
+    return table.asOfMs(follower);
+  };
+  expect([take(false, 500), take(true, undefined), take(true, 500), take(true, 400), take(false, 600)]).toEqual([
+    -Infinity,
+    -Infinity,
+    500,
+    500,
+    500,
+  ]);
+  answer(2, 10);
+  expect(table.asOfMs(slot)).toBe(-Infinity);
+});

@@ -1,0 +1,130 @@
+import { VirtualClock } from 'nori-testkit';
+import { expect, test } from 'vitest';
+import { type SnapshotPlace, SnapshotRoom, type WaitsForRoom } from '../../../src/multi/snapshot/snapshot-slots.js';
+
+const MIB = 1024 * 1024;
+const nobody: WaitsForRoom = { retrySnapshots: () => {} };
+
+/** Takes all the room there is for a receiver. */
+const fill = (room: SnapshotRoom, node: string): SnapshotPlace[] => {
+  const places: SnapshotPlace[] = [];
+  for (let place = room.take(node, nobody); place !== undefined; place = room.take(node, nobody)) places.push(place);
+  return places;
+};
+
+test('so many snapshots of a node are under way; who got no room is called when there is some, in order', () => {
+  const clock = new VirtualClock();
+  const room = new SnapshotRoom({ clock, snapshotsMax: 2 });
+  const first = room.take('n2', nobody)!;
+  const second = room.take('n3', nobody)!;
+  const called: string[] = [];
+  const places: (SnapshotPlace | undefined)[] = [];
+  for (const name of ['a', 'b', 'c']) {
+    const group = {
+      retrySnapshots: () => {
+        called.push(name);
+        places.push(room.take('n2', group));
+      },
+    };
+    expect(room.take('n2', group)).toBeUndefined();
+  }
+  second.release('arrived');
+  clock.advance(1);
+  expect(called).toEqual(['a']);
+  first.release('given-up');
+  places[0]!.release('arrived');
+  clock.advance(1);
+  expect(called).toEqual(['a', 'b', 'c']);
+  expect(places.every((place) => place !== undefined)).toBe(true);
+});
+
+test('a receiver that refuses is asked a little later, by one; each snapshot that arrives lets one more follow', () => {
+  const clock = new VirtualClock();
+  const room = new SnapshotRoom({ clock, snapshotsMax: 8 });
+  const first = fill(room, 'n4');
+  expect(first).toHaveLength(8);
+  for (const place of first) place.release('refused');
+  expect(fill(room, 'n4')).toEqual([]);
+  room.take('n5', nobody)!.release('arrived');
+  clock.advance(50);
+  let places = fill(room, 'n4');
+  expect(places).toHaveLength(1);
+  for (const wanted of [2, 3, 4]) {
+    for (const place of places) place.release(place === places[0] ? 'arrived' : 'given-up');
+    places = fill(room, 'n4');
+    expect(places).toHaveLength(wanted);
+  }
+});
+
+test('who waits for a receiver that has refused is called though the timer is a moment early', () => {
+  const clock = new VirtualClock();
+  // As Node's timers are, which count whole milliseconds.
+  const early = {
+    now: () => clock.now(),
+    monotonic: () => clock.monotonic(),
+    setTimer: (delayMs: number, fn: () => void) => clock.setTimer(delayMs - 0.5, fn),
+    nextTurn: (fn: () => void) => clock.nextTurn(fn),
+  };
+  const room = new SnapshotRoom({ clock: early, snapshotsMax: 8 });
+  let calls = 0;
+  const group = { retrySnapshots: () => void calls++ };
+  room.take('n4', group)!.release('refused');
+  expect([room.take('n4', group), calls]).toEqual([undefined, 0]);
+  clock.advance(50);
+  expect(calls).toBe(1);
+  expect(room.take('n4', group)).toBeDefined();
+});
+
+test('a receiver that has refused while others were under way keeps as many as it has taken', () => {
+  const clock = new VirtualClock();
+  const room = new SnapshotRoom({ clock, snapshotsMax: 8 });
+  let calls = 0;
+  const group = { retrySnapshots: () => void calls++ };
+  const places = fill(room, 'n4');
+  for (const place of places.slice(0, 5)) place.release('refused');
+  expect(room.take('n4', group)).toBeUndefined();
+  clock.advance(50);
+  // Three are under way, and there is no more room than that.
+  expect([room.take('n4', group), calls]).toEqual([undefined, 0]);
+  places[7]!.release('arrived');
+  clock.advance(1);
+  expect(calls).toBe(1);
+});
+
+test('a receiver that cannot store what it gets is left alone for longer and longer, until something has arrived', () => {
+  const clock = new VirtualClock();
+  const room = new SnapshotRoom({ clock, snapshotsMax: 8 });
+  /** How long there is no room after a failure. */
+  const pauseMs = (): number => {
+    room.take('n4', nobody)!.release('failed');
+    let ms = 0;
+    for (;;) {
+      const place = room.take('n4', nobody);
+      place?.release('given-up');
+      if (place !== undefined) return ms;
+      clock.advance(500);
+      ms += 500;
+    }
+  };
+  expect([pauseMs(), pauseMs(), pauseMs()]).toEqual([500, 1000, 2000]);
+  for (let i = 0; i < 5; i++) pauseMs();
+  expect(pauseMs()).toBe(10_000);
+  expect(room.take('n5', nobody)).toBeDefined();
+  room.take('n4', nobody)!.release('arrived');
+  expect(pauseMs()).toBe(500);
+});
+
+test('large snapshots go one after another, beside small ones', () => {
+  const clock = new VirtualClock();
+  const room = new SnapshotRoom({ clock, snapshotsMax: 8 });
+  const places: (SnapshotPlace | undefined)[] = [];
+  const large = { retrySnapshots: () => void places.push(room.take('n3', large, 500 * MIB)) };
+  const first = room.take('n2', large, 500 * MIB)!;
+  expect(room.take('n3', large, 500 * MIB)).toBeUndefined();
+  room.take('n3', nobody, MIB)!.release('arrived');
+  clock.advance(1);
+  expect(places).toEqual([undefined]);
+  first.release('arrived');
+  clock.advance(1);
+  expect(places[1]).toBeDefined();
+});

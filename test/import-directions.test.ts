@@ -68,7 +68,7 @@ test.each([
   ['packages/norikv-server/src/cli/get.ts', 'norikv-client'],
   ['packages/norikv-server/src/cli/main.ts', '../../package.json'],
   ['packages/norikv-server/src/domain/node-error.ts', 'norikv-protocol'],
-  ['packages/norikv-server/src/adapters/lsm-storage.ts', 'nori-lsm'],
+  ['packages/norikv-server/src/adapters/storage/lsm-storage.ts', 'nori-lsm'],
 ])('%s may import %s', (path, specifier) => {
   expect(violations(path, [specifier])).toEqual([]);
 });

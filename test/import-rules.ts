@@ -47,20 +47,21 @@ interface Layer {
 
 /** The layers of the server, by the first folder (or file) below src. */
 const SERVER_LAYERS: Readonly<Record<string, Layer>> = {
-  // What a node knows, without any I/O.
+  // Data types, codecs and rules, without I/O.
   domain: { layers: [], packages: ['norikv-protocol'], external: false },
-  // What a node needs of the world and offers to it: interfaces only.
+  // Interfaces between core and adapters.
   ports: { layers: ['domain'], packages: [], external: false },
-  // What a node does, through ports.
+  // The node's logic, which performs I/O only through ports.
   core: { layers: ['domain', 'ports'], packages: ['norikv-protocol', 'nori-io', 'nori-observe'], external: false },
-  // How a node is set up.
+  // Settings and their sources.
   config: { layers: ['domain'], packages: ['norikv-protocol'], external: true },
-  // The world.
+  // Network, disk, process and library bindings.
   adapters: { layers: ['domain', 'ports', 'core', 'config'], packages: 'any', external: true },
   // The composition root.
-  'node.ts': { layers: ['domain', 'ports', 'core', 'config', 'adapters'], packages: 'any', external: true },
+  wiring: { layers: ['domain', 'ports', 'core', 'config', 'adapters'], packages: 'any', external: true },
+  'node.ts': { layers: ['domain', 'ports', 'core', 'config', 'adapters', 'wiring'], packages: 'any', external: true },
   'index.ts': { layers: ['domain', 'ports', 'core', 'config', 'adapters', 'node.ts'], packages: 'any', external: true },
-  // Clusters for the tests of users.
+  // The public test cluster.
   testing: { layers: ['ports', 'adapters', 'config', 'node.ts'], packages: 'any', external: true },
   'testing.ts': { layers: ['testing'], packages: [], external: false },
   cli: {

@@ -3,9 +3,9 @@
 import type { ErrorCodeName } from 'norikv-protocol';
 import { systemClock } from '../../packages/nori-io/src/index.js';
 import { noopMeter } from '../../packages/nori-observe/src/index.js';
-import { ClientPort } from '../../packages/norikv-server/src/adapters/connect-transport/client-port.js';
-import { Readiness } from '../../packages/norikv-server/src/adapters/net/readiness.js';
-import { RequestMetrics } from '../../packages/norikv-server/src/adapters/net/request-metrics.js';
+import { Readiness } from '../../packages/norikv-server/src/adapters/requests/readiness.js';
+import { ClientPort } from '../../packages/norikv-server/src/adapters/rpc/client-port.js';
+import { RequestMetrics } from '../../packages/norikv-server/src/adapters/telemetry/request-metrics.js';
 import { NodeError } from '../../packages/norikv-server/src/domain/node-error.js';
 import type { ClusterSnapshot, ScanPage, ScanQuery, WriteRequest } from '../../packages/norikv-server/src/ports/kv.js';
 import { silentLogger } from '../../packages/norikv-server/src/ports/logger.js';

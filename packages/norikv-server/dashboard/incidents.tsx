@@ -1,6 +1,6 @@
 // What has happened in the last hour.
 import { useState } from 'preact/hooks';
-import type { Told } from '../src/core/insight/told-incidents.js';
+import type { Told } from '../src/core/monitoring/merged-events.js';
 import { colorOf } from './colors.js';
 import { duration, time } from './format.js';
 import type { Model } from './model.js';

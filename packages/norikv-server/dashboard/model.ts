@@ -1,5 +1,5 @@
 // What the page knows of the cluster: the latest report, and what earlier ones said of the last hour.
-import { type Told, ToldIncidents } from '../src/core/insight/told-incidents.js';
+import { type Told, ToldIncidents } from '../src/core/monitoring/merged-events.js';
 import type { ClusterReport, Sample } from '../src/ports/insight.js';
 import { SAMPLE_FIELDS } from '../src/ports/insight.js';
 

@@ -1,44 +1,44 @@
 // The composition root. Builds the service from the store, the transports around the service, and takes them down in the opposite order. The store is put
-// together in adapters/store-parts.ts, what ties a node to others (gossip, the meta group, peer connections) in adapters/cluster-parts.ts.
+// together in wiring/store.ts, what ties a node to others (gossip, the meta group, peer connections) in wiring/cluster.ts.
 import { randomBytes as systemRandomBytes } from 'node:crypto';
 import { type Clock, type FileSystem, nodeFileSystem, systemClock } from 'nori-io';
 import type { TaskExecutor } from 'nori-lsm';
 import { type Meter, MetricRegistry, type VizEvent } from 'nori-observe';
 import { loadKeyHasher } from 'norikv-protocol';
 import { version as VERSION } from '../package.json';
-import { ClusterParts } from './adapters/cluster-parts.js';
-import { type DataDir, findDataDir, openDataDir } from './adapters/data-dir.js';
-import { measuresOf } from './adapters/health-measures.js';
 import { EventHub } from './adapters/http/event-hub.js';
-import { countsOf, type ProcessLook } from './adapters/insight-counts.js';
-import type { NodeHost } from './adapters/node-host.js';
-import { type OpenedStore, openStore } from './adapters/store-parts.js';
-import { systemHost } from './adapters/system-host.js';
-import { Telemetry, type TelemetryOptions } from './adapters/telemetry.js';
-import { usableMemoryBytes } from './adapters/usable-memory.js';
+import { usableMemoryBytes } from './adapters/process/usable-memory.js';
+import { type DataDir, findDataDir, openDataDir } from './adapters/storage/data-dir.js';
+import { measuresOf } from './adapters/telemetry/health-measures.js';
+import { countsOf, type ProcessLook } from './adapters/telemetry/insight-counts.js';
+import { Telemetry, type TelemetryOptions } from './adapters/telemetry/telemetry.js';
 import type { NodeConfig } from './config/node-config.js';
 import { shown } from './config/text.js';
-import { healthGauges } from './core/health/health-gauges.js';
-import { replicationHealth } from './core/health/replication.js';
-import { ClusterWatcher, encodeReport } from './core/insight/cluster-watcher.js';
-import { NodeInsight } from './core/insight/node-insight.js';
-import { KvService } from './core/kv-service.js';
-import { LateNode } from './core/late-node.js';
-import { PassedOperations } from './core/passed-operations.js';
-import { PassingNode } from './core/passing-node.js';
-import { Router } from './core/router.js';
+import { PassedOperations } from './core/forwarding/forwarded-request-handler.js';
+import { PassingNode } from './core/forwarding/request-forwarder.js';
+import { ClusterWatcher, encodeReport } from './core/monitoring/cluster-watcher.js';
+import { healthGauges } from './core/monitoring/health-gauges.js';
+import { NodeInsight } from './core/monitoring/node-insight.js';
+import { replicationHealth } from './core/monitoring/replication.js';
+import { SlowOperations } from './core/monitoring/slow-operations.js';
 import { ScanPartServer } from './core/scan/scan-part.js';
-import { SlowOperations } from './core/slow-operations.js';
+import { KvService } from './core/service/kv-service.js';
+import { Router } from './core/service/router.js';
+import { LateNode } from './core/service/startup-gate.js';
 import type { Store } from './core/store/store.js';
 import { clockReporter } from './core/time/clock-reporter.js';
 import { ClusterClock } from './core/time/cluster-clock.js';
-import { encodeClockReading } from './domain/clock-reading.js';
-import { hexToBytes, toHex } from './domain/hex.js';
-import { GROUP_COUNT_MAX, SHARD_COUNT } from './domain/placement.js';
+import { GROUP_COUNT_MAX, SHARD_COUNT } from './domain/cluster/placement.js';
+import { hexToBytes, toHex } from './domain/codec/hex.js';
+import { encodeClockReading } from './domain/peer-calls/clock-reading.js';
 import { StartupError } from './domain/startup-error.js';
 import type { NodeReport } from './ports/insight.js';
 import type { ClusterSnapshot, NodeStatus } from './ports/kv.js';
 import type { Logger } from './ports/logger.js';
+import { ClusterParts } from './wiring/cluster.js';
+import type { NodeHost } from './wiring/node-host.js';
+import { type OpenedStore, openStore } from './wiring/store.js';
+import { systemHost } from './wiring/system-host.js';
 
 /** Of the memory there is: several memtables are held while they are written to tables. */
 const MEMTABLE_SHARE_MAX = 1 / 16;

@@ -48,11 +48,11 @@ export type Simulator = 'core' | 'multi' | 'world';
 const WORKERS: Readonly<Record<Simulator, string>> = {
   core: 'seeds-worker.ts',
   multi: 'multi-seeds-worker.ts',
-  world: '../../../norikv-server/test/world/seeds-worker.ts',
+  world: '../../../norikv-server/test/simulation/seeds-worker.ts',
 };
 
 /** By which the client of the world waits. */
-const VIRTUAL_TIME = join(WORKSPACE, 'packages/norikv-server/test/world/virtual-time.ts');
+const VIRTUAL_TIME = join(WORKSPACE, 'packages/norikv-server/test/simulation/virtual-time.ts');
 /** Some of what nodes are made of is CommonJS. */
 const REQUIRE =
   "import { createRequire as makeRequire } from 'node:module'; const require = makeRequire(import.meta.url);";

@@ -77,7 +77,7 @@ const untilRemoved = async (session: SessionOptions, nodeId: string): Promise<De
   return answer;
 };
 
-/** Why replicas stay where they are, as the end of a sentence. The cluster decides what moves in domain/placement-plan.ts. */
+/** Why replicas stay where they are, as the end of a sentence. The cluster decides what moves in domain/cluster/placement-plan.ts. */
 export const obstacleOf = (view: ClusterView, nodeId: string): string => {
   const isGone = (state: NodeState): boolean => state === DEAD || state === LEFT;
   const up = view.nodes.filter(({ state }) => !isGone(state));

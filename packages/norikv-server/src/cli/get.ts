@@ -1,6 +1,6 @@
 // norikv get KEY
 import { Command } from 'commander';
-import { bytesField } from '../adapters/bytes-field.js';
+import { bytesField } from '../adapters/http/bytes-field.js';
 import { takeText } from './arguments.js';
 import { CommandFailure, EXIT, usageFailure } from './failure.js';
 import { addFreshness, type FreshnessFlags, parseFreshness } from './freshness.js';

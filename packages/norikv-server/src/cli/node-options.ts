@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { type Command, Option } from 'commander';
 import type { LoadedConfig } from '../config/load.js';
 import { allowedOf, environmentOf, flagOf, SETTINGS } from '../config/settings.js';
-import { IDENTITY_FILE } from '../domain/identity-file.js';
+import { IDENTITY_FILE } from '../domain/cluster/identity-file.js';
 
 /** Adds one flag a setting, and `--config`. */
 export const addSettingOptions = (command: Command): Command => {

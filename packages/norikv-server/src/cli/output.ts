@@ -1,7 +1,7 @@
 // What commands write: results on stdout with back-pressure, as JSON or as tables.
 import { once } from 'node:events';
 import { fstatSync, writeSync } from 'node:fs';
-import { bytesField } from '../adapters/bytes-field.js';
+import { bytesField } from '../adapters/http/bytes-field.js';
 
 /** How results are shown. `plain` is the default: made for shells. */
 export type OutputFormat = 'plain' | 'json' | 'table';

@@ -1,6 +1,6 @@
 // Decides whether every Raft group keeps a caught-up majority without one node.
 import type { ClusterView, StatusResponse } from 'norikv-protocol';
-import { named } from '../core/insight/problems.js';
+import { named } from '../core/monitoring/problems.js';
 import { askAdmin, readView, shardsOf } from './admin.js';
 import { CommandFailure, usageFailure } from './failure.js';
 import type { SessionOptions } from './session.js';

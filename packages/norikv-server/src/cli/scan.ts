@@ -1,6 +1,6 @@
 // norikv scan: keys and values in byte order, written as they arrive.
 import { Command } from 'commander';
-import { bytesField } from '../adapters/bytes-field.js';
+import { bytesField } from '../adapters/http/bytes-field.js';
 import { parseInteger, takeText } from './arguments.js';
 import { usageFailure } from './failure.js';
 import { addFreshness, type FreshnessFlags, parseFreshness } from './freshness.js';

@@ -8,7 +8,7 @@
 // stdout carries the ready line and nothing else; the log goes to stderr.
 import { Command } from 'commander';
 import { version } from '../../package.json';
-import { prepareHeap } from '../adapters/heap-settings.js';
+import { prepareHeap } from '../adapters/process/heap-settings.js';
 import type { NodeConfig } from '../config/node-config.js';
 import type { NodeDependencies, RunningNode } from '../node.js';
 import { addSettingOptions, loadNodeConfig } from './node-options.js';
@@ -24,7 +24,7 @@ export const startCommand = (): Command =>
       prepareHeap();
       const { otlpFromEnvironment } = await import('nori-observe/otlp');
       const { logs, problems, ...telemetry } = otlpFromEnvironment(process.env);
-      const { openLog } = await import('../adapters/exported-log.js');
+      const { openLog } = await import('../adapters/telemetry/exported-log.js');
       const settings = {
         level: config.logLevel,
         format: config.logFormat,
@@ -56,7 +56,7 @@ const runNode = async (config: NodeConfig, dependencies: NodeDependencies, file:
   }
   logger.info({ rpc: node.rpcAddress, http: node.httpAddress, data: config.dataDir, configFile: file }, 'Serving');
   process.stdout.write(readyLine(config, node));
-  const { releaseMemoryWhenIdle } = await import('../adapters/idle-collector.js');
+  const { releaseMemoryWhenIdle } = await import('../adapters/process/idle-collector.js');
   releaseMemoryWhenIdle(() => node.releaseMemory());
   const failure = await Promise.race([stop.received, node.failed]);
   if (typeof failure !== 'string') {

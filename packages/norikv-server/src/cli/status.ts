@@ -2,7 +2,7 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
 import type { StatusResponse } from 'norikv-protocol';
 import { trimmed } from '../config/text.js';
-import { mergeProblems } from '../core/insight/problems.js';
+import { mergeProblems } from '../core/monitoring/problems.js';
 import type { Problem } from '../ports/health.js';
 import { askAdmin } from './admin.js';
 import { CommandFailure } from './failure.js';

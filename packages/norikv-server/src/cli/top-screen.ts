@@ -1,5 +1,5 @@
 // What `norikv top` shows: the whole cluster on one screen.
-import type { Told } from '../core/insight/told-incidents.js';
+import type { Told } from '../core/monitoring/merged-events.js';
 import type { ClusterNode, ClusterReport } from '../ports/insight.js';
 import { formatTable } from './output.js';
 import { formatBytes, formatDuration } from './units.js';

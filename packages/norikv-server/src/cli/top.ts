@@ -1,6 +1,6 @@
 // norikv top: the whole cluster, live, as the dashboard has it. Without a terminal it is told once.
 import { Command } from 'commander';
-import { ToldIncidents } from '../core/insight/told-incidents.js';
+import { ToldIncidents } from '../core/monitoring/merged-events.js';
 import { askAdmin } from './admin.js';
 import { framesOf, wholeFrame } from './cluster-frames.js';
 import { CommandFailure } from './failure.js';

@@ -1,6 +1,6 @@
 // The one error of the node: a stable code from norikv-protocol's table, what happened, and what to do.
 import type { ErrorCodeName } from 'norikv-protocol';
-import type { Version } from './version.js';
+import type { Version } from './kv/version.js';
 
 /** Who leads a shard. */
 export interface LeaderHint {

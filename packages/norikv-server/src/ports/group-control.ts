@@ -1,5 +1,5 @@
 // The driven port to one group as such: who leads it, who takes part, and changes of that.
-import type { GroupConfig } from '../domain/group-config.js';
+import type { GroupConfig } from '../domain/cluster/group-config.js';
 
 /** One group on this node. */
 export interface GroupControl {

@@ -14,6 +14,6 @@ export interface GroupPeers {
   foundersOf(group: number): readonly string[];
   /** Asks a node for its part of a scan. @throws NodeError */
   scanPart(nodeId: string, request: Uint8Array, timeoutMs: number): Promise<Uint8Array>;
-  /** Has a node do what this one was asked for (domain/passed-operation.ts). @throws NodeError */
+  /** Has a node do what this one was asked for (domain/peer-calls/forwarded-operation.ts). @throws NodeError */
   operate(nodeId: string, request: Uint8Array, timeoutMs: number): Promise<Uint8Array>;
 }

@@ -1,13 +1,14 @@
 // The driving port: what transports (frames, unary calls, REST) ask of the node. Operations are handed in synchronously
 // and answered through a sink by tag, so that a frame of hundreds costs no promise and no closure per operation.
+
+import type { WriteIdentity, WriteOperation } from '../domain/kv/operation.js';
+import type { Version } from '../domain/kv/version.js';
 import type { NodeError } from '../domain/node-error.js';
-import type { WriteIdentity, WriteOperation } from '../domain/operation.js';
-import type { Version } from '../domain/version.js';
 import type { Problem } from './health.js';
 import type { StorageStats } from './storage.js';
 import type { Trace } from './trace.js';
 
-export type { WriteIdentity, WriteOperation } from '../domain/operation.js';
+export type { WriteIdentity, WriteOperation } from '../domain/kv/operation.js';
 
 /** How fresh a read must be: see `Consistency` in the protocol. */
 export type ReadConsistency = 'lease' | 'linearizable' | 'stale_ok';

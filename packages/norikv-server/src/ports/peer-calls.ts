@@ -7,15 +7,15 @@ export const PEER_METHOD = {
   fetchMeta: 1,
   /** Body: a command of the meta group. Answer: what it came to, and the meta state afterwards. */
   proposeMeta: 2,
-  /** Body and answer: domain/scan-part.ts. */
+  /** Body and answer: domain/peer-calls/scan-part.ts. */
   scanPart: 3,
-  /** Body and answer: domain/passed-operation.ts. */
+  /** Body and answer: domain/peer-calls/forwarded-operation.ts. */
   operate: 4,
-  /** Body and answer: JSON, see core/insight/cluster-watcher.ts. */
+  /** Body and answer: JSON, see core/monitoring/cluster-watcher.ts. */
   report: 5,
-  /** Body: nothing. Response: domain/clock-reading.ts. */
+  /** Body: nothing. Response: domain/peer-calls/clock-reading.ts. */
   readClock: 6,
-  /** Body: a node id as UTF-8. Response: empty. See core/cluster/slow-nodes.ts. */
+  /** Body: a node id as UTF-8. Response: empty. See core/placement/slow-nodes.ts. */
   reportSlowNode: 7,
 } as const;
 

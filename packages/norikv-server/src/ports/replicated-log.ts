@@ -1,7 +1,7 @@
 // The driven port to consensus. Entries of all groups of a store are proposed a *turn* at a time; each becomes durable,
 // is agreed, and is then applied in its group's order through the `NodeMachine`, on every replica alike.
 
-import type { GroupConfig } from '../domain/group-config.js';
+import type { GroupConfig } from '../domain/cluster/group-config.js';
 import type { NodeError } from '../domain/node-error.js';
 import type { EntryTimeline } from './trace.js';
 

@@ -3,7 +3,7 @@
 import { parentPort, workerData } from 'node:worker_threads';
 import { type Clock, systemClock } from 'nori-io';
 import { inlineExecutor } from 'nori-lsm';
-import { openDataDir } from '../adapters/data-dir.js';
+import { openDataDir } from '../adapters/storage/data-dir.js';
 import { startNode } from '../node.js';
 import { silentLogger } from '../ports/logger.js';
 import type { ThreadCommand, ThreadData, ThreadReport } from './messages.js';

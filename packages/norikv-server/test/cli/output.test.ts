@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { bytesField } from '../../src/adapters/bytes-field.js';
+import { bytesField } from '../../src/adapters/http/bytes-field.js';
 import { CommandFailure, describeFailure, usageFailure } from '../../src/cli/failure.js';
 import { bytesCell, formatTable, formatVersion } from '../../src/cli/output.js';
 import { ConfigError } from '../../src/config/index.js';

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { afterEach, expect, test } from 'vitest';
-import { FEATURE_LEVEL } from '../../src/domain/features.js';
+import { FEATURE_LEVEL } from '../../src/domain/cluster/features.js';
 import { Load } from './load.js';
 import { buildReleased, hasReleased, RELEASES } from './released-build.js';
 import { ServerCluster, textOf } from './server-cluster.js';

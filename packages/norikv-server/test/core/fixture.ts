@@ -7,25 +7,25 @@ import { noopMeter } from 'nori-observe';
 import type { PeerTransport } from 'nori-raft';
 import { VirtualClock } from 'nori-testkit';
 import { loadKeyHasher } from 'norikv-protocol';
-import { noPeers } from '../../src/adapters/raft-log/no-peers.js';
+import { noPeers } from '../../src/adapters/raft/no-peers.js';
+import { AlonePlacement } from '../../src/core/placement/single-node-placement.js';
+import { KvService } from '../../src/core/service/kv-service.js';
+import { Router } from '../../src/core/service/router.js';
+import type { Store } from '../../src/core/store/store.js';
+import { FEATURE_LEVEL } from '../../src/domain/cluster/features.js';
+import { evenRanges, GROUP_COUNT_MAX, SHARD_COUNT } from '../../src/domain/cluster/placement.js';
+import type { Version } from '../../src/domain/kv/version.js';
+import type { NodeError } from '../../src/domain/node-error.js';
+import type { GroupPeers } from '../../src/ports/group-peers.js';
+import type { KvNode, ReadConsistency, ScanQuery, WriteIdentity, WriteOperation } from '../../src/ports/kv.js';
+import { silentLogger } from '../../src/ports/logger.js';
 import {
   type OpenedStore,
   openStore,
   type StoreCluster,
   type StoreEnvironment,
   type StoreSettings,
-} from '../../src/adapters/store-parts.js';
-import { AlonePlacement } from '../../src/core/cluster/alone-placement.js';
-import { KvService } from '../../src/core/kv-service.js';
-import { Router } from '../../src/core/router.js';
-import type { Store } from '../../src/core/store/store.js';
-import { FEATURE_LEVEL } from '../../src/domain/features.js';
-import type { NodeError } from '../../src/domain/node-error.js';
-import { evenRanges, GROUP_COUNT_MAX, SHARD_COUNT } from '../../src/domain/placement.js';
-import type { Version } from '../../src/domain/version.js';
-import type { GroupPeers } from '../../src/ports/group-peers.js';
-import type { KvNode, ReadConsistency, ScanQuery, WriteIdentity, WriteOperation } from '../../src/ports/kv.js';
-import { silentLogger } from '../../src/ports/logger.js';
+} from '../../src/wiring/store.js';
 
 /** Time stands still until the test moves it; turns of the event loop are real, since the log needs them. */
 export class HeldClock extends VirtualClock {

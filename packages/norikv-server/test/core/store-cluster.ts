@@ -4,11 +4,11 @@ import { inlineExecutor } from 'nori-lsm';
 import { noopMeter } from 'nori-observe';
 import { MemoryNodeNetwork, type PeerTransport } from 'nori-raft';
 import { VirtualClock } from 'nori-testkit';
-import { type OpenedStore, openStore, type StoreSettings } from '../../src/adapters/store-parts.js';
-import { FEATURE_LEVEL } from '../../src/domain/features.js';
+import { FEATURE_LEVEL } from '../../src/domain/cluster/features.js';
 import type { NodeError } from '../../src/domain/node-error.js';
 import { silentLogger } from '../../src/ports/logger.js';
 import type { Placement } from '../../src/ports/placement.js';
+import { type OpenedStore, openStore, type StoreSettings } from '../../src/wiring/store.js';
 
 export const MIB = 1024 * 1024;
 

@@ -5,7 +5,7 @@ import { Swim } from 'nori-swim';
 import { NoriClient } from 'norikv-client';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { STARTUP_EXIT } from '../../src/cli/failure.js';
-import { encodeCard, type NodeCard, PROTOCOL_VERSION } from '../../src/domain/node-card.js';
+import { encodeCard, type NodeCard, PROTOCOL_VERSION } from '../../src/domain/cluster/node-descriptor.js';
 import type { StartupErrorCode } from '../../src/domain/startup-error.js';
 import { LaunchError, type LaunchedNode, launchNode, temporaryDir } from './launch.js';
 import { freeGossipAddress } from './launch-cluster.js';

@@ -1,4 +1,4 @@
-// Data directories of each feature level (domain/features.ts) open whole, and go on. NORI_UPDATE_GOLDEN=level-N writes those that are missing;
+// Data directories of each feature level (domain/cluster/features.ts) open whole, and go on. NORI_UPDATE_GOLDEN=level-N writes those that are missing;
 // `scripts/golden.sh` does so with an earlier version. What is there is never changed.
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';

@@ -6,7 +6,7 @@
 import { LIMITS } from 'norikv-protocol';
 import { NodeError } from '../../domain/node-error.js';
 import type { ReadFreshness } from '../../ports/kv.js';
-import type { SingleWrite } from '../net/single-operation.js';
+import type { SingleWrite } from '../requests/single-operation.js';
 import { freshnessOf, nodeConditionOf, ttlOf } from './operation-parameters.js';
 import { choiceParameter } from './query.js';
 import { KEY_ROUTE } from './routes.js';

@@ -5,9 +5,9 @@
 import type { Clock } from 'nori-io';
 import { ERROR_TABLE, LIMITS } from 'norikv-protocol';
 import { NodeError } from '../../domain/node-error.js';
-import { bytesField } from '../bytes-field.js';
-import type { SingleOperations, SingleWrite, Written } from '../net/single-operation.js';
+import type { SingleOperations, SingleWrite, Written } from '../requests/single-operation.js';
 import type { BatchOperation } from './batch-body.js';
+import { bytesField } from './bytes-field.js';
 import { errorBody, NOT_FOUND } from './reply.js';
 
 /** Operations started in one turn of the event loop: a long batch keeps nobody else waiting. */

@@ -17,11 +17,11 @@ import { HeldMemory, type Holder, heldBytesMaxDefault } from '../net/held-memory
 import { HostPolicy } from '../net/host-policy.js';
 import { letGo } from '../net/let-go.js';
 import { listenOn } from '../net/listen.js';
-import type { Readiness } from '../net/readiness.js';
-import type { RequestMetrics } from '../net/request-metrics.js';
 import { splitTarget } from '../net/request-target.js';
 import { RequestTracker } from '../net/request-tracker.js';
-import { SingleOperations } from '../net/single-operation.js';
+import type { Readiness } from '../requests/readiness.js';
+import { SingleOperations } from '../requests/single-operation.js';
+import type { RequestMetrics } from '../telemetry/request-metrics.js';
 import { DashboardPage } from './dashboard-page.js';
 import type { EventHub } from './event-hub.js';
 import { type EventsFormat, type EventsLimits, type EventsScope, EventsSocket } from './events-socket.js';

@@ -5,10 +5,10 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { LIMITS } from 'norikv-protocol';
+import type { Version } from '../../domain/kv/version.js';
 import { NodeError } from '../../domain/node-error.js';
-import type { Version } from '../../domain/version.js';
 import type { HeldMemory } from '../net/held-memory.js';
-import type { SingleWrite, Written } from '../net/single-operation.js';
+import type { SingleWrite, Written } from '../requests/single-operation.js';
 import { parseBatch } from './batch-body.js';
 import { type BatchContext, runAtomicBatch, runBatch, writtenBody, writtenStatus } from './batch-route.js';
 import { goneSignal } from './gone-signal.js';

@@ -1,8 +1,8 @@
 // What the HTTP port says of the node itself: liveness, readiness, health, metrics, the cluster.
 import type { ServerResponse } from 'node:http';
-import { toHex } from '../../domain/hex.js';
+import { toHex } from '../../domain/codec/hex.js';
 import type { KvNode } from '../../ports/kv.js';
-import type { Readiness } from '../net/readiness.js';
+import type { Readiness } from '../requests/readiness.js';
 import type { MetricsPage } from './metrics-page.js';
 import { sendJson, sendText } from './reply.js';
 

@@ -1,6 +1,7 @@
 // What parameters say of an operation on a key, alike in a URL and in a batch.
+
+import type { Version } from '../../domain/kv/version.js';
 import { NodeError } from '../../domain/node-error.js';
-import type { Version } from '../../domain/version.js';
 import type { ReadConsistency, ReadFreshness } from '../../ports/kv.js';
 import { choiceParameter, durationParameter } from './query.js';
 import { parseVersion } from './version-text.js';

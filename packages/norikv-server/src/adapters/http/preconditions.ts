@@ -1,6 +1,6 @@
 // If-Match and If-None-Match as RFC 9110 wants them evaluated (sections 13.1 and 13.2.2): `*`, lists, weak tags, both at once. A key's tag is
 // its version in quotes. Keys have no dates, so conditions on these do not count.
-import type { Version } from '../../domain/version.js';
+import type { Version } from '../../domain/kv/version.js';
 import { formatVersion, parseVersion } from './version-text.js';
 
 interface Tag {

@@ -1,8 +1,8 @@
 // Answers of the HTTP port: every error is JSON with the code and message of the protocol's table.
 import type { ServerResponse } from 'node:http';
 import { ERROR_TABLE } from 'norikv-protocol';
+import type { Version } from '../../domain/kv/version.js';
 import { NodeError } from '../../domain/node-error.js';
-import type { Version } from '../../domain/version.js';
 import { formatVersion } from './version-text.js';
 
 export const JSON_TYPE = 'application/json; charset=utf-8';

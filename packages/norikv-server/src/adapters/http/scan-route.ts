@@ -8,11 +8,11 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { hashTagOf, LIMITS } from 'norikv-protocol';
 import { decodeToken, encodeToken, NO_TOKEN } from '../../core/scan/scan-range.js';
-import { keyProblem } from '../../core/validation.js';
+import { keyProblem } from '../../core/service/validation.js';
 import type { ScanPage, ScanQuery } from '../../ports/kv.js';
-import { bytesField } from '../bytes-field.js';
 import type { HeldMemory } from '../net/held-memory.js';
-import type { SingleOperations } from '../net/single-operation.js';
+import type { SingleOperations } from '../requests/single-operation.js';
+import { bytesField } from './bytes-field.js';
 import { goneSignal } from './gone-signal.js';
 import { encodeKey, encodeLine } from './key-path.js';
 import { freshnessOf } from './operation-parameters.js';

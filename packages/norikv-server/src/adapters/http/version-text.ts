@@ -1,5 +1,5 @@
 // Versions in headers and queries: `term.index`.
-import type { Version } from '../../domain/version.js';
+import type { Version } from '../../domain/kv/version.js';
 
 const SHAPE = /^(\d{1,16})\.(\d{1,16})$/;
 

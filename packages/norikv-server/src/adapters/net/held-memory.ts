@@ -4,7 +4,7 @@
 import type { Clock } from 'nori-io';
 import { mustAscend } from 'nori-observe/invariants';
 import type { Logger } from '../../ports/logger.js';
-import { usableMemoryBytes } from '../usable-memory.js';
+import { usableMemoryBytes } from '../process/usable-memory.js';
 
 /** A connection, as this limit sees it. */
 export interface Holder {

@@ -1,7 +1,7 @@
 // What there is to say of the machine and the process in which a command runs, without anything of its environment variables.
 import { availableParallelism, cpus, freemem, loadavg, release, version as systemVersion, totalmem } from 'node:os';
 import { version } from '../../../package.json';
-import { usableMemoryBytes } from '../../adapters/usable-memory.js';
+import { usableMemoryBytes } from '../../adapters/process/usable-memory.js';
 
 export const describeMachine = (): Record<string, unknown> => ({
   norikv: version,

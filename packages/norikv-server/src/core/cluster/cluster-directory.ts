@@ -1,10 +1,10 @@
 // Where nodes are and whether they are there: what they tell of themselves through gossip, and where gossip has nothing, what the
 // cluster has agreed on. What gossip says of the dead holds at once.
 
-import { plainVersion, registeredVersion } from '../../domain/features.js';
-import type { NodeDescription } from '../../domain/meta-command.js';
-import type { MetaNode, MetaState } from '../../domain/meta-state.js';
-import { clusterOf, decodeCard, encodeCard, type NodeCard } from '../../domain/node-card.js';
+import { plainVersion, registeredVersion } from '../../domain/cluster/features.js';
+import type { NodeDescription } from '../../domain/cluster/meta-command.js';
+import type { MetaNode, MetaState } from '../../domain/cluster/meta-state.js';
+import { clusterOf, decodeCard, encodeCard, type NodeCard } from '../../domain/cluster/node-descriptor.js';
 import type { Membership, Peer } from '../../ports/membership.js';
 
 /** A node as this one sees it. `unknown`: nothing was heard of it yet. */

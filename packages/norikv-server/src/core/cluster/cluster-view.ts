@@ -1,12 +1,12 @@
 // The cluster as clients must know it, put together from what was agreed on (nodes, shards, replicas), what gossip says (who is there,
 // where) and what the groups say (who leads). Rebuilt at most once an interval, and only when somebody asks.
 import type { Clock, TimerHandle } from 'nori-io';
-import { hexToBytes } from '../../domain/hex.js';
-import type { MetaState } from '../../domain/meta-state.js';
-import { groupAt, placeOf, SHARD_COUNT } from '../../domain/placement.js';
+import type { MetaState } from '../../domain/cluster/meta-state.js';
+import { groupAt, placeOf, SHARD_COUNT } from '../../domain/cluster/placement.js';
+import { hexToBytes } from '../../domain/codec/hex.js';
 import type { ClusterSnapshot } from '../../ports/kv.js';
+import type { MetaPlacement } from '../placement/meta-placement.js';
 import type { ClusterDirectory, Presence } from './cluster-directory.js';
-import type { MetaPlacement } from './meta-placement.js';
 
 /** Changes within this time are told together. */
 const GATHER_MS = 50;

@@ -1,7 +1,7 @@
 // The other nodes as those that have groups: by what the cluster has agreed on, and by who is there.
-import type { MetaState } from '../../domain/meta-state.js';
+import type { MetaState } from '../../domain/cluster/meta-state.js';
+import { placeOf } from '../../domain/cluster/placement.js';
 import { NodeError } from '../../domain/node-error.js';
-import { placeOf } from '../../domain/placement.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
 import { PEER_METHOD, type PeerCalls, type PeerMethod } from '../../ports/peer-calls.js';
 import type { ClusterDirectory } from './cluster-directory.js';

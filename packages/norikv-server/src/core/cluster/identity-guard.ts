@@ -3,8 +3,8 @@
 // The meta group's registration is the authority. A start that is connected keeps its place, the registered address
 // wins over any other, and a start that the meta group has confirmed never exits on the word of a single peer.
 import type { Clock } from 'nori-io';
-import { descendsFrom, mayFollow, skipsStarts } from '../../domain/incarnation.js';
-import type { MetaState } from '../../domain/meta-state.js';
+import { descendsFrom, mayFollow, skipsStarts } from '../../domain/cluster/incarnation.js';
+import type { MetaState } from '../../domain/cluster/meta-state.js';
 import { dataOutdated, StartupError } from '../../domain/startup-error.js';
 import type { MembershipPolicy } from '../../ports/membership.js';
 

@@ -3,7 +3,7 @@
 // A node that starts at a new gossip address, with a `join` that names this address, was configured for a new location.
 // It may be a copy, so it stops using the stored addresses that `join` does not name. Gossip still finds every member
 // that a node of `join` knows. The ignored addresses are stored, because the next start is no longer a move.
-import type { MetaState } from '../../domain/meta-state.js';
+import type { MetaState } from '../../domain/cluster/meta-state.js';
 
 export interface RelocationFacts {
   readonly nodeId: string;

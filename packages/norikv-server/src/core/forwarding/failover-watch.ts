@@ -5,7 +5,7 @@
 // read or names the leader. A node without a replica sends the probe to one of the other replicas.
 import type { Clock } from 'nori-io';
 import type { LeaderHint } from '../../domain/node-error.js';
-import { decodeResults, encodePassed } from '../../domain/passed-operation.js';
+import { decodeResults, encodePassed } from '../../domain/peer-calls/forwarded-operation.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
 import type { KvNode } from '../../ports/kv.js';
 

@@ -10,7 +10,7 @@
 import type { Clock } from 'nori-io';
 import type { Counter } from 'nori-observe';
 import { asNodeError, type LeaderHint, NodeError } from '../../domain/node-error.js';
-import { decodeResults, type PassedResult } from '../../domain/passed-operation.js';
+import { decodeResults, type PassedResult } from '../../domain/peer-calls/forwarded-operation.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
 import type { KvNode } from '../../ports/kv.js';
 import { FailoverWatch } from './failover-watch.js';

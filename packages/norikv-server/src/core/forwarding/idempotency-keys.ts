@@ -4,8 +4,8 @@
 // The node acts as a separate client of each group, so a write that is stuck in one group does not hold back the floor
 // in the others. A group's deduplication table gains one client for each forwarding process, and the writes in flight.
 import { LIMITS } from 'norikv-protocol';
-import { toHex } from '../../domain/hex.js';
-import type { WriteIdentity } from '../../domain/operation.js';
+import { toHex } from '../../domain/codec/hex.js';
+import type { WriteIdentity } from '../../domain/kv/operation.js';
 
 interface Session {
   readonly clientId: string;

@@ -1,7 +1,7 @@
 // Which groups a page of a scan still has to hear of. A group is settled by whoever led it and read it, or by most of the replicas that
 // it began with, if they never had anything of it: a leader would have needed the vote of one of them. What they say is
 // true of the moment of the call, since they were asked after it.
-import { GroupSet } from '../../domain/scan-part.js';
+import { GroupSet } from '../../domain/peer-calls/scan-part.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
 
 export class ScanCoverage {

@@ -8,7 +8,7 @@ import {
   GroupSet,
   type PartAnswer,
   type PartRequest,
-} from '../../domain/scan-part.js';
+} from '../../domain/peer-calls/scan-part.js';
 import type { ScanQuery } from '../../ports/kv.js';
 import type { StoredValue } from '../../ports/storage.js';
 import type { PartContext } from './scan-context.js';

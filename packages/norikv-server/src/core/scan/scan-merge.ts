@@ -1,5 +1,5 @@
 // Runs of any number of sources as one sorted sequence, up to a limit of entries and bytes.
-import type { Version } from '../../domain/version.js';
+import type { Version } from '../../domain/kv/version.js';
 import type { ScanRun } from './scan-heap.js';
 import { RunHeap } from './scan-heap.js';
 import { compareKeys } from './scan-range.js';

@@ -7,7 +7,7 @@ import {
   GroupSet,
   type PartAnswer,
   type PartRequest,
-} from '../../domain/scan-part.js';
+} from '../../domain/peer-calls/scan-part.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
 import type { ReadFreshness } from '../../ports/kv.js';
 import type { Store } from '../store/store.js';

@@ -2,7 +2,7 @@
 import { LIMITS } from 'norikv-protocol';
 import { NodeError } from '../../domain/node-error.js';
 import type { ScanQuery } from '../../ports/kv.js';
-import { keyProblem } from '../validation.js';
+import { keyProblem } from '../service/validation.js';
 
 /** The range of a query, resolved: both ends inclusive or exclusive, and where reading begins. */
 export interface ScanRange {

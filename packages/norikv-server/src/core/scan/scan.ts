@@ -11,9 +11,9 @@
 // A page may end before its limit: where the part of another node does, since its groups would have to be read a second time.
 // It also ends, possibly empty, when it has spent its time on deleted and expired keys.
 import { LIMITS } from 'norikv-protocol';
-import { groupAt } from '../../domain/placement.js';
+import { groupAt } from '../../domain/cluster/placement.js';
 import type { ScanPage, ScanQuery } from '../../ports/kv.js';
-import { freshnessProblem } from '../validation.js';
+import { freshnessProblem } from '../service/validation.js';
 import type { ScanContext } from './scan-context.js';
 import { ScanCoverage } from './scan-coverage.js';
 import { type PartQuestion, ScanGathering } from './scan-gathering.js';

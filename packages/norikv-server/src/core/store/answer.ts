@@ -2,7 +2,7 @@
 import { NodeError } from '../../domain/node-error.js';
 import type { WriteRequest } from '../../ports/kv.js';
 import { failRequest, type TimeRequest } from './entry-packer.js';
-import type { Verdict } from './shard.js';
+import type { Verdict } from './group-state-machine.js';
 
 /** Tells a request's sink what became of it. */
 export const answer = (request: WriteRequest, verdict: Verdict): void => {

@@ -4,10 +4,10 @@
 // exactly what is in memory and below. Beside the marks the shards' indexes and times are remembered under the seal's
 // number. Once the seal is durable, the log may be cut there, and compaction may drop what expired by those times.
 import { mustAscend } from 'nori-observe/invariants';
-import { ByteWriter } from '../../domain/byte-writer.js';
-import { GROUP_COUNT_MAX } from '../../domain/placement.js';
+import { GROUP_COUNT_MAX } from '../../domain/cluster/placement.js';
+import { ByteWriter } from '../../domain/codec/byte-writer.js';
 import type { StorageHooks } from '../../ports/storage.js';
-import type { Shard } from './shard.js';
+import type { Shard } from './group-state-machine.js';
 
 interface Sealed {
   readonly group: number;

@@ -1,7 +1,7 @@
 // Packs the writes of a turn into log entries. A shard's writes share an entry, but never two that touch one key
 // (docs/rules.md, 7: a version names the one write that made it), and never one that is past its deadline or cancelled.
-import { ByteWriter } from '../../domain/byte-writer.js';
-import { type EntryFormat, encodeCommands } from '../../domain/command.js';
+import { ByteWriter } from '../../domain/codec/byte-writer.js';
+import { type EntryFormat, encodeCommands } from '../../domain/kv/command.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { WriteRequest } from '../../ports/kv.js';
 import type { Proposal } from '../../ports/replicated-log.js';

@@ -4,7 +4,7 @@ import { asNodeError } from '../../domain/node-error.js';
 import type { ReadConsistency, ResultSink } from '../../ports/kv.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
 import type { Storage, StoredValue } from '../../ports/storage.js';
-import type { ShardTimes } from './shard-times.js';
+import type { ShardTimes } from './group-clocks.js';
 import type { WriteQueue } from './write-queue.js';
 
 /** What {@link Reads} is made of. */

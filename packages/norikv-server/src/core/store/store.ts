@@ -2,13 +2,13 @@
 // from applied state (reads.ts). Everything here runs on one event loop and never awaits between looking and acting.
 import type { Clock, TimerHandle } from 'nori-io';
 import type { Gauge, Meter } from 'nori-observe';
-import { ByteReader } from '../../domain/byte-reader.js';
-import { decodeCommands, decodeEntryFormat } from '../../domain/command.js';
-import { COPIES_IN_PARTS_LEVEL } from '../../domain/features.js';
-import type { GroupConfig } from '../../domain/group-config.js';
+import { COPIES_IN_PARTS_LEVEL } from '../../domain/cluster/features.js';
+import type { GroupConfig } from '../../domain/cluster/group-config.js';
+import { GROUP_COUNT_MAX } from '../../domain/cluster/placement.js';
+import { ByteReader } from '../../domain/codec/byte-reader.js';
+import type { OutcomeBounds } from '../../domain/dedup/outcome-bounds.js';
+import { decodeCommands, decodeEntryFormat } from '../../domain/kv/command.js';
 import { NodeError } from '../../domain/node-error.js';
-import type { OutcomeBounds } from '../../domain/outcome-bounds.js';
-import { GROUP_COUNT_MAX } from '../../domain/placement.js';
 import type { ClusterTime } from '../../ports/cluster-time.js';
 import type { WriteRequest } from '../../ports/kv.js';
 import type { Logger } from '../../ports/logger.js';
@@ -26,10 +26,10 @@ import { answer } from './answer.js';
 import { Durability } from './durability.js';
 import { failRequest, type TimeRequest } from './entry-packer.js';
 import { ExpiryReclaimer } from './expiry-reclaimer.js';
+import { ShardTimes } from './group-clocks.js';
+import { Shard, type Verdict } from './group-state-machine.js';
 import { Reads } from './reads.js';
-import { Shard, type Verdict } from './shard.js';
-import { receiveSnapshot, takeSnapshot } from './shard-snapshot.js';
-import { ShardTimes } from './shard-times.js';
+import { receiveSnapshot, takeSnapshot } from './snapshot-format.js';
 import { WriteQueue } from './write-queue.js';
 
 /**
@@ -57,7 +57,7 @@ export interface StoreParts {
   readonly time?: ClusterTime | undefined;
   readonly meter: Meter;
   readonly logger: Logger;
-  /** The feature level that all nodes of the cluster have (domain/features.ts). */
+  /** The feature level that all nodes of the cluster have (domain/cluster/features.ts). */
   readonly level: () => number;
   /** Of what new groups remember of their clients. */
   readonly outcomeBounds: OutcomeBounds;

@@ -3,14 +3,14 @@
 
 import type { Clock } from 'nori-io';
 import type { Gauge, Meter } from 'nori-observe';
-import { FORGOTTEN_CLIENTS_LEVEL } from '../../domain/features.js';
+import { FORGOTTEN_CLIENTS_LEVEL } from '../../domain/cluster/features.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import type { ResultSink, WriteRequest } from '../../ports/kv.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
 import type { Storage } from '../../ports/storage.js';
 import { EntryPacker, failRequest, type TimeRequest } from './entry-packer.js';
+import type { ShardTimes } from './group-clocks.js';
 import { GroupQueues } from './group-queues.js';
-import type { ShardTimes } from './shard-times.js';
 
 const RETRY_AFTER_MS = 50;
 /** A paced write is refused if its expected wait exceeds this share of the time to its deadline, or the maximum. */

@@ -1,5 +1,5 @@
 import type { Clock, TimerHandle } from 'nori-io';
-import type { ClockReading } from '../../domain/clock-reading.js';
+import type { ClockReading } from '../../domain/peer-calls/clock-reading.js';
 import type { ClusterTime } from '../../ports/cluster-time.js';
 import type { PeerCalls } from '../../ports/peer-calls.js';
 import { fallbackTime, majorityTime, type PeerClock } from './clock-vote.js';

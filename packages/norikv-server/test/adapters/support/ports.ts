@@ -1,11 +1,11 @@
 // A client port and an HTTP port around a MemoryNode, on free ports.
 import { systemClock } from 'nori-io';
 import { RecordingMeter } from 'nori-observe';
-import { ClientPort, type ClientPortLimits } from '../../../src/adapters/connect-transport/client-port.js';
 import { EventHub } from '../../../src/adapters/http/event-hub.js';
 import { HttpPort, type HttpPortOptions } from '../../../src/adapters/http/http-port.js';
-import { Readiness } from '../../../src/adapters/net/readiness.js';
-import { RequestMetrics } from '../../../src/adapters/net/request-metrics.js';
+import { Readiness } from '../../../src/adapters/requests/readiness.js';
+import { ClientPort, type ClientPortLimits } from '../../../src/adapters/rpc/client-port.js';
+import { RequestMetrics } from '../../../src/adapters/telemetry/request-metrics.js';
 import type { ClusterReport } from '../../../src/ports/insight.js';
 import { type Logger, silentLogger } from '../../../src/ports/logger.js';
 import { MemoryNode } from './memory-node.js';

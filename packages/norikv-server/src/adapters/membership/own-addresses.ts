@@ -1,0 +1,76 @@
+// The addresses of this node as others see them. What a machine calls itself may be an address that leads everybody else astray: the
+// defaults are such, and on Debian a machine's own name is (127.0.1.1 in /etc/hosts).
+import { formatAddress, isLoopback, parseAddress } from '../../config/address.js';
+import type { NodeConfig } from '../../config/node-config.js';
+import type { SeenNode } from '../../core/cluster/cluster-directory.js';
+import { StartupError } from '../../domain/startup-error.js';
+import type { Membership } from '../../ports/membership.js';
+
+/** `address`, which this machine has found for a name; if it is this node's gossip, then as others know it. */
+export const asOthersKnowIt = (address: string, own: string): string => {
+  const [found, known] = [parseAddress(address), parseAddress(own)];
+  if (found === undefined || known === undefined || found.port !== known.port) return address;
+  return isLoopback(found.host) && !isLoopback(known.host) ? own : address;
+};
+
+/**
+ * Nodes on other machines must reach this one where they are told to.
+ * @param named gossip addresses of the nodes that this one is to be together with
+ * @throws StartupError `ADDRESS_UNUSABLE`
+ */
+export const checkReachable = async (
+  config: NodeConfig,
+  membership: Pick<Membership, 'address' | 'resolve'>,
+  named: ReadonlySet<string>,
+): Promise<void> => {
+  const ownHost = parseAddress(membership.address)?.host;
+  const elsewhere = [...named].find((address) => {
+    const host = parseAddress(address)?.host;
+    return host !== undefined && host !== ownHost && !isLoopback(host);
+  });
+  if (elsewhere === undefined) return;
+  const listening = [
+    { flag: '--gossip-addr', address: config.gossipAddr, advertised: '' },
+    { flag: '--peer-addr', address: config.peerAddr, advertised: config.peerAdvertise },
+    { flag: '--rpc-addr', address: config.rpcAddr, advertised: config.rpcAdvertise },
+  ];
+  const wrong: string[] = [];
+  for (const { flag, address, advertised } of listening) {
+    if (advertised !== '') continue;
+    const text = formatAddress(address);
+    const [found] = await membership.resolve([text]);
+    const host = parseAddress(found ?? '')?.host;
+    if (host !== undefined && isLoopback(host))
+      wrong.push(`${flag} ${text}${host === address.host ? '' : ` (${host})`}`);
+  }
+  if (wrong.length === 0) return;
+  const why = `The node at ${elsewhere} cannot reach this one: only this machine reaches ${wrong.join(', ')}`;
+  const advice =
+    'Name addresses that other machines reach; /etc/hosts may give a wrong one for the name of this machine';
+  throw new StartupError('ADDRESS_UNUSABLE', `${why}. ${advice}.`);
+};
+
+/**
+ * The nodes of the cluster that a new node comes to must be where they say, also from here. One that was alone until now may have named
+ * addresses that were good enough for that.
+ * @param own gossip address of the new node
+ * @throws StartupError `ADDRESS_UNUSABLE`
+ */
+export const checkOthersReachable = (own: string, others: Iterable<SeenNode>): void => {
+  for (const { nodeId, address, presence, card } of others) {
+    const host = parseAddress(address)?.host ?? '';
+    if (presence !== 'alive' || host === parseAddress(own)?.host || isLoopback(host)) continue;
+    const wrong = (card?.stores ?? [])
+      .flatMap(({ client, peer }) => [
+        { flag: '--rpc-addr', told: client },
+        { flag: '--peer-addr', told: peer },
+      ])
+      .filter(({ told }) => isLoopback(parseAddress(told)?.host ?? ''))
+      .map(({ flag, told }) => `${flag} ${told}`);
+    if (wrong.length === 0) continue;
+    throw new StartupError(
+      'ADDRESS_UNUSABLE',
+      `Node ${nodeId} at ${address} cannot be reached from here: only its own machine reaches ${wrong.join(', ')}. Start it again with addresses that other machines reach.`,
+    );
+  }
+};

@@ -1,0 +1,184 @@
+// The Membership port over nori-swim: events become "something has changed", names of seeds become addresses.
+import { lookup } from 'node:dns/promises';
+import { type AdmissionPolicy, type Announcement, Swim, SwimError, SwimJoinError } from 'nori-swim';
+import { formatAddress, parseAddress } from '../../config/address.js';
+import { clusterOf, decodeCard } from '../../domain/cluster/node-descriptor.js';
+import { StartupError } from '../../domain/startup-error.js';
+import type { Logger } from '../../ports/logger.js';
+import type { Membership, MembershipPolicy, Peer } from '../../ports/membership.js';
+import type { MembershipOptions } from '../../wiring/node-host.js';
+import { asOthersKnowIt } from './own-addresses.js';
+
+/** All clusters share this name, as older releases require. The cluster id on a card is the node's realm. */
+const GOSSIP_NAME = 'norikv';
+/** Bounds the foreign clusters that are logged and the foreign addresses that are remembered. */
+const FOREIGN_MAX = 256;
+
+/** Contacts with nodes of other clusters. */
+class Foreigners {
+  readonly byAddress = new Map<string, Peer>();
+  readonly #logged = new Set<string>();
+  readonly #logger: Logger | undefined;
+
+  constructor(logger: Logger | undefined) {
+    this.#logger = logger;
+  }
+
+  add(clusterId: string, address: string, member: Announcement | undefined): void {
+    if (member !== undefined && (this.byAddress.has(address) || this.byAddress.size < FOREIGN_MAX)) {
+      this.byAddress.set(address, { nodeId: member.id, address, state: 'alive', card: member.metadata.slice() });
+    }
+    if (this.#logged.has(clusterId) || this.#logged.size >= FOREIGN_MAX) return;
+    this.#logged.add(clusterId);
+    this.#logger?.warn(
+      { cluster: clusterId, gossip: address },
+      `Ignoring gossip of another cluster (${clusterId}) from ${address}. An address was reused, or a --join entry is wrong`,
+    );
+  }
+}
+
+const admission = (policy: MembershipPolicy | undefined, foreigners: Foreigners): AdmissionPolicy => {
+  const ownsId = ({ id, address }: Announcement): boolean => policy?.isRegisteredAt(id, address) ?? false;
+  return {
+    realmOf: (metadata) => clusterOf(decodeCard(metadata)),
+    ownsId,
+    mayReplace: ({ id }, candidate) => policy === undefined || ownsId(candidate) || !policy.isConnected(id),
+    yieldsId: () => policy?.isNewcomer() ?? true,
+    onForeign: (clusterId, address, member) => foreigners.add(clusterId, address, member),
+  };
+};
+
+export class SwimMembership implements Membership {
+  readonly failed: Promise<Error>;
+  readonly #swim: Swim;
+  readonly #foreigners: Foreigners;
+  readonly #listeners = new Set<() => void>();
+  readonly #ended: Promise<void>;
+
+  private constructor(swim: Swim, foreigners: Foreigners) {
+    this.#foreigners = foreigners;
+    this.#swim = swim;
+    let fail!: (error: Error) => void;
+    this.failed = new Promise((resolve) => {
+      fail = resolve;
+    });
+    this.#ended = this.#follow(fail);
+  }
+
+  /** @throws StartupError when the address cannot be used, or what is to be told does not fit */
+  static async start({ nodeId, bind, card, meter, logger, policy }: MembershipOptions): Promise<SwimMembership> {
+    const foreigners = new Foreigners(logger);
+    const options = { id: nodeId, bind: formatAddress(bind), metadata: card, cluster: GOSSIP_NAME, meter };
+    try {
+      const swim = await Swim.start({ ...options, admission: admission(policy, foreigners) });
+      return new SwimMembership(swim, foreigners);
+    } catch (error) {
+      throw asStartupError(error, formatAddress(bind));
+    }
+  }
+
+  async #follow(fail: (error: Error) => void): Promise<void> {
+    let isTold = true;
+    const tell = () => {
+      isTold = true;
+      for (const listener of [...this.#listeners]) listener();
+    };
+    for await (const event of this.#swim.events()) {
+      if (event.type === 'conflict') fail(idInUse(event.id, event.otherAddress));
+      // One exchange may tell of thousands of members, and whoever listens looks at all of them.
+      if (isTold) setImmediate(tell);
+      isTold = false;
+    }
+  }
+
+  get address(): string {
+    return this.#swim.address;
+  }
+
+  peers(): readonly Peer[] {
+    return this.#swim
+      .view()
+      .others.map(({ id, address, state, metadata }) => ({ nodeId: id, address, state, card: metadata }));
+  }
+
+  foreigners(): readonly Peer[] {
+    return [...this.#foreigners.byAddress.values()];
+  }
+
+  announce(card: Uint8Array): void {
+    this.#swim.setMetadata(card);
+  }
+
+  async join(seeds: readonly string[]): Promise<boolean> {
+    try {
+      const { contacted } = await this.#swim.join(seeds);
+      return contacted.length > 0;
+    } catch (error) {
+      if (error instanceof SwimJoinError && error.code !== 'SWIM_ID_CONFLICT') return false;
+      if (error instanceof SwimError && error.code === 'SWIM_ID_CONFLICT')
+        throw idInUse(this.#swim.id, undefined, error);
+      if (error instanceof SwimError && error.code === 'SWIM_CLOSED') return false;
+      throw error;
+    }
+  }
+
+  async resolve(seeds: readonly string[]): Promise<ReadonlySet<string>> {
+    const found = new Set<string>();
+    await Promise.all(
+      seeds.map(async (seed) => {
+        const address = parseAddress(seed);
+        if (address === undefined) return;
+        const hosts = await lookup(address.host, { all: true }).catch(() => []);
+        for (const { address: host } of hosts) {
+          found.add(asOthersKnowIt(formatAddress({ host, port: address.port }), this.address));
+        }
+      }),
+    );
+    return found;
+  }
+
+  onChange(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+
+  async leave(): Promise<void> {
+    await this.#swim.leave().catch(() => {});
+    await this.close();
+  }
+
+  async close(): Promise<void> {
+    await this.#swim.close();
+    await this.#ended;
+  }
+}
+
+const idInUse = (id: string, where: string | undefined, cause?: unknown): StartupError =>
+  new StartupError(
+    'NODE_ID_IN_USE',
+    `Another node that runs${where === undefined ? '' : ` at ${where}`} has the id ${id}. A new node needs another --node-id. If this data directory is a copy, name only the nodes of the copy in --join.`,
+    { cause },
+  );
+
+export const namesTooLong = (cause?: unknown): StartupError =>
+  new StartupError(
+    'ADDRESS_UNUSABLE',
+    'The names in --rpc-addr, --peer-addr and --http-addr are too long to be told to other nodes (512 bytes all together); use shorter ones.',
+    { cause },
+  );
+
+const asStartupError = (error: unknown, bind: string): unknown => {
+  if (!(error instanceof SwimError)) return error;
+  switch (error.code) {
+    case 'SWIM_ADDRESS_IN_USE':
+      return new StartupError('ADDRESS_IN_USE', `${bind} is in use; name another address with --gossip-addr.`, {
+        cause: error,
+      });
+    case 'SWIM_METADATA_TOO_LARGE':
+      return namesTooLong(error);
+    default:
+      return new StartupError('ADDRESS_UNUSABLE', `--gossip-addr ${bind} cannot be used: ${error.message}`, {
+        cause: error,
+      });
+  }
+};

@@ -1,0 +1,368 @@
+// Traffic between the nodes of a cluster: Raft frames and the node's own calls, over the connections of nori-raft's
+// TCP transport (docs/formats/peer-connection.md). Call frames begin with 0x80 (docs/formats/peer-call.md).
+//
+// A request and its response travel on different connections, and either node can restart between them. So:
+// - The caller starts its call ids at a random number, and matches a response by id, node and method.
+// - The callee responds only to the process that asked, and only if no connection involved has ended since. This
+//   protects callers of older releases, whose ids start at 1 in every process.
+// - The caller fails a call as soon as a connection ends that its request or response may have used.
+import type { Clock, TimerHandle } from 'nori-io';
+import { type Lane, type PeerReceiver, type PeerTransport, RaftError } from 'nori-raft';
+import type { ConnectionDirection, PeerEvent } from 'nori-raft/tcp-transport';
+import { ERROR_TABLE, type ErrorCodeName, errorCodeName } from 'norikv-protocol';
+import { ByteReader } from '../../domain/codec/byte-reader.js';
+import { readText, writeText } from '../../domain/codec/byte-text.js';
+import { ByteWriter } from '../../domain/codec/byte-writer.js';
+import { asNodeError, NodeError } from '../../domain/node-error.js';
+import { isPassedRead } from '../../domain/peer-calls/forwarded-operation.js';
+import { StartupError } from '../../domain/startup-error.js';
+import { PEER_METHOD, type PeerCalls, type PeerHandler, type PeerMethod } from '../../ports/peer-calls.js';
+import type { NodeHost, PeerConnections } from '../../wiring/node-host.js';
+import { CallOutbox } from './call-outbox.js';
+
+/** What a transport is made of. */
+export interface NodeTransportOptions {
+  readonly nodeId: string;
+  readonly clusterId: string;
+  /** Of this node's log. */
+  readonly incarnation: string;
+  /** host:port. */
+  readonly listen: string;
+  readonly connect: NodeHost['peers'];
+  readonly clock: Clock;
+  readonly random: () => number;
+  /** Whether to talk to a node that shows this incarnation of its log; `known`: what it has shown since this one started. */
+  readonly accepts: (nodeId: string, incarnation: string, known: string | undefined) => boolean;
+  readonly onEvent: (event: PeerEvent) => void;
+  readonly handler: PeerHandler;
+}
+
+const CALL_FRAME = 0x80;
+/** Larger frames use the bulk lane, so that heartbeats do not wait behind them. */
+const CONTROL_BYTES_MAX = 64 * 1024;
+/** The largest frame that a peer accepts. */
+const FRAME_BYTES_MAX = 8 * 1024 * 1024;
+/** Bytes held for one peer and lane beyond which requests, and responses to reads, are refused. */
+const HELD_BYTES_MAX = 32 * 1024 * 1024;
+/** The first call id is drawn below this, which leaves room to count up within the 53 bits of a varint. */
+const FIRST_CALL_IDS = 2 ** 48;
+const KIND = { request: 1, response: 2, error: 3 } as const;
+const LANES: readonly Lane[] = ['control', 'bulk'];
+
+interface PendingCall {
+  readonly method: PeerMethod;
+  readonly lane: Lane;
+  readonly resolve: (body: Uint8Array) => void;
+  readonly reject: (error: NodeError) => void;
+  readonly timer: TimerHandle;
+  /** Whether the peer may have received the request. */
+  isSent: boolean;
+}
+
+/** One connection, compared by identity. */
+interface Connection {
+  /** The incarnation in the peer's handshake. It changes with each start of the peer. */
+  readonly incarnation: string;
+}
+
+interface Peer {
+  readonly id: string;
+  readonly pending: Map<number, PendingCall>;
+  readonly outboxes: Readonly<Record<Lane, CallOutbox>>;
+  readonly in: Record<Lane, Connection | undefined>;
+  readonly out: Record<Lane, Connection | undefined>;
+  /** The last incoming connection that ended. */
+  readonly endedIn: Record<Lane, Connection | undefined>;
+  /** How many outgoing connections have ended. */
+  readonly endedOutCount: Record<Lane, number>;
+  /** From the latest handshake that was accepted. */
+  acceptedIncarnation: string;
+  /** Of the latest connection: the peer's current process. */
+  incarnation: string;
+}
+
+interface CallFrame {
+  readonly kind: number;
+  readonly id: number;
+  readonly method: number;
+  readonly body: Uint8Array;
+}
+
+/** nori-raft's transport with calls beside it. */
+export class NodeTransport implements PeerTransport, PeerCalls {
+  readonly nodeId: string;
+  readonly #tcp: PeerConnections;
+  readonly #clock: Clock;
+  readonly #handler: PeerHandler;
+  readonly #listen: string;
+  readonly #peers = new Map<string, Peer>();
+  readonly #connected = new Set<string>();
+  #lastCall: number;
+
+  constructor(options: NodeTransportOptions) {
+    const { handler, accepts, connect, onEvent, ...rest } = options;
+    this.nodeId = options.nodeId;
+    this.#clock = options.clock;
+    this.#handler = handler;
+    this.#listen = options.listen;
+    this.#lastCall = Math.floor(options.random() * FIRST_CALL_IDS);
+    this.#tcp = connect({
+      ...rest,
+      acceptIncarnation: (nodeId, incarnation, known) => {
+        const isAccepted = accepts(nodeId, incarnation, known);
+        if (isAccepted) this.#peer(nodeId).acceptedIncarnation = incarnation;
+        return isAccepted;
+      },
+      onEvent: (event) => {
+        if (event.type === 'connected') this.#onConnected(this.#peer(event.peer), event.direction, event.lane);
+        if (event.type === 'disconnected') this.#onDisconnected(this.#peer(event.peer), event.direction, event.lane);
+        onEvent(event);
+      },
+    });
+  }
+
+  #peer(id: string): Peer {
+    let peer = this.#peers.get(id);
+    if (peer === undefined) {
+      peer = {
+        id,
+        pending: new Map(),
+        outboxes: perLane((lane) => new CallOutbox(this.#tcp, id, lane, this.#clock)),
+        in: perLane(() => undefined),
+        out: perLane(() => undefined),
+        endedIn: perLane(() => undefined),
+        endedOutCount: perLane(() => 0),
+        acceptedIncarnation: '',
+        incarnation: '',
+      };
+      this.#peers.set(id, peer);
+    }
+    return peer;
+  }
+
+  #onConnected(peer: Peer, direction: ConnectionDirection, lane: Lane): void {
+    peer.incarnation = peer.acceptedIncarnation;
+    peer[direction][lane] = { incarnation: peer.incarnation };
+    if (direction === 'in' && peer.endedIn[lane]?.incarnation === peer.incarnation) {
+      // The peer may have written responses to its previous connection after this node saw that connection end.
+      this.#failCalls(peer, `Node ${peer.id} reconnected before it responded.`, (call) => call.isSent);
+    }
+    for (const each of LANES) this.#updateOutbox(peer, each);
+  }
+
+  #onDisconnected(peer: Peer, direction: ConnectionDirection, lane: Lane): void {
+    if (direction === 'in') {
+      peer.endedIn[lane] = peer.in[lane];
+      this.#failCalls(peer, connectionEnded(peer), (call) => call.isSent);
+    }
+    peer[direction][lane] = undefined;
+    this.#updateOutbox(peer, lane);
+  }
+
+  /** After a host crash, a connection to the dead process looks open for some seconds. Calls do not use it. */
+  #updateOutbox(peer: Peer, lane: Lane): void {
+    const outbox = peer.outboxes[lane];
+    const isUsable = peer.out[lane]?.incarnation === peer.incarnation;
+    if (isUsable === outbox.isOpen) return;
+    if (isUsable) {
+      if (lane === 'control') this.#connected.add(peer.id);
+      outbox.open();
+      return;
+    }
+    if (lane === 'control') this.#connected.delete(peer.id);
+    peer.endedOutCount[lane]++;
+    outbox.close();
+    this.#failCalls(peer, connectionEnded(peer), (call) => lane === 'control' || call.lane === lane);
+  }
+
+  /** Where it listens, with the port that was given to it. Empty before the start. */
+  get address(): string {
+    return this.#tcp.address;
+  }
+
+  /** Says who the peers are and where (host:port). Addresses that are none are left out. */
+  setPeers(addresses: ReadonlyMap<string, string>): void {
+    this.#tcp.setPeers(addresses);
+  }
+
+  /** @throws StartupError `ADDRESS_IN_USE`, `ADDRESS_UNUSABLE` */
+  async start(receiver: PeerReceiver): Promise<void> {
+    try {
+      await this.#tcp.start({
+        onFrame: (from, lane, frame) => {
+          if (frame[0] === CALL_FRAME) this.#receive(this.#peer(from), lane, frame);
+          else receiver.onFrame(from, lane, frame);
+        },
+        onUnreachable: (peer) => receiver.onUnreachable(peer),
+      });
+    } catch (error) {
+      throw asStartupError(error, this.#listen);
+    }
+  }
+
+  send(to: string, lane: Lane, frame: Uint8Array): boolean {
+    const isAccepted = this.#tcp.send(to, lane, frame);
+    if (isAccepted) this.#peers.get(to)?.outboxes[lane].countRaftFrame(frame.length);
+    return isAccepted;
+  }
+
+  queuedBytes(to: string, lane: Lane): number {
+    return this.#tcp.queuedBytes(to, lane);
+  }
+
+  async close(): Promise<void> {
+    this.#connected.clear();
+    for (const peer of this.#peers.values()) {
+      this.#failCalls(peer, 'The node is shutting down.', () => true);
+      for (const lane of LANES) peer.outboxes[lane].close();
+    }
+    await this.#tcp.close();
+  }
+
+  reachable(): readonly string[] {
+    return [...this.#connected];
+  }
+
+  call(nodeId: string, method: PeerMethod, body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
+    return new Promise((resolve, reject) => {
+      const peer = this.#peers.get(nodeId);
+      const lane = laneOf(body);
+      if (!peer?.outboxes[lane].isOpen) throw new NodeError('UNAVAILABLE', `Node ${nodeId} cannot be reached.`);
+      if (peer.outboxes[lane].heldBytes > HELD_BYTES_MAX) throw congested(this.nodeId, nodeId);
+      const id = ++this.#lastCall;
+      const frame = encodeFrame({ kind: KIND.request, id, method, body });
+      const timer = this.#clock.setTimer(timeoutMs, () =>
+        this.#failCall(peer, id, `Node ${nodeId} did not answer within ${timeoutMs} ms.`),
+      );
+      const call: PendingCall = { method, lane, resolve, reject, timer, isSent: false };
+      peer.pending.set(id, call);
+      peer.outboxes[lane].push({
+        frame,
+        isWanted: () => peer.pending.has(id),
+        onSent: () => {
+          call.isSent = true;
+        },
+      });
+    });
+  }
+
+  #settle(peer: Peer, id: number): PendingCall | undefined {
+    const call = peer.pending.get(id);
+    peer.pending.delete(id);
+    call?.timer.cancel();
+    return call;
+  }
+
+  #failCall(peer: Peer, id: number, message: string): void {
+    const call = this.#settle(peer, id);
+    call?.reject(new NodeError('UNAVAILABLE', message, { isLost: call.isSent }));
+  }
+
+  #failCalls(peer: Peer, message: string, isAffected: (call: PendingCall) => boolean): void {
+    for (const [id, call] of peer.pending) if (isAffected(call)) this.#failCall(peer, id, message);
+  }
+
+  #receive(peer: Peer, lane: Lane, bytes: Uint8Array): void {
+    const frame = decodeFrame(bytes);
+    if (frame === undefined) return;
+    const { kind, id, method, body } = frame;
+    if (kind === KIND.request) void this.#respond(peer, lane, frame);
+    else if (peer.pending.get(id)?.method !== method) return;
+    else if (kind === KIND.response) this.#settle(peer, id)?.resolve(body);
+    else this.#settle(peer, id)?.reject(decodeError(body));
+  }
+
+  async #respond(peer: Peer, requestLane: Lane, request: CallFrame): Promise<void> {
+    const isCallerWaiting = watchCaller(peer, requestLane);
+    const { outboxes } = peer;
+    let lane: Lane = 'control';
+    let frame: Uint8Array;
+    try {
+      const body = await this.#handler(peer.id, request.method, request.body);
+      // Only a read may be refused after it was executed: the caller takes a refusal to mean "not applied".
+      if (outboxes[laneOf(body)].heldBytes > HELD_BYTES_MAX && isRead(request)) throw congested(this.nodeId, peer.id);
+      frame = encodeFrame({ ...request, kind: KIND.response, body });
+      lane = laneOf(body);
+    } catch (error) {
+      frame = encodeFrame({ ...request, kind: KIND.error, body: encodeError(asNodeError(error)) });
+    }
+    // A peer that this node cannot dial must not fill its memory.
+    if (!outboxes[lane].isOpen && outboxes[lane].heldBytes > HELD_BYTES_MAX) return;
+    if (isCallerWaiting(lane)) outboxes[lane].push({ frame, isWanted: () => isCallerWaiting(lane) });
+  }
+}
+
+const perLane = <T>(make: (lane: Lane) => T): Record<Lane, T> => ({ control: make('control'), bulk: make('bulk') });
+
+const laneOf = (body: Uint8Array): Lane => (body.length > CONTROL_BYTES_MAX ? 'bulk' : 'control');
+
+/** Call when a request arrives. The result says whether a response on a lane would reach the call that sent it. */
+const watchCaller = (peer: Peer, requestLane: Lane): ((responseLane: Lane) => boolean) => {
+  const origin = peer.in[requestLane];
+  const endedOutCount = { ...peer.endedOutCount };
+  return (lane) =>
+    peer.in[requestLane] === origin &&
+    peer.incarnation === origin?.incarnation &&
+    peer.endedOutCount[lane] === endedOutCount[lane];
+};
+
+const connectionEnded = ({ id }: Peer): string => `The connection to node ${id} ended.`;
+
+const READ_METHODS: readonly number[] = [PEER_METHOD.fetchMeta, PEER_METHOD.scanPart, PEER_METHOD.report];
+
+const isRead = ({ method, body }: CallFrame): boolean =>
+  method === PEER_METHOD.operate ? isPassedRead(body) : READ_METHODS.includes(method);
+
+const congested = (from: string, to: string): NodeError =>
+  new NodeError('UNAVAILABLE', `The connection from node ${from} to node ${to} is congested. Try again later.`);
+
+/** @throws NodeError `INTERNAL` if the frame is larger than a peer accepts */
+const encodeFrame = ({ kind, id, method, body }: CallFrame): Uint8Array => {
+  const frame = new ByteWriter(body.length + 32);
+  frame.u8(CALL_FRAME);
+  frame.u8(kind);
+  frame.varint(id);
+  frame.varint(method);
+  frame.bytes(body);
+  if (frame.length <= FRAME_BYTES_MAX) return frame.view();
+  throw new NodeError('INTERNAL', `A peer call frame of ${frame.length} bytes exceeds the limit, ${FRAME_BYTES_MAX}.`);
+};
+
+const decodeFrame = (bytes: Uint8Array): CallFrame | undefined => {
+  const from = new ByteReader(bytes, 1);
+  try {
+    return { kind: from.u8(), id: from.varint(), method: from.varint(), body: from.bytes(from.remaining) };
+  } catch {
+    return undefined;
+  }
+};
+
+const encodeError = (error: NodeError): Uint8Array => {
+  const to = new ByteWriter(256);
+  to.varint(ERROR_TABLE[error.code].number);
+  for (const text of [error.message, error.leader?.id ?? '', error.leader?.address ?? '']) writeText(text, to);
+  return to.view();
+};
+
+const decodeError = (body: Uint8Array): NodeError => {
+  try {
+    const from = new ByteReader(body);
+    const code: ErrorCodeName = errorCodeName(from.varint());
+    const message = readText(from);
+    const id = readText(from);
+    const address = readText(from);
+    return new NodeError(code, message, id === '' ? {} : { leader: { id, address } });
+  } catch (cause) {
+    return new NodeError('INTERNAL', 'The answer of another node cannot be understood.', { cause });
+  }
+};
+
+const asStartupError = (error: unknown, listen: string): unknown => {
+  if (!(error instanceof RaftError) || error.code !== 'RAFT_LISTEN_FAILED') return error;
+  if ((error.cause as NodeJS.ErrnoException | undefined)?.code === 'EADDRINUSE') {
+    return new StartupError('ADDRESS_IN_USE', `${listen} is in use; name another address with --peer-addr.`, {
+      cause: error,
+    });
+  }
+  return new StartupError('ADDRESS_UNUSABLE', `--peer-addr: ${error.message}`, { cause: error });
+};

@@ -1,0 +1,53 @@
+// Bounds the bytes that this node has proposed and not yet applied, without letting one group block another.
+//
+// Groups draw on a shared pool. When the pool is used up, each group may still have an even share of it in flight, so
+// groups that have lost their quorum hold back only their own writes. A step-down releases their bytes.
+import { GROUP_COUNT_MAX } from '../../domain/cluster/placement.js';
+
+/** Below what nori-raft lets one group have uncommitted. */
+const POOL_BYTES = 8 * 1024 * 1024;
+/** Bounds the sum of the shares, since each can be exceeded by one request. */
+const TOTAL_BYTES_MAX = 64 * 1024 * 1024;
+
+export class InFlightBudget {
+  readonly #bytesOf = new Float64Array(GROUP_COUNT_MAX);
+  /** Counts the step-downs of each group. */
+  readonly #epochs = new Uint32Array(GROUP_COUNT_MAX);
+  #bytes = 0;
+  /** Groups with bytes in flight. */
+  #groups = 0;
+
+  get isExhausted(): boolean {
+    return this.#bytes >= TOTAL_BYTES_MAX;
+  }
+
+  /** Bytes that a group may propose now, after `packedBytes` of other groups. Not positive: none. */
+  allowance(group: number, packedBytes: number): number {
+    const own = this.#bytesOf[group]!;
+    const share = POOL_BYTES / (own > 0 ? this.#groups : this.#groups + 1);
+    return Math.max(POOL_BYTES - this.#bytes - packedBytes, share - own);
+  }
+
+  /** @returns the epoch to pass to {@link InFlightBudget.release} */
+  acquire(group: number, bytes: number): number {
+    this.#change(group, bytes);
+    return this.#epochs[group]!;
+  }
+
+  release(group: number, bytes: number, epoch: number): void {
+    if (epoch === this.#epochs[group]) this.#change(group, -bytes);
+  }
+
+  /** This node no longer leads the group. Its proposals wait for their outcome outside the budget. */
+  releaseGroup(group: number): void {
+    this.#epochs[group]!++;
+    this.#change(group, -this.#bytesOf[group]!);
+  }
+
+  #change(group: number, bytes: number): void {
+    const before = this.#bytesOf[group]!;
+    this.#bytesOf[group] = before + bytes;
+    this.#bytes += bytes;
+    this.#groups += Math.sign(before + bytes) - Math.sign(before);
+  }
+}

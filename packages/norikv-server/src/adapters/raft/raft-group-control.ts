@@ -1,0 +1,69 @@
+// GroupControl over a group of nori-raft.
+import { type ConfChange, RaftError, type RaftGroup } from 'nori-raft';
+import type { GroupConfig } from '../../domain/cluster/group-config.js';
+import { NodeError } from '../../domain/node-error.js';
+import type { GroupControl } from '../../ports/group-control.js';
+
+/** Entries that a replica may lack and still count as caught up. */
+const LAG_MAX = 64;
+
+export class RaftGroupControl implements GroupControl {
+  readonly group: RaftGroup;
+
+  constructor(group: RaftGroup) {
+    this.group = group;
+  }
+
+  get leads(): boolean {
+    return this.group.role === 'leader';
+  }
+
+  get leaderNode(): string | undefined {
+    return this.group.leaderNode;
+  }
+
+  get config(): GroupConfig {
+    return this.group.status().config;
+  }
+
+  caughtUp(replicaId: number): boolean {
+    const { progress, lastIndex } = this.group.status();
+    const replica = progress.find(({ id }) => id === replicaId);
+    // In any other state it may have nothing at all, and a short log would make that look like little.
+    return replica?.state === 'replicate' && replica.recentActive && replica.match + LAG_MAX >= lastIndex;
+  }
+
+  add(replicaIds: readonly number[], as: 'learner' | 'voter'): Promise<void> {
+    const type = as === 'learner' ? 'add-learner' : 'add-voter';
+    return this.#change(...replicaIds.map((id) => ({ type, id }) as const));
+  }
+
+  replace(replicaId: number, by: number): Promise<void> {
+    return this.#change({ type: 'add-voter', id: by }, { type: 'remove', id: replicaId });
+  }
+
+  remove(replicaId: number): Promise<void> {
+    return this.#change({ type: 'remove', id: replicaId });
+  }
+
+  handOver(replicaId: number): void {
+    if (this.leads) this.group.transferLeader(replicaId);
+  }
+
+  prefer(replicaId: number): void {
+    this.group.prefer(replicaId);
+  }
+
+  async #change(...steps: ConfChange['steps']): Promise<void> {
+    try {
+      await this.group.changeConfig({ transition: 'auto', steps });
+    } catch (cause) {
+      if (!(cause instanceof RaftError)) throw cause;
+      throw new NodeError('UNAVAILABLE', `The replicas of the group could not be changed: ${cause.message}`, { cause });
+    }
+  }
+
+  setPeer(replicaId: number, nodeId: string): void {
+    this.group.setPeer(replicaId, nodeId);
+  }
+}

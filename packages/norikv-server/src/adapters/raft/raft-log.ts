@@ -1,0 +1,550 @@
+// The replicated log of a store: nori-raft's MultiRaft behind the ReplicatedLog port. Each entry is proposed to its group; what is
+// durable, agreed and applied comes back through the state machine, on this node and on all others alike.
+//
+// A replica is made when it is first needed, from the descriptor that names this node (Placement).
+import type { Clock, TimerHandle } from 'nori-io';
+import type { Counter, Meter } from 'nori-observe';
+import { MultiRaft, type PeerTransport, type ProposalOutcome, type RaftEvent, type RaftGroup } from 'nori-raft';
+import { votersOnly } from '../../domain/cluster/group-config.js';
+import { GROUP_COUNT_MAX, META_GROUP } from '../../domain/cluster/placement.js';
+import { NodeError } from '../../domain/node-error.js';
+import { dataOutdated } from '../../domain/startup-error.js';
+import type { Logger } from '../../ports/logger.js';
+import type { Placement } from '../../ports/placement.js';
+import type {
+  LogStats,
+  NodeMachine,
+  PeerLag,
+  Proposal,
+  ReplayReport,
+  ReplicatedLog,
+} from '../../ports/replicated-log.js';
+import type { EntryTimeline } from '../../ports/trace.js';
+import { CatchUpMonitor } from './catch-up-monitor.js';
+import { GroupMachine } from './group-machine.js';
+import type { GuardedStorage } from './guarded-storage.js';
+import { InFlightBudget } from './in-flight-budget.js';
+import { MissingVoters } from './missing-voters.js';
+import { leaderChanging, makingError, noSpace, readError, writeError } from './raft-errors.js';
+import { RaftGroupControl } from './raft-group-control.js';
+import { RoleWaiters } from './role-waiters.js';
+import { WritePacer } from './write-pacer.js';
+
+/** Twice nori-raft's default: under load no group is at rest, and half as many heartbeats give more writes (docs/decisions.md). */
+const HEARTBEAT_MS = 300;
+/** Most shards are small: what takes time is not their bytes, which have a limit of their own. */
+const SNAPSHOTS_MAX = 8;
+/** Bytes of an entry: a request of the greatest length, behind others that share the entry. */
+const ENTRY_BYTES_MAX = 6 * 1024 * 1024;
+/** How often the lag of peers and of this node's own replicas is sampled. */
+const SAMPLE_INTERVAL_MS = 500;
+const PACING_FLOOR_PERCENT = 25;
+
+/** What a log is made of. */
+export interface RaftLogParts {
+  readonly nodeId: string;
+  readonly storage: GuardedStorage;
+  readonly transport: PeerTransport;
+  readonly placement: Placement;
+  readonly clock: Clock;
+  /** Source of randomness in [0, 1). */
+  readonly random: () => number;
+  readonly meter: Meter;
+  readonly logger: Logger;
+  /** Share of the earlier write rate that pacing always admits. Default: 25. */
+  readonly pacingFloorPercent?: number | undefined;
+  /** How long the log is kept for nodes that are away. Default: not at all. */
+  readonly keepLogMs?: number | undefined;
+  /** Stands between the log and the state machine that it is started with. */
+  readonly wrap?: (machine: NodeMachine) => NodeMachine;
+  /** The leaders of some groups have changed, as far as this node knows. */
+  readonly onLeadersChanged?: () => void;
+}
+
+/** {@link ReplicatedLog} over nori-raft. */
+export class RaftLog implements ReplicatedLog {
+  readonly failed: Promise<Error>;
+  readonly #parts: RaftLogParts;
+  readonly #roles: RoleWaiters;
+  readonly #making = new Map<number, Promise<void>>();
+  /** Replicas that are being ended for good. */
+  readonly #retiring = new Map<number, Promise<void>>();
+  /** By group: 1 if this node leads it. Looking into a thousand groups takes a millisecond. */
+  readonly #led = new Uint8Array(GROUP_COUNT_MAX);
+  /** Groups of which this node has, or had, a replica; those that were removed included. */
+  readonly #touched = new Set<number>();
+  readonly #controls = new Map<number, RaftGroupControl>();
+  readonly #leaseReads: Counter;
+  readonly #quorumReads: Counter;
+  readonly #shardSnapshots: Counter;
+  readonly #metaSnapshots: Counter;
+  readonly #budget = new InFlightBudget();
+  readonly #pacer: WritePacer;
+  readonly #missingVoters = new MissingVoters();
+  #catchUp!: CatchUpMonitor;
+  #sampleTimer: TimerHandle | undefined;
+  #machine!: NodeMachine;
+  #multi!: MultiRaft;
+  #open = false;
+  #underWay = 0;
+  /** The store has writes that wait for the in-flight budget or for the pacer. */
+  #hasHeldWrites = false;
+  #isLeaderEligible = true;
+  #refusal: NodeError | undefined;
+  #closing: Promise<void> | undefined;
+  #fail!: (error: Error) => void;
+
+  constructor(parts: RaftLogParts) {
+    this.#parts = parts;
+    this.#roles = new RoleWaiters(parts.clock);
+    const { clock, meter, logger, pacingFloorPercent: floorPercent = PACING_FLOOR_PERCENT } = parts;
+    this.#pacer = new WritePacer({ clock, meter, logger, floorPercent, onCredit: () => this.#wakeHeldWrites() });
+    const reads = (by: 'lease' | 'quorum') =>
+      parts.meter.counter('raft_reads_total', { by }, { help: 'Reads by how they were made sure to be fresh.' });
+    this.#leaseReads = reads('lease');
+    this.#quorumReads = reads('quorum');
+    const help = 'Snapshots of a group that came from another node and took the place of its log here.';
+    const snapshots = (of: 'meta' | 'shard') => parts.meter.counter('raft_snapshots_installed_total', { of }, { help });
+    this.#shardSnapshots = snapshots('shard');
+    this.#metaSnapshots = snapshots('meta');
+    this.failed = new Promise((resolve) => {
+      this.#fail = resolve;
+    });
+  }
+
+  async start(machine: NodeMachine): Promise<ReplayReport> {
+    this.#machine = this.#parts.wrap?.(machine) ?? machine;
+    this.#parts.storage.onRefusal = () => this.#refusalChanged();
+    const { nodeId, clock, storage, transport, random, keepLogMs = 0 } = this.#parts;
+    // A replica was ended, and the node with it before its state was let go of. Others may ask for the next one as soon as they can.
+    const active = new Set(this.#machine.activeGroups());
+    for (const { groupId, removed } of storage.storedGroups) {
+      if (removed && active.has(groupId)) await this.#machine.drop(groupId);
+    }
+    this.#multi = await MultiRaft.open({
+      nodeId,
+      clock,
+      storage,
+      transport,
+      random,
+      heartbeatMs: HEARTBEAT_MS,
+      snapshotsMax: SNAPSHOTS_MAX,
+      entryBytesMax: ENTRY_BYTES_MAX,
+      keepLogMs,
+      meter: this.#parts.meter,
+      onEvent: (event) => this.#onEvent(event),
+      onUnknownGroup: (group) => void this.#make(group)?.catch(() => {}),
+    });
+    void this.#multi.failed.then((error) => this.#stop(error));
+    this.#open = true;
+    this.#catchUp = new CatchUpMonitor(clock.monotonic());
+    if (!this.#isLeaderEligible) this.#multi.setLeaderEligible(false);
+    const groups = new Set(this.#machine.activeGroups());
+    for (const group of groups) this.#touched.add(group);
+    for (const { groupId } of storage.storedGroups) this.#touched.add(groupId);
+    for (const { groupId, removed } of storage.storedGroups) if (!removed) groups.add(groupId);
+    let entriesReplayed = 0;
+    for (const { groupId, removed } of storage.storedGroups) {
+      if (removed) continue;
+      const applied = this.#machine.position(groupId)?.index ?? 0;
+      entriesReplayed += Math.max(0, storage.log(groupId).lastIndex() - applied);
+    }
+    await Promise.all([...groups].map((group) => this.#make(group)));
+    this.#scheduleSample();
+    // Of groups that others take part in there may be no leader for long.
+    await Promise.all([...groups].filter((group) => this.#hasNoOthers(group)).map((group) => this.#caughtUp(group)));
+    return { groups: groups.size, entriesReplayed, cut: storage.cut };
+  }
+
+  /** Waits until a group of which this node has the only replica leads and has applied what it had committed. */
+  async #caughtUp(group: number): Promise<void> {
+    for (;;) {
+      await this.settled(group);
+      try {
+        return await this.readBarrier(group);
+      } catch (error) {
+        // What it had committed may have given it others.
+        if (!this.#hasNoOthers(group)) return;
+        // It will lead, but after a change of its replicas it votes for nobody at first, and may have needed all patience for that.
+        if (!this.#open || !(error instanceof NodeError && error.retryAfterMs !== undefined)) throw error;
+      }
+    }
+  }
+
+  /** Whether a group has the replica on this node and no other, as far as is applied. */
+  #hasNoOthers(group: number): boolean {
+    const replica = this.#multi.group(group);
+    if (replica === undefined) return false;
+    const { voters, votersOutgoing } = replica.status().config;
+    return voters.length === 1 && votersOutgoing.length === 0 && voters[0] === replica.replicaId;
+  }
+
+  /** Makes this node's replica of a group, or takes it up; undefined: it has none. */
+  #make(group: number): Promise<void> | undefined {
+    const making = this.#making.get(group);
+    if (making !== undefined) return making;
+    // A new replica must not begin with the state of the old one while that is being let go of.
+    const retiring = this.#retiring.get(group);
+    if (retiring !== undefined) return retiring.then(() => this.#make(group));
+    if (!this.#open || this.#multi.group(group) !== undefined) return undefined;
+    const replica = this.#parts.placement.replicaOf(group);
+    if (replica === undefined) return undefined;
+    // This node has another one already: the old one, which is to be retired first.
+    const stored = this.#multi.storedGroup(group);
+    if (stored !== undefined && !stored.removed && stored.replicaId !== replica.replicaId) return undefined;
+    this.#touched.add(group);
+    const { replicaId, peers, preferredLeader, bootstrap, voters, learners } = replica;
+    const config = bootstrap ? { ...votersOnly(voters), learners } : votersOnly([]);
+    const stateMachine = new GroupMachine(group, this.#machine, config);
+    const made = this.#multi
+      .createGroup({ groupId: group, replicaId, peers, bootstrap, preferredLeader, stateMachine })
+      .then(
+        () => {},
+        (error: unknown) => {
+          throw makingError(error);
+        },
+      )
+      .finally(() => this.#making.delete(group));
+    this.#making.set(group, made);
+    return made;
+  }
+
+  get accepting(): boolean {
+    return this.#open && !this.#budget.isExhausted;
+  }
+
+  allowance(group: number, packedBytes: number): number {
+    // These writes are about to be refused, and their callers can go to the new leader at once.
+    if (this.#led[group] === 0 && this.leaderTerm(group) === undefined) return Number.POSITIVE_INFINITY;
+    const bytes = Math.min(this.#budget.allowance(group, packedBytes), this.#pacer.allowance(group, packedBytes));
+    if (bytes > 0) return bytes;
+    this.#hasHeldWrites = true;
+    return 0;
+  }
+
+  pacedRate(group: number): number {
+    return this.#pacer.rateOf(group);
+  }
+
+  #wakeHeldWrites(): void {
+    if (!this.#hasHeldWrites || this.#budget.isExhausted) return;
+    this.#hasHeldWrites = false;
+    this.#machine.idle();
+  }
+
+  get busy(): boolean {
+    return this.#underWay > 0;
+  }
+
+  propose(turn: readonly Proposal[]): void {
+    this.#underWay += turn.length;
+    const replicas: RaftGroup[] = [];
+    for (let i = 0; i < turn.length; i++) {
+      const replica = this.#multi.group(turn[i]!.group);
+      if (replica !== undefined) replicas.push(replica);
+    }
+    this.#multi.prefetch(replicas);
+    for (let i = 0; i < turn.length; i++) {
+      const { group, data, context, timeline } = turn[i]!;
+      if (this.#led[group] === 1) this.#pacer.spend(group, data.length);
+      const epoch = this.#budget.acquire(group, data.length);
+      const outcome = new Outcome(this, group, context, data.length, epoch, timeline);
+      const replica = this.#multi.group(group);
+      if (replica !== undefined) replica.proposeDirect(data, outcome);
+      else outcome.refused(this.notLeader(group));
+    }
+    if (this.#budget.isExhausted) this.#hasHeldWrites = true;
+  }
+
+  /** Who is told what becomes of proposals. */
+  get machine(): NodeMachine {
+    return this.#machine;
+  }
+
+  /** A proposal of so many bytes is not under way any more. */
+  done(group: number, bytes: number, epoch: number): void {
+    this.#budget.release(group, bytes, epoch);
+    if (--this.#underWay === 0) this.#machine.idle();
+    else this.#wakeHeldWrites();
+  }
+
+  settled(group: number): Promise<void> | undefined {
+    const replica = this.#multi.group(group);
+    if (replica !== undefined) return replica.leader !== 0 ? undefined : this.#roles.wait(group);
+    // A new group is made where it shall be led: there it has a leader at once.
+    if (this.#isLedElsewhere(group)) return undefined;
+    return this.#make(group)?.then(() => this.settled(group));
+  }
+
+  /** No replica was made here yet, and another node is the one that is to lead the group. */
+  #isLedElsewhere(group: number): boolean {
+    if (this.#making.has(group)) return false;
+    const expected = this.#parts.placement.expectedLeader(group);
+    return expected !== undefined && expected !== this.#parts.nodeId;
+  }
+
+  /** Who leads a group, as far as this node knows from the group itself. */
+  leaderOf(group: number): { readonly nodeId: string; readonly term: number } | undefined {
+    const replica = this.#multi.group(group);
+    const nodeId = replica?.leaderNode;
+    return replica === undefined || nodeId === undefined ? undefined : { nodeId, term: replica.term };
+  }
+
+  /** A group as such; undefined: it has no replica here, or none yet. */
+  control(group: number): RaftGroupControl | undefined {
+    const replica = this.#multi?.group(group);
+    if (replica === undefined) return undefined;
+    let control = this.#controls.get(group);
+    if (control?.group !== replica) {
+      control = new RaftGroupControl(replica);
+      this.#controls.set(group, control);
+    }
+    return control;
+  }
+
+  leaderTerm(group: number): number | undefined {
+    const replica = this.#multi.group(group);
+    return replica?.role === 'leader' ? replica.term : undefined;
+  }
+
+  isAlone(group: number): boolean {
+    return this.#multi.group(group)?.role === 'leader' && this.#hasNoOthers(group);
+  }
+
+  mayLead(group: number): boolean {
+    return this.#led[group] === 1;
+  }
+
+  isBlank(group: number): boolean {
+    return this.#open && !this.#touched.has(group);
+  }
+
+  notLeader(group: number): NodeError {
+    const replica = this.#multi.group(group);
+    const nodeId = replica === undefined ? this.#parts.placement.expectedLeader(group) : replica.leaderNode;
+    if (nodeId !== undefined && nodeId !== this.#parts.nodeId) {
+      const address = this.#parts.placement.clientAddressOf(nodeId) ?? '';
+      return new NodeError('NOT_LEADER', `Node ${nodeId} leads the shard of the key.`, {
+        leader: { id: nodeId, address, ...(replica === undefined ? {} : { term: replica.term }) },
+      });
+    }
+    if (replica === undefined) return new NodeError('NOT_LEADER', 'This node has no replica of the shard of the key.');
+    const message =
+      'No majority of the replicas of the shard of the key can be reached; nothing was done. Try again when more nodes are up.';
+    return new NodeError('QUORUM_UNAVAILABLE', message);
+  }
+
+  /** Why a call failed that began while this node led the group. */
+  deposed(group: number): NodeError {
+    return this.#multi.group(group)?.leader === 0 ? leaderChanging() : this.notLeader(group);
+  }
+
+  leaseRead<T>(group: number, read: () => T): { readonly value: T } | undefined {
+    const found = this.#multi.group(group)?.leaseRead(read);
+    if (found !== undefined) this.#leaseReads.inc();
+    return found;
+  }
+
+  leases(): (group: number) => boolean {
+    const hadLease = this.#multi.leases();
+    return (group) => {
+      if (!hadLease(group)) return false;
+      this.#leaseReads.inc();
+      return true;
+    };
+  }
+
+  stalenessMs(group: number): number {
+    return this.#multi.group(group)?.stalenessMs ?? Number.POSITIVE_INFINITY;
+  }
+
+  async readBarrier(group: number): Promise<void> {
+    const replica = this.#multi.group(group);
+    if (replica === undefined) throw this.notLeader(group);
+    try {
+      await replica.read();
+      this.#quorumReads.inc();
+    } catch (error) {
+      throw readError(error, () => this.deposed(group));
+    }
+  }
+
+  *held(): Iterable<{ readonly group: number; readonly replicaId: number }> {
+    if (!this.#open) return;
+    for (const { groupId, replicaId, removed } of this.#multi.storedGroups) {
+      if (!removed) yield { group: groupId, replicaId };
+    }
+  }
+
+  async retire(group: number): Promise<void> {
+    const retiring = this.#retire(group);
+    const settled = retiring.catch(() => {});
+    this.#retiring.set(group, settled);
+    void settled.then(() => this.#retiring.delete(group));
+    await retiring;
+  }
+
+  async #retire(group: number): Promise<void> {
+    try {
+      await this.#multi.removeGroup(group);
+    } catch (error) {
+      throw makingError(error);
+    }
+    this.#led[group] = 0;
+    this.#controls.delete(group);
+    await this.#machine.drop(group);
+    this.#parts.onLeadersChanged?.();
+  }
+
+  get refusal(): NodeError | undefined {
+    return this.#refusal;
+  }
+
+  #refusalChanged(): void {
+    const { refusal } = this.#parts.storage;
+    this.#refusal = refusal === undefined ? undefined : noSpace(refusal);
+    this.#machine.refusalChanged();
+  }
+
+  giveUpReserve(): void {
+    void this.#parts.storage.giveUp();
+  }
+
+  #onEvent(event: RaftEvent): void {
+    if (event.type === 'raft.role_changed') {
+      this.#led[event.groupId] = event.role === 'leader' ? 1 : 0;
+      if (event.role !== 'leader') {
+        this.#budget.releaseGroup(event.groupId);
+        this.#wakeHeldWrites();
+      }
+      if (event.leader !== 0) this.#roles.settle(event.groupId);
+      this.#parts.onLeadersChanged?.();
+    } else if (event.type === 'raft.snapshot_installed') {
+      (event.groupId === META_GROUP ? this.#metaSnapshots : this.#shardSnapshots).inc();
+    } else if (event.type === 'raft.group_failed') {
+      // What is in memory is no longer what the log says.
+      this.#stop(
+        event.code === 'RAFT_ENTRIES_LOST'
+          ? dataOutdated('Others count on entries that this node has acknowledged and does not have')
+          : new Error(event.message),
+      );
+    }
+  }
+
+  #stop(cause: Error): void {
+    if (!this.#open) return;
+    this.#end();
+    const message = 'The log has failed and the node ends; nothing was written.';
+    this.#machine.stopped(new NodeError('UNAVAILABLE', message, { cause }));
+    this.#fail(cause);
+  }
+
+  #end(): void {
+    this.#open = false;
+    this.#sampleTimer?.cancel();
+    this.#pacer.close();
+    this.#roles.settleAll();
+  }
+
+  #scheduleSample(): void {
+    if (!this.#open) return;
+    const { clock } = this.#parts;
+    const sample = (): void => {
+      this.#catchUp.sample(this.#multi.groups, clock.monotonic());
+      this.#pacer.sample(this.#multi.peerLag());
+      this.#scheduleSample();
+    };
+    this.#sampleTimer = clock.setTimer(SAMPLE_INTERVAL_MS, sample, { unref: true });
+  }
+
+  /** How many replicas keep this node from being ready: after a start, and when it has fallen far behind later. */
+  get catchingUp(): number {
+    if (!this.#open || !this.#catchUp.isBehind) return 0;
+    return this.#catchUp.sample(this.#multi.groups, this.#parts.clock.monotonic());
+  }
+
+  /** The nodes that have a voter in a group that this node leads, or that such a group needs as one. */
+  peerLag(): readonly PeerLag[] {
+    if (!this.#open) return [];
+    const lags = this.#multi.peerLag();
+    const missing = this.#missingVoters.byNode(this.#multi.groups, this.#parts.placement);
+    const reachable = new Set(this.#parts.transport.reachable?.() ?? [...lags.keys(), ...missing.keys()]);
+    return Array.from(new Set([...lags.keys(), ...missing.keys()]), (nodeId) => ({
+      nodeId,
+      bytes: lags.get(nodeId)?.debtBytes ?? 0,
+      isDisconnected: !reachable.has(nodeId),
+      missingVoters: missing.get(nodeId) ?? 0,
+      ...this.#pacer.stateOf(nodeId),
+    }));
+  }
+
+  /** A node that is not eligible transfers its leaderships away. May be called before the log has started. */
+  setLeaderEligible(eligible: boolean): void {
+    this.#isLeaderEligible = eligible;
+    if (this.#open) this.#multi.setLeaderEligible(eligible);
+  }
+
+  /** Replicas that are on this node. */
+  get replicas(): IterableIterator<RaftGroup> {
+    return this.#multi.groups;
+  }
+
+  stats(): LogStats {
+    const { segments, bytes, neededBytes } = this.#parts.storage.stats();
+    return { segments, bytes, neededBytes };
+  }
+
+  async handOver(): Promise<{ readonly handedOver: number; readonly kept: number }> {
+    if (!this.#open) return { handedOver: 0, kept: 0 };
+    const before = this.#multi.stats().leading;
+    const kept = await this.#multi.handOver();
+    // While other nodes stop as well, this one may have been given some.
+    return { handedOver: Math.max(0, before - this.#multi.stats().leading), kept };
+  }
+
+  close(): Promise<void> {
+    this.#end();
+    this.#closing ??= this.#multi === undefined ? this.#parts.storage.close() : this.#multi.close();
+    return this.#closing;
+  }
+}
+
+/** One proposal on its way. */
+class Outcome implements ProposalOutcome<unknown> {
+  readonly #log: RaftLog;
+  readonly #group: number;
+  readonly #context: unknown;
+  readonly #bytes: number;
+  readonly #epoch: number;
+  readonly timeline: EntryTimeline | undefined;
+
+  constructor(
+    log: RaftLog,
+    group: number,
+    context: unknown,
+    bytes: number,
+    epoch: number,
+    timeline: EntryTimeline | undefined,
+  ) {
+    this.#log = log;
+    this.#group = group;
+    this.#context = context;
+    this.#bytes = bytes;
+    this.#epoch = epoch;
+    this.timeline = timeline;
+  }
+
+  applied(result: unknown): void {
+    this.#log.machine.applied(this.#context, result);
+    this.#log.done(this.#group, this.#bytes, this.#epoch);
+  }
+
+  failed(error: Error): void {
+    this.refused(writeError(error, () => this.#log.deposed(this.#group)));
+  }
+
+  refused(error: NodeError): void {
+    this.#log.machine.refused(this.#context, error);
+    this.#log.done(this.#group, this.#bytes, this.#epoch);
+  }
+}

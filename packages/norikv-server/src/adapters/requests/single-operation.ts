@@ -1,0 +1,230 @@
+// One operation as a promise, for callers that come one at a time: unary calls and REST.
+import type { Clock } from 'nori-io';
+import { OPERATION_KIND } from 'norikv-protocol';
+import type { Version } from '../../domain/kv/version.js';
+import { NodeError } from '../../domain/node-error.js';
+import type {
+  KvNode,
+  ReadFreshness,
+  ResultSink,
+  ScanPage,
+  ScanQuery,
+  WriteIdentity,
+  WriteOperation,
+  WriteRequest,
+} from '../../ports/kv.js';
+import type { Trace, Tracing } from '../../ports/trace.js';
+import { noteTrace } from '../telemetry/failed-traces.js';
+import {
+  operationName,
+  type RequestMetrics,
+  STATUS_NOT_FOUND,
+  STATUS_OK,
+  statusOfError,
+} from '../telemetry/request-metrics.js';
+
+/** What a get found. */
+export interface Found {
+  readonly value: Uint8Array;
+  readonly version: Version;
+}
+
+/** What a write did. */
+export interface Written {
+  readonly version: Version;
+  /** For deletes: whether there was such a key. */
+  readonly existed: boolean;
+}
+
+/** Tells that a caller has gone: an `AbortSignal`, or something that costs less. */
+export interface Departure {
+  readonly aborted: boolean;
+  addEventListener(type: 'abort', listener: () => void, options?: { readonly once: boolean }): void;
+}
+
+/** A single put or delete. */
+export interface SingleWrite {
+  readonly kind: 'put' | 'delete';
+  readonly key: Uint8Array;
+  readonly value?: Uint8Array;
+  readonly ttlMs?: number;
+  readonly ifAbsent?: boolean;
+  readonly ifVersion?: Version | undefined;
+  readonly identity?: WriteIdentity | undefined;
+}
+
+/** Settles a promise with the first answer. The methods of the other kind of operation are never called. */
+class PromiseSink implements ResultSink {
+  readonly #settle: (result: Found | Written | undefined) => void;
+  readonly #fail: (error: NodeError) => void;
+
+  constructor(settle: (result: Found | Written | undefined) => void, fail: (error: NodeError) => void) {
+    this.#settle = settle;
+    this.#fail = fail;
+  }
+
+  value(_tag: number, value: Uint8Array, term: number, index: number): void {
+    this.#settle({ value, version: { term, index } });
+  }
+
+  absent(): void {
+    this.#settle(undefined);
+  }
+
+  written(_tag: number, term: number, index: number, existed: boolean): void {
+    this.#settle({ version: { term, index }, existed });
+  }
+
+  failed(_tag: number, error: NodeError): void {
+    this.#fail(error);
+  }
+}
+
+/** Sends single operations to the node and records them. */
+export class SingleOperations {
+  readonly #node: KvNode;
+  readonly #clock: Clock;
+  readonly #metrics: RequestMetrics;
+  readonly #tracing: Tracing | undefined;
+  readonly #traceparent: string | undefined;
+
+  /** @param traceparent where whoever asks is in a trace */
+  constructor(node: KvNode, clock: Clock, metrics: RequestMetrics, tracing?: Tracing, traceparent?: string) {
+    this.#node = node;
+    this.#clock = clock;
+    this.#metrics = metrics;
+    this.#tracing = tracing;
+    this.#traceparent = traceparent;
+  }
+
+  /** The same for a caller that is in a trace. */
+  within(traceparent: string | undefined): SingleOperations {
+    if (traceparent === undefined || this.#tracing === undefined) return this;
+    return new SingleOperations(this.#node, this.#clock, this.#metrics, this.#tracing, traceparent);
+  }
+
+  /** Monotonic deadline of a call that may take `timeoutMs`; undefined: none. */
+  deadline(timeoutMs: number | undefined): number {
+    return timeoutMs === undefined ? Number.POSITIVE_INFINITY : this.#clock.monotonic() + timeoutMs;
+  }
+
+  /** Runs `operation`, recording its duration and outcome; `found` tells done from not found. @param key if it is about one */
+  async measure<T>(
+    operation: number,
+    run: (trace: Trace | undefined) => Promise<T>,
+    found: (result: T) => boolean,
+    key?: Uint8Array,
+  ): Promise<T> {
+    const startedMs = this.#clock.monotonic();
+    const trace = this.#tracing?.begin(operationName(operation), startedMs, this.#traceparent);
+    let status = STATUS_OK;
+    let failure: string | undefined;
+    try {
+      const result = await run(trace);
+      if (!found(result)) status = STATUS_NOT_FOUND;
+      return result;
+    } catch (error) {
+      const isForeseen = error instanceof NodeError;
+      if (!isForeseen) noteTrace(error, trace);
+      const code = isForeseen ? error.code : 'INTERNAL';
+      status = statusOfError(code);
+      failure = code;
+      throw error;
+    } finally {
+      const endMs = this.#clock.monotonic();
+      this.#metrics.record(operation, status, (endMs - startedMs) / 1000, trace, key);
+      trace?.end(endMs, failure);
+    }
+  }
+
+  /** @throws NodeError */
+  get(key: Uint8Array, freshness: ReadFreshness, deadlineMs: number): Promise<Found | undefined> {
+    const { consistency, maxStalenessMs } = freshness;
+    return this.measure(
+      OPERATION_KIND.get,
+      (trace) =>
+        new Promise<Found | undefined>((resolve, reject) => {
+          const sink = new PromiseSink(resolve as (result: unknown) => void, reject);
+          this.#node.get(key, consistency, deadlineMs, sink, 0, maxStalenessMs, trace);
+        }),
+      (result) => result !== undefined,
+      key,
+    );
+  }
+
+  /** @throws NodeError */
+  scan(query: ScanQuery): Promise<ScanPage> {
+    return this.measure(
+      OPERATION_KIND.scan,
+      () => this.#node.scan(query),
+      () => true,
+    );
+  }
+
+  /**
+   * @param departure cancels the write if it has not been started
+   * @throws NodeError
+   */
+  write(write: SingleWrite, deadlineMs: number, departure: Departure): Promise<Written> {
+    const { identity } = write;
+    return this.#writing(write, (sink, trace) =>
+      this.#start({ operations: [toOperation(write, 0)], identity, deadlineMs, sink, trace }, departure),
+    );
+  }
+
+  /**
+   * Writes that happen together or not at all. Their keys must be of one shard.
+   * @param departure as for {@link write}
+   * @throws NodeError
+   */
+  writeTogether(writes: readonly SingleWrite[], deadlineMs: number, departure: Departure): Promise<Written[]> {
+    const sinks: ResultSink[] = [];
+    let trace: Trace | undefined;
+    const begin = (sink: ResultSink, own: Trace | undefined): void => {
+      sinks.push(sink);
+      trace ??= own;
+    };
+    const written = writes.map((write) => this.#writing(write, begin));
+    const sink: ResultSink = {
+      value: (tag, ...found) => sinks[tag]!.value(tag, ...found),
+      absent: (tag) => sinks[tag]!.absent(tag),
+      written: (tag, ...version) => sinks[tag]!.written(tag, ...version),
+      failed: (tag, error) => sinks[tag]!.failed(tag, error),
+    };
+    if (writes.length > 0) {
+      const operations = writes.map(toOperation);
+      this.#start({ operations, identity: undefined, deadlineMs, sink, trace }, departure);
+    }
+    return Promise.all(written);
+  }
+
+  #writing({ kind, key }: SingleWrite, start: (sink: ResultSink, trace: Trace | undefined) => void): Promise<Written> {
+    return this.measure(
+      OPERATION_KIND[kind],
+      (trace) =>
+        new Promise<Written>((resolve, reject) =>
+          start(new PromiseSink(resolve as (result: unknown) => void, reject), trace),
+        ),
+      (result) => result.existed,
+      key,
+    );
+  }
+
+  #start(write: Omit<WriteRequest, 'cancelled'>, departure: Departure): void {
+    const request: WriteRequest = { ...write, cancelled: departure.aborted };
+    departure.addEventListener('abort', () => (request.cancelled = true), { once: true });
+    this.#node.write(request);
+  }
+}
+
+const NO_BYTES = new Uint8Array(0);
+
+const toOperation = (write: SingleWrite, tag: number): WriteOperation => ({
+  kind: write.kind,
+  key: write.key,
+  value: write.value ?? NO_BYTES,
+  ttlMs: write.ttlMs ?? 0,
+  ifAbsent: write.ifAbsent ?? false,
+  ifVersion: write.ifVersion,
+  tag,
+});

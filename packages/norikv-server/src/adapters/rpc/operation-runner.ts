@@ -1,0 +1,489 @@
+// Runs operation frames against the node and gathers the results: the part of Pipeline and Batch that does not depend on
+// how frames travel. One runner serves one stream or one call.
+//
+//   submit(frame) → rows started in order → node answers by tag → results gathered → output.write, once a callback of Node's
+//
+// An operation has a slot until its result is written; the slot's number is its tag. Nothing is allocated for a get but its
+// result row. No row is started while too many are unanswered, or while the output is congested; frames wait meanwhile.
+import type { Clock } from 'nori-io';
+import {
+  LIMITS,
+  OPERATION_KIND,
+  type OperationColumns,
+  OperationReader,
+  validateOperationFrame,
+} from 'norikv-protocol';
+import { toHex } from '../../domain/codec/hex.js';
+import { NodeError } from '../../domain/node-error.js';
+import type {
+  KvNode,
+  ReadConsistency,
+  ResultSink,
+  WriteIdentity,
+  WriteOperation,
+  WriteRequest,
+} from '../../ports/kv.js';
+import type { Logger } from '../../ports/logger.js';
+import type { OperationTrace, Trace, Tracing } from '../../ports/trace.js';
+import { noteTrace } from '../telemetry/failed-traces.js';
+import {
+  operationName,
+  type RequestMetrics,
+  STATUS_NOT_FOUND,
+  STATUS_OK,
+  statusName,
+  statusOfError,
+} from '../telemetry/request-metrics.js';
+import { errorDetail, toNodeError } from './error-details.js';
+import { RESULT, ResultColumns } from './result-columns.js';
+import { decodeScanRequest, encodeScanPage, toScanQuery } from './scan-messages.js';
+
+/** Where results go. */
+export interface RunnerOutput {
+  /** Takes results, which change after the call. */
+  write(results: ResultColumns): void;
+  /** True while what was written waits to be sent. Call {@link OperationRunner.advance} when that ends. */
+  readonly congested: boolean;
+  /** Called after results were written outside of a {@link OperationRunner.submit}. */
+  settled(): void;
+}
+
+/** What all runners share. */
+export interface RunnerContext {
+  readonly node: KvNode;
+  readonly clock: Clock;
+  readonly metrics: RequestMetrics;
+  readonly logger: Logger;
+  /** Default: no operation is followed. */
+  readonly tracing?: Tracing | undefined;
+}
+
+/** What a runner is made of. */
+export interface RunnerOptions extends RunnerContext {
+  readonly output: RunnerOutput;
+  /** Bound on the operations under way. Default 16,384. */
+  readonly unansweredMax?: number;
+  /** Results are written when they take this many bytes, without waiting for the turn's end. Default 128 KiB. */
+  readonly flushBytes?: number;
+  /** All results in one write, when the last operation is answered; what exceeds a response fails. Default false. */
+  readonly whole?: boolean;
+  /** Deadline of all operations, on the monotonic clock. Default: none. */
+  readonly deadlineMs?: number;
+}
+
+const UNANSWERED_MAX = 16_384;
+const FLUSH_BYTES = 128 * 1024;
+/** Left free in a response for what surrounds its values: ids, versions and errors of a frame's rows. */
+const RESPONSE_SLACK_BYTES = 1024 * 1024;
+const SLOTS_AT_FIRST = 64;
+/** Frames that may wait before nothing more is read. */
+const FRAMES_WAITING_MAX = 2;
+/**
+ * Gets answered in one turn of the event loop. Their results are on their way while the next are looked up, so that
+ * caller and node work at the same time, and a frame of thousands keeps nobody else waiting.
+ */
+const GETS_PER_SLICE = 64;
+/** In place of a status. */
+const UNANSWERED = 255;
+
+const CONSISTENCIES: readonly ReadConsistency[] = ['lease', 'lease', 'linearizable', 'stale_ok'];
+
+/** An operation on its way through the node that can be told to stop. */
+interface Cancellable {
+  cancel(): void;
+}
+
+class RunningWrite implements WriteRequest, Cancellable {
+  cancelled = false;
+
+  constructor(
+    readonly operations: readonly WriteOperation[],
+    readonly identity: WriteIdentity | undefined,
+    readonly deadlineMs: number,
+    readonly sink: ResultSink,
+    readonly trace: Trace | undefined,
+  ) {}
+
+  cancel(): void {
+    this.cancelled = true;
+  }
+}
+
+/** Starts the rows of frames and gathers their results. See the head of this file. */
+export class OperationRunner implements ResultSink {
+  readonly #node: KvNode;
+  readonly #clock: Clock;
+  readonly #metrics: RequestMetrics;
+  readonly #logger: Logger;
+  readonly #tracing: Tracing | undefined;
+  readonly #output: RunnerOutput;
+  readonly #unansweredMax: number;
+  readonly #flushBytes: number;
+  readonly #whole: boolean;
+  readonly #deadlineMs: number;
+
+  readonly #reader = new OperationReader();
+  readonly #results = new ResultColumns();
+  /** Frames whose rows have not all been started; the reader is in the first if `#reading`. */
+  readonly #frames: { readonly columns: OperationColumns; readonly clientId: string; readonly arrivedMs: number }[] =
+    [];
+  #reading = false;
+  /** Ids cancelled before their row was started. Empty when no frame waits. */
+  readonly #cancelledIds = new Set<number>();
+
+  // Slots. `#free` is a stack of `#freeCount` numbers.
+  #capacity = 0;
+  #ids = new Uint32Array(0);
+  #kinds = new Uint8Array(0);
+  #statuses = new Uint8Array(0);
+  #startedMs = new Float64Array(0);
+  readonly #keys: (Uint8Array | undefined)[] = [];
+  #free = new Uint32Array(0);
+  #freeCount = 0;
+  /** What can be cancelled: writes and scans. */
+  readonly #cancellables: (Cancellable | undefined)[] = [];
+
+  /** Of the few operations that are followed, by slot. */
+  readonly #traces = new Map<number, OperationTrace>();
+  /** The first `#doneCount` are the slots whose results are not yet written. */
+  #done = new Uint32Array(0);
+  #doneCount = 0;
+
+  #unanswered = 0;
+  #corked = false;
+  #running = false;
+  #turnScheduled = false;
+  #closed = false;
+
+  constructor(options: RunnerOptions) {
+    this.#node = options.node;
+    this.#clock = options.clock;
+    this.#metrics = options.metrics;
+    this.#logger = options.logger;
+    this.#tracing = options.tracing;
+    this.#output = options.output;
+    this.#unansweredMax = options.unansweredMax ?? UNANSWERED_MAX;
+    this.#flushBytes = options.whole ? Number.POSITIVE_INFINITY : (options.flushBytes ?? FLUSH_BYTES);
+    this.#whole = options.whole ?? false;
+    this.#deadlineMs = options.deadlineMs ?? Number.POSITIVE_INFINITY;
+  }
+
+  /** True when nothing waits: every operation submitted is answered and its result written. */
+  get idle(): boolean {
+    return this.#unanswered === 0 && this.#frames.length === 0 && this.#results.count === 0;
+  }
+
+  /** True while no operation is started: submit no more frames until `settled`. */
+  get full(): boolean {
+    return (
+      this.#frames.length > FRAMES_WAITING_MAX || this.#output.congested || this.#unanswered >= this.#unansweredMax
+    );
+  }
+
+  /** Holds results back until {@link uncork}, so that the frames of one chunk are answered together. */
+  cork(): void {
+    this.#corked = true;
+  }
+
+  /** Writes what has gathered since {@link cork}. */
+  uncork(): void {
+    this.#corked = false;
+    this.#flush();
+  }
+
+  /**
+   * Starts the operations of a frame, now or when there is room, and marks those it cancels.
+   *
+   * @throws NodeError `INVALID_ARGUMENT`: the frame is not consistent, and none of it is done
+   */
+  submit(frame: OperationColumns): void {
+    const wrong = validateOperationFrame(frame);
+    if (wrong !== undefined) throw new NodeError('INVALID_ARGUMENT', `Operation frame refused: ${wrong}`);
+    if (frame.cancels.length > 0) this.#cancel(frame.cancels);
+    if (frame.keys.length === 0) return;
+    const clientId = frame.sequences.length > 0 ? toHex(frame.clientId) : '';
+    this.#frames.push({ columns: frame, clientId, arrivedMs: this.#clock.monotonic() });
+    this.#run();
+    if (!this.#corked) this.#flush();
+  }
+
+  /** Goes on after congestion has ended. */
+  advance(): void {
+    this.#run();
+    this.#flush();
+    this.#output.settled();
+  }
+
+  /** Drops all results; writes that the node has not started are cancelled. */
+  close(): void {
+    if (this.#closed) return;
+    this.#closed = true;
+    this.#frames.length = 0;
+    this.#results.clear();
+    for (const running of this.#cancellables) running?.cancel();
+    this.#cancellables.length = 0;
+  }
+
+  value(tag: number, value: Uint8Array, term: number, index: number): void {
+    if (this.#isOver(tag)) return;
+    if (this.#whole && this.#results.bytes + value.length > LIMITS.responseBytesMax - RESPONSE_SLACK_BYTES) {
+      this.failed(
+        tag,
+        new NodeError('RESOURCE_EXHAUSTED', 'The values of this batch exceed one response; ask for fewer keys at once'),
+      );
+      return;
+    }
+    this.#results.addValue(this.#ids[tag]!, value, term, index);
+    this.#answered(tag, STATUS_OK);
+  }
+
+  absent(tag: number): void {
+    if (this.#isOver(tag)) return;
+    this.#results.add(this.#ids[tag]!, RESULT.notFound, 0, 0);
+    this.#answered(tag, STATUS_NOT_FOUND);
+  }
+
+  written(tag: number, term: number, index: number, existed: boolean): void {
+    if (this.#isOver(tag)) return;
+    this.#results.add(this.#ids[tag]!, existed ? RESULT.done : RESULT.notFound, term, index);
+    this.#answered(tag, existed ? STATUS_OK : STATUS_NOT_FOUND);
+  }
+
+  failed(tag: number, error: NodeError): void {
+    if (this.#isOver(tag)) return;
+    this.#results.addError(this.#ids[tag]!, errorDetail(error));
+    this.#answered(tag, statusOfError(error.code));
+  }
+
+  #isOver(tag: number): boolean {
+    return this.#closed || this.#statuses[tag] !== UNANSWERED;
+  }
+
+  #answered(tag: number, status: number): void {
+    this.#statuses[tag] = status;
+    this.#cancellables[tag] = undefined;
+    this.#done[this.#doneCount++] = tag;
+    this.#unanswered--;
+    if (this.#results.bytes >= this.#flushBytes) this.#flush();
+    if (!this.#corked && !this.#running) this.#scheduleFlush();
+  }
+
+  /** Follows the operation of the reader's row, if its trace is kept. */
+  #follow(tag: number, arrivedMs: number): OperationTrace | undefined {
+    const { kind, traceparent } = this.#reader;
+    const trace = this.#tracing!.begin(operationName(kind), arrivedMs, traceparent);
+    if (trace !== undefined) this.#traces.set(tag, trace);
+    return trace;
+  }
+
+  /**
+   * Writes results once everything that can be answered now has been: a nextTick from within a microtask runs when all microtasks have. Not at
+   * the end of the event loop's turn: what HTTP/2 is given there leaves a whole turn later.
+   */
+  #scheduleFlush(): void {
+    if (this.#turnScheduled) return;
+    this.#turnScheduled = true;
+    queueMicrotask(() => process.nextTick(this.#onTurn));
+  }
+
+  #scheduleTurn(): void {
+    if (this.#turnScheduled) return;
+    this.#turnScheduled = true;
+    this.#clock.nextTurn(this.#onTurn);
+  }
+
+  readonly #onTurn = (): void => {
+    this.#turnScheduled = false;
+    if (!this.#closed) this.advance();
+  };
+
+  #flush(): void {
+    if (this.#results.count === 0 || this.#closed) return;
+    if (this.#whole && (this.#unanswered > 0 || this.#frames.length > 0)) return;
+    const nowMs = this.#clock.monotonic();
+    for (let i = 0; i < this.#doneCount; i++) {
+      const tag = this.#done[i]!;
+      const trace = this.#traces.size === 0 ? undefined : this.#traces.get(tag);
+      const status = this.#statuses[tag]!;
+      const seconds = (nowMs - this.#startedMs[tag]!) / 1000;
+      this.#metrics.tally(this.#kinds[tag]!, status, seconds, trace, this.#keys[tag]);
+      if (trace !== undefined) {
+        this.#traces.delete(tag);
+        trace.end(nowMs, status <= STATUS_NOT_FOUND ? undefined : statusName(status));
+      }
+      this.#keys[tag] = undefined;
+      this.#free[this.#freeCount++] = tag;
+    }
+    this.#doneCount = 0;
+    this.#metrics.flush();
+    this.#output.write(this.#results);
+    this.#results.clear();
+  }
+
+  #run(): void {
+    if (this.#running || this.#closed) return;
+    this.#running = true;
+    const reader = this.#reader;
+    let gets = 0;
+    while (this.#frames.length > 0 && this.#unanswered < this.#unansweredMax && !this.#output.congested) {
+      if (gets === GETS_PER_SLICE) {
+        this.#scheduleTurn();
+        break;
+      }
+      const { columns, clientId, arrivedMs } = this.#frames[0]!;
+      if (!this.#reading) reader.reset(columns);
+      this.#reading = reader.next();
+      if (!this.#reading) this.#frames.shift();
+      else if (reader.kind === OPERATION_KIND.get) {
+        gets++;
+        this.#startGet(arrivedMs);
+      } else if (reader.kind === OPERATION_KIND.scan) {
+        // It reads at once what it can.
+        gets = GETS_PER_SLICE;
+        this.#startScan(arrivedMs);
+      } else this.#startWrite(columns, clientId, arrivedMs);
+    }
+    if (this.#frames.length === 0) this.#cancelledIds.clear();
+    this.#running = false;
+  }
+
+  #startGet(arrivedMs: number): void {
+    const reader = this.#reader;
+    const tag = this.#open(arrivedMs);
+    if (this.#cancelledIds.size > 0 && this.#wasCancelled(tag)) return;
+    const consistency = CONSISTENCIES[reader.consistency]!;
+    const trace = this.#tracing && this.#follow(tag, arrivedMs);
+    try {
+      this.#node.get(
+        reader.key,
+        consistency,
+        this.#deadline(arrivedMs, reader.timeoutMs),
+        this,
+        tag,
+        reader.maxStalenessMs,
+        trace,
+      );
+    } catch (error) {
+      this.failed(tag, this.#defect(error, trace));
+    }
+  }
+
+  #startScan(arrivedMs: number): void {
+    const reader = this.#reader;
+    const tag = this.#open(arrivedMs);
+    if (this.#cancelledIds.size > 0 && this.#wasCancelled(tag)) return;
+    const trace = this.#tracing && this.#follow(tag, arrivedMs);
+    const aborted = new AbortController();
+    this.#cancellables[tag] = { cancel: () => aborted.abort() };
+    const { scan, timeoutMs } = reader;
+    const deadlineMs = this.#deadline(arrivedMs, timeoutMs);
+    const read = async (): Promise<Uint8Array> =>
+      encodeScanPage(await this.#node.scan(toScanQuery(decodeScanRequest(scan), deadlineMs, aborted.signal)));
+    read().then(
+      (page) => this.value(tag, page, 0, 0),
+      (error: unknown) => this.failed(tag, error instanceof NodeError ? error : this.#defect(error, trace)),
+    );
+  }
+
+  /** Starts a write row, or the atomic group that begins with it. */
+  #startWrite(columns: OperationColumns, clientId: string, arrivedMs: number): void {
+    const reader = this.#reader;
+    const { sequence, ageMs } = reader;
+    const deadlineMs = this.#deadline(arrivedMs, reader.timeoutMs);
+    const operations = [this.#operation(arrivedMs)];
+    const trace = this.#tracing && this.#follow(operations[0]!.tag, arrivedMs);
+    for (let rest = reader.atomicCount - 1; rest > 0 && reader.next(); rest--)
+      operations.push(this.#operation(arrivedMs));
+    const identity = sequence === 0 ? undefined : { clientId, sequence, floor: columns.floor, ageMs };
+    const write = new RunningWrite(operations, identity, deadlineMs, this, trace);
+    if (this.#cancelledIds.size > 0) {
+      for (const { tag } of operations) if (this.#cancelledIds.has(this.#ids[tag]!)) write.cancel();
+    }
+    for (const { tag } of operations) this.#cancellables[tag] = write;
+    try {
+      this.#node.write(write);
+    } catch (error) {
+      const reason = this.#defect(error, trace);
+      for (const { tag } of operations) this.failed(tag, reason);
+    }
+  }
+
+  /** The node answers through the sink; what it throws is a defect. */
+  #defect(reason: unknown, trace: OperationTrace | undefined): NodeError {
+    noteTrace(reason, trace);
+    this.#logger.error({ err: reason }, 'An operation failed');
+    return toNodeError(reason);
+  }
+
+  #operation(arrivedMs: number): WriteOperation {
+    const reader = this.#reader;
+    return {
+      kind: reader.kind === OPERATION_KIND.put ? 'put' : 'delete',
+      key: reader.key,
+      value: reader.value,
+      ttlMs: reader.ttlMs,
+      ifAbsent: reader.ifAbsent,
+      ifVersion: reader.ifVersion ? { term: reader.ifVersionTerm, index: reader.ifVersionIndex } : undefined,
+      tag: this.#open(arrivedMs),
+    };
+  }
+
+  #deadline(arrivedMs: number, timeoutMs: number): number {
+    return timeoutMs === 0 ? this.#deadlineMs : Math.min(this.#deadlineMs, arrivedMs + timeoutMs);
+  }
+
+  /** Takes a slot for the reader's row. */
+  #open(arrivedMs: number): number {
+    if (this.#freeCount === 0) this.#grow();
+    const tag = this.#free[--this.#freeCount]!;
+    this.#ids[tag] = this.#reader.id;
+    this.#kinds[tag] = this.#reader.kind;
+    this.#statuses[tag] = UNANSWERED;
+    this.#startedMs[tag] = arrivedMs;
+    this.#keys[tag] = this.#reader.key;
+    this.#unanswered++;
+    return tag;
+  }
+
+  #grow(): void {
+    const before = this.#capacity;
+    const capacity = Math.max(SLOTS_AT_FIRST, before * 2);
+    const ids = new Uint32Array(capacity);
+    ids.set(this.#ids);
+    const kinds = new Uint8Array(capacity);
+    kinds.set(this.#kinds);
+    const statuses = new Uint8Array(capacity);
+    statuses.set(this.#statuses);
+    const done = new Uint32Array(capacity);
+    done.set(this.#done);
+    const startedMs = new Float64Array(capacity);
+    startedMs.set(this.#startedMs);
+    const free = new Uint32Array(capacity);
+    for (let tag = capacity - 1, i = 0; tag >= before; tag--, i++) free[i] = tag;
+    this.#freeCount = capacity - before;
+    this.#capacity = capacity;
+    this.#ids = ids;
+    this.#kinds = kinds;
+    this.#statuses = statuses;
+    this.#done = done;
+    this.#startedMs = startedMs;
+    this.#free = free;
+  }
+
+  #wasCancelled(tag: number): boolean {
+    if (!this.#cancelledIds.has(this.#ids[tag]!)) return false;
+    this.failed(tag, new NodeError('CANCELLED', 'The caller cancelled the operation before it was started'));
+    return true;
+  }
+
+  /** Cancels the writes and scans with these ids, under way or waiting. An atomic group is cancelled with any of its rows. */
+  #cancel(ids: readonly number[]): void {
+    const wanted = new Set(ids);
+    for (let tag = 0; tag < this.#capacity; tag++) {
+      const running = this.#cancellables[tag];
+      if (running !== undefined && wanted.has(this.#ids[tag]!)) running.cancel();
+    }
+    if (this.#frames.length === 0) return;
+    for (const id of wanted) this.#cancelledIds.add(id);
+  }
+}

@@ -1,0 +1,200 @@
+// The services behind one Node request handler: routing, limits, errors with details. Speaks Connect, gRPC and gRPC-web
+// over HTTP/1.1 and HTTP/2. (The universal-handler interfaces of Connect are used directly, so that a request over the
+// limit is answered by name before it is decoded, and failures go to the node's log.)
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { Http2ServerRequest, Http2ServerResponse } from 'node:http2';
+import type { DescService } from '@bufbuild/protobuf';
+import {
+  Code,
+  ConnectError,
+  type ConnectRouter,
+  createConnectRouter,
+  type Interceptor,
+  type ServiceImpl,
+} from '@connectrpc/connect';
+import type { UniversalHandler } from '@connectrpc/connect/protocol';
+import { universalRequestFromNodeRequest } from '@connectrpc/connect-node';
+import type { Clock } from 'nori-io';
+import { Admin, Health, Kv, LIMITS, Meta, ServerReflection, ServerReflectionV1Alpha } from 'norikv-protocol';
+import { NodeError } from '../../domain/node-error.js';
+import type { KvNode } from '../../ports/kv.js';
+import type { Logger } from '../../ports/logger.js';
+import type { Tracing } from '../../ports/trace.js';
+import type { HeldMemory } from '../net/held-memory.js';
+import { splitTarget } from '../net/request-target.js';
+import type { Readiness } from '../requests/readiness.js';
+import type { RequestMetrics } from '../telemetry/request-metrics.js';
+import { adminService } from './admin-service.js';
+import { forgetDistantDeadline } from './call-timeout.js';
+import { connectError, toConnectError } from './error-details.js';
+import { grpcTrailers } from './grpc-status.js';
+import { readAsText } from './grpc-web-text.js';
+import { gzip } from './gzip.js';
+import { healthService } from './health-service.js';
+import { kvService } from './kv-handlers.js';
+import { metaService } from './meta-service.js';
+import { reflectionService } from './reflection-service.js';
+import { limitRequestBody } from './request-limit.js';
+import { AnswerWriter, endAfterAnswer, sendTrailersOnly } from './send-response.js';
+
+/** What the services are made of. */
+export interface RpcContext {
+  readonly node: KvNode;
+  readonly clock: Clock;
+  readonly metrics: RequestMetrics;
+  readonly tracing?: Tracing | undefined;
+  readonly readiness: Readiness;
+  readonly logger: Logger;
+  /** Aborted when the node begins to drain: ends watches. */
+  readonly drainSignal: AbortSignal;
+  /** Aborted when the port is closed: ends every call. */
+  readonly shutdownSignal: AbortSignal;
+  /** Told of every answer, and of requests while they arrive. */
+  readonly held: HeldMemory;
+}
+
+/** Handles a request of either HTTP version. */
+export type RpcHandler = (
+  request: IncomingMessage | Http2ServerRequest,
+  response: ServerResponse | Http2ServerResponse,
+) => void;
+
+/** Services that serve while the node is ready, and those that serve whenever it runs. */
+const DEPENDENT = [Kv, Meta];
+const INDEPENDENT = [Admin, Health, ServerReflection];
+const SERVICES: readonly DescService[] = [...DEPENDENT, ...INDEPENDENT];
+/** The same messages and answers under an earlier name. */
+const ALIASES: readonly DescService[] = [ServerReflectionV1Alpha];
+
+/** Paths of the methods whose callers may take their time between messages. */
+const STREAMED_PATHS = new Set(
+  [...SERVICES, ...ALIASES].flatMap(({ typeName, methods }) =>
+    methods
+      .filter(({ methodKind }) => methodKind === 'bidi_streaming' || methodKind === 'client_streaming')
+      .map(({ name }) => `/${typeName}/${name}`),
+  ),
+);
+
+/** True if a request on this path is whole when its one message is. */
+export const hasSingleRequest = (path: string): boolean => !STREAMED_PATHS.has(path);
+
+const METHOD_NOT_ALLOWED = 405;
+const GRPC = /^application\/grpc(?!-web)/i;
+const NOT_AN_RPC =
+  'This is the port for Connect, gRPC and gRPC-web calls, such as POST /norikv.v1.Kv/Get. The REST endpoints and the status page are on the HTTP port (--http-addr).\n';
+
+/** Gives every failure of a service its code and ErrorDetail, and logs defects, which a caller that goes away is not. */
+const errorInterceptor = (logger: Logger): Interceptor => {
+  const translate = (reason: unknown, method: string, signal: AbortSignal): ConnectError => {
+    // The reason is what the connection gave: a status, or none at all.
+    if (signal.aborted && reason === signal.reason) {
+      logger.debug({ err: reason, method }, 'A call ended before it was answered');
+      return reason instanceof ConnectError ? reason : connectError('CANCELLED', 'The caller has gone');
+    }
+    const error = toConnectError(reason);
+    // What Connect throws by itself is what it thinks of the request.
+    if (error.code === Code.Internal && error !== reason) logger.error({ err: reason, method }, 'A call failed');
+    return error;
+  };
+  async function* translated<T>(messages: AsyncIterable<T>, method: string, signal: AbortSignal): AsyncGenerator<T> {
+    try {
+      yield* messages;
+    } catch (error) {
+      throw translate(error, method, signal);
+    }
+  }
+  return (next) => async (request) => {
+    const { signal } = request;
+    const method = request.method.name;
+    try {
+      const response = await next(request);
+      return response.stream ? { ...response, message: translated(response.message, method, signal) } : response;
+    } catch (error) {
+      throw translate(error, method, signal);
+    }
+  };
+};
+
+const addServices = (router: ConnectRouter, context: RpcContext): void => {
+  const { node, clock, metrics, readiness, logger, drainSignal, tracing } = context;
+  const names = (services: readonly DescService[]) => services.map((service) => service.typeName);
+  router.service(Kv, kvService({ node, clock, metrics, logger, tracing }));
+  router.service(Meta, metaService(node, drainSignal));
+  router.service(Admin, adminService(node, readiness));
+  router.service(Health, healthService(readiness, names(DEPENDENT), names(INDEPENDENT), drainSignal));
+  const reflection = reflectionService(SERVICES, ALIASES);
+  router.service(ServerReflection, reflection);
+  router.service(ServerReflectionV1Alpha, reflection as unknown as ServiceImpl<typeof ServerReflectionV1Alpha>);
+};
+
+/** Builds the handler of the client port. */
+export const createRpcHandler = (context: RpcContext): RpcHandler => {
+  const { logger } = context;
+  const router = createConnectRouter({
+    acceptCompression: [gzip],
+    readMaxBytes: LIMITS.requestBytesMax,
+    // The services keep to the limit themselves; JSON takes more for the same response.
+    writeMaxBytes: 2 * LIMITS.responseBytesMax,
+    jsonOptions: { ignoreUnknownFields: false },
+    shutdownSignal: context.shutdownSignal,
+    interceptors: [errorInterceptor(logger)],
+  });
+  addServices(router, context);
+  const handlers = new Map<string, UniversalHandler>(router.handlers.map((handler) => [handler.requestPath, handler]));
+
+  const handle = async (handler: UniversalHandler, ...[request, response]: Parameters<RpcHandler>): Promise<void> => {
+    const writer = new AnswerWriter(response, (bytes) => context.held.count(bytes));
+    if ('stream' in request) endAfterAnswer(request, context.clock);
+    // Connect makes an address of it, which lists of nodes are not that gRPC clients send, and looks at the path alone.
+    request.headers['stream' in request ? ':authority' : 'host'] = 'node';
+    const received = universalRequestFromNodeRequest(request, response, undefined, undefined);
+    const text = readAsText(received);
+    const universal = text?.request ?? received;
+    const connection = 'stream' in request ? (request.stream.session ?? request.stream) : request.socket;
+    const arrival = context.held.arriving(connection);
+    const body = limitRequestBody(universal, arrival);
+    // Connect would refuse a length over the limit too, but with another code.
+    universal.header.delete('content-length');
+    forgetDistantDeadline(universal.header);
+    // Not every request is read to its end.
+    const answer = await handler({ ...universal, body }).finally(arrival.ended);
+    if (answer.status === METHOD_NOT_ALLOWED) response.setHeader('allow', handler.allowedMethods.join(', '));
+    await writer.send(text?.answer(answer) ?? answer);
+  };
+
+  return (request, response) => {
+    const { path } = splitTarget(request.url ?? '');
+    const handler = handlers.get(path);
+    if (handler === undefined) {
+      refuse(request, response, 404, new NodeError('UNIMPLEMENTED', `This node has no ${path}`), NOT_AN_RPC);
+      return;
+    }
+    handle(handler, request, response).catch((error: unknown) => {
+      // The caller has gone, or sent headers that are no request.
+      logger.debug({ err: error, path }, 'A call ended without an answer');
+      if (response.headersSent) response.destroy();
+      else
+        refuse(request, response, 400, new NodeError('INVALID_ARGUMENT', 'Malformed request'), 'Malformed request\n');
+    });
+  };
+};
+
+/** Answers what never reached a service: gRPC callers as they expect it, others with plain text. */
+const refuse = (
+  request: IncomingMessage | Http2ServerRequest,
+  response: ServerResponse | Http2ServerResponse,
+  status: number,
+  error: NodeError,
+  text: string,
+): void => {
+  if ('stream' in response && GRPC.test(request.headers['content-type'] ?? '')) {
+    sendTrailersOnly(response, { 'content-type': 'application/grpc', ...grpcTrailers(error) });
+  } else end(response, status, text);
+};
+
+/** Answers with plain text. */
+export const end = (response: ServerResponse | Http2ServerResponse, status: number, text: string): void => {
+  const plain = response as ServerResponse;
+  plain.writeHead(status, { 'content-type': 'text/plain; charset=utf-8' });
+  plain.end(text);
+};

@@ -1,0 +1,91 @@
+// What the unary calls on single keys and ranges do, whatever protocol brought them: kv-service.ts has them from connect-node, unary-stream.ts from
+// gRPC itself.
+import { Code, ConnectError } from '@connectrpc/connect';
+import {
+  type DeleteRequest,
+  type GetRequest,
+  OPERATION_KIND,
+  type PutRequest,
+  type ScanRequest,
+  type ScanResponse,
+} from 'norikv-protocol';
+import { NodeError } from '../../domain/node-error.js';
+import { type Departure, type Found, SingleOperations, type Written } from '../requests/single-operation.js';
+import type { RunnerContext } from './operation-runner.js';
+import { toFreshness, toIdentity, toIfVersion, toInteger } from './request-fields.js';
+import { fromScanPage, toScanQuery } from './scan-messages.js';
+
+/** What a call has beside its message. */
+export interface CallContext {
+  /** On the node's monotonic clock; infinity: none. */
+  readonly deadlineMs: number;
+  /** Aborted when the caller has gone or its time is up. */
+  readonly signal: AbortSignal;
+  /** The same for writes. */
+  readonly departure: Departure;
+  /** Where the caller is in a trace: the header of this name. */
+  readonly traceparent: string | undefined;
+}
+
+/** True if `signal` was aborted because the call's time is up. Operations know their deadline themselves. */
+export const isDeadline = (signal: AbortSignal): boolean =>
+  signal.reason instanceof ConnectError && signal.reason.code === Code.DeadlineExceeded;
+
+/** A scan that was given up because the call's time is up was not cancelled by its caller. */
+const asLate = (error: unknown, signal: AbortSignal): unknown =>
+  error instanceof NodeError && error.code === 'CANCELLED' && isDeadline(signal)
+    ? new NodeError('DEADLINE_EXCEEDED', 'The deadline passed before the page was complete.', { cause: error })
+    : error;
+
+type Fields<Message> = Omit<Message, '$typeName' | '$unknown'>;
+export type GetFields = Fields<GetRequest>;
+export type PutFields = Fields<PutRequest>;
+
+/** Each rejects with a NodeError. */
+export class UnaryCalls {
+  readonly #parts: RunnerContext;
+  readonly #operations: SingleOperations;
+
+  constructor(parts: RunnerContext) {
+    this.#parts = parts;
+    this.#operations = new SingleOperations(parts.node, parts.clock, parts.metrics, parts.tracing);
+  }
+
+  /** Undefined: there is no such key. */
+  async get(request: GetFields, call: Pick<CallContext, 'deadlineMs' | 'traceparent'>): Promise<Found | undefined> {
+    return this.#operations.within(call.traceparent).get(request.key, toFreshness(request), call.deadlineMs);
+  }
+
+  async put(request: PutFields, { deadlineMs, departure, traceparent }: CallContext): Promise<Written> {
+    const write = {
+      kind: 'put',
+      key: request.key,
+      value: request.value,
+      ttlMs: toInteger('ttl_ms', request.ttlMs),
+      ifAbsent: request.ifAbsent,
+      ifVersion: toIfVersion(request.ifVersion),
+      identity: toIdentity(request.identity),
+    } as const;
+    return this.#operations.within(traceparent).write(write, deadlineMs, departure);
+  }
+
+  async delete(request: DeleteRequest, { deadlineMs, departure, traceparent }: CallContext): Promise<Written> {
+    const write = {
+      kind: 'delete',
+      key: request.key,
+      ifVersion: toIfVersion(request.ifVersion),
+      identity: toIdentity(request.identity),
+    } as const;
+    return this.#operations.within(traceparent).write(write, deadlineMs, departure);
+  }
+
+  async scan(request: ScanRequest, { deadlineMs, signal, traceparent }: CallContext): Promise<ScanResponse> {
+    const query = toScanQuery(request, deadlineMs, signal);
+    const page = await this.#operations.within(traceparent).measure(
+      OPERATION_KIND.scan,
+      () => this.#parts.node.scan(query).catch((error: unknown) => Promise.reject(asLate(error, signal))),
+      () => true,
+    );
+    return fromScanPage(page);
+  }
+}

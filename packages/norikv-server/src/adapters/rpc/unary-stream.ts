@@ -1,0 +1,178 @@
+// A unary call of `Kv` on a node:http2 core stream, in the gRPC wire format: what the generated clients of all languages send.
+//
+//   headers, one message, end ──▶ method ──▶ headers, message, trailers
+//                                     └────▶ trailers only, if it failed: gRPC repeats by itself no call that has been answered with headers
+//
+// Answers are compressed if the request was.
+import { constants, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2';
+import { ConnectError } from '@connectrpc/connect';
+import { LIMITS, MESSAGE_PREFIX_BYTES, writeMessagePrefix } from 'norikv-protocol';
+import { NodeError } from '../../domain/node-error.js';
+import type { Arrival, HeldMemory } from '../net/held-memory.js';
+import type { Departure } from '../requests/single-operation.js';
+import { grpcTimeoutMs } from './call-timeout.js';
+import { toNodeError } from './error-details.js';
+import { grpcTrailers } from './grpc-status.js';
+import { gzip } from './gzip.js';
+import type { RunnerContext } from './operation-runner.js';
+import { isGone } from './send-response.js';
+import { SingleMessage } from './single-message.js';
+import type { CallContext } from './unary-calls.js';
+import type { UnaryMethod } from './unary-methods.js';
+
+const HEAD = {
+  ':status': 200,
+  'content-type': 'application/grpc+proto',
+  'grpc-accept-encoding': 'identity,gzip',
+};
+const GZIP_HEAD = { ...HEAD, 'grpc-encoding': 'gzip' };
+const WITH_TRAILERS = { waitForTrailers: true };
+const TRAILERS_OK = grpcTrailers(undefined);
+/** Smaller answers are not worth the work. */
+const COMPRESSED_BYTES_MIN = 1024;
+
+/** Serves one stream from its headers to its end. */
+export class UnaryStream implements CallContext, Departure {
+  readonly deadlineMs: number;
+  readonly traceparent: string | undefined;
+  readonly #stream: ServerHttp2Stream;
+  readonly #method: UnaryMethod;
+  readonly #context: RunnerContext;
+  readonly #held: HeldMemory;
+  readonly #encoding: string;
+  readonly #message = new SingleMessage();
+  #arrival: Arrival | undefined;
+  /** Told when the caller goes away before it is answered. */
+  #onGone: (() => void) | undefined;
+  #isOver = false;
+
+  constructor(
+    stream: ServerHttp2Stream,
+    headers: IncomingHttpHeaders,
+    method: UnaryMethod,
+    context: RunnerContext,
+    held: HeldMemory,
+  ) {
+    this.#stream = stream;
+    this.#method = method;
+    this.#context = context;
+    this.#held = held;
+    this.#encoding = (headers['grpc-encoding'] as string | undefined) ?? 'identity';
+    this.traceparent = headers.traceparent as string | undefined;
+    const timeoutMs = grpcTimeoutMs(headers['grpc-timeout'] as string | undefined);
+    this.deadlineMs = timeoutMs === undefined ? Number.POSITIVE_INFINITY : context.clock.monotonic() + timeoutMs;
+    stream.on('data', (chunk: Uint8Array) => this.#read(chunk));
+    stream.on('end', () => void this.#serve());
+    stream.on('close', () => this.#closed());
+  }
+
+  /** Made only if somebody wants it: it costs as much as a get. */
+  get signal(): AbortSignal {
+    const aborted = new AbortController();
+    this.#onGone = () => aborted.abort();
+    return aborted.signal;
+  }
+
+  get departure(): Departure {
+    return this;
+  }
+
+  get aborted(): boolean {
+    return this.#isOver;
+  }
+
+  addEventListener(_type: 'abort', listener: () => void): void {
+    this.#onGone = listener;
+  }
+
+  #read(chunk: Uint8Array): void {
+    if (this.#isOver) return;
+    try {
+      this.#message.push(chunk);
+    } catch (error) {
+      this.#fail(error);
+      return;
+    }
+    if (this.#message.isWhole) this.#arrival?.ended();
+    else {
+      this.#arrival ??= this.#held.arriving(this.#stream.session ?? this.#stream);
+      this.#arrival.received(chunk.length);
+    }
+  }
+
+  async #serve(): Promise<void> {
+    if (this.#isOver) return;
+    try {
+      const { bytes, isCompressed } = this.#message.take();
+      const answer = await this.#method(
+        isCompressed || this.#encoding !== 'identity' ? await this.#unpacked(bytes, isCompressed) : bytes,
+        this,
+      );
+      if (this.#isOver) return;
+      if (this.#encoding === 'gzip' && answer.length > COMPRESSED_BYTES_MIN)
+        this.#answer(GZIP_HEAD, await packed(answer));
+      else this.#answer(HEAD, answer);
+    } catch (error) {
+      this.#fail(error);
+    }
+  }
+
+  async #unpacked(bytes: Uint8Array, isCompressed: boolean): Promise<Uint8Array> {
+    if (this.#encoding !== 'gzip' && this.#encoding !== 'identity') {
+      throw new NodeError(
+        'UNIMPLEMENTED',
+        `Messages in '${this.#encoding}' are not understood: allowed are identity and gzip`,
+      );
+    }
+    if (!isCompressed) return bytes;
+    if (this.#encoding === 'identity')
+      throw new NodeError('INTERNAL', 'The message is compressed, and no grpc-encoding says how');
+    try {
+      return await gzip.decompress(bytes, LIMITS.requestBytesMax);
+    } catch (error) {
+      if (error instanceof ConnectError && error.cause instanceof NodeError) throw error.cause;
+      throw new NodeError('INVALID_ARGUMENT', 'The message is not what gzip makes', { cause: error });
+    }
+  }
+
+  #answer(head: typeof HEAD, message: Uint8Array): void {
+    const stream = this.#stream;
+    if (this.#isOver || isGone(stream)) return;
+    this.#isOver = true;
+    stream.on('wantTrailers', () => stream.sendTrailers(TRAILERS_OK));
+    stream.respond(head, WITH_TRAILERS);
+    stream.end(message);
+    this.#held.count(message.length);
+  }
+
+  #fail(reason: unknown): void {
+    const stream = this.#stream;
+    if (this.#isOver) return;
+    this.#isOver = true;
+    this.#arrival?.ended();
+    if (isGone(stream)) return;
+    const error = toNodeError(reason);
+    if (!(reason instanceof NodeError)) this.#context.logger.error({ err: reason }, 'A call failed');
+    stream.respond({ ...HEAD, ...grpcTrailers(error) }, { endStream: true });
+    if (stream.readableEnded) return;
+    // A caller that is still sending is told to stop, after the answer.
+    stream.resume();
+    this.#context.clock.nextTurn(() => stream.close(constants.NGHTTP2_NO_ERROR));
+  }
+
+  #closed(): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    this.#arrival?.ended();
+    this.#onGone?.();
+  }
+}
+
+const packed = async (answer: Uint8Array): Promise<Uint8Array> => {
+  const compressed = await gzip.compress(answer.subarray(MESSAGE_PREFIX_BYTES));
+  const framed = new Uint8Array(MESSAGE_PREFIX_BYTES + compressed.length);
+  writeMessagePrefix(framed, 0, compressed.length);
+  framed[0] = 1;
+  framed.set(compressed, MESSAGE_PREFIX_BYTES);
+  return framed;
+};

@@ -1,0 +1,183 @@
+// A copy of a group on its way to another node: its keys as tables, a part at a time, each of which is removed once it has arrived. So the copy of
+// a large group needs little space. Nodes that want to know in advance how long each table is get all in one part.
+import type { FileSystem } from 'nori-io';
+import type { Lsm, Snapshot } from 'nori-lsm';
+import { NodeError } from '../../domain/node-error.js';
+import type { GroupCopy } from '../../ports/storage.js';
+
+const CHUNK_BYTES = 256 * 1024;
+/** Bytes of the tables of a part. Two parts are there at once: one is sent, and the next is ready. */
+const PART_BYTES = 64 * 1024 * 1024;
+/** Stands for the number of tables where that is not known in advance. */
+export const IN_PARTS = 0xffff_ffff;
+
+/** Directories for tables that come and go. */
+export interface Directories {
+  take(): string;
+  remove(dir: string): Promise<void>;
+}
+
+/** What is exported, and where to. */
+export interface ExportedGroup {
+  readonly lsm: Lsm;
+  readonly fs: FileSystem;
+  readonly dirs: Directories;
+  readonly prefix: Uint8Array;
+  /** Of a part. Default: 64 MiB. */
+  readonly partBytes?: number;
+}
+
+interface Table {
+  readonly path: string;
+  readonly bytes: number;
+}
+
+/** Bytes that are sent one after another, and where the tables among them lie. */
+interface Part {
+  readonly dir?: string;
+  readonly pieces: readonly (Uint8Array | Table)[];
+}
+
+interface PlacedPart extends Part {
+  readonly start: number;
+  readonly end: number;
+}
+
+export class GroupExport implements GroupCopy {
+  readonly #group: ExportedGroup;
+  readonly #snapshot: Snapshot;
+  readonly #more: AsyncGenerator<Part>;
+  /** What has not passed yet. */
+  readonly #parts: PlacedPart[] = [];
+  #end = 0;
+  #isWhole = false;
+  /** The next part is being made, or could not be. */
+  #making: Promise<void> | undefined;
+  #isReleased = false;
+
+  /** Of the group as it is now. */
+  constructor(group: ExportedGroup, inParts: boolean) {
+    this.#group = group;
+    this.#snapshot = group.lsm.snapshot();
+    this.#more = inParts ? this.#makeParts() : this.#makeAll();
+  }
+
+  async *read(offset: number): AsyncGenerator<Uint8Array> {
+    for (let at = offset; ; ) {
+      if (this.#isReleased) throw new NodeError('INTERNAL', 'A copy of a group was read after it was released.');
+      const part = this.#parts.find(({ end }) => at < end);
+      if (part === undefined) {
+        if (this.#isWhole) return;
+        await this.#make();
+        continue;
+      }
+      // While this one is sent. Whoever comes to its end hears of what went wrong.
+      if (part === this.#parts.at(-1)) this.#make().catch(() => {});
+      let start = part.start;
+      for (const piece of part.pieces) {
+        const length = lengthOf(piece);
+        if (at < start + length) {
+          if (piece instanceof Uint8Array) yield piece.subarray(at - start);
+          else yield* this.#readTable(piece, at - start);
+          at = start + length;
+        }
+        start += length;
+      }
+    }
+  }
+
+  passed(offset: number): void {
+    while (this.#parts.length > 0 && this.#parts[0]!.end <= offset) this.#remove(this.#parts.shift()!);
+  }
+
+  release(): void {
+    if (this.#isReleased) return;
+    this.#isReleased = true;
+    void Promise.resolve(this.#making)
+      .catch(() => {})
+      .then(() => {
+        this.#snapshot.close();
+        for (const part of this.#parts.splice(0)) this.#remove(part);
+      });
+  }
+
+  #remove({ dir }: Part): void {
+    if (dir !== undefined) void this.#group.dirs.remove(dir);
+  }
+
+  #make(): Promise<void> {
+    this.#making ??= this.#makeNext().then(() => {
+      this.#making = undefined;
+    });
+    return this.#making;
+  }
+
+  async #makeNext(): Promise<void> {
+    const { value, done } = await this.#more.next();
+    if (done === true) {
+      this.#isWhole = true;
+      return;
+    }
+    const start = this.#end;
+    for (const piece of value.pieces) this.#end += lengthOf(piece);
+    this.#parts.push({ ...value, start, end: this.#end });
+  }
+
+  async *#makeAll(): AsyncGenerator<Part> {
+    const { dir, tables } = await this.#export();
+    yield { dir, pieces: [u32(tables.length), ...tables.map(({ bytes }) => u64(bytes)), ...tables] };
+  }
+
+  async *#makeParts(): AsyncGenerator<Part> {
+    const { lsm, prefix, partBytes = PART_BYTES } = this.#group;
+    yield { pieces: [u32(IN_PARTS), u64(lsm.approximateSize({ prefix }))] };
+    let next: Uint8Array | undefined;
+    do {
+      const part = await this.#export(partBytes, next);
+      yield { dir: part.dir, pieces: part.tables.flatMap((table) => [u64(table.bytes), table]) };
+      next = part.next;
+    } while (next !== undefined);
+    yield { pieces: [u64(0)] };
+  }
+
+  async #export(bytesMax = Number.POSITIVE_INFINITY, gte?: Uint8Array) {
+    const { lsm, dirs, prefix } = this.#group;
+    const dir = dirs.take();
+    try {
+      const report = await lsm.exportTables(dir, { prefix, gte, snapshot: this.#snapshot, bytesMax });
+      return { dir, tables: report.tables, next: report.next };
+    } catch (error) {
+      await dirs.remove(dir);
+      throw error;
+    }
+  }
+
+  async *#readTable({ path, bytes }: Table, from: number): AsyncGenerator<Uint8Array> {
+    const file = await this.#group.fs.open(path, 'read');
+    try {
+      for (let at = from; at < bytes; ) {
+        const chunk = new Uint8Array(Math.min(CHUNK_BYTES, bytes - at));
+        const length = await file.read(chunk, at);
+        if (length === 0) throw new NodeError('INTERNAL', `${path} has become shorter.`);
+        yield chunk.subarray(0, length);
+        at += length;
+      }
+    } finally {
+      await file.close();
+    }
+  }
+}
+
+const lengthOf = (piece: Uint8Array | Table): number => (piece instanceof Uint8Array ? piece.length : piece.bytes);
+
+const u32 = (value: number): Uint8Array => {
+  const bytes = new Uint8Array(4);
+  new DataView(bytes.buffer).setUint32(0, value);
+  return bytes;
+};
+
+const u64 = (value: number): Uint8Array => {
+  const bytes = new Uint8Array(8);
+  new DataView(bytes.buffer).setBigUint64(0, BigInt(value));
+  return bytes;
+};

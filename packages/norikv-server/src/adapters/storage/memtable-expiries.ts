@@ -1,0 +1,33 @@
+import type { HasCome } from '../../ports/storage.js';
+
+const SAMPLES_MAX = 128;
+const FIRST_STRIDE_BYTES = 4096;
+
+/** Estimates how many bytes of the active memtable have expired, from one sample for every so many bytes with a TTL. */
+export class MemtableExpiries {
+  #samples: { readonly group: number; readonly expiresAtMs: number }[] = [];
+  #strideBytes = FIRST_STRIDE_BYTES;
+  #unsampledBytes = 0;
+
+  add(group: number, expiresAtMs: number, bytes: number): void {
+    this.#unsampledBytes += bytes;
+    while (this.#unsampledBytes >= this.#strideBytes) {
+      this.#unsampledBytes -= this.#strideBytes;
+      if (this.#samples.push({ group, expiresAtMs }) < SAMPLES_MAX) continue;
+      this.#samples = this.#samples.filter((_, i) => i % 2 === 0);
+      this.#strideBytes *= 2;
+    }
+  }
+
+  /** Includes values that have been overwritten since. */
+  expiredBytes(hasCome: HasCome): number {
+    return this.#samples.filter(({ group, expiresAtMs }) => hasCome(group, expiresAtMs)).length * this.#strideBytes;
+  }
+
+  /** The memtable was sealed. */
+  clear(): void {
+    this.#samples = [];
+    this.#strideBytes = FIRST_STRIDE_BYTES;
+    this.#unsampledBytes = 0;
+  }
+}

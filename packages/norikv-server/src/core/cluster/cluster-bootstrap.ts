@@ -1,0 +1,286 @@
+// How a node comes to belong to a cluster when it starts: takes the steps that domain/cluster/bootstrap.ts decides, looks for the nodes that
+// were named until they answer, and checks that those it finds are ones it may be together with.
+//
+//   has an identity ── formed ──▶ belongs (after a look at the nodes that were named)
+//   alone (no --join) ──▶ founds a cluster of one
+//   blank ── with others ──▶ founds, or joins (then the caller asks the cluster)
+import type { Clock } from 'nori-io';
+import { type BootstrapNotice, type BootstrapState, membersKey, nextStep } from '../../domain/cluster/bootstrap.js';
+import { noticeOf, PROTOCOL_VERSION } from '../../domain/cluster/node-descriptor.js';
+import { SHARD_COUNT } from '../../domain/cluster/placement.js';
+import { StartupError } from '../../domain/startup-error.js';
+import type { Identity, IdentityKeeper } from '../../ports/identity.js';
+import type { Logger } from '../../ports/logger.js';
+import type { ClusterDirectory, SeenNode } from './cluster-directory.js';
+
+const LOOK_INTERVAL_MS = 200;
+const JOIN_INTERVAL_MS = 1_000;
+const TELL_INTERVAL_MS = 5_000;
+/** How long a node that belongs to a cluster waits for an answer of the nodes named before it goes on without. */
+const GREETING_MS = 1_500;
+const MEETING_MS = 20;
+
+/** What founding needs. */
+export interface FoundingParts {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly dataDir: string;
+  readonly keeper: IdentityKeeper;
+  readonly directory: ClusterDirectory;
+  readonly join: readonly string[];
+  /** The stored gossip addresses of the other members that this node may contact. */
+  readonly storedAddresses: readonly string[];
+  /** The node is one of several members, and has not moved since it last registered. */
+  readonly isSettledMember: boolean;
+  readonly expect: number;
+  /** Raft groups that a new cluster is to have; undefined: one a shard. */
+  readonly groups: number | undefined;
+  readonly newClusterId: () => string;
+  /** Whether the nodes at these gossip addresses can reach this one. @throws StartupError if not */
+  readonly checkReachable: (named: ReadonlySet<string>) => Promise<void>;
+  readonly signal: AbortSignal;
+}
+
+/** Where a node belongs. */
+export interface Belonging {
+  readonly clusterId: string;
+  /** Ascending; undefined: the node joined later, or is about to. */
+  readonly founders: readonly string[] | undefined;
+  /** The cluster has yet to take this node in. */
+  readonly isJoining: boolean;
+}
+
+export class Founding {
+  readonly #parts: FoundingParts;
+  #lastJoinMs = Number.NEGATIVE_INFINITY;
+  #lastTellMs: number;
+  #joining: Promise<unknown> | undefined;
+  #joinFailure: unknown;
+
+  constructor(parts: FoundingParts) {
+    this.#parts = parts;
+    this.#lastTellMs = parts.clock.monotonic();
+  }
+
+  /** Resolves when this node knows where it belongs. @throws StartupError when it belongs nowhere */
+  async run(): Promise<Belonging> {
+    const { keeper, directory } = this.#parts;
+    if (directory.membership === undefined) return this.#alone();
+    const { identity } = keeper;
+    if (identity !== undefined && identity.phase !== 'accepted') return this.#return(identity);
+    if (identity?.phase === 'accepted') this.#tellAccepted(identity);
+    for (;;) {
+      const belonging = await this.#step();
+      if (belonging !== undefined) return belonging;
+      await this.#pause();
+    }
+  }
+
+  async #alone(): Promise<Belonging> {
+    const { keeper, directory, newClusterId } = this.#parts;
+    const members = [directory.nodeId];
+    const { identity } = keeper;
+    if (identity === undefined || identity.phase === 'accepted') {
+      const clusterId = identity?.clusterId ?? newClusterId();
+      if (identity?.members !== undefined && identity.members.length > 1) {
+        const why = `This node has accepted to form a cluster of ${identity.members.join(', ')}: start it with --join and --expect as before, or name another directory with --data-dir.`;
+        throw new StartupError('BOOTSTRAP_REFUSED', why);
+      }
+      await keeper.become({ clusterId, phase: 'formed', members, ...this.#groups });
+    }
+    return this.#belong(keeper.identity!);
+  }
+
+  /** A node that belongs to a cluster looks whether the nodes named are of the same one. */
+  async #return(identity: Identity): Promise<Belonging> {
+    const { directory, isSettledMember, storedAddresses } = this.#parts;
+    const { clusterId } = identity;
+    directory.announce({
+      clusterId,
+      phase: identity.phase === 'joining' ? 'joining' : 'formed',
+      members: identity.members === undefined ? '' : membersKey(identity.members),
+    });
+    await this.#greet(this.#parts.join);
+    const addresses = await this.#addresses();
+    const named = [...this.#at(addresses), ...directory.foreigners.filter(({ address }) => addresses.has(address))];
+    const foundOwn = (): boolean =>
+      [...directory.seen.values()].some(({ card, presence }) => presence === 'alive' && card?.clusterId === clusterId);
+    if (foundOwn()) return this.#belong(identity);
+    this.#checkAlike(named);
+    const other = named.find(({ card }) => card !== undefined && card.clusterId !== '' && card.clusterId !== clusterId);
+    // A member that has stayed at its address waits for its own cluster, whatever --join leads to.
+    if (other === undefined || isSettledMember) return this.#belong(identity);
+    await this.#greet(storedAddresses);
+    if (foundOwn()) return this.#belong(identity);
+    const wasAlone = identity.members?.length === 1;
+    const hint = wasAlone
+      ? ' This node was started alone before, which made a cluster of one: if its directory holds nothing, empty it.'
+      : '';
+    throw new StartupError(
+      'CLUSTER_MISMATCH',
+      `${this.#parts.dataDir} belongs to cluster ${clusterId}, node ${other.nodeId} at ${other.address} to cluster ${other.card!.clusterId}: name nodes of this node's cluster with --join, or another directory with --data-dir.${hint}`,
+    );
+  }
+
+  /** Joins these seeds and waits briefly for a response. @throws StartupError `NODE_ID_IN_USE` */
+  async #greet(seeds: readonly string[]): Promise<void> {
+    const { clock, isSettledMember } = this.#parts;
+    const deadlineMs = clock.monotonic() + GREETING_MS;
+    this.#joinSeeds(seeds);
+    while (this.#joining !== undefined && clock.monotonic() < deadlineMs) {
+      await Promise.race([this.#joining, this.#pause()]);
+    }
+    // The directory learns of the members a moment later.
+    await this.#pause(MEETING_MS);
+    // A settled member outwaits a copy that holds its id (IdentityGuard).
+    if (!isSettledMember) this.#checkJoin();
+  }
+
+  #belong({ clusterId, phase, members }: Identity): Belonging {
+    const { directory } = this.#parts;
+    const founders = phase === undefined ? [directory.nodeId] : members;
+    directory.announce({
+      clusterId,
+      phase: phase === 'joining' ? 'joining' : 'formed',
+      members: founders === undefined ? '' : membersKey(founders),
+    });
+    return { clusterId, founders: founders && [...founders].sort(), isJoining: phase === 'joining' };
+  }
+
+  /** What a proposal was accepted with holds. */
+  get #groups(): Pick<Identity, 'groups'> {
+    const { keeper, groups: wanted } = this.#parts;
+    const groups = keeper.identity === undefined ? wanted : keeper.identity.groups;
+    return groups === undefined ? {} : { groups };
+  }
+
+  #tellAccepted({ clusterId, members }: Identity): void {
+    this.#parts.directory.announce({ clusterId, phase: 'accepted', members: membersKey(members ?? []) });
+  }
+
+  /** One look at the others. */
+  async #step(): Promise<Belonging | undefined> {
+    const { clock, directory, expect, join, keeper, newClusterId } = this.#parts;
+    this.#checkJoin();
+    if (clock.monotonic() - this.#lastJoinMs >= JOIN_INTERVAL_MS) this.#joinSeeds(join);
+    const addresses = await this.#addresses();
+    const named = this.#at(addresses);
+    this.#checkAlike(named);
+    this.#checkGroups(named);
+    const isNamed = addresses.has(directory.membership!.address);
+    const order = { expect, isNamed };
+    if (isNamed && expect !== join.length) {
+      throw new StartupError(
+        'BOOTSTRAP_REFUSED',
+        `--expect is ${expect}, but --join names ${join.length} nodes, this one among them: give the number of nodes that --join names.`,
+      );
+    }
+    const { identity } = keeper;
+    const state: BootstrapState = {
+      accepted: identity === undefined ? undefined : { clusterId: identity.clusterId, members: identity.members ?? [] },
+      isFormed: false,
+    };
+    const notices = named.map(noticeFrom).filter((notice) => notice !== undefined);
+    const step = nextStep(directory.nodeId, state, notices, order, newClusterId);
+    switch (step.type) {
+      case 'wait':
+        this.#tell(step.why);
+        return undefined;
+      case 'refuse':
+        throw new StartupError('BOOTSTRAP_REFUSED', `${step.why}.`);
+      case 'accept':
+        await keeper.become({ ...step.founding, phase: 'accepted', ...this.#groups });
+        this.#tellAccepted(step.founding);
+        return undefined;
+      case 'form':
+        await keeper.become({ ...step.founding, phase: 'formed' });
+        return this.#belong({ ...step.founding, phase: 'formed' });
+      case 'join':
+        directory.announce({ clusterId: step.clusterId, phase: 'joining' });
+        return { clusterId: step.clusterId, founders: undefined, isJoining: true };
+    }
+  }
+
+  /** Where the nodes are that were named. @throws StartupError if they cannot reach this one */
+  async #addresses(): Promise<ReadonlySet<string>> {
+    const { checkReachable, directory, join } = this.#parts;
+    const addresses = await directory.membership!.resolve(join);
+    await checkReachable(addresses);
+    return addresses;
+  }
+
+  /** The nodes at these addresses, as far as they are there. */
+  #at(addresses: ReadonlySet<string>): SeenNode[] {
+    return [...this.#parts.directory.seen.values()].filter(
+      ({ address, presence }) => presence === 'alive' && addresses.has(address),
+    );
+  }
+
+  /** Looks for the nodes that were named; one try at a time. */
+  #joinSeeds(seeds: readonly string[]): void {
+    const { clock, directory } = this.#parts;
+    if (this.#joining !== undefined) return;
+    this.#lastJoinMs = clock.monotonic();
+    this.#joining = directory
+      .membership!.join(seeds)
+      .catch((error: unknown) => {
+        this.#joinFailure = error;
+      })
+      .finally(() => {
+        this.#joining = undefined;
+      });
+  }
+
+  #checkJoin(): void {
+    if (this.#joinFailure !== undefined) throw this.#joinFailure;
+  }
+
+  /** What all nodes of a cluster must have in common. */
+  #checkAlike(nodes: readonly SeenNode[]): void {
+    for (const { nodeId, address, card } of nodes) {
+      if (card === undefined) continue;
+      if (card.protocolVersion !== PROTOCOL_VERSION) {
+        throw new StartupError(
+          'PROTOCOL_MISMATCH',
+          `Node ${nodeId} at ${address} speaks protocol version ${card.protocolVersion}, this node ${PROTOCOL_VERSION}: start the version that the cluster runs.`,
+        );
+      }
+      if (card.shardCount !== SHARD_COUNT) {
+        throw new StartupError(
+          'SHARD_COUNT_MISMATCH',
+          `Node ${nodeId} at ${address} has ${card.shardCount} shards, this node ${SHARD_COUNT}: start the version that the cluster runs.`,
+        );
+      }
+    }
+  }
+
+  /** Whoever forms the cluster must have been told the same. */
+  #checkGroups(nodes: readonly SeenNode[]): void {
+    const groups = this.#groups.groups ?? SHARD_COUNT;
+    const isFounding = (phase: string) => phase === 'blank' || phase === 'accepted';
+    const other = nodes.find(({ card }) => card !== undefined && isFounding(card.phase) && card.groups !== groups);
+    if (other === undefined) return;
+    const { nodeId, address, card } = other;
+    throw new StartupError(
+      'BOOTSTRAP_REFUSED',
+      `Node ${nodeId} at ${address} is to form a cluster of ${card!.groups} replication groups, this node one of ${groups}: give all nodes the same version and the same --replication-groups.`,
+    );
+  }
+
+  #tell(why: string): void {
+    const { clock, logger } = this.#parts;
+    if (clock.monotonic() - this.#lastTellMs < TELL_INTERVAL_MS) return;
+    this.#lastTellMs = clock.monotonic();
+    logger.info({ join: this.#parts.join }, `Waiting to form a cluster: ${why}`);
+  }
+
+  async #pause(ms = LOOK_INTERVAL_MS): Promise<void> {
+    const { clock, signal } = this.#parts;
+    signal.throwIfAborted();
+    await new Promise<void>((resolve) => clock.setTimer(ms, resolve));
+    signal.throwIfAborted();
+  }
+}
+
+const noticeFrom = ({ nodeId, card }: SeenNode): BootstrapNotice | undefined =>
+  card === undefined ? undefined : noticeOf(nodeId, card);

@@ -1,0 +1,119 @@
+// The other side of passing-node.ts: does here what another node has passed on. It is never passed on again: whoever asked hears who leads.
+import type { Clock } from 'nori-io';
+import { asNodeError, NodeError } from '../../domain/node-error.js';
+import {
+  decodePassed,
+  encodeResults,
+  type PassedOperation,
+  type PassedResult,
+} from '../../domain/peer-calls/forwarded-operation.js';
+import type { KvNode, ResultSink, WriteRequest } from '../../ports/kv.js';
+import type { Trace, Tracing } from '../../ports/trace.js';
+import type { SlowOperations } from '../monitoring/slow-operations.js';
+
+/** Gathers the results of one operation, or of several that happen together. */
+class Results implements ResultSink {
+  readonly #results: PassedResult[];
+  readonly #done: (results: readonly PassedResult[]) => void;
+  #missing: number;
+
+  constructor(count: number, done: (results: readonly PassedResult[]) => void) {
+    this.#results = new Array<PassedResult>(count);
+    this.#missing = count;
+    this.#done = done;
+  }
+
+  value(tag: number, value: Uint8Array, term: number, index: number): void {
+    this.#set(tag, { kind: 'value', value, version: { term, index } });
+  }
+
+  absent(tag: number): void {
+    this.#set(tag, { kind: 'absent' });
+  }
+
+  written(tag: number, term: number, index: number, existed: boolean): void {
+    this.#set(tag, { kind: 'written', version: { term, index }, existed });
+  }
+
+  failed(tag: number, error: NodeError): void {
+    this.#set(tag, { kind: 'failed', error });
+  }
+
+  #set(tag: number, result: PassedResult): void {
+    this.#results[tag] = result;
+    if (--this.#missing === 0) this.#done(this.#results);
+  }
+}
+
+const keyOf = ({ operation }: PassedOperation): Uint8Array | undefined => {
+  if (operation.kind === 'scan') return undefined;
+  return operation.kind === 'get' ? operation.key : operation.operations[0]?.key;
+};
+
+/** See the top of this file. */
+export class PassedOperations {
+  readonly #node: KvNode;
+  readonly #clock: Clock;
+  readonly #tracing: Tracing | undefined;
+  readonly #slow: SlowOperations | undefined;
+
+  constructor(node: KvNode, clock: Clock, tracing?: Tracing, slow?: SlowOperations) {
+    this.#node = node;
+    this.#clock = clock;
+    this.#tracing = tracing;
+    this.#slow = slow;
+  }
+
+  /** @throws NodeError `INVALID_ARGUMENT` if the request cannot be understood */
+  async answer(request: Uint8Array): Promise<Uint8Array> {
+    let passed: PassedOperation;
+    try {
+      passed = decodePassed(request);
+    } catch (cause) {
+      throw new NodeError('INVALID_ARGUMENT', 'The operation that was passed on cannot be understood.', { cause });
+    }
+    const { traceparent } = passed;
+    return encodeResults(await (traceparent ? this.#follow(passed, traceparent) : this.#do(passed)));
+  }
+
+  /** Does it as a part of its caller's trace. */
+  async #follow(passed: PassedOperation, traceparent: string): Promise<readonly PassedResult[]> {
+    const operation = `passed on: ${passed.operation.kind}`;
+    const startMs = this.#clock.monotonic();
+    const trace = this.#tracing?.begin(operation, startMs, traceparent);
+    const results = await this.#do(passed, trace);
+    if (trace === undefined) return results;
+    const failed = results.find(({ kind }) => kind === 'failed');
+    const error = failed?.kind === 'failed' ? failed.error.code : undefined;
+    const endMs = this.#clock.monotonic();
+    const durationMs = endMs - startMs;
+    // The node that was asked tells of it, too, and does not know where the time went.
+    if (this.#slow !== undefined && durationMs >= this.#slow.slowMs) {
+      this.#slow.add({ operation, status: error ?? 'OK', durationMs, key: keyOf(passed), trace });
+    }
+    trace.end(endMs, error);
+    return results;
+  }
+
+  #do({ timeoutMs, operation }: PassedOperation, trace?: Trace): Promise<readonly PassedResult[]> {
+    const deadlineMs = timeoutMs === 0 ? Number.POSITIVE_INFINITY : this.#clock.monotonic() + timeoutMs;
+    return new Promise((resolve) => {
+      if (operation.kind === 'scan') {
+        this.#node.scan({ ...operation, deadlineMs, signal: undefined }).then(
+          (page) => resolve([{ kind: 'page', page }]),
+          (error: unknown) => resolve([{ kind: 'failed', error: asNodeError(error) }]),
+        );
+        return;
+      }
+      if (operation.kind === 'get') {
+        const { key, consistency, maxStalenessMs } = operation;
+        this.#node.get(key, consistency, deadlineMs, new Results(1, resolve), 0, maxStalenessMs);
+        return;
+      }
+      const { operations, identity } = operation;
+      const sink = new Results(operations.length, resolve);
+      const request: WriteRequest = { operations, identity, deadlineMs, sink, cancelled: false, trace };
+      this.#node.write(request);
+    });
+  }
+}

@@ -1,0 +1,272 @@
+// The node as seen by callers who do not know which node leads a key. It tries each request locally, and hands those
+// that belong to another leader to the forwarder (forwarding/forwarder.ts).
+import type { Clock } from 'nori-io';
+import type { Counter, Meter } from 'nori-observe';
+import { asNodeError, NodeError } from '../../domain/node-error.js';
+import { encodePassed, type PassedResult } from '../../domain/peer-calls/forwarded-operation.js';
+import type { GroupPeers } from '../../ports/group-peers.js';
+import type {
+  ClusterSnapshot,
+  Departure,
+  KvNode,
+  NodeStatus,
+  ReadConsistency,
+  ResultSink,
+  ScanPage,
+  ScanQuery,
+  WriteIdentity,
+  WriteRequest,
+} from '../../ports/kv.js';
+import type { Trace } from '../../ports/trace.js';
+import { requestBytes } from '../store/entry-packer.js';
+import { type ForwardedRequest, Forwarder, isElsewhere } from './forwarder.js';
+import { IdempotencyKeys } from './idempotency-keys.js';
+import { WriteAttempts } from './write-attempts.js';
+
+/** What forwarding needs besides the peers. */
+export interface ForwardingDependencies {
+  readonly groupOf: (key: Uint8Array) => number;
+  readonly randomBytes: (length: number) => Uint8Array;
+}
+
+interface Forwarding {
+  readonly forwarder: Forwarder;
+  readonly keys: IdempotencyKeys;
+  readonly groupOf: (key: Uint8Array) => number;
+}
+
+/** Hands the answers on, but for refusals that mean another node: of these, `refused` is told once all operations have had theirs. */
+class OwnAnswers implements ResultSink {
+  readonly #sink: ResultSink;
+  readonly #answered: () => void;
+  readonly #refused: (error: NodeError) => void;
+  #missing: number;
+
+  constructor(sink: ResultSink, count: number, answered: () => void, refused: (error: NodeError) => void) {
+    this.#sink = sink;
+    this.#missing = count;
+    this.#answered = answered;
+    this.#refused = refused;
+  }
+
+  value(tag: number, value: Uint8Array, term: number, index: number): void {
+    this.#answered();
+    this.#sink.value(tag, value, term, index);
+  }
+
+  absent(tag: number): void {
+    this.#answered();
+    this.#sink.absent(tag);
+  }
+
+  written(tag: number, term: number, index: number, existed: boolean): void {
+    this.#answered();
+    this.#sink.written(tag, term, index, existed);
+  }
+
+  failed(tag: number, error: NodeError): void {
+    if (!isElsewhere(error)) {
+      this.#answered();
+      this.#sink.failed(tag, error);
+    } else if (--this.#missing === 0) this.#refused(error);
+  }
+}
+
+const leftOut = (): NodeError => new NodeError('INTERNAL', 'The other node has left out an answer.');
+
+const tell = (sink: ResultSink, tag: number, result: PassedResult | undefined): void => {
+  if (result === undefined || result.kind === 'page') sink.failed(tag, leftOut());
+  else if (result.kind === 'value') sink.value(tag, result.value, result.version.term, result.version.index);
+  else if (result.kind === 'absent') sink.absent(tag);
+  else if (result.kind === 'failed') sink.failed(tag, result.error);
+  else sink.written(tag, result.version.term, result.version.index, result.existed);
+};
+
+const inTrace = (trace: Trace | undefined) => trace && { traceparent: trace.traceparent };
+
+const nothing = (): undefined => {};
+
+/** See the top of this file. */
+export class PassingNode implements KvNode {
+  readonly #node: KvNode;
+  readonly #clock: Clock;
+  readonly #passed: Counter;
+  #forwarding: Forwarding | undefined;
+
+  constructor(node: KvNode, clock: Clock, meter: Meter) {
+    this.#node = node;
+    this.#clock = clock;
+    this.#passed = meter.counter('kv_passed_on_total', {}, { help: 'Operations that were passed on to other nodes.' });
+  }
+
+  /** From now on there are other nodes to pass operations on to. */
+  connect(peers: GroupPeers, { groupOf, randomBytes }: ForwardingDependencies): void {
+    this.#forwarding = {
+      forwarder: new Forwarder(this.#node, peers, this.#clock, this.#passed),
+      keys: new IdempotencyKeys(randomBytes),
+      groupOf,
+    };
+  }
+
+  get(
+    key: Uint8Array,
+    consistency: ReadConsistency,
+    deadlineMs: number,
+    sink: ResultSink,
+    tag: number,
+    maxStalenessMs = 0,
+    trace?: Trace,
+  ): void {
+    const ask = (to: ResultSink): void => this.#node.get(key, consistency, deadlineMs, to, tag, maxStalenessMs);
+    const forwarding = this.#forwarding;
+    if (forwarding === undefined) {
+      ask(sink);
+      return;
+    }
+    // A node without a replica asks the leader, the freshest: else what it says could be older than what it has said.
+    const there = consistency === 'stale_ok' ? 'lease' : consistency;
+    const operation = { kind: 'get', key, consistency: there, maxStalenessMs: 0 } as const;
+    const refused = (error: NodeError): void => {
+      const request: ForwardedRequest = {
+        group: forwarding.groupOf(key),
+        key,
+        bytes: key.length,
+        deadlineMs,
+        isCancelled: () => false,
+        tryLocally: () => new Promise((resolve) => ask(new OwnAnswers(sink, 1, () => resolve(undefined), resolve))),
+        encode: (timeoutMs) => encodePassed({ timeoutMs, operation, ...inTrace(trace) }),
+        settle: ([result]) => tell(sink, tag, result),
+        fail: (failure) => sink.failed(tag, failure),
+      };
+      forwarding.forwarder.forward(request, error);
+    };
+    ask(new OwnAnswers(sink, 1, nothing, refused));
+  }
+
+  write(request: WriteRequest): void {
+    const forwarding = this.#forwarding;
+    if (forwarding === undefined) {
+      this.#node.write(request);
+      return;
+    }
+    const arrivedMs = this.#clock.monotonic();
+    const refused = (error: NodeError): void =>
+      forwarding.forwarder.forward(this.#forwardedWrite(request, arrivedMs, forwarding), error);
+    const sink = new OwnAnswers(request.sink, request.operations.length, nothing, refused);
+    this.#writeLocally(request, request.identity, sink);
+  }
+
+  /** One attempt on this node. The caller may still cancel it. */
+  #writeLocally(request: WriteRequest, identity: WriteIdentity | undefined, sink: ResultSink): void {
+    const { operations, deadlineMs, trace } = request;
+    this.#node.write({
+      operations,
+      identity,
+      deadlineMs,
+      sink,
+      trace,
+      get cancelled() {
+        return request.cancelled;
+      },
+      set cancelled(value) {
+        request.cancelled = value;
+      },
+    });
+  }
+
+  #forwardedWrite(request: WriteRequest, arrivedMs: number, { keys, groupOf }: Forwarding): ForwardedRequest {
+    const { operations, deadlineMs, trace } = request;
+    const { key } = operations[0]!;
+    const group = groupOf(key);
+    const attempts = new WriteAttempts(request, arrivedMs, this.#clock, () => keys.assign(group));
+    return {
+      group,
+      key,
+      bytes: requestBytes(request),
+      deadlineMs,
+      isCancelled: () => request.cancelled,
+      tryLocally: () =>
+        new Promise((resolve) => {
+          const sink = new OwnAnswers(attempts, operations.length, () => resolve(undefined), resolve);
+          this.#writeLocally(request, attempts.nextIdentity(), sink);
+        }),
+      encode: (timeoutMs) => {
+        const operation = { kind: 'write', operations, identity: attempts.nextIdentity() } as const;
+        return encodePassed({ timeoutMs, operation, ...inTrace(trace) });
+      },
+      onUnknownOutcome: (nodeId, cause) => attempts.onUnknownOutcome(nodeId, cause),
+      settle: (results) => {
+        for (const [at, { tag }] of operations.entries()) tell(attempts, tag, results[at]);
+      },
+      fail: (failure) => {
+        for (const { tag } of operations) attempts.failed(tag, failure);
+      },
+    };
+  }
+
+  /** The node asks others for their parts by itself, unless all keys are of one shard: then it refuses as for a get. */
+  async scan(query: ScanQuery): Promise<ScanPage> {
+    try {
+      return await this.#node.scan(query);
+    } catch (cause) {
+      const refusal = asNodeError(cause);
+      const forwarding = this.#forwarding;
+      if (forwarding === undefined || refusal.code !== 'NOT_LEADER') throw refusal;
+      const group = forwarding.groupOf(query.prefix);
+      return new Promise((resolve, reject) =>
+        forwarding.forwarder.forward(this.#forwardedScan(query, group, resolve, reject), refusal),
+      );
+    }
+  }
+
+  #forwardedScan(
+    query: ScanQuery,
+    group: number,
+    resolve: (page: ScanPage) => void,
+    fail: (error: NodeError) => void,
+  ): ForwardedRequest {
+    return {
+      group,
+      key: query.prefix,
+      bytes: 0,
+      deadlineMs: query.deadlineMs,
+      isCancelled: () => query.signal?.aborted === true,
+      tryLocally: async () => {
+        try {
+          resolve(await this.#node.scan(query));
+        } catch (error) {
+          const refusal = asNodeError(error);
+          if (isElsewhere(refusal)) return refusal;
+          fail(refusal);
+        }
+        return undefined;
+      },
+      encode: (timeoutMs) => encodePassed({ timeoutMs, operation: { ...query, kind: 'scan' } }),
+      settle: ([result]) => {
+        if (result?.kind === 'page') resolve(result.page);
+        else fail(result?.kind === 'failed' ? result.error : leftOut());
+      },
+      fail,
+    };
+  }
+
+  status(): NodeStatus {
+    return this.#node.status();
+  }
+
+  cluster(): ClusterSnapshot {
+    return this.#node.cluster();
+  }
+
+  onClusterChange(listener: () => void): () => void {
+    return this.#node.onClusterChange(listener);
+  }
+
+  flush(): Promise<void> {
+    return this.#node.flush();
+  }
+
+  decommission(nodeId: string, isLeaving: boolean): Promise<Departure> {
+    return this.#node.decommission(nodeId, isLeaving);
+  }
+}

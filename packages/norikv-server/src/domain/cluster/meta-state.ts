@@ -1,0 +1,410 @@
+// What the cluster has agreed on: nodes, which of them have a replica of which shard, settings. The state machine of group 0, as data
+// and one function: the same commands in the same order give the same state on every node. Nothing in here asks a clock or a network.
+import { ByteReader } from '../codec/byte-reader.js';
+import { readText, writeText } from '../codec/byte-text.js';
+import { ByteWriter } from '../codec/byte-writer.js';
+import { levelOf, plainVersion } from './features.js';
+import { mayFollow } from './incarnation.js';
+import { initialLayout } from './layout.js';
+import {
+  type ClusterSettings,
+  decodeNode,
+  encodeNode,
+  isSameNode,
+  type MetaCommand,
+  type NodeDescription,
+} from './meta-command.js';
+import { evenRanges, groupAt } from './placement.js';
+
+/** A node that belongs to the cluster. */
+export interface MetaNode extends NodeDescription {
+  /** Its replica id in the meta group. Never used again. */
+  readonly number: number;
+}
+
+/** One replica of a group. */
+export interface GroupReplica {
+  /** Unique in the group for all time. */
+  readonly replicaId: number;
+  readonly nodeId: string;
+}
+
+/** The replicas of a group; the first one shall lead when it can. */
+export interface GroupDescriptor {
+  readonly replicas: readonly GroupReplica[];
+  /** Those that it began with. */
+  readonly founders: readonly number[];
+  readonly nextReplicaId: number;
+}
+
+/** What applying a command came to. */
+export type MetaResult =
+  | { readonly ok: true }
+  | { readonly ok: false; readonly code: MetaRefusal; readonly why: string };
+
+/** Why a command changed nothing. */
+export type MetaRefusal =
+  | 'NOT_FORMED'
+  | 'UNKNOWN_NODE'
+  | 'NODE_EXISTS'
+  | 'OTHER_LOG'
+  | 'NODE_REMOVED'
+  | 'NODE_BUSY'
+  | 'TOO_FEW_NODES'
+  | 'TOO_OLD'
+  | 'INVALID';
+
+/** Where each shard has a group of its own. */
+const FORMAT = 2;
+/** With the groups of shards. */
+const FORMAT_WITH_GROUPS = 3;
+const DONE: MetaResult = Object.freeze({ ok: true });
+const refuse = (code: MetaRefusal, why: string): MetaResult => ({ ok: false, code, why });
+
+/** {@link MetaState.apply} changes it; everything else only looks. */
+export class MetaState {
+  /** Index of the entry that made the last change; 0: there is no cluster yet. */
+  #epoch = 0;
+  #settings: ClusterSettings | undefined;
+  #nextNumber = 1;
+  readonly #nodes = new Map<string, MetaNode>();
+  /** Names that must not come back. */
+  readonly #removed = new Map<string, number>();
+  readonly #leaving = new Set<string>();
+  #groups: GroupDescriptor[] = [];
+  #groupOfShard: Uint16Array = new Uint16Array(0);
+  /** Undefined: the nodes have changed since it was counted. */
+  #level: number | undefined;
+
+  get epoch(): number {
+    return this.#epoch;
+  }
+
+  /** Undefined until the cluster is made. */
+  get settings(): ClusterSettings | undefined {
+    return this.#settings;
+  }
+
+  get nodes(): ReadonlyMap<string, MetaNode> {
+    return this.#nodes;
+  }
+
+  /** Names of nodes that were removed, with their numbers. */
+  get removedNodes(): ReadonlyMap<string, number> {
+    return this.#removed;
+  }
+
+  /** Nodes that are to leave for good, once others have what they have. */
+  get leavingNodes(): ReadonlySet<string> {
+    return this.#leaving;
+  }
+
+  /** By place: that of group 1 first. */
+  get groups(): readonly GroupDescriptor[] {
+    return this.#groups;
+  }
+
+  /** The group that has each shard. */
+  get groupOfShard(): Readonly<Uint16Array> {
+    return this.#groupOfShard;
+  }
+
+  /** The feature level that all nodes have, also those that are away: they come back and read the log. It never falls. */
+  get level(): number {
+    this.#level ??= this.#nodes.size === 0 ? 1 : Math.min(...Array.from(this.#nodes.values(), levelOfNode));
+    return this.#level;
+  }
+
+  /** Applies the command of the entry at `index`. A command that is refused changes nothing. */
+  apply(command: MetaCommand, index: number): MetaResult {
+    const epoch = this.#epoch;
+    const result = this.#apply(command, index);
+    if (!result.ok) this.#epoch = epoch;
+    return result;
+  }
+
+  #apply(command: MetaCommand, index: number): MetaResult {
+    if (command.type === 'form') return this.#form(command.settings, command.members, index);
+    if (this.#settings === undefined) return refuse('NOT_FORMED', 'The cluster is not made yet.');
+    switch (command.type) {
+      case 'register':
+        return this.#register(command.node, index);
+      case 'join':
+        return this.#join(command.node, index);
+      case 'remove-node':
+        return this.#removeNode(command.id, index);
+      case 'add-replica':
+        return this.#addReplica(command.shard, command.nodeId, index);
+      case 'remove-replica':
+        return this.#removeReplica(command.shard, command.replicaId, index);
+      case 'prefer':
+        return this.#prefer(command.shard, command.replicaId, index);
+      case 'decommission':
+        return this.#decommission(command.id, command.isLeaving, index);
+      case 'replicate':
+        return this.#replicate(command.replicationFactor, index);
+    }
+  }
+
+  #form(settings: ClusterSettings, members: readonly string[], index: number): MetaResult {
+    if (this.#settings !== undefined) return DONE;
+    const { shardCount, groupCount, replicationFactor } = settings;
+    const fits = replicationFactor >= 1 && replicationFactor <= members.length;
+    if (!fits || groupCount < 1 || groupCount > shardCount) {
+      return refuse(
+        'INVALID',
+        `${replicationFactor} replicas of ${shardCount} shards in ${groupCount} groups do not fit on ${members.length} nodes.`,
+      );
+    }
+    this.#settings = settings;
+    for (const id of [...members].sort()) {
+      this.#setNode({
+        id,
+        number: this.#nextNumber++,
+        incarnation: '',
+        version: '',
+        gossip: '',
+        http: '',
+        stores: [],
+      });
+    }
+    this.#groupOfShard = evenRanges(shardCount, groupCount);
+    this.#groups = initialLayout(members, groupCount, replicationFactor).map((nodeIds) => ({
+      replicas: nodeIds.map((nodeId, i) => ({ replicaId: i + 1, nodeId })),
+      founders: nodeIds.map((_, i) => i + 1),
+      nextReplicaId: nodeIds.length + 1,
+    }));
+    this.#epoch = index;
+    return DONE;
+  }
+
+  #register(node: NodeDescription, index: number): MetaResult {
+    const known = this.#nodes.get(node.id);
+    if (known === undefined) return this.#strange(node.id);
+    if (known.incarnation !== '' && !mayFollow(known.incarnation, node.incarnation)) return otherLog(node.id);
+    if (isSameNode(known, node)) return DONE;
+    if (levelOf(node.version) < this.level) return tooOld(node);
+    this.#setNode({ ...node, number: known.number });
+    this.#epoch = index;
+    return DONE;
+  }
+
+  #join(node: NodeDescription, index: number): MetaResult {
+    const known = this.#nodes.get(node.id);
+    if (known !== undefined) return known.incarnation === '' ? otherLog(node.id) : this.#register(node, index);
+    if (this.#removed.has(node.id)) return this.#strange(node.id);
+    if (levelOf(node.version) < this.level) return tooOld(node);
+    this.#setNode({ ...node, number: this.#nextNumber++ });
+    this.#epoch = index;
+    return DONE;
+  }
+
+  #setNode(node: MetaNode): void {
+    this.#nodes.set(node.id, node);
+    this.#level = undefined;
+  }
+
+  #strange(id: string): MetaResult {
+    return this.#removed.has(id)
+      ? refuse(
+          'NODE_REMOVED',
+          `Node ${id} was removed from the cluster, and its name does not come back: choose another --node-id.`,
+        )
+      : refuse('UNKNOWN_NODE', `Node ${id} does not belong to the cluster.`);
+  }
+
+  #removeNode(id: string, index: number): MetaResult {
+    const node = this.#nodes.get(id);
+    if (node === undefined) return this.#strange(id);
+    // It may have been told to stay since that was decided.
+    if (!this.#leaving.has(id)) return refuse('NODE_BUSY', `Node ${id} is not to leave.`);
+    const busy = this.#groups.findIndex(({ replicas }) => replicas.some(({ nodeId }) => nodeId === id));
+    if (busy >= 0) return refuse('NODE_BUSY', `Node ${id} still has a replica of shard ${busy}.`);
+    this.#nodes.delete(id);
+    this.#level = undefined;
+    this.#leaving.delete(id);
+    this.#removed.set(id, node.number);
+    this.#epoch = index;
+    return DONE;
+  }
+
+  #decommission(id: string, isLeaving: boolean, index: number): MetaResult {
+    if (!this.#nodes.has(id)) return this.#strange(id);
+    if (this.#leaving.has(id) === isLeaving) return DONE;
+    const { replicationFactor } = this.#settings!;
+    if (isLeaving && this.#nodes.size - this.#leaving.size <= replicationFactor) {
+      const staying = this.#nodes.size - this.#leaving.size - 1;
+      return refuse(
+        'TOO_FEW_NODES',
+        `Node ${id} cannot leave: of the others ${staying} would stay, and each shard needs ${replicationFactor}. Start a new node first.`,
+      );
+    }
+    if (isLeaving) this.#leaving.add(id);
+    else this.#leaving.delete(id);
+    this.#epoch = index;
+    return DONE;
+  }
+
+  #replicate(replicationFactor: number, index: number): MetaResult {
+    const settings = this.#settings!;
+    if (replicationFactor <= settings.replicationFactor) return DONE;
+    const staying = this.#nodes.size - this.#leaving.size;
+    if (replicationFactor > staying) {
+      return refuse('INVALID', `${replicationFactor} replicas of a shard do not fit on ${staying} nodes.`);
+    }
+    this.#settings = { ...settings, replicationFactor };
+    this.#epoch = index;
+    return DONE;
+  }
+
+  #addReplica(number: number, nodeId: string, index: number): MetaResult {
+    const shard = this.#groups[number];
+    if (shard === undefined) return refuse('INVALID', `There is no shard ${number}.`);
+    if (!this.#nodes.has(nodeId)) return this.#strange(nodeId);
+    // Asked for twice: once is enough.
+    if (shard.replicas.some((replica) => replica.nodeId === nodeId)) return DONE;
+    const replicas = [...shard.replicas, { replicaId: shard.nextReplicaId, nodeId }];
+    this.#groups[number] = { ...shard, replicas, nextReplicaId: shard.nextReplicaId + 1 };
+    this.#epoch = index;
+    return DONE;
+  }
+
+  #removeReplica(number: number, replicaId: number, index: number): MetaResult {
+    const shard = this.#groups[number];
+    if (shard === undefined) return refuse('INVALID', `There is no shard ${number}.`);
+    const replicas = shard.replicas.filter((replica) => replica.replicaId !== replicaId);
+    if (replicas.length === shard.replicas.length) return DONE;
+    if (replicas.length === 0) return refuse('INVALID', `Replica ${replicaId} is the last one of shard ${number}.`);
+    this.#groups[number] = { ...shard, replicas };
+    this.#epoch = index;
+    return DONE;
+  }
+
+  #prefer(number: number, replicaId: number, index: number): MetaResult {
+    const shard = this.#groups[number];
+    const preferred = shard?.replicas.find((replica) => replica.replicaId === replicaId);
+    if (shard === undefined || preferred === undefined) {
+      return refuse('INVALID', `Shard ${number} has no replica ${replicaId}.`);
+    }
+    const others = shard.replicas.filter((replica) => replica !== preferred);
+    this.#groups[number] = { ...shard, replicas: [preferred, ...others] };
+    this.#epoch = index;
+    return DONE;
+  }
+
+  /** The whole state (docs/formats/meta-group.md). */
+  encode(): Uint8Array {
+    const to = new ByteWriter(16 * 1024);
+    const settings = this.#settings;
+    const hasGroups = settings !== undefined && settings.groupCount !== settings.shardCount;
+    to.u8(hasGroups ? FORMAT_WITH_GROUPS : FORMAT);
+    to.varint(this.#epoch);
+    to.u8(settings === undefined ? 0 : 1);
+    if (settings === undefined) return to.view().slice();
+    const { shardCount, groupCount, replicationFactor, protocolVersion } = settings;
+    for (const number of [shardCount, replicationFactor, protocolVersion, this.#nextNumber]) to.varint(number);
+    if (hasGroups) {
+      to.varint(groupCount);
+      for (const group of this.#groupOfShard) to.varint(group);
+    }
+    to.varint(this.#nodes.size);
+    for (const node of this.#nodes.values()) {
+      to.varint(node.number);
+      encodeNode(node, to);
+    }
+    to.varint(this.#removed.size);
+    for (const [id, number] of this.#removed) {
+      writeText(id, to);
+      to.varint(number);
+    }
+    const numberOf = (id: string): number => this.#nodes.get(id)!.number;
+    to.varint(this.#leaving.size);
+    for (const id of this.#leaving) to.varint(numberOf(id));
+    for (const { replicas, founders, nextReplicaId } of this.#groups) {
+      to.varint(nextReplicaId);
+      to.varint(founders.length);
+      for (const id of founders) to.varint(id);
+      to.varint(replicas.length);
+      for (const { replicaId, nodeId } of replicas) {
+        to.varint(replicaId);
+        to.varint(numberOf(nodeId));
+      }
+    }
+    return to.view().slice();
+  }
+
+  /** @throws RangeError if the bytes are not what {@link MetaState.encode} gives. */
+  static decode(bytes: Uint8Array): MetaState {
+    const from = new ByteReader(bytes);
+    const format = from.u8();
+    if (format !== FORMAT && format !== FORMAT_WITH_GROUPS)
+      throw new RangeError(`meta state format ${format} is not known`);
+    const state = new MetaState();
+    state.#epoch = from.varint();
+    if (from.u8() === 0) return state;
+    const shardCount = from.varint();
+    const replicationFactor = from.varint();
+    const protocolVersion = from.varint();
+    state.#nextNumber = from.varint();
+    const groupCount = format === FORMAT ? shardCount : from.varint();
+    state.#groupOfShard =
+      format === FORMAT ? evenRanges(shardCount, shardCount) : decodeGroups(from, shardCount, groupCount);
+    state.#settings = { shardCount, groupCount, replicationFactor, protocolVersion };
+    const idOf = new Map<number, string>();
+    for (let left = from.varint(); left > 0; left--) {
+      const number = from.varint();
+      const node = { ...decodeNode(from), number };
+      state.#nodes.set(node.id, node);
+      idOf.set(number, node.id);
+    }
+    for (let left = from.varint(); left > 0; left--) state.#removed.set(readText(from), from.varint());
+    for (let left = from.varint(); left > 0; left--) {
+      const id = idOf.get(from.varint());
+      if (id === undefined) throw new RangeError('a node is leaving that is not there');
+      state.#leaving.add(id);
+    }
+    for (let place = 0; place < groupCount; place++) {
+      const nextReplicaId = from.varint();
+      const founders = Array.from({ length: bounded(from) }, () => from.varint());
+      const replicas = Array.from({ length: bounded(from) }, () => {
+        const replicaId = from.varint();
+        const nodeId = idOf.get(from.varint());
+        if (nodeId === undefined)
+          throw new RangeError(`group ${groupAt(place)} has a replica on a node that is not there`);
+        return { replicaId, nodeId };
+      });
+      state.#groups.push({ replicas, founders, nextReplicaId });
+    }
+    return state;
+  }
+}
+
+const decodeGroups = (from: ByteReader, shardCount: number, groupCount: number): Uint16Array => {
+  if (shardCount > from.remaining) throw new RangeError('the state claims more shards than it has bytes');
+  const groups = Uint16Array.from({ length: shardCount }, () => from.varint());
+  if (groups.some((group) => group < 1 || group > groupCount)) {
+    throw new RangeError('a shard has a group that is not there');
+  }
+  return groups;
+};
+
+const levelOfNode = ({ version }: MetaNode): number => levelOf(version);
+
+const bounded = (from: ByteReader): number => {
+  const count = from.varint();
+  if (count > from.remaining) throw new RangeError('the state claims more replicas than it has bytes');
+  return count;
+};
+
+const otherLog = (id: string): MetaResult =>
+  refuse(
+    'OTHER_LOG',
+    `Node ${id} belongs to the cluster with other data: its data directory was lost, or replaced by an older copy. Start it with its own directory, or as a new node with another --node-id.`,
+  );
+
+/** Who cannot read what the others may have written by now would end at once. */
+const tooOld = ({ id, version }: NodeDescription): MetaResult =>
+  refuse(
+    'TOO_OLD',
+    `Node ${id} runs version ${plainVersion(version)}, which cannot read what the other nodes write since all of them were upgraded: start it with their version.`,
+  );

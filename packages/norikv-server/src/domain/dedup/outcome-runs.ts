@@ -1,0 +1,108 @@
+// The outcomes of one client in marks of groups that keep many (docs/formats/shard-mark.md): those of consecutive sequences that one entry
+// decided alike are a run, and a run says only in what it differs from the one before.
+import type { ByteReader } from '../codec/byte-reader.js';
+import type { ByteWriter } from '../codec/byte-writer.js';
+import { decodeOutcome, encodeOutcome, type Outcome } from './outcome.js';
+import type { OutcomeList } from './outcome-list.js';
+
+/** How a run says its outcome: as the one before; plain, and later than the one before; in full. */
+const SAME = 0;
+const LATER = 1;
+const FULL = 2;
+const OUTCOME_MASK = 0x03;
+/** More than one sequence: their number follows. */
+const HAS_COUNT = 0x04;
+/** The first sequence is counted from the floor, not from the end of the run before. */
+const FROM_FLOOR = 0x08;
+const EXISTED: readonly boolean[] = [true];
+const BEFORE_ALL: Outcome = {
+  status: 'done',
+  term: 0,
+  index: 0,
+  existed: EXISTED,
+  failedOperation: 0,
+  timeMs: 0,
+};
+
+/** Whether term, index and time say all: one operation, done, that found its key. */
+const isPlain = ({ status, existed, failedOperation }: Outcome): boolean =>
+  status === 'done' && existed.length === 1 && existed[0] === true && failedOperation === 0;
+
+const wayToSay = (outcome: Outcome, before: Outcome): number => {
+  if (outcome === before) return SAME;
+  if (!isPlain(outcome)) return FULL;
+  const { term, index, timeMs } = before;
+  if (outcome.term === term && outcome.index === index && outcome.timeMs === timeMs && isPlain(before)) return SAME;
+  return outcome.term >= term && outcome.index >= index && outcome.timeMs >= timeMs ? LATER : FULL;
+};
+
+/** Appends how many outcomes there are, and the runs. None has a sequence below `floor`. */
+export const encodeRuns = (outcomes: OutcomeList, floor: number, to: ByteWriter): void => {
+  to.varint(outcomes.size);
+  /** Behind the last run that was written, whose outcome was `before`. */
+  let end = floor;
+  let before = BEFORE_ALL;
+  /** The run that grows. */
+  let first = floor;
+  let next = floor;
+  let current = BEFORE_ALL;
+  const endRun = (): void => {
+    if (next === first) return;
+    const way = wayToSay(current, before);
+    const isBehind = first >= end;
+    const count = next - first;
+    to.u8(way | (count > 1 ? HAS_COUNT : 0) | (isBehind ? 0 : FROM_FLOOR));
+    to.varint(first - (isBehind ? end : floor));
+    if (count > 1) to.varint(count);
+    if (way === LATER) {
+      to.varint(current.term - before.term);
+      to.varint(current.index - before.index);
+      to.varint(current.timeMs - before.timeMs);
+    } else if (way === FULL) encodeOutcome(current, to);
+    before = current;
+    end = next;
+  };
+  outcomes.forEach((outcome, sequence) => {
+    if (sequence !== next || wayToSay(outcome, current) !== SAME) {
+      endRun();
+      first = sequence;
+      current = outcome;
+    }
+    next = sequence + 1;
+  });
+  endRun();
+};
+
+/**
+ * Adds the outcomes to an empty list.
+ * @throws RangeError if the bytes are not what {@link encodeRuns} writes, or say more than `countMax` outcomes
+ */
+export const decodeRuns = (outcomes: OutcomeList, floor: number, countMax: number, from: ByteReader): void => {
+  let left = from.varint();
+  if (left > countMax) throw new RangeError(`a client claims ${left} outcomes; there are at most ${countMax}`);
+  let outcome = BEFORE_ALL;
+  let next = floor;
+  while (left > 0) {
+    const flags = from.u8();
+    const way = flags & OUTCOME_MASK;
+    if (way > FULL || flags > (OUTCOME_MASK | HAS_COUNT | FROM_FLOOR)) {
+      throw new RangeError(`flags ${flags} of outcomes are not known`);
+    }
+    next = ((flags & FROM_FLOOR) === 0 ? next : floor) + from.varint();
+    const count = (flags & HAS_COUNT) === 0 ? 1 : from.varint();
+    if (count > left) throw new RangeError('a run of outcomes is longer than their number');
+    if (way === LATER) outcome = laterThan(outcome, from);
+    else if (way === FULL) outcome = decodeOutcome(from);
+    for (const end = next + count; next < end; next++) outcomes.add(next, outcome);
+    left -= count;
+  }
+};
+
+const laterThan = ({ term, index, timeMs }: Outcome, from: ByteReader): Outcome => ({
+  status: 'done',
+  term: term + from.varint(),
+  index: index + from.varint(),
+  existed: EXISTED,
+  failedOperation: 0,
+  timeMs: timeMs + from.varint(),
+});

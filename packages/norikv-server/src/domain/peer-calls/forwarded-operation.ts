@@ -1,0 +1,270 @@
+// An operation that one node passes on to the node that leads its key, and what came of it there (docs/formats/peer-call.md).
+import { ERROR_TABLE, errorCodeName } from 'norikv-protocol';
+import { ByteReader } from '../codec/byte-reader.js';
+import { readText, writeText } from '../codec/byte-text.js';
+import { ByteWriter } from '../codec/byte-writer.js';
+import type { WriteIdentity, WriteOperation } from '../kv/operation.js';
+import type { Version } from '../kv/version.js';
+import { type LeaderHint, NodeError } from '../node-error.js';
+
+const CONSISTENCIES = ['lease', 'linearizable', 'stale_ok'] as const;
+const KIND = { get: 0, write: 1, scan: 2 } as const;
+const FLAG = { delete: 1, ifAbsent: 2, ifVersion: 4 } as const;
+const RESULT = { value: 0, absent: 1, written: 2, failed: 3, page: 4 } as const;
+const SCAN_FLAG = { start: 1, startExclusive: 2, end: 4, endInclusive: 8, reverse: 16 } as const;
+/** Bytes of an operation beside its key and value. */
+const OPERATION_BYTES = 48;
+
+/** A read. */
+export interface PassedGet {
+  readonly kind: 'get';
+  readonly key: Uint8Array;
+  readonly consistency: (typeof CONSISTENCIES)[number];
+  readonly maxStalenessMs: number;
+}
+
+/** One write, or several that happen together. Their tags are their positions. */
+export interface PassedWrite {
+  readonly kind: 'write';
+  readonly operations: readonly WriteOperation[];
+  readonly identity: WriteIdentity | undefined;
+}
+
+/** A page of a scan whose keys are all of one shard. */
+export interface PassedScan {
+  readonly kind: 'scan';
+  readonly consistency: (typeof CONSISTENCIES)[number];
+  readonly maxStalenessMs: number;
+  readonly prefix: Uint8Array;
+  readonly start: Uint8Array | undefined;
+  readonly startExclusive: boolean;
+  readonly end: Uint8Array | undefined;
+  readonly endInclusive: boolean;
+  readonly reverse: boolean;
+  readonly limit: number;
+  readonly token: Uint8Array;
+}
+
+/** What is passed on. */
+export interface PassedOperation {
+  /** How long somebody waits; 0: for as long as it takes. */
+  readonly timeoutMs: number;
+  /** Where it is in a trace; empty: in none. */
+  readonly traceparent?: string;
+  readonly operation: PassedGet | PassedWrite | PassedScan;
+}
+
+/** What a scan found. */
+export interface PassedPage {
+  readonly entries: readonly { readonly key: Uint8Array; readonly value: Uint8Array; readonly version: Version }[];
+  readonly nextToken: Uint8Array;
+}
+
+/** What came of a read, of a scan, or of one operation of a write. */
+export type PassedResult =
+  | { readonly kind: 'value'; readonly value: Uint8Array; readonly version: Version }
+  | { readonly kind: 'absent' }
+  | { readonly kind: 'written'; readonly version: Version; readonly existed: boolean }
+  | { readonly kind: 'page'; readonly page: PassedPage }
+  | { readonly kind: 'failed'; readonly error: NodeError };
+
+const writeVersion = ({ term, index }: Version, to: ByteWriter): void => {
+  to.varint(term);
+  to.varint(index);
+};
+
+const readVersion = (from: ByteReader): Version => ({ term: from.varint(), index: from.varint() });
+
+const writeOperation = (operation: WriteOperation, to: ByteWriter): void => {
+  const { kind, key, value, ttlMs, ifAbsent, ifVersion } = operation;
+  to.u8(
+    (kind === 'delete' ? FLAG.delete : 0) |
+      (ifAbsent ? FLAG.ifAbsent : 0) |
+      (ifVersion === undefined ? 0 : FLAG.ifVersion),
+  );
+  to.blob(key);
+  to.blob(value);
+  to.varint(ttlMs);
+  if (ifVersion !== undefined) writeVersion(ifVersion, to);
+};
+
+const readOperation = (from: ByteReader, tag: number): WriteOperation => {
+  const flags = from.u8();
+  return {
+    kind: (flags & FLAG.delete) === 0 ? 'put' : 'delete',
+    key: from.blob(),
+    value: from.blob(),
+    ttlMs: from.varint(),
+    ifAbsent: (flags & FLAG.ifAbsent) !== 0,
+    ifVersion: (flags & FLAG.ifVersion) === 0 ? undefined : readVersion(from),
+    tag,
+  };
+};
+
+const writeScan = (scan: PassedScan, to: ByteWriter): void => {
+  const { start, startExclusive, end, endInclusive, reverse } = scan;
+  to.u8(
+    (start === undefined ? 0 : SCAN_FLAG.start) |
+      (startExclusive ? SCAN_FLAG.startExclusive : 0) |
+      (end === undefined ? 0 : SCAN_FLAG.end) |
+      (endInclusive ? SCAN_FLAG.endInclusive : 0) |
+      (reverse ? SCAN_FLAG.reverse : 0),
+  );
+  to.varint(scan.limit);
+  for (const bytes of [scan.prefix, start, end, scan.token]) if (bytes !== undefined) to.blob(bytes);
+};
+
+const readScan = (from: ByteReader): Omit<PassedScan, 'kind' | 'consistency' | 'maxStalenessMs'> => {
+  const flags = from.u8();
+  const has = (flag: number): boolean => (flags & flag) !== 0;
+  return {
+    startExclusive: has(SCAN_FLAG.startExclusive),
+    endInclusive: has(SCAN_FLAG.endInclusive),
+    reverse: has(SCAN_FLAG.reverse),
+    limit: from.varint(),
+    prefix: from.blob(),
+    start: has(SCAN_FLAG.start) ? from.blob() : undefined,
+    end: has(SCAN_FLAG.end) ? from.blob() : undefined,
+    token: from.blob(),
+  };
+};
+
+export const encodePassed = ({ timeoutMs, traceparent = '', operation }: PassedOperation): Uint8Array => {
+  const operations = operation.kind === 'write' ? operation.operations : [];
+  let bytes = 256;
+  for (const { key, value } of operations) bytes += key.length + value.length + OPERATION_BYTES;
+  const to = new ByteWriter(bytes);
+  to.varint(timeoutMs);
+  // Who asks: nobody says so yet.
+  writeText('', to);
+  writeText(traceparent, to);
+  to.u8(KIND[operation.kind]);
+  if (operation.kind !== 'write') {
+    to.u8(CONSISTENCIES.indexOf(operation.consistency));
+    to.varint(operation.maxStalenessMs);
+    if (operation.kind === 'get') to.blob(operation.key);
+    else writeScan(operation, to);
+    return to.view();
+  }
+  const { identity } = operation;
+  writeText(identity?.clientId ?? '', to);
+  for (const part of [identity?.sequence, identity?.floor, identity?.ageMs]) to.varint(part ?? 0);
+  to.varint(operations.length);
+  for (const each of operations) writeOperation(each, to);
+  return to.view();
+};
+
+/** Keys and values are views of the bytes. @throws RangeError if the bytes are none */
+export const decodePassed = (bytes: Uint8Array): PassedOperation => {
+  const from = new ByteReader(bytes);
+  const timeoutMs = from.varint();
+  from.blob();
+  const traceparent = readText(from);
+  const common = traceparent === '' ? { timeoutMs } : { timeoutMs, traceparent };
+  const kind = from.u8();
+  if (kind === KIND.get || kind === KIND.scan) {
+    const consistency = CONSISTENCIES[from.u8()];
+    if (consistency === undefined) throw new RangeError('a consistency that is not known');
+    const maxStalenessMs = from.varint();
+    const freshness = { consistency, maxStalenessMs };
+    if (kind === KIND.scan) return { ...common, operation: { kind: 'scan', ...freshness, ...readScan(from) } };
+    return { ...common, operation: { kind: 'get', ...freshness, key: from.blob() } };
+  }
+  if (kind !== KIND.write) throw new RangeError(`an operation of kind ${kind} is not known`);
+  const clientId = readText(from);
+  const [sequence, floor, ageMs] = [from.varint(), from.varint(), from.varint()];
+  const count = from.varint();
+  const operations: WriteOperation[] = [];
+  for (let tag = 0; tag < count; tag++) operations.push(readOperation(from, tag));
+  const identity = clientId === '' ? undefined : { clientId, sequence, floor, ageMs };
+  return { ...common, operation: { kind: 'write', operations, identity } };
+};
+
+/** Whether a request that {@link decodePassed} accepts is a get or a scan. */
+export const isPassedRead = (bytes: Uint8Array): boolean => {
+  const from = new ByteReader(bytes);
+  from.varint();
+  from.blob();
+  from.blob();
+  return from.u8() !== KIND.write;
+};
+
+const writeError = (error: NodeError, to: ByteWriter): void => {
+  const { current, leader, retryAfterMs } = error;
+  to.varint(ERROR_TABLE[error.code].number);
+  writeText(error.message, to);
+  to.u8(current === undefined ? 0 : 1);
+  if (current !== undefined) writeVersion(current, to);
+  writeText(leader?.id ?? '', to);
+  writeText(leader?.address ?? '', to);
+  to.varint(leader?.term ?? 0);
+  to.varint(retryAfterMs ?? 0);
+};
+
+const readLeader = (from: ByteReader): LeaderHint | undefined => {
+  const [id, address, term] = [readText(from), readText(from), from.varint()];
+  return id === '' ? undefined : { id, address, ...(term === 0 ? {} : { term }) };
+};
+
+const readError = (from: ByteReader): NodeError => {
+  const code = errorCodeName(from.varint());
+  const message = readText(from);
+  const current = from.u8() === 0 ? undefined : readVersion(from);
+  const leader = readLeader(from);
+  const retryAfterMs = from.varint();
+  return new NodeError(code, message, { current, leader, retryAfterMs: retryAfterMs === 0 ? undefined : retryAfterMs });
+};
+
+const writePage = ({ entries, nextToken }: PassedPage, to: ByteWriter): void => {
+  to.blob(nextToken);
+  to.varint(entries.length);
+  for (const { key, value, version } of entries) {
+    to.blob(key);
+    to.blob(value);
+    writeVersion(version, to);
+  }
+};
+
+const readPage = (from: ByteReader): PassedPage => {
+  const nextToken = from.blob();
+  const entries: PassedPage['entries'][number][] = [];
+  for (let left = from.varint(); left > 0; left--) {
+    entries.push({ key: from.blob(), value: from.blob(), version: readVersion(from) });
+  }
+  return { entries, nextToken };
+};
+
+export const encodeResults = (results: readonly PassedResult[]): Uint8Array => {
+  let bytes = 16;
+  for (const result of results) bytes += 128 + (result.kind === 'value' ? result.value.length : 0);
+  const to = new ByteWriter(bytes);
+  to.varint(results.length);
+  for (const result of results) {
+    to.u8(RESULT[result.kind]);
+    if (result.kind === 'failed') writeError(result.error, to);
+    else if (result.kind === 'page') writePage(result.page, to);
+    else if (result.kind !== 'absent') {
+      writeVersion(result.version, to);
+      if (result.kind === 'value') to.blob(result.value);
+      else to.u8(result.existed ? 1 : 0);
+    }
+  }
+  return to.view();
+};
+
+/** Values are views of the bytes. @throws RangeError if the bytes are none */
+export const decodeResults = (bytes: Uint8Array): PassedResult[] => {
+  const from = new ByteReader(bytes);
+  const results: PassedResult[] = [];
+  for (let left = from.varint(); left > 0; left--) {
+    const kind = from.u8();
+    if (kind === RESULT.value) results.push({ kind: 'value', version: readVersion(from), value: from.blob() });
+    else if (kind === RESULT.absent) results.push({ kind: 'absent' });
+    else if (kind === RESULT.page) results.push({ kind: 'page', page: readPage(from) });
+    else if (kind === RESULT.written) {
+      results.push({ kind: 'written', version: readVersion(from), existed: from.u8() === 1 });
+    } else if (kind === RESULT.failed) results.push({ kind: 'failed', error: readError(from) });
+    else throw new RangeError(`a result of kind ${kind} is not known`);
+  }
+  return results;
+};

@@ -1,0 +1,25 @@
+// What the parts that tie a node to others are made of.
+import type { Clock, FileSystem } from 'nori-io';
+import type { Meter } from 'nori-observe';
+import type { DataDir } from '../adapters/storage/data-dir.js';
+import type { NodeConfig } from '../config/node-config.js';
+import type { Logger } from '../ports/logger.js';
+import type { NodeHost } from './node-host.js';
+
+/** What a node brings along. */
+export interface ClusterPartsOptions {
+  readonly host: NodeHost;
+  readonly config: NodeConfig;
+  readonly fs: FileSystem;
+  readonly clock: Clock;
+  readonly random: () => number;
+  readonly meter: Meter;
+  readonly logger: Logger;
+  readonly dataDir: DataDir;
+  readonly rpcAddress: string;
+  readonly httpAddress: string;
+  readonly version: string;
+  readonly newClusterId: () => string;
+  readonly newStartId: () => string;
+  readonly signal: AbortSignal;
+}

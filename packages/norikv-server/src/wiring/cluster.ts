@@ -1,0 +1,537 @@
+import type { PeerTransport } from 'nori-raft';
+import type { PeerEvent } from 'nori-raft/tcp-transport';
+import { checkReachable } from '../adapters/membership/own-addresses.js';
+import type { NodeTransport } from '../adapters/peer/peer-transport.js';
+import { StartQuarantine } from '../adapters/peer/start-quarantine.js';
+import { noPeers } from '../adapters/raft/no-peers.js';
+import type { RaftLog } from '../adapters/raft/raft-log.js';
+import { AtomicFile } from '../adapters/storage/atomic-file.js';
+import type { DataDir } from '../adapters/storage/data-dir.js';
+import { type Belonging, Founding } from '../core/cluster/cluster-bootstrap.js';
+import { ClusterDirectory } from '../core/cluster/cluster-directory.js';
+import { ClusterViewBuilder } from '../core/cluster/cluster-view.js';
+import { GossipKeeper } from '../core/cluster/gossip-rejoin.js';
+import { ClusterGroupPeers } from '../core/cluster/group-peers.js';
+import { IdentityGuard } from '../core/cluster/identity-guard.js';
+import { logPresence } from '../core/cluster/presence-log.js';
+import { addressesToIgnore, hasMoved } from '../core/cluster/relocation.js';
+import { MetaClient } from '../core/meta/meta-client.js';
+import { MetaGroup } from '../core/meta/meta-group.js';
+import { MetaKeeper } from '../core/meta/meta-reconciler.js';
+import { MetaPlacement } from '../core/placement/meta-placement.js';
+import { PlacementKeeper } from '../core/placement/placement-reconciler.js';
+import { GroupMachines } from '../core/store/machine-router.js';
+import { incarnationOf, nextStart } from '../domain/cluster/incarnation.js';
+import type { MetaResult, MetaState } from '../domain/cluster/meta-state.js';
+import { encodeCard } from '../domain/cluster/node-descriptor.js';
+import { META_GROUP, placeOf, SHARD_COUNT } from '../domain/cluster/placement.js';
+import { NodeError } from '../domain/node-error.js';
+import { StartupError } from '../domain/startup-error.js';
+import type { GroupPeers } from '../ports/group-peers.js';
+import type { ClusterSnapshot, Departure } from '../ports/kv.js';
+import type { Membership } from '../ports/membership.js';
+import { PEER_METHOD, type PeerCalls } from '../ports/peer-calls.js';
+import type { Placement } from '../ports/placement.js';
+import type { NodeMachine } from '../ports/replicated-log.js';
+import type { ClusterPartsOptions } from './cluster-options.js';
+import { addresses, checkRoom, firstCard, reachable } from './local-descriptor.js';
+import { makeTransport, validAddresses } from './peer-links.js';
+import { knock, pause } from './request-join.js';
+
+const JOIN_TIMEOUT_MS = 5_000;
+const DECOMMISSION_TIMEOUT_MS = 5_000;
+/** Refused connections that are told in the log, each once: strangers can claim any number of names. */
+const REFUSALS_TOLD_MAX = 1_000;
+
+export class ClusterParts {
+  readonly failed: Promise<Error>;
+  readonly #options: ClusterPartsOptions;
+  readonly #meta: MetaGroup;
+  readonly #membership: Membership | undefined;
+  readonly #directory: ClusterDirectory;
+  readonly #belonging: Belonging;
+  readonly #guard: IdentityGuard;
+  /** Undefined: this node has no peers, or has never acknowledged anything to them. */
+  readonly #quarantine: StartQuarantine | undefined;
+  readonly #placement: MetaPlacement;
+  readonly #client: MetaClient;
+  readonly #view: ClusterViewBuilder;
+  readonly #told = new Set<string>();
+  #answerScan: (body: Uint8Array) => Promise<Uint8Array> = notYet;
+  #operate: (body: Uint8Array) => Promise<Uint8Array> = notYet;
+  #report: (body: Uint8Array) => Promise<Uint8Array> = notYet;
+  #readClock: () => Promise<Uint8Array> = notYet;
+  #onConnected: () => void = () => {};
+  #tellChange: () => void = () => {};
+  #incarnation = '';
+  #savingIgnored: Promise<void> = Promise.resolve();
+  #transport: NodeTransport | undefined;
+  #log: RaftLog | undefined;
+  #keeper: MetaKeeper | undefined;
+  #gossip: GossipKeeper | undefined;
+  #placementKeeper: PlacementKeeper | undefined;
+  #fail!: (error: Error) => void;
+
+  private constructor(
+    options: ClusterPartsOptions,
+    meta: MetaGroup,
+    directory: ClusterDirectory,
+    membership: Membership | undefined,
+    belonging: Belonging,
+    guard: IdentityGuard,
+  ) {
+    this.#guard = guard;
+    this.#options = options;
+    this.#meta = meta;
+    this.#directory = directory;
+    this.#membership = membership;
+    this.#belonging = belonging;
+    const { clock } = options;
+    const state = () => meta.state;
+    this.failed = new Promise((resolve) => {
+      this.#fail = resolve;
+    });
+    void membership?.failed.then((error) => this.#fail(error));
+    guard.attach({
+      connected: () => this.#transport?.reachable() ?? [],
+      metaLeader: () => this.#log?.control(META_GROUP)?.leaderNode,
+      gossipAddressOf: (nodeId) => directory.seen.get(nodeId)?.address ?? directory.storedGossipOf(nodeId),
+      fail: (error) => this.#fail(error),
+    });
+    if (meta.state.nodes.size > 1 && meta.state.nodes.get(directory.nodeId)?.incarnation) {
+      this.#quarantine = new StartQuarantine({
+        clock,
+        expected: () => [...state().nodes.keys()].filter((id) => directory.seen.get(id)?.presence === 'alive'),
+        onEnd: () => this.#keeper?.wake(),
+      });
+    }
+    this.#placement = new MetaPlacement(state, directory, belonging.founders);
+    const parts = this;
+    this.#client = new MetaClient({
+      clock,
+      meta,
+      control: () => this.#log?.control(META_GROUP),
+      log: () => this.#log,
+      get calls() {
+        return parts.#transport;
+      },
+    });
+    this.#view = new ClusterViewBuilder({
+      clock,
+      clusterId: belonging.clusterId,
+      state,
+      directory,
+      placement: this.#placement,
+      leaderOf: (group) => this.#log?.leaderOf(group),
+      onChange: () => this.#tellChange(),
+    });
+  }
+
+  /** Finds out where the node belongs; waits for the nodes that are to form the cluster with it. @throws StartupError */
+  static async open(options: ClusterPartsOptions): Promise<ClusterParts> {
+    const { clock, config, dataDir, logger, meter } = options;
+    // A blank directory has no store yet, and gets none before the node belongs somewhere.
+    const isBlank = dataDir.identity === undefined || dataDir.identity.phase === 'accepted';
+    let meta = isBlank ? undefined : await openMeta(options);
+    const others = [...(meta?.state.nodes.values() ?? [])].filter(({ id }) => id !== config.nodeId);
+    const isAlone = config.join.length === 0 && others.length === 0 && !hasUnknownPeers(dataDir, meta);
+    const card = firstCard(options);
+    if (!isAlone) checkRoom(card, config);
+    const guard = new IdentityGuard({ nodeId: config.nodeId, clock, state: () => meta?.state });
+    const membership = isAlone
+      ? undefined
+      : await options.host.membership({
+          nodeId: config.nodeId,
+          bind: config.gossipAddr,
+          card: encodeCard(card),
+          meter,
+          logger,
+          policy: guard,
+        });
+    if (membership !== undefined) guard.listensAt(membership.address);
+    const directory = new ClusterDirectory({ nodeId: config.nodeId, card, membership });
+    if (membership !== undefined) directory.announce({ ...addresses(options, membership.address) });
+    try {
+      const { isMoved, ignored } = await relocate(options, meta?.state, membership);
+      directory.ignoreStored(ignored);
+      const storedAddresses = others.flatMap(({ gossip }) => (gossip === '' || ignored.includes(gossip) ? [] : gossip));
+      const join = config.join.length > 0 ? config.join : storedAddresses;
+      const founding = new Founding({
+        clock: options.clock,
+        logger: options.logger,
+        dataDir: config.dataDir,
+        keeper: dataDir,
+        directory,
+        join,
+        storedAddresses,
+        isSettledMember: others.length > 0 && !isMoved,
+        expect: config.expect,
+        groups: config.replicationGroups === SHARD_COUNT ? undefined : config.replicationGroups,
+        newClusterId: options.newClusterId,
+        checkReachable: async (named) => {
+          if (membership !== undefined) await checkReachable(config, membership, named);
+        },
+        signal: options.signal,
+      });
+      const belonging = await founding.run();
+      if (belonging.isJoining && dataDir.identity === undefined) await knock(options, directory, belonging.clusterId);
+      meta ??= await openMeta(options);
+      const known = meta.state.nodes.get(config.nodeId)?.incarnation;
+      await dataDir.countStart(nextStart(dataDir.identity!.start, known, options.newStartId));
+      if (ignored.join() !== (dataDir.identity!.ignoredAddresses ?? []).join()) await dataDir.ignoreAddresses(ignored);
+      return new ClusterParts(options, meta, directory, membership, belonging, guard);
+    } catch (error) {
+      directory.close();
+      await membership?.leave();
+      throw error;
+    }
+  }
+
+  get clusterId(): string {
+    return this.#belonging.clusterId;
+  }
+
+  /** Why this node can decide nothing; undefined when it can, as far as it knows. */
+  get refusal(): string | undefined {
+    const control = this.#log?.control(META_GROUP);
+    if (control?.leaderNode === undefined) return 'No majority of the nodes of the cluster can be reached';
+    return this.#isQuarantined() ? 'The node is checking its log against the leaders after a restart' : undefined;
+  }
+
+  /** A node that leads the meta group without sending anything is its only voter, and needs nobody's check. */
+  #isQuarantined(): boolean {
+    return this.#quarantine?.isActive === true && this.#log?.control(META_GROUP)?.leads !== true;
+  }
+
+  /** The nodes that share the shards with this one. */
+  get peers(): GroupPeers {
+    const state = () => this.#meta.state;
+    return new ClusterGroupPeers({ directory: this.#directory, state, calls: () => this.#transport });
+  }
+
+  /** Has a node leave for good, or stay after all. @throws NodeError `INVALID_ARGUMENT`, `UNAVAILABLE` */
+  async decommission(nodeId: string, isLeaving: boolean): Promise<Departure> {
+    const command = { type: 'decommission', id: nodeId, isLeaving } as const;
+    const { result, state } = await this.#client.propose(command, DECOMMISSION_TIMEOUT_MS);
+    if (result.ok) return { replicas: shardsOn(state, nodeId), removed: false };
+    if (isLeaving && result.code === 'NODE_REMOVED') return { replicas: 0, removed: true };
+    throw new NodeError('INVALID_ARGUMENT', result.why);
+  }
+
+  /** From now on other nodes are answered that ask for parts of scans. */
+  serveScans(answer: (body: Uint8Array) => Promise<Uint8Array>): void {
+    this.#answerScan = answer;
+  }
+
+  /** From now on what other nodes pass on is done. */
+  serveOperations(answer: (body: Uint8Array) => Promise<Uint8Array>): void {
+    this.#operate = answer;
+  }
+
+  /** From now on other nodes are told how this one does. */
+  serveReports(answer: (body: Uint8Array) => Promise<Uint8Array>): void {
+    this.#report = answer;
+  }
+
+  /** Responds to clock readings from now on, and reports each new connection to a peer. */
+  serveClock(read: () => Promise<Uint8Array>, onConnected: () => void): void {
+    this.#readClock = read;
+    this.#onConnected = onConnected;
+  }
+
+  /** The ids of all members, this node included. Empty while the node does not know them yet. */
+  get members(): readonly string[] {
+    const { settings, nodes } = this.#meta.state;
+    return settings === undefined ? [] : [...nodes.keys()];
+  }
+
+  /** Undefined: there are no other nodes. */
+  get calls(): PeerCalls | undefined {
+    return this.#transport;
+  }
+
+  /** Which group has which shard, once the node knows what the cluster has agreed on. */
+  get groupOfShard(): Readonly<Uint16Array> {
+    return this.#meta.state.groupOfShard;
+  }
+
+  view(): ClusterSnapshot {
+    return this.#view.get();
+  }
+
+  #answer(method: number, body: Uint8Array): Promise<Uint8Array> {
+    if (method === PEER_METHOD.scanPart) return this.#answerScan(body);
+    if (method === PEER_METHOD.readClock) return this.#readClock();
+    if (method === PEER_METHOD.report) return this.#report(body);
+    if (method === PEER_METHOD.reportSlowNode) return this.#placementKeeper?.handleSlowNodeReport(body) ?? notYet();
+    return method === PEER_METHOD.operate ? this.#operate(body) : this.#client.handle(method, body);
+  }
+
+  /** What a store of this node needs to be one of the cluster's. */
+  ofStore(): {
+    readonly transport: (log: string) => PeerTransport;
+    readonly placement: Placement;
+    readonly wrap: (machine: NodeMachine) => NodeMachine;
+    readonly onLeadersChanged: () => void;
+    readonly level: () => number;
+    readonly keepLogMs: number;
+  } {
+    return {
+      transport: (log) => {
+        const registered = this.#meta.state.nodes.get(this.#directory.nodeId)?.incarnation;
+        const incarnation = incarnationOf(log, this.#options.dataDir.identity!.start, registered);
+        this.#incarnation = incarnation;
+        if (this.#membership === undefined) return noPeers(this.#directory.nodeId);
+        this.#transport = makeTransport(this.#options, this.clusterId, incarnation, {
+          accepts: (peer, shown, known) => this.#guard.accepts(peer, shown, known),
+          deferral: (peer, shown, connected) => this.#guard.deferral(peer, shown, connected),
+          handler: (_from, method, body) => this.#answer(method, body),
+          onEvent: (event) => this.#onPeerEvent(event),
+        });
+        this.#directory.follow(() => this.#meta.state);
+        this.#transport.setPeers(validAddresses(this.#directory));
+        return this.#quarantine?.wrap(this.#transport) ?? this.#transport;
+      },
+      placement: this.#placement,
+      wrap: (machine) => new GroupMachines(this.#meta, machine),
+      level: () => this.#meta.state.level,
+      // After that others have its replicas.
+      keepLogMs: this.#options.config.replaceAfterMs,
+      onLeadersChanged: () => {
+        this.#view.changed();
+        this.#keeper?.wake();
+        this.#placementKeeper?.wake();
+      },
+    };
+  }
+
+  /** Once the log runs: joins if need be, and resolves when this node knows what the cluster has agreed on. @throws StartupError */
+  async start(log: RaftLog, onViewChange: () => void, signal: AbortSignal): Promise<void> {
+    this.#log = log;
+    this.#tellChange = onViewChange;
+    if (this.#transport !== undefined) this.#announcePeerAddress(this.#transport.address);
+    const { clock, meter } = this.#options;
+    const epochGauge = meter.gauge(
+      'cluster_epoch',
+      {},
+      { help: 'Counts what the cluster has decided on nodes and replicas.' },
+    );
+    const levelGauge = meter.gauge(
+      'cluster_feature_level',
+      {},
+      { help: 'What all nodes of the cluster can read. It rises when the last one is upgraded.' },
+    );
+    let epoch = 0;
+    let level = 0;
+    const update = () => {
+      if (this.#meta.state.level !== level) {
+        level = this.#meta.state.level;
+        levelGauge.set(level);
+      }
+      if (this.#meta.state.epoch !== epoch) {
+        epoch = this.#meta.state.epoch;
+        epochGauge.set(epoch);
+        meter.event({ type: 'node.epoch_changed', atMs: clock.now(), epoch });
+      }
+      this.#transport?.setPeers(validAddresses(this.#directory));
+      this.#view.changed();
+      this.#keeper?.wake();
+      this.#placementKeeper?.wake();
+    };
+    this.#directory.onChange(update);
+    logPresence(this.#directory, this.#options.logger);
+    this.#meta.onChange(update);
+    update();
+    this.#keepGossip();
+    const isKnown = this.#meta.state.nodes.has(this.#directory.nodeId);
+    if (this.#belonging.founders === undefined && !isKnown) await this.#join(signal);
+    this.#keep();
+    while (this.#meta.state.settings === undefined) await pause(this.#options.clock, signal);
+  }
+
+  #keep(): void {
+    const { clock, logger, config } = this.#options;
+    const state = () => this.#meta.state;
+    const connected = () => this.#transport?.reachable() ?? [];
+    this.#keeper = new MetaKeeper({
+      clock,
+      logger,
+      directory: this.#directory,
+      connected,
+      client: this.#client,
+      state,
+      control: () => this.#log?.control(META_GROUP),
+      founders: this.#belonging.founders,
+      groupCount: this.#options.dataDir.identity?.groups ?? SHARD_COUNT,
+      incarnation: this.#incarnation,
+      replaceAfterMs: config.replaceAfterMs,
+      mayRegister: () => !this.#isQuarantined(),
+      onRegistered: () => this.#guard.confirm(),
+      onRefused: (refusal) => this.#fail(notTaken(refusal)),
+    });
+    this.#keeper.wake();
+    if (this.#membership === undefined) return;
+    this.#placementKeeper = new PlacementKeeper({
+      clock,
+      logger,
+      directory: this.#directory,
+      connected,
+      placement: this.#placement,
+      client: this.#client,
+      state,
+      log: this.#log!,
+      calls: this.#transport,
+      replaceAfterMs: config.replaceAfterMs,
+    });
+    this.#placementKeeper.wake();
+  }
+
+  /** Sees to it that others are heard of: without them nobody can join. */
+  #keepGossip(): void {
+    if (this.#membership === undefined) return;
+    const { clock, logger, config } = this.#options;
+    const state = () => this.#meta.state;
+    this.#gossip = new GossipKeeper({
+      clock,
+      logger,
+      directory: this.#directory,
+      guard: this.#guard,
+      state,
+      seeds: config.join,
+    });
+    this.#gossip.wake();
+    if (this.#options.dataDir.identity?.ignoredAddresses !== undefined) this.#watchIgnoredAddresses();
+  }
+
+  /** Stops ignoring a stored address once gossip has found a member of this cluster there. */
+  #watchIgnoredAddresses(): void {
+    const { dataDir, logger } = this.#options;
+    let ignored = dataDir.identity!.ignoredAddresses!;
+    const update = (): void => {
+      const found = [...this.#directory.seen.values()].filter(({ presence }) => presence === 'alive');
+      const remaining = ignored.filter((each) => !found.some(({ address }) => address === each));
+      if (remaining.length === ignored.length) return;
+      ignored = remaining;
+      this.#directory.ignoreStored(remaining);
+      this.#savingIgnored = this.#savingIgnored
+        .then(() => dataDir.ignoreAddresses(remaining))
+        .catch((err: unknown) => logger.warn({ err }, 'Could not update the ignored addresses'));
+    };
+    this.#directory.onChange(update);
+    update();
+  }
+
+  /** Asks the cluster to take this node in, until it answers. */
+  async #join(signal: AbortSignal): Promise<void> {
+    const { dataDir, logger } = this.#options;
+    for (;;) {
+      signal.throwIfAborted();
+      try {
+        const node = this.#directory.describe(this.#incarnation);
+        const { result, state } = await this.#client.propose({ type: 'join', node }, JOIN_TIMEOUT_MS);
+        if (!result.ok) throw notTaken(result);
+        this.#meta.lend(state);
+        await dataDir.become({ clusterId: this.clusterId, phase: 'formed' });
+        this.#directory.announce({ phase: 'formed' });
+        return;
+      } catch (error) {
+        if (error instanceof StartupError) throw error;
+        logger.info({ reason: (error as Error).message }, 'Waiting to join the cluster');
+      }
+    }
+  }
+
+  #announcePeerAddress(bound: string): void {
+    const { client } = this.#directory.card.stores[0]!;
+    const peer = this.#options.config.peerAdvertise || reachable(bound, this.#directory.membership!.address);
+    this.#directory.announce({ stores: [{ client, peer }] });
+  }
+
+  #onPeerEvent(event: PeerEvent): void {
+    const { logger } = this.#options;
+    if (event.type === 'connected' && event.lane === 'control') this.#onConnected();
+    this.#quarantine?.onPeerEvent(event);
+    if (event.type !== 'refused') return;
+    // Anybody can dial this node, so only the verdict of a peer that this node dialled counts.
+    if (event.by === 'peer' && event.direction === 'out' && event.peer !== undefined) {
+      if (event.reason === 'incarnation') this.#guard.onOutdated(event.peer, event.incarnation ?? '');
+      if (event.reason === 'deferred') this.#guard.onDeferred(event.peer, event.detail);
+    }
+    const key = `${event.peer}:${event.by}:${event.reason}`;
+    if (this.#told.has(key) || this.#told.size >= REFUSALS_TOLD_MAX) return;
+    this.#told.add(key);
+    const { peer, by, reason, detail, address } = event;
+    // A node that has just come is not known everywhere yet.
+    if (reason === 'unknown-node') logger.debug({ peer, by, reason, address }, 'A peer is not known yet');
+    else logger.warn({ peer, by, reason, detail, address }, 'A connection between nodes was refused');
+  }
+
+  /** Says goodbye: the others stop sending clients here at once. */
+  async leave(): Promise<void> {
+    this.#keeper?.close();
+    this.#placementKeeper?.close();
+    this.#gossip?.close();
+    await this.#membership?.leave();
+  }
+
+  async close(): Promise<void> {
+    this.#keeper?.close();
+    this.#placementKeeper?.close();
+    this.#gossip?.close();
+    this.#quarantine?.close();
+    this.#view.close();
+    this.#directory.close();
+    await this.#savingIgnored;
+    await this.#membership?.close();
+    await this.#meta.close();
+  }
+}
+
+/** Of how many shards a node has a replica. */
+const shardsOn = ({ groups, groupOfShard }: MetaState, nodeId: string): number =>
+  groupOfShard.filter((group) => groups[placeOf(group)]!.replicas.some((replica) => replica.nodeId === nodeId)).length;
+
+const notTaken = ({ code, why }: MetaResult & { readonly ok: false }): StartupError =>
+  new StartupError(code === 'NODE_REMOVED' ? code : code === 'TOO_OLD' ? 'PROTOCOL_MISMATCH' : 'NODE_ID_KNOWN', why);
+
+/** Whether the node has moved, and which stored addresses it does not contact. */
+const relocate = async (
+  { config, dataDir, logger }: ClusterPartsOptions,
+  state: MetaState | undefined,
+  membership: Membership | undefined,
+): Promise<{ readonly isMoved: boolean; readonly ignored: readonly string[] }> => {
+  if (state === undefined || membership === undefined) return { isMoved: false, ignored: [] };
+  const facts = {
+    nodeId: config.nodeId,
+    state,
+    address: membership.address,
+    named: config.join.length === 0 ? undefined : await membership.resolve(config.join),
+    ignored: dataDir.identity?.ignoredAddresses ?? [],
+  };
+  const [isMoved, ignored] = [hasMoved(facts), addressesToIgnore(facts)];
+  if (isMoved && ignored.length > 0) {
+    logger.warn(
+      { ignored, join: config.join },
+      'This node has a new address and may be a copy, so it contacts only the nodes in --join. To rejoin the original cluster, name one of its running members there',
+    );
+  }
+  return { isMoved, ignored };
+};
+
+const openMeta = async ({ dataDir, fs, clock }: ClusterPartsOptions): Promise<MetaGroup> => {
+  const { meta } = await dataDir.store(0);
+  try {
+    return await MetaGroup.open(new AtomicFile(fs, meta), clock);
+  } catch (cause) {
+    if (!(cause instanceof RangeError)) throw cause;
+    const why = `${meta} cannot be understood: ${cause.message}. It was written by another version, or by a defect.`;
+    throw new StartupError('DATA_CORRUPT', why, { cause });
+  }
+};
+
+/** Whether the node belongs to a cluster of several, and was cut short before it knew of whom. */
+const hasUnknownPeers = ({ identity }: DataDir, meta: MetaGroup | undefined): boolean =>
+  identity?.phase === 'joining' ||
+  (identity?.phase === 'formed' && identity.members?.length !== 1 && meta?.state.settings === undefined);
+
+const notYet = (): Promise<never> => Promise.reject(new NodeError('UNAVAILABLE', 'The node is starting.'));

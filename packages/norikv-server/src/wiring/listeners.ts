@@ -1,0 +1,83 @@
+// The two ports that clients use: gRPC and its kin, and HTTP. They open before anything else of a node: they say that it lives.
+import type { Clock } from 'nori-io';
+import type { Meter, MetricRegistry } from 'nori-observe';
+import type { EventHub } from '../adapters/http/event-hub.js';
+import { HttpPort } from '../adapters/http/http-port.js';
+import { metricsPage } from '../adapters/http/metrics-page.js';
+import { Readiness } from '../adapters/requests/readiness.js';
+import { ClientPort } from '../adapters/rpc/client-port.js';
+import { RequestMetrics } from '../adapters/telemetry/request-metrics.js';
+import { formatAddress, parseAddress } from '../config/address.js';
+import type { NodeConfig } from '../config/node-config.js';
+import type { SlowOperations } from '../core/monitoring/slow-operations.js';
+import type { ClusterWatch } from '../ports/insight.js';
+import type { KvNode } from '../ports/kv.js';
+import type { Logger } from '../ports/logger.js';
+import type { Tracing } from '../ports/trace.js';
+
+/** What the ports are made of. */
+export interface NodePortsParts {
+  readonly config: NodeConfig;
+  /** For callers who know which node leads a key. */
+  readonly node: KvNode;
+  /** For those who do not. */
+  readonly anybody: KvNode;
+  readonly clock: Clock;
+  readonly meter: Meter;
+  readonly registry: MetricRegistry;
+  readonly events: EventHub;
+  readonly watch: ClusterWatch;
+  readonly dashboardFile: URL | undefined;
+  readonly logger: Logger;
+  readonly tracing?: Tracing | undefined;
+  readonly slow: SlowOperations;
+}
+
+export class NodePorts {
+  readonly #readiness: Readiness;
+  readonly #clientPort: ClientPort;
+  readonly #httpPort: HttpPort;
+  /** host:port; empty before {@link NodePorts.listen}. */
+  rpcAddress = '';
+  httpAddress = '';
+
+  constructor(parts: NodePortsParts) {
+    const { config, node, anybody, clock, meter, registry, events, watch, dashboardFile, logger, tracing, slow } =
+      parts;
+    const advertised = [config.rpcAdvertise, config.httpAdvertise].flatMap(
+      (text) => parseAddress(text)?.host.toLowerCase() ?? [],
+    );
+    const common = {
+      node,
+      clock,
+      meter,
+      logger,
+      tracing,
+      metrics: new RequestMetrics(meter, slow),
+      readiness: new Readiness(node, clock),
+      allowedHosts: [...config.allowedHosts, ...advertised],
+      allowedOrigins: config.allowedOrigins ?? [],
+    };
+    this.#readiness = common.readiness;
+    this.#clientPort = new ClientPort({ ...common, anybody, address: config.rpcAddr });
+    const shown = { events, watch, dashboardFile, metricsPage: metricsPage(registry, config.metricNames) };
+    this.#httpPort = new HttpPort({ ...common, ...shown, node: anybody, address: config.httpAddr });
+  }
+
+  /** @throws ListenError */
+  async listen(): Promise<void> {
+    this.rpcAddress = formatAddress(await this.#clientPort.listen());
+    this.httpAddress = formatAddress(await this.#httpPort.listen());
+  }
+
+  /** Both let what is under way finish, then close. */
+  async drain(timeoutMs: number): Promise<void> {
+    this.#readiness.drain();
+    await Promise.all([this.#clientPort.drain(timeoutMs), this.#httpPort.drain(timeoutMs)]);
+    await this.close();
+  }
+
+  async close(): Promise<void> {
+    await Promise.all([this.#clientPort.close(), this.#httpPort.close()]);
+  }
+}

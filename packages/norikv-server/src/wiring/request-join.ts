@@ -1,0 +1,97 @@
+// How a node that has nothing yet comes to a cluster that is there.
+import type { Clock } from 'nori-io';
+import { checkOthersReachable } from '../adapters/membership/own-addresses.js';
+import type { ClusterDirectory } from '../core/cluster/cluster-directory.js';
+import { MetaClient } from '../core/meta/meta-client.js';
+import { MetaGroup } from '../core/meta/meta-group.js';
+import type { MetaState } from '../domain/cluster/meta-state.js';
+import { SHARD_COUNT } from '../domain/cluster/placement.js';
+import { StartupError } from '../domain/startup-error.js';
+import type { ClusterPartsOptions } from './cluster-options.js';
+import { reachable } from './local-descriptor.js';
+import { makeTransport, validAddresses } from './peer-links.js';
+
+const LOOK_INTERVAL_MS = 50;
+const TELL_INTERVAL_MS = 5_000;
+/** A log that has made no promise yet. */
+const NO_LOG = 'blank';
+
+/**
+ * A blank node asks the cluster whether it may come, before it writes anything.
+ * @throws StartupError `NODE_ID_KNOWN` when the cluster has a node of its name
+ */
+export const knock = async (
+  options: ClusterPartsOptions,
+  directory: ClusterDirectory,
+  clusterId: string,
+): Promise<void> => {
+  const { clock, config, dataDir, logger, signal } = options;
+  let toldMs = clock.monotonic();
+  let isRefused = false;
+  let groups = SHARD_COUNT;
+  const transport = makeTransport(options, clusterId, NO_LOG, {
+    accepts: () => true,
+    handler: () => Promise.reject(new Error('nothing can be asked here')),
+    onEvent: (event) => {
+      if (
+        event.type === 'refused' &&
+        event.by === 'peer' &&
+        (event.reason === 'incarnation' || event.reason === 'deferred')
+      )
+        isRefused = true;
+    },
+  });
+  const client = new MetaClient({
+    clock,
+    meta: await emptyMeta(clock),
+    control: noControl,
+    log: noLog,
+    calls: transport,
+  });
+  const known = (): StartupError =>
+    new StartupError(
+      'NODE_ID_KNOWN',
+      `Cluster ${clusterId} has a node ${config.nodeId} already, and ${config.dataDir} is blank: start it with its own data directory, or as a new node with another --node-id.`,
+    );
+  try {
+    await transport.start({ onFrame: () => {}, onUnreachable: () => {} });
+    const peer = config.peerAdvertise || reachable(transport.address, directory.membership!.address);
+    directory.announce({ stores: [{ client: directory.card.stores[0]!.client, peer }] });
+    for (;;) {
+      const members = [...directory.seen.values()].filter(({ card }) => card?.clusterId === clusterId);
+      checkOthersReachable(directory.membership!.address, members);
+      transport.setPeers(validAddresses(directory));
+      if (isRefused) throw known();
+      let state: MetaState | undefined;
+      // Others may be about to join as well, and know nothing.
+      for (const nodeId of transport.reachable()) state ??= await client.fetch(nodeId).catch(() => undefined);
+      if (state?.nodes.has(config.nodeId)) throw known();
+      if (state?.removedNodes.has(config.nodeId)) {
+        const why = `Node ${config.nodeId} was removed from cluster ${clusterId}, and names do not come back: choose another --node-id.`;
+        throw new StartupError('NODE_REMOVED', why);
+      }
+      if (state?.settings !== undefined) groups = state.settings.groupCount;
+      if (state !== undefined) break;
+      if (clock.monotonic() - toldMs >= TELL_INTERVAL_MS) {
+        toldMs = clock.monotonic();
+        const peers = Object.fromEntries(validAddresses(directory));
+        logger.info({ peers }, 'Waiting to join the cluster: none of its nodes answers at its --peer-addr');
+      }
+      await pause(clock, signal);
+    }
+  } finally {
+    await transport.close();
+  }
+  await dataDir.become({ clusterId, phase: 'joining', ...(groups === SHARD_COUNT ? {} : { groups }) });
+};
+
+const noControl = (): undefined => undefined;
+const noLog = (): undefined => undefined;
+const emptyMeta = (clock: Clock): Promise<MetaGroup> =>
+  MetaGroup.open({ load: async () => undefined, save: async () => {} }, clock);
+
+export const pause = async (clock: Clock, signal: AbortSignal): Promise<void> => {
+  signal.throwIfAborted();
+  await new Promise<void>((resolve) => clock.setTimer(LOOK_INTERVAL_MS, resolve));
+  signal.throwIfAborted();
+};

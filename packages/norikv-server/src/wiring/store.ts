@@ -1,0 +1,143 @@
+// What a node's store is made of: the log, the tables, and what ties them to the stores of other nodes.
+import type { Clock, FileSystem } from 'nori-io';
+import type { TaskExecutor } from 'nori-lsm';
+import type { Meter } from 'nori-observe';
+import type { PeerTransport } from 'nori-raft';
+import { WalStorage } from 'nori-raft/wal-storage';
+import { GuardedStorage } from '../adapters/raft/guarded-storage.js';
+import { noPeers } from '../adapters/raft/no-peers.js';
+import { RaftLog } from '../adapters/raft/raft-log.js';
+import { Ballast } from '../adapters/storage/ballast.js';
+import { LsmStorage } from '../adapters/storage/lsm-storage.js';
+import { AlonePlacement } from '../core/placement/single-node-placement.js';
+import { LOG_BYTES_MAX, Store } from '../core/store/store.js';
+import { FEATURE_LEVEL } from '../domain/cluster/features.js';
+import { GROUP_BOUNDS, SHARD_BOUNDS } from '../domain/dedup/outcome-bounds.js';
+import type { ClusterTime } from '../ports/cluster-time.js';
+import type { Logger } from '../ports/logger.js';
+import type { Placement } from '../ports/placement.js';
+import type { NodeMachine, ReplayReport } from '../ports/replicated-log.js';
+
+/** Where a store keeps its data, and the sizes it uses. */
+export interface StoreSettings {
+  readonly nodeId: string;
+  /** Of the cluster, as hex. */
+  readonly clusterId: string;
+  readonly raftDir: string;
+  readonly tablesDir: string;
+  /** For copies of groups on their way. */
+  readonly snapshotsDir: string;
+  readonly memtableBytes: number;
+  readonly blockCacheBytes: number;
+  readonly logSegmentBytes: number;
+  readonly ballastPath: string;
+  /** 0: none. */
+  readonly ballastBytes: number;
+  readonly fsync: 'always' | 'batch' | 'os';
+  /** Share of the earlier write rate that pacing always admits. Default: 25. */
+  readonly pacingFloorPercent?: number | undefined;
+  /** Each shard has a group of its own. */
+  readonly hasGroupPerShard: boolean;
+}
+
+/** What the outside world is to a store. */
+export interface StoreEnvironment {
+  readonly fs: FileSystem;
+  readonly clock: Clock;
+  /** Default: the node's own clock. */
+  readonly time?: ClusterTime | undefined;
+  readonly meter: Meter;
+  readonly logger: Logger;
+  /** Source of randomness in [0, 1). */
+  readonly random: () => number;
+  /** Default: nori-lsm's own. */
+  readonly executor?: TaskExecutor | undefined;
+}
+
+/** What ties a store to the stores of other nodes. Without it the store is alone. */
+export interface StoreCluster {
+  /** @param log names the store's log */
+  readonly transport: (log: string) => PeerTransport;
+  readonly placement: Placement;
+  readonly wrap: (machine: NodeMachine) => NodeMachine;
+  readonly onLeadersChanged: () => void;
+  /** The feature level that all nodes have. */
+  readonly level: () => number;
+  /** How long the log is kept for nodes that are away. Default: not at all. */
+  readonly keepLogMs?: number;
+}
+
+/** A store, and what its start found. */
+export interface OpenedStore {
+  readonly store: Store;
+  readonly log: RaftLog;
+  readonly report: ReplayReport;
+}
+
+/** Builds a store: the log first, since a damaged one must stop the start before anything else is touched. */
+export const openStore = async (
+  settings: StoreSettings,
+  environment: StoreEnvironment,
+  cluster?: StoreCluster,
+): Promise<OpenedStore> => {
+  const { fs, clock, meter, logger, random, executor } = environment;
+  const { nodeId, clusterId } = settings;
+  const wal = await WalStorage.open({
+    dir: settings.raftDir,
+    nodeId,
+    clusterId,
+    random,
+    fs,
+    clock,
+    meter,
+    segmentBytesMax: settings.logSegmentBytes,
+    pinnedBytesMax: LOG_BYTES_MAX,
+    durability: settings.fsync === 'always' ? 'sync' : settings.fsync,
+    lock: false,
+  });
+  const ballast = await Ballast.open({ path: settings.ballastPath, bytes: settings.ballastBytes, fs, clock });
+  const storage = new GuardedStorage(wal, ballast);
+  const log = new RaftLog({
+    nodeId,
+    storage,
+    transport: cluster?.transport(wal.incarnation) ?? noPeers(nodeId),
+    placement: cluster?.placement ?? new AlonePlacement(nodeId),
+    clock,
+    random,
+    meter,
+    logger,
+    pacingFloorPercent: settings.pacingFloorPercent,
+    ...(cluster === undefined
+      ? {}
+      : { wrap: cluster.wrap, onLeadersChanged: cluster.onLeadersChanged, keepLogMs: cluster.keepLogMs }),
+  });
+  try {
+    const { store, report } = await Store.open({
+      log,
+      clock,
+      time: environment.time,
+      meter,
+      logger,
+      level: cluster?.level ?? (() => FEATURE_LEVEL),
+      outcomeBounds: settings.hasGroupPerShard ? SHARD_BOUNDS : GROUP_BOUNDS,
+      openStorage: (hooks) =>
+        LsmStorage.open(
+          {
+            dir: settings.tablesDir,
+            snapshotsDir: settings.snapshotsDir,
+            fs,
+            clock,
+            meter,
+            memtableBytes: settings.memtableBytes,
+            blockCacheBytes: settings.blockCacheBytes,
+            ...(executor === undefined ? {} : { executor }),
+          },
+          hooks,
+        ),
+    });
+    return { store, log, report };
+  } catch (error) {
+    await log.close();
+    throw error;
+  }
+};

@@ -1,0 +1,40 @@
+// The sockets of the system, and the process that the node runs in.
+import { collectProcessMetrics } from 'nori-observe/process';
+import { clearTimeout, monotonic, setTimeout } from 'nori-observe/time';
+import { TcpTransport } from 'nori-raft/tcp-transport';
+import { SwimMembership } from '../adapters/membership/swim-membership.js';
+import { diskSpace } from '../adapters/telemetry/disk-space.js';
+import { NodePorts } from './listeners.js';
+import type { NodeHost } from './node-host.js';
+
+/** More often would be a tenth of what an idle node does. */
+const LOOK_MS = 2000;
+
+export const systemHost: NodeHost = {
+  ports: (parts) => new NodePorts(parts),
+  membership: (options) => SwimMembership.start(options),
+  peers: (options) => new TcpTransport(options),
+  watchProcess: (registry, dir, look) => {
+    const endMetrics = collectProcessMetrics(registry);
+    const lookAtDisk = diskSpace(registry, dir);
+    let dueMs = monotonic();
+    let timer: ReturnType<typeof setTimeout>;
+    const tick = () => {
+      const nowMs = monotonic();
+      lookAtDisk();
+      const { user, system } = process.cpuUsage();
+      look({
+        lateMs: Math.max(0, nowMs - dueMs),
+        cpuSeconds: (user + system) / 1e6,
+        memoryBytes: process.memoryUsage.rss(),
+      });
+      dueMs = nowMs + LOOK_MS;
+      timer = setTimeout(tick, LOOK_MS).unref();
+    };
+    tick();
+    return () => {
+      endMetrics();
+      clearTimeout(timer);
+    };
+  },
+};

@@ -1,0 +1,195 @@
+import { systemClock } from 'nori-io';
+import type { Lane } from 'nori-raft';
+import { type PeerEvent, TcpTransport } from 'nori-raft/tcp-transport';
+import { afterEach, expect, test, vi } from 'vitest';
+import { NodeTransport } from '../../../src/adapters/peer/peer-transport.js';
+import { encodePassed } from '../../../src/domain/peer-calls/forwarded-operation.js';
+import { PEER_METHOD, type PeerHandler } from '../../../src/ports/peer-calls.js';
+
+const MIB = 1024 * 1024;
+const TIMEOUT_MS = 60_000;
+const NOTHING = new Uint8Array(0);
+const GET = encodePassed({
+  timeoutMs: 0,
+  operation: { kind: 'get', key: Uint8Array.of(1), consistency: 'lease', maxStalenessMs: 0 },
+});
+const WRITE = encodePassed({ timeoutMs: 0, operation: { kind: 'write', operations: [], identity: undefined } });
+
+/** A node, or a bare TCP transport that plays a peer frame by frame. */
+interface Endpoint {
+  readonly transport: NodeTransport | TcpTransport;
+  readonly tcp: TcpTransport;
+  /** Frames that are not consumed as calls. */
+  readonly frames: Uint8Array[];
+  readonly connections: Set<string>;
+}
+
+const started: Endpoint[] = [];
+afterEach(() => Promise.all(started.splice(0).map(({ transport }) => transport.close())));
+
+const optionsOf = (nodeId: string, incarnation: string, connections: Set<string>) => ({
+  nodeId,
+  clusterId: 'c',
+  incarnation,
+  listen: '127.0.0.1:0',
+  clock: systemClock,
+  random: Math.random,
+  onEvent: (event: PeerEvent): void => {
+    if (event.type === 'connected') connections.add(`${event.direction} ${event.lane}`);
+    if (event.type === 'disconnected') connections.delete(`${event.direction} ${event.lane}`);
+  },
+});
+
+const start = async <T extends Endpoint>(endpoint: T): Promise<T> => {
+  started.push(endpoint);
+  await endpoint.transport.start({ onFrame: (_from, _lane, frame) => endpoint.frames.push(frame), onUnreachable() {} });
+  return endpoint;
+};
+
+const startNode = (nodeId: string, handler: PeerHandler = async () => NOTHING, listen = '127.0.0.1:0') => {
+  const connections = new Set<string>();
+  let tcp!: TcpTransport;
+  const transport = new NodeTransport({
+    ...optionsOf(nodeId, 'start 1', connections),
+    listen,
+    connect: (options) => {
+      tcp = new TcpTransport(options);
+      return tcp;
+    },
+    accepts: () => true,
+    handler,
+  });
+  return start({ transport, tcp, frames: [] as Uint8Array[], connections });
+};
+
+const startBare = (nodeId: string, incarnation = 'start 1') => {
+  const connections = new Set<string>();
+  const tcp = new TcpTransport(optionsOf(nodeId, incarnation, connections));
+  return start({ transport: tcp, tcp, frames: [] as Uint8Array[], connections });
+};
+
+const until = (check: () => void): Promise<void> => vi.waitFor(check, { timeout: 20_000, interval: 2 });
+
+const link = async (...both: readonly Endpoint[]): Promise<void> => {
+  const addresses = new Map(both.map(({ tcp }) => [tcp.nodeId, tcp.address]));
+  for (const { tcp } of both) tcp.setPeers(addresses);
+  await until(() => expect(both.map(({ connections }) => connections.size)).toEqual([4, 4]));
+};
+
+/** A handler that responds when the test says so. */
+const manual = () => {
+  const respond: ((body: Uint8Array) => void)[] = [];
+  const handler: PeerHandler = () => new Promise((resolve) => respond.push(resolve));
+  return { respond, handler };
+};
+
+/** The response to a request frame that has an empty body. */
+const responseTo = (request: Uint8Array, body: number, method = request.at(-1)!): Uint8Array =>
+  Uint8Array.of(0x80, 2, ...request.subarray(2, -1), method, body);
+
+test('a port for peers that is in use is named, with the flag that changes it', async () => {
+  const { address } = (await startNode('n1')).transport;
+  await expect(startNode('n1', undefined, address)).rejects.toMatchObject({
+    code: 'ADDRESS_IN_USE',
+    message: `${address} is in use; name another address with --peer-addr.`,
+  });
+});
+
+test("ignores an older peer's response to the previous process, and a response with another method", async () => {
+  const [callee, before] = await Promise.all([startBare('n2'), startNode('n1')]);
+  await link(callee, before);
+  const lost = before.transport.call('n2', PEER_METHOD.operate, NOTHING, TIMEOUT_MS).catch((error: unknown) => error);
+  await until(() => expect(callee.frames).toHaveLength(1));
+  await before.transport.close();
+  expect(await lost).toMatchObject({ code: 'UNAVAILABLE', isLost: true });
+
+  const after = await startNode('n1');
+  await link(callee, after);
+  const call = after.transport.call('n2', PEER_METHOD.operate, NOTHING, TIMEOUT_MS);
+  await until(() => expect(callee.frames).toHaveLength(2));
+  callee.tcp.send('n1', 'control', responseTo(callee.frames[0]!, 1));
+  callee.tcp.send('n1', 'control', responseTo(callee.frames[1]!, 2, PEER_METHOD.scanPart));
+  callee.tcp.send('n1', 'control', responseTo(callee.frames[1]!, 3));
+  expect([...(await call)]).toEqual([3]);
+});
+
+test.each(['start 1', 'start 2'])('does not respond to the next process of an older caller (%s)', async (next) => {
+  const { respond, handler } = manual();
+  const [callee, before] = await Promise.all([startNode('n2', handler), startBare('n1')]);
+  const request = Uint8Array.of(0x80, 1, 1, PEER_METHOD.operate);
+  await link(callee, before);
+  before.tcp.send('n2', 'control', request);
+  await until(() => expect(respond).toHaveLength(1));
+  await before.tcp.close();
+
+  const after = await startBare('n1', next);
+  await link(callee, after);
+  after.tcp.send('n2', 'control', request);
+  await until(() => expect(respond).toHaveLength(2));
+  respond[0]!(Uint8Array.of(1));
+  respond[1]!(Uint8Array.of(2));
+  await until(() => expect(after.frames).not.toEqual([]));
+  expect([...after.frames[0]!]).toEqual([...responseTo(request, 2)]);
+});
+
+test('fails a call when the connection for its response ends', async () => {
+  const { respond, handler } = manual();
+  const [caller, callee, other] = await Promise.all([startNode('n1'), startNode('n2', handler), startBare('n3')]);
+  await link(caller, callee);
+  const call = caller.transport.call('n2', PEER_METHOD.operate, WRITE, TIMEOUT_MS);
+  await until(() => expect(respond).toHaveLength(1));
+  callee.tcp.setPeers(new Map([['n1', other.tcp.address]]));
+  await expect(call).rejects.toMatchObject({ message: 'The connection to node n2 ended.', isLost: true });
+  expect(caller.transport.reachable()).toEqual(['n2']);
+});
+
+test.each([
+  ['get', PEER_METHOD.operate, GET],
+  ['scan part', PEER_METHOD.scanPart, NOTHING],
+] as const)('under congestion refuses a %s, responds to a write and leaves room for Raft', async (_, method, body) => {
+  const { respond, handler } = manual();
+  const [caller, callee] = await Promise.all([startNode('n1'), startNode('n2', handler)]);
+  await link(caller, callee);
+  const reads = Promise.allSettled(
+    Array.from({ length: 80 }, () => caller.transport.call('n2', method, body, TIMEOUT_MS)),
+  );
+  const write = caller.transport.call('n2', PEER_METHOD.operate, WRITE, TIMEOUT_MS);
+  await until(() => expect(respond).toHaveLength(81));
+  const large = new Uint8Array(MIB);
+  for (const each of respond) each(large);
+  await Promise.resolve();
+  expect(callee.transport.queuedBytes('n1', 'bulk')).toBeLessThan(6 * MIB);
+  expect(callee.transport.send('n1', 'bulk', new Uint8Array(8 * MIB))).toBe(true);
+
+  expect((await write).length).toBe(MIB);
+  const outcomes = (await reads).map((read) =>
+    read.status === 'fulfilled' ? read.value.length : `${read.reason.code}, lost: ${read.reason.isLost}`,
+  );
+  expect(new Set(outcomes)).toEqual(new Set([MIB, 'UNAVAILABLE, lost: false']));
+});
+
+test.each<[Lane, number]>([
+  ['control', 60_000],
+  ['bulk', MIB],
+])('holds a response while Raft fills the %s queue', async (lane, bytes) => {
+  const { respond, handler } = manual();
+  const [caller, callee] = await Promise.all([startNode('n1'), startNode('n2', handler)]);
+  await link(caller, callee);
+  const call = caller.transport.call('n2', PEER_METHOD.operate, GET, TIMEOUT_MS);
+  await until(() => expect(respond).toHaveLength(1));
+  const append = new Uint8Array(MIB);
+  while (callee.transport.send('n1', lane, append));
+  respond[0]!(new Uint8Array(bytes));
+  expect((await call).length).toBe(bytes);
+});
+
+test('reports a request as lost only if the connection had accepted it', async () => {
+  const [caller, callee] = await Promise.all([startNode('n1'), startBare('n2')]);
+  await link(caller, callee);
+  const large = new Uint8Array(MIB);
+  const calls = Array.from({ length: 8 }, () =>
+    caller.transport.call('n2', PEER_METHOD.operate, large, TIMEOUT_MS).catch(({ isLost }) => isLost),
+  );
+  await caller.transport.close();
+  expect(await Promise.all(calls)).toEqual([true, true, true, true, false, false, false, false]);
+});

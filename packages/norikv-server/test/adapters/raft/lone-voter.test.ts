@@ -1,0 +1,24 @@
+// A node that is started with groups of which it has the only vote.
+import { MemoryFileSystem } from 'nori-io/memory';
+import { expect, test } from 'vitest';
+import { META_GROUP } from '../../../src/domain/cluster/placement.js';
+import { get, openFixture, put } from '../../core/fixture.js';
+
+const pause = (ms: number) => new Promise<void>((resolve) => setTimeout(resolve, ms));
+
+test('is waited for, however long its own vote takes', { timeout: 30_000 }, async () => {
+  const fs = new MemoryFileSystem();
+  const before = await openFixture({ fs });
+  await put(before.node, 'key', 'value');
+  const { group } = [...before.log.held()].find((each) => each.group !== META_GROUP)!;
+  // Since others have listened to it, it votes for nobody for two seconds after a start.
+  await before.log.control(group)!.add([2], 'learner');
+  await before.store.close({ flush: false });
+  const opening = openFixture({ fs });
+  await pause(1_000);
+  const slowMs = pause(4_500);
+  fs.onOperation = ({ kind, path }) => (kind === 'datasync' && path.includes('/raft/') ? slowMs : undefined);
+  const { node, store } = await opening;
+  expect(await get(node, 'key')).toMatchObject({ value: 'value' });
+  await store.close({ flush: false });
+});

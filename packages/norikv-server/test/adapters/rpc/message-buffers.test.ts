@@ -1,0 +1,27 @@
+// Memory of messages is used again when it was given back, and never before.
+import { expect, test } from 'vitest';
+import { MessageBuffers } from '../../../src/adapters/rpc/message-buffers.js';
+
+const KIB = 1024;
+
+test('a message has memory of its own until it gives it back', () => {
+  const buffers = new MessageBuffers();
+  const first = buffers.take(64 * KIB).fill(1);
+  const second = buffers.take(5 * KIB).fill(2);
+  expect([first.length, second.length]).toEqual([64 * KIB, 5 * KIB]);
+  expect(second.buffer).not.toBe(first.buffer);
+  expect(new Set(first)).toEqual(new Set([1]));
+  buffers.give(first);
+  expect(buffers.take(100 * KIB).buffer).toBe(first.buffer);
+  expect(buffers.take(100 * KIB).buffer).not.toBe(first.buffer);
+});
+
+test('memory of small and very large messages is not kept', () => {
+  const buffers = new MessageBuffers();
+  for (const length of [0, 100, 1024 * KIB]) {
+    const message = buffers.take(length);
+    expect(message.length).toBe(length);
+    buffers.give(message);
+    expect(buffers.take(64 * KIB).buffer).not.toBe(message.buffer);
+  }
+});

@@ -1,0 +1,49 @@
+// A replica that is given its group anew, or gives it up, while the disk is full: it waits for space. The node goes on meanwhile.
+import { afterEach, expect, test } from 'vitest';
+import { META_GROUP } from '../../../src/domain/cluster/placement.js';
+import { type Fixture, get, openFixture, put } from '../../core/fixture.js';
+
+let fixture: Fixture | undefined;
+afterEach(async () => {
+  await fixture?.store.close({ flush: false });
+  fixture = undefined;
+});
+
+const pause = () => new Promise((resolve) => setTimeout(resolve, 100));
+
+test('what has arrived is taken in once there is space', async () => {
+  fixture = await openFixture();
+  const { store, node, fs, log } = fixture;
+  await put(node, 'k', 'one');
+  const { group } = [...log.held()].find((each) => each.group !== META_GROUP)!;
+  const { term, index } = store.position(group)!;
+  const config = { voters: [1], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
+  const source = store.snapshot(group, { term, index, config });
+  const staged = await store.stage(group, source.read(0));
+  await put(node, 'k', 'two');
+  const fault = fs.inject({ on: 'write', code: 'IO_NO_SPACE', times: Number.POSITIVE_INFINITY });
+  let isInstalled = false;
+  const installing = staged.install().then(() => {
+    isInstalled = true;
+  });
+  await pause();
+  expect(isInstalled).toBe(false);
+  fault.remove();
+  await installing;
+  expect(await get(node, 'k', 'stale_ok')).toMatchObject({ value: 'one' });
+  source.release();
+});
+
+test('what is given up is gone once there is space', async () => {
+  fixture = await openFixture();
+  const { store, node, fs, log } = fixture;
+  await put(node, 'k', 'one');
+  const { group } = [...log.held()].find((each) => each.group !== META_GROUP)!;
+  const fault = fs.inject({ on: 'write', code: 'IO_NO_SPACE', times: Number.POSITIVE_INFINITY });
+  const retiring = log.retire(group);
+  await pause();
+  expect([...store.activeGroups()]).toEqual([group]);
+  fault.remove();
+  await retiring;
+  expect([...store.activeGroups()]).toEqual([]);
+});

@@ -1,0 +1,115 @@
+// A group on its way to another node as tables: in parts that are gone once they have arrived, or all at once for older nodes.
+import { systemClock } from 'nori-io';
+import { MemoryFileSystem } from 'nori-io/memory';
+import { inlineExecutor, Lsm } from 'nori-lsm';
+import { Rng } from 'nori-testkit';
+import { expect, test } from 'vitest';
+import { GroupCopies } from '../../../src/adapters/snapshot/group-snapshots.js';
+import { GroupExport } from '../../../src/adapters/snapshot/snapshot-export.js';
+
+const GROUP = 7;
+const PREFIX = Uint8Array.of(0, GROUP);
+const keyOf = (i: number): Uint8Array => Uint8Array.of(0, GROUP, i >>> 8, i & 0xff);
+
+const openAt = async (dir: string, fs = new MemoryFileSystem()) => {
+  const lsm = await Lsm.open({
+    dir: `${dir}/db`,
+    fs,
+    wal: false,
+    memtableBytes: 64 * 1024,
+    executor: inlineExecutor(fs),
+  });
+  return { fs, lsm, copies: await GroupCopies.open(lsm, fs, systemClock, `${dir}/copies`) };
+};
+
+/** 300 keys of random kilobytes, and others around them. */
+const filled = async () => {
+  const opened = await openAt('/a');
+  const rng = new Rng(1);
+  for (let i = 0; i < 300; i++) {
+    await opened.lsm.put(keyOf(i), rng.bytes(1000));
+    await opened.lsm.put(Uint8Array.of(0, GROUP + 1, i & 0xff), 'of another group');
+  }
+  await opened.lsm.compact();
+  return opened;
+};
+
+const read = async (chunks: AsyncIterable<Uint8Array>): Promise<Buffer> => {
+  const all: Uint8Array[] = [];
+  for await (const chunk of chunks) all.push(chunk);
+  return Buffer.concat(all);
+};
+
+const tablesIn = async (fs: MemoryFileSystem, dir: string): Promise<number> => {
+  let count = 0;
+  for (const name of await fs.readdir(dir)) count += (await fs.readdir(`${dir}/${name}`)).length;
+  return count;
+};
+
+/** Directories are emptied beside what goes on. */
+const settled = () => new Promise((resolve) => setTimeout(resolve, 20));
+
+for (const inParts of [true, false]) {
+  test(`a group arrives whole ${inParts ? 'in parts' : 'at once'}, from wherever it is read again`, async () => {
+    const from = await filled();
+    const group = { lsm: from.lsm, fs: from.fs, dirs: from.copies, prefix: PREFIX, partBytes: 50_000 };
+    const copy = new GroupExport(group, inParts);
+    // Is not part of it.
+    await from.lsm.put(keyOf(5), 'later');
+    const bytes = await read(copy.read(0));
+    expect(bytes.length).toBeGreaterThan(300_000);
+    for (const offset of [1, 4, 13, 100_000, bytes.length - 3]) {
+      expect((await read(copy.read(offset))).equals(bytes.subarray(offset))).toBe(true);
+    }
+    copy.release();
+    await settled();
+    expect(await tablesIn(from.fs, '/a/copies')).toBe(0);
+
+    const to = await openAt('/b');
+    await to.lsm.put(keyOf(999), 'was here');
+    const received = await to.copies.receive(
+      GROUP,
+      (async function* () {
+        for (let at = 0; at < bytes.length; at += 70_001) yield bytes.subarray(at, at + 70_001);
+      })(),
+    );
+    await received.install(Uint8Array.of(1));
+    const found = Array.from(to.lsm.scanSync());
+    expect(found).toHaveLength(300);
+    expect(found.every(([, value]) => value.length === 1000)).toBe(true);
+    expect(await tablesIn(to.fs, '/b/copies')).toBe(0);
+    await Promise.all([from.lsm.close(), to.lsm.close()]);
+  });
+}
+
+test('of a copy in parts only what is on its way takes space', async () => {
+  const { fs, lsm, copies } = await filled();
+  const copy = new GroupExport({ lsm, fs, dirs: copies, prefix: PREFIX, partBytes: 50_000 }, true);
+  let offset = 0;
+  let most = 0;
+  for await (const chunk of copy.read(0)) {
+    offset += chunk.length;
+    copy.passed(offset);
+    await settled();
+    most = Math.max(most, await tablesIn(fs, '/a/copies'));
+  }
+  expect(offset).toBeGreaterThan(300_000);
+  expect(most).toBeGreaterThan(0);
+  expect(most).toBeLessThanOrEqual(4);
+  copy.release();
+  await settled();
+  expect(await tablesIn(fs, '/a/copies')).toBe(0);
+  await lsm.close();
+});
+
+test('a copy that does not fit on the disk is refused before it is written', async () => {
+  const from = await filled();
+  const bytes = await read(from.copies.copy(GROUP, true).read(0));
+  const to = await openAt('/b', new MemoryFileSystem({ capacityBytes: 400_000 }));
+  const chunks = (async function* () {
+    yield bytes.subarray(0, 100);
+    throw new Error('more was wanted');
+  })();
+  await expect(to.copies.receive(GROUP, chunks)).rejects.toMatchObject({ code: 'RESOURCE_EXHAUSTED' });
+  await Promise.all([from.lsm.close(), to.lsm.close()]);
+});

@@ -1,0 +1,86 @@
+import { mkdir, mkdtemp, rm, stat, symlink, writeFile } from 'node:fs/promises';
+import { platform, tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { nodeFileSystem } from 'nori-io';
+import { MemoryFileSystem } from 'nori-io/memory';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { openDataDir } from '../../../src/adapters/storage/data-dir.js';
+
+test('the directory of a node that formed the largest cluster opens again', async () => {
+  const members = Array.from({ length: 1024 }, (_, i) => `n${i}`.padEnd(63, 'x'));
+  const options = { fs: new MemoryFileSystem(), dir: '/data', nodeId: members[0]!, nowMs: 0 };
+  const first = await openDataDir(options);
+  await first.become({ clusterId: '0'.repeat(32), phase: 'formed', members });
+  await first.lock.release();
+  expect((await openDataDir(options)).identity?.members).toEqual(members);
+});
+
+test('a directory says how many groups its shards share, and older versions refuse it then', async () => {
+  const fs = new MemoryFileSystem();
+  const written = async (groups: number | undefined): Promise<unknown> => {
+    const dir = `/data ${groups}`;
+    const options = { fs, dir, nodeId: 'n1', nowMs: 0 };
+    const first = await openDataDir(options);
+    await first.become({ clusterId: '0'.repeat(32), phase: 'accepted', ...(groups === undefined ? {} : { groups }) });
+    await first.become({ clusterId: '0'.repeat(32), phase: 'formed' });
+    await first.lock.release();
+    return (await openDataDir(options)).identity;
+  };
+  expect(await written(24)).toMatchObject({ format: 2, groups: 24 });
+  const alone = await written(undefined);
+  expect(alone).toMatchObject({ format: 1 });
+  expect(alone).not.toHaveProperty('groups');
+});
+
+test('writes of a node that did not replicate are refused, not passed over', async () => {
+  const fs = new MemoryFileSystem();
+  const opened = await openDataDir({ fs, dir: '/data', nodeId: 'n1', nowMs: 0 });
+  await fs.mkdir('/data/store-0/log');
+  await opened.store(0);
+  await (await fs.open('/data/store-0/log/000000000001.wal', 'create')).close();
+  const message = expect.stringContaining('did not replicate');
+  await expect(opened.store(0)).rejects.toMatchObject({ code: 'DATA_CORRUPT', message });
+});
+
+describe('on a real disk', () => {
+  let base: string;
+  const open = async (dir: string): Promise<void> => {
+    const opened = await openDataDir({ fs: nodeFileSystem, dir, nodeId: 'n1', nowMs: 0 });
+    await opened.lock.release();
+  };
+
+  beforeEach(async () => {
+    base = await mkdtemp(join(tmpdir(), 'norikv-data-dir-'));
+  });
+  afterEach(() => rm(base, { recursive: true }));
+
+  test('what systems and tools leave in a folder does not keep a node from using it; content does', async () => {
+    await mkdir(join(base, 'lost+found'));
+    for (const name of ['.gitkeep', '.DS_Store', 'Thumbs.db']) await writeFile(join(base, name), '');
+    await open(base);
+    await writeFile(join(base, 'photo.jpg'), '');
+    const message = expect.stringContaining('photo.jpg');
+    await expect(open(base)).rejects.toMatchObject({ code: 'DATA_DIR_FOREIGN', message });
+  });
+
+  test.skipIf(platform() === 'win32')(
+    'only its owner may look into a directory that the node makes; others stay as they are',
+    async () => {
+      const modeOf = async (dir: string): Promise<number> => (await stat(dir)).mode & 0o777;
+      await open(join(base, 'above', 'new'));
+      expect(await modeOf(join(base, 'above', 'new'))).toBe(0o700);
+      await mkdir(join(base, 'old'));
+      const before = await modeOf(join(base, 'old'));
+      await open(join(base, 'old'));
+      expect(await modeOf(join(base, 'old'))).toBe(before);
+    },
+  );
+
+  test.skipIf(platform() === 'win32')('a symbolic link to nowhere is called that', async () => {
+    await symlink(join(base, 'nowhere'), join(base, 'link'));
+    for (const dir of [join(base, 'link'), join(base, 'link', 'data')]) {
+      const message = expect.stringMatching(/link.* is a link to a place that is not there/);
+      await expect(open(dir), dir).rejects.toMatchObject({ code: 'DATA_DIR_NOT_WRITABLE', message });
+    }
+  });
+});

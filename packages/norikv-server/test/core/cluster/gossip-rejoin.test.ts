@@ -1,0 +1,37 @@
+// Whom a node asks to be heard of.
+import { VirtualClock } from 'nori-testkit';
+import { expect, test } from 'vitest';
+import type { ClusterDirectory } from '../../../src/core/cluster/cluster-directory.js';
+import { GossipKeeper } from '../../../src/core/cluster/gossip-rejoin.js';
+import type { MetaState } from '../../../src/domain/cluster/meta-state.js';
+import { silentLogger } from '../../../src/ports/logger.js';
+
+const SEEDS = ['n1:7946', 'n2:7946'];
+
+/** What a node asks in three seconds that knows these nodes of its cluster, and has heard of some. */
+const asked = async (nodes: readonly string[], heard: readonly string[]): Promise<readonly (readonly string[])[]> => {
+  const clock = new VirtualClock();
+  const calls: (readonly string[])[] = [];
+  const directory = {
+    presence: (id: string) => (heard.includes(id) ? 'alive' : 'unknown'),
+    isGone: () => false,
+    storedGossipOf: (id: string) => `${id}:7946`,
+    membership: { join: async (addresses: readonly string[]) => calls.push(addresses) },
+  } as unknown as ClusterDirectory;
+  const state = { nodes: new Map(nodes.map((id) => [id, { id, gossip: `${id}:7946` }])) } as unknown as MetaState;
+  const guard = { isConfirmed: true, onIdConflict: () => {} };
+  const keeper = new GossipKeeper({ clock, logger: silentLogger, directory, guard, state: () => state, seeds: SEEDS });
+  keeper.wake();
+  await clock.advanceAsync(2_900);
+  keeper.close();
+  return calls;
+};
+
+test('a node that is joining asks those that it was told of, until it knows its cluster', async () => {
+  expect(await asked([], [])).toEqual([SEEDS, SEEDS, SEEDS]);
+});
+
+test('nodes that were never heard of are asked for, where the cluster knew them and where others may know them', async () => {
+  expect(await asked(['n2', 'n3'], ['n2'])).toContainEqual(['n3:7946', ...SEEDS]);
+  expect(await asked(['n2', 'n3'], ['n2', 'n3'])).toEqual([]);
+});

@@ -1,0 +1,122 @@
+// Which start of a peer a node accepts, and which refusals end the node.
+import { VirtualClock } from 'nori-testkit';
+import { describe, expect, test } from 'vitest';
+import { IdentityGuard } from '../../../src/core/cluster/identity-guard.js';
+import { addressesToIgnore } from '../../../src/core/cluster/relocation.js';
+import { incarnationOf } from '../../../src/domain/cluster/incarnation.js';
+import { MetaState } from '../../../src/domain/cluster/meta-state.js';
+import { StartupError } from '../../../src/domain/startup-error.js';
+
+const MEMBERS = ['n1', 'n2', 'n3'];
+const CONFLICT = new StartupError('NODE_ID_IN_USE', 'Another node has this id.');
+
+/** Each member is registered with start `log.2.b`, at gossip address `ID:1`. */
+const state = new MetaState();
+const settings = { shardCount: 1, groupCount: 1, replicationFactor: 3, protocolVersion: 1 };
+state.apply({ type: 'form', settings, members: MEMBERS }, 1);
+for (const [i, id] of MEMBERS.entries()) {
+  const node = { id, incarnation: 'log.2.b', version: '1', gossip: `${id}:1`, http: '', stores: [] };
+  state.apply({ type: 'register', node }, i + 2);
+}
+
+const start = (address = 'n1:1') => {
+  const clock = new VirtualClock();
+  const guard = new IdentityGuard({ nodeId: 'n1', clock, state: () => state });
+  const node = { leader: undefined as string | undefined, peerPort: 1, failures: new Set<string>() };
+  guard.listensAt(address);
+  guard.attach({
+    connected: () => [],
+    metaLeader: () => node.leader,
+    gossipAddressOf: (id) => `${id}:${node.peerPort}`,
+    fail: ({ code }) => node.failures.add(code),
+  });
+  /** Repeats a refusal every second, and returns the codes with which the node has failed so far. */
+  const repeat = async (seconds: number, refusal: () => void): Promise<string[]> => {
+    for (let i = 0; i < seconds; i++) {
+      refusal();
+      await clock.advanceAsync(1_000);
+    }
+    return [...node.failures];
+  };
+  return { guard, node, repeat };
+};
+
+describe('a start of a peer', () => {
+  test('is accepted only if it is the registered start or descends from it', () => {
+    const { guard } = start();
+    const after = (registered: string): string => incarnationOf('log', { number: 3, id: 'c' }, registered);
+    const shown = ['log.2.b', after('log.2.b'), 'log.3.c', after('log.2.x'), 'log.2.x', 'log.1.a', 'other.3.c'];
+    expect(shown.filter((each) => guard.accepts('n2', each, undefined))).toEqual(['log.2.b', 'log.3.c.b', 'log.3.c']);
+  });
+
+  test('waits while another start is connected', () => {
+    const { guard } = start();
+    expect(guard.deferral('n2', 'log.3.c.b', 'log.2.b')).toMatch(/another process/);
+    expect(guard.deferral('n2', 'log.2.b', 'log.2.b')).toBeUndefined();
+    expect(guard.deferral('n2', 'log.3.c.b', undefined)).toBeUndefined();
+  });
+
+  test('waits if it skips starts, unless this node needs that peer to catch up', () => {
+    const { guard, node } = start();
+    const waits = [undefined, 'n2', 'n3', 'n1'].map((leader) => {
+      node.leader = leader;
+      return guard.deferral('n2', 'log.7.g.f', undefined) !== undefined;
+    });
+    expect(waits).toEqual([false, false, true, true]);
+  });
+});
+
+describe('an id conflict', () => {
+  test('ends a node at a new address at once', async () => {
+    const { guard, repeat } = start('elsewhere:1');
+    expect(await repeat(1, () => guard.onIdConflict(CONFLICT))).toEqual(['NODE_ID_IN_USE']);
+  });
+
+  test('ends a node at its registered address only if it persists', async () => {
+    const { guard, repeat } = start();
+    expect(await repeat(14, () => guard.onIdConflict(CONFLICT))).toEqual([]);
+    expect(await repeat(2, () => guard.onDeferred('n2', 'connected'))).toEqual(['NODE_ID_IN_USE']);
+  });
+
+  test('never ends a registered start', async () => {
+    const { guard, repeat } = start('elsewhere:1');
+    guard.confirm();
+    expect(guard.isNewcomer()).toBe(false);
+    expect(await repeat(60, () => guard.onIdConflict(CONFLICT))).toEqual([]);
+    expect(await repeat(60, () => guard.onDeferred('n2', 'connected'))).toEqual([]);
+  });
+});
+
+describe('a refusal as outdated', () => {
+  test('ends a starting node if a member at its registered address sends it', async () => {
+    const { guard, repeat } = start();
+    expect(await repeat(1, () => guard.onOutdated('n2', 'log.2.b'))).toEqual(['DATA_OUTDATED']);
+  });
+
+  test('from another address ends a starting node only if no leader accepts it', async () => {
+    const { guard, node, repeat } = start();
+    Object.assign(node, { peerPort: 2, leader: 'n3' });
+    expect(await repeat(30, () => guard.onOutdated('n2', 'log.3.c.b'))).toEqual([]);
+    node.leader = undefined;
+    expect(await repeat(1, () => guard.onOutdated('n2', 'log.3.c.b'))).toEqual(['DATA_OUTDATED']);
+  });
+
+  test('ends a registered start only if most other members send it', async () => {
+    const { guard, repeat } = start();
+    guard.confirm();
+    expect(await repeat(30, () => guard.onOutdated('n2', 'log.2.b'))).toEqual([]);
+    expect(await repeat(1, () => guard.onOutdated('n3', 'log.2.diverged'))).toEqual([]);
+    expect(await repeat(1, () => guard.onOutdated('n3', 'log.2.b'))).toEqual(['DATA_OUTDATED']);
+  });
+});
+
+test.each([
+  ['a node that has not moved', 'n1:1', ['n1:1'], [], []],
+  ['a moved node without --join', 'new:1', undefined, ['n2:1'], []],
+  ['a moved node that --join does not name', 'new:1', ['n2:1'], [], []],
+  ['a moved node that --join names', 'new:1', ['new:1', 'n2:1'], [], ['n3:1']],
+  ['a copy that has registered its new address', 'n1:1', ['n1:1'], ['n3:1', 'former:1'], ['n3:1']],
+])('stored addresses ignored by %s', (_, address, join, ignored, expected) => {
+  const named = join === undefined ? undefined : new Set(join);
+  expect(addressesToIgnore({ nodeId: 'n1', state, address, named, ignored })).toEqual(expected);
+});

@@ -1,0 +1,42 @@
+import { expect, test } from 'vitest';
+import { ClusterDirectory } from '../../../src/core/cluster/cluster-directory.js';
+import { logPresence } from '../../../src/core/cluster/presence-log.js';
+import type { NodeCard } from '../../../src/domain/cluster/node-descriptor.js';
+import { silentLogger } from '../../../src/ports/logger.js';
+import type { Membership, Peer } from '../../../src/ports/membership.js';
+
+test('the log says who comes and goes, each change once', () => {
+  let peers: readonly Peer[] = [];
+  let changed = () => {};
+  const membership = {
+    peers: () => peers,
+    onChange: (listener: () => void) => {
+      changed = listener;
+      return () => {};
+    },
+  } as unknown as Membership;
+  const directory = new ClusterDirectory({ nodeId: 'n1', card: {} as NodeCard, membership });
+  const lines: string[] = [];
+  const about = new Set<string>();
+  const note = (level: string) => (facts: object, message: string) => {
+    lines.push(`${level} ${message}`);
+    about.add(JSON.stringify(facts));
+  };
+  logPresence(directory, { ...silentLogger, info: note('info'), warn: note('warn') });
+  for (const state of ['alive', 'suspect', 'alive', 'suspect', 'dead', 'dead', 'alive', 'left'] as const) {
+    peers = [{ nodeId: 'n2', address: '10.0.0.2:7449', state, card: new Uint8Array(0) }];
+    changed();
+  }
+  const last = peers;
+  for (peers of [[], last]) changed();
+  expect(lines).toEqual([
+    'info Node n2 is there',
+    'warn Node n2 is dead: it does not answer any more',
+    'info Node n2 is there',
+    'info Node n2 has left: it was stopped',
+    // Gossip had forgotten it meanwhile, and so has the log.
+    'info Node n2 has left: it was stopped',
+  ]);
+  // Not `node`: every line has that, and it is the one that writes.
+  expect([...about]).toEqual([JSON.stringify({ peer: 'n2', gossip: '10.0.0.2:7449' })]);
+});

@@ -1,0 +1,237 @@
+// Operations that reach a node which does not lead: what it passes on, what it repeats, and what it never does twice.
+import { noopMeter } from 'nori-observe';
+import { Rng, VirtualClock } from 'nori-testkit';
+import { expect, test } from 'vitest';
+import { PassedOperations } from '../../../src/core/forwarding/forwarded-request-handler.js';
+import { PassingNode } from '../../../src/core/forwarding/request-forwarder.js';
+import { NodeError } from '../../../src/domain/node-error.js';
+import type { GroupPeers } from '../../../src/ports/group-peers.js';
+import type { KvNode, ResultSink, WriteIdentity, WriteRequest } from '../../../src/ports/kv.js';
+import { utf8 } from '../fixture.js';
+
+const notLeader = (id?: string, term?: number): NodeError =>
+  new NodeError('NOT_LEADER', 'another one', id ? { leader: { id, address: '', ...(term && { term }) } } : {});
+const changing = new NodeError('UNAVAILABLE', 'changing', { retryAfterMs: 50 });
+const identity: WriteIdentity = { clientId: 'ab'.repeat(16), sequence: 1, floor: 1, ageMs: 0 };
+
+/** A node that answers with what it is given, one after the other, the last one for ever. */
+class FakeNode {
+  readonly writes: WriteRequest[] = [];
+  /** It takes requests and never responds. */
+  isFrozen = false;
+  constructor(public answers: (NodeError | 'done')[]) {}
+
+  #answer(done: () => void, fail: (error: NodeError) => void): void {
+    if (this.isFrozen) return;
+    const next = this.answers.length > 1 ? this.answers.shift()! : this.answers[0]!;
+    if (next === 'done') done();
+    else fail(next);
+  }
+
+  get(_key: Uint8Array, _how: string, _deadlineMs: number, sink: ResultSink, tag: number): void {
+    this.#answer(
+      () => sink.value(tag, utf8('v'), 1, 2),
+      (error) => sink.failed(tag, error),
+    );
+  }
+
+  write(request: WriteRequest): void {
+    this.writes.push(request);
+    this.#answer(
+      () => request.operations.forEach(({ tag }) => void request.sink.written(tag, 1, 3, true)),
+      (error) => request.operations.forEach(({ tag }) => void request.sink.failed(tag, error)),
+    );
+  }
+}
+
+interface World {
+  readonly clock: VirtualClock;
+  readonly node: PassingNode;
+  readonly asked: string[];
+}
+
+/** @param lost what happens to the first questions: they are heard, and not answered */
+const makeWorld = (own: FakeNode, others: Record<string, FakeNode>, lost: (NodeError | undefined)[] = []): World => {
+  const clock = new VirtualClock();
+  const asked: string[] = [];
+  const peers = {
+    nodeId: 'n1',
+    reachable: () => Object.keys(others),
+    hostsOf: () => Object.keys(others),
+    operate: async (nodeId: string, request: Uint8Array) => {
+      asked.push(nodeId);
+      const answer = await new PassedOperations(others[nodeId] as unknown as KvNode, clock).answer(request);
+      const error = lost.shift();
+      if (error !== undefined) throw error;
+      return answer;
+    },
+  } as unknown as GroupPeers;
+  const node = new PassingNode(own as unknown as KvNode, clock, noopMeter);
+  const rng = new Rng(1);
+  node.connect(peers, { groupOf: (key) => key[0]!, randomBytes: (length) => rng.bytes(length) });
+  return { clock, node, asked };
+};
+
+/** Runs an operation to its end, with as much time as that takes. */
+const settle = async ({ clock }: World, start: (sink: ResultSink) => void): Promise<string> => {
+  let told: string | undefined;
+  const say = (text: string): void => {
+    told = told === undefined ? text : `${told}, ${text}`;
+  };
+  start({
+    value: (_tag, value) => say(new TextDecoder().decode(value)),
+    absent: () => say('absent'),
+    written: (tag) => say(`written ${tag}`),
+    failed: (_tag, error) => say(error.code),
+  });
+  for (let i = 0; i < 2000 && told === undefined; i++) {
+    await new Promise((resolve) => setImmediate(resolve));
+    clock.advance(25);
+  }
+  return told ?? 'nothing';
+};
+
+const read = (world: World): Promise<string> =>
+  settle(world, (sink) => world.node.get(utf8('k'), 'lease', Number.POSITIVE_INFINITY, sink, 7));
+
+const write = (world: World, who?: WriteIdentity): Promise<string> =>
+  settle(world, (sink) => {
+    const put = { kind: 'put', value: utf8('v'), ttlMs: 0, ifAbsent: false, ifVersion: undefined } as const;
+    const operations = [4, 5].map((tag) => ({ ...put, key: utf8(`k${tag}`), tag }));
+    world.node.write({ operations, identity: who, deadlineMs: Number.POSITIVE_INFINITY, sink, cancelled: false });
+  });
+
+const lostAnswer = (): NodeError => new NodeError('UNAVAILABLE', 'no answer', { isLost: true });
+
+test('what this node leads is done here', async () => {
+  const world = makeWorld(new FakeNode(['done']), { n2: new FakeNode(['done']) });
+  expect([await read(world), await write(world)]).toEqual(['v', 'written 4, written 5']);
+  expect(world.asked).toEqual([]);
+});
+
+test('what another node leads is done there, once', async () => {
+  const leader = new FakeNode(['done']);
+  const world = makeWorld(new FakeNode([notLeader('n2')]), { n2: leader, n3: new FakeNode(['done']) });
+  expect([await read(world), await write(world, identity)]).toEqual(['v', 'written 4, written 5']);
+  expect(world.asked).toEqual(['n2', 'n2']);
+  expect(leader.writes[0]!.identity).toMatchObject({ clientId: identity.clientId, sequence: 1 });
+});
+
+test('it waits while the leader changes, and follows it', async () => {
+  const own = new FakeNode([notLeader('n2'), changing, notLeader('n3')]);
+  const world = makeWorld(own, { n2: new FakeNode([changing]), n3: new FakeNode(['done']) });
+  expect(await write(world)).toBe('written 4, written 5');
+  expect(world.asked).toEqual(['n2', 'n3']);
+});
+
+test('a write without an identity is retried with the key that the forwarding node assigned', async () => {
+  const leader = new FakeNode(['done']);
+  const world = makeWorld(new FakeNode([notLeader('n2')]), { n2: leader }, [lostAnswer()]);
+  expect([await write(world), await write(world)]).toEqual(['written 4, written 5', 'written 4, written 5']);
+  const [first, retry, next] = leader.writes.map((request) => request.identity!);
+  expect(first).toMatchObject({ sequence: 1, floor: 1, ageMs: 0 });
+  expect({ ...retry, ageMs: 0 }).toEqual(first);
+  expect(retry!.ageMs).toBeGreaterThan(0);
+  expect(next).toEqual({ clientId: first!.clientId, sequence: 2, floor: 2, ageMs: 0 });
+});
+
+test('a write without an identity ends as OUTCOME_UNKNOWN if its retry is refused', async () => {
+  const own = new FakeNode([notLeader('n2'), new NodeError('QUORUM_UNAVAILABLE', 'no quorum')]);
+  const world = makeWorld(own, { n2: new FakeNode(['done']) }, [lostAnswer()]);
+  expect(await write(world)).toBe('OUTCOME_UNKNOWN, OUTCOME_UNKNOWN');
+});
+
+test('a write with an identity whose answer is lost is sent again, as a retry', async () => {
+  const leader = new FakeNode(['done']);
+  const world = makeWorld(new FakeNode([notLeader('n2')]), { n2: leader }, [lostAnswer()]);
+  expect(await write(world, identity)).toBe('written 4, written 5');
+  expect(leader.writes.map((request) => request.identity!.ageMs > 0)).toEqual([false, true]);
+});
+
+test('after a lost answer only a verdict says what became of a write, no refusal of a later attempt', async () => {
+  const afterLoss = (...answers: NodeError[]): Promise<string> =>
+    write(
+      makeWorld(new FakeNode([notLeader('n2'), ...answers]), { n2: new FakeNode(['done']) }, [lostAnswer()]),
+      identity,
+    );
+  for (const code of ['RESOURCE_EXHAUSTED', 'CORRUPTION', 'STALE_SEQUENCE'] as const) {
+    expect(await afterLoss(new NodeError(code, 'not now')), code).toBe('COMMIT_TIMEOUT, COMMIT_TIMEOUT');
+  }
+  expect(await afterLoss(changing), 'no leader until the end').toBe('COMMIT_TIMEOUT, COMMIT_TIMEOUT');
+  expect(await afterLoss(new NodeError('VERSION_MISMATCH', 'no'))).toBe('VERSION_MISMATCH, VERSION_MISMATCH');
+});
+
+test('a write that the other node certainly has not heard is sent again', async () => {
+  const leader = new FakeNode(['done']);
+  const world = makeWorld(new FakeNode([notLeader('n2')]), { n2: leader }, [new NodeError('UNAVAILABLE', 'not sent')]);
+  expect(await write(world)).toBe('written 4, written 5');
+});
+
+test('errors that are final come through, and so does the leader that an older node cannot be asked for', async () => {
+  const refused = new FakeNode([new NodeError('VERSION_MISMATCH', 'no')]);
+  expect(await write(makeWorld(new FakeNode([notLeader('n2')]), { n2: refused }))).toBe(
+    'VERSION_MISMATCH, VERSION_MISMATCH',
+  );
+  const old = makeWorld(new FakeNode([notLeader('n2')]), { n2: new FakeNode(['done']) }, [
+    new NodeError('UNIMPLEMENTED', 'Peer call 4 is not known.'),
+  ]);
+  expect(await read(old)).toBe('NOT_LEADER');
+});
+
+test('without a leader it gives up in the end, and says why', async () => {
+  const world = makeWorld(new FakeNode([notLeader()]), { n2: new FakeNode(['done']) });
+  expect(await read(world)).toBe('NOT_LEADER');
+  expect(world.asked).toEqual([]);
+});
+
+const frozen = (): FakeNode => Object.assign(new FakeNode(['done']), { isFrozen: true });
+
+test.each([
+  ['another node', notLeader('n3', 2)],
+  ['this node', 'done'],
+] as const)('requests that wait for a frozen leader are retried when %s takes over', async (_, afterwards) => {
+  const own = new FakeNode([notLeader('n2', 1)]);
+  const [n2, n3] = [frozen(), new FakeNode(['done'])];
+  const world = makeWorld(own, { n2, n3 });
+  world.clock.setTimer(1_000, () => {
+    own.answers = [afterwards];
+  });
+  expect(await Promise.all([read(world), write(world)])).toEqual(['v', 'written 4, written 5']);
+  expect(world.clock.monotonic()).toBeLessThan(1_500);
+  const retry = (afterwards === 'done' ? own : n3).writes.at(-1)!.identity!;
+  expect({ ...retry, ageMs: 0 }).toEqual(n2.writes[0]!.identity);
+  expect(retry.ageMs).toBeGreaterThanOrEqual(1_000);
+});
+
+test('a node without a replica learns of a failover from another replica', async () => {
+  const n3 = new FakeNode([notLeader('n2', 1)]);
+  const n4 = new FakeNode([notLeader('n2', 1)]);
+  const world = makeWorld(new FakeNode([notLeader('n2')]), { n2: frozen(), n3, n4 });
+  world.clock.setTimer(1_000, () => {
+    n3.answers = [notLeader('n4', 2)];
+    n4.answers = ['done'];
+  });
+  expect(await write(world, identity)).toBe('written 4, written 5');
+  expect(world.clock.monotonic()).toBeLessThan(1_500);
+  expect(n4.writes).toHaveLength(1);
+});
+
+test("follows the target's hint when the placement names the wrong leader", async () => {
+  const others = { n2: new FakeNode([notLeader('n3', 2)]), n3: new FakeNode(['done']) };
+  const world = makeWorld(new FakeNode([notLeader('n2')]), others);
+  expect(await write(world)).toBe('written 4, written 5');
+  expect(world.asked).toEqual(['n2', 'n3']);
+});
+
+test('does not take a hint from an earlier term for a failover', async () => {
+  const n3 = frozen();
+  const world = makeWorld(new FakeNode([notLeader('n2', 1)]), { n2: new FakeNode([notLeader('n3', 2)]), n3 });
+  expect(await write(world)).toBe('nothing');
+  expect(n3.writes).toHaveLength(1);
+});
+
+test('retries a write that a leader refuses because it is shutting down', async () => {
+  const own = new FakeNode([notLeader('n2', 1), notLeader('n3', 2)]);
+  const n2 = new FakeNode([new NodeError('UNAVAILABLE', 'shutting down')]);
+  expect(await write(makeWorld(own, { n2, n3: new FakeNode(['done']) }))).toBe('written 4, written 5');
+});

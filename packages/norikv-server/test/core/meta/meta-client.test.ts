@@ -1,0 +1,55 @@
+// Commands that a node of the cluster does not know never get into the log: it would end there.
+import { systemClock } from 'nori-io';
+import { expect, test, vi } from 'vitest';
+import { MetaClient } from '../../../src/core/meta/meta-client.js';
+import { MetaGroup, type MetaProposal } from '../../../src/core/meta/meta-group.js';
+import { encodeMetaCommand, type MetaCommand } from '../../../src/domain/cluster/meta-command.js';
+import type { GroupControl } from '../../../src/ports/group-control.js';
+import type { ReplicatedLog } from '../../../src/ports/replicated-log.js';
+
+// As if a command had come later than the nodes.
+vi.mock('../../../src/domain/cluster/features.js', async (original) => {
+  const features = await original<typeof import('../../../src/domain/cluster/features.js')>();
+  return { ...features, COMMAND_LEVELS: { ...features.COMMAND_LEVELS, decommission: 2 } };
+});
+
+const FORM: MetaCommand = {
+  type: 'form',
+  settings: { shardCount: 4, groupCount: 4, replicationFactor: 1, protocolVersion: 1 },
+  members: ['n1'],
+};
+
+test('a command is refused at once while a node runs a version that does not know it', async () => {
+  const meta = await MetaGroup.open({ load: async () => undefined, save: async () => {} }, systemClock);
+  let index = 1;
+  const apply = (command: MetaCommand) => meta.apply({ group: 0, term: 1, index: ++index }, encodeMetaCommand(command));
+  const proposed: unknown[] = [];
+  const client = new MetaClient({
+    clock: systemClock,
+    meta,
+    control: () => ({ leads: true }) as GroupControl,
+    log: () =>
+      ({
+        propose: ([proposal]: { context: MetaProposal }[]) => {
+          proposed.push(proposal);
+          proposal!.context.resolve({ ok: true });
+        },
+      }) as unknown as ReplicatedLog,
+    calls: undefined,
+  });
+  expect((await client.propose(FORM, 1000)).result).toEqual({ ok: true });
+  apply(FORM);
+  const described = { id: 'n1', incarnation: 'a', gossip: '', http: '', stores: [] };
+  apply({ type: 'register', node: { ...described, version: '0.0.9' } });
+  const refused = client.propose({ type: 'decommission', id: 'n1', isLeaving: true }, 60_000);
+  await expect(refused).rejects.toMatchObject({
+    code: 'UNIMPLEMENTED',
+    message: 'Node n1 runs version 0.0.9, which cannot do this: upgrade it first.',
+  });
+  expect(proposed).toHaveLength(1);
+  apply({ type: 'register', node: { ...described, version: '0.1.0+level.2' } });
+  expect((await client.propose({ type: 'decommission', id: 'n1', isLeaving: true }, 60_000)).result).toEqual({
+    ok: true,
+  });
+  await meta.close();
+});

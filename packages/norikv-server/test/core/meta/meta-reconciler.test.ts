@@ -1,0 +1,113 @@
+// Who votes in the meta group when nodes are lost.
+import { VirtualClock } from 'nori-testkit';
+import { expect, test } from 'vitest';
+import { ClusterDirectory } from '../../../src/core/cluster/cluster-directory.js';
+import type { MetaClient } from '../../../src/core/meta/meta-client.js';
+import { MetaKeeper } from '../../../src/core/meta/meta-reconciler.js';
+import { votersOnly } from '../../../src/domain/cluster/group-config.js';
+import { MetaState } from '../../../src/domain/cluster/meta-state.js';
+import type { NodeCard } from '../../../src/domain/cluster/node-descriptor.js';
+import type { GroupControl } from '../../../src/ports/group-control.js';
+import { silentLogger } from '../../../src/ports/logger.js';
+import type { Membership, Peer } from '../../../src/ports/membership.js';
+
+const REPLACE_AFTER_MS = 300_000;
+const MEMBERS = ['n1', 'n2', 'n3', 'n4'];
+
+/** The keeper of n1, where n2 is dead; `setState` changes that, and whether n2 can be connected to. */
+const start = () => {
+  const state = new MetaState();
+  const settings = { shardCount: 1, groupCount: 1, replicationFactor: 3, protocolVersion: 1 };
+  state.apply({ type: 'form', settings, members: MEMBERS }, 1);
+  let n2: Peer['state'] = 'dead';
+  let isConnected = false;
+  let changed = () => {};
+  const membership = {
+    address: '',
+    peers: () =>
+      MEMBERS.slice(1).map(
+        (nodeId): Peer => ({ nodeId, address: '', state: nodeId === 'n2' ? n2 : 'alive', card: new Uint8Array(0) }),
+      ),
+    onChange: (listener: () => void) => {
+      changed = listener;
+      return () => {};
+    },
+  } as unknown as Membership;
+  let config = { ...votersOnly([1, 2, 3]), learners: [4] };
+  const control = {
+    leads: true as boolean,
+    get config() {
+      return config;
+    },
+    caughtUp: (number: number) => number !== 2,
+    setPeer: () => {},
+    add: async (numbers: readonly number[], as: 'learner' | 'voter') => {
+      const others = (ids: readonly number[]) => ids.filter((id) => !numbers.includes(id));
+      const voters = [...others(config.voters), ...(as === 'voter' ? numbers : [])];
+      config = { ...config, voters, learners: [...others(config.learners), ...(as === 'learner' ? numbers : [])] };
+    },
+  };
+  const clock = new VirtualClock();
+  const keeper = new MetaKeeper({
+    clock,
+    logger: silentLogger,
+    directory: new ClusterDirectory({ nodeId: 'n1', card: { version: '1.0.0' } as NodeCard, membership }),
+    connected: () => (isConnected ? MEMBERS : MEMBERS.filter((id) => id !== 'n2')),
+    client: { propose: async () => ({ result: { ok: true }, state }) } as unknown as MetaClient,
+    state: () => state,
+    control: () => control as unknown as GroupControl,
+    founders: MEMBERS,
+    groupCount: 1,
+    incarnation: 'log',
+    replaceAfterMs: REPLACE_AFTER_MS,
+    onRefused: () => {},
+  });
+  const look = async (): Promise<void> => {
+    for (let i = 0; i < 4; i++) {
+      keeper.wake();
+      await new Promise((resolve) => setImmediate(resolve));
+    }
+  };
+  const setState = (state: Peer['state'], connected = state === 'alive'): void => {
+    n2 = state;
+    isConnected = connected;
+    changed();
+  };
+  return { keeper, clock, control, look, setState };
+};
+
+test('another node votes in the place of one that is away for long, and not before', async () => {
+  const { keeper, clock, control, look } = start();
+  await look();
+  expect(control.config).toMatchObject({ voters: [1, 2, 3], learners: [4] });
+  clock.advance(REPLACE_AFTER_MS);
+  await look();
+  expect(control.config).toMatchObject({ voters: [1, 3, 4], learners: [2] });
+  keeper.close();
+});
+
+test('a node that was back while another one led the group is waited for as long as the first time', async () => {
+  const { keeper, clock, control, look, setState } = start();
+  await look();
+  control.leads = false;
+  setState('alive');
+  await look();
+  clock.advance(REPLACE_AFTER_MS);
+  setState('dead');
+  control.leads = true;
+  await look();
+  expect(control.config).toMatchObject({ voters: [1, 2, 3], learners: [4] });
+  keeper.close();
+});
+
+test('a node that is started again and again, and cannot start, is not waited for any longer than one that is dead', async () => {
+  const { keeper, clock, control, look, setState } = start();
+  for (const state of ['alive', 'left'] as const) {
+    setState(state, false);
+    await look();
+    clock.advance(REPLACE_AFTER_MS / 2);
+  }
+  await look();
+  expect(control.config).toMatchObject({ voters: [1, 3, 4], learners: [2] });
+  keeper.close();
+});

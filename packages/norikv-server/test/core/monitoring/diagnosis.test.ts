@@ -1,0 +1,197 @@
+// What is wrong with a node or its cluster: each kind of fault is named, with the time since when, and with what to do.
+import { expect, test } from 'vitest';
+import { findingsOf } from '../../../src/core/monitoring/checks.js';
+import { groupsOf } from '../../../src/core/monitoring/cluster-groups.js';
+import { Diagnosis } from '../../../src/core/monitoring/diagnosis.js';
+import type { Facts, Measures } from '../../../src/core/monitoring/facts.js';
+import { replicationHealth } from '../../../src/core/monitoring/replication.js';
+
+type NodeState = 'alive' | 'suspect' | 'dead' | 'left';
+
+const WELL: Measures = {
+  ...{ syncs: 0, syncSeconds: 0, stalls: 0, aheadSeconds: 0, diskBytes: 100e9, diskFreeBytes: 60e9, lateMs: 2 },
+  answers: new Map(),
+  writes: new Float64Array(1024),
+};
+
+/** 24 groups, each with replicas on three consecutive nodes. As in a real view, every group has an expected leader. */
+const clusterOf = (states: readonly NodeState[], copies = 3): Pick<Facts, 'nodes' | 'replication'> => {
+  const nodes = states.map((state, i) => ({
+    nodeId: `n${i + 1}`,
+    state,
+    version: '',
+    httpAddress: '',
+    leaving: false,
+  }));
+  const each = <T>(make: (group: number) => T) => Array.from({ length: 24 }, (_, group) => make(group));
+  const view = {
+    ...{ clusterId: new Uint8Array(16), epoch: 1, revision: 1, shardCount: 24, replicationFactor: 3, nodes },
+    stores: nodes.map(({ nodeId }) => ({ nodeId, store: 0, address: '' })),
+    shardLeaders: each(() => 1),
+    shardTerms: each(() => 0),
+    replicaCounts: each(() => copies),
+    replicas: each((group) => [0, 1, 2].slice(0, copies).map((i) => ((group + i) % nodes.length) + 1)).flat(),
+  };
+  return { nodes, replication: replicationHealth(view, groupsOf(view, Uint16Array.from(each((group) => group + 1)))) };
+};
+const THREE = clusterOf(['alive', 'alive', 'alive']);
+const IDLE: Facts = {
+  ...{ atMs: 0, monotonicMs: 0, ...THREE, replaceAfterMs: 60_000 },
+  ...{ lags: [], clock: { state: 'agreed' }, refusals: [], measures: WELL },
+};
+
+/** Looks once a second, for as long as `facts` gives something. */
+const diagnose = (
+  seconds: number,
+  facts: (second: number) => Partial<Omit<Facts, 'measures'>> & { readonly measures?: Partial<Measures> },
+) => {
+  const diagnosis = new Diagnosis();
+  for (let second = 0; second < seconds; second++) {
+    const { measures, ...others } = facts(second);
+    diagnosis.look({
+      ...IDLE,
+      atMs: second * 1000,
+      monotonicMs: second * 1000,
+      ...others,
+      measures: { ...WELL, ...measures },
+    });
+  }
+  return diagnosis.problems;
+};
+
+const codesOf = (...given: Parameters<typeof diagnose>): string[] => diagnose(...given).map(({ code }) => code);
+
+test('a cluster that is well has no problems, also under load', () => {
+  const writes = (second: number) => new Float64Array(1024).fill(second * 50);
+  const answers = (second: number) =>
+    new Map([
+      ['OK', second * 50_000],
+      ['NOT_FOUND', second * 9000],
+      ['VERSION_MISMATCH', second * 20],
+    ]);
+  expect(
+    diagnose(60, (s) => ({
+      measures: { syncs: s * 500, syncSeconds: s * 0.5, writes: writes(s), answers: answers(s) },
+    })),
+  ).toEqual([]);
+});
+
+test('a node without load finds nothing, however long it looks', () => {
+  expect(findingsOf(IDLE, IDLE)).toEqual([]);
+});
+
+test('a node that is away is named from the moment on in which it went, and no more once it is back', () => {
+  const gone = (s: number) => (s < 10 ? THREE : clusterOf(['alive', 'alive', 'dead']));
+  expect(diagnose(30, gone)).toMatchObject([
+    {
+      code: 'NODE_AWAY',
+      isCritical: true,
+      sinceMs: 10_000,
+      message: expect.stringContaining('n3'),
+      advice: expect.stringContaining('start it again'),
+    },
+    { code: 'FEW_COPIES', isCritical: false },
+  ]);
+  expect(codesOf(60, (s) => (s === 10 ? clusterOf(['alive', 'dead', 'alive']) : THREE))).toEqual([]);
+});
+
+test('a node that comes and goes is told as that', () => {
+  const flapping = (s: number) => ({ nodes: (s % 20 < 10 ? THREE : clusterOf(['alive', 'suspect', 'alive'])).nodes });
+  expect(diagnose(80, flapping)).toMatchObject([{ code: 'NODE_FLAPS', message: expect.stringMatching(/n2 .*times/) }]);
+});
+
+test('a node that stays down after it has flapped is critical', () => {
+  const stateAt = (s: number): NodeState => (s < 60 && s % 20 < 10 ? 'alive' : 'dead');
+  const problems = diagnose(120, (s) => clusterOf(['alive', stateAt(s), 'alive']));
+  expect(problems[0]).toMatchObject({ code: 'NODE_AWAY', isCritical: true });
+  expect(problems.map(({ code }) => code)).toContain('NODE_FLAPS');
+});
+
+test('shards without a majority come before everything else', () => {
+  const lost = { ...clusterOf(['alive', 'dead', 'dead']), measures: { lateMs: 500 } };
+  expect(codesOf(20, () => lost)).toEqual(['NODE_AWAY', 'NODE_AWAY', 'NO_LEADER', 'PROCESS_BUSY']);
+  expect(codesOf(20, () => clusterOf(['alive', 'alive', 'alive'], 2))).toEqual(['FEW_COPIES']);
+});
+
+test('disks that are full, nearly full or slow are told apart', () => {
+  expect(codesOf(20, () => ({ refusals: ['The disk of the log is full'] }))).toEqual(['WRITES_REFUSED']);
+  expect(codesOf(20, () => ({ measures: { diskFreeBytes: 4e9 } }))).toEqual(['DISK_FILLS']);
+  expect(diagnose(20, (s) => ({ measures: { syncs: s * 10, syncSeconds: s * 0.8 } }))).toMatchObject([
+    { code: 'DISK_SLOW', message: expect.stringContaining('80 ms') },
+  ]);
+  expect(codesOf(20, (s) => ({ measures: { stalls: s } }))).toEqual(['WRITES_STALL']);
+});
+
+test('clocks apart, a shard that gets most writes, and a program that repeats what fails are named', () => {
+  expect(codesOf(20, () => ({ measures: { aheadSeconds: 30 } }))).toEqual(['CLOCKS_APART']);
+  const hot = (s: number) => {
+    const writes = new Float64Array(1024).fill(s);
+    writes[77] = s * 5000;
+    return { measures: { writes } };
+  };
+  expect(diagnose(20, hot)).toMatchObject([
+    { code: 'SHARD_HOT', message: expect.stringContaining('Shard 77 gets 83 %') },
+  ]);
+  const retries = (s: number) => ({
+    measures: {
+      answers: new Map([
+        ['OK', s * 100],
+        ['VERSION_MISMATCH', s * 900],
+      ]),
+    },
+  });
+  expect(diagnose(20, retries)).toMatchObject([
+    { code: 'REQUESTS_FAIL', message: expect.stringContaining('VERSION_MISMATCH, 90 %') },
+  ]);
+});
+
+test('two dead nodes of six make only the groups that they share unavailable', () => {
+  const problems = diagnose(20, () => clusterOf(['alive', 'dead', 'dead', 'alive', 'alive', 'alive']));
+  expect(problems.slice(2)).toMatchObject([
+    { code: 'NO_LEADER', isCritical: true, message: expect.stringContaining('8 Raft groups have no majority') },
+    { code: 'FEW_COPIES', message: expect.stringContaining('8 Raft groups are under-replicated') },
+  ]);
+});
+
+test('a node that was stopped is a warning, and critical after replace-after-s', () => {
+  const stopped = () => clusterOf(['alive', 'alive', 'left']);
+  expect(diagnose(20, stopped)[0]).toMatchObject({ code: 'NODE_AWAY', isCritical: false });
+  expect(diagnose(70, stopped)[0]).toMatchObject({ code: 'NODE_AWAY', isCritical: true });
+});
+
+test('a lagging node is reported with its debt and trend, unless it is down', () => {
+  const lagging = (mebibytes: number, isAbandoned = false) => ({
+    lags: [{ nodeId: 'n3', bytes: mebibytes * 2 ** 20, isPaced: !isAbandoned, isAbandoned, isStalled: false }],
+  });
+  expect(codesOf(20, () => ({ lags: [{ ...lagging(4).lags[0]!, isPaced: false }] }))).toEqual([]);
+  expect(codesOf(20, () => lagging(4))).toEqual(['REPLICA_BEHIND']);
+  expect(diagnose(20, (s) => lagging(119 - s))).toMatchObject([
+    { code: 'REPLICA_BEHIND', isCritical: false, message: expect.stringMatching(/n3 is 100 MiB .* is catching up/) },
+  ]);
+  expect(diagnose(20, (s) => lagging(100 + s, true))).toMatchObject([
+    { code: 'REPLICA_BEHIND', isCritical: true, message: expect.stringContaining('is not catching up') },
+  ]);
+  const down = clusterOf(['alive', 'alive', 'dead']);
+  expect(codesOf(20, () => ({ ...lagging(100), ...down }))).not.toContain('REPLICA_BEHIND');
+});
+
+test('a node is behind while groups wait for it as their second or third voter', () => {
+  const lag = { nodeId: 'n3', bytes: 0, isPaced: false, isAbandoned: false, isStalled: false, missingVoters: 5 };
+  expect(diagnose(20, () => ({ lags: [lag] }))).toMatchObject([
+    { code: 'REPLICA_BEHIND', isCritical: false, message: expect.stringMatching(/n3 .* 5 Raft groups/) },
+  ]);
+});
+
+test('a node that gossips but has no peer connection is reported, unless it is only starting or down', () => {
+  const cut = {
+    lags: [{ nodeId: 'n3', bytes: 0, isPaced: false, isAbandoned: false, isStalled: false, isDisconnected: true }],
+  };
+  expect(diagnose(20, () => cut)).toMatchObject([{ code: 'PEER_UNREACHABLE', message: expect.stringContaining('n3') }]);
+  expect(codesOf(20, (s) => (s < 8 ? cut : {}))).toEqual([]);
+  expect(codesOf(20, () => ({ ...cut, ...clusterOf(['alive', 'alive', 'dead']) }))).not.toContain('PEER_UNREACHABLE');
+});
+
+test('problems are still found after the wall clock was set back', () => {
+  const setBack = (s: number) => (s < 5 ? { atMs: 1e9 + s * 1000 } : { measures: { lateMs: 500 } });
+  expect(diagnose(20, setBack)).toMatchObject([{ code: 'PROCESS_BUSY', sinceMs: 5000 }]);
+});

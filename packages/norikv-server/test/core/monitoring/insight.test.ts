@@ -1,0 +1,260 @@
+// What nodes tell of themselves and of each other: samples, what has happened, and the cluster as one of them sees it.
+import type { VizEvent } from 'nori-observe';
+import { VirtualClock } from 'nori-testkit';
+import { expect, test } from 'vitest';
+import { groupsOf } from '../../../src/core/monitoring/cluster-groups.js';
+import { ClusterWatcher, encodeReport } from '../../../src/core/monitoring/cluster-watcher.js';
+import { type Counts, quantileMs } from '../../../src/core/monitoring/counts.js';
+import { Chronicle } from '../../../src/core/monitoring/event-history.js';
+import type { Facts } from '../../../src/core/monitoring/facts.js';
+import { ToldIncidents } from '../../../src/core/monitoring/merged-events.js';
+import { NodeInsight } from '../../../src/core/monitoring/node-insight.js';
+import { mergeProblems } from '../../../src/core/monitoring/problems.js';
+import { Recorder, sampleOf } from '../../../src/core/monitoring/recorder.js';
+import { type ClusterReport, SAMPLE_FIELDS } from '../../../src/ports/insight.js';
+import type { ClusterSnapshot, NodeStatus } from '../../../src/ports/kv.js';
+
+const NO_DURATIONS = { bounds: [0.001, 0.01, 0.1], counts: [0, 0, 0, 0] };
+const LEVELS = {
+  ...{ memoryBytes: 1e8, lateMs: 1, diskBytes: 1e11, diskFreeBytes: 5e10, sealedMemtables: 0, pendingWrites: 0 },
+  ...{ unappliedBytes: 0, behindMs: 0, leads: 8, follows: 16, connections: 2 },
+};
+
+const countsAt = (atMs: number, more: Partial<Counts> = {}): Counts => ({
+  ...{ atMs, cpuSeconds: 0, gets: NO_DURATIONS, puts: NO_DURATIONS, scans: NO_DURATIONS, failures: 0 },
+  ...{ answered: { gets: 0, puts: 0, deletes: 0, scans: 0 }, syncs: 0, syncSeconds: 0, stallSeconds: 0 },
+  ...{ writtenBytes: 0, mergedBytes: 0, tableReads: 0, levels: LEVELS },
+  ...more,
+});
+
+test('a sample has rates a second, and times of what was between two counts', () => {
+  const before = countsAt(10_000, { cpuSeconds: 3, syncs: 100, syncSeconds: 1 });
+  const now = countsAt(12_000, {
+    ...{ cpuSeconds: 4, syncs: 150, syncSeconds: 1.5, stallSeconds: 1 },
+    answered: { gets: 4000, puts: 100, deletes: 0, scans: 2 },
+    puts: { ...NO_DURATIONS, counts: [0, 90, 10, 0] },
+  });
+  const sample = sampleOf(now, before);
+  expect(sample).toMatchObject({
+    atMs: 12_000,
+    cpu: 0.5,
+    gets: 2000,
+    puts: 50,
+    scans: 1,
+    syncMs: 10,
+    stalled: 0.5,
+    leads: 8,
+  });
+  expect(sample.putMs).toBeCloseTo(6, 5);
+  expect(sample.putP99Ms).toBeCloseTo(91, 5);
+  expect(sample.getP99Ms).toBe(0);
+});
+
+test('a quantile above the highest bound is that bound, and there is none of nothing', () => {
+  const none = NO_DURATIONS;
+  expect(quantileMs({ ...none, counts: [0, 0, 0, 5] }, none, 0.99)).toBe(100);
+  expect(quantileMs(none, none, 0.5)).toBe(0);
+});
+
+test('an hour of history is kept, a row for fifteen seconds, and asked for from any time on', () => {
+  const recorder = new Recorder();
+  for (let s = 0; s <= 5400; s += 2) recorder.look(countsAt(s * 1000, { cpuSeconds: s / 3 }));
+  const rows = recorder.history(0);
+  expect(rows.length).toBeGreaterThan(220);
+  expect(rows.length).toBeLessThanOrEqual(240);
+  expect(rows[0]).toHaveLength(SAMPLE_FIELDS.length);
+  expect(rows[0]![1]).toBeCloseTo(1 / 3, 3);
+  expect(recorder.history(5_390_000).length).toBeLessThan(2);
+  // Set back: it goes on from there.
+  recorder.look(countsAt(1000));
+  recorder.look(countsAt(3000, { cpuSeconds: 1 }));
+  expect(recorder.latest).toMatchObject({ atMs: 3000, cpu: 0.5 });
+});
+
+const became = (atMs: number, groupId: number): VizEvent => ({
+  ...{ type: 'raft.role_changed', atMs, groupId, role: 'leader', term: 3, leader: 1 },
+});
+
+test('what comes together is told once, and what only components want to know is not told', () => {
+  const chronicle = new Chronicle();
+  for (let group = 0; group < 8; group++) chronicle.note(became(1000 + group, group));
+  chronicle.note({ type: 'lsm.flushed', atMs: 1500, table: 1, bytes: 1, durationMs: 1 });
+  chronicle.note({ type: 'wal.slow_sync', atMs: 2000, durationMs: 300 });
+  chronicle.note({ type: 'wal.slow_sync', atMs: 4000, durationMs: 1400 });
+  chronicle.note({ type: 'swim.suspect', atMs: 5000, memberId: 'n3', incarnation: 1, by: 'n2', helpers: 2, nacks: 1 });
+  chronicle.note(became(60_000, 9));
+  expect(chronicle.since(0).map(({ atMs, message }) => [atMs, message])).toEqual([
+    [1000, 'Leads 8 more groups.'],
+    [2000, 'The disk took up to 1.4 s to make a write durable, 2 times.'],
+    [5000, 'Node n3 did not answer n2, nor 1 of 2 others who were asked.'],
+    [60_000, 'Leads one more group.'],
+  ]);
+  expect(chronicle.since(4000)).toEqual(chronicle.since(0).slice(2, 4));
+});
+
+test('a problem lasts until it is over, and is found an hour later still, but not after that', () => {
+  const chronicle = new Chronicle();
+  const problem = { code: 'DISK_SLOW', isCritical: false, sinceMs: 5000, advice: '' };
+  chronicle.follow([{ ...problem, message: 'It takes 30 ms.' }], 8000);
+  chronicle.follow([{ ...problem, message: 'It takes 50 ms.' }], 20_000);
+  chronicle.follow([], 22_000);
+  const told = { id: 8000, atMs: 5000, lastMs: 20_000, isBad: true, message: 'It takes 50 ms.' };
+  expect(chronicle.since(0)).toEqual([told]);
+  chronicle.note(became(3_600_000, 1));
+  expect(chronicle.since(0)).toHaveLength(2);
+  chronicle.note(became(3_700_000, 1));
+  expect(chronicle.since(0)).toHaveLength(2);
+  expect(chronicle.since(0)[0]!.message).toBe('Leads one more group.');
+});
+
+test('what nodes say alike stands once, and what they say of themselves names them', () => {
+  const problem = {
+    code: 'X',
+    isCritical: false,
+    sinceMs: 5,
+    message: 'Node n3 does not answer.',
+    advice: 'Start it.',
+  };
+  const own = { ...problem, message: 'The disk of this node is full.', isCritical: true, sinceMs: 9 };
+  const found = { n1: [problem, own], n2: [{ ...problem, sinceMs: 3 }] };
+  const merged = mergeProblems(new Map(Object.entries(found)));
+  expect(merged.map(({ sinceMs, message }) => [sinceMs, message])).toEqual([
+    [9, 'The disk of node n1 is full.'],
+    [3, 'Node n3 does not answer.'],
+  ]);
+});
+
+const viewOf = (...states: ClusterSnapshot['nodes'][number]['state'][]): ClusterSnapshot => {
+  const nodes = states.map((state, i) => ({
+    nodeId: `n${i + 1}`,
+    state,
+    version: '1',
+    httpAddress: '',
+    leaving: false,
+  }));
+  return {
+    ...{ clusterId: new Uint8Array(2), epoch: 1, revision: 1, shardCount: 4, replicationFactor: 3, nodes },
+    stores: nodes.map(({ nodeId }) => ({ nodeId, store: 0, address: '' })),
+    ...{ shardLeaders: [1, 1, 2, 0], shardTerms: [5, 5, 6, 0], replicaCounts: [2, 2, 1, 0], replicas: [1, 2, 1, 2, 2] },
+  };
+};
+
+test('shards that are replicated together are one group', () => {
+  expect(groupsOf(viewOf('alive', 'alive'), Uint16Array.of(1, 1, 2, 3))).toEqual([
+    { shards: 2, firstShard: 0, leader: 0, term: 5, replicas: [0, 1] },
+    { shards: 1, firstShard: 2, leader: 1, term: 6, replicas: [1] },
+    { shards: 1, firstShard: 3, leader: -1, term: 0, replicas: [] },
+  ]);
+});
+
+/** Two nodes, each with what it knows, that ask each other as real ones do. */
+const pair = (aheadMs = 0) => {
+  const clock = new VirtualClock();
+  const view = viewOf('alive', 'alive');
+  let isConnected = true;
+  const nodes = ['n1', 'n2'].map((nodeId, at) => {
+    const insight = new NodeInsight();
+    const status = { nodeId, uptimeMs: 1, ready: true, reasons: [], problems: [], storage: {}, log: {} };
+    const report = (sinceMs: number) =>
+      insight.report(status as unknown as NodeStatus, view, clock.now() + at * aheadMs, sinceMs);
+    return { nodeId, insight, report };
+  });
+  const watcher = new ClusterWatcher({
+    ...{ clock, nodeId: 'n1', report: nodes[0]!.report, view: () => view, groupOfShard: () => new Uint16Array(4) },
+    calls: () => ({
+      reachable: () => (isConnected ? ['n2'] : []),
+      call: async (_nodeId, _method, body) => {
+        const { sinceMs } = JSON.parse(new TextDecoder().decode(body));
+        return encodeReport(nodes[1]!.report(sinceMs));
+      },
+    }),
+  });
+  let next = 0;
+  return {
+    nodes,
+    /** A second passes, in which both look at themselves. */
+    second: async (): Promise<ClusterReport> => {
+      await clock.advanceAsync(1000);
+      const atMs = clock.now();
+      const measures = {
+        syncs: 0,
+        syncSeconds: 0,
+        stalls: 0,
+        aheadSeconds: 0,
+        diskBytes: 0,
+        diskFreeBytes: 0,
+        lateMs: 0,
+      };
+      const facts: Facts = {
+        ...{ atMs, monotonicMs: clock.monotonic(), nodes: view.nodes, replaceAfterMs: 60_000, refusals: [] },
+        ...{ replication: { wanted: 2, unavailable: [], underReplicated: [] }, lags: [], clock: { state: 'agreed' } },
+        measures: { ...measures, answers: new Map(), writes: new Float64Array(4) },
+      };
+      for (const { insight } of nodes) insight.look(facts, countsAt(atMs));
+      const told = watcher.since(next);
+      next = told.next;
+      return told.report;
+    },
+    whole: () => watcher.since(0).report,
+    connect: (isNow: boolean) => {
+      isConnected = isNow;
+    },
+    clock,
+  };
+};
+
+const messagesOf = ({ nodes }: ClusterReport) =>
+  nodes.map(({ report }) => report?.incidents.map(({ message }) => message));
+
+test('a node tells of all others, each thing once, and of the last hour to who comes later', async () => {
+  const { nodes, second, whole, clock } = pair();
+  nodes[1]!.insight.note(became(clock.now(), 1));
+  expect(messagesOf(await second())).toEqual([[], undefined]);
+  expect(messagesOf(await second())).toEqual([[], ['Leads one more group.']]);
+  expect(messagesOf(await second())).toEqual([[], []]);
+  expect(messagesOf(whole())).toEqual([[], ['Leads one more group.']]);
+});
+
+test('who does not answer for some seconds is silent, and what it said is told again when it is back', async () => {
+  const { nodes, second, connect, clock } = pair();
+  nodes[1]!.insight.note(became(clock.now(), 1));
+  for (let i = 0; i < 3; i++) await second();
+  connect(false);
+  let report = await second();
+  for (let i = 0; i < 6; i++) report = await second();
+  expect(report.nodes[1]).toMatchObject({ nodeId: 'n2', report: undefined });
+  connect(true);
+  await second();
+  expect(messagesOf(await second())).toEqual([[], ['Leads one more group.']]);
+});
+
+test('a node whose clock is wrong tells of the times that the others have', async () => {
+  const { nodes, second, whole, clock } = pair(-8000);
+  const atMs = clock.now();
+  nodes[1]!.insight.note(became(atMs - 8000, 1));
+  for (let i = 0; i < 3; i++) await second();
+  expect(Math.abs(whole().nodes[1]!.report!.incidents[0]!.atMs - atMs)).toBeLessThan(1100);
+});
+
+test('what several nodes notice is one line, and what one notices again another', () => {
+  const tell = (nodeId: string, id: number, atMs: number) => {
+    return { nodeId, report: { incidents: [{ id, atMs, lastMs: atMs, isBad: true, message: 'Node n3 has left.' }] } };
+  };
+  const report = { nodes: [tell('n1', 1, 5000), tell('n2', 7, 5900)] } as unknown as ClusterReport;
+  const told = new ToldIncidents();
+  expect(told.take(report, true)).toMatchObject([{ atMs: 5000, lastMs: 5900, nodeIds: ['n1', 'n2'] }]);
+  const later = { nodes: [tell('n1', 2, 9000)] } as unknown as ClusterReport;
+  expect(told.take(later, false).map(({ atMs, nodeIds }) => [atMs, ...nodeIds])).toEqual([
+    [9000, 'n1'],
+    [5000, 'n1', 'n2'],
+  ]);
+});
+
+test('incidents of a restarted node do not reuse the ids of its previous process', () => {
+  const ids = [1000, 9000].map((atMs) => {
+    const chronicle = new Chronicle();
+    chronicle.note(became(atMs, 1));
+    return chronicle.since(0)[0]!.id;
+  });
+  expect(ids[1]).toBeGreaterThan(ids[0]!);
+});

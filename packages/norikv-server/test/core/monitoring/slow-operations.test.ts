@@ -1,0 +1,106 @@
+import { RecordingMeter } from 'nori-observe';
+import type { Span } from 'nori-observe/otlp';
+import { VirtualClock } from 'nori-testkit';
+import { OPERATION_KIND } from 'norikv-protocol';
+import { expect, test } from 'vitest';
+import { SingleOperations } from '../../../src/adapters/requests/single-operation.js';
+import { OperationRunner } from '../../../src/adapters/rpc/operation-runner.js';
+import { RequestMetrics } from '../../../src/adapters/telemetry/request-metrics.js';
+import { Tracer } from '../../../src/adapters/telemetry/tracer.js';
+import { SlowOperations } from '../../../src/core/monitoring/slow-operations.js';
+import { NodeError } from '../../../src/domain/node-error.js';
+import { silentLogger } from '../../../src/ports/logger.js';
+import { MemoryNode } from '../../adapters/support/memory-node.js';
+
+const TRACE = { trace_id: '0af7651916cd43dd8448eb211c80319c', span_id: expect.stringMatching(/^[0-9a-f]{16}$/) };
+const TRACEPARENT = `00-${TRACE.trace_id}-b7ad6b7169203331-01`;
+const utf8 = (text: string) => new TextEncoder().encode(text);
+
+/** A node in memory whose writes wait, and what is told of them. @param slowMs see `slow-operation-ms` */
+const slowNode = (slowMs = 500) => {
+  const clock = new VirtualClock();
+  const meter = new RecordingMeter();
+  const lines: Readonly<Record<string, unknown>>[] = [];
+  const logger = { ...silentLogger, warn: (fields: object) => void lines.push(JSON.parse(JSON.stringify(fields))) };
+  const slow = new SlowOperations({ slowMs, clock, meter, logger, shardOf: (key) => key.length });
+  const sampling = { ratio: 0, followsParent: true };
+  const tracing = new Tracer({ clock, sampling, add: (_: Span) => undefined });
+  const node = new MemoryNode(clock);
+  node.holding = true;
+  const parts = { node, clock, metrics: new RequestMetrics(meter, slow), logger, tracing };
+  const operations = new SingleOperations(node, clock, parts.metrics, tracing);
+  const put = (key: string, traceparent?: string) =>
+    operations
+      .within(traceparent)
+      .write({ kind: 'put', key: utf8(key) }, Number.POSITIVE_INFINITY, new AbortController().signal);
+  return { clock, meter, lines, node, put, parts };
+};
+
+test('a slow operation is told of with its shard, and a quick one is not', async () => {
+  const { clock, meter, lines, node, put } = slowNode();
+  const slow = put('secret');
+  clock.advance(499);
+  const quick = put('k');
+  clock.advance(1);
+  node.release();
+  await Promise.all([slow, quick]);
+  const told = { operation: 'put', status: 'OK', durationMs: 500, shard: 6 };
+  expect(lines).toEqual([told]);
+  expect(meter.events).toEqual([{ type: 'node.slow_operation', atMs: clock.now(), ...told }]);
+});
+
+test('nothing is told if no operation counts as slow', async () => {
+  const { clock, lines, node, put } = slowNode(0);
+  const write = put('k');
+  clock.advance(100_000);
+  node.release();
+  await write;
+  expect(lines).toEqual([]);
+});
+
+test('of one that is traced it is told where its time went', async () => {
+  const { clock, lines, node, put } = slowNode();
+  const write = put('k', TRACEPARENT);
+  clock.advance(100);
+  const sinceMs = clock.monotonic();
+  const times = { sinceMs, storedMs: sinceMs + 20, committedMs: sinceMs + 600, acknowledged: new Map() };
+  node.writes[0]!.trace!.proposed(times);
+  clock.advance(603);
+  node.release();
+  await write;
+  const spent = { waitMs: 100, logMs: 20, commitMs: 600, applyMs: 3 };
+  expect(lines).toEqual([{ operation: 'put', status: 'OK', durationMs: 703, shard: 1, ...spent, ...TRACE }]);
+});
+
+test('of many one a second is told, a traced one or else the slowest, with the number of the others', async () => {
+  const { clock, lines, node, put } = slowNode();
+  const writes = [put('1')];
+  clock.advance(10);
+  writes.push(put('22', TRACEPARENT), put('333'), put('4444'));
+  clock.advance(600);
+  node.release();
+  await Promise.all(writes);
+  expect(lines).toMatchObject([{ shard: 1, durationMs: 610 }]);
+  clock.advance(1000);
+  expect(lines.slice(1)).toEqual([{ operation: 'put', status: 'OK', durationMs: 600, shard: 2, others: 2, ...TRACE }]);
+  clock.advance(10_000);
+  expect(lines).toHaveLength(2);
+});
+
+test('operations of a frame are told of alike, also those that fail', () => {
+  const { clock, lines, node, parts } = slowNode();
+  const output = { write: () => undefined, congested: false, settled: () => undefined };
+  const runner = new OperationRunner({ ...parts, output });
+  const none = { clientId: new Uint8Array(0), sequences: [], floor: 0, agesMs: [], ttlRows: [], ttlsMs: [] };
+  const conditions = { ifAbsentRows: [], ifVersionRows: [], ifVersionTerms: [], ifVersionIndexes: [] };
+  const more = { atomicStarts: [], atomicCounts: [], cancels: [], maxStalenessesMs: [], scans: [], timeoutsMs: [] };
+  runner.submit({
+    ...{ ...none, ...conditions, ...more, firstId: 1, consistencies: new Uint8Array(0) },
+    ...{ kinds: new Uint8Array([OPERATION_KIND.delete]), keys: [utf8('four')], values: [] },
+  });
+  clock.advance(700);
+  const [write] = node.writes;
+  write!.sink.failed(write!.operations[0]!.tag, new NodeError('UNAVAILABLE', 'Away'));
+  runner.advance();
+  expect(lines).toEqual([{ operation: 'delete', status: 'UNAVAILABLE', durationMs: 700, shard: 4 }]);
+});

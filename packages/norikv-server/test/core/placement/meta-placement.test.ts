@@ -1,0 +1,54 @@
+// Whom a node takes for the leader of a shard that it has heard nothing of.
+import { expect, test } from 'vitest';
+import { ClusterDirectory } from '../../../src/core/cluster/cluster-directory.js';
+import { MetaPlacement } from '../../../src/core/placement/meta-placement.js';
+import type { MetaCommand, NodeDescription } from '../../../src/domain/cluster/meta-command.js';
+import { MetaState } from '../../../src/domain/cluster/meta-state.js';
+import type { NodeCard } from '../../../src/domain/cluster/node-descriptor.js';
+import { groupAt } from '../../../src/domain/cluster/placement.js';
+
+const describeNode = (id: string): NodeDescription => ({
+  ...{ id, incarnation: `log of ${id}`, version: '1', gossip: '', http: '', stores: [] },
+});
+
+/** Three nodes have a shard; then n4 gets it in the place of n1, and is to lead it. */
+const movedShard = (): MetaState => {
+  const state = new MetaState();
+  const commands: MetaCommand[] = [
+    {
+      type: 'form',
+      settings: { shardCount: 1, groupCount: 1, replicationFactor: 3, protocolVersion: 1 },
+      members: ['n1', 'n2', 'n3'],
+    },
+    { type: 'join', node: describeNode('n4') },
+    { type: 'add-replica', shard: 0, nodeId: 'n4' },
+    { type: 'remove-replica', shard: 0, replicaId: 1 },
+    { type: 'prefer', shard: 0, replicaId: 4 },
+  ];
+  for (const [index, command] of commands.entries()) expect(state.apply(command, index + 1)).toEqual({ ok: true });
+  return state;
+};
+
+const expectedBy = (nodeId: string, state: MetaState): string | undefined => {
+  const card: NodeCard = {
+    protocolVersion: 1,
+    shardCount: 1,
+    phase: 'formed',
+    clusterId: '',
+    members: '',
+    version: '',
+    http: '',
+    stores: [],
+    groups: 1,
+  };
+  const directory = new ClusterDirectory({ nodeId, card, membership: undefined });
+  return new MetaPlacement(() => state, directory, undefined).expectedLeader(groupAt(0));
+};
+
+test('who has no replica takes the one for the leader that is to lead', () => {
+  expect(expectedBy('n1', movedShard())).toBe('n4');
+});
+
+test('who has one, and knows no leader, leaves it to those that can begin the group', () => {
+  for (const nodeId of ['n2', 'n3', 'n4']) expect(expectedBy(nodeId, movedShard())).toBe('n3');
+});

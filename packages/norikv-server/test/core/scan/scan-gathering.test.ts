@@ -1,0 +1,232 @@
+// Parts of a page from other nodes: who may speak for a group, what happens when two do, and when nobody does.
+import fc from 'fast-check';
+import { systemClock } from 'nori-io';
+import { loadKeyHasher } from 'norikv-protocol';
+import { beforeAll, expect, test } from 'vitest';
+import type { PartContext } from '../../../src/core/scan/scan-context.js';
+import { ScanCoverage } from '../../../src/core/scan/scan-coverage.js';
+import { ScanGathering } from '../../../src/core/scan/scan-gathering.js';
+import { mergeRuns } from '../../../src/core/scan/scan-merge.js';
+import { ScanSlicer } from '../../../src/core/scan/scan-slicer.js';
+import { Router } from '../../../src/core/service/router.js';
+import type { Store } from '../../../src/core/store/store.js';
+import { evenRanges } from '../../../src/domain/cluster/placement.js';
+import {
+  decodePartAnswer,
+  decodePartRequest,
+  encodePartAnswer,
+  encodePartRequest,
+  GroupSet,
+  type PartAnswer,
+  type PartRequest,
+} from '../../../src/domain/peer-calls/scan-part.js';
+import { scanQuery, text, utf8 } from '../fixture.js';
+
+const SHARDS = 16;
+let router: Router;
+
+/** This node leads nothing, and has had everything. */
+const idle = {
+  mayLead: () => false,
+  leads: () => false,
+  isBlank: () => false,
+  isActive: () => true,
+} as unknown as Store;
+
+beforeAll(async () => {
+  router = new Router(await loadKeyHasher(), evenRanges(SHARDS, SHARDS), new Array<Store>(SHARDS + 1).fill(idle));
+});
+
+const groupOf = (key: string): number => router.groupOf(utf8(key));
+const groups = (...numbers: readonly number[]): GroupSet => {
+  const set = GroupSet.ofSize(SHARDS);
+  for (const number of numbers) set.add(number);
+  return set;
+};
+const all = Array.from({ length: SHARDS }, (_, place) => place + 1);
+
+const answer = (keys: readonly string[], change: Partial<PartAnswer> = {}): PartAnswer => ({
+  served: groups(),
+  blank: groups(),
+  resume: undefined,
+  entries: [...keys]
+    .sort()
+    .map((key) => ({ key: utf8(key), value: utf8(`value of ${key}`), version: { term: 3, index: 7 } })),
+  ...change,
+});
+
+type Script = (request: PartRequest, count: number) => PartAnswer | Error | undefined;
+
+/** Gathers from nodes that answer as scripted (undefined: not at all); resolves with what the page is. */
+const gather = async (scripts: Readonly<Record<string, Script>>, deadlineInMs = 10_000) => {
+  const counts = new Map<string, number>();
+  const context: PartContext = {
+    router,
+    clock: systemClock,
+    peers: {
+      nodeId: 'n1',
+      reachable: () => Object.keys(scripts),
+      hostsOf: () => ['n1', 'n2', 'n3'],
+      foundersOf: () => ['n1', 'n2', 'n3'],
+      operate: () => Promise.reject(new Error('nothing is passed on here')),
+      scanPart: async (nodeId, request) => {
+        const count = (counts.get(nodeId) ?? 0) + 1;
+        counts.set(nodeId, count);
+        const part = scripts[nodeId]!(decodePartRequest(request), count);
+        if (part instanceof Error) throw part;
+        return part === undefined ? new Promise<never>(() => {}) : encodePartAnswer(part);
+      },
+    },
+  };
+  const query = scanQuery({ deadlineMs: systemClock.monotonic() + deadlineInMs });
+  const coverage = new ScanCoverage(all, SHARDS, context.peers);
+  const range = { lower: undefined, lowerExclusive: false, upper: undefined, upperExclusive: false, reverse: false };
+  const question = { ...range, consistency: 'lease', maxStalenessMs: 0, limit: 100, bytesMax: 1_000_000 } as const;
+  const gathering = new ScanGathering(context, query, question, coverage);
+  try {
+    gathering.ask();
+    const runs = await gathering.finish();
+    const merged = await mergeRuns(runs, false, { entries: 100, bytes: 1e6 }, new ScanSlicer(query, systemClock));
+    return {
+      keys: merged.entries.map(({ key }) => text(key)),
+      resume: merged.resume && text(merged.resume),
+      counts,
+    };
+  } finally {
+    gathering.close();
+  }
+};
+
+test('requests and answers survive the way', () => {
+  const bytes = fc.uint8Array({ minLength: 1, maxLength: 20 });
+  const set = fc.uint8Array({ minLength: 4, maxLength: 4 }).map((bits) => new GroupSet(bits));
+  const request: fc.Arbitrary<PartRequest> = fc.record({
+    groups: set,
+    consistency: fc.constantFrom('lease', 'linearizable', 'stale_ok'),
+    maxStalenessMs: fc.nat(),
+    reverse: fc.boolean(),
+    limit: fc.integer({ min: 1, max: 10_000 }),
+    bytesMax: fc.nat(),
+    timeoutMs: fc.nat(),
+    lower: bytes,
+    lowerExclusive: fc.boolean(),
+    upper: fc.constant(undefined),
+    upperExclusive: fc.constant(false),
+  });
+  const version = fc.record({ term: fc.maxSafeNat(), index: fc.maxSafeNat() });
+  const entries = fc.array(fc.record({ key: bytes, value: fc.uint8Array({ maxLength: 50 }), version }));
+  const part = fc.record({ served: set, blank: set, resume: fc.option(bytes, { nil: undefined }), entries });
+  fc.assert(
+    fc.property(request, part, (asked, answered) => {
+      expect(decodePartRequest(encodePartRequest(asked))).toEqual(asked);
+      expect(decodePartAnswer(encodePartAnswer(answered))).toEqual(answered);
+      const encoded = encodePartAnswer(answered);
+      for (let cut = 0; cut < encoded.length; cut++) {
+        expect(() => decodePartAnswer(encoded.subarray(0, cut))).toThrow(RangeError);
+      }
+    }),
+    { numRuns: 50 },
+  );
+});
+
+test('a set of groups has what was added to it, in order', () => {
+  fc.assert(
+    fc.property(fc.uniqueArray(fc.integer({ min: 1, max: 1024 })), (numbers) => {
+      const set = GroupSet.ofSize(1024);
+      for (const number of numbers) set.add(number);
+      expect([...set]).toEqual([...numbers].sort((a, b) => a - b));
+    }),
+  );
+});
+
+test('parts are merged in order, and the page ends where one of them does', async () => {
+  const even = groups(...all.filter((group) => group % 2 === 0));
+  const odd = groups(...all.filter((group) => group % 2 === 1));
+  const keys = Array.from({ length: 20 }, (_, i) => `k${String(i).padStart(2, '0')}`);
+  const [evens, odds] = [0, 1].map((rest) => keys.filter((key) => groupOf(key) % 2 === rest));
+  const whole = await gather({
+    n2: () => answer(evens!, { served: even }),
+    n3: () => answer(odds!, { served: odd }),
+  });
+  expect(whole).toMatchObject({ keys, resume: undefined });
+  const some = odds!.slice(0, 3);
+  const cut = await gather({
+    n2: () => answer(evens!, { served: even }),
+    n3: () => answer(some, { served: odd, resume: utf8(some[2]!) }),
+  });
+  expect(cut).toMatchObject({ keys: keys.filter((key) => key <= some[2]!), resume: some[2] });
+});
+
+test('a group that nobody led is empty when most of its founders never had it, not when one of them did not', async () => {
+  const rest = all.slice(1);
+  const found = await gather({
+    n2: () => answer([], { served: groups(...rest), blank: groups(1) }),
+    n3: (_request, count) => answer([], { blank: count < 3 ? groups() : groups(1) }),
+  });
+  expect(found.keys).toEqual([]);
+  expect(found.counts.get('n3')).toBe(3);
+  await expect(
+    gather(
+      {
+        n2: () => answer([], { served: groups(...rest), blank: groups(1) }),
+        n4: () => answer([], { blank: groups(1) }),
+      },
+      200,
+    ),
+  ).rejects.toMatchObject({ code: 'DEADLINE_EXCEEDED' });
+});
+
+test('of a group that two nodes have read, the first counts', async () => {
+  const keys = Array.from({ length: 30 }, (_, i) => `k${String(i).padStart(2, '0')}`);
+  const half = all.slice(0, 8);
+  const [lower, upper] = [true, false].map((isLower) => keys.filter((key) => groupOf(key) <= 8 === isLower));
+  const [, ...others] = lower!;
+  const found = await gather({
+    n2: () => answer(lower!, { served: groups(...half) }),
+    // It led all of them a moment later, when one key was gone and another had come.
+    n3: () => answer([...others, ...upper!], { served: groups(...all) }),
+  });
+  expect(found.keys).toEqual(keys);
+});
+
+test('a node that does not answer holds nobody up whose groups others lead by now', async () => {
+  const half = groups(...all.slice(0, 8));
+  const found = await gather({
+    n2: () => undefined,
+    n3: (_request, count) => answer([], { served: count === 1 ? half : groups(...all) }),
+  });
+  expect(found.keys).toEqual([]);
+  expect(found.counts.get('n2')).toBe(1);
+});
+
+test('what is asked for again is only what is still open', async () => {
+  const asked: number[][] = [];
+  await gather({
+    n2: (request, count) => {
+      asked.push([...request.groups]);
+      return count === 1 ? answer([], { served: groups(...all.slice(0, 14)) }) : answer([], { served: request.groups });
+    },
+  });
+  expect(asked).toEqual([all, [15, 16]]);
+});
+
+test('a failure says which groups, and why', async () => {
+  await expect(gather({ n2: () => new Error('n2 is broken') }, 100)).rejects.toMatchObject({
+    code: 'DEADLINE_EXCEEDED',
+    message: expect.stringMatching(/16 of the replication groups, group 1 among them.*n2 is broken/),
+  });
+});
+
+test('a part that ends at a key of a group that another node has served does not hide that key', async () => {
+  const keys = Array.from({ length: 30 }, (_, i) => `k${String(i).padStart(2, '0')}`);
+  const served = groups(...all.slice(0, 8));
+  const lower = keys.filter((key) => served.has(groupOf(key)));
+  for (const last of lower) {
+    const upToLast = keys.filter((key) => key <= last);
+    const found = await gather({
+      n2: () => answer(lower, { served }),
+      n3: () => answer(upToLast, { served: groups(...all), resume: utf8(last) }),
+    });
+    expect(found).toMatchObject({ keys: upToLast, resume: last });
+  }
+});

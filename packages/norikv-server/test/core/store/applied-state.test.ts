@@ -1,0 +1,85 @@
+// Marks of each format, as nodes have written them: they are read, mean the same, and are written again byte for byte.
+import { expect, test } from 'vitest';
+import { Shard } from '../../../src/core/store/group-state-machine.js';
+import { ByteWriter } from '../../../src/domain/codec/byte-writer.js';
+import type { Storage } from '../../../src/ports/storage.js';
+import { utf8 } from '../fixture.js';
+
+const GROUP = 7;
+const FIRST_MS = 1_700_000_600_000;
+const SECOND_MS = FIRST_MS + 5;
+
+/** All of the same group. Client 0b: writes 1, 4 and 5, a delete that found nothing, a conflict. Client 0c: a batch, and a conflict. */
+const MARKS = [
+  {
+    format: 2,
+    hex:
+      '0203af02c59fbaffbc31010003010204000000a0f4bdffbc31020b0b0b0b0b0b0b0b0b0b0b0b0b0b0b0b01c59fbaffbc3100' +
+      '0005010003ae02c09fbaffbc31000101020003ae02c09fbaffbc3100010003020246c09fbaffbc310000040003af02c59fba' +
+      'ffbc31000101050003af02c59fbaffbc310001010c0c0c0c0c0c0c0c0c0c0c0c0c0c0c0c08c59fbaffbc3100a0f4bdffbc31' +
+      '02090003af02c59fbaffbc3100030100010a010246c59fbaffbc310000',
+  },
+  {
+    format: 3,
+    hex:
+      '0303af02c59fbaffbc3101000301020400000000020b0b0b0b0b0b0b0b0b0b0b0b0b0b0b0b01c59fbaffbc31000005010003' +
+      'ae02c09fbaffbc31000101020003ae02c09fbaffbc3100010003020246c09fbaffbc310000040003af02c59fbaffbc310001' +
+      '01050003af02c59fbaffbc310001010c0c0c0c0c0c0c0c0c0c0c0c0c0c0c0c08c59fbaffbc31000002090003af02c59fbaff' +
+      'bc3100030100010a010246c59fbaffbc310000c09fbaffbc310080d095ffbc31010a0a0a0a0a0a0a0a0a0a0a0a0a0a0a0a05' +
+      '80d095ffbc3100',
+  },
+  {
+    format: 4,
+    hex:
+      '0403af02c59fbaffbc3101000301020400000000020b0b0b0b0b0b0b0b0b0b0b0b0b0b0b0b01c59fbaffbc31000005010003' +
+      'ae02c09fbaffbc3102000003ae02c09fbaffbc310001000200020246c09fbaffbc31000005000201e901050c0c0c0c0c0c0c' +
+      '0c0c0c0c0c0c0c0c0c08c59fbaffbc3100000202010003af02c59fbaffbc3100030100010200010246c59fbaffbc310000c0' +
+      '9fbaffbc310080d095ffbc31010a0a0a0a0a0a0a0a0a0a0a0a0a0a0a0a050000',
+  },
+];
+
+const storage = { get: () => undefined, stagePut: () => {}, stageDelete: () => {}, commit: () => {} };
+
+/** What becomes of a put that comes again. */
+const retried = (shard: Shard, client: string, sequence: number) =>
+  shard.apply(
+    { group: GROUP, term: 4, index: shard.index + 1 },
+    SECOND_MS + 1000,
+    2,
+    [
+      {
+        identity: { clientId: client.repeat(16), sequence, floor: 1, ageMs: 1000 },
+        operations: [
+          {
+            ...{ kind: 'put', key: utf8('k'), value: utf8('again') },
+            ...{ ttlMs: 0, ifAbsent: false, ifVersion: undefined, tag: 0 },
+          },
+        ],
+      },
+    ],
+    storage as unknown as Storage,
+  )[0];
+
+test.each(MARKS)('a mark of format $format', ({ format, hex }) => {
+  const mark = Buffer.from(hex, 'hex');
+  const shard = Shard.fromMark(GROUP, mark);
+  expect([mark[0], shard.term, shard.index, shard.timeMs]).toEqual([format, 3, 303, SECOND_MS]);
+  expect(shard.config?.voters).toEqual([1, 2, 4]);
+  const writer = new ByteWriter();
+  shard.encodeMark(writer);
+  expect(Buffer.from(writer.view()).toString('hex')).toBe(hex);
+
+  const done = { status: 'done', term: 3, index: 302, existed: [true], failedOperation: 0, timeMs: FIRST_MS };
+  const conflict = { ...done, status: 'already_exists', term: 2, index: 70, existed: [] };
+  expect(retried(shard, '0b', 1)).toEqual(done);
+  expect(retried(shard, '0b', 2)).toEqual({ ...done, existed: [false] });
+  expect(retried(shard, '0b', 3)).toEqual(conflict);
+  for (const sequence of [4, 5]) {
+    expect(retried(shard, '0b', sequence)).toEqual({ ...done, index: 303, timeMs: SECOND_MS });
+  }
+  expect(retried(shard, '0c', 9)).toEqual({ ...done, index: 303, timeMs: SECOND_MS, existed: [true, false, true] });
+  expect(retried(shard, '0c', 10)).toEqual({ ...conflict, status: 'version_mismatch', timeMs: SECOND_MS });
+  // A client that the group has forgotten.
+  expect(retried(shard, '0a', 5)).toBe('unknown');
+  expect(retried(shard, '0b', 6)).toMatchObject({ status: 'done', term: 4 });
+});

@@ -1,0 +1,62 @@
+// What stored bytes say that cannot be read decides a write on one replica only.
+import { MemoryFileSystem } from 'nori-io/memory';
+import { afterEach, expect, test } from 'vitest';
+import { Shard } from '../../../src/core/store/group-state-machine.js';
+import { votersOnly } from '../../../src/domain/cluster/group-config.js';
+import type { Command } from '../../../src/domain/kv/command.js';
+import type { WriteOperation } from '../../../src/domain/kv/operation.js';
+import { type Fixture, openFixture, utf8 } from '../fixture.js';
+
+const GROUP = 1;
+
+let fixture: Fixture | undefined;
+afterEach(async () => {
+  await fixture?.store.close({ flush: false });
+  fixture = undefined;
+});
+
+const writeOf = (kind: 'put' | 'delete', key: string, tag: number): WriteOperation => ({
+  ...{ kind, key: utf8(key), value: utf8(kind === 'put' ? 'new' : ''), tag },
+  ...{ ttlMs: 0, ifAbsent: false, ifVersion: undefined },
+});
+
+/** A shard with the key `old` in a table, and an entry that puts `fresh` and deletes `old`: as one, or as two requests. */
+const prepared = async (voters: readonly number[], isAtomic: boolean) => {
+  const fs = new MemoryFileSystem();
+  fixture = await openFixture({ fs });
+  const { storage } = fixture.store;
+  const shard = new Shard(GROUP);
+  const apply = (index: number, commands: Command[]) =>
+    shard.apply({ group: GROUP, term: 1, index }, index, 2, commands, storage);
+  apply(1, [{ identity: undefined, operations: [writeOf('put', 'old', 0)] }]);
+  shard.moveTo(1, 1, votersOnly(voters));
+  await storage.flush();
+  const operations = [writeOf('put', 'fresh', 0), writeOf('delete', 'old', 1)];
+  const requests = isAtomic ? [operations] : operations.map((operation) => [operation]);
+  const entry = requests.map((each) => ({ identity: undefined, operations: each }));
+  return { fs, shard, storage, applyEntry: () => apply(2, entry) };
+};
+
+test.each([true, false])('a replica does not go on without what the others do (atomic: %s)', async (isAtomic) => {
+  const { fs, shard, storage, applyEntry } = await prepared([1, 2, 3], isAtomic);
+  const fault = fs.inject({ on: 'read', path: /\.sst$/ });
+  expect(applyEntry).toThrow();
+  fault.remove();
+  expect(shard.index).toBe(1);
+  storage.commit();
+  expect(storage.get(GROUP, utf8('fresh'))).toBeUndefined();
+  // As when the node was started again.
+  applyEntry();
+  expect(storage.get(GROUP, utf8('fresh'))).toBeDefined();
+  expect(storage.get(GROUP, utf8('old'))).toBeUndefined();
+});
+
+test('the only replica refuses what it cannot decide, and does the rest', async () => {
+  const { fs, shard, storage, applyEntry } = await prepared([1], false);
+  const fault = fs.inject({ on: 'read', path: /\.sst$/ });
+  expect(applyEntry()).toMatchObject([{ status: 'done' }, { name: 'NodeError' }]);
+  fault.remove();
+  expect(shard.index).toBe(2);
+  expect(storage.get(GROUP, utf8('fresh'))).toBeDefined();
+  expect(storage.get(GROUP, utf8('old'))).toBeDefined();
+});

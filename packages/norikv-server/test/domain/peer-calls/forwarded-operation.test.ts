@@ -1,0 +1,99 @@
+import { Rng, seedFromEnv } from 'nori-testkit';
+import { describe, expect, test } from 'vitest';
+import { NodeError } from '../../../src/domain/node-error.js';
+import {
+  decodePassed,
+  decodeResults,
+  encodePassed,
+  encodeResults,
+  type PassedResult,
+} from '../../../src/domain/peer-calls/forwarded-operation.js';
+
+const seed = seedFromEnv();
+const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
+
+describe(`what nodes pass on (seed ${seed})`, () => {
+  test('comes out as it went in', () => {
+    const get = { kind: 'get', key: bytes('k'), consistency: 'stale_ok', maxStalenessMs: 700 } as const;
+    expect(decodePassed(encodePassed({ timeoutMs: 5, operation: get }))).toEqual({ timeoutMs: 5, operation: get });
+    const range = {
+      prefix: bytes('{a}'),
+      start: undefined,
+      startExclusive: true,
+      end: bytes('{a}z'),
+      endInclusive: false,
+    };
+    const scan = {
+      kind: 'scan',
+      consistency: 'lease',
+      maxStalenessMs: 0,
+      reverse: true,
+      limit: 5,
+      token: bytes('t'),
+      ...range,
+    } as const;
+    expect(decodePassed(encodePassed({ timeoutMs: 5, operation: scan }))).toEqual({ timeoutMs: 5, operation: scan });
+    const put = {
+      kind: 'put',
+      key: bytes('a'),
+      value: bytes('b'),
+      ttlMs: 9,
+      ifAbsent: true,
+      ifVersion: undefined,
+      tag: 0,
+    } as const;
+    const remove = {
+      kind: 'delete',
+      key: bytes('c'),
+      value: bytes(''),
+      ttlMs: 0,
+      ifAbsent: false,
+      ifVersion: { term: 3, index: 2 ** 40 },
+      tag: 1,
+    } as const;
+    for (const identity of [undefined, { clientId: 'ab'.repeat(16), sequence: 7, floor: 3, ageMs: 12 }]) {
+      const operation = { kind: 'write', operations: [put, remove], identity } as const;
+      expect(decodePassed(encodePassed({ timeoutMs: 0, operation }))).toEqual({ timeoutMs: 0, operation });
+    }
+  });
+
+  test('is answered with all that an error says', () => {
+    const leader = { id: 'n2', address: 'h:1', term: 4 };
+    const results: PassedResult[] = [
+      { kind: 'value', value: bytes('v'), version: { term: 1, index: 2 } },
+      { kind: 'absent' },
+      {
+        kind: 'page',
+        page: {
+          entries: [{ key: bytes('k'), value: bytes('v'), version: { term: 1, index: 9 } }],
+          nextToken: bytes('n'),
+        },
+      },
+      { kind: 'written', version: { term: 1, index: 3 }, existed: false },
+      { kind: 'failed', error: new NodeError('VERSION_MISMATCH', 'no', { current: { term: 1, index: 1 } }) },
+      { kind: 'failed', error: new NodeError('NOT_LEADER', 'n2', { leader, retryAfterMs: 50 }) },
+    ];
+    const decoded = decodeResults(encodeResults(results));
+    expect(decoded).toEqual(results);
+    expect(
+      decoded.slice(4).map((each) => each.kind === 'failed' && { ...each.error, message: each.error.message }),
+    ).toEqual(results.slice(4).map((each) => each.kind === 'failed' && { ...each.error, message: each.error.message }));
+  });
+
+  test('damaged bytes give a RangeError or something else that can be read', () => {
+    const rng = new Rng(seed);
+    const operation = { kind: 'get', key: bytes('key'), consistency: 'lease', maxStalenessMs: 0 } as const;
+    const requests = [encodePassed({ timeoutMs: 100, operation }).slice(), encodeResults([{ kind: 'absent' }]).slice()];
+    for (let i = 0; i < 2000; i++) {
+      const damaged = rng.pick(requests).slice(0, 1 + rng.int(40));
+      damaged[rng.int(damaged.length)]! ^= 1 + rng.int(255);
+      for (const decode of [decodePassed, decodeResults]) {
+        try {
+          decode(damaged);
+        } catch (error) {
+          expect(error).toBeInstanceOf(RangeError);
+        }
+      }
+    }
+  });
+});

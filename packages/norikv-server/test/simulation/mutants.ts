@@ -1,0 +1,292 @@
+// Known bugs, put back into the source text of the simulation's bundle. The simulation must find each one.
+import type { Patch } from '../../../nori-raft/test/mutants/build.js';
+import type { ProfileName } from './profiles.js';
+
+export interface WorldMutant {
+  readonly id: string;
+  /** The profile whose seeds are searched. mutant-seeds.json records a seed that finds the mutant. */
+  readonly profile: ProfileName;
+  /** The bug, as a sentence. */
+  readonly what: string;
+  readonly patches: readonly Patch[];
+}
+
+const mutant = (id: string, profile: ProfileName, what: string, ...patches: readonly Patch[]): WorldMutant => ({
+  id,
+  profile,
+  what,
+  patches,
+});
+
+const patch = (path: string, find: string, replace: string) => ({
+  file: `../norikv-server/src/${path}.ts`,
+  find,
+  replace,
+});
+const raft = (path: string, find: string, replace: string) => ({ file: `src/${path}.ts`, find, replace });
+
+export const WORLD_MUTANTS: readonly WorldMutant[] = [
+  mutant(
+    'expired-value-counts',
+    'clockDrift',
+    'A condition is judged by a value that has expired.',
+    patch(
+      'core/store/group-state-machine',
+      'current = live(storage.get(group, operation.key), timeMs);',
+      'current = live(storage.get(group, operation.key), 0);',
+    ),
+  ),
+  mutant(
+    'late-copy',
+    'retries',
+    'A first copy of a write that arrives after its retry is applied again, once its client was forgotten.',
+    patch(
+      'domain/dedup/client-outcomes',
+      'return this.#forgotten === undefined ? 0 : this.#forgotten.greatestOf(clientId);',
+      'return clientId.length * 0;',
+    ),
+  ),
+  mutant(
+    'below-the-floor',
+    'retries',
+    'A copy of a write that its client has done with is applied again.',
+    patch('domain/dedup/client-outcomes', "if (sequence < client.floor) return 'below_floor';", ''),
+  ),
+  mutant(
+    'mark-ahead-of-its-tables',
+    'crashes',
+    'A mark that is collected while an entry is stored says that it is there.',
+    patch(
+      'core/store/group-state-machine',
+      'storage.commit();',
+      'this.term = entry.term; this.index = entry.index; this.timeMs = timeMs; this.dirty = true; storage.commit();',
+    ),
+  ),
+  mutant(
+    'snapshot-without-outcomes',
+    'membership',
+    'A replica that comes from a snapshot knows no outcomes of writes.',
+    patch(
+      'core/store/store',
+      'const shard = Shard.fromMark(group, mark);\n        await received',
+      'const whole = Shard.fromMark(group, mark); const shard = new Shard(group, this.#outcomeBounds); shard.timeMs = whole.timeMs; shard.moveTo(whole.term, whole.index, whole.config!);\n        await received',
+    ),
+  ),
+  mutant(
+    'log-applied-again',
+    'crashes',
+    'After a restart a replica applies all that its log still has, onto newer tables.',
+    patch(
+      'core/store/store',
+      'position(group: number): GroupPosition | undefined {\n    return this.#shards[group];',
+      'position(group: number): GroupPosition | undefined {\n    return this.#shards[-1 - group];',
+    ),
+  ),
+  mutant(
+    'marks-without-outcomes',
+    'crashes',
+    'After a restart a shard knows no outcomes of what is in its tables.',
+    patch(
+      'core/store/group-state-machine',
+      'if (hasRuns) shard.#outcomes = ClientOutcomes.decode(from, true, GROUP_BOUNDS);',
+      'if (hasRuns) return shard;',
+    ),
+    patch(
+      'core/store/group-state-machine',
+      'else shard.#outcomes = ClientOutcomes.decode(from, format === MARK_FORMAT);',
+      '',
+    ),
+  ),
+  mutant(
+    'lease-kept-in-a-pause',
+    'failover',
+    'A leader that was stopped answers reads by the lease that it had before.',
+    raft(
+      'multi/lease-clock',
+      'return expiresAtMs === Number.POSITIVE_INFINITY || this.leaseLatestMs() < expiresAtMs;',
+      'return expiresAtMs > 0;',
+    ),
+  ),
+  mutant(
+    'read-without-a-barrier',
+    'failover',
+    'A linearizable read asks nobody whether its node still leads.',
+    patch('core/store/reads', 'await this.#log.readBarrier(group);', ''),
+  ),
+  mutant(
+    'log-cut-too-early',
+    'crashes',
+    'The log forgets what was applied, though no table has it yet.',
+    patch(
+      'core/store/durability',
+      'const index = this.#durableIndexes[group]!;',
+      'const index = this.#shards[group]?.index ?? 0;',
+    ),
+  ),
+  mutant(
+    'expired-without-agreement',
+    'clockDrift',
+    'A leader calls a key expired by its own clock alone: under the next one it is back.',
+    patch(
+      'core/store/reads',
+      "else if (consistency === 'stale_ok') sink.absent(tag);",
+      'else if (tag >= 0) sink.absent(tag);',
+    ),
+  ),
+  mutant(
+    'one-seal-for-all',
+    'crashes',
+    'When one memtable is durable, those behind it count as durable, too.',
+    patch('core/store/durability', 'if (number > seal) continue;', ''),
+  ),
+  mutant(
+    'unknown-said-to-have-failed',
+    'failover',
+    'A write that was given up on its way is said not to have happened.',
+    patch('adapters/raft/raft-errors', "'COMMIT_TIMEOUT',", "'UNAVAILABLE',"),
+  ),
+  mutant(
+    'one-key-twice-in-an-entry',
+    'mixed',
+    'Two writes of one key share an entry, and each is decided without the other.',
+    patch('core/store/entry-packer', '|| own.some((key) => keys.has(key))', ''),
+  ),
+  mutant(
+    'time-goes-back',
+    'clockDrift',
+    'The time of a shard goes back to that of a new leader, whose clock is behind.',
+    patch(
+      'core/store/group-state-machine',
+      'const timeMs = Math.max(entryTimeMs, this.timeMs);',
+      'const timeMs = entryTimeMs;',
+    ),
+    patch('core/store/group-clocks', 'if (timeMs <= leastMs) return;', 'if (timeMs >= 0) return;'),
+    patch('core/store/group-clocks', 'return leastMs <= nowMs ? nowMs :', 'return leastMs < Infinity ? nowMs :'),
+  ),
+  mutant(
+    'response-to-earlier-process',
+    'forwarding',
+    'A restarted node takes responses to the calls of its previous process for responses to its own.',
+    patch('adapters/peer/peer-transport', 'Math.floor(options.random() * FIRST_CALL_IDS);', '0;'),
+    patch('adapters/peer/peer-transport', '= watchCaller(peer, requestLane);', '= () => true;'),
+  ),
+  mutant(
+    'scan-skips-key',
+    'scans',
+    'A page ends behind a key that it has not returned, when two nodes serve the same group.',
+    patch(
+      'core/scan/scan-gathering',
+      'this.#parts.push({ items, resume });',
+      'this.#parts.push({ items: resume ? [...items, { key: resume, stored: undefined }] : items, resume });',
+    ),
+    patch(
+      'core/scan/scan-merge',
+      'run.at++;',
+      'if (++run.at === run.items.length && run.completeTo !== undefined) return { entries, resume: last };',
+    ),
+  ),
+  mutant(
+    'scan-half-a-batch',
+    'scans',
+    'A scan takes an expired key from the live state, and the other keys of its batch from the cursor.',
+    patch(
+      'core/scan/scan-groups',
+      'this.items.push({ key, stored: undefined, isExpired: true });',
+      'this.items.push({ key, stored: undefined, isExpired: true }); cursor.next(); if (key) continue;',
+    ),
+    patch(
+      'core/scan/scan-groups',
+      'this.#reader.reading.expiry.noteDue(this.#expiry!, this.#dueMs);',
+      'const { store, group } = this.#source; if (this.#dueMs > 0) ' +
+        'return store.reads.commitExpiry(group, this.#dueMs, Infinity).then(() => store.storage.get(group, key));',
+    ),
+  ),
+  mutant(
+    'clock-trusted-at-boot',
+    'wrongClocks',
+    'A node uses its own clock, whatever the others say.',
+    patch('core/time/cluster-clock', 'this.#trustsOwnClock = options.maxSkewMs === 0;', 'this.#trustsOwnClock = true;'),
+    patch('core/time/cluster-clock', 'this.#trustsOwnClock = false;', ''),
+  ),
+  mutant(
+    'jump-used-before-next-round',
+    'wrongClocks',
+    'A clock that has jumped is used until the next comparison with the other nodes.',
+    patch(
+      'core/time/cluster-clock',
+      'if (this.#isNear(wallMs, heldMs)) return wallMs;',
+      'if (this.#isNear(this.#checkedMs, this.#heldMs)) return wallMs;',
+    ),
+  ),
+  mutant(
+    'stamped-without-confirmed-time',
+    'wrongClocks',
+    'A write with a TTL is stamped before the time is confirmed.',
+    patch('core/store/write-queue', '!this.#times.cluster.isConfirmed() && !this.#proceedWithoutTime()', 'false'),
+  ),
+  mutant(
+    'skewed-node-leads',
+    'wrongClocks',
+    'A node with a wrong clock keeps its leaderships.',
+    patch('node', "setLeaderEligible(status.state !== 'skewed')", 'setLeaderEligible(true)'),
+  ),
+  mutant(
+    'ready-while-behind',
+    'slowFollower',
+    'A node that has been ready once stays ready, however far it falls behind.',
+    patch('adapters/raft/catch-up-monitor', 'stalenessMs > FAR_BEHIND_MS', 'false'),
+  ),
+  mutant(
+    'ready-too-early',
+    'returningFollower',
+    'A node is ready at any finite staleness.',
+    patch('adapters/raft/catch-up-monitor', 'stalenessMs < FRESH_MS', 'stalenessMs < Infinity'),
+  ),
+  mutant(
+    'no-pacing',
+    'returningFollower',
+    'Leaders do not slow writes for a node that is catching up.',
+    patch('adapters/raft/write-pacer', 'if (this.#pacedGroups.size === 0) return bytes;', 'return bytes;'),
+  ),
+  mutant(
+    'paced-for-a-dead-node',
+    'returningFollower',
+    'Leaders slow writes for a node that acknowledges nothing.',
+    patch('adapters/raft/peer-pace', 'this.#isFarBehind && acknowledgedBytes > 0', 'this.#isFarBehind'),
+  ),
+  mutant(
+    'probes-carry-entries',
+    'slowFollower',
+    'Each heartbeat response makes the leader send the same entries again while it probes.',
+    raft('replicate', "const isEmptyProbe = pr.state === 'probe' &&", 'const isEmptyProbe = false &&'),
+    raft('replicate', 'payloadBytes(entries) > PROBE_BYTES_MAX', 'false'),
+  ),
+  mutant(
+    'follower-pins-the-log',
+    'slowFollower',
+    'The log keeps all that a slow follower lacks, beyond its size limits.',
+    raft(
+      'multi/group',
+      'compact(this.groupId, stored, wantedFrom, stored);',
+      'compact(this.groupId, Math.max(first - 1, Math.min(stored, this.#core.lowestMatch)), wantedFrom, stored);',
+    ),
+  ),
+  mutant(
+    'no-peer-window',
+    'slowFollower',
+    'The groups of a leader together send more to one peer than its queue holds.',
+    raft('multi/followers', "this.#host.windows.admit(node, this, follower.id, isCatchUp) ? 'send' : 'wait'", "'send'"),
+  ),
+  mutant(
+    'log-cut-behind-snapshot',
+    'rebuiltFollower',
+    'The log is truncated behind a snapshot that the follower is still installing.',
+    raft('multi/log-retention', '|| follower.next < first)', "|| follower.next < first || follower.state === 'probe')"),
+  ),
+  mutant(
+    'skewed-node-campaigns',
+    'wrongClocks',
+    'A node with a wrong clock campaigns although another voter could lead.',
+    raft('election', 'candidacy === undefined || r.isSoleVoter', 'candidacy === undefined || r.id > 0'),
+  ),
+];

@@ -1,0 +1,128 @@
+// Scenario profiles. A seed selects one, and the profile concentrates on a few faults and workloads: a bug that needs
+// three particular things at once is found in a few seeds of its profile, and almost never in a uniform mix.
+import { SHARD_COUNT } from '../../src/domain/cluster/placement.js';
+import type { Manners } from './caller.js';
+import type { FaultName } from './faults.js';
+import type { Scenario } from './slow-follower.js';
+
+/** What a caller does in a loop: see `World`. */
+export type Job = 'write' | 'watch' | 'scan' | 'batch';
+
+export interface Profile {
+  /** Cluster sizes to choose from. Default: 3. */
+  readonly nodes?: readonly number[];
+  /** Raft groups. Default: 8. */
+  readonly groups?: number;
+  /** Each list feeds one sequence of faults; the sequences run concurrently. A name that is repeated is more likely. */
+  readonly faults: readonly (readonly FaultName[])[];
+  /** Also how long the log is kept for a node that is down. Default: 30 s. */
+  readonly replaceAfterMs?: number;
+  /** A node is replaced meanwhile. */
+  readonly changesMembers?: boolean;
+  readonly callers: Readonly<Partial<Record<Job, readonly Manners[]>>>;
+  /** Many writes go to keys that are written only once. */
+  readonly insertsKeys?: boolean;
+  /** Some values are up to 1 MiB long. */
+  readonly hasLargeValues?: boolean;
+  /** A minority of the clocks may be wrong by any amount, from the first boot on. */
+  readonly hasWrongClocks?: boolean;
+  /** Runs with scaled-down size limits. */
+  readonly scenario?: Scenario;
+}
+
+const MIXED: readonly FaultName[] = [
+  ...(['killed', 'powerLost', 'powerLost', 'allRestarted', 'stopped', 'stopped', 'flushed', 'clockJumps'] as const),
+  ...(['callsHeldBack', 'callsHeldBack', 'deaf', 'deaf', 'answersLost', 'tablesDelayed', 'tablesDelayed'] as const),
+  ...(['peersHeldBack', 'peersReset', 'cutOff', 'cutOff', 'slowLink', 'slowDisk', 'jitter', 'lateCopy'] as const),
+];
+const CRASHES: readonly FaultName[] = ['tablesDelayed', 'tablesDelayed', 'allRestarted', 'powerLost'];
+const WRITERS: readonly Manners[] = ['sdk', 'plain', 'anybody', 'plain', 'sdk', 'plain'];
+const PLAIN: readonly Manners[] = ['plain', 'plain', 'anybody', 'plain', 'plain', 'plain'];
+const FEW: readonly Manners[] = ['sdk', 'anybody', 'plain'];
+const EVERYTHING: Profile['callers'] = { write: WRITERS, watch: ['plain', 'anybody', 'plain'], batch: ['anybody'] };
+
+export const PROFILES = {
+  mixed: { groups: 24, faults: [MIXED, MIXED], callers: EVERYTHING },
+  groupPerShard: { groups: SHARD_COUNT, faults: [MIXED, MIXED], callers: EVERYTHING },
+  fiveNodes: { nodes: [5], faults: [MIXED, MIXED], callers: { ...EVERYTHING, write: FEW, scan: ['anybody'] } },
+  membership: { faults: [MIXED], changesMembers: true, callers: { write: FEW } },
+  retries: {
+    faults: [['callsHeldBack', 'deaf', 'answersLost', 'allRestarted'], ['lateCopy']],
+    // A group of one shard remembers few enough clients for a crowd to evict them.
+    groups: SHARD_COUNT,
+    callers: { write: FEW },
+  },
+  // No log is kept for other nodes, so truncation follows the tables closely.
+  crashes: { replaceAfterMs: 0, faults: [CRASHES, CRASHES], callers: { write: PLAIN }, insertsKeys: true },
+  failover: {
+    faults: [['cutOff', 'peersHeldBack', 'quorumLost'], ['readsAtDeposedLeader']],
+    callers: { write: PLAIN },
+  },
+  forwarding: {
+    nodes: [3, 3, 5],
+    faults: [['restartedWhileForwarding'], ['peersReset', 'jitter', 'paused']],
+    callers: { write: ['anybody'] },
+  },
+  scans: {
+    nodes: [5, 5, 5, 3],
+    groups: 24,
+    faults: [['jitter'], ['paused'], ['paused', 'slowLink', 'peersReset', 'stopped', 'killed', 'flushed']],
+    callers: { write: ['anybody'], scan: new Array<Manners>(6).fill('anybody'), batch: ['anybody'] },
+  },
+  largeValues: {
+    nodes: [3, 3, 5],
+    faults: [MIXED, ['slowLink', 'jitter', 'peersReset']],
+    callers: { write: FEW, scan: ['anybody'] },
+    hasLargeValues: true,
+  },
+  clockDrift: {
+    faults: [
+      ['clockJumps', 'allClocksJump', 'allClocksJump'],
+      ['clockJumps', 'stopped', 'killed'],
+    ],
+    callers: { write: ['plain'], watch: [...PLAIN, ...PLAIN] },
+  },
+  wrongClocks: {
+    nodes: [3, 3, 5],
+    faults: [
+      ['clockWrong', 'clockWrong', 'bootedWithoutAgreement'],
+      ['killed', 'stopped', 'cutOff', 'allRestarted', 'jitter'],
+    ],
+    callers: { write: ['anybody'], watch: PLAIN, batch: ['anybody'] },
+    hasWrongClocks: true,
+  },
+  slowFollower: { faults: [], callers: { write: ['anybody'] }, scenario: 'overloaded' },
+  returningFollower: { faults: [], callers: { write: ['anybody'] }, scenario: 'returning' },
+  rebuiltFollower: { faults: [], callers: { write: ['anybody'] }, scenario: 'rebuilt', replaceAfterMs: 2000 },
+} satisfies Record<string, Profile>;
+
+export type ProfileName = keyof typeof PROFILES;
+
+const COMMON: readonly ProfileName[] = [
+  ...(['mixed', 'scans', 'wrongClocks', 'groupPerShard', 'forwarding', 'crashes', 'membership', 'failover'] as const),
+  ...(['retries', 'clockDrift', 'fiveNodes', 'mixed', 'scans', 'wrongClocks', 'largeValues'] as const),
+];
+/** Seeds go through this list in order. The expensive profiles are in it once. */
+const ROTATION: readonly ProfileName[] = [
+  ...COMMON,
+  'slowFollower',
+  ...COMMON,
+  'returningFollower',
+  ...COMMON,
+  'rebuiltFollower',
+  'mixed',
+  'groupPerShard',
+];
+
+export const profileOf = (seed: number): ProfileName => ROTATION[(seed + ROTATION.length - 1) % ROTATION.length]!;
+
+/** The first `count` seeds from `first` on that select one of `profiles`; undefined: any profile. */
+export const seedsOf = (profiles: readonly string[] | undefined, first: number, count: number): number[] => {
+  const unknown = profiles?.find((name) => !(name in PROFILES));
+  if (unknown !== undefined) throw new Error(`Unknown profile ${unknown}. Use one of ${Object.keys(PROFILES)}.`);
+  const seeds: number[] = [];
+  for (let seed = first; seeds.length < count; seed++) {
+    if (profiles?.includes(profileOf(seed)) ?? true) seeds.push(seed);
+  }
+  return seeds;
+};

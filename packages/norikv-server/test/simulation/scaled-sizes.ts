@@ -1,0 +1,40 @@
+// Makes the byte limits of the replication path adjustable in the simulator's bundle. A follower must be hundreds of
+// megabytes behind to reach the real limits; with all of them divided by one factor, a few megabytes do the same.
+import { readdirSync, readFileSync } from 'node:fs';
+import type { Patch } from '../../../nori-raft/test/mutants/build.js';
+
+/** Paths of patches are relative to this directory. */
+const RAFT_PACKAGE = new URL('../../../nori-raft/', import.meta.url);
+const DIRECTORIES = [
+  'src/',
+  'src/multi/',
+  'src/tcp/',
+  '../norikv-server/src/adapters/raft/',
+  '../norikv-server/src/core/store/',
+];
+/** A top-level constant given in MiB, or as 256 or 512 KiB. Smaller sizes belong to formats and buffers. */
+const SIZE = /(?:\d+ \* )?(?:MIB(?: \/ \d+)?|2 \*\* 20|(?:256|512|1024) \* 1024)/;
+const LIMIT = new RegExp(`^(export )?const (\\w*(?:BYTES|RATE)\\w*|MIB) = ${SIZE.source};$`, 'gm');
+
+const adjustable = (file: string): Patch[] =>
+  [...readFileSync(new URL(file, RAFT_PACKAGE), 'utf8').matchAll(LIMIT)].map(([, exported = '', name]) => ({
+    file,
+    find: `${exported}const ${name} = `,
+    replace:
+      `(globalThis.NORI_SIZE_SETTERS ??= []).push((divisor) => { ${name} = ${name}_FULL / divisor; });` +
+      `${exported}let ${name}; const ${name}_FULL = ${name} = `,
+  }));
+
+/** Turns each limit into a variable that `divideSizes` in world.ts sets before a seed runs. */
+export const sizePatches = (): Patch[] => [
+  {
+    file: 'src/multi/multi-options.ts',
+    find: 'snapshotChunkBytes ?? 256 * 1024',
+    replace: 'snapshotChunkBytes ?? MIB / 4',
+  },
+  ...DIRECTORIES.flatMap((directory) =>
+    readdirSync(new URL(directory, RAFT_PACKAGE))
+      .filter((name) => name.endsWith('.ts'))
+      .flatMap((name) => adjustable(directory + name)),
+  ),
+];

@@ -1,0 +1,134 @@
+// Nodes that were cut short while their cluster was made find their way back, also when --join is not given any more.
+import net from 'node:net';
+import { type FileSystem, systemClock } from 'nori-io';
+import { MemoryFileSystem } from 'nori-io/memory';
+import { noopMeter } from 'nori-observe';
+import { freePort } from 'nori-testkit';
+import { expect, test } from 'vitest';
+import { SwimMembership } from '../../src/adapters/membership/swim-membership.js';
+import type { NodeTransport } from '../../src/adapters/peer/peer-transport.js';
+import { AtomicFile } from '../../src/adapters/storage/atomic-file.js';
+import { type DataDir, openDataDir } from '../../src/adapters/storage/data-dir.js';
+import { loadConfig } from '../../src/config/index.js';
+import { MetaGroup } from '../../src/core/meta/meta-group.js';
+import { encodeMetaCommand } from '../../src/domain/cluster/meta-command.js';
+import { type Logger, silentLogger } from '../../src/ports/logger.js';
+import { ClusterParts } from '../../src/wiring/cluster.js';
+import { systemHost } from '../../src/wiring/system-host.js';
+
+const CLUSTER_ID = '00112233445566778899aabbccddeeff';
+const MEMBERS = ['n1', 'n2', 'n3'];
+const SETTINGS = { shardCount: 1024, groupCount: 1024, replicationFactor: 3, protocolVersion: 1 };
+
+const open = async (
+  fs: FileSystem,
+  dataDir: DataDir,
+  flags: Record<string, string>,
+  logger: Logger = silentLogger,
+): Promise<ClusterParts> => {
+  const { config } = await loadConfig({ flags, env: {}, readText: async () => '' });
+  return ClusterParts.open({
+    host: systemHost,
+    config,
+    fs,
+    clock: systemClock,
+    random: Math.random,
+    meter: noopMeter,
+    logger,
+    dataDir,
+    rpcAddress: '127.0.0.1:7447',
+    httpAddress: '127.0.0.1:8080',
+    version: '1',
+    newClusterId: () => CLUSTER_ID,
+    newStartId: () => 'first',
+    signal: new AbortController().signal,
+  });
+};
+
+/** Node n1 of three that have formed a cluster, started without --join. */
+const restart = async (knowsNodes: boolean, gossip = '127.0.0.1:0'): Promise<ClusterParts> => {
+  const fs = new MemoryFileSystem();
+  const dataDir = await openDataDir({ fs, dir: '/data', nodeId: 'n1', nowMs: 0 });
+  await dataDir.become({ clusterId: CLUSTER_ID, phase: 'formed', members: MEMBERS });
+  if (knowsNodes) {
+    const meta = await MetaGroup.open(new AtomicFile(fs, (await dataDir.store(0)).meta), systemClock);
+    const place = { group: 0, term: 1, index: 2 };
+    meta.apply(place, encodeMetaCommand({ type: 'form', settings: SETTINGS, members: MEMBERS }));
+    meta.moved({
+      ...place,
+      config: { voters: [1, 2, 3], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false },
+    });
+    await meta.close();
+  }
+  return open(fs, dataDir, { 'gossip-addr': gossip });
+};
+
+test('a node comes back although others have not said yet where they are', async () => {
+  const parts = await restart(true);
+  expect(parts.clusterId).toBe(CLUSTER_ID);
+  await parts.close();
+});
+
+test('a node that was cut short before it knew its cluster can be found by the others', async () => {
+  const gossip = `127.0.0.1:${await freePort()}`;
+  const parts = await restart(false, gossip);
+  const other = await SwimMembership.start({
+    nodeId: 'n2',
+    bind: { host: '127.0.0.1', port: 0 },
+    card: new Uint8Array(0),
+    meter: noopMeter,
+  });
+  try {
+    expect(await other.join([gossip])).toBe(true);
+  } finally {
+    await other.close();
+    await parts.close();
+  }
+});
+
+test('names that are too long to be told are refused before anything is promised', async () => {
+  const fs = new MemoryFileSystem();
+  const dataDir = await openDataDir({ fs, dir: '/data', nodeId: 'n1', nowMs: 0 });
+  const gossip = `127.0.0.1:${await freePort()}`;
+  const name = `${'a'.repeat(155)}:7447`;
+  const flags = {
+    'gossip-addr': gossip,
+    join: gossip,
+    'rpc-advertise': name,
+    'peer-advertise': name,
+    'http-advertise': name,
+  };
+  const opened = open(fs, dataDir, flags);
+  await expect(opened).rejects.toMatchObject({ code: 'ADDRESS_UNUSABLE' });
+  expect(dataDir.identity).toBeUndefined();
+});
+
+test('strangers that claim ever new names do not fill the log', async () => {
+  const fs = new MemoryFileSystem();
+  const dataDir = await openDataDir({ fs, dir: '/data', nodeId: 'n1', nowMs: 0 });
+  await dataDir.become({ clusterId: CLUSTER_ID, phase: 'formed', members: MEMBERS });
+  let told = 0;
+  const logger = { ...silentLogger, warn: () => void told++ };
+  const parts = await open(fs, dataDir, { 'gossip-addr': '127.0.0.1:0', 'peer-addr': '127.0.0.1:0' }, logger);
+  const transport = parts.ofStore().transport('log') as NodeTransport;
+  await transport.start({ onFrame: () => {}, onUnreachable: () => {} });
+  const port = Number(transport.address.split(':')[1]);
+  const claim = (from: string) =>
+    new Promise((resolve) => {
+      const strings = ['another cluster', from, 'n1', ''].map((text) => String.fromCharCode(text.length) + text);
+      const body = `\x01${strings.join('')}`;
+      const socket = net
+        .connect(port, '127.0.0.1')
+        .on('error', () => {})
+        .on('close', resolve)
+        .resume();
+      socket.end(`NORIPEER\x01${String.fromCharCode(body.length)}\0${body}`);
+    });
+  for (let i = 0; i < 1_100; i += 100) {
+    await Promise.all(Array.from({ length: 100 }, (_, j) => claim(`stranger ${i + j}`)));
+  }
+  expect(told).toBe(1_000);
+  await transport.close();
+  await parts.leave();
+  await parts.close();
+});

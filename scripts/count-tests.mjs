@@ -1,10 +1,13 @@
-// Counts what this run tested, from the reports that `npm test` left in .reports, and prints one line:
-// `N passed, N failed`, with `, N skipped` when there are any. A failed check counts as a failed test, and so does a
-// test file that could not be loaded. What failed is named before it. Exit code 1 if anything failed or nothing was tested.
+// Summarizes the reports that `npm test` left in .reports: what was skipped and how to enable it, what failed, and a
+// last line `N passed, N failed`, with `, N skipped` when there are any. A failed check counts as a failed test, and so
+// does a test file that could not be loaded. Exits with 1 if anything failed or nothing was tested.
 //
 //   node scripts/count-tests.mjs <exit code of npm test>
 import { readFileSync } from 'node:fs';
-import { pathToFileURL } from 'node:url';
+import { relative } from 'node:path';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+
+const OTHER_SKIP = 'for another platform or Node.js version, or not selected';
 
 /**
  * @param report vitest's JSON report, undefined if there is none
@@ -43,9 +46,32 @@ export function failures(report, checks) {
   ];
 }
 
+/**
+ * The files that have skipped tests, a line each, with what enables them.
+ * @param remedies what the tests recorded through test/prerequisites.ts
+ */
+export function skips(report, remedies, root) {
+  const lines = (report?.testResults ?? []).flatMap(({ name, assertionResults }) => {
+    const skipped = assertionResults.filter(({ status }) => status !== 'passed' && status !== 'failed').length;
+    if (skipped === 0) return [];
+    const own = new Set(remedies.filter(({ file }) => file === name).map(({ remedy }) => remedy));
+    const reason = own.size === 0 ? OTHER_SKIP : `to enable, ${[...own].join('; ')}`;
+    return [`${relative(root, name)} (${skipped}): ${reason}`];
+  });
+  return [...new Set(lines)].sort();
+}
+
+function readText(name) {
+  try {
+    return readFileSync(new URL(`../.reports/${name}`, import.meta.url), 'utf8');
+  } catch {
+    return undefined;
+  }
+}
+
 function read(name) {
   try {
-    return JSON.parse(readFileSync(new URL(`../.reports/${name}.json`, import.meta.url), 'utf8'));
+    return JSON.parse(readText(`${name}.json`));
   } catch {
     return undefined;
   }
@@ -54,6 +80,9 @@ function read(name) {
 if (import.meta.url === pathToFileURL(process.argv[1]).href) {
   const testResults = ['vitest', 'vitest-next'].flatMap((name) => read(name)?.testResults ?? []);
   const { passed, failed, skipped } = count({ testResults }, read('checks'), Number(process.argv[2] ?? 0));
+  const remedies = (readText('skipped.jsonl')?.split('\n') ?? []).filter(Boolean).map((line) => JSON.parse(line));
+  const root = fileURLToPath(new URL('..', import.meta.url));
+  for (const each of skips({ testResults }, remedies, root)) console.log(`skipped ${each}`);
   for (const each of failures({ testResults }, read('checks'))) console.log(`failed  ${each}`);
   console.log(`${passed} passed, ${failed} failed${skipped > 0 ? `, ${skipped} skipped` : ''}`);
   process.exitCode = failed > 0 ? 1 : 0;

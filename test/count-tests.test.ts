@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 // @ts-expect-error a script without declarations
-import { count, failures } from '../scripts/count-tests.mjs';
+import { count, failures, skips } from '../scripts/count-tests.mjs';
 
 const file = (status: string, ...statuses: string[]) => ({
   status,
@@ -45,5 +45,16 @@ test('what failed is named, with the first line of its message', () => {
     'check: types',
     'a.test.ts: a sum: expected 1 to be 2',
     'b.test.ts: cannot be loaded',
+  ]);
+});
+
+test('each file with skipped tests is listed once, with what enables them', () => {
+  const named = (name: string, ...statuses: string[]) => ({ ...file('passed', ...statuses), name: `/repo/${name}` });
+  const testResults = [named('sdk.ts', 'skipped', 'passed', 'skipped'), named('all.ts', 'passed')];
+  testResults.push(named('linux.ts', 'skipped'), named('linux.ts', 'skipped'));
+  const remedies = ['install Go', 'install Java', 'install Go'].map((remedy) => ({ file: '/repo/sdk.ts', remedy }));
+  expect(skips({ testResults }, remedies, '/repo')).toEqual([
+    'linux.ts (1): for another platform or Node.js version, or not selected',
+    'sdk.ts (2): to enable, install Go; install Java',
   ]);
 });

@@ -14,8 +14,8 @@ import { countsOf, type ProcessLook } from './adapters/telemetry/insight-counts.
 import { Telemetry, type TelemetryOptions } from './adapters/telemetry/telemetry.js';
 import type { NodeConfig } from './config/node-config.js';
 import { shown } from './config/text.js';
-import { PassedOperations } from './core/forwarding/forwarded-request-handler.js';
-import { PassingNode } from './core/forwarding/request-forwarder.js';
+import { ForwardedRequestHandler } from './core/forwarding/forwarded-request-handler.js';
+import { RequestForwarder } from './core/forwarding/request-forwarder.js';
 import { ClusterWatcher, encodeReport } from './core/monitoring/cluster-watcher.js';
 import { healthGauges } from './core/monitoring/health-gauges.js';
 import { NodeInsight } from './core/monitoring/node-insight.js';
@@ -28,14 +28,14 @@ import { LateNode } from './core/service/startup-gate.js';
 import type { Store } from './core/store/store.js';
 import { clockReporter } from './core/time/clock-reporter.js';
 import { ClusterClock } from './core/time/cluster-clock.js';
-import { GROUP_COUNT_MAX, SHARD_COUNT } from './domain/cluster/placement.js';
+import { GROUP_COUNT_MAX, SHARD_COUNT } from './domain/cluster/groups.js';
 import { hexToBytes, toHex } from './domain/codec/hex.js';
 import { encodeClockReading } from './domain/peer-calls/clock-reading.js';
 import { StartupError } from './domain/startup-error.js';
 import type { NodeReport } from './ports/insight.js';
 import type { ClusterSnapshot, NodeStatus } from './ports/kv.js';
 import type { Logger } from './ports/logger.js';
-import { ClusterParts } from './wiring/cluster.js';
+import { ClusterRuntime } from './wiring/cluster.js';
 import type { NodeHost } from './wiring/node-host.js';
 import { type OpenedStore, openStore } from './wiring/store.js';
 import { systemHost } from './wiring/system-host.js';
@@ -109,7 +109,7 @@ export const startNodeOn = async (
   config: NodeConfig,
   dependencies: NodeDependencies,
 ): Promise<RunningNode> => {
-  const node = new NodeLife(host, config, dependencies);
+  const node = new NodeLifecycle(host, config, dependencies);
   try {
     return await node.start();
   } catch (error) {
@@ -130,7 +130,7 @@ const asStartupError = (dataDir: string, error: unknown): unknown => {
 };
 
 /** One node from its start to its end: what is opened is noted on the way, and closed in the opposite order. */
-class NodeLife {
+class NodeLifecycle {
   readonly #host: NodeHost;
   readonly #config: NodeConfig;
   readonly #logger: Logger;
@@ -152,14 +152,14 @@ class NodeLife {
   readonly #undo: (() => Promise<unknown> | unknown)[] = [];
   readonly #late: LateNode;
   /** For callers who do not know who leads. */
-  readonly #passing: PassingNode;
-  #ports!: ReturnType<NodeHost['ports']>;
+  readonly #forwarder: RequestForwarder;
+  #listeners!: ReturnType<NodeHost['ports']>;
   #dataDir!: DataDir;
   #opened: OpenedStore | undefined;
   #service: KvService | undefined;
   #router: Router | undefined;
   readonly #watcher: ClusterWatcher;
-  #cluster: ClusterParts | undefined;
+  #cluster: ClusterRuntime | undefined;
   #isServing = false;
   #stopping: Promise<void> | undefined;
   #fail!: (error: Error) => void;
@@ -210,7 +210,7 @@ class NodeLife {
       () => this.#status(),
       () => this.#view(),
     );
-    this.#passing = new PassingNode(this.#late, this.#clock, this.#meter);
+    this.#forwarder = new RequestForwarder(this.#late, this.#clock, this.#meter);
     this.#watcher = new ClusterWatcher({
       clock: { now: () => this.#nowMs(), monotonic: () => this.#clock.monotonic() },
       nodeId,
@@ -236,7 +236,7 @@ class NodeLife {
     const giveUp = new AbortController();
     void this.#failed.then((error) => giveUp.abort(error));
     const signal = AbortSignal.any([this.#signal, giveUp.signal]);
-    const cluster = await this.#belong(signal);
+    const cluster = await this.#openCluster(signal);
     this.#cluster = cluster;
     this.#undo.push(() => cluster.close());
     const time = this.#time;
@@ -256,13 +256,13 @@ class NodeLife {
     await cluster.start(opened.log, onViewChange, signal);
     await time.synchronize();
     await this.#serve(opened, cluster);
-    const stopProcessMetrics = this.#host.watchProcess(this.#registry, dir, (process) => this.#look(process));
+    const stopProcessMetrics = this.#host.watchProcess(this.#registry, dir, (process) => this.#sample(process));
     this.#undo.push(stopProcessMetrics);
     this.#meter.event({ type: 'node.ready', atMs: clock.now(), nodeId });
     return {
       nodeId,
-      rpcAddress: this.#ports.rpcAddress,
-      httpAddress: this.#ports.httpAddress,
+      rpcAddress: this.#listeners.rpcAddress,
+      httpAddress: this.#listeners.httpAddress,
       failed: this.#failed,
       releaseMemory: () => opened.store.storage.releaseMemory(),
       stop: () => {
@@ -275,7 +275,7 @@ class NodeLife {
   /** What is written from now on is lost: nothing more is taken, and nothing said to be done. */
   #lose(error: StartupError): void {
     this.#fail(error);
-    void this.#ports.drain(0);
+    void this.#listeners.drain(0);
   }
 
   /** Closes what a start that failed had opened. */
@@ -287,15 +287,15 @@ class NodeLife {
     }
   }
 
-  async #stop(opened: OpenedStore, cluster: ClusterParts, stopProcessMetrics: () => void): Promise<void> {
+  async #stop(opened: OpenedStore, cluster: ClusterRuntime, stopProcessMetrics: () => void): Promise<void> {
     this.#meter.event({ type: 'node.draining', atMs: this.#clock.now(), nodeId: this.#config.nodeId });
     stopProcessMetrics();
     const { drainTimeoutMs } = this.#config;
     const untilMs = this.#clock.monotonic() + Math.max(STOP_MS, drainTimeoutMs + FLUSH_MS);
     // While the ports still say who leads now.
-    const led = await opened.log.handOver();
+    const led = await opened.log.transferLeaderships();
     if (led.handedOver > 0) this.#logger.info({ ...led }, 'Other nodes lead what this one has led');
-    await this.#ports.drain(drainTimeoutMs);
+    await this.#listeners.drain(drainTimeoutMs);
     await cluster.leave();
     const timeoutMs = Math.max(0, untilMs - this.#clock.monotonic());
     const unflushed = await opened.store.close({ flush: true, timeoutMs });
@@ -314,10 +314,10 @@ class NodeLife {
 
   /** The ports open before anything else: they say that the node lives, and their addresses are told to the others. */
   async #listen(): Promise<void> {
-    this.#ports = this.#host.ports({
+    this.#listeners = this.#host.ports({
       config: this.#config,
       node: this.#late,
-      anybody: this.#passing,
+      anybody: this.#forwarder,
       clock: this.#clock,
       meter: this.#meter,
       registry: this.#registry,
@@ -328,13 +328,13 @@ class NodeLife {
       tracing: this.#telemetry.tracing,
       slow: this.#slow,
     });
-    this.#undo.push(() => this.#ports.close());
-    await this.#ports.listen();
+    this.#undo.push(() => this.#listeners.close());
+    await this.#listeners.listen();
   }
 
   /** Finds out which cluster the node belongs to: its own, one that it forms with others, or one that takes it in. */
-  #belong(signal: AbortSignal): Promise<ClusterParts> {
-    return ClusterParts.open({
+  #openCluster(signal: AbortSignal): Promise<ClusterRuntime> {
+    return ClusterRuntime.open({
       host: this.#host,
       config: this.#config,
       fs: this.#fs,
@@ -343,8 +343,8 @@ class NodeLife {
       meter: this.#meter,
       logger: this.#logger,
       dataDir: this.#dataDir,
-      rpcAddress: this.#ports.rpcAddress,
-      httpAddress: this.#ports.httpAddress,
+      rpcAddress: this.#listeners.rpcAddress,
+      httpAddress: this.#listeners.httpAddress,
       version: VERSION,
       newClusterId: () => toHex(this.#randomBytes(16)),
       newStartId: () => toHex(this.#randomBytes(4)),
@@ -353,7 +353,7 @@ class NodeLife {
   }
 
   /** Opens the node's store and tells the operator what was found. */
-  async #openStore(cluster: ClusterParts): Promise<OpenedStore> {
+  async #openStore(cluster: ClusterRuntime): Promise<OpenedStore> {
     const { nodeId, dataDir, memtableBytes, blockCacheBytes, logSegmentBytes, ballastBytes, fsync } = this.#config;
     const dirs = await this.#dataDir.store(0);
     const settings = {
@@ -382,7 +382,7 @@ class NodeLife {
     };
     let opened: OpenedStore;
     try {
-      opened = await openStore(settings, environment, cluster.ofStore());
+      opened = await openStore(settings, environment, cluster.storeDependencies());
     } catch (error) {
       throw asStartupError(dataDir, error);
     }
@@ -402,7 +402,7 @@ class NodeLife {
     return Math.floor((bytes * (1 - MEMTABLE_SPREAD * this.#random())) / 4096) * 4096;
   }
 
-  async #serve({ store }: OpenedStore, cluster: ClusterParts): Promise<void> {
+  async #serve({ store }: OpenedStore, cluster: ClusterRuntime): Promise<void> {
     const router = new Router(
       await loadKeyHasher(),
       cluster.groupOfShard,
@@ -411,7 +411,7 @@ class NodeLife {
     this.#router = router;
     const { peers } = cluster;
     const parts = new ScanPartServer({ router, peers, clock: this.#clock });
-    cluster.serveScans((body) => parts.answer(body));
+    cluster.serveScans((body) => parts.handle(body));
     const service = new KvService({
       router,
       stores: [store],
@@ -421,8 +421,8 @@ class NodeLife {
       cluster: () => this.#view(),
       decommission: (nodeId, isLeaving) => cluster.decommission(nodeId, isLeaving),
     });
-    const passed = new PassedOperations(service, this.#clock, this.#telemetry.tracing, this.#slow);
-    cluster.serveOperations((body) => passed.answer(body));
+    const forwarded = new ForwardedRequestHandler(service, this.#clock, this.#telemetry.tracing, this.#slow);
+    cluster.serveForwarded((body) => forwarded.handle(body));
     cluster.serveReports(async (body) => {
       const { sinceMs } = JSON.parse(new TextDecoder().decode(body)) as { readonly sinceMs: number };
       return encodeReport(this.#report(sinceMs));
@@ -430,7 +430,7 @@ class NodeLife {
     this.#service = service;
     this.#isServing = true;
     this.#late.become(service);
-    this.#passing.connect(peers, { groupOf: (key) => router.groupOf(key), randomBytes: this.#randomBytes });
+    this.#forwarder.connect(peers, { groupOf: (key) => router.groupOf(key), randomBytes: this.#randomBytes });
   }
 
   /** The time of reports and history: the cluster's, so that a skewed clock does not scramble them. */
@@ -442,7 +442,7 @@ class NodeLife {
     return this.#time.status.state === 'agreed' ? event : { ...event, atMs: this.#nowMs() };
   }
 
-  #look(process: ProcessLook): void {
+  #sample(process: ProcessLook): void {
     const atMs = this.#nowMs();
     const measures = measuresOf(this.#registry, this.#service?.writes ?? NO_WRITES, process.lateMs);
     // What passes by itself is no fault: that the node starts, or catches up.

@@ -10,13 +10,13 @@ export interface GroupControl {
   /** Who takes part, as applied here. */
   readonly config: GroupConfig;
   /** At the leader: replicas that have all that is committed, or nearly. */
-  caughtUp(replicaId: number): boolean;
+  isCaughtUp(replicaId: number): boolean;
   /** Takes replicas in, to listen only, or lets them vote, all at once. Resolves when that is applied here. @throws NodeError */
   add(replicaIds: readonly number[], as: 'learner' | 'voter'): Promise<void>;
   /** Lets a replica vote in the place of another, which is taken out, both at once. @throws NodeError */
   replace(replicaId: number, by: number): Promise<void>;
   /** At the leader: lets another replica lead. It may not come to it. */
-  handOver(replicaId: number): void;
+  transferLeadership(replicaId: number): void;
   /** Says which replica shall lead when it can. */
   prefer(replicaId: number): void;
   /** Takes a replica out. @throws NodeError */

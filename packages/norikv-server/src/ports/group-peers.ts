@@ -11,9 +11,9 @@ export interface GroupPeers {
    * The replicas that a group began with, by position: the node that has each. Empty text: one that is no longer where it was.
    * A group of which most of them never had anything has never had a leader, and so nothing.
    */
-  foundersOf(group: number): readonly string[];
+  initialHostsOf(group: number): readonly string[];
   /** Asks a node for its part of a scan. @throws NodeError */
   scanPart(nodeId: string, request: Uint8Array, timeoutMs: number): Promise<Uint8Array>;
   /** Has a node do what this one was asked for (domain/peer-calls/forwarded-operation.ts). @throws NodeError */
-  operate(nodeId: string, request: Uint8Array, timeoutMs: number): Promise<Uint8Array>;
+  forward(nodeId: string, request: Uint8Array, timeoutMs: number): Promise<Uint8Array>;
 }

@@ -16,9 +16,9 @@ export interface Identity {
 }
 
 /** Keeps an identity. */
-export interface IdentityKeeper {
+export interface IdentityStore {
   /** Undefined while the node is blank. */
   readonly identity: Identity | undefined;
   /** Durable when it resolves. */
-  become(change: Identity & { readonly phase: IdentityPhase }): Promise<unknown>;
+  saveIdentity(change: Identity & { readonly phase: IdentityPhase }): Promise<unknown>;
 }

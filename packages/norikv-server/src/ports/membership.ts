@@ -8,7 +8,7 @@ export interface Peer {
   /** `suspect`: did not answer, and may still show that it lives; `dead`: has not; `left`: said goodbye. */
   readonly state: 'alive' | 'suspect' | 'dead' | 'left';
   /** What it tells of itself. Empty before the first word of its own. */
-  readonly card: Uint8Array;
+  readonly descriptor: Uint8Array;
 }
 
 /** What membership asks the node when two processes claim one id. */
@@ -30,7 +30,7 @@ export interface Membership {
   /** Nodes of other clusters that were contacted directly, the latest one of each address. They are not members. */
   foreigners?(): readonly Peer[];
   /** Changes what this node tells of itself. */
-  announce(card: Uint8Array): void;
+  announce(descriptor: Uint8Array): void;
   /**
    * Asks nodes at these addresses (host:port; names may have many addresses) for membership. True as soon as one answers, false when
    * none does. @throws StartupError `NODE_ID_IN_USE` when another live node has this node's id

@@ -10,7 +10,7 @@ export const PEER_METHOD = {
   /** Body and answer: domain/peer-calls/scan-part.ts. */
   scanPart: 3,
   /** Body and answer: domain/peer-calls/forwarded-operation.ts. */
-  operate: 4,
+  forward: 4,
   /** Body and answer: JSON, see core/monitoring/cluster-watcher.ts. */
   report: 5,
   /** Body: nothing. Response: domain/peer-calls/clock-reading.ts. */

@@ -49,15 +49,15 @@ export interface StagedGroup {
 }
 
 /** What the log drives. */
-export interface NodeMachine {
+export interface StoreStateMachine {
   /** Where a group stood when the storage was opened; undefined: nothing of it is there. */
   position(group: number): GroupPosition | undefined;
   /** Groups of which something is there, ascending. */
   activeGroups(): Iterable<number>;
-  /** Applies a committed entry. What it returns is handed to {@link NodeMachine.applied}, on the node that proposed it. */
+  /** Applies a committed entry. What it returns is handed to {@link StoreStateMachine.onApplied}, on the node that proposed it. */
   apply(entry: EntryPosition, data: Uint8Array): unknown;
   /** Everything of a group up to there is applied, entries that are the log's own included. */
-  moved(group: number, position: GroupPosition & { readonly config: GroupConfig }): void;
+  advance(group: number, position: GroupPosition & { readonly config: GroupConfig }): void;
   /** The group as applied now; a group of which nothing was applied is at the given position. */
   snapshot(group: number, position: GroupPosition & { readonly config: GroupConfig }): GroupSnapshot;
   /** About how large that would be. */
@@ -67,17 +67,17 @@ export interface NodeMachine {
   /** Up to where a group is durable: the log may drop what is before. */
   durableIndex(group: number): number;
   /** An entry this node proposed was applied here. */
-  applied(context: unknown, result: unknown): void;
+  onApplied(context: unknown, result: unknown): void;
   /** An entry this node proposed was not applied; the error says whether it may still be. */
-  refused(context: unknown, error: NodeError): void;
+  onRefused(context: unknown, error: NodeError): void;
   /** Nothing of the group is needed here any more: lets go of all of it, durably. */
   drop(group: number): Promise<void>;
   /** {@link ReplicatedLog.refusal} has come, or gone. */
-  refusalChanged(): void;
+  onRefusalChanged(): void;
   /** The log may accept writes that it had held back, or no entry that this node proposed is on its way any more. */
-  idle(): void;
+  onCapacity(): void;
   /** The log has failed and takes no turn any more. */
-  stopped(error: NodeError): void;
+  onLogFailed(error: NodeError): void;
   /** Resolves when more entries may be applied; undefined: at once. */
   writable(): Promise<void> | undefined;
 }
@@ -122,12 +122,12 @@ export interface ReplicatedLog {
    * Takes up the groups that are here. Once, before anything else. Resolves when those that need no other node lead and have
    * applied all that was committed.
    */
-  start(machine: NodeMachine): Promise<ReplayReport>;
+  start(machine: StoreStateMachine): Promise<ReplayReport>;
   /** False while so much is on its way that more would only wait, and once the log has failed or is closed. */
   readonly accepting: boolean;
   /**
    * Bytes that a group may add to a turn that already has `packedBytes`; the last request may exceed them. At 0 its
-   * writes wait until {@link NodeMachine.idle} is called. Time entries are exempt.
+   * writes wait until {@link StoreStateMachine.onCapacity} is called. Time entries are exempt.
    */
   allowance(group: number, packedBytes: number): number;
   /** Bytes per second to which pacing limits the group, together with other groups; Infinity: it is not paced. */
@@ -135,16 +135,16 @@ export interface ReplicatedLog {
   /** True while an entry that this node proposed is on its way. */
   readonly busy: boolean;
   /** Proposes one turn. Never throws: a failure comes as `refused` for each entry. */
-  propose(turn: readonly Proposal[]): void;
+  propose(batch: readonly Proposal[]): void;
   /**
    * Undefined: this node knows who leads the group. Else resolves when it does, or has waited long enough to say that
    * nobody does. Makes the group's replica, if this node is to have one.
    */
-  settled(group: number): Promise<void> | undefined;
+  awaitLeader(group: number): Promise<void> | undefined;
   /** The term in which this node leads the group; undefined: it does not. */
   leaderTerm(group: number): number | undefined;
   /** Whether nobody else could lead the group: what this node holds to needs nobody's consent, and no entry. */
-  isAlone(group: number): boolean;
+  isSoleVoter(group: number): boolean;
   /** Whether this node led the group when it last looked: for those who ask of all groups, and then make sure of the few. */
   mayLead(group: number): boolean;
   /** Whether this node never had a replica of the group, nor is about to: it has promised nothing, and voted for nobody. */
@@ -166,13 +166,13 @@ export interface ReplicatedLog {
   /** Resolves when applied state holds everything that was acknowledged before the call. @throws NodeError */
   readBarrier(group: number): Promise<void>;
   /** Replicas that this node has, whether they are at work or not. */
-  held(): Iterable<{ readonly group: number; readonly replicaId: number }>;
+  localReplicas(): Iterable<{ readonly group: number; readonly replicaId: number }>;
   /** Ends this node's replica of a group for good, which has no part in it any more, and lets go of its state. @throws NodeError */
   retire(group: number): Promise<void>;
   /** Why writes are refused at the moment; undefined when they are not. */
   readonly refusal: NodeError | undefined;
   /** The tables beside the log have no space: gives up what is put aside for that. */
-  giveUpReserve(): void;
+  releaseBallast(): void;
   /** Rejects never, resolves with the error that makes going on unsafe (a failed fsync). */
   readonly failed: Promise<Error>;
   stats(): LogStats;
@@ -180,6 +180,6 @@ export interface ReplicatedLog {
    * Lets other nodes lead what this one leads, as far as there are any that can; before {@link ReplicatedLog.close}. Resolves to how many
    * groups were handed over, and how many nobody took.
    */
-  handOver(): Promise<{ readonly handedOver: number; readonly kept: number }>;
+  transferLeaderships(): Promise<{ readonly handedOver: number; readonly kept: number }>;
   close(): Promise<void>;
 }

@@ -26,7 +26,7 @@ export interface StorageCursor {
   /** Moves on. */
   next(): void;
   /** True if the last move has not come to its key yet, for all that is deleted on the way: `resume` goes on with it. */
-  readonly isUnderWay: boolean;
+  readonly isSuspended: boolean;
   resume(): void;
   /** While a move is interrupted: the last key that it has passed entirely, if any. It skipped no key that exists. */
   passedKey(): Uint8Array | undefined;
@@ -44,17 +44,17 @@ export interface StorageCursor {
 /** What the store owes its storage, given when it is opened. */
 export interface StorageHooks {
   /** The applied time of a group's shard: what expired by then is hidden. */
-  shardTimeMs(group: number): number;
+  groupTimeMs(group: number): number;
   /** The applied times that are durable, for compaction to drop what expired by then. Indexed by group. */
-  durableShardTimesMs(): Float64Array;
+  durableGroupTimesMs(): Float64Array;
   /** The marks of all groups that changed since the last call, describing exactly what is committed now. */
-  collectMarks(seal: number): Iterable<readonly [group: number, mark: Uint8Array]>;
+  collectAppliedStates(seal: number): Iterable<readonly [group: number, mark: Uint8Array]>;
   /** All marks collected for seals up to `seal` are durable, with everything they describe. */
   onDurable(seal: number): void;
 }
 
 /** Everything of one group, as it was committed at one moment. */
-export interface GroupCopy {
+export interface GroupExport {
   /** The same bytes each time, from `offset` on, in chunks. */
   read(offset: number): AsyncIterable<Uint8Array>;
   /** What lies before `offset` is not asked for again. */
@@ -65,12 +65,12 @@ export interface GroupCopy {
 /** A copy of a group that has arrived and is not in its place yet. */
 export interface ReceivedGroup {
   /** Replaces the group's keys and mark by it: durably, and as one. */
-  install(mark: Uint8Array): Promise<void>;
+  install(appliedState: Uint8Array): Promise<void>;
   discard(): Promise<void>;
 }
 
 /** Whether a group's time has reached `timeMs`. */
-export type HasCome = (group: number, timeMs: number) => boolean;
+export type HasReached = (group: number, timeMs: number) => boolean;
 
 /** When the bytes of a table expire, estimated from a sample. */
 export interface ExpiringTable {
@@ -96,7 +96,7 @@ export interface StorageStats {
 /** The state of a store. */
 export interface Storage {
   /** Durable marks found when the storage was opened. */
-  marks(): ReadonlyMap<number, Uint8Array>;
+  appliedStates(): ReadonlyMap<number, Uint8Array>;
   /** The applied value of a key; undefined if there is none or it has expired by its shard's applied time. */
   get(group: number, key: Uint8Array): StoredValue | undefined;
   /** Stages a put. Arguments are copied. */
@@ -118,19 +118,19 @@ export interface Storage {
    * Copies a group as it is committed now; reading it may come later.
    * @param inParts whether all nodes know copies whose tables come in parts
    */
-  copyGroup(group: number, inParts: boolean): GroupCopy;
+  exportGroup(group: number, inParts: boolean): GroupExport;
   /** About how large such a copy is. */
   groupBytes(group: number): number;
-  /** Receives what {@link GroupCopy.read} of another node gave, without touching the group. @throws if the chunks end too early */
+  /** Receives what {@link GroupExport.read} of another node gave, without touching the group. @throws if the chunks end too early */
   receiveGroup(group: number, chunks: AsyncIterable<Uint8Array>): Promise<ReceivedGroup>;
   /** Removes all keys of a group, and its mark: durably, and as one. */
   dropGroup(group: number): Promise<void>;
   /** Makes everything committed durable, marks included, and resolves after `onDurable`. */
   flush(): Promise<void>;
   /** The tables in which at least one key has expired. Reads a few blocks of each, the first time only. */
-  expiringTables(hasCome: HasCome): Promise<readonly ExpiringTable[]>;
+  expiringTables(hasReached: HasReached): Promise<readonly ExpiringTable[]>;
   /** About how many of the bytes that were committed since the last seal have expired. */
-  expiredMemtableBytes(hasCome: HasCome): number;
+  expiredMemtableBytes(hasReached: HasReached): number;
   /** Gives memory back that a storage without writes need not hold. */
   releaseMemory(): Promise<void>;
   stats(): StorageStats;

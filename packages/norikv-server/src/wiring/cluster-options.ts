@@ -7,7 +7,7 @@ import type { Logger } from '../ports/logger.js';
 import type { NodeHost } from './node-host.js';
 
 /** What a node brings along. */
-export interface ClusterPartsOptions {
+export interface ClusterOptions {
   readonly host: NodeHost;
   readonly config: NodeConfig;
   readonly fs: FileSystem;

@@ -7,24 +7,24 @@ import { noPeers } from '../adapters/raft/no-peers.js';
 import type { RaftLog } from '../adapters/raft/raft-log.js';
 import { AtomicFile } from '../adapters/storage/atomic-file.js';
 import type { DataDir } from '../adapters/storage/data-dir.js';
-import { type Belonging, Founding } from '../core/cluster/cluster-bootstrap.js';
+import { type BootstrapResult, ClusterBootstrap } from '../core/cluster/cluster-bootstrap.js';
 import { ClusterDirectory } from '../core/cluster/cluster-directory.js';
 import { ClusterViewBuilder } from '../core/cluster/cluster-view.js';
-import { GossipKeeper } from '../core/cluster/gossip-rejoin.js';
+import { GossipRejoin } from '../core/cluster/gossip-rejoin.js';
 import { ClusterGroupPeers } from '../core/cluster/group-peers.js';
 import { IdentityGuard } from '../core/cluster/identity-guard.js';
 import { logPresence } from '../core/cluster/presence-log.js';
 import { addressesToIgnore, hasMoved } from '../core/cluster/relocation.js';
 import { MetaClient } from '../core/meta/meta-client.js';
 import { MetaGroup } from '../core/meta/meta-group.js';
-import { MetaKeeper } from '../core/meta/meta-reconciler.js';
+import { MetaReconciler } from '../core/meta/meta-reconciler.js';
 import { MetaPlacement } from '../core/placement/meta-placement.js';
-import { PlacementKeeper } from '../core/placement/placement-reconciler.js';
+import { PlacementReconciler } from '../core/placement/placement-reconciler.js';
 import { GroupMachines } from '../core/store/machine-router.js';
+import { groupIndexOf, META_GROUP, SHARD_COUNT } from '../domain/cluster/groups.js';
 import { incarnationOf, nextStart } from '../domain/cluster/incarnation.js';
 import type { MetaResult, MetaState } from '../domain/cluster/meta-state.js';
-import { encodeCard } from '../domain/cluster/node-descriptor.js';
-import { META_GROUP, placeOf, SHARD_COUNT } from '../domain/cluster/placement.js';
+import { encodeDescriptor } from '../domain/cluster/node-descriptor.js';
 import { NodeError } from '../domain/node-error.js';
 import { StartupError } from '../domain/startup-error.js';
 import type { GroupPeers } from '../ports/group-peers.js';
@@ -32,52 +32,52 @@ import type { ClusterSnapshot, Departure } from '../ports/kv.js';
 import type { Membership } from '../ports/membership.js';
 import { PEER_METHOD, type PeerCalls } from '../ports/peer-calls.js';
 import type { Placement } from '../ports/placement.js';
-import type { NodeMachine } from '../ports/replicated-log.js';
-import type { ClusterPartsOptions } from './cluster-options.js';
-import { addresses, checkRoom, firstCard, reachable } from './local-descriptor.js';
+import type { StoreStateMachine } from '../ports/replicated-log.js';
+import type { ClusterOptions } from './cluster-options.js';
+import { addresses, checkRoom, initialDescriptor, reachable } from './local-descriptor.js';
 import { makeTransport, validAddresses } from './peer-links.js';
-import { knock, pause } from './request-join.js';
+import { pause, requestJoin } from './request-join.js';
 
 const JOIN_TIMEOUT_MS = 5_000;
 const DECOMMISSION_TIMEOUT_MS = 5_000;
 /** Refused connections that are told in the log, each once: strangers can claim any number of names. */
-const REFUSALS_TOLD_MAX = 1_000;
+const LOGGED_REFUSALS_MAX = 1_000;
 
-export class ClusterParts {
+export class ClusterRuntime {
   readonly failed: Promise<Error>;
-  readonly #options: ClusterPartsOptions;
+  readonly #options: ClusterOptions;
   readonly #meta: MetaGroup;
   readonly #membership: Membership | undefined;
   readonly #directory: ClusterDirectory;
-  readonly #belonging: Belonging;
+  readonly #bootstrap: BootstrapResult;
   readonly #guard: IdentityGuard;
   /** Undefined: this node has no peers, or has never acknowledged anything to them. */
   readonly #quarantine: StartQuarantine | undefined;
   readonly #placement: MetaPlacement;
   readonly #client: MetaClient;
   readonly #view: ClusterViewBuilder;
-  readonly #told = new Set<string>();
-  #answerScan: (body: Uint8Array) => Promise<Uint8Array> = notYet;
-  #operate: (body: Uint8Array) => Promise<Uint8Array> = notYet;
+  readonly #loggedRefusals = new Set<string>();
+  #handleScan: (body: Uint8Array) => Promise<Uint8Array> = notYet;
+  #handleForwarded: (body: Uint8Array) => Promise<Uint8Array> = notYet;
   #report: (body: Uint8Array) => Promise<Uint8Array> = notYet;
   #readClock: () => Promise<Uint8Array> = notYet;
   #onConnected: () => void = () => {};
-  #tellChange: () => void = () => {};
+  #onViewChange: () => void = () => {};
   #incarnation = '';
   #savingIgnored: Promise<void> = Promise.resolve();
   #transport: NodeTransport | undefined;
   #log: RaftLog | undefined;
-  #keeper: MetaKeeper | undefined;
-  #gossip: GossipKeeper | undefined;
-  #placementKeeper: PlacementKeeper | undefined;
+  #metaReconciler: MetaReconciler | undefined;
+  #gossip: GossipRejoin | undefined;
+  #placementReconciler: PlacementReconciler | undefined;
   #fail!: (error: Error) => void;
 
   private constructor(
-    options: ClusterPartsOptions,
+    options: ClusterOptions,
     meta: MetaGroup,
     directory: ClusterDirectory,
     membership: Membership | undefined,
-    belonging: Belonging,
+    result: BootstrapResult,
     guard: IdentityGuard,
   ) {
     this.#guard = guard;
@@ -85,7 +85,7 @@ export class ClusterParts {
     this.#meta = meta;
     this.#directory = directory;
     this.#membership = membership;
-    this.#belonging = belonging;
+    this.#bootstrap = result;
     const { clock } = options;
     const state = () => meta.state;
     this.failed = new Promise((resolve) => {
@@ -102,65 +102,65 @@ export class ClusterParts {
       this.#quarantine = new StartQuarantine({
         clock,
         expected: () => [...state().nodes.keys()].filter((id) => directory.seen.get(id)?.presence === 'alive'),
-        onEnd: () => this.#keeper?.wake(),
+        onEnd: () => this.#metaReconciler?.wake(),
       });
     }
-    this.#placement = new MetaPlacement(state, directory, belonging.founders);
-    const parts = this;
+    this.#placement = new MetaPlacement(state, directory, result.initialMembers);
+    const deps = this;
     this.#client = new MetaClient({
       clock,
       meta,
       control: () => this.#log?.control(META_GROUP),
       log: () => this.#log,
       get calls() {
-        return parts.#transport;
+        return deps.#transport;
       },
     });
     this.#view = new ClusterViewBuilder({
       clock,
-      clusterId: belonging.clusterId,
+      clusterId: result.clusterId,
       state,
       directory,
       placement: this.#placement,
       leaderOf: (group) => this.#log?.leaderOf(group),
-      onChange: () => this.#tellChange(),
+      onChange: () => this.#onViewChange(),
     });
   }
 
   /** Finds out where the node belongs; waits for the nodes that are to form the cluster with it. @throws StartupError */
-  static async open(options: ClusterPartsOptions): Promise<ClusterParts> {
+  static async open(options: ClusterOptions): Promise<ClusterRuntime> {
     const { clock, config, dataDir, logger, meter } = options;
     // A blank directory has no store yet, and gets none before the node belongs somewhere.
     const isBlank = dataDir.identity === undefined || dataDir.identity.phase === 'accepted';
     let meta = isBlank ? undefined : await openMeta(options);
     const others = [...(meta?.state.nodes.values() ?? [])].filter(({ id }) => id !== config.nodeId);
     const isAlone = config.join.length === 0 && others.length === 0 && !hasUnknownPeers(dataDir, meta);
-    const card = firstCard(options);
-    if (!isAlone) checkRoom(card, config);
+    const descriptor = initialDescriptor(options);
+    if (!isAlone) checkRoom(descriptor, config);
     const guard = new IdentityGuard({ nodeId: config.nodeId, clock, state: () => meta?.state });
     const membership = isAlone
       ? undefined
       : await options.host.membership({
           nodeId: config.nodeId,
           bind: config.gossipAddr,
-          card: encodeCard(card),
+          descriptor: encodeDescriptor(descriptor),
           meter,
           logger,
           policy: guard,
         });
     if (membership !== undefined) guard.listensAt(membership.address);
-    const directory = new ClusterDirectory({ nodeId: config.nodeId, card, membership });
+    const directory = new ClusterDirectory({ nodeId: config.nodeId, descriptor, membership });
     if (membership !== undefined) directory.announce({ ...addresses(options, membership.address) });
     try {
       const { isMoved, ignored } = await relocate(options, meta?.state, membership);
       directory.ignoreStored(ignored);
       const storedAddresses = others.flatMap(({ gossip }) => (gossip === '' || ignored.includes(gossip) ? [] : gossip));
       const join = config.join.length > 0 ? config.join : storedAddresses;
-      const founding = new Founding({
+      const bootstrap = new ClusterBootstrap({
         clock: options.clock,
         logger: options.logger,
         dataDir: config.dataDir,
-        keeper: dataDir,
+        identityStore: dataDir,
         directory,
         join,
         storedAddresses,
@@ -173,13 +173,13 @@ export class ClusterParts {
         },
         signal: options.signal,
       });
-      const belonging = await founding.run();
-      if (belonging.isJoining && dataDir.identity === undefined) await knock(options, directory, belonging.clusterId);
+      const result = await bootstrap.run();
+      if (result.isJoining && dataDir.identity === undefined) await requestJoin(options, directory, result.clusterId);
       meta ??= await openMeta(options);
       const known = meta.state.nodes.get(config.nodeId)?.incarnation;
       await dataDir.countStart(nextStart(dataDir.identity!.start, known, options.newStartId));
       if (ignored.join() !== (dataDir.identity!.ignoredAddresses ?? []).join()) await dataDir.ignoreAddresses(ignored);
-      return new ClusterParts(options, meta, directory, membership, belonging, guard);
+      return new ClusterRuntime(options, meta, directory, membership, result, guard);
     } catch (error) {
       directory.close();
       await membership?.leave();
@@ -188,7 +188,7 @@ export class ClusterParts {
   }
 
   get clusterId(): string {
-    return this.#belonging.clusterId;
+    return this.#bootstrap.clusterId;
   }
 
   /** Why this node can decide nothing; undefined when it can, as far as it knows. */
@@ -219,18 +219,18 @@ export class ClusterParts {
   }
 
   /** From now on other nodes are answered that ask for parts of scans. */
-  serveScans(answer: (body: Uint8Array) => Promise<Uint8Array>): void {
-    this.#answerScan = answer;
+  serveScans(handler: (body: Uint8Array) => Promise<Uint8Array>): void {
+    this.#handleScan = handler;
   }
 
   /** From now on what other nodes pass on is done. */
-  serveOperations(answer: (body: Uint8Array) => Promise<Uint8Array>): void {
-    this.#operate = answer;
+  serveForwarded(handler: (body: Uint8Array) => Promise<Uint8Array>): void {
+    this.#handleForwarded = handler;
   }
 
   /** From now on other nodes are told how this one does. */
-  serveReports(answer: (body: Uint8Array) => Promise<Uint8Array>): void {
-    this.#report = answer;
+  serveReports(handler: (body: Uint8Array) => Promise<Uint8Array>): void {
+    this.#report = handler;
   }
 
   /** Responds to clock readings from now on, and reports each new connection to a peer. */
@@ -259,19 +259,19 @@ export class ClusterParts {
     return this.#view.get();
   }
 
-  #answer(method: number, body: Uint8Array): Promise<Uint8Array> {
-    if (method === PEER_METHOD.scanPart) return this.#answerScan(body);
+  #handle(method: number, body: Uint8Array): Promise<Uint8Array> {
+    if (method === PEER_METHOD.scanPart) return this.#handleScan(body);
     if (method === PEER_METHOD.readClock) return this.#readClock();
     if (method === PEER_METHOD.report) return this.#report(body);
-    if (method === PEER_METHOD.reportSlowNode) return this.#placementKeeper?.handleSlowNodeReport(body) ?? notYet();
-    return method === PEER_METHOD.operate ? this.#operate(body) : this.#client.handle(method, body);
+    if (method === PEER_METHOD.reportSlowNode) return this.#placementReconciler?.handleSlowNodeReport(body) ?? notYet();
+    return method === PEER_METHOD.forward ? this.#handleForwarded(body) : this.#client.handle(method, body);
   }
 
   /** What a store of this node needs to be one of the cluster's. */
-  ofStore(): {
+  storeDependencies(): {
     readonly transport: (log: string) => PeerTransport;
     readonly placement: Placement;
-    readonly wrap: (machine: NodeMachine) => NodeMachine;
+    readonly wrap: (machine: StoreStateMachine) => StoreStateMachine;
     readonly onLeadersChanged: () => void;
     readonly level: () => number;
     readonly keepLogMs: number;
@@ -285,7 +285,7 @@ export class ClusterParts {
         this.#transport = makeTransport(this.#options, this.clusterId, incarnation, {
           accepts: (peer, shown, known) => this.#guard.accepts(peer, shown, known),
           deferral: (peer, shown, connected) => this.#guard.deferral(peer, shown, connected),
-          handler: (_from, method, body) => this.#answer(method, body),
+          handler: (_from, method, body) => this.#handle(method, body),
           onEvent: (event) => this.#onPeerEvent(event),
         });
         this.#directory.follow(() => this.#meta.state);
@@ -299,8 +299,8 @@ export class ClusterParts {
       keepLogMs: this.#options.config.replaceAfterMs,
       onLeadersChanged: () => {
         this.#view.changed();
-        this.#keeper?.wake();
-        this.#placementKeeper?.wake();
+        this.#metaReconciler?.wake();
+        this.#placementReconciler?.wake();
       },
     };
   }
@@ -308,7 +308,7 @@ export class ClusterParts {
   /** Once the log runs: joins if need be, and resolves when this node knows what the cluster has agreed on. @throws StartupError */
   async start(log: RaftLog, onViewChange: () => void, signal: AbortSignal): Promise<void> {
     this.#log = log;
-    this.#tellChange = onViewChange;
+    this.#onViewChange = onViewChange;
     if (this.#transport !== undefined) this.#announcePeerAddress(this.#transport.address);
     const { clock, meter } = this.#options;
     const epochGauge = meter.gauge(
@@ -335,25 +335,25 @@ export class ClusterParts {
       }
       this.#transport?.setPeers(validAddresses(this.#directory));
       this.#view.changed();
-      this.#keeper?.wake();
-      this.#placementKeeper?.wake();
+      this.#metaReconciler?.wake();
+      this.#placementReconciler?.wake();
     };
     this.#directory.onChange(update);
     logPresence(this.#directory, this.#options.logger);
     this.#meta.onChange(update);
     update();
-    this.#keepGossip();
+    this.#startGossipRejoin();
     const isKnown = this.#meta.state.nodes.has(this.#directory.nodeId);
-    if (this.#belonging.founders === undefined && !isKnown) await this.#join(signal);
-    this.#keep();
+    if (this.#bootstrap.initialMembers === undefined && !isKnown) await this.#join(signal);
+    this.#startReconcilers();
     while (this.#meta.state.settings === undefined) await pause(this.#options.clock, signal);
   }
 
-  #keep(): void {
+  #startReconcilers(): void {
     const { clock, logger, config } = this.#options;
     const state = () => this.#meta.state;
     const connected = () => this.#transport?.reachable() ?? [];
-    this.#keeper = new MetaKeeper({
+    this.#metaReconciler = new MetaReconciler({
       clock,
       logger,
       directory: this.#directory,
@@ -361,7 +361,7 @@ export class ClusterParts {
       client: this.#client,
       state,
       control: () => this.#log?.control(META_GROUP),
-      founders: this.#belonging.founders,
+      initialMembers: this.#bootstrap.initialMembers,
       groupCount: this.#options.dataDir.identity?.groups ?? SHARD_COUNT,
       incarnation: this.#incarnation,
       replaceAfterMs: config.replaceAfterMs,
@@ -369,9 +369,9 @@ export class ClusterParts {
       onRegistered: () => this.#guard.confirm(),
       onRefused: (refusal) => this.#fail(notTaken(refusal)),
     });
-    this.#keeper.wake();
+    this.#metaReconciler.wake();
     if (this.#membership === undefined) return;
-    this.#placementKeeper = new PlacementKeeper({
+    this.#placementReconciler = new PlacementReconciler({
       clock,
       logger,
       directory: this.#directory,
@@ -383,15 +383,15 @@ export class ClusterParts {
       calls: this.#transport,
       replaceAfterMs: config.replaceAfterMs,
     });
-    this.#placementKeeper.wake();
+    this.#placementReconciler.wake();
   }
 
   /** Sees to it that others are heard of: without them nobody can join. */
-  #keepGossip(): void {
+  #startGossipRejoin(): void {
     if (this.#membership === undefined) return;
     const { clock, logger, config } = this.#options;
     const state = () => this.#meta.state;
-    this.#gossip = new GossipKeeper({
+    this.#gossip = new GossipRejoin({
       clock,
       logger,
       directory: this.#directory,
@@ -431,7 +431,7 @@ export class ClusterParts {
         const { result, state } = await this.#client.propose({ type: 'join', node }, JOIN_TIMEOUT_MS);
         if (!result.ok) throw notTaken(result);
         this.#meta.lend(state);
-        await dataDir.become({ clusterId: this.clusterId, phase: 'formed' });
+        await dataDir.saveIdentity({ clusterId: this.clusterId, phase: 'formed' });
         this.#directory.announce({ phase: 'formed' });
         return;
       } catch (error) {
@@ -442,7 +442,7 @@ export class ClusterParts {
   }
 
   #announcePeerAddress(bound: string): void {
-    const { client } = this.#directory.card.stores[0]!;
+    const { client } = this.#directory.descriptor.stores[0]!;
     const peer = this.#options.config.peerAdvertise || reachable(bound, this.#directory.membership!.address);
     this.#directory.announce({ stores: [{ client, peer }] });
   }
@@ -458,8 +458,8 @@ export class ClusterParts {
       if (event.reason === 'deferred') this.#guard.onDeferred(event.peer, event.detail);
     }
     const key = `${event.peer}:${event.by}:${event.reason}`;
-    if (this.#told.has(key) || this.#told.size >= REFUSALS_TOLD_MAX) return;
-    this.#told.add(key);
+    if (this.#loggedRefusals.has(key) || this.#loggedRefusals.size >= LOGGED_REFUSALS_MAX) return;
+    this.#loggedRefusals.add(key);
     const { peer, by, reason, detail, address } = event;
     // A node that has just come is not known everywhere yet.
     if (reason === 'unknown-node') logger.debug({ peer, by, reason, address }, 'A peer is not known yet');
@@ -468,15 +468,15 @@ export class ClusterParts {
 
   /** Says goodbye: the others stop sending clients here at once. */
   async leave(): Promise<void> {
-    this.#keeper?.close();
-    this.#placementKeeper?.close();
+    this.#metaReconciler?.close();
+    this.#placementReconciler?.close();
     this.#gossip?.close();
     await this.#membership?.leave();
   }
 
   async close(): Promise<void> {
-    this.#keeper?.close();
-    this.#placementKeeper?.close();
+    this.#metaReconciler?.close();
+    this.#placementReconciler?.close();
     this.#gossip?.close();
     this.#quarantine?.close();
     this.#view.close();
@@ -489,14 +489,15 @@ export class ClusterParts {
 
 /** Of how many shards a node has a replica. */
 const shardsOn = ({ groups, groupOfShard }: MetaState, nodeId: string): number =>
-  groupOfShard.filter((group) => groups[placeOf(group)]!.replicas.some((replica) => replica.nodeId === nodeId)).length;
+  groupOfShard.filter((group) => groups[groupIndexOf(group)]!.replicas.some((replica) => replica.nodeId === nodeId))
+    .length;
 
 const notTaken = ({ code, why }: MetaResult & { readonly ok: false }): StartupError =>
   new StartupError(code === 'NODE_REMOVED' ? code : code === 'TOO_OLD' ? 'PROTOCOL_MISMATCH' : 'NODE_ID_KNOWN', why);
 
 /** Whether the node has moved, and which stored addresses it does not contact. */
 const relocate = async (
-  { config, dataDir, logger }: ClusterPartsOptions,
+  { config, dataDir, logger }: ClusterOptions,
   state: MetaState | undefined,
   membership: Membership | undefined,
 ): Promise<{ readonly isMoved: boolean; readonly ignored: readonly string[] }> => {
@@ -518,7 +519,7 @@ const relocate = async (
   return { isMoved, ignored };
 };
 
-const openMeta = async ({ dataDir, fs, clock }: ClusterPartsOptions): Promise<MetaGroup> => {
+const openMeta = async ({ dataDir, fs, clock }: ClusterOptions): Promise<MetaGroup> => {
   const { meta } = await dataDir.store(0);
   try {
     return await MetaGroup.open(new AtomicFile(fs, meta), clock);

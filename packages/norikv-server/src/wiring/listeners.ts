@@ -16,7 +16,7 @@ import type { Logger } from '../ports/logger.js';
 import type { Tracing } from '../ports/trace.js';
 
 /** What the ports are made of. */
-export interface NodePortsParts {
+export interface ListenerDependencies {
   readonly config: NodeConfig;
   /** For callers who know which node leads a key. */
   readonly node: KvNode;
@@ -33,17 +33,16 @@ export interface NodePortsParts {
   readonly slow: SlowOperations;
 }
 
-export class NodePorts {
+export class Listeners {
   readonly #readiness: Readiness;
   readonly #clientPort: ClientPort;
   readonly #httpPort: HttpPort;
-  /** host:port; empty before {@link NodePorts.listen}. */
+  /** host:port; empty before {@link Listeners.listen}. */
   rpcAddress = '';
   httpAddress = '';
 
-  constructor(parts: NodePortsParts) {
-    const { config, node, anybody, clock, meter, registry, events, watch, dashboardFile, logger, tracing, slow } =
-      parts;
+  constructor(deps: ListenerDependencies) {
+    const { config, node, anybody, clock, meter, registry, events, watch, dashboardFile, logger, tracing, slow } = deps;
     const advertised = [config.rpcAdvertise, config.httpAdvertise].flatMap(
       (text) => parseAddress(text)?.host.toLowerCase() ?? [],
     );

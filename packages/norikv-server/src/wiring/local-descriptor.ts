@@ -4,24 +4,29 @@ import { namesTooLong } from '../adapters/membership/swim-membership.js';
 import { formatAddress, parseAddress } from '../config/address.js';
 import type { NodeConfig } from '../config/node-config.js';
 import { MEMBERS_KEY_MAX, membersKey } from '../domain/cluster/bootstrap.js';
-import { CARD_BYTES_MAX, encodeCard, type NodeCard, PROTOCOL_VERSION } from '../domain/cluster/node-descriptor.js';
-import { SHARD_COUNT } from '../domain/cluster/placement.js';
-import type { ClusterPartsOptions } from './cluster-options.js';
+import { SHARD_COUNT } from '../domain/cluster/groups.js';
+import {
+  DESCRIPTOR_BYTES_MAX,
+  encodeDescriptor,
+  type NodeDescriptor,
+  PROTOCOL_VERSION,
+} from '../domain/cluster/node-descriptor.js';
+import type { ClusterOptions } from './cluster-options.js';
 
-const formedMembers = ({ dataDir: { identity } }: ClusterPartsOptions): string =>
+const formedMembers = ({ dataDir: { identity } }: ClusterOptions): string =>
   identity?.phase === 'formed' && identity.members !== undefined ? membersKey(identity.members) : '';
 
 /** A member names its cluster from its first packet on, so that it never merges with another one. */
-const clusterOnCard = ({ dataDir: { identity } }: ClusterPartsOptions): Pick<NodeCard, 'phase' | 'clusterId'> =>
+const clusterFields = ({ dataDir: { identity } }: ClusterOptions): Pick<NodeDescriptor, 'phase' | 'clusterId'> =>
   identity === undefined || identity.phase === 'accepted'
     ? { phase: 'blank', clusterId: '' }
     : { phase: identity.phase ?? 'formed', clusterId: identity.clusterId };
 
-export const firstCard = (options: ClusterPartsOptions): NodeCard => ({
+export const initialDescriptor = (options: ClusterOptions): NodeDescriptor => ({
   protocolVersion: PROTOCOL_VERSION,
   shardCount: SHARD_COUNT,
   groups: (options.dataDir.identity ?? { groups: options.config.replicationGroups }).groups ?? SHARD_COUNT,
-  ...clusterOnCard(options),
+  ...clusterFields(options),
   members: formedMembers(options),
   version: options.version,
   http: options.config.httpAdvertise || options.httpAddress,
@@ -29,10 +34,15 @@ export const firstCard = (options: ClusterPartsOptions): NodeCard => ({
 });
 
 /** What is told once the node belongs to a cluster must fit as well: by then it has made promises. @throws StartupError */
-export const checkRoom = (card: NodeCard, { peerAddr, peerAdvertise }: NodeConfig): void => {
-  const stores = card.stores.map(({ client }) => ({ client, peer: peerAdvertise || formatAddress(peerAddr) }));
-  const fullest = encodeCard({ ...card, stores, clusterId: '0'.repeat(32), members: '0'.repeat(MEMBERS_KEY_MAX) });
-  if (fullest.length > CARD_BYTES_MAX) throw namesTooLong();
+export const checkRoom = (descriptor: NodeDescriptor, { peerAddr, peerAdvertise }: NodeConfig): void => {
+  const stores = descriptor.stores.map(({ client }) => ({ client, peer: peerAdvertise || formatAddress(peerAddr) }));
+  const fullest = encodeDescriptor({
+    ...descriptor,
+    stores,
+    clusterId: '0'.repeat(32),
+    members: '0'.repeat(MEMBERS_KEY_MAX),
+  });
+  if (fullest.length > DESCRIPTOR_BYTES_MAX) throw namesTooLong();
 };
 
 /**
@@ -40,9 +50,9 @@ export const checkRoom = (card: NodeCard, { peerAddr, peerAdvertise }: NodeConfi
  * all addresses become the one that gossip has.
  */
 export const addresses = (
-  { rpcAddress, httpAddress, config }: ClusterPartsOptions,
+  { rpcAddress, httpAddress, config }: ClusterOptions,
   gossip: string,
-): Pick<NodeCard, 'http' | 'stores'> => {
+): Pick<NodeDescriptor, 'http' | 'stores'> => {
   const bound = config.peerAddr.port === 0 ? '' : reachable(formatAddress(config.peerAddr), gossip);
   const client = config.rpcAdvertise || reachable(rpcAddress, gossip);
   return {

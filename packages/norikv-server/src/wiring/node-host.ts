@@ -7,13 +7,13 @@ import type { ProcessLook } from '../adapters/telemetry/insight-counts.js';
 import type { Address } from '../config/address.js';
 import type { Logger } from '../ports/logger.js';
 import type { Membership, MembershipPolicy } from '../ports/membership.js';
-import type { NodePorts, NodePortsParts } from './listeners.js';
+import type { ListenerDependencies, Listeners } from './listeners.js';
 
 /** What membership is made of. */
 export interface MembershipOptions {
   readonly nodeId: string;
   readonly bind: Address;
-  readonly card: Uint8Array;
+  readonly descriptor: Uint8Array;
   readonly meter: Meter;
   readonly logger?: Logger;
   /** Default: the process that started later gives way. */
@@ -31,7 +31,7 @@ export interface PeerConnections extends PeerTransport {
 /** See the top of this file. */
 export interface NodeHost {
   /** Where clients reach the node. */
-  ports(parts: NodePortsParts): Pick<NodePorts, 'rpcAddress' | 'httpAddress' | 'listen' | 'drain' | 'close'>;
+  ports(deps: ListenerDependencies): Pick<Listeners, 'rpcAddress' | 'httpAddress' | 'listen' | 'drain' | 'close'>;
   /** @throws StartupError when the address cannot be used, or what is to be told does not fit */
   membership(options: MembershipOptions): Promise<Membership>;
   peers(options: TcpTransportOptions): PeerConnections;

@@ -3,7 +3,7 @@ import type { PeerEvent } from 'nori-raft/tcp-transport';
 import { NodeTransport } from '../adapters/peer/peer-transport.js';
 import { formatAddress, parseAddress } from '../config/address.js';
 import type { ClusterDirectory } from '../core/cluster/cluster-directory.js';
-import type { ClusterPartsOptions } from './cluster-options.js';
+import type { ClusterOptions } from './cluster-options.js';
 
 export const validAddresses = (directory: ClusterDirectory): ReadonlyMap<string, string> =>
   new Map([...directory.peerAddresses()].filter(([, address]) => parseAddress(address) !== undefined));
@@ -17,7 +17,7 @@ export interface TransportHooks {
 }
 
 export const makeTransport = (
-  { config, clock, host, random }: ClusterPartsOptions,
+  { config, clock, host, random }: ClusterOptions,
   clusterId: string,
   incarnation: string,
   { deferral = () => undefined, ...hooks }: TransportHooks,

@@ -4,15 +4,15 @@ import { checkOthersReachable } from '../adapters/membership/own-addresses.js';
 import type { ClusterDirectory } from '../core/cluster/cluster-directory.js';
 import { MetaClient } from '../core/meta/meta-client.js';
 import { MetaGroup } from '../core/meta/meta-group.js';
+import { SHARD_COUNT } from '../domain/cluster/groups.js';
 import type { MetaState } from '../domain/cluster/meta-state.js';
-import { SHARD_COUNT } from '../domain/cluster/placement.js';
 import { StartupError } from '../domain/startup-error.js';
-import type { ClusterPartsOptions } from './cluster-options.js';
+import type { ClusterOptions } from './cluster-options.js';
 import { reachable } from './local-descriptor.js';
 import { makeTransport, validAddresses } from './peer-links.js';
 
-const LOOK_INTERVAL_MS = 50;
-const TELL_INTERVAL_MS = 5_000;
+const POLL_INTERVAL_MS = 50;
+const LOG_INTERVAL_MS = 5_000;
 /** A log that has made no promise yet. */
 const NO_LOG = 'blank';
 
@@ -20,8 +20,8 @@ const NO_LOG = 'blank';
  * A blank node asks the cluster whether it may come, before it writes anything.
  * @throws StartupError `NODE_ID_KNOWN` when the cluster has a node of its name
  */
-export const knock = async (
-  options: ClusterPartsOptions,
+export const requestJoin = async (
+  options: ClusterOptions,
   directory: ClusterDirectory,
   clusterId: string,
 ): Promise<void> => {
@@ -56,9 +56,9 @@ export const knock = async (
   try {
     await transport.start({ onFrame: () => {}, onUnreachable: () => {} });
     const peer = config.peerAdvertise || reachable(transport.address, directory.membership!.address);
-    directory.announce({ stores: [{ client: directory.card.stores[0]!.client, peer }] });
+    directory.announce({ stores: [{ client: directory.descriptor.stores[0]!.client, peer }] });
     for (;;) {
-      const members = [...directory.seen.values()].filter(({ card }) => card?.clusterId === clusterId);
+      const members = [...directory.seen.values()].filter(({ descriptor }) => descriptor?.clusterId === clusterId);
       checkOthersReachable(directory.membership!.address, members);
       transport.setPeers(validAddresses(directory));
       if (isRefused) throw known();
@@ -72,7 +72,7 @@ export const knock = async (
       }
       if (state?.settings !== undefined) groups = state.settings.groupCount;
       if (state !== undefined) break;
-      if (clock.monotonic() - toldMs >= TELL_INTERVAL_MS) {
+      if (clock.monotonic() - toldMs >= LOG_INTERVAL_MS) {
         toldMs = clock.monotonic();
         const peers = Object.fromEntries(validAddresses(directory));
         logger.info({ peers }, 'Waiting to join the cluster: none of its nodes answers at its --peer-addr');
@@ -82,7 +82,7 @@ export const knock = async (
   } finally {
     await transport.close();
   }
-  await dataDir.become({ clusterId, phase: 'joining', ...(groups === SHARD_COUNT ? {} : { groups }) });
+  await dataDir.saveIdentity({ clusterId, phase: 'joining', ...(groups === SHARD_COUNT ? {} : { groups }) });
 };
 
 const noControl = (): undefined => undefined;
@@ -92,6 +92,6 @@ const emptyMeta = (clock: Clock): Promise<MetaGroup> =>
 
 export const pause = async (clock: Clock, signal: AbortSignal): Promise<void> => {
   signal.throwIfAborted();
-  await new Promise<void>((resolve) => clock.setTimer(LOOK_INTERVAL_MS, resolve));
+  await new Promise<void>((resolve) => clock.setTimer(POLL_INTERVAL_MS, resolve));
   signal.throwIfAborted();
 };

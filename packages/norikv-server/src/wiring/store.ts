@@ -4,19 +4,19 @@ import type { TaskExecutor } from 'nori-lsm';
 import type { Meter } from 'nori-observe';
 import type { PeerTransport } from 'nori-raft';
 import { WalStorage } from 'nori-raft/wal-storage';
-import { GuardedStorage } from '../adapters/raft/guarded-storage.js';
+import { BallastedStorage } from '../adapters/raft/ballasted-storage.js';
 import { noPeers } from '../adapters/raft/no-peers.js';
 import { RaftLog } from '../adapters/raft/raft-log.js';
 import { Ballast } from '../adapters/storage/ballast.js';
 import { LsmStorage } from '../adapters/storage/lsm-storage.js';
-import { AlonePlacement } from '../core/placement/single-node-placement.js';
+import { SingleNodePlacement } from '../core/placement/single-node-placement.js';
 import { LOG_BYTES_MAX, Store } from '../core/store/store.js';
 import { FEATURE_LEVEL } from '../domain/cluster/features.js';
-import { GROUP_BOUNDS, SHARD_BOUNDS } from '../domain/dedup/outcome-bounds.js';
+import { MULTI_SHARD_LIMITS, SINGLE_SHARD_LIMITS } from '../domain/dedup/dedup-limits.js';
 import type { ClusterTime } from '../ports/cluster-time.js';
 import type { Logger } from '../ports/logger.js';
 import type { Placement } from '../ports/placement.js';
-import type { NodeMachine, ReplayReport } from '../ports/replicated-log.js';
+import type { ReplayReport, StoreStateMachine } from '../ports/replicated-log.js';
 
 /** Where a store keeps its data, and the sizes it uses. */
 export interface StoreSettings {
@@ -59,7 +59,7 @@ export interface StoreCluster {
   /** @param log names the store's log */
   readonly transport: (log: string) => PeerTransport;
   readonly placement: Placement;
-  readonly wrap: (machine: NodeMachine) => NodeMachine;
+  readonly wrap: (machine: StoreStateMachine) => StoreStateMachine;
   readonly onLeadersChanged: () => void;
   /** The feature level that all nodes have. */
   readonly level: () => number;
@@ -96,12 +96,12 @@ export const openStore = async (
     lock: false,
   });
   const ballast = await Ballast.open({ path: settings.ballastPath, bytes: settings.ballastBytes, fs, clock });
-  const storage = new GuardedStorage(wal, ballast);
+  const storage = new BallastedStorage(wal, ballast);
   const log = new RaftLog({
     nodeId,
     storage,
     transport: cluster?.transport(wal.incarnation) ?? noPeers(nodeId),
-    placement: cluster?.placement ?? new AlonePlacement(nodeId),
+    placement: cluster?.placement ?? new SingleNodePlacement(nodeId),
     clock,
     random,
     meter,
@@ -119,7 +119,7 @@ export const openStore = async (
       meter,
       logger,
       level: cluster?.level ?? (() => FEATURE_LEVEL),
-      outcomeBounds: settings.hasGroupPerShard ? SHARD_BOUNDS : GROUP_BOUNDS,
+      dedupLimits: settings.hasGroupPerShard ? SINGLE_SHARD_LIMITS : MULTI_SHARD_LIMITS,
       openStorage: (hooks) =>
         LsmStorage.open(
           {

@@ -4,14 +4,14 @@ import { clearTimeout, monotonic, setTimeout } from 'nori-observe/time';
 import { TcpTransport } from 'nori-raft/tcp-transport';
 import { SwimMembership } from '../adapters/membership/swim-membership.js';
 import { diskSpace } from '../adapters/telemetry/disk-space.js';
-import { NodePorts } from './listeners.js';
+import { Listeners } from './listeners.js';
 import type { NodeHost } from './node-host.js';
 
 /** More often would be a tenth of what an idle node does. */
-const LOOK_MS = 2000;
+const SAMPLE_INTERVAL_MS = 2000;
 
 export const systemHost: NodeHost = {
-  ports: (parts) => new NodePorts(parts),
+  ports: (deps) => new Listeners(deps),
   membership: (options) => SwimMembership.start(options),
   peers: (options) => new TcpTransport(options),
   watchProcess: (registry, dir, look) => {
@@ -28,8 +28,8 @@ export const systemHost: NodeHost = {
         cpuSeconds: (user + system) / 1e6,
         memoryBytes: process.memoryUsage.rss(),
       });
-      dueMs = nowMs + LOOK_MS;
-      timer = setTimeout(tick, LOOK_MS).unref();
+      dueMs = nowMs + SAMPLE_INTERVAL_MS;
+      timer = setTimeout(tick, SAMPLE_INTERVAL_MS).unref();
     };
     tick();
     return () => {

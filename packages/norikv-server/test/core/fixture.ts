@@ -8,12 +8,12 @@ import type { PeerTransport } from 'nori-raft';
 import { VirtualClock } from 'nori-testkit';
 import { loadKeyHasher } from 'norikv-protocol';
 import { noPeers } from '../../src/adapters/raft/no-peers.js';
-import { AlonePlacement } from '../../src/core/placement/single-node-placement.js';
+import { SingleNodePlacement } from '../../src/core/placement/single-node-placement.js';
 import { KvService } from '../../src/core/service/kv-service.js';
 import { Router } from '../../src/core/service/router.js';
 import type { Store } from '../../src/core/store/store.js';
 import { FEATURE_LEVEL } from '../../src/domain/cluster/features.js';
-import { evenRanges, GROUP_COUNT_MAX, SHARD_COUNT } from '../../src/domain/cluster/placement.js';
+import { evenRanges, GROUP_COUNT_MAX, SHARD_COUNT } from '../../src/domain/cluster/groups.js';
 import type { Version } from '../../src/domain/kv/version.js';
 import type { NodeError } from '../../src/domain/node-error.js';
 import type { GroupPeers } from '../../src/ports/group-peers.js';
@@ -76,7 +76,7 @@ const clusterOf = (
   transport = noPeers('n1'),
   absent: readonly number[] = [],
 ): StoreCluster => {
-  const alone = new AlonePlacement('n1');
+  const alone = new SingleNodePlacement('n1');
   return {
     transport: () => transport,
     wrap: (machine) => machine,
@@ -114,9 +114,9 @@ const ALONE: GroupPeers = {
   nodeId: 'n1',
   reachable: () => [],
   hostsOf: () => ['n1'],
-  foundersOf: () => ['n1'],
+  initialHostsOf: () => ['n1'],
   scanPart: () => Promise.reject(new Error('there are no other nodes')),
-  operate: () => Promise.reject(new Error('there are no other nodes')),
+  forward: () => Promise.reject(new Error('there are no other nodes')),
 };
 
 const serviceOf = async (store: Store, clock: StoreEnvironment['clock']): Promise<KvNode> => {

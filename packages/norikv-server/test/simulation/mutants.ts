@@ -41,8 +41,8 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     'retries',
     'A first copy of a write that arrives after its retry is applied again, once its client was forgotten.',
     patch(
-      'domain/dedup/client-outcomes',
-      'return this.#forgotten === undefined ? 0 : this.#forgotten.greatestOf(clientId);',
+      'domain/dedup/dedup-table',
+      'return this.#evicted === undefined ? 0 : this.#evicted.greatestOf(clientId);',
       'return clientId.length * 0;',
     ),
   ),
@@ -50,7 +50,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     'below-the-floor',
     'retries',
     'A copy of a write that its client has done with is applied again.',
-    patch('domain/dedup/client-outcomes', "if (sequence < client.floor) return 'below_floor';", ''),
+    patch('domain/dedup/dedup-table', "if (sequence < client.floor) return 'below_floor';", ''),
   ),
   mutant(
     'mark-ahead-of-its-tables',
@@ -68,8 +68,8 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     'A replica that comes from a snapshot knows no outcomes of writes.',
     patch(
       'core/store/store',
-      'const shard = Shard.fromMark(group, mark);\n        await received',
-      'const whole = Shard.fromMark(group, mark); const shard = new Shard(group, this.#outcomeBounds); shard.timeMs = whole.timeMs; shard.moveTo(whole.term, whole.index, whole.config!);\n        await received',
+      'const machine = GroupStateMachine.fromAppliedState(group, appliedState);\n        await received',
+      'const whole = GroupStateMachine.fromAppliedState(group, appliedState); const machine = new GroupStateMachine(group, this.#dedupLimits); machine.timeMs = whole.timeMs; machine.moveTo(whole.term, whole.index, whole.config!);\n        await received',
     ),
   ),
   mutant(
@@ -78,8 +78,8 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     'After a restart a replica applies all that its log still has, onto newer tables.',
     patch(
       'core/store/store',
-      'position(group: number): GroupPosition | undefined {\n    return this.#shards[group];',
-      'position(group: number): GroupPosition | undefined {\n    return this.#shards[-1 - group];',
+      'position(group: number): GroupPosition | undefined {\n    return this.#groups[group];',
+      'position(group: number): GroupPosition | undefined {\n    return this.#groups[-1 - group];',
     ),
   ),
   mutant(
@@ -88,12 +88,12 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     'After a restart a shard knows no outcomes of what is in its tables.',
     patch(
       'core/store/group-state-machine',
-      'if (hasRuns) shard.#outcomes = ClientOutcomes.decode(from, true, GROUP_BOUNDS);',
-      'if (hasRuns) return shard;',
+      'if (hasRuns) machine.#dedup = DedupTable.decode(from, true, MULTI_SHARD_LIMITS);',
+      'if (hasRuns) return machine;',
     ),
     patch(
       'core/store/group-state-machine',
-      'else shard.#outcomes = ClientOutcomes.decode(from, format === MARK_FORMAT);',
+      'else machine.#dedup = DedupTable.decode(from, format === FORMAT_WITH_EVICTED);',
       '',
     ),
   ),
@@ -102,7 +102,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     'failover',
     'A leader that was stopped answers reads by the lease that it had before.',
     raft(
-      'multi/lease-clock',
+      'multi/lease/lease-clock',
       'return expiresAtMs === Number.POSITIVE_INFINITY || this.leaseLatestMs() < expiresAtMs;',
       'return expiresAtMs > 0;',
     ),
@@ -111,16 +111,16 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     'read-without-a-barrier',
     'failover',
     'A linearizable read asks nobody whether its node still leads.',
-    patch('core/store/reads', 'await this.#log.readBarrier(group);', ''),
+    patch('core/store/read-path', 'await this.#log.readBarrier(group);', ''),
   ),
   mutant(
     'log-cut-too-early',
     'crashes',
     'The log forgets what was applied, though no table has it yet.',
     patch(
-      'core/store/durability',
+      'core/store/durability-tracker',
       'const index = this.#durableIndexes[group]!;',
-      'const index = this.#shards[group]?.index ?? 0;',
+      'const index = this.#groups[group]?.index ?? 0;',
     ),
   ),
   mutant(
@@ -128,7 +128,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     'clockDrift',
     'A leader calls a key expired by its own clock alone: under the next one it is back.',
     patch(
-      'core/store/reads',
+      'core/store/read-path',
       "else if (consistency === 'stale_ok') sink.absent(tag);",
       'else if (tag >= 0) sink.absent(tag);',
     ),
@@ -137,7 +137,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     'one-seal-for-all',
     'crashes',
     'When one memtable is durable, those behind it count as durable, too.',
-    patch('core/store/durability', 'if (number > seal) continue;', ''),
+    patch('core/store/durability-tracker', 'if (number > seal) continue;', ''),
   ),
   mutant(
     'unknown-said-to-have-failed',
@@ -190,12 +190,12 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     'scans',
     'A scan takes an expired key from the live state, and the other keys of its batch from the cursor.',
     patch(
-      'core/scan/scan-groups',
+      'core/scan/local-scan-reader',
       'this.items.push({ key, stored: undefined, isExpired: true });',
       'this.items.push({ key, stored: undefined, isExpired: true }); cursor.next(); if (key) continue;',
     ),
     patch(
-      'core/scan/scan-groups',
+      'core/scan/local-scan-reader',
       'this.#reader.reading.expiry.noteDue(this.#expiry!, this.#dueMs);',
       'const { store, group } = this.#source; if (this.#dueMs > 0) ' +
         'return store.reads.commitExpiry(group, this.#dueMs, Infinity).then(() => store.storage.get(group, key));',
@@ -222,7 +222,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     'stamped-without-confirmed-time',
     'wrongClocks',
     'A write with a TTL is stamped before the time is confirmed.',
-    patch('core/store/write-queue', '!this.#times.cluster.isConfirmed() && !this.#proceedWithoutTime()', 'false'),
+    patch('core/store/proposal-queue', '!this.#clocks.cluster.isConfirmed() && !this.#proceedWithoutTime()', 'false'),
   ),
   mutant(
     'skewed-node-leads',
@@ -258,15 +258,15 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     'probes-carry-entries',
     'slowFollower',
     'Each heartbeat response makes the leader send the same entries again while it probes.',
-    raft('replicate', "const isEmptyProbe = pr.state === 'probe' &&", 'const isEmptyProbe = false &&'),
-    raft('replicate', 'payloadBytes(entries) > PROBE_BYTES_MAX', 'false'),
+    raft('core/replicate', "const isEmptyProbe = pr.state === 'probe' &&", 'const isEmptyProbe = false &&'),
+    raft('core/replicate', 'payloadBytes(entries) > PROBE_BYTES_MAX', 'false'),
   ),
   mutant(
     'follower-pins-the-log',
     'slowFollower',
     'The log keeps all that a slow follower lacks, beyond its size limits.',
     raft(
-      'multi/group',
+      'multi/group-driver',
       'compact(this.groupId, stored, wantedFrom, stored);',
       'compact(this.groupId, Math.max(first - 1, Math.min(stored, this.#core.lowestMatch)), wantedFrom, stored);',
     ),
@@ -275,18 +275,26 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     'no-peer-window',
     'slowFollower',
     'The groups of a leader together send more to one peer than its queue holds.',
-    raft('multi/followers', "this.#host.windows.admit(node, this, follower.id, isCatchUp) ? 'send' : 'wait'", "'send'"),
+    raft(
+      'multi/flow-control/followers',
+      "this.#host.windows.admit(node, this, follower.id, isCatchUp) ? 'send' : 'wait'",
+      "'send'",
+    ),
   ),
   mutant(
     'log-cut-behind-snapshot',
     'rebuiltFollower',
     'The log is truncated behind a snapshot that the follower is still installing.',
-    raft('multi/log-retention', '|| follower.next < first)', "|| follower.next < first || follower.state === 'probe')"),
+    raft(
+      'multi/log/log-retention',
+      '|| follower.next < first)',
+      "|| follower.next < first || follower.state === 'probe')",
+    ),
   ),
   mutant(
     'skewed-node-campaigns',
     'wrongClocks',
     'A node with a wrong clock campaigns although another voter could lead.',
-    raft('election', 'candidacy === undefined || r.isSoleVoter', 'candidacy === undefined || r.id > 0'),
+    raft('core/election', 'candidacy === undefined || r.isSoleVoter', 'candidacy === undefined || r.id > 0'),
   ),
 ];

@@ -5,13 +5,10 @@ import type { Patch } from '../../../nori-raft/test/mutants/build.js';
 
 /** Paths of patches are relative to this directory. */
 const RAFT_PACKAGE = new URL('../../../nori-raft/', import.meta.url);
-const DIRECTORIES = [
-  'src/',
-  'src/multi/',
-  'src/tcp/',
-  '../norikv-server/src/adapters/raft/',
-  '../norikv-server/src/core/store/',
-];
+/** Searched recursively. scaled-sizes.test.ts checks that no limit is missed. */
+const DIRECTORIES = ['src/', '../norikv-server/src/adapters/raft/', '../norikv-server/src/core/store/'];
+/** The limits of the log's files are not part of the replication path. */
+const EXCLUDED = 'src/wal-storage/';
 /** A top-level constant given in MiB, or as 256 or 512 KiB. Smaller sizes belong to formats and buffers. */
 const SIZE = /(?:\d+ \* )?(?:MIB(?: \/ \d+)?|2 \*\* 20|(?:256|512|1024) \* 1024)/;
 const LIMIT = new RegExp(`^(export )?const (\\w*(?:BYTES|RATE)\\w*|MIB) = ${SIZE.source};$`, 'gm');
@@ -33,8 +30,9 @@ export const sizePatches = (): Patch[] => [
     replace: 'snapshotChunkBytes ?? MIB / 4',
   },
   ...DIRECTORIES.flatMap((directory) =>
-    readdirSync(new URL(directory, RAFT_PACKAGE))
-      .filter((name) => name.endsWith('.ts'))
-      .flatMap((name) => adjustable(directory + name)),
+    readdirSync(new URL(directory, RAFT_PACKAGE), { recursive: true, encoding: 'utf8' })
+      .map((name) => directory + name.replaceAll('\\', '/'))
+      .filter((file) => file.endsWith('.ts') && !file.startsWith(EXCLUDED))
+      .flatMap(adjustable),
   ),
 ];

@@ -13,7 +13,7 @@ import { loadConfig } from '../../src/config/index.js';
 import { MetaGroup } from '../../src/core/meta/meta-group.js';
 import { encodeMetaCommand } from '../../src/domain/cluster/meta-command.js';
 import { type Logger, silentLogger } from '../../src/ports/logger.js';
-import { ClusterParts } from '../../src/wiring/cluster.js';
+import { ClusterRuntime } from '../../src/wiring/cluster.js';
 import { systemHost } from '../../src/wiring/system-host.js';
 
 const CLUSTER_ID = '00112233445566778899aabbccddeeff';
@@ -25,9 +25,9 @@ const open = async (
   dataDir: DataDir,
   flags: Record<string, string>,
   logger: Logger = silentLogger,
-): Promise<ClusterParts> => {
+): Promise<ClusterRuntime> => {
   const { config } = await loadConfig({ flags, env: {}, readText: async () => '' });
-  return ClusterParts.open({
+  return ClusterRuntime.open({
     host: systemHost,
     config,
     fs,
@@ -46,15 +46,15 @@ const open = async (
 };
 
 /** Node n1 of three that have formed a cluster, started without --join. */
-const restart = async (knowsNodes: boolean, gossip = '127.0.0.1:0'): Promise<ClusterParts> => {
+const restart = async (knowsNodes: boolean, gossip = '127.0.0.1:0'): Promise<ClusterRuntime> => {
   const fs = new MemoryFileSystem();
   const dataDir = await openDataDir({ fs, dir: '/data', nodeId: 'n1', nowMs: 0 });
-  await dataDir.become({ clusterId: CLUSTER_ID, phase: 'formed', members: MEMBERS });
+  await dataDir.saveIdentity({ clusterId: CLUSTER_ID, phase: 'formed', members: MEMBERS });
   if (knowsNodes) {
     const meta = await MetaGroup.open(new AtomicFile(fs, (await dataDir.store(0)).meta), systemClock);
     const place = { group: 0, term: 1, index: 2 };
     meta.apply(place, encodeMetaCommand({ type: 'form', settings: SETTINGS, members: MEMBERS }));
-    meta.moved({
+    meta.advance({
       ...place,
       config: { voters: [1, 2, 3], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false },
     });
@@ -75,7 +75,7 @@ test('a node that was cut short before it knew its cluster can be found by the o
   const other = await SwimMembership.start({
     nodeId: 'n2',
     bind: { host: '127.0.0.1', port: 0 },
-    card: new Uint8Array(0),
+    descriptor: new Uint8Array(0),
     meter: noopMeter,
   });
   try {
@@ -106,11 +106,11 @@ test('names that are too long to be told are refused before anything is promised
 test('strangers that claim ever new names do not fill the log', async () => {
   const fs = new MemoryFileSystem();
   const dataDir = await openDataDir({ fs, dir: '/data', nodeId: 'n1', nowMs: 0 });
-  await dataDir.become({ clusterId: CLUSTER_ID, phase: 'formed', members: MEMBERS });
+  await dataDir.saveIdentity({ clusterId: CLUSTER_ID, phase: 'formed', members: MEMBERS });
   let told = 0;
   const logger = { ...silentLogger, warn: () => void told++ };
   const parts = await open(fs, dataDir, { 'gossip-addr': '127.0.0.1:0', 'peer-addr': '127.0.0.1:0' }, logger);
-  const transport = parts.ofStore().transport('log') as NodeTransport;
+  const transport = parts.storeDependencies().transport('log') as NodeTransport;
   await transport.start({ onFrame: () => {}, onUnreachable: () => {} });
   const port = Number(transport.address.split(':')[1]);
   const claim = (from: string) =>

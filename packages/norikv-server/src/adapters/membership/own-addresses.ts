@@ -57,10 +57,10 @@ export const checkReachable = async (
  * @throws StartupError `ADDRESS_UNUSABLE`
  */
 export const checkOthersReachable = (own: string, others: Iterable<SeenNode>): void => {
-  for (const { nodeId, address, presence, card } of others) {
+  for (const { nodeId, address, presence, descriptor } of others) {
     const host = parseAddress(address)?.host ?? '';
     if (presence !== 'alive' || host === parseAddress(own)?.host || isLoopback(host)) continue;
-    const wrong = (card?.stores ?? [])
+    const wrong = (descriptor?.stores ?? [])
       .flatMap(({ client, peer }) => [
         { flag: '--rpc-addr', told: client },
         { flag: '--peer-addr', told: peer },

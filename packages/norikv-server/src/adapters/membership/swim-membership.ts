@@ -2,7 +2,7 @@
 import { lookup } from 'node:dns/promises';
 import { type AdmissionPolicy, type Announcement, Swim, SwimError, SwimJoinError } from 'nori-swim';
 import { formatAddress, parseAddress } from '../../config/address.js';
-import { clusterOf, decodeCard } from '../../domain/cluster/node-descriptor.js';
+import { clusterOf, decodeDescriptor } from '../../domain/cluster/node-descriptor.js';
 import { StartupError } from '../../domain/startup-error.js';
 import type { Logger } from '../../ports/logger.js';
 import type { Membership, MembershipPolicy, Peer } from '../../ports/membership.js';
@@ -26,7 +26,7 @@ class Foreigners {
 
   add(clusterId: string, address: string, member: Announcement | undefined): void {
     if (member !== undefined && (this.byAddress.has(address) || this.byAddress.size < FOREIGN_MAX)) {
-      this.byAddress.set(address, { nodeId: member.id, address, state: 'alive', card: member.metadata.slice() });
+      this.byAddress.set(address, { nodeId: member.id, address, state: 'alive', descriptor: member.metadata.slice() });
     }
     if (this.#logged.has(clusterId) || this.#logged.size >= FOREIGN_MAX) return;
     this.#logged.add(clusterId);
@@ -40,7 +40,7 @@ class Foreigners {
 const admission = (policy: MembershipPolicy | undefined, foreigners: Foreigners): AdmissionPolicy => {
   const ownsId = ({ id, address }: Announcement): boolean => policy?.isRegisteredAt(id, address) ?? false;
   return {
-    realmOf: (metadata) => clusterOf(decodeCard(metadata)),
+    realmOf: (metadata) => clusterOf(decodeDescriptor(metadata)),
     ownsId,
     mayReplace: ({ id }, candidate) => policy === undefined || ownsId(candidate) || !policy.isConnected(id),
     yieldsId: () => policy?.isNewcomer() ?? true,
@@ -66,9 +66,9 @@ export class SwimMembership implements Membership {
   }
 
   /** @throws StartupError when the address cannot be used, or what is to be told does not fit */
-  static async start({ nodeId, bind, card, meter, logger, policy }: MembershipOptions): Promise<SwimMembership> {
+  static async start({ nodeId, bind, descriptor, meter, logger, policy }: MembershipOptions): Promise<SwimMembership> {
     const foreigners = new Foreigners(logger);
-    const options = { id: nodeId, bind: formatAddress(bind), metadata: card, cluster: GOSSIP_NAME, meter };
+    const options = { id: nodeId, bind: formatAddress(bind), metadata: descriptor, cluster: GOSSIP_NAME, meter };
     try {
       const swim = await Swim.start({ ...options, admission: admission(policy, foreigners) });
       return new SwimMembership(swim, foreigners);
@@ -98,15 +98,15 @@ export class SwimMembership implements Membership {
   peers(): readonly Peer[] {
     return this.#swim
       .view()
-      .others.map(({ id, address, state, metadata }) => ({ nodeId: id, address, state, card: metadata }));
+      .others.map(({ id, address, state, metadata }) => ({ nodeId: id, address, state, descriptor: metadata }));
   }
 
   foreigners(): readonly Peer[] {
     return [...this.#foreigners.byAddress.values()];
   }
 
-  announce(card: Uint8Array): void {
-    this.#swim.setMetadata(card);
+  announce(descriptor: Uint8Array): void {
+    this.#swim.setMetadata(descriptor);
   }
 
   async join(seeds: readonly string[]): Promise<boolean> {

@@ -14,7 +14,7 @@ import { ByteReader } from '../../domain/codec/byte-reader.js';
 import { readText, writeText } from '../../domain/codec/byte-text.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
-import { isPassedRead } from '../../domain/peer-calls/forwarded-operation.js';
+import { isForwardedRead } from '../../domain/peer-calls/forwarded-operation.js';
 import { StartupError } from '../../domain/startup-error.js';
 import { PEER_METHOD, type PeerCalls, type PeerHandler, type PeerMethod } from '../../ports/peer-calls.js';
 import type { NodeHost, PeerConnections } from '../../wiring/node-host.js';
@@ -311,7 +311,7 @@ const connectionEnded = ({ id }: Peer): string => `The connection to node ${id} 
 const READ_METHODS: readonly number[] = [PEER_METHOD.fetchMeta, PEER_METHOD.scanPart, PEER_METHOD.report];
 
 const isRead = ({ method, body }: CallFrame): boolean =>
-  method === PEER_METHOD.operate ? isPassedRead(body) : READ_METHODS.includes(method);
+  method === PEER_METHOD.forward ? isForwardedRead(body) : READ_METHODS.includes(method);
 
 const congested = (from: string, to: string): NodeError =>
   new NodeError('UNAVAILABLE', `The connection from node ${from} to node ${to} is congested. Try again later.`);

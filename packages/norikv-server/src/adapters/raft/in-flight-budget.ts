@@ -2,7 +2,7 @@
 //
 // Groups draw on a shared pool. When the pool is used up, each group may still have an even share of it in flight, so
 // groups that have lost their quorum hold back only their own writes. A step-down releases their bytes.
-import { GROUP_COUNT_MAX } from '../../domain/cluster/placement.js';
+import { GROUP_COUNT_MAX } from '../../domain/cluster/groups.js';
 
 /** Below what nori-raft lets one group have uncommitted. */
 const POOL_BYTES = 8 * 1024 * 1024;

@@ -3,7 +3,7 @@
 // The cluster view lists a replica from the moment it is assigned. Only the group knows that it does not vote yet, and
 // that the group therefore cannot lose a node.
 import type { RaftGroup } from 'nori-raft';
-import { META_GROUP, REPLICATION_FACTOR } from '../../domain/cluster/placement.js';
+import { META_GROUP, REPLICATION_FACTOR } from '../../domain/cluster/groups.js';
 import type { Placement } from '../../ports/placement.js';
 
 export class MissingVoters {

@@ -57,7 +57,7 @@ export const noSpace = (cause: RaftError): NodeError =>
   );
 
 /** The error of a replica that could not be made or taken up. */
-export const makingError = (cause: unknown): NodeError => {
+export const replicaError = (cause: unknown): NodeError => {
   if (!(cause instanceof RaftError)) return asNodeError(cause);
   return cause.code === 'RAFT_NO_SPACE' ? noSpace(cause) : unavailable(cause);
 };

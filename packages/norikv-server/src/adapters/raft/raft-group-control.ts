@@ -26,7 +26,7 @@ export class RaftGroupControl implements GroupControl {
     return this.group.status().config;
   }
 
-  caughtUp(replicaId: number): boolean {
+  isCaughtUp(replicaId: number): boolean {
     const { progress, lastIndex } = this.group.status();
     const replica = progress.find(({ id }) => id === replicaId);
     // In any other state it may have nothing at all, and a short log would make that look like little.
@@ -46,7 +46,7 @@ export class RaftGroupControl implements GroupControl {
     return this.#change({ type: 'remove', id: replicaId });
   }
 
-  handOver(replicaId: number): void {
+  transferLeadership(replicaId: number): void {
     if (this.leads) this.group.transferLeader(replicaId);
   }
 

@@ -6,28 +6,28 @@ import type { Clock, TimerHandle } from 'nori-io';
 import type { Counter, Meter } from 'nori-observe';
 import { MultiRaft, type PeerTransport, type ProposalOutcome, type RaftEvent, type RaftGroup } from 'nori-raft';
 import { votersOnly } from '../../domain/cluster/group-config.js';
-import { GROUP_COUNT_MAX, META_GROUP } from '../../domain/cluster/placement.js';
+import { GROUP_COUNT_MAX, META_GROUP } from '../../domain/cluster/groups.js';
 import { NodeError } from '../../domain/node-error.js';
 import { dataOutdated } from '../../domain/startup-error.js';
 import type { Logger } from '../../ports/logger.js';
 import type { Placement } from '../../ports/placement.js';
 import type {
   LogStats,
-  NodeMachine,
   PeerLag,
   Proposal,
   ReplayReport,
   ReplicatedLog,
+  StoreStateMachine,
 } from '../../ports/replicated-log.js';
 import type { EntryTimeline } from '../../ports/trace.js';
+import type { BallastedStorage } from './ballasted-storage.js';
 import { CatchUpMonitor } from './catch-up-monitor.js';
-import { GroupMachine } from './group-machine.js';
-import type { GuardedStorage } from './guarded-storage.js';
 import { InFlightBudget } from './in-flight-budget.js';
+import { LeaderWaiters } from './leader-waiters.js';
 import { MissingVoters } from './missing-voters.js';
-import { leaderChanging, makingError, noSpace, readError, writeError } from './raft-errors.js';
+import { leaderChanging, noSpace, readError, replicaError, writeError } from './raft-errors.js';
 import { RaftGroupControl } from './raft-group-control.js';
-import { RoleWaiters } from './role-waiters.js';
+import { RaftMachineAdapter } from './raft-machine-adapter.js';
 import { WritePacer } from './write-pacer.js';
 
 /** Twice nori-raft's default: under load no group is at rest, and half as many heartbeats give more writes (docs/decisions.md). */
@@ -41,9 +41,9 @@ const SAMPLE_INTERVAL_MS = 500;
 const PACING_FLOOR_PERCENT = 25;
 
 /** What a log is made of. */
-export interface RaftLogParts {
+export interface RaftLogDependencies {
   readonly nodeId: string;
-  readonly storage: GuardedStorage;
+  readonly storage: BallastedStorage;
   readonly transport: PeerTransport;
   readonly placement: Placement;
   readonly clock: Clock;
@@ -56,7 +56,7 @@ export interface RaftLogParts {
   /** How long the log is kept for nodes that are away. Default: not at all. */
   readonly keepLogMs?: number | undefined;
   /** Stands between the log and the state machine that it is started with. */
-  readonly wrap?: (machine: NodeMachine) => NodeMachine;
+  readonly wrap?: (machine: StoreStateMachine) => StoreStateMachine;
   /** The leaders of some groups have changed, as far as this node knows. */
   readonly onLeadersChanged?: () => void;
 }
@@ -64,9 +64,9 @@ export interface RaftLogParts {
 /** {@link ReplicatedLog} over nori-raft. */
 export class RaftLog implements ReplicatedLog {
   readonly failed: Promise<Error>;
-  readonly #parts: RaftLogParts;
-  readonly #roles: RoleWaiters;
-  readonly #making = new Map<number, Promise<void>>();
+  readonly #deps: RaftLogDependencies;
+  readonly #leaderWaiters: LeaderWaiters;
+  readonly #creating = new Map<number, Promise<void>>();
   /** Replicas that are being ended for good. */
   readonly #retiring = new Map<number, Promise<void>>();
   /** By group: 1 if this node leads it. Looking into a thousand groups takes a millisecond. */
@@ -76,17 +76,17 @@ export class RaftLog implements ReplicatedLog {
   readonly #controls = new Map<number, RaftGroupControl>();
   readonly #leaseReads: Counter;
   readonly #quorumReads: Counter;
-  readonly #shardSnapshots: Counter;
+  readonly #dataSnapshots: Counter;
   readonly #metaSnapshots: Counter;
   readonly #budget = new InFlightBudget();
   readonly #pacer: WritePacer;
   readonly #missingVoters = new MissingVoters();
   #catchUp!: CatchUpMonitor;
   #sampleTimer: TimerHandle | undefined;
-  #machine!: NodeMachine;
+  #machine!: StoreStateMachine;
   #multi!: MultiRaft;
   #open = false;
-  #underWay = 0;
+  #inFlight = 0;
   /** The store has writes that wait for the in-flight budget or for the pacer. */
   #hasHeldWrites = false;
   #isLeaderEligible = true;
@@ -94,28 +94,28 @@ export class RaftLog implements ReplicatedLog {
   #closing: Promise<void> | undefined;
   #fail!: (error: Error) => void;
 
-  constructor(parts: RaftLogParts) {
-    this.#parts = parts;
-    this.#roles = new RoleWaiters(parts.clock);
-    const { clock, meter, logger, pacingFloorPercent: floorPercent = PACING_FLOOR_PERCENT } = parts;
+  constructor(deps: RaftLogDependencies) {
+    this.#deps = deps;
+    this.#leaderWaiters = new LeaderWaiters(deps.clock);
+    const { clock, meter, logger, pacingFloorPercent: floorPercent = PACING_FLOOR_PERCENT } = deps;
     this.#pacer = new WritePacer({ clock, meter, logger, floorPercent, onCredit: () => this.#wakeHeldWrites() });
     const reads = (by: 'lease' | 'quorum') =>
-      parts.meter.counter('raft_reads_total', { by }, { help: 'Reads by how they were made sure to be fresh.' });
+      deps.meter.counter('raft_reads_total', { by }, { help: 'Reads by how they were made sure to be fresh.' });
     this.#leaseReads = reads('lease');
     this.#quorumReads = reads('quorum');
     const help = 'Snapshots of a group that came from another node and took the place of its log here.';
-    const snapshots = (of: 'meta' | 'shard') => parts.meter.counter('raft_snapshots_installed_total', { of }, { help });
-    this.#shardSnapshots = snapshots('shard');
+    const snapshots = (of: 'meta' | 'shard') => deps.meter.counter('raft_snapshots_installed_total', { of }, { help });
+    this.#dataSnapshots = snapshots('shard');
     this.#metaSnapshots = snapshots('meta');
     this.failed = new Promise((resolve) => {
       this.#fail = resolve;
     });
   }
 
-  async start(machine: NodeMachine): Promise<ReplayReport> {
-    this.#machine = this.#parts.wrap?.(machine) ?? machine;
-    this.#parts.storage.onRefusal = () => this.#refusalChanged();
-    const { nodeId, clock, storage, transport, random, keepLogMs = 0 } = this.#parts;
+  async start(machine: StoreStateMachine): Promise<ReplayReport> {
+    this.#machine = this.#deps.wrap?.(machine) ?? machine;
+    this.#deps.storage.onRefusal = () => this.#refusalChanged();
+    const { nodeId, clock, storage, transport, random, keepLogMs = 0 } = this.#deps;
     // A replica was ended, and the node with it before its state was let go of. Others may ask for the next one as soon as they can.
     const active = new Set(this.#machine.activeGroups());
     for (const { groupId, removed } of storage.storedGroups) {
@@ -131,9 +131,9 @@ export class RaftLog implements ReplicatedLog {
       snapshotsMax: SNAPSHOTS_MAX,
       entryBytesMax: ENTRY_BYTES_MAX,
       keepLogMs,
-      meter: this.#parts.meter,
+      meter: this.#deps.meter,
       onEvent: (event) => this.#onEvent(event),
-      onUnknownGroup: (group) => void this.#make(group)?.catch(() => {}),
+      onUnknownGroup: (group) => void this.#openReplica(group)?.catch(() => {}),
     });
     void this.#multi.failed.then((error) => this.#stop(error));
     this.#open = true;
@@ -149,22 +149,22 @@ export class RaftLog implements ReplicatedLog {
       const applied = this.#machine.position(groupId)?.index ?? 0;
       entriesReplayed += Math.max(0, storage.log(groupId).lastIndex() - applied);
     }
-    await Promise.all([...groups].map((group) => this.#make(group)));
+    await Promise.all([...groups].map((group) => this.#openReplica(group)));
     this.#scheduleSample();
     // Of groups that others take part in there may be no leader for long.
-    await Promise.all([...groups].filter((group) => this.#hasNoOthers(group)).map((group) => this.#caughtUp(group)));
+    await Promise.all([...groups].filter((group) => this.#isOnlyVoter(group)).map((group) => this.#awaitReplay(group)));
     return { groups: groups.size, entriesReplayed, cut: storage.cut };
   }
 
   /** Waits until a group of which this node has the only replica leads and has applied what it had committed. */
-  async #caughtUp(group: number): Promise<void> {
+  async #awaitReplay(group: number): Promise<void> {
     for (;;) {
-      await this.settled(group);
+      await this.awaitLeader(group);
       try {
         return await this.readBarrier(group);
       } catch (error) {
         // What it had committed may have given it others.
-        if (!this.#hasNoOthers(group)) return;
+        if (!this.#isOnlyVoter(group)) return;
         // It will lead, but after a change of its replicas it votes for nobody at first, and may have needed all patience for that.
         if (!this.#open || !(error instanceof NodeError && error.retryAfterMs !== undefined)) throw error;
       }
@@ -172,7 +172,7 @@ export class RaftLog implements ReplicatedLog {
   }
 
   /** Whether a group has the replica on this node and no other, as far as is applied. */
-  #hasNoOthers(group: number): boolean {
+  #isOnlyVoter(group: number): boolean {
     const replica = this.#multi.group(group);
     if (replica === undefined) return false;
     const { voters, votersOutgoing } = replica.status().config;
@@ -180,14 +180,14 @@ export class RaftLog implements ReplicatedLog {
   }
 
   /** Makes this node's replica of a group, or takes it up; undefined: it has none. */
-  #make(group: number): Promise<void> | undefined {
-    const making = this.#making.get(group);
-    if (making !== undefined) return making;
+  #openReplica(group: number): Promise<void> | undefined {
+    const creating = this.#creating.get(group);
+    if (creating !== undefined) return creating;
     // A new replica must not begin with the state of the old one while that is being let go of.
     const retiring = this.#retiring.get(group);
-    if (retiring !== undefined) return retiring.then(() => this.#make(group));
+    if (retiring !== undefined) return retiring.then(() => this.#openReplica(group));
     if (!this.#open || this.#multi.group(group) !== undefined) return undefined;
-    const replica = this.#parts.placement.replicaOf(group);
+    const replica = this.#deps.placement.replicaOf(group);
     if (replica === undefined) return undefined;
     // This node has another one already: the old one, which is to be retired first.
     const stored = this.#multi.storedGroup(group);
@@ -195,18 +195,18 @@ export class RaftLog implements ReplicatedLog {
     this.#touched.add(group);
     const { replicaId, peers, preferredLeader, bootstrap, voters, learners } = replica;
     const config = bootstrap ? { ...votersOnly(voters), learners } : votersOnly([]);
-    const stateMachine = new GroupMachine(group, this.#machine, config);
-    const made = this.#multi
+    const stateMachine = new RaftMachineAdapter(group, this.#machine, config);
+    const created = this.#multi
       .createGroup({ groupId: group, replicaId, peers, bootstrap, preferredLeader, stateMachine })
       .then(
         () => {},
         (error: unknown) => {
-          throw makingError(error);
+          throw replicaError(error);
         },
       )
-      .finally(() => this.#making.delete(group));
-    this.#making.set(group, made);
-    return made;
+      .finally(() => this.#creating.delete(group));
+    this.#creating.set(group, created);
+    return created;
   }
 
   get accepting(): boolean {
@@ -229,26 +229,26 @@ export class RaftLog implements ReplicatedLog {
   #wakeHeldWrites(): void {
     if (!this.#hasHeldWrites || this.#budget.isExhausted) return;
     this.#hasHeldWrites = false;
-    this.#machine.idle();
+    this.#machine.onCapacity();
   }
 
   get busy(): boolean {
-    return this.#underWay > 0;
+    return this.#inFlight > 0;
   }
 
-  propose(turn: readonly Proposal[]): void {
-    this.#underWay += turn.length;
+  propose(batch: readonly Proposal[]): void {
+    this.#inFlight += batch.length;
     const replicas: RaftGroup[] = [];
-    for (let i = 0; i < turn.length; i++) {
-      const replica = this.#multi.group(turn[i]!.group);
+    for (let i = 0; i < batch.length; i++) {
+      const replica = this.#multi.group(batch[i]!.group);
       if (replica !== undefined) replicas.push(replica);
     }
     this.#multi.prefetch(replicas);
-    for (let i = 0; i < turn.length; i++) {
-      const { group, data, context, timeline } = turn[i]!;
+    for (let i = 0; i < batch.length; i++) {
+      const { group, data, context, timeline } = batch[i]!;
       if (this.#led[group] === 1) this.#pacer.spend(group, data.length);
       const epoch = this.#budget.acquire(group, data.length);
-      const outcome = new Outcome(this, group, context, data.length, epoch, timeline);
+      const outcome = new InFlightProposal(this, group, context, data.length, epoch, timeline);
       const replica = this.#multi.group(group);
       if (replica !== undefined) replica.proposeDirect(data, outcome);
       else outcome.refused(this.notLeader(group));
@@ -257,30 +257,30 @@ export class RaftLog implements ReplicatedLog {
   }
 
   /** Who is told what becomes of proposals. */
-  get machine(): NodeMachine {
+  get machine(): StoreStateMachine {
     return this.#machine;
   }
 
   /** A proposal of so many bytes is not under way any more. */
   done(group: number, bytes: number, epoch: number): void {
     this.#budget.release(group, bytes, epoch);
-    if (--this.#underWay === 0) this.#machine.idle();
+    if (--this.#inFlight === 0) this.#machine.onCapacity();
     else this.#wakeHeldWrites();
   }
 
-  settled(group: number): Promise<void> | undefined {
+  awaitLeader(group: number): Promise<void> | undefined {
     const replica = this.#multi.group(group);
-    if (replica !== undefined) return replica.leader !== 0 ? undefined : this.#roles.wait(group);
+    if (replica !== undefined) return replica.leader !== 0 ? undefined : this.#leaderWaiters.wait(group);
     // A new group is made where it shall be led: there it has a leader at once.
     if (this.#isLedElsewhere(group)) return undefined;
-    return this.#make(group)?.then(() => this.settled(group));
+    return this.#openReplica(group)?.then(() => this.awaitLeader(group));
   }
 
   /** No replica was made here yet, and another node is the one that is to lead the group. */
   #isLedElsewhere(group: number): boolean {
-    if (this.#making.has(group)) return false;
-    const expected = this.#parts.placement.expectedLeader(group);
-    return expected !== undefined && expected !== this.#parts.nodeId;
+    if (this.#creating.has(group)) return false;
+    const expected = this.#deps.placement.expectedLeader(group);
+    return expected !== undefined && expected !== this.#deps.nodeId;
   }
 
   /** Who leads a group, as far as this node knows from the group itself. */
@@ -307,8 +307,8 @@ export class RaftLog implements ReplicatedLog {
     return replica?.role === 'leader' ? replica.term : undefined;
   }
 
-  isAlone(group: number): boolean {
-    return this.#multi.group(group)?.role === 'leader' && this.#hasNoOthers(group);
+  isSoleVoter(group: number): boolean {
+    return this.#multi.group(group)?.role === 'leader' && this.#isOnlyVoter(group);
   }
 
   mayLead(group: number): boolean {
@@ -321,9 +321,9 @@ export class RaftLog implements ReplicatedLog {
 
   notLeader(group: number): NodeError {
     const replica = this.#multi.group(group);
-    const nodeId = replica === undefined ? this.#parts.placement.expectedLeader(group) : replica.leaderNode;
-    if (nodeId !== undefined && nodeId !== this.#parts.nodeId) {
-      const address = this.#parts.placement.clientAddressOf(nodeId) ?? '';
+    const nodeId = replica === undefined ? this.#deps.placement.expectedLeader(group) : replica.leaderNode;
+    if (nodeId !== undefined && nodeId !== this.#deps.nodeId) {
+      const address = this.#deps.placement.clientAddressOf(nodeId) ?? '';
       return new NodeError('NOT_LEADER', `Node ${nodeId} leads the shard of the key.`, {
         leader: { id: nodeId, address, ...(replica === undefined ? {} : { term: replica.term }) },
       });
@@ -369,7 +369,7 @@ export class RaftLog implements ReplicatedLog {
     }
   }
 
-  *held(): Iterable<{ readonly group: number; readonly replicaId: number }> {
+  *localReplicas(): Iterable<{ readonly group: number; readonly replicaId: number }> {
     if (!this.#open) return;
     for (const { groupId, replicaId, removed } of this.#multi.storedGroups) {
       if (!removed) yield { group: groupId, replicaId };
@@ -388,12 +388,12 @@ export class RaftLog implements ReplicatedLog {
     try {
       await this.#multi.removeGroup(group);
     } catch (error) {
-      throw makingError(error);
+      throw replicaError(error);
     }
     this.#led[group] = 0;
     this.#controls.delete(group);
     await this.#machine.drop(group);
-    this.#parts.onLeadersChanged?.();
+    this.#deps.onLeadersChanged?.();
   }
 
   get refusal(): NodeError | undefined {
@@ -401,13 +401,13 @@ export class RaftLog implements ReplicatedLog {
   }
 
   #refusalChanged(): void {
-    const { refusal } = this.#parts.storage;
+    const { refusal } = this.#deps.storage;
     this.#refusal = refusal === undefined ? undefined : noSpace(refusal);
-    this.#machine.refusalChanged();
+    this.#machine.onRefusalChanged();
   }
 
-  giveUpReserve(): void {
-    void this.#parts.storage.giveUp();
+  releaseBallast(): void {
+    void this.#deps.storage.releaseBallast();
   }
 
   #onEvent(event: RaftEvent): void {
@@ -417,10 +417,10 @@ export class RaftLog implements ReplicatedLog {
         this.#budget.releaseGroup(event.groupId);
         this.#wakeHeldWrites();
       }
-      if (event.leader !== 0) this.#roles.settle(event.groupId);
-      this.#parts.onLeadersChanged?.();
+      if (event.leader !== 0) this.#leaderWaiters.settle(event.groupId);
+      this.#deps.onLeadersChanged?.();
     } else if (event.type === 'raft.snapshot_installed') {
-      (event.groupId === META_GROUP ? this.#metaSnapshots : this.#shardSnapshots).inc();
+      (event.groupId === META_GROUP ? this.#metaSnapshots : this.#dataSnapshots).inc();
     } else if (event.type === 'raft.group_failed') {
       // What is in memory is no longer what the log says.
       this.#stop(
@@ -435,7 +435,7 @@ export class RaftLog implements ReplicatedLog {
     if (!this.#open) return;
     this.#end();
     const message = 'The log has failed and the node ends; nothing was written.';
-    this.#machine.stopped(new NodeError('UNAVAILABLE', message, { cause }));
+    this.#machine.onLogFailed(new NodeError('UNAVAILABLE', message, { cause }));
     this.#fail(cause);
   }
 
@@ -443,12 +443,12 @@ export class RaftLog implements ReplicatedLog {
     this.#open = false;
     this.#sampleTimer?.cancel();
     this.#pacer.close();
-    this.#roles.settleAll();
+    this.#leaderWaiters.settleAll();
   }
 
   #scheduleSample(): void {
     if (!this.#open) return;
-    const { clock } = this.#parts;
+    const { clock } = this.#deps;
     const sample = (): void => {
       this.#catchUp.sample(this.#multi.groups, clock.monotonic());
       this.#pacer.sample(this.#multi.peerLag());
@@ -460,15 +460,15 @@ export class RaftLog implements ReplicatedLog {
   /** How many replicas keep this node from being ready: after a start, and when it has fallen far behind later. */
   get catchingUp(): number {
     if (!this.#open || !this.#catchUp.isBehind) return 0;
-    return this.#catchUp.sample(this.#multi.groups, this.#parts.clock.monotonic());
+    return this.#catchUp.sample(this.#multi.groups, this.#deps.clock.monotonic());
   }
 
   /** The nodes that have a voter in a group that this node leads, or that such a group needs as one. */
   peerLag(): readonly PeerLag[] {
     if (!this.#open) return [];
     const lags = this.#multi.peerLag();
-    const missing = this.#missingVoters.byNode(this.#multi.groups, this.#parts.placement);
-    const reachable = new Set(this.#parts.transport.reachable?.() ?? [...lags.keys(), ...missing.keys()]);
+    const missing = this.#missingVoters.byNode(this.#multi.groups, this.#deps.placement);
+    const reachable = new Set(this.#deps.transport.reachable?.() ?? [...lags.keys(), ...missing.keys()]);
     return Array.from(new Set([...lags.keys(), ...missing.keys()]), (nodeId) => ({
       nodeId,
       bytes: lags.get(nodeId)?.debtBytes ?? 0,
@@ -490,11 +490,11 @@ export class RaftLog implements ReplicatedLog {
   }
 
   stats(): LogStats {
-    const { segments, bytes, neededBytes } = this.#parts.storage.stats();
+    const { segments, bytes, neededBytes } = this.#deps.storage.stats();
     return { segments, bytes, neededBytes };
   }
 
-  async handOver(): Promise<{ readonly handedOver: number; readonly kept: number }> {
+  async transferLeaderships(): Promise<{ readonly handedOver: number; readonly kept: number }> {
     if (!this.#open) return { handedOver: 0, kept: 0 };
     const before = this.#multi.stats().leading;
     const kept = await this.#multi.handOver();
@@ -504,13 +504,13 @@ export class RaftLog implements ReplicatedLog {
 
   close(): Promise<void> {
     this.#end();
-    this.#closing ??= this.#multi === undefined ? this.#parts.storage.close() : this.#multi.close();
+    this.#closing ??= this.#multi === undefined ? this.#deps.storage.close() : this.#multi.close();
     return this.#closing;
   }
 }
 
 /** One proposal on its way. */
-class Outcome implements ProposalOutcome<unknown> {
+class InFlightProposal implements ProposalOutcome<unknown> {
   readonly #log: RaftLog;
   readonly #group: number;
   readonly #context: unknown;
@@ -535,7 +535,7 @@ class Outcome implements ProposalOutcome<unknown> {
   }
 
   applied(result: unknown): void {
-    this.#log.machine.applied(this.#context, result);
+    this.#log.machine.onApplied(this.#context, result);
     this.#log.done(this.#group, this.#bytes, this.#epoch);
   }
 
@@ -544,7 +544,7 @@ class Outcome implements ProposalOutcome<unknown> {
   }
 
   refused(error: NodeError): void {
-    this.#log.machine.refused(this.#context, error);
+    this.#log.machine.onRefused(this.#context, error);
     this.#log.done(this.#group, this.#bytes, this.#epoch);
   }
 }

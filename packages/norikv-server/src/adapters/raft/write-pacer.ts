@@ -2,7 +2,7 @@
 // groups with a replica on that peer are paid. While no peer is paced, a proposal costs one addition.
 import type { Clock, TimerHandle } from 'nori-io';
 import type { Gauge, Meter } from 'nori-observe';
-import { GROUP_COUNT_MAX, META_GROUP } from '../../domain/cluster/placement.js';
+import { GROUP_COUNT_MAX, META_GROUP } from '../../domain/cluster/groups.js';
 import type { Logger } from '../../ports/logger.js';
 import type { PeerLag } from '../../ports/replicated-log.js';
 import { PeerPace } from './peer-pace.js';

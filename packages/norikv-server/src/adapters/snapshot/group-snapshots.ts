@@ -1,10 +1,10 @@
 // Copies of groups: a group's keys exported as tables, sent as their bytes, and taken in on another node in the place of what was
-// there (docs/formats/shard-snapshot.md).
+// there (docs/formats/group-snapshot.md).
 import { type Clock, type FileSystem, IoError } from 'nori-io';
 import { type IngestOptions, type Lsm, LsmError } from 'nori-lsm';
 import { NodeError } from '../../domain/node-error.js';
-import type { GroupCopy, ReceivedGroup } from '../../ports/storage.js';
-import { type Directories, GroupExport, IN_PARTS } from './snapshot-export.js';
+import type { GroupExport, ReceivedGroup } from '../../ports/storage.js';
+import { type Directories, IN_PARTS, SnapshotExport } from './snapshot-export.js';
 
 const TABLES_MAX = 1 << 20;
 /** On a full disk. */
@@ -12,7 +12,7 @@ const RETRY_AFTER_MS = 200;
 /** Left free beside a large copy that comes, for the log and for memory that is written to tables meanwhile. */
 const SPARE_BYTES_MAX = 128 * 2 ** 20;
 
-export class GroupCopies implements Directories {
+export class GroupSnapshots implements Directories {
   readonly #lsm: Lsm;
   readonly #fs: FileSystem;
   readonly #clock: Clock;
@@ -28,16 +28,16 @@ export class GroupCopies implements Directories {
   }
 
   /** What a process that has died left behind is removed. */
-  static async open(lsm: Lsm, fs: FileSystem, clock: Clock, dir: string): Promise<GroupCopies> {
+  static async open(lsm: Lsm, fs: FileSystem, clock: Clock, dir: string): Promise<GroupSnapshots> {
     await fs.mkdir(dir);
-    const copies = new GroupCopies(lsm, fs, clock, dir);
-    for (const name of await fs.readdir(dir)) await copies.#empty(`${dir}/${name}`);
-    return copies;
+    const snapshots = new GroupSnapshots(lsm, fs, clock, dir);
+    for (const name of await fs.readdir(dir)) await snapshots.#empty(`${dir}/${name}`);
+    return snapshots;
   }
 
   /** @param inParts whether the receiver knows copies whose tables come in parts */
-  copy(group: number, inParts: boolean): GroupCopy {
-    return new GroupExport({ lsm: this.#lsm, fs: this.#fs, dirs: this, prefix: prefixOf(group) }, inParts);
+  export(group: number, inParts: boolean): GroupExport {
+    return new SnapshotExport({ lsm: this.#lsm, fs: this.#fs, dirs: this, prefix: prefixOf(group) }, inParts);
   }
 
   /** About how large a copy would be. */
@@ -46,13 +46,13 @@ export class GroupCopies implements Directories {
   }
 
   async receive(group: number, chunks: AsyncIterable<Uint8Array>): Promise<ReceivedGroup> {
-    const dir = this.take();
+    const dir = this.allocate();
     await this.#fs.mkdir(dir);
     try {
       const paths = await this.#write(dir, chunks);
       return {
-        install: async (mark) => {
-          await this.#ingest(paths, { replace: { prefix: prefixOf(group) }, marks: [[group, mark]] });
+        install: async (appliedState) => {
+          await this.#ingest(paths, { replace: { prefix: prefixOf(group) }, marks: [[group, appliedState]] });
           await this.remove(dir);
         },
         discard: () => this.remove(dir),
@@ -88,14 +88,14 @@ export class GroupCopies implements Directories {
     const source = new ChunkReader(chunks);
     const count = (await source.exactly(4)).getUint32(0);
     const paths: string[] = [];
-    const take = async (bytes: number) => {
+    const allocate = async (bytes: number) => {
       if (paths.length >= TABLES_MAX) throw tooManyTables(TABLES_MAX + 1);
       paths.push(`${dir}/${paths.length}.sst`);
       await this.#writeTable(paths.at(-1)!, bytes, source);
     };
     if (count === IN_PARTS) {
       await this.#assertRoom(dir, await source.length());
-      for (let bytes = await source.length(); bytes > 0; bytes = await source.length()) await take(bytes);
+      for (let bytes = await source.length(); bytes > 0; bytes = await source.length()) await allocate(bytes);
     } else {
       if (count > TABLES_MAX) throw tooManyTables(count);
       const lengths: number[] = [];
@@ -104,7 +104,7 @@ export class GroupCopies implements Directories {
         dir,
         lengths.reduce((sum, bytes) => sum + bytes, 0),
       );
-      for (const bytes of lengths) await take(bytes);
+      for (const bytes of lengths) await allocate(bytes);
     }
     await this.#fs.syncDir(dir);
     return paths;
@@ -132,7 +132,7 @@ export class GroupCopies implements Directories {
   }
 
   /** A directory that is empty, or not there. */
-  take(): string {
+  allocate(): string {
     let number = 0;
     while (this.#used.has(number)) number++;
     this.#used.add(number);

@@ -3,7 +3,7 @@
 import type { FileSystem } from 'nori-io';
 import type { Lsm, Snapshot } from 'nori-lsm';
 import { NodeError } from '../../domain/node-error.js';
-import type { GroupCopy } from '../../ports/storage.js';
+import type { GroupExport } from '../../ports/storage.js';
 
 const CHUNK_BYTES = 256 * 1024;
 /** Bytes of the tables of a part. Two parts are there at once: one is sent, and the next is ready. */
@@ -13,7 +13,7 @@ export const IN_PARTS = 0xffff_ffff;
 
 /** Directories for tables that come and go. */
 export interface Directories {
-  take(): string;
+  allocate(): string;
   remove(dir: string): Promise<void>;
 }
 
@@ -43,23 +43,23 @@ interface PlacedPart extends Part {
   readonly end: number;
 }
 
-export class GroupExport implements GroupCopy {
+export class SnapshotExport implements GroupExport {
   readonly #group: ExportedGroup;
   readonly #snapshot: Snapshot;
-  readonly #more: AsyncGenerator<Part>;
+  readonly #source: AsyncGenerator<Part>;
   /** What has not passed yet. */
   readonly #parts: PlacedPart[] = [];
   #end = 0;
-  #isWhole = false;
+  #isComplete = false;
   /** The next part is being made, or could not be. */
-  #making: Promise<void> | undefined;
+  #exporting: Promise<void> | undefined;
   #isReleased = false;
 
   /** Of the group as it is now. */
   constructor(group: ExportedGroup, inParts: boolean) {
     this.#group = group;
     this.#snapshot = group.lsm.snapshot();
-    this.#more = inParts ? this.#makeParts() : this.#makeAll();
+    this.#source = inParts ? this.#multipleParts() : this.#singlePart();
   }
 
   async *read(offset: number): AsyncGenerator<Uint8Array> {
@@ -67,12 +67,12 @@ export class GroupExport implements GroupCopy {
       if (this.#isReleased) throw new NodeError('INTERNAL', 'A copy of a group was read after it was released.');
       const part = this.#parts.find(({ end }) => at < end);
       if (part === undefined) {
-        if (this.#isWhole) return;
-        await this.#make();
+        if (this.#isComplete) return;
+        await this.#exportNext();
         continue;
       }
       // While this one is sent. Whoever comes to its end hears of what went wrong.
-      if (part === this.#parts.at(-1)) this.#make().catch(() => {});
+      if (part === this.#parts.at(-1)) this.#exportNext().catch(() => {});
       let start = part.start;
       for (const piece of part.pieces) {
         const length = lengthOf(piece);
@@ -93,7 +93,7 @@ export class GroupExport implements GroupCopy {
   release(): void {
     if (this.#isReleased) return;
     this.#isReleased = true;
-    void Promise.resolve(this.#making)
+    void Promise.resolve(this.#exporting)
       .catch(() => {})
       .then(() => {
         this.#snapshot.close();
@@ -105,17 +105,17 @@ export class GroupExport implements GroupCopy {
     if (dir !== undefined) void this.#group.dirs.remove(dir);
   }
 
-  #make(): Promise<void> {
-    this.#making ??= this.#makeNext().then(() => {
-      this.#making = undefined;
+  #exportNext(): Promise<void> {
+    this.#exporting ??= this.#appendPart().then(() => {
+      this.#exporting = undefined;
     });
-    return this.#making;
+    return this.#exporting;
   }
 
-  async #makeNext(): Promise<void> {
-    const { value, done } = await this.#more.next();
+  async #appendPart(): Promise<void> {
+    const { value, done } = await this.#source.next();
     if (done === true) {
-      this.#isWhole = true;
+      this.#isComplete = true;
       return;
     }
     const start = this.#end;
@@ -123,12 +123,12 @@ export class GroupExport implements GroupCopy {
     this.#parts.push({ ...value, start, end: this.#end });
   }
 
-  async *#makeAll(): AsyncGenerator<Part> {
+  async *#singlePart(): AsyncGenerator<Part> {
     const { dir, tables } = await this.#export();
     yield { dir, pieces: [u32(tables.length), ...tables.map(({ bytes }) => u64(bytes)), ...tables] };
   }
 
-  async *#makeParts(): AsyncGenerator<Part> {
+  async *#multipleParts(): AsyncGenerator<Part> {
     const { lsm, prefix, partBytes = PART_BYTES } = this.#group;
     yield { pieces: [u32(IN_PARTS), u64(lsm.approximateSize({ prefix }))] };
     let next: Uint8Array | undefined;
@@ -142,7 +142,7 @@ export class GroupExport implements GroupCopy {
 
   async #export(bytesMax = Number.POSITIVE_INFINITY, gte?: Uint8Array) {
     const { lsm, dirs, prefix } = this.#group;
-    const dir = dirs.take();
+    const dir = dirs.allocate();
     try {
       const report = await lsm.exportTables(dir, { prefix, gte, snapshot: this.#snapshot, bytesMax });
       return { dir, tables: report.tables, next: report.next };

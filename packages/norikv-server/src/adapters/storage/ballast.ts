@@ -9,7 +9,7 @@ const RETRY_MS = 1_000;
 /** It takes at most this part of what is free when it is made. */
 const FREE_SHARE = 1 / 16;
 /** It comes back when there is room for this many of it. */
-const RETURN_FACTOR = 1.5;
+const RESTORE_FACTOR = 1.5;
 const CHUNK_BYTES = 1024 * 1024;
 
 /** How a ballast is made. */
@@ -30,7 +30,7 @@ export class Ballast {
   #work: Promise<void> = Promise.resolve();
   #closed = false;
   /** Called when it is there again. */
-  onReturned: () => void = () => {};
+  onRestored: () => void = () => {};
 
   private constructor(options: BallastOptions) {
     this.#options = options;
@@ -58,12 +58,12 @@ export class Ballast {
     return this.#bytes;
   }
 
-  get isGivenUp(): boolean {
+  get isReleased(): boolean {
     return this.#state === 'given-up';
   }
 
   /** Gives the space back to the disk. Resolves with whether there was any. */
-  async giveUp(): Promise<boolean> {
+  async release(): Promise<boolean> {
     if (this.#state !== 'present') return false;
     this.#state = 'given-up';
     const { fs, path } = this.#options;
@@ -75,17 +75,17 @@ export class Ballast {
   #schedule(): void {
     if (this.#closed || this.#options.bytes === 0) return;
     this.#timer?.cancel();
-    this.#timer = this.#options.clock.setTimer(RETRY_MS, () => void (this.#work = this.#make()), { unref: true });
+    this.#timer = this.#options.clock.setTimer(RETRY_MS, () => void (this.#work = this.#create()), { unref: true });
   }
 
-  async #make(): Promise<void> {
+  async #create(): Promise<void> {
     const { fs, path } = this.#options;
     try {
       if (await this.#write()) {
         if (this.#closed) return;
-        const wasGivenUp = this.isGivenUp;
+        const wasReleased = this.isReleased;
         this.#state = 'present';
-        if (wasGivenUp) this.onReturned();
+        if (wasReleased) this.onRestored();
         return;
       }
     } catch {
@@ -99,8 +99,8 @@ export class Ballast {
   async #write(): Promise<boolean> {
     const { fs, path } = this.#options;
     const free = await fs.freeBytes(dirOf(path));
-    const bytes = this.isGivenUp ? this.#bytes : fitting(this.#options.bytes, free);
-    if (bytes === 0 || free < bytes * RETURN_FACTOR) return false;
+    const bytes = this.isReleased ? this.#bytes : fitting(this.#options.bytes, free);
+    if (bytes === 0 || free < bytes * RESTORE_FACTOR) return false;
     if ((await fs.stat(path)) !== undefined) await fs.unlink(path);
     const file = await fs.open(path, 'create');
     try {

@@ -11,11 +11,11 @@
 // Looking comes before touching: a directory that is refused is left as it was.
 import { type DirectoryLock, type FileSystem, IoError, parentOf, syncParents } from 'nori-io';
 import { trimmed } from '../../config/text.js';
+import { SHARD_COUNT } from '../../domain/cluster/groups.js';
 import { IDENTITY_FILE } from '../../domain/cluster/identity-file.js';
 import type { NodeStart } from '../../domain/cluster/incarnation.js';
-import { SHARD_COUNT } from '../../domain/cluster/placement.js';
 import { StartupError } from '../../domain/startup-error.js';
-import type { Identity, IdentityKeeper, IdentityPhase } from '../../ports/identity.js';
+import type { Identity, IdentityPhase, IdentityStore } from '../../ports/identity.js';
 
 /** The newest format this version writes and reads. */
 export const DATA_FORMAT = 2;
@@ -48,11 +48,11 @@ export interface DataIdentity extends Identity {
 type IdentityChange = Identity & { readonly phase: IdentityPhase };
 
 /** An opened data directory. */
-export interface DataDir extends IdentityKeeper {
+export interface DataDir extends IdentityStore {
   /** Undefined while the directory is blank. */
   readonly identity: DataIdentity | undefined;
   /** Makes a new identity durable. */
-  become(change: IdentityChange): Promise<DataIdentity>;
+  saveIdentity(change: IdentityChange): Promise<DataIdentity>;
   /** Makes the number of this start durable. On a full disk it has that of the last one. */
   countStart(start: NodeStart): Promise<void>;
   /** Makes {@link DataIdentity.ignoredAddresses} durable, unless the disk is full. */
@@ -129,7 +129,7 @@ export const openDataDir = async (options: DataDirOptions): Promise<DataDir> => 
         get identity() {
           return identity;
         },
-        become: async (change) => {
+        saveIdentity: async (change) => {
           try {
             identity = await write(options, { createdAtMs: options.nowMs, ...identity, ...change });
           } catch (error) {

@@ -9,8 +9,8 @@ import { ByteWriter } from '../../domain/codec/byte-writer.js';
 import { NodeError } from '../../domain/node-error.js';
 import type {
   ExpiringTable,
-  GroupCopy,
-  HasCome,
+  GroupExport,
+  HasReached,
   ReceivedGroup,
   Storage,
   StorageCursor,
@@ -18,7 +18,7 @@ import type {
   StorageStats,
   StoredValue,
 } from '../../ports/storage.js';
-import { GroupCopies } from '../snapshot/group-snapshots.js';
+import { GroupSnapshots } from '../snapshot/group-snapshots.js';
 import { MemtableExpiries } from './memtable-expiries.js';
 
 const GROUP_BYTES = 2;
@@ -45,17 +45,17 @@ export interface LsmStorageOptions {
 /** {@link Storage} over one nori-lsm. */
 export class LsmStorage implements Storage {
   readonly #lsm: Lsm;
-  readonly #copies: GroupCopies;
+  readonly #snapshots: GroupSnapshots;
   readonly #memtableExpiries: MemtableExpiries;
   readonly #batch = new WriteBatch();
   /** Keys and values of the staged batch. */
   readonly #staging = new ByteWriter(64 * 1024);
   #lookup = new Uint8Array(GROUP_BYTES + 1024);
 
-  private constructor(lsm: Lsm, copies: GroupCopies, memtableExpiries: MemtableExpiries) {
+  private constructor(lsm: Lsm, snapshots: GroupSnapshots, memtableExpiries: MemtableExpiries) {
     this.#memtableExpiries = memtableExpiries;
     this.#lsm = lsm;
-    this.#copies = copies;
+    this.#snapshots = snapshots;
   }
 
   /** Opens the storage; its lock is the caller's. */
@@ -75,21 +75,21 @@ export class LsmStorage implements Storage {
       lock: false,
       collectMarks: () => {
         memtableExpiries.clear();
-        return opened === undefined ? [] : hooks.collectMarks(opened.sealSequence);
+        return opened === undefined ? [] : hooks.collectAppliedStates(opened.sealSequence);
       },
       onDurable: (seal) => hooks.onDurable(seal),
       expiry: {
-        readNowMs: (key) => hooks.shardTimeMs(groupOfStored(key)),
-        durableNowMs: () => ({ prefixBytes: 2, nowMs: hooks.durableShardTimesMs() }),
+        readNowMs: (key) => hooks.groupTimeMs(groupOfStored(key)),
+        durableNowMs: () => ({ prefixBytes: 2, nowMs: hooks.durableGroupTimesMs() }),
       },
     });
     opened = lsm;
-    const copies = await GroupCopies.open(lsm, options.fs, options.clock, options.snapshotsDir);
-    return new LsmStorage(lsm, copies, memtableExpiries);
+    const snapshots = await GroupSnapshots.open(lsm, options.fs, options.clock, options.snapshotsDir);
+    return new LsmStorage(lsm, snapshots, memtableExpiries);
   }
 
-  marks(): ReadonlyMap<number, Uint8Array> {
-    return new Map([...this.#lsm.durableMarks()].filter(([, mark]) => mark.length > 0));
+  appliedStates(): ReadonlyMap<number, Uint8Array> {
+    return new Map([...this.#lsm.durableMarks()].filter(([, appliedState]) => appliedState.length > 0));
   }
 
   get(group: number, key: Uint8Array): StoredValue | undefined {
@@ -169,28 +169,30 @@ export class LsmStorage implements Storage {
     return new GroupCursor(this.#lsm.cursor(options), reverse);
   }
 
-  copyGroup(group: number, inParts: boolean): GroupCopy {
-    return this.#copies.copy(group, inParts);
+  exportGroup(group: number, inParts: boolean): GroupExport {
+    return this.#snapshots.export(group, inParts);
   }
 
   groupBytes(group: number): number {
-    return this.#copies.bytesOf(group);
+    return this.#snapshots.bytesOf(group);
   }
 
   receiveGroup(group: number, chunks: AsyncIterable<Uint8Array>): Promise<ReceivedGroup> {
-    return this.#copies.receive(group, chunks);
+    return this.#snapshots.receive(group, chunks);
   }
 
   dropGroup(group: number): Promise<void> {
-    return this.#copies.drop(group);
+    return this.#snapshots.drop(group);
   }
 
   flush(): Promise<void> {
     return this.#lsm.flush();
   }
 
-  async expiringTables(hasCome: HasCome): Promise<readonly ExpiringTable[]> {
-    const tables = await this.#lsm.sampleExpiries((smallestKey, timeMs) => hasCome(groupOfStored(smallestKey), timeMs));
+  async expiringTables(hasReached: HasReached): Promise<readonly ExpiringTable[]> {
+    const tables = await this.#lsm.sampleExpiries((smallestKey, timeMs) =>
+      hasReached(groupOfStored(smallestKey), timeMs),
+    );
     return tables.map(({ smallestKey, largestKey, ...sample }) => ({
       ...sample,
       firstGroup: groupOfStored(smallestKey),
@@ -198,8 +200,8 @@ export class LsmStorage implements Storage {
     }));
   }
 
-  expiredMemtableBytes(hasCome: HasCome): number {
-    return this.#memtableExpiries.expiredBytes(hasCome);
+  expiredMemtableBytes(hasReached: HasReached): number {
+    return this.#memtableExpiries.expiredBytes(hasReached);
   }
 
   releaseMemory(): Promise<void> {
@@ -230,7 +232,7 @@ export class LsmStorage implements Storage {
 }
 
 /** A key of one group after another, in memory that is used again. */
-class KeyInGroups {
+class StoredKeyBuffer {
   #stored = new Uint8Array(0);
   #key: Uint8Array | undefined;
 
@@ -250,8 +252,8 @@ class KeyInGroups {
 class GroupCursor implements StorageCursor {
   readonly #cursor: Cursor;
   readonly #reverse: boolean;
-  readonly #from = new KeyInGroups();
-  readonly #before = new KeyInGroups();
+  readonly #from = new StoredKeyBuffer();
+  readonly #before = new StoredKeyBuffer();
   /** The key under the cursor, once it was asked for: each asking would copy it. */
   #key: Uint8Array | undefined;
 
@@ -281,7 +283,7 @@ class GroupCursor implements StorageCursor {
     }
   }
 
-  get isUnderWay(): boolean {
+  get isSuspended(): boolean {
     return this.#cursor.isUnderWay;
   }
 

@@ -1,4 +1,4 @@
-import type { HasCome } from '../../ports/storage.js';
+import type { HasReached } from '../../ports/storage.js';
 
 const SAMPLES_MAX = 128;
 const FIRST_STRIDE_BYTES = 4096;
@@ -20,8 +20,8 @@ export class MemtableExpiries {
   }
 
   /** Includes values that have been overwritten since. */
-  expiredBytes(hasCome: HasCome): number {
-    return this.#samples.filter(({ group, expiresAtMs }) => hasCome(group, expiresAtMs)).length * this.#strideBytes;
+  expiredBytes(hasReached: HasReached): number {
+    return this.#samples.filter(({ group, expiresAtMs }) => hasReached(group, expiresAtMs)).length * this.#strideBytes;
   }
 
   /** The memtable was sealed. */

@@ -6,26 +6,26 @@
 //   blank ── with others ──▶ founds, or joins (then the caller asks the cluster)
 import type { Clock } from 'nori-io';
 import { type BootstrapNotice, type BootstrapState, membersKey, nextStep } from '../../domain/cluster/bootstrap.js';
+import { SHARD_COUNT } from '../../domain/cluster/groups.js';
 import { noticeOf, PROTOCOL_VERSION } from '../../domain/cluster/node-descriptor.js';
-import { SHARD_COUNT } from '../../domain/cluster/placement.js';
 import { StartupError } from '../../domain/startup-error.js';
-import type { Identity, IdentityKeeper } from '../../ports/identity.js';
+import type { Identity, IdentityStore } from '../../ports/identity.js';
 import type { Logger } from '../../ports/logger.js';
 import type { ClusterDirectory, SeenNode } from './cluster-directory.js';
 
-const LOOK_INTERVAL_MS = 200;
+const POLL_INTERVAL_MS = 200;
 const JOIN_INTERVAL_MS = 1_000;
-const TELL_INTERVAL_MS = 5_000;
+const LOG_INTERVAL_MS = 5_000;
 /** How long a node that belongs to a cluster waits for an answer of the nodes named before it goes on without. */
 const GREETING_MS = 1_500;
 const MEETING_MS = 20;
 
 /** What founding needs. */
-export interface FoundingParts {
+export interface BootstrapDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly dataDir: string;
-  readonly keeper: IdentityKeeper;
+  readonly identityStore: IdentityStore;
   readonly directory: ClusterDirectory;
   readonly join: readonly string[];
   /** The stored gossip addresses of the other members that this node may contact. */
@@ -42,72 +42,76 @@ export interface FoundingParts {
 }
 
 /** Where a node belongs. */
-export interface Belonging {
+export interface BootstrapResult {
   readonly clusterId: string;
   /** Ascending; undefined: the node joined later, or is about to. */
-  readonly founders: readonly string[] | undefined;
+  readonly initialMembers: readonly string[] | undefined;
   /** The cluster has yet to take this node in. */
   readonly isJoining: boolean;
 }
 
-export class Founding {
-  readonly #parts: FoundingParts;
+export class ClusterBootstrap {
+  readonly #deps: BootstrapDependencies;
   #lastJoinMs = Number.NEGATIVE_INFINITY;
   #lastTellMs: number;
   #joining: Promise<unknown> | undefined;
   #joinFailure: unknown;
 
-  constructor(parts: FoundingParts) {
-    this.#parts = parts;
-    this.#lastTellMs = parts.clock.monotonic();
+  constructor(deps: BootstrapDependencies) {
+    this.#deps = deps;
+    this.#lastTellMs = deps.clock.monotonic();
   }
 
   /** Resolves when this node knows where it belongs. @throws StartupError when it belongs nowhere */
-  async run(): Promise<Belonging> {
-    const { keeper, directory } = this.#parts;
+  async run(): Promise<BootstrapResult> {
+    const { identityStore, directory } = this.#deps;
     if (directory.membership === undefined) return this.#alone();
-    const { identity } = keeper;
+    const { identity } = identityStore;
     if (identity !== undefined && identity.phase !== 'accepted') return this.#return(identity);
     if (identity?.phase === 'accepted') this.#tellAccepted(identity);
     for (;;) {
-      const belonging = await this.#step();
-      if (belonging !== undefined) return belonging;
+      const result = await this.#step();
+      if (result !== undefined) return result;
       await this.#pause();
     }
   }
 
-  async #alone(): Promise<Belonging> {
-    const { keeper, directory, newClusterId } = this.#parts;
+  async #alone(): Promise<BootstrapResult> {
+    const { identityStore, directory, newClusterId } = this.#deps;
     const members = [directory.nodeId];
-    const { identity } = keeper;
+    const { identity } = identityStore;
     if (identity === undefined || identity.phase === 'accepted') {
       const clusterId = identity?.clusterId ?? newClusterId();
       if (identity?.members !== undefined && identity.members.length > 1) {
         const why = `This node has accepted to form a cluster of ${identity.members.join(', ')}: start it with --join and --expect as before, or name another directory with --data-dir.`;
         throw new StartupError('BOOTSTRAP_REFUSED', why);
       }
-      await keeper.become({ clusterId, phase: 'formed', members, ...this.#groups });
+      await identityStore.saveIdentity({ clusterId, phase: 'formed', members, ...this.#groups });
     }
-    return this.#belong(keeper.identity!);
+    return this.#belong(identityStore.identity!);
   }
 
   /** A node that belongs to a cluster looks whether the nodes named are of the same one. */
-  async #return(identity: Identity): Promise<Belonging> {
-    const { directory, isSettledMember, storedAddresses } = this.#parts;
+  async #return(identity: Identity): Promise<BootstrapResult> {
+    const { directory, isSettledMember, storedAddresses } = this.#deps;
     const { clusterId } = identity;
     directory.announce({
       clusterId,
       phase: identity.phase === 'joining' ? 'joining' : 'formed',
       members: identity.members === undefined ? '' : membersKey(identity.members),
     });
-    await this.#greet(this.#parts.join);
+    await this.#greet(this.#deps.join);
     const addresses = await this.#addresses();
     const named = [...this.#at(addresses), ...directory.foreigners.filter(({ address }) => addresses.has(address))];
     const foundOwn = (): boolean =>
-      [...directory.seen.values()].some(({ card, presence }) => presence === 'alive' && card?.clusterId === clusterId);
+      [...directory.seen.values()].some(
+        ({ descriptor, presence }) => presence === 'alive' && descriptor?.clusterId === clusterId,
+      );
     if (foundOwn()) return this.#belong(identity);
     this.#checkAlike(named);
-    const other = named.find(({ card }) => card !== undefined && card.clusterId !== '' && card.clusterId !== clusterId);
+    const other = named.find(
+      ({ descriptor }) => descriptor !== undefined && descriptor.clusterId !== '' && descriptor.clusterId !== clusterId,
+    );
     // A member that has stayed at its address waits for its own cluster, whatever --join leads to.
     if (other === undefined || isSettledMember) return this.#belong(identity);
     await this.#greet(storedAddresses);
@@ -118,13 +122,13 @@ export class Founding {
       : '';
     throw new StartupError(
       'CLUSTER_MISMATCH',
-      `${this.#parts.dataDir} belongs to cluster ${clusterId}, node ${other.nodeId} at ${other.address} to cluster ${other.card!.clusterId}: name nodes of this node's cluster with --join, or another directory with --data-dir.${hint}`,
+      `${this.#deps.dataDir} belongs to cluster ${clusterId}, node ${other.nodeId} at ${other.address} to cluster ${other.descriptor!.clusterId}: name nodes of this node's cluster with --join, or another directory with --data-dir.${hint}`,
     );
   }
 
   /** Joins these seeds and waits briefly for a response. @throws StartupError `NODE_ID_IN_USE` */
   async #greet(seeds: readonly string[]): Promise<void> {
-    const { clock, isSettledMember } = this.#parts;
+    const { clock, isSettledMember } = this.#deps;
     const deadlineMs = clock.monotonic() + GREETING_MS;
     this.#joinSeeds(seeds);
     while (this.#joining !== undefined && clock.monotonic() < deadlineMs) {
@@ -136,31 +140,31 @@ export class Founding {
     if (!isSettledMember) this.#checkJoin();
   }
 
-  #belong({ clusterId, phase, members }: Identity): Belonging {
-    const { directory } = this.#parts;
-    const founders = phase === undefined ? [directory.nodeId] : members;
+  #belong({ clusterId, phase, members }: Identity): BootstrapResult {
+    const { directory } = this.#deps;
+    const initialMembers = phase === undefined ? [directory.nodeId] : members;
     directory.announce({
       clusterId,
       phase: phase === 'joining' ? 'joining' : 'formed',
-      members: founders === undefined ? '' : membersKey(founders),
+      members: initialMembers === undefined ? '' : membersKey(initialMembers),
     });
-    return { clusterId, founders: founders && [...founders].sort(), isJoining: phase === 'joining' };
+    return { clusterId, initialMembers: initialMembers && [...initialMembers].sort(), isJoining: phase === 'joining' };
   }
 
   /** What a proposal was accepted with holds. */
   get #groups(): Pick<Identity, 'groups'> {
-    const { keeper, groups: wanted } = this.#parts;
-    const groups = keeper.identity === undefined ? wanted : keeper.identity.groups;
+    const { identityStore, groups: wanted } = this.#deps;
+    const groups = identityStore.identity === undefined ? wanted : identityStore.identity.groups;
     return groups === undefined ? {} : { groups };
   }
 
   #tellAccepted({ clusterId, members }: Identity): void {
-    this.#parts.directory.announce({ clusterId, phase: 'accepted', members: membersKey(members ?? []) });
+    this.#deps.directory.announce({ clusterId, phase: 'accepted', members: membersKey(members ?? []) });
   }
 
   /** One look at the others. */
-  async #step(): Promise<Belonging | undefined> {
-    const { clock, directory, expect, join, keeper, newClusterId } = this.#parts;
+  async #step(): Promise<BootstrapResult | undefined> {
+    const { clock, directory, expect, join, identityStore, newClusterId } = this.#deps;
     this.#checkJoin();
     if (clock.monotonic() - this.#lastJoinMs >= JOIN_INTERVAL_MS) this.#joinSeeds(join);
     const addresses = await this.#addresses();
@@ -175,7 +179,7 @@ export class Founding {
         `--expect is ${expect}, but --join names ${join.length} nodes, this one among them: give the number of nodes that --join names.`,
       );
     }
-    const { identity } = keeper;
+    const { identity } = identityStore;
     const state: BootstrapState = {
       accepted: identity === undefined ? undefined : { clusterId: identity.clusterId, members: identity.members ?? [] },
       isFormed: false,
@@ -189,21 +193,21 @@ export class Founding {
       case 'refuse':
         throw new StartupError('BOOTSTRAP_REFUSED', `${step.why}.`);
       case 'accept':
-        await keeper.become({ ...step.founding, phase: 'accepted', ...this.#groups });
-        this.#tellAccepted(step.founding);
+        await identityStore.saveIdentity({ ...step.proposal, phase: 'accepted', ...this.#groups });
+        this.#tellAccepted(step.proposal);
         return undefined;
       case 'form':
-        await keeper.become({ ...step.founding, phase: 'formed' });
-        return this.#belong({ ...step.founding, phase: 'formed' });
+        await identityStore.saveIdentity({ ...step.proposal, phase: 'formed' });
+        return this.#belong({ ...step.proposal, phase: 'formed' });
       case 'join':
         directory.announce({ clusterId: step.clusterId, phase: 'joining' });
-        return { clusterId: step.clusterId, founders: undefined, isJoining: true };
+        return { clusterId: step.clusterId, initialMembers: undefined, isJoining: true };
     }
   }
 
   /** Where the nodes are that were named. @throws StartupError if they cannot reach this one */
   async #addresses(): Promise<ReadonlySet<string>> {
-    const { checkReachable, directory, join } = this.#parts;
+    const { checkReachable, directory, join } = this.#deps;
     const addresses = await directory.membership!.resolve(join);
     await checkReachable(addresses);
     return addresses;
@@ -211,14 +215,14 @@ export class Founding {
 
   /** The nodes at these addresses, as far as they are there. */
   #at(addresses: ReadonlySet<string>): SeenNode[] {
-    return [...this.#parts.directory.seen.values()].filter(
+    return [...this.#deps.directory.seen.values()].filter(
       ({ address, presence }) => presence === 'alive' && addresses.has(address),
     );
   }
 
   /** Looks for the nodes that were named; one try at a time. */
   #joinSeeds(seeds: readonly string[]): void {
-    const { clock, directory } = this.#parts;
+    const { clock, directory } = this.#deps;
     if (this.#joining !== undefined) return;
     this.#lastJoinMs = clock.monotonic();
     this.#joining = directory
@@ -237,18 +241,18 @@ export class Founding {
 
   /** What all nodes of a cluster must have in common. */
   #checkAlike(nodes: readonly SeenNode[]): void {
-    for (const { nodeId, address, card } of nodes) {
-      if (card === undefined) continue;
-      if (card.protocolVersion !== PROTOCOL_VERSION) {
+    for (const { nodeId, address, descriptor } of nodes) {
+      if (descriptor === undefined) continue;
+      if (descriptor.protocolVersion !== PROTOCOL_VERSION) {
         throw new StartupError(
           'PROTOCOL_MISMATCH',
-          `Node ${nodeId} at ${address} speaks protocol version ${card.protocolVersion}, this node ${PROTOCOL_VERSION}: start the version that the cluster runs.`,
+          `Node ${nodeId} at ${address} speaks protocol version ${descriptor.protocolVersion}, this node ${PROTOCOL_VERSION}: start the version that the cluster runs.`,
         );
       }
-      if (card.shardCount !== SHARD_COUNT) {
+      if (descriptor.shardCount !== SHARD_COUNT) {
         throw new StartupError(
           'SHARD_COUNT_MISMATCH',
-          `Node ${nodeId} at ${address} has ${card.shardCount} shards, this node ${SHARD_COUNT}: start the version that the cluster runs.`,
+          `Node ${nodeId} at ${address} has ${descriptor.shardCount} shards, this node ${SHARD_COUNT}: start the version that the cluster runs.`,
         );
       }
     }
@@ -258,29 +262,31 @@ export class Founding {
   #checkGroups(nodes: readonly SeenNode[]): void {
     const groups = this.#groups.groups ?? SHARD_COUNT;
     const isFounding = (phase: string) => phase === 'blank' || phase === 'accepted';
-    const other = nodes.find(({ card }) => card !== undefined && isFounding(card.phase) && card.groups !== groups);
+    const other = nodes.find(
+      ({ descriptor }) => descriptor !== undefined && isFounding(descriptor.phase) && descriptor.groups !== groups,
+    );
     if (other === undefined) return;
-    const { nodeId, address, card } = other;
+    const { nodeId, address, descriptor } = other;
     throw new StartupError(
       'BOOTSTRAP_REFUSED',
-      `Node ${nodeId} at ${address} is to form a cluster of ${card!.groups} replication groups, this node one of ${groups}: give all nodes the same version and the same --replication-groups.`,
+      `Node ${nodeId} at ${address} is to form a cluster of ${descriptor!.groups} replication groups, this node one of ${groups}: give all nodes the same version and the same --replication-groups.`,
     );
   }
 
   #tell(why: string): void {
-    const { clock, logger } = this.#parts;
-    if (clock.monotonic() - this.#lastTellMs < TELL_INTERVAL_MS) return;
+    const { clock, logger } = this.#deps;
+    if (clock.monotonic() - this.#lastTellMs < LOG_INTERVAL_MS) return;
     this.#lastTellMs = clock.monotonic();
-    logger.info({ join: this.#parts.join }, `Waiting to form a cluster: ${why}`);
+    logger.info({ join: this.#deps.join }, `Waiting to form a cluster: ${why}`);
   }
 
-  async #pause(ms = LOOK_INTERVAL_MS): Promise<void> {
-    const { clock, signal } = this.#parts;
+  async #pause(ms = POLL_INTERVAL_MS): Promise<void> {
+    const { clock, signal } = this.#deps;
     signal.throwIfAborted();
     await new Promise<void>((resolve) => clock.setTimer(ms, resolve));
     signal.throwIfAborted();
   }
 }
 
-const noticeFrom = ({ nodeId, card }: SeenNode): BootstrapNotice | undefined =>
-  card === undefined ? undefined : noticeOf(nodeId, card);
+const noticeFrom = ({ nodeId, descriptor }: SeenNode): BootstrapNotice | undefined =>
+  descriptor === undefined ? undefined : noticeOf(nodeId, descriptor);

@@ -4,16 +4,21 @@
 import { plainVersion, registeredVersion } from '../../domain/cluster/features.js';
 import type { NodeDescription } from '../../domain/cluster/meta-command.js';
 import type { MetaNode, MetaState } from '../../domain/cluster/meta-state.js';
-import { clusterOf, decodeCard, encodeCard, type NodeCard } from '../../domain/cluster/node-descriptor.js';
+import {
+  clusterOf,
+  decodeDescriptor,
+  encodeDescriptor,
+  type NodeDescriptor,
+} from '../../domain/cluster/node-descriptor.js';
 import type { Membership, Peer } from '../../ports/membership.js';
 
 /** A node as this one sees it. `unknown`: nothing was heard of it yet. */
 export type Presence = Peer['state'] | 'unknown';
 
 /** What a directory is made of. */
-export interface DirectoryParts {
+export interface DirectoryDependencies {
   readonly nodeId: string;
-  readonly card: NodeCard;
+  readonly descriptor: NodeDescriptor;
   /** Undefined: this node has no others. */
   readonly membership: Membership | undefined;
 }
@@ -23,14 +28,14 @@ export interface SeenNode {
   readonly nodeId: string;
   readonly address: string;
   readonly presence: Presence;
-  readonly card: NodeCard | undefined;
+  readonly descriptor: NodeDescriptor | undefined;
 }
 
-const seenNode = ({ nodeId, address, state, card }: Peer): SeenNode => ({
+const seenNode = ({ nodeId, address, state, descriptor }: Peer): SeenNode => ({
   nodeId,
   address,
   presence: state,
-  card: card.length === 0 ? undefined : decodeCard(card),
+  descriptor: descriptor.length === 0 ? undefined : decodeDescriptor(descriptor),
 });
 
 export class ClusterDirectory {
@@ -38,7 +43,7 @@ export class ClusterDirectory {
   readonly membership: Membership | undefined;
   readonly #listeners = new Set<() => void>();
   readonly #stop: (() => void) | undefined;
-  #card: NodeCard;
+  #descriptor: NodeDescriptor;
   #seen: ReadonlyMap<string, SeenNode> = new Map();
   /** What the cluster has agreed on; set once it is known. */
   #state: (() => MetaState) | undefined;
@@ -48,10 +53,10 @@ export class ClusterDirectory {
   /** Nodes that are heard of, and have not taken part for so long that nobody should wait for them. */
   #isMissed: (nodeId: string) => boolean = () => false;
 
-  constructor({ nodeId, card, membership }: DirectoryParts) {
+  constructor({ nodeId, descriptor, membership }: DirectoryDependencies) {
     this.nodeId = nodeId;
     this.membership = membership;
-    this.#card = card;
+    this.#descriptor = descriptor;
     this.#look();
     this.#stop = membership?.onChange(() => {
       this.#look();
@@ -66,21 +71,21 @@ export class ClusterDirectory {
   }
 
   /** This node's own card. */
-  get card(): NodeCard {
-    return this.#card;
+  get descriptor(): NodeDescriptor {
+    return this.#descriptor;
   }
 
   /** Changes this node's own card, and tells the others. */
-  announce(change: Partial<NodeCard>): void {
-    this.#card = { ...this.#card, ...change };
-    this.membership?.announce(encodeCard(this.#card));
+  announce(change: Partial<NodeDescriptor>): void {
+    this.#descriptor = { ...this.#descriptor, ...change };
+    this.membership?.announce(encodeDescriptor(this.#descriptor));
     if (change.phase !== undefined) this.#look();
     this.#tell();
   }
 
   /** This node as the cluster is to know it. */
   describe(incarnation: string): NodeDescription {
-    const { version, http, stores } = this.#card;
+    const { version, http, stores } = this.#descriptor;
     const gossip = this.membership?.address ?? '';
     return { id: this.nodeId, incarnation, version: registeredVersion(version), gossip, http, stores };
   }
@@ -92,9 +97,9 @@ export class ClusterDirectory {
 
   #look(): void {
     const seen = new Map<string, SeenNode>();
-    const own = clusterOf(this.#card);
+    const own = clusterOf(this.#descriptor);
     for (const node of (this.membership?.peers() ?? []).map(seenNode)) {
-      const theirs = clusterOf(node.card);
+      const theirs = clusterOf(node.descriptor);
       if (own === '' || theirs === '' || theirs === own) seen.set(node.nodeId, node);
     }
     this.#seen = seen;
@@ -125,7 +130,7 @@ export class ClusterDirectory {
     const seen = this.#seen.get(nodeId);
     if (seen === undefined) return 'unknown';
     // A blank server that uses a member's name is not that member.
-    const isBlank = seen.card?.clusterId === '' && (this.#state?.().nodes.get(nodeId)?.incarnation ?? '') !== '';
+    const isBlank = seen.descriptor?.clusterId === '' && (this.#state?.().nodes.get(nodeId)?.incarnation ?? '') !== '';
     return isBlank ? 'dead' : seen.presence;
   }
 
@@ -146,24 +151,28 @@ export class ClusterDirectory {
   }
 
   /** The card of a node of this node's cluster. */
-  #cardOf(nodeId: string): NodeCard | undefined {
-    if (nodeId === this.nodeId) return this.#card;
-    const card = this.#seen.get(nodeId)?.card;
-    return card !== undefined && card.clusterId !== '' && card.clusterId === this.#card.clusterId ? card : undefined;
+  #descriptorOf(nodeId: string): NodeDescriptor | undefined {
+    if (nodeId === this.nodeId) return this.#descriptor;
+    const descriptor = this.#seen.get(nodeId)?.descriptor;
+    return descriptor !== undefined &&
+      descriptor.clusterId !== '' &&
+      descriptor.clusterId === this.#descriptor.clusterId
+      ? descriptor
+      : undefined;
   }
 
   /** Where a node's stores are. */
-  storesOf(nodeId: string): NodeCard['stores'] {
-    const stores = this.#cardOf(nodeId)?.stores;
+  storesOf(nodeId: string): NodeDescriptor['stores'] {
+    const stores = this.#descriptorOf(nodeId)?.stores;
     return stores !== undefined && stores.length > 0 ? stores : (this.#stored(nodeId)?.stores ?? []);
   }
 
   httpOf(nodeId: string): string {
-    return this.#cardOf(nodeId)?.http ?? this.#stored(nodeId)?.http ?? '';
+    return this.#descriptorOf(nodeId)?.http ?? this.#stored(nodeId)?.http ?? '';
   }
 
   versionOf(nodeId: string): string {
-    return this.#cardOf(nodeId)?.version ?? plainVersion(this.#state?.().nodes.get(nodeId)?.version ?? '');
+    return this.#descriptorOf(nodeId)?.version ?? plainVersion(this.#state?.().nodes.get(nodeId)?.version ?? '');
   }
 
   /** Where the other nodes of the cluster, and those that want to belong to it, listen for their peers. */
@@ -174,7 +183,7 @@ export class ClusterDirectory {
       if (peer !== '' && nodeId !== this.nodeId) addresses.set(nodeId, peer);
     };
     for (const nodeId of this.#state?.().nodes.keys() ?? []) add(nodeId);
-    for (const nodeId of this.#seen.keys()) if (this.#cardOf(nodeId) !== undefined) add(nodeId);
+    for (const nodeId of this.#seen.keys()) if (this.#descriptorOf(nodeId) !== undefined) add(nodeId);
     return addresses;
   }
 

@@ -1,8 +1,8 @@
 // The cluster as clients must know it, put together from what was agreed on (nodes, shards, replicas), what gossip says (who is there,
 // where) and what the groups say (who leads). Rebuilt at most once an interval, and only when somebody asks.
 import type { Clock, TimerHandle } from 'nori-io';
+import { groupIdAt, groupIndexOf, SHARD_COUNT } from '../../domain/cluster/groups.js';
 import type { MetaState } from '../../domain/cluster/meta-state.js';
-import { groupAt, placeOf, SHARD_COUNT } from '../../domain/cluster/placement.js';
 import { hexToBytes } from '../../domain/codec/hex.js';
 import type { ClusterSnapshot } from '../../ports/kv.js';
 import type { MetaPlacement } from '../placement/meta-placement.js';
@@ -14,7 +14,7 @@ const GATHER_MS = 50;
 const STATES = { alive: 'alive', suspect: 'suspect', unknown: 'suspect', dead: 'dead', left: 'left' } as const;
 
 /** What a view is made of. */
-export interface ClusterViewParts {
+export interface ClusterViewDependencies {
   readonly clock: Clock;
   readonly clusterId: string;
   readonly state: () => MetaState;
@@ -26,26 +26,26 @@ export interface ClusterViewParts {
 }
 
 export class ClusterViewBuilder {
-  readonly #parts: ClusterViewParts;
+  readonly #deps: ClusterViewDependencies;
   #revision = 1;
   #built: ClusterSnapshot | undefined;
   #timer: TimerHandle | undefined;
   #closed = false;
 
-  constructor(parts: ClusterViewParts) {
-    this.#parts = parts;
+  constructor(deps: ClusterViewDependencies) {
+    this.#deps = deps;
   }
 
   /** Something that the view shows may have changed. */
   changed(): void {
     if (this.#timer !== undefined || this.#closed) return;
-    this.#timer = this.#parts.clock.setTimer(
+    this.#timer = this.#deps.clock.setTimer(
       GATHER_MS,
       () => {
         this.#timer = undefined;
         this.#revision++;
         this.#built = undefined;
-        this.#parts.onChange();
+        this.#deps.onChange();
       },
       { unref: true },
     );
@@ -62,8 +62,8 @@ export class ClusterViewBuilder {
   }
 
   #build(): ClusterSnapshot {
-    const { clusterId, directory } = this.#parts;
-    const state = this.#parts.state();
+    const { clusterId, directory } = this.#deps;
+    const state = this.#deps.state();
     const stores = [...state.nodes.keys()].flatMap((nodeId) =>
       directory.storesOf(nodeId).map(({ client }, store) => ({ nodeId, store, address: client })),
     );
@@ -93,13 +93,13 @@ export class ClusterViewBuilder {
     state: MetaState,
     positions: ReadonlyMap<string, number>,
   ): Pick<ClusterSnapshot, 'shardLeaders' | 'shardTerms' | 'replicaCounts' | 'replicas'> {
-    const { directory, placement, leaderOf } = this.#parts;
+    const { directory, placement, leaderOf } = this.#deps;
     const shardLeaders: number[] = [];
     const shardTerms: number[] = [];
     const replicaCounts: number[] = [];
     const replicas: number[] = [];
-    const groups = state.groups.map((group, place) => {
-      const known = leaderOf(groupAt(place));
+    const groups = state.groups.map((group, groupIndex) => {
+      const known = leaderOf(groupIdAt(groupIndex));
       const leader = known !== undefined && !directory.isGone(known.nodeId) ? known : undefined;
       const nodeId = leader?.nodeId ?? placement.expectedLeaderOf(group);
       return {
@@ -109,7 +109,7 @@ export class ClusterViewBuilder {
       };
     });
     for (const group of state.groupOfShard) {
-      const { leader, term, replicas: own } = groups[placeOf(group)]!;
+      const { leader, term, replicas: own } = groups[groupIndexOf(group)]!;
       shardLeaders.push(leader);
       shardTerms.push(term);
       replicaCounts.push(own.length);

@@ -5,32 +5,32 @@ import type { MetaState } from '../../domain/cluster/meta-state.js';
 import { StartupError } from '../../domain/startup-error.js';
 import type { ClusterDirectory } from './cluster-directory.js';
 import type { IdentityGuard } from './identity-guard.js';
-import { Upkeep, type UpkeepParts } from './periodic-task.js';
+import { PeriodicTask, type PeriodicTaskDependencies } from './periodic-task.js';
 
 const INTERVAL_MS = 1_000;
 /** A member that is down may return at a new address, which only a name in --join leads to. */
 const RETRY_GONE_MS = 10_000;
 
 /** What a keeper is made of. */
-export interface GossipKeeperParts extends UpkeepParts {
+export interface GossipRejoinDependencies extends PeriodicTaskDependencies {
   readonly directory: ClusterDirectory;
   readonly guard: Pick<IdentityGuard, 'isConfirmed' | 'onIdConflict'>;
   readonly state: () => MetaState;
   readonly seeds: readonly string[];
 }
 
-export class GossipKeeper extends Upkeep {
-  readonly #parts: GossipKeeperParts;
+export class GossipRejoin extends PeriodicTask {
+  readonly #deps: GossipRejoinDependencies;
   #lastJoinMs: number;
 
-  constructor(parts: GossipKeeperParts) {
-    super(parts, 'Gossip', INTERVAL_MS);
-    this.#parts = parts;
-    this.#lastJoinMs = parts.clock.monotonic();
+  constructor(deps: GossipRejoinDependencies) {
+    super(deps, 'Gossip', INTERVAL_MS);
+    this.#deps = deps;
+    this.#lastJoinMs = deps.clock.monotonic();
   }
 
-  protected async look(): Promise<void> {
-    const { clock, directory, guard, state, seeds } = this.#parts;
+  protected async runOnce(): Promise<void> {
+    const { clock, directory, guard, state, seeds } = this.#deps;
     const ids = [...state().nodes.keys()];
     const unheard = ids.filter((id) => directory.presence(id) === 'unknown');
     const isRetryDue = clock.monotonic() - this.#lastJoinMs >= RETRY_GONE_MS && ids.some((id) => directory.isGone(id));

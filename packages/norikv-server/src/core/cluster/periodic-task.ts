@@ -7,13 +7,13 @@ import type { Logger } from '../../ports/logger.js';
 const SOON_MS = 50;
 
 /** What every upkeep needs. */
-export interface UpkeepParts {
+export interface PeriodicTaskDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
-export abstract class Upkeep {
-  readonly #parts: UpkeepParts;
+export abstract class PeriodicTask {
+  readonly #deps: PeriodicTaskDependencies;
   readonly #what: string;
   readonly #intervalMs: number;
   #timer: TimerHandle | undefined;
@@ -21,17 +21,17 @@ export abstract class Upkeep {
   /** Something has changed while it was looked. */
   #again = false;
   #closed = false;
-  #told = '';
+  #lastLogged = '';
 
   /** @param what for the log: `… could not be looked after` */
-  constructor(parts: UpkeepParts, what: string, intervalMs: number) {
-    this.#parts = parts;
+  constructor(deps: PeriodicTaskDependencies, what: string, intervalMs: number) {
+    this.#deps = deps;
     this.#what = what;
     this.#intervalMs = intervalMs;
   }
 
   /** Sees what there is to do, and does it. */
-  protected abstract look(): Promise<void>;
+  protected abstract runOnce(): Promise<void>;
 
   protected get isClosed(): boolean {
     return this.#closed;
@@ -46,22 +46,22 @@ export abstract class Upkeep {
     }
     this.#timer?.cancel();
     this.#running = true;
-    void this.look()
-      .catch((error: unknown) => this.#tell(error))
+    void this.runOnce()
+      .catch((error: unknown) => this.#logFailure(error))
       .finally(() => {
         this.#running = false;
         if (this.#closed) return;
         const delayMs = this.#again ? SOON_MS : this.#intervalMs;
         this.#again = false;
-        this.#timer = this.#parts.clock.setTimer(delayMs, () => this.wake(), { unref: true });
+        this.#timer = this.#deps.clock.setTimer(delayMs, () => this.wake(), { unref: true });
       });
   }
 
-  #tell(cause: unknown): void {
+  #logFailure(cause: unknown): void {
     const err = asNodeError(cause);
-    if (this.#closed || this.#told === err.message) return;
-    this.#told = err.message;
-    this.#parts.logger.debug({ err }, `${this.#what} could not be looked after; trying again`);
+    if (this.#closed || this.#lastLogged === err.message) return;
+    this.#lastLogged = err.message;
+    this.#deps.logger.debug({ err }, `${this.#what} could not be looked after; trying again`);
   }
 
   close(): void {

@@ -5,7 +5,7 @@
 // read or names the leader. A node without a replica sends the probe to one of the other replicas.
 import type { Clock } from 'nori-io';
 import type { LeaderHint } from '../../domain/node-error.js';
-import { decodeResults, encodePassed } from '../../domain/peer-calls/forwarded-operation.js';
+import { decodeResults, encodeForwarded } from '../../domain/peer-calls/forwarded-operation.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
 import type { KvNode } from '../../ports/kv.js';
 
@@ -33,15 +33,15 @@ interface Route {
 }
 
 /** What a probe found. `isCertain`: the node served the read, which proves that it leads, whatever its term. */
-interface Finding {
+interface ProbeResult {
   readonly leader: LeaderHint;
   readonly isCertain: boolean;
 }
 
-const servedBy = (id: string): Finding => ({ leader: { id, address: '' }, isCertain: true });
+const servedBy = (id: string): ProbeResult => ({ leader: { id, address: '' }, isCertain: true });
 
 /** A hint without a term is only a guess from the placement. */
-const hinted = (leader: LeaderHint | undefined): Finding | undefined =>
+const hinted = (leader: LeaderHint | undefined): ProbeResult | undefined =>
   leader?.term === undefined ? undefined : { leader, isCertain: false };
 
 export class FailoverWatch {
@@ -88,7 +88,7 @@ export class FailoverWatch {
     }
   }
 
-  #probeLocally(key: Uint8Array): Promise<Finding | undefined> {
+  #probeLocally(key: Uint8Array): Promise<ProbeResult | undefined> {
     return new Promise((resolve) => {
       const served = (): void => resolve(servedBy(this.#peers.nodeId));
       this.#node.get(
@@ -101,15 +101,15 @@ export class FailoverWatch {
     });
   }
 
-  async #probeReplica({ group, target, ticks }: Route, key: Uint8Array): Promise<Finding | undefined> {
+  async #probeReplica({ group, target, ticks }: Route, key: Uint8Array): Promise<ProbeResult | undefined> {
     const peers = this.#peers;
     const reachable = peers.reachable();
     const others = peers.hostsOf(group).filter((nodeId) => nodeId !== target && reachable.includes(nodeId));
     const nodeId = others[ticks % others.length];
     if (nodeId === undefined) return undefined;
     const operation = { kind: 'get', key, consistency: 'lease', maxStalenessMs: 0 } as const;
-    const request = encodePassed({ timeoutMs: PROBE_TIMEOUT_MS, operation });
-    const [result] = decodeResults(await peers.operate(nodeId, request, PROBE_TIMEOUT_MS));
+    const request = encodeForwarded({ timeoutMs: PROBE_TIMEOUT_MS, operation });
+    const [result] = decodeResults(await peers.forward(nodeId, request, PROBE_TIMEOUT_MS));
     return result?.kind === 'failed' ? hinted(result.error.leader) : servedBy(nodeId);
   }
 }

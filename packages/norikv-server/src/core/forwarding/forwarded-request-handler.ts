@@ -2,23 +2,23 @@
 import type { Clock } from 'nori-io';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import {
-  decodePassed,
+  decodeForwarded,
   encodeResults,
-  type PassedOperation,
-  type PassedResult,
+  type ForwardedOperation,
+  type ForwardedResult,
 } from '../../domain/peer-calls/forwarded-operation.js';
 import type { KvNode, ResultSink, WriteRequest } from '../../ports/kv.js';
 import type { Trace, Tracing } from '../../ports/trace.js';
 import type { SlowOperations } from '../monitoring/slow-operations.js';
 
 /** Gathers the results of one operation, or of several that happen together. */
-class Results implements ResultSink {
-  readonly #results: PassedResult[];
-  readonly #done: (results: readonly PassedResult[]) => void;
+class ResultCollector implements ResultSink {
+  readonly #results: ForwardedResult[];
+  readonly #done: (results: readonly ForwardedResult[]) => void;
   #missing: number;
 
-  constructor(count: number, done: (results: readonly PassedResult[]) => void) {
-    this.#results = new Array<PassedResult>(count);
+  constructor(count: number, done: (results: readonly ForwardedResult[]) => void) {
+    this.#results = new Array<ForwardedResult>(count);
     this.#missing = count;
     this.#done = done;
   }
@@ -39,19 +39,19 @@ class Results implements ResultSink {
     this.#set(tag, { kind: 'failed', error });
   }
 
-  #set(tag: number, result: PassedResult): void {
+  #set(tag: number, result: ForwardedResult): void {
     this.#results[tag] = result;
     if (--this.#missing === 0) this.#done(this.#results);
   }
 }
 
-const keyOf = ({ operation }: PassedOperation): Uint8Array | undefined => {
+const keyOf = ({ operation }: ForwardedOperation): Uint8Array | undefined => {
   if (operation.kind === 'scan') return undefined;
   return operation.kind === 'get' ? operation.key : operation.operations[0]?.key;
 };
 
 /** See the top of this file. */
-export class PassedOperations {
+export class ForwardedRequestHandler {
   readonly #node: KvNode;
   readonly #clock: Clock;
   readonly #tracing: Tracing | undefined;
@@ -65,23 +65,23 @@ export class PassedOperations {
   }
 
   /** @throws NodeError `INVALID_ARGUMENT` if the request cannot be understood */
-  async answer(request: Uint8Array): Promise<Uint8Array> {
-    let passed: PassedOperation;
+  async handle(request: Uint8Array): Promise<Uint8Array> {
+    let forwarded: ForwardedOperation;
     try {
-      passed = decodePassed(request);
+      forwarded = decodeForwarded(request);
     } catch (cause) {
       throw new NodeError('INVALID_ARGUMENT', 'The operation that was passed on cannot be understood.', { cause });
     }
-    const { traceparent } = passed;
-    return encodeResults(await (traceparent ? this.#follow(passed, traceparent) : this.#do(passed)));
+    const { traceparent } = forwarded;
+    return encodeResults(await (traceparent ? this.#executeTraced(forwarded, traceparent) : this.#execute(forwarded)));
   }
 
   /** Does it as a part of its caller's trace. */
-  async #follow(passed: PassedOperation, traceparent: string): Promise<readonly PassedResult[]> {
-    const operation = `passed on: ${passed.operation.kind}`;
+  async #executeTraced(forwarded: ForwardedOperation, traceparent: string): Promise<readonly ForwardedResult[]> {
+    const operation = `passed on: ${forwarded.operation.kind}`;
     const startMs = this.#clock.monotonic();
     const trace = this.#tracing?.begin(operation, startMs, traceparent);
-    const results = await this.#do(passed, trace);
+    const results = await this.#execute(forwarded, trace);
     if (trace === undefined) return results;
     const failed = results.find(({ kind }) => kind === 'failed');
     const error = failed?.kind === 'failed' ? failed.error.code : undefined;
@@ -89,13 +89,13 @@ export class PassedOperations {
     const durationMs = endMs - startMs;
     // The node that was asked tells of it, too, and does not know where the time went.
     if (this.#slow !== undefined && durationMs >= this.#slow.slowMs) {
-      this.#slow.add({ operation, status: error ?? 'OK', durationMs, key: keyOf(passed), trace });
+      this.#slow.add({ operation, status: error ?? 'OK', durationMs, key: keyOf(forwarded), trace });
     }
     trace.end(endMs, error);
     return results;
   }
 
-  #do({ timeoutMs, operation }: PassedOperation, trace?: Trace): Promise<readonly PassedResult[]> {
+  #execute({ timeoutMs, operation }: ForwardedOperation, trace?: Trace): Promise<readonly ForwardedResult[]> {
     const deadlineMs = timeoutMs === 0 ? Number.POSITIVE_INFINITY : this.#clock.monotonic() + timeoutMs;
     return new Promise((resolve) => {
       if (operation.kind === 'scan') {
@@ -107,11 +107,11 @@ export class PassedOperations {
       }
       if (operation.kind === 'get') {
         const { key, consistency, maxStalenessMs } = operation;
-        this.#node.get(key, consistency, deadlineMs, new Results(1, resolve), 0, maxStalenessMs);
+        this.#node.get(key, consistency, deadlineMs, new ResultCollector(1, resolve), 0, maxStalenessMs);
         return;
       }
       const { operations, identity } = operation;
-      const sink = new Results(operations.length, resolve);
+      const sink = new ResultCollector(operations.length, resolve);
       const request: WriteRequest = { operations, identity, deadlineMs, sink, cancelled: false, trace };
       this.#node.write(request);
     });

@@ -3,7 +3,7 @@
 import type { Clock } from 'nori-io';
 import type { Counter, Meter } from 'nori-observe';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
-import { encodePassed, type PassedResult } from '../../domain/peer-calls/forwarded-operation.js';
+import { encodeForwarded, type ForwardedResult } from '../../domain/peer-calls/forwarded-operation.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
 import type {
   ClusterSnapshot,
@@ -19,7 +19,7 @@ import type {
 } from '../../ports/kv.js';
 import type { Trace } from '../../ports/trace.js';
 import { requestBytes } from '../store/entry-packer.js';
-import { type ForwardedRequest, Forwarder, isElsewhere } from './forwarder.js';
+import { type ForwardedRequest, ForwardingLoop, isElsewhere } from './forwarding-loop.js';
 import { IdempotencyKeys } from './idempotency-keys.js';
 import { WriteAttempts } from './write-attempts.js';
 
@@ -30,52 +30,52 @@ export interface ForwardingDependencies {
 }
 
 interface Forwarding {
-  readonly forwarder: Forwarder;
+  readonly loop: ForwardingLoop;
   readonly keys: IdempotencyKeys;
   readonly groupOf: (key: Uint8Array) => number;
 }
 
 /** Hands the answers on, but for refusals that mean another node: of these, `refused` is told once all operations have had theirs. */
-class OwnAnswers implements ResultSink {
+class LocalAttemptSink implements ResultSink {
   readonly #sink: ResultSink;
-  readonly #answered: () => void;
+  readonly #onResponse: () => void;
   readonly #refused: (error: NodeError) => void;
   #missing: number;
 
-  constructor(sink: ResultSink, count: number, answered: () => void, refused: (error: NodeError) => void) {
+  constructor(sink: ResultSink, count: number, onResponse: () => void, refused: (error: NodeError) => void) {
     this.#sink = sink;
     this.#missing = count;
-    this.#answered = answered;
+    this.#onResponse = onResponse;
     this.#refused = refused;
   }
 
   value(tag: number, value: Uint8Array, term: number, index: number): void {
-    this.#answered();
+    this.#onResponse();
     this.#sink.value(tag, value, term, index);
   }
 
   absent(tag: number): void {
-    this.#answered();
+    this.#onResponse();
     this.#sink.absent(tag);
   }
 
   written(tag: number, term: number, index: number, existed: boolean): void {
-    this.#answered();
+    this.#onResponse();
     this.#sink.written(tag, term, index, existed);
   }
 
   failed(tag: number, error: NodeError): void {
     if (!isElsewhere(error)) {
-      this.#answered();
+      this.#onResponse();
       this.#sink.failed(tag, error);
     } else if (--this.#missing === 0) this.#refused(error);
   }
 }
 
-const leftOut = (): NodeError => new NodeError('INTERNAL', 'The other node has left out an answer.');
+const missingResult = (): NodeError => new NodeError('INTERNAL', 'The other node has left out an answer.');
 
-const tell = (sink: ResultSink, tag: number, result: PassedResult | undefined): void => {
-  if (result === undefined || result.kind === 'page') sink.failed(tag, leftOut());
+const deliver = (sink: ResultSink, tag: number, result: ForwardedResult | undefined): void => {
+  if (result === undefined || result.kind === 'page') sink.failed(tag, missingResult());
   else if (result.kind === 'value') sink.value(tag, result.value, result.version.term, result.version.index);
   else if (result.kind === 'absent') sink.absent(tag);
   else if (result.kind === 'failed') sink.failed(tag, result.error);
@@ -87,22 +87,26 @@ const inTrace = (trace: Trace | undefined) => trace && { traceparent: trace.trac
 const nothing = (): undefined => {};
 
 /** See the top of this file. */
-export class PassingNode implements KvNode {
+export class RequestForwarder implements KvNode {
   readonly #node: KvNode;
   readonly #clock: Clock;
-  readonly #passed: Counter;
+  readonly #forwarded: Counter;
   #forwarding: Forwarding | undefined;
 
   constructor(node: KvNode, clock: Clock, meter: Meter) {
     this.#node = node;
     this.#clock = clock;
-    this.#passed = meter.counter('kv_passed_on_total', {}, { help: 'Operations that were passed on to other nodes.' });
+    this.#forwarded = meter.counter(
+      'kv_passed_on_total',
+      {},
+      { help: 'Operations that were passed on to other nodes.' },
+    );
   }
 
   /** From now on there are other nodes to pass operations on to. */
   connect(peers: GroupPeers, { groupOf, randomBytes }: ForwardingDependencies): void {
     this.#forwarding = {
-      forwarder: new Forwarder(this.#node, peers, this.#clock, this.#passed),
+      loop: new ForwardingLoop(this.#node, peers, this.#clock, this.#forwarded),
       keys: new IdempotencyKeys(randomBytes),
       groupOf,
     };
@@ -133,14 +137,15 @@ export class PassingNode implements KvNode {
         bytes: key.length,
         deadlineMs,
         isCancelled: () => false,
-        tryLocally: () => new Promise((resolve) => ask(new OwnAnswers(sink, 1, () => resolve(undefined), resolve))),
-        encode: (timeoutMs) => encodePassed({ timeoutMs, operation, ...inTrace(trace) }),
-        settle: ([result]) => tell(sink, tag, result),
+        tryLocally: () =>
+          new Promise((resolve) => ask(new LocalAttemptSink(sink, 1, () => resolve(undefined), resolve))),
+        encode: (timeoutMs) => encodeForwarded({ timeoutMs, operation, ...inTrace(trace) }),
+        settle: ([result]) => deliver(sink, tag, result),
         fail: (failure) => sink.failed(tag, failure),
       };
-      forwarding.forwarder.forward(request, error);
+      forwarding.loop.forward(request, error);
     };
-    ask(new OwnAnswers(sink, 1, nothing, refused));
+    ask(new LocalAttemptSink(sink, 1, nothing, refused));
   }
 
   write(request: WriteRequest): void {
@@ -151,8 +156,8 @@ export class PassingNode implements KvNode {
     }
     const arrivedMs = this.#clock.monotonic();
     const refused = (error: NodeError): void =>
-      forwarding.forwarder.forward(this.#forwardedWrite(request, arrivedMs, forwarding), error);
-    const sink = new OwnAnswers(request.sink, request.operations.length, nothing, refused);
+      forwarding.loop.forward(this.#forwardedWrite(request, arrivedMs, forwarding), error);
+    const sink = new LocalAttemptSink(request.sink, request.operations.length, nothing, refused);
     this.#writeLocally(request, request.identity, sink);
   }
 
@@ -187,16 +192,16 @@ export class PassingNode implements KvNode {
       isCancelled: () => request.cancelled,
       tryLocally: () =>
         new Promise((resolve) => {
-          const sink = new OwnAnswers(attempts, operations.length, () => resolve(undefined), resolve);
+          const sink = new LocalAttemptSink(attempts, operations.length, () => resolve(undefined), resolve);
           this.#writeLocally(request, attempts.nextIdentity(), sink);
         }),
       encode: (timeoutMs) => {
         const operation = { kind: 'write', operations, identity: attempts.nextIdentity() } as const;
-        return encodePassed({ timeoutMs, operation, ...inTrace(trace) });
+        return encodeForwarded({ timeoutMs, operation, ...inTrace(trace) });
       },
       onUnknownOutcome: (nodeId, cause) => attempts.onUnknownOutcome(nodeId, cause),
       settle: (results) => {
-        for (const [at, { tag }] of operations.entries()) tell(attempts, tag, results[at]);
+        for (const [at, { tag }] of operations.entries()) deliver(attempts, tag, results[at]);
       },
       fail: (failure) => {
         for (const { tag } of operations) attempts.failed(tag, failure);
@@ -214,7 +219,7 @@ export class PassingNode implements KvNode {
       if (forwarding === undefined || refusal.code !== 'NOT_LEADER') throw refusal;
       const group = forwarding.groupOf(query.prefix);
       return new Promise((resolve, reject) =>
-        forwarding.forwarder.forward(this.#forwardedScan(query, group, resolve, reject), refusal),
+        forwarding.loop.forward(this.#forwardedScan(query, group, resolve, reject), refusal),
       );
     }
   }
@@ -241,10 +246,10 @@ export class PassingNode implements KvNode {
         }
         return undefined;
       },
-      encode: (timeoutMs) => encodePassed({ timeoutMs, operation: { ...query, kind: 'scan' } }),
+      encode: (timeoutMs) => encodeForwarded({ timeoutMs, operation: { ...query, kind: 'scan' } }),
       settle: ([result]) => {
         if (result?.kind === 'page') resolve(result.page);
-        else fail(result?.kind === 'failed' ? result.error : leftOut());
+        else fail(result?.kind === 'failed' ? result.error : missingResult());
       },
       fail,
     };

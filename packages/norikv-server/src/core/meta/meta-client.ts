@@ -16,7 +16,7 @@ const CALL_TIMEOUT_MS = 3_000;
 const RETRY_DELAY_MS = 200;
 
 /** What a client is made of. */
-export interface MetaClientParts {
+export interface MetaClientDependencies {
   readonly clock: Clock;
   readonly meta: MetaGroup;
   /** Undefined: this node has no replica of the meta group yet. */
@@ -27,16 +27,16 @@ export interface MetaClientParts {
 }
 
 /** What became of a command, and the state after it. */
-export interface MetaAnswer {
+export interface MetaResponse {
   readonly result: MetaResult;
   readonly state: MetaState;
 }
 
 export class MetaClient {
-  readonly #parts: MetaClientParts;
+  readonly #deps: MetaClientDependencies;
 
-  constructor(parts: MetaClientParts) {
-    this.#parts = parts;
+  constructor(deps: MetaClientDependencies) {
+    this.#deps = deps;
   }
 
   /**
@@ -44,8 +44,8 @@ export class MetaClient {
    * twice do no harm.
    * @throws NodeError `UNAVAILABLE` when nobody led in time, `UNIMPLEMENTED` while a node of the cluster does not know the command
    */
-  async propose(command: MetaCommand, timeoutMs: number): Promise<MetaAnswer> {
-    const { clock } = this.#parts;
+  async propose(command: MetaCommand, timeoutMs: number): Promise<MetaResponse> {
+    const { clock } = this.#deps;
     const deadlineMs = clock.monotonic() + timeoutMs;
     for (let attempt = 0; ; attempt++) {
       try {
@@ -63,10 +63,10 @@ export class MetaClient {
     }
   }
 
-  async #attempt(command: MetaCommand, attempt: number): Promise<MetaAnswer> {
-    const control = this.#parts.control();
-    if (control?.leads === true) return { result: await this.#proposeHere(command), state: this.#parts.meta.state };
-    const { calls } = this.#parts;
+  async #attempt(command: MetaCommand, attempt: number): Promise<MetaResponse> {
+    const control = this.#deps.control();
+    if (control?.leads === true) return { result: await this.#proposeHere(command), state: this.#deps.meta.state };
+    const { calls } = this.#deps;
     const reachable = calls?.reachable() ?? [];
     if (calls === undefined || reachable.length === 0) {
       throw new NodeError('UNAVAILABLE', 'No node of the cluster can be reached.');
@@ -75,18 +75,18 @@ export class MetaClient {
     const target = leader !== undefined && reachable.includes(leader) ? leader : reachable[attempt % reachable.length]!;
     const body = encodeMetaCommand(command);
     try {
-      return decodeAnswer(await calls.call(target, PEER_METHOD.proposeMeta, body, CALL_TIMEOUT_MS));
+      return decodeResponse(await calls.call(target, PEER_METHOD.proposeMeta, body, CALL_TIMEOUT_MS));
     } catch (error) {
       const hint = error instanceof NodeError ? error.leader?.id : undefined;
       if (hint === undefined || hint === target || !reachable.includes(hint)) throw error;
-      return decodeAnswer(await calls.call(hint, PEER_METHOD.proposeMeta, body, CALL_TIMEOUT_MS));
+      return decodeResponse(await calls.call(hint, PEER_METHOD.proposeMeta, body, CALL_TIMEOUT_MS));
     }
   }
 
   #proposeHere(command: MetaCommand): Promise<MetaResult> {
-    const log = this.#parts.log();
+    const log = this.#deps.log();
     if (log === undefined) return Promise.reject(new NodeError('UNAVAILABLE', 'The node is starting.'));
-    const refusal = notUnderstood(command, this.#parts.meta.state);
+    const refusal = notUnderstood(command, this.#deps.meta.state);
     if (refusal !== undefined) return Promise.reject(refusal);
     return new Promise((resolve, reject) => {
       log.propose([MetaGroup.proposal(command, new MetaProposal(resolve, reject))]);
@@ -95,26 +95,26 @@ export class MetaClient {
 
   /** The state as another node has applied it. @throws NodeError */
   async fetch(nodeId: string): Promise<MetaState> {
-    const { calls } = this.#parts;
+    const { calls } = this.#deps;
     if (calls === undefined) throw new NodeError('UNAVAILABLE', 'There are no other nodes.');
     return MetaState.decode(await calls.call(nodeId, PEER_METHOD.fetchMeta, new Uint8Array(0), CALL_TIMEOUT_MS));
   }
 
   /** Answers other nodes. @throws NodeError, which travels */
   async handle(method: number, body: Uint8Array): Promise<Uint8Array> {
-    const { meta } = this.#parts;
+    const { meta } = this.#deps;
     if (method === PEER_METHOD.fetchMeta) {
       if (meta.state.settings === undefined) throw new NodeError('UNAVAILABLE', 'This node knows nothing yet.');
       return meta.state.encode();
     }
     if (method !== PEER_METHOD.proposeMeta) throw new NodeError('UNIMPLEMENTED', `Peer call ${method} is not known.`);
-    const control = this.#parts.control();
+    const control = this.#deps.control();
     if (control?.leads !== true) {
       const id = control?.leaderNode;
       const leader = id === undefined ? {} : { leader: { id, address: '' } };
       throw new NodeError('NOT_LEADER', 'This node does not lead the meta group.', leader);
     }
-    return encodeAnswer({ result: await this.#proposeHere(decodeMetaCommand(body)), state: meta.state });
+    return encodeResponse({ result: await this.#proposeHere(decodeMetaCommand(body)), state: meta.state });
   }
 }
 
@@ -128,7 +128,7 @@ const notUnderstood = ({ type }: MetaCommand, { level, nodes }: MetaState): Node
   return new NodeError('UNIMPLEMENTED', `${why}, which cannot do this: upgrade it first.`);
 };
 
-const encodeAnswer = ({ result, state }: MetaAnswer): Uint8Array => {
+const encodeResponse = ({ result, state }: MetaResponse): Uint8Array => {
   const to = new ByteWriter(32 * 1024);
   to.u8(result.ok ? 1 : 0);
   if (!result.ok) {
@@ -139,7 +139,7 @@ const encodeAnswer = ({ result, state }: MetaAnswer): Uint8Array => {
   return to.view().slice();
 };
 
-const decodeAnswer = (bytes: Uint8Array): MetaAnswer => {
+const decodeResponse = (bytes: Uint8Array): MetaResponse => {
   const from = new ByteReader(bytes);
   const ok = from.u8() === 1;
   const result: MetaResult = ok ? { ok } : { ok, code: readText(from) as MetaRefusal, why: readText(from) };

@@ -2,9 +2,9 @@
 // which is replaced after each change. The log is needed only behind what the file holds.
 import type { Clock } from 'nori-io';
 import { decodeGroupConfig, encodeGroupConfig, type GroupConfig } from '../../domain/cluster/group-config.js';
+import { META_GROUP } from '../../domain/cluster/groups.js';
 import { decodeMetaCommand, encodeMetaCommand, type MetaCommand } from '../../domain/cluster/meta-command.js';
 import { type MetaResult, MetaState } from '../../domain/cluster/meta-state.js';
-import { META_GROUP } from '../../domain/cluster/placement.js';
 import { ByteReader } from '../../domain/codec/byte-reader.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
 import { NodeError } from '../../domain/node-error.js';
@@ -34,7 +34,7 @@ export class MetaGroup {
   #state = new MetaState();
   /** As another node has told it, until this one has applied as much. */
   #lent: MetaState | undefined;
-  #place: Place | undefined;
+  #position: Place | undefined;
   #savedIndex = 0;
   #dirty = false;
   #saving: Promise<void> | undefined;
@@ -68,7 +68,7 @@ export class MetaGroup {
   lend(state: MetaState): void {
     if (state.epoch <= this.state.epoch) return;
     this.#lent = state;
-    this.#tell();
+    this.#notify();
   }
 
   /** A command as the log takes it. */
@@ -76,14 +76,14 @@ export class MetaGroup {
     return { group: META_GROUP, data: encodeMetaCommand(command), context };
   }
 
-  #tell(): void {
+  #notify(): void {
     for (const listener of [...this.#listeners]) listener();
   }
 
   // --- the state machine
 
   position(): GroupPosition | undefined {
-    return this.#place;
+    return this.#position;
   }
 
   apply({ index }: EntryPosition, data: Uint8Array): MetaResult {
@@ -95,11 +95,11 @@ export class MetaGroup {
 
   #changed(): void {
     if (this.#lent !== undefined && this.#lent.epoch <= this.#state.epoch) this.#lent = undefined;
-    this.#tell();
+    this.#notify();
   }
 
-  moved(place: Place): void {
-    this.#place = { term: place.term, index: place.index, config: place.config };
+  advance(position: Place): void {
+    this.#position = { term: position.term, index: position.index, config: position.config };
     this.#save();
   }
 
@@ -107,9 +107,9 @@ export class MetaGroup {
     return this.#savedIndex;
   }
 
-  snapshot(place: Place): GroupSnapshot {
-    const { term, index, config } = place;
-    const bytes = this.#encode(place);
+  snapshot(position: Place): GroupSnapshot {
+    const { term, index, config } = position;
+    const bytes = this.#encode(position);
     return {
       term,
       index,
@@ -122,16 +122,16 @@ export class MetaGroup {
   }
 
   async stage(chunks: AsyncIterable<Uint8Array>): Promise<StagedGroup> {
-    const parts: Uint8Array[] = [];
+    const deps: Uint8Array[] = [];
     let length = 0;
     for await (const chunk of chunks) {
       length += chunk.length;
       if (length > STATE_BYTES_MAX) throw new NodeError('CORRUPTION', 'A snapshot of the meta group is too large.');
-      parts.push(chunk.slice());
+      deps.push(chunk.slice());
     }
     const bytes = new Uint8Array(length);
     let at = 0;
-    for (const part of parts) {
+    for (const part of deps) {
       bytes.set(part, at);
       at += part.length;
     }
@@ -160,10 +160,10 @@ export class MetaGroup {
   }
 
   #take(bytes: Uint8Array): void {
-    const { place, state } = decode(bytes);
-    this.#place = place;
+    const { position, state } = decode(bytes);
+    this.#position = position;
     this.#state = state;
-    this.#savedIndex = place.index;
+    this.#savedIndex = position.index;
   }
 
   /** What has arrived from another node must be durable before the log begins anew behind it. */
@@ -184,18 +184,18 @@ export class MetaGroup {
     this.#saving ??= this.#saveAll().finally(() => {
       this.#saving = undefined;
       // What was applied since the last look at it.
-      if (this.#dirty && this.#place !== undefined) this.#save();
+      if (this.#dirty && this.#position !== undefined) this.#save();
     });
   }
 
   async #saveAll(): Promise<void> {
     // All that one turn applies goes together.
     await undefined;
-    while (this.#dirty && this.#place !== undefined) {
+    while (this.#dirty && this.#position !== undefined) {
       this.#dirty = false;
-      const { index } = this.#place;
+      const { index } = this.#position;
       try {
-        await this.#file.save(this.#encode(this.#place));
+        await this.#file.save(this.#encode(this.#position));
         this.#savedIndex = Math.max(this.#savedIndex, index);
       } catch {
         // Nothing is lost: the log keeps what the file lacks, and the next change tries again.
@@ -211,10 +211,10 @@ export class MetaGroup {
   }
 }
 
-const decode = (bytes: Uint8Array): { readonly place: Place; readonly state: MetaState } => {
+const decode = (bytes: Uint8Array): { readonly position: Place; readonly state: MetaState } => {
   const from = new ByteReader(bytes);
   const format = from.u8();
   if (format !== FORMAT) throw new RangeError(`meta group format ${format} is not known`);
-  const place = { term: from.varint(), index: from.varint(), config: decodeGroupConfig(from) };
-  return { place, state: MetaState.decode(from.blob()) };
+  const position = { term: from.varint(), index: from.varint(), config: decodeGroupConfig(from) };
+  return { position, state: MetaState.decode(from.blob()) };
 };

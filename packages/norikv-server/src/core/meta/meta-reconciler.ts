@@ -1,12 +1,13 @@
 // What has to be done for the meta group, looked after at intervals and after changes. At its leader: the cluster is made of those who
 // founded it, every node gets a replica, and so many of them vote as there are to be. At every node: it is registered as it is.
+
+import { REPLICATION_FACTOR, SHARD_COUNT } from '../../domain/cluster/groups.js';
 import { isSameNode } from '../../domain/cluster/meta-command.js';
 import type { MetaResult, MetaState } from '../../domain/cluster/meta-state.js';
 import { PROTOCOL_VERSION } from '../../domain/cluster/node-descriptor.js';
-import { REPLICATION_FACTOR, SHARD_COUNT } from '../../domain/cluster/placement.js';
 import type { GroupControl } from '../../ports/group-control.js';
-import { Upkeep, type UpkeepParts } from '../cluster/periodic-task.js';
-import { Absences, type AbsencesParts } from '../placement/absences.js';
+import { PeriodicTask, type PeriodicTaskDependencies } from '../cluster/periodic-task.js';
+import { Absences, type AbsencesDependencies } from '../placement/absences.js';
 import { metaVoters } from '../placement/meta-placement.js';
 import type { MetaClient } from './meta-client.js';
 
@@ -14,12 +15,12 @@ const INTERVAL_MS = 500;
 const PROPOSE_TIMEOUT_MS = 5_000;
 
 /** What a keeper is made of. */
-export interface MetaKeeperParts extends UpkeepParts, AbsencesParts {
+export interface MetaReconcilerDependencies extends PeriodicTaskDependencies, AbsencesDependencies {
   readonly client: MetaClient;
   readonly state: () => MetaState;
   readonly control: () => GroupControl | undefined;
   /** The nodes that founded the cluster, if this one is one of them. */
-  readonly founders: readonly string[] | undefined;
+  readonly initialMembers: readonly string[] | undefined;
   /** Raft groups that the shards are to share. */
   readonly groupCount: number;
   /** Of this node's log. */
@@ -34,47 +35,47 @@ export interface MetaKeeperParts extends UpkeepParts, AbsencesParts {
   readonly onRefused: (result: MetaResult & { readonly ok: false }) => void;
 }
 
-export class MetaKeeper extends Upkeep {
-  readonly #parts: MetaKeeperParts;
+export class MetaReconciler extends PeriodicTask {
+  readonly #deps: MetaReconcilerDependencies;
   /** The cluster has said since the start that this node belongs to it: what is stored here may be older than its removal. */
   #isConfirmed = false;
   readonly #absences: Absences;
 
-  constructor(parts: MetaKeeperParts) {
-    super(parts, 'The meta group', INTERVAL_MS);
-    this.#parts = parts;
-    this.#absences = new Absences(parts);
+  constructor(deps: MetaReconcilerDependencies) {
+    super(deps, 'The meta group', INTERVAL_MS);
+    this.#deps = deps;
+    this.#absences = new Absences(deps);
   }
 
-  protected async look(): Promise<void> {
-    const { state, control } = this.#parts;
+  protected async runOnce(): Promise<void> {
+    const { state, control } = this.#deps;
     const group = control();
     if (state().settings === undefined) {
       if (group?.leads === true) await this.#form();
       return;
     }
     // Also while others lead: who is back meanwhile has not been away all the time.
-    this.#absences.look(state().nodes.keys());
+    this.#absences.update(state().nodes.keys());
     const lost = new Set([...state().nodes.keys()].filter(this.#isLost));
     await this.#register();
     if (group?.leads === true) await this.#reconcile(group, lost);
   }
 
   async #form(): Promise<void> {
-    const { founders, client, groupCount } = this.#parts;
-    if (founders === undefined) return;
+    const { initialMembers, client, groupCount } = this.#deps;
+    if (initialMembers === undefined) return;
     const settings = {
       shardCount: SHARD_COUNT,
       groupCount,
-      replicationFactor: Math.min(REPLICATION_FACTOR, founders.length),
+      replicationFactor: Math.min(REPLICATION_FACTOR, initialMembers.length),
       protocolVersion: PROTOCOL_VERSION,
     };
-    await client.propose({ type: 'form', settings, members: founders }, PROPOSE_TIMEOUT_MS);
+    await client.propose({ type: 'form', settings, members: initialMembers }, PROPOSE_TIMEOUT_MS);
   }
 
   /** The cluster is to know where this node is. */
   async #register(): Promise<void> {
-    const { directory, state, client, incarnation, mayRegister, onRegistered, onRefused } = this.#parts;
+    const { directory, state, client, incarnation, mayRegister, onRegistered, onRefused } = this.#deps;
     if (mayRegister?.() === false) return;
     const node = directory.describe(incarnation);
     const known = state().nodes.get(node.id);
@@ -86,15 +87,15 @@ export class MetaKeeper extends Upkeep {
   }
 
   /** Whether a node has been away for so long that it is not waited for any more. */
-  readonly #isLost = (id: string): boolean => (this.#absences.awayMs(id) ?? 0) >= this.#parts.replaceAfterMs;
+  readonly #isLost = (id: string): boolean => (this.#absences.awayMs(id) ?? 0) >= this.#deps.replaceAfterMs;
 
   /**
    * One change at a time: a replica for every node, then enough voters. Nodes that are leaving or lost do not count: others vote in their place, so
    * that the group never depends on them.
    */
   async #reconcile(group: GroupControl, lost: ReadonlySet<string>): Promise<void> {
-    const { directory } = this.#parts;
-    const { nodes, leavingNodes, removedNodes } = this.#parts.state();
+    const { directory } = this.#deps;
+    const { nodes, leavingNodes, removedNodes } = this.#deps.state();
     const { voters, votersOutgoing, learners } = group.config;
     if (votersOutgoing.length > 0) return;
     for (const { number, id } of nodes.values()) group.setPeer(number, id);
@@ -106,7 +107,7 @@ export class MetaKeeper extends Upkeep {
     const voting = staying.filter(({ id, number }) => voters.includes(number) && !lost.has(id));
     const listening = present.filter(({ number }) => learners.includes(number));
     if (listening.length > 0 && voting.length < metaVoters(staying.length)) {
-      const next = listening.find(({ number }) => group.caughtUp(number));
+      const next = listening.find(({ number }) => group.isCaughtUp(number));
       return next === undefined ? undefined : group.add([next.number], 'voter');
     }
     const isReplaced = (id: string) => lost.has(id) && voting.length >= metaVoters(staying.length);
@@ -116,7 +117,9 @@ export class MetaKeeper extends Upkeep {
     const heir = present.find(({ number }) => voters.includes(number));
     if (leaving !== undefined && heir !== undefined) {
       // A leader that only listened from now on would leave the group to an election.
-      return leaving.id === directory.nodeId ? group.handOver(heir.number) : group.add([leaving.number], 'learner');
+      return leaving.id === directory.nodeId
+        ? group.transferLeadership(heir.number)
+        : group.add([leaving.number], 'learner');
     }
     const removed = [...removedNodes.values()].find((number) => members.includes(number));
     if (removed !== undefined) await group.remove(removed);

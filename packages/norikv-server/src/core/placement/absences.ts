@@ -4,7 +4,7 @@ import type { Clock } from 'nori-io';
 import type { ClusterDirectory } from '../cluster/cluster-directory.js';
 
 /** What absences are told by. */
-export interface AbsencesParts {
+export interface AbsencesDependencies {
   readonly clock: Clock;
   readonly directory: ClusterDirectory;
   /** Other nodes that this one is connected to. */
@@ -12,16 +12,16 @@ export interface AbsencesParts {
 }
 
 export class Absences {
-  readonly #parts: AbsencesParts;
+  readonly #deps: AbsencesDependencies;
   readonly #sinceMs = new Map<string, number>();
 
-  constructor(parts: AbsencesParts) {
-    this.#parts = parts;
+  constructor(deps: AbsencesDependencies) {
+    this.#deps = deps;
   }
 
   /** Sees who has gone, and who has come back. */
-  look(nodeIds: Iterable<string>): void {
-    const { clock, directory, connected } = this.#parts;
+  update(nodeIds: Iterable<string>): void {
+    const { clock, directory, connected } = this.#deps;
     const reached = new Set([directory.nodeId, ...connected()]);
     for (const id of nodeIds) {
       const presence = directory.presence(id);
@@ -33,6 +33,6 @@ export class Absences {
   /** For how long a node had been away at the last look until now; undefined: it was there. */
   awayMs(nodeId: string): number | undefined {
     const sinceMs = this.#sinceMs.get(nodeId);
-    return sinceMs === undefined ? undefined : this.#parts.clock.monotonic() - sinceMs;
+    return sinceMs === undefined ? undefined : this.#deps.clock.monotonic() - sinceMs;
   }
 }

@@ -1,7 +1,8 @@
 // Placement as the cluster has agreed on it: the replicas of shards from the state of the meta group, those of the meta group itself
 // from who founded the cluster, and later from who belongs to it.
+
+import { META_GROUP } from '../../domain/cluster/groups.js';
 import type { GroupDescriptor, MetaState } from '../../domain/cluster/meta-state.js';
-import { META_GROUP } from '../../domain/cluster/placement.js';
 import type { Placement, ReplicaDescriptor } from '../../ports/placement.js';
 import type { ClusterDirectory } from '../cluster/cluster-directory.js';
 
@@ -13,42 +14,43 @@ export class MetaPlacement implements Placement {
   readonly #state: () => MetaState;
   readonly #directory: ClusterDirectory;
   /** Ascending; undefined: this node has joined later. */
-  readonly #founders: readonly string[] | undefined;
+  readonly #initialMembers: readonly string[] | undefined;
 
-  constructor(state: () => MetaState, directory: ClusterDirectory, founders: readonly string[] | undefined) {
+  constructor(state: () => MetaState, directory: ClusterDirectory, initialMembers: readonly string[] | undefined) {
     this.#nodeId = directory.nodeId;
     this.#state = state;
     this.#directory = directory;
-    this.#founders = founders;
+    this.#initialMembers = initialMembers;
   }
 
   replicaOf(group: number): ReplicaDescriptor | undefined {
-    if (group === META_GROUP) return this.#founders === undefined ? this.#metaOfJoined() : this.#metaOfFounder();
-    const shard = this.#state().groups[group - 1];
-    const own = shard?.replicas.find(({ nodeId }) => nodeId === this.#nodeId);
-    if (shard === undefined || own === undefined) return undefined;
+    if (group === META_GROUP)
+      return this.#initialMembers === undefined ? this.#metaOfJoined() : this.#metaOfInitialMember();
+    const descriptor = this.#state().groups[group - 1];
+    const own = descriptor?.replicas.find(({ nodeId }) => nodeId === this.#nodeId);
+    if (descriptor === undefined || own === undefined) return undefined;
     return {
       replicaId: own.replicaId,
-      voters: shard.founders,
+      voters: descriptor.initialReplicas,
       learners: [],
-      peers: new Map(shard.replicas.map(({ replicaId, nodeId }) => [replicaId, nodeId])),
-      preferredLeader: shard.replicas[0]!.replicaId,
-      bootstrap: shard.founders.includes(own.replicaId),
+      peers: new Map(descriptor.replicas.map(({ replicaId, nodeId }) => [replicaId, nodeId])),
+      preferredLeader: descriptor.replicas[0]!.replicaId,
+      bootstrap: descriptor.initialReplicas.includes(own.replicaId),
     };
   }
 
   /** The numbers that forming the cluster gives: by name, from 1. */
-  #metaOfFounder(): ReplicaDescriptor | undefined {
-    const founders = this.#founders!;
-    const at = founders.indexOf(this.#nodeId);
+  #metaOfInitialMember(): ReplicaDescriptor | undefined {
+    const initialMembers = this.#initialMembers!;
+    const at = initialMembers.indexOf(this.#nodeId);
     if (at < 0) return undefined;
-    const numbers = founders.map((_, i) => i + 1);
-    const voters = metaVoters(founders.length);
+    const numbers = initialMembers.map((_, i) => i + 1);
+    const voters = metaVoters(initialMembers.length);
     return {
       replicaId: at + 1,
       voters: numbers.slice(0, voters),
       learners: numbers.slice(voters),
-      peers: new Map([...founders.map((id, i) => [i + 1, id] as const), ...this.#numbers()]),
+      peers: new Map([...initialMembers.map((id, i) => [i + 1, id] as const), ...this.#numbers()]),
       preferredLeader: 1,
       bootstrap: true,
     };
@@ -73,11 +75,13 @@ export class MetaPlacement implements Placement {
    * The first replica that is not known to be gone leads when nobody has heard otherwise. Who has a replica itself leaves it to one that the
    * group began with, while there is one: the group may not have begun, and only these can begin it.
    */
-  expectedLeaderOf(shard: GroupDescriptor | undefined): string | undefined {
-    if (shard === undefined) return undefined;
-    const present = shard.replicas.filter(({ nodeId }) => !this.#directory.isMissed(nodeId));
-    const isHere = shard.replicas.some(({ nodeId }) => nodeId === this.#nodeId);
-    const founder = isHere ? present.find(({ replicaId }) => shard.founders.includes(replicaId)) : undefined;
+  expectedLeaderOf(descriptor: GroupDescriptor | undefined): string | undefined {
+    if (descriptor === undefined) return undefined;
+    const present = descriptor.replicas.filter(({ nodeId }) => !this.#directory.isMissed(nodeId));
+    const isHere = descriptor.replicas.some(({ nodeId }) => nodeId === this.#nodeId);
+    const founder = isHere
+      ? present.find(({ replicaId }) => descriptor.initialReplicas.includes(replicaId))
+      : undefined;
     return (founder ?? present[0])?.nodeId;
   }
 

@@ -1,22 +1,22 @@
 // Sees to it that shards are where they should be (../../domain/cluster/placement-plan.ts). The leader of the meta group decides on changes; each node
 // carries out what concerns the shards that it leads, tells its groups who is where, and ends replicas that have no part any more.
 import type { GroupConfig } from '../../domain/cluster/group-config.js';
+import { groupIdAt, META_GROUP, REPLICATION_FACTOR } from '../../domain/cluster/groups.js';
 import type { GroupDescriptor, GroupReplica, MetaState } from '../../domain/cluster/meta-state.js';
-import { groupAt, META_GROUP, REPLICATION_FACTOR } from '../../domain/cluster/placement.js';
 import { type NodeStanding, planChanges, replicaLoads, surplusOf } from '../../domain/cluster/placement-plan.js';
 import { asNodeError } from '../../domain/node-error.js';
 import type { GroupControl } from '../../ports/group-control.js';
 import type { PeerLag, ReplicatedLog } from '../../ports/replicated-log.js';
-import { Upkeep, type UpkeepParts } from '../cluster/periodic-task.js';
+import { PeriodicTask, type PeriodicTaskDependencies } from '../cluster/periodic-task.js';
 import type { MetaClient } from '../meta/meta-client.js';
-import { Absences, type AbsencesParts } from './absences.js';
+import { Absences, type AbsencesDependencies } from './absences.js';
 import type { MetaPlacement } from './meta-placement.js';
 import { SlowNodes, type SlowNodesOptions } from './slow-nodes.js';
 
 const INTERVAL_MS = 500;
 const PROPOSE_TIMEOUT_MS = 5_000;
 /** Shards of the cluster that change at a time. (How many snapshots are sent at once is the log's to say.) */
-const UNDER_WAY_MAX = 64;
+const CONCURRENT_MOVES_MAX = 64;
 /** Between two looks at a replica that catches up. */
 const STEP_DELAY_MS = 20;
 /** Who has not taken part for so long is not expected to lead what nobody leads. */
@@ -33,7 +33,10 @@ export interface PlacedLog extends ReplicatedLog {
 }
 
 /** What a keeper is made of. */
-export interface PlacementKeeperParts extends UpkeepParts, AbsencesParts, SlowNodesOptions {
+export interface PlacementReconcilerDependencies
+  extends PeriodicTaskDependencies,
+    AbsencesDependencies,
+    SlowNodesOptions {
   readonly placement: MetaPlacement;
   readonly client: MetaClient;
   readonly state: () => MetaState;
@@ -42,12 +45,12 @@ export interface PlacementKeeperParts extends UpkeepParts, AbsencesParts, SlowNo
   readonly replaceAfterMs: number;
 }
 
-export class PlacementKeeper extends Upkeep {
-  readonly #parts: PlacementKeeperParts;
+export class PlacementReconciler extends PeriodicTask {
+  readonly #deps: PlacementReconcilerDependencies;
   readonly #absences: Absences;
   readonly #slowNodes: SlowNodes;
   /** What groups were told last, by shard. */
-  readonly #told: (GroupDescriptor | undefined)[] = [];
+  readonly #configured: (GroupDescriptor | undefined)[] = [];
   /** Shards as they were when all of their replicas voted, by number: they need not be looked at again. */
   readonly #whole: (GroupDescriptor | undefined)[] = [];
   /** Shards that are being changed. */
@@ -57,24 +60,24 @@ export class PlacementKeeper extends Upkeep {
   /** With things as this says there was nothing to do. */
   #quiet = '';
 
-  constructor(parts: PlacementKeeperParts) {
-    super(parts, 'The placement of shards', INTERVAL_MS);
-    this.#parts = parts;
-    this.#absences = new Absences(parts);
-    this.#slowNodes = new SlowNodes(parts);
-    parts.directory.miss((id) => (this.#absences.awayMs(id) ?? 0) >= MISSED_AFTER_MS);
+  constructor(deps: PlacementReconcilerDependencies) {
+    super(deps, 'The placement of shards', INTERVAL_MS);
+    this.#deps = deps;
+    this.#absences = new Absences(deps);
+    this.#slowNodes = new SlowNodes(deps);
+    deps.directory.miss((id) => (this.#absences.awayMs(id) ?? 0) >= MISSED_AFTER_MS);
   }
 
-  protected async look(): Promise<void> {
-    const state = this.#parts.state();
+  protected async runOnce(): Promise<void> {
+    const state = this.#deps.state();
     if (state.settings === undefined) return;
-    this.#absences.look(state.nodes.keys());
+    this.#absences.update(state.nodes.keys());
     const isPresent = (id: string): boolean => (this.#absences.awayMs(id) ?? 0) < DOWN_AFTER_MS;
-    this.#slowNodes.update(this.#parts.log.peerLag?.() ?? [], isPresent);
+    this.#slowNodes.update(this.#deps.log.peerLag?.() ?? [], isPresent);
     // Most of the time nothing has changed, and looking at a thousand shards is not for nothing.
     const things = this.#describe(state);
     if (things === this.#quiet) return;
-    this.#tellGroups(state);
+    this.#configureGroups(state);
     await this.#retire(state);
     const isSettled = this.#change(state);
     const isDecided = await this.#decide(state);
@@ -84,41 +87,41 @@ export class PlacementKeeper extends Upkeep {
   /** Serves `PEER_METHOD.reportSlowNode`. */
   async handleSlowNodeReport(body: Uint8Array): Promise<Uint8Array> {
     const nodeId = new TextDecoder().decode(body);
-    if (this.#parts.state().nodes.has(nodeId)) this.#slowNodes.accept(nodeId);
+    if (this.#deps.state().nodes.has(nodeId)) this.#slowNodes.accept(nodeId);
     return new Uint8Array(0);
   }
 
   /** All that what is to be done depends on. */
   #describe({ epoch, nodes }: MetaState): string {
-    const decides = this.#parts.log.control(META_GROUP)?.leads === true;
+    const decides = this.#deps.log.control(META_GROUP)?.leads === true;
     return `${epoch} ${decides} ${[...nodes.keys()].map(this.#standingOf).join()}`;
   }
 
   readonly #standingOf = (nodeId: string): NodeStanding => {
     const awayMs = this.#absences.awayMs(nodeId);
-    const isLeaving = this.#parts.state().leavingNodes.has(nodeId);
+    const isLeaving = this.#deps.state().leavingNodes.has(nodeId);
     if (awayMs === undefined) return isLeaving || this.#isDrainedAsSlow(nodeId) ? 'leaving' : 'here';
     // Who is to leave is not waited for.
-    return isLeaving || awayMs >= this.#parts.replaceAfterMs ? 'gone' : 'away';
+    return isLeaving || awayMs >= this.#deps.replaceAfterMs ? 'gone' : 'away';
   };
 
   /** A slow node gives up its replicas but stays a member. It is used again as soon as too few other nodes are left. */
   #isDrainedAsSlow(nodeId: string): boolean {
     if (!this.#slowNodes.has(nodeId)) return false;
-    const { nodes, leavingNodes, settings } = this.#parts.state();
+    const { nodes, leavingNodes, settings } = this.#deps.state();
     const isUsable = (id: string): boolean =>
       !this.#slowNodes.has(id) && !leavingNodes.has(id) && this.#absences.awayMs(id) === undefined;
     return [...nodes.keys()].filter(isUsable).length >= Math.max(REPLICATION_FACTOR, settings!.replicationFactor);
   }
 
   /** Where replicas are, and which one is to lead. */
-  #tellGroups({ groups }: MetaState): void {
+  #configureGroups({ groups }: MetaState): void {
     for (const [number, shard] of groups.entries()) {
-      if (this.#told[number] === shard) continue;
-      const control = this.#parts.log.control(groupAt(number));
+      if (this.#configured[number] === shard) continue;
+      const control = this.#deps.log.control(groupIdAt(number));
       // It is told when it is made; until then there is nobody to tell.
       if (control === undefined) continue;
-      this.#told[number] = shard;
+      this.#configured[number] = shard;
       for (const { replicaId, nodeId } of shard.replicas) control.setPeer(replicaId, nodeId);
       // Who is about to go must not be given what it has just handed over.
       const surplus = this.#surplus(number);
@@ -128,13 +131,13 @@ export class PlacementKeeper extends Upkeep {
 
   /** Ends replicas of this node that the cluster has struck off. */
   async #retire({ groups }: MetaState): Promise<void> {
-    for (const { group, replicaId } of [...this.#parts.log.held()]) {
+    for (const { group, replicaId } of [...this.#deps.log.localReplicas()]) {
       const shard = group === META_GROUP ? undefined : groups[group - 1];
       // One that is not known yet was given after this state.
       if (shard === undefined || replicaId >= shard.nextReplicaId) continue;
       if (shard.replicas.some((replica) => replica.replicaId === replicaId)) continue;
-      await this.#parts.log.retire(group);
-      this.#told[group - 1] = undefined;
+      await this.#deps.log.retire(group);
+      this.#configured[group - 1] = undefined;
     }
   }
 
@@ -144,12 +147,12 @@ export class PlacementKeeper extends Upkeep {
     for (const number of groups.keys()) {
       if (this.#surplus(number) === undefined && !this.#isIncomplete(number)) continue;
       isSettled = false;
-      if (this.#changing.has(number) || this.#changing.size >= UNDER_WAY_MAX) continue;
+      if (this.#changing.has(number) || this.#changing.size >= CONCURRENT_MOVES_MAX) continue;
       this.#changing.add(number);
       void this.#carryOut(number)
         .catch((error: unknown) => {
           const err = asNodeError(error);
-          this.#parts.logger.debug({ err, shard: number }, 'A shard could not get another node; trying again');
+          this.#deps.logger.debug({ err, shard: number }, 'A shard could not get another node; trying again');
         })
         .finally(() => this.#changing.delete(number));
     }
@@ -158,7 +161,7 @@ export class PlacementKeeper extends Upkeep {
 
   /** The replica of a shard that is to go; undefined: it has none too many. */
   #surplus(number: number): GroupReplica | undefined {
-    const state = this.#parts.state();
+    const state = this.#deps.state();
     const shard = state.groups[number]!;
     if (shard.replicas.length <= state.settings!.replicationFactor) return undefined;
     if (this.#loads?.epoch !== state.epoch) this.#loads = { epoch: state.epoch, byNode: replicaLoads(state) };
@@ -167,11 +170,11 @@ export class PlacementKeeper extends Upkeep {
 
   /** Whether others than the replicas of a shard take part, or not all of them vote yet, as far as this node can tell, which has one of them. */
   #isIncomplete(number: number): boolean {
-    const shard = this.#parts.state().groups[number]!;
+    const shard = this.#deps.state().groups[number]!;
     if (this.#whole[number] === shard) return false;
-    const { replicas, founders } = shard;
-    if (!replicas.some(({ nodeId }) => nodeId === this.#parts.directory.nodeId)) return false;
-    const config = this.#parts.log.control(groupAt(number))?.config;
+    const { replicas, initialReplicas: founders } = shard;
+    if (!replicas.some(({ nodeId }) => nodeId === this.#deps.directory.nodeId)) return false;
+    const config = this.#deps.log.control(groupIdAt(number))?.config;
     const voters = config?.voters ?? founders;
     if (replicas.some(({ replicaId }) => !voters.includes(replicaId))) return true;
     if (config !== undefined && strayOf(shard, config) !== undefined) return true;
@@ -181,11 +184,11 @@ export class PlacementKeeper extends Upkeep {
 
   /** Goes on until the shard is as it should be, or this node has no say in it. */
   async #carryOut(number: number): Promise<void> {
-    const { log, placement, directory, clock, state } = this.#parts;
-    const group = groupAt(number);
+    const { log, placement, directory, clock, state } = this.#deps;
+    const group = groupIdAt(number);
     // Nobody has written to it: there is no leader yet that could change anything.
     if (log.control(group) === undefined && placement.expectedLeaderOf(state().groups[number]) === directory.nodeId) {
-      await log.settled(group);
+      await log.awaitLeader(group);
     }
     for (let steps = 0; steps < STEPS_MAX && !this.isClosed; steps++) {
       const surplus = this.#surplus(number);
@@ -203,7 +206,7 @@ export class PlacementKeeper extends Upkeep {
 
   /** @param surplus the replica that is to go; undefined: none, but not all vote yet */
   async #step(number: number, surplus: GroupReplica | undefined, control: GroupControl): Promise<void> {
-    const shard = this.#parts.state().groups[number]!;
+    const shard = this.#deps.state().groups[number]!;
     const { replicas } = shard;
     const { voters, learners, votersOutgoing } = control.config;
     if (votersOutgoing.length > 0) return;
@@ -215,16 +218,16 @@ export class PlacementKeeper extends Upkeep {
     const youngest = Math.max(...members);
     const outside = replicas.filter(({ replicaId }) => !members.includes(replicaId));
     const removed = outside.find((replica) => replica.replicaId < youngest || isSurplus(replica));
-    if (removed !== undefined) return this.#strikeOff(number, removed.replicaId, control);
+    if (removed !== undefined) return this.#recordRemoval(number, removed.replicaId, control);
     if (outside.length > 0) {
       for (const { replicaId, nodeId } of outside) control.setPeer(replicaId, nodeId);
       return control.add(idsOf(outside), 'learner');
     }
     const listening = replicas.filter((replica) => learners.includes(replica.replicaId) && !isSurplus(replica));
-    if (!listening.every(({ replicaId }) => control.caughtUp(replicaId))) return;
+    if (!listening.every(({ replicaId }) => control.isCaughtUp(replicaId))) return;
     if (surplus === undefined) return control.add(idsOf(listening), 'voter');
     const [next] = listening;
-    if (surplus.nodeId !== this.#parts.directory.nodeId) {
+    if (surplus.nodeId !== this.#deps.directory.nodeId) {
       return next === undefined
         ? control.remove(surplus.replicaId)
         : control.replace(surplus.replicaId, next.replicaId);
@@ -232,27 +235,27 @@ export class PlacementKeeper extends Upkeep {
     // A leader that took itself out would leave the shard to an election.
     // While it is handed over, nothing can be written: not to one that is not there.
     const heir = replicas.find(
-      (replica) => voters.includes(replica.replicaId) && !isSurplus(replica) && control.caughtUp(replica.replicaId),
+      (replica) => voters.includes(replica.replicaId) && !isSurplus(replica) && control.isCaughtUp(replica.replicaId),
     );
-    if (heir !== undefined) control.handOver(heir.replicaId);
+    if (heir !== undefined) control.transferLeadership(heir.replicaId);
     else if (listening.length > 0) await control.add(idsOf(listening), 'voter');
   }
 
   /** The replica is in no configuration any more: its node may let go of it. */
-  async #strikeOff(shard: number, replicaId: number, control: GroupControl): Promise<void> {
+  async #recordRemoval(shard: number, replicaId: number, control: GroupControl): Promise<void> {
     // Others may lead by now, and have taken it in again.
-    await this.#parts.log.readBarrier(groupAt(shard));
+    await this.#deps.log.readBarrier(groupIdAt(shard));
     const { voters, votersOutgoing, learners } = control.config;
     if ([...voters, ...votersOutgoing, ...learners].includes(replicaId)) return;
-    await this.#parts.client.propose({ type: 'remove-replica', shard, replicaId }, PROPOSE_TIMEOUT_MS);
+    await this.#deps.client.propose({ type: 'remove-replica', groupIndex: shard, replicaId }, PROPOSE_TIMEOUT_MS);
   }
 
   /** @returns whether there is nothing to be decided here */
   async #decide(state: MetaState): Promise<boolean> {
-    const { log, client, logger } = this.#parts;
+    const { log, client, logger } = this.#deps;
     const control = log.control(META_GROUP);
     if (control?.leads !== true) return true;
-    const commands = planChanges(state, this.#standingOf, UNDER_WAY_MAX);
+    const commands = planChanges(state, this.#standingOf, CONCURRENT_MOVES_MAX);
     if (commands.length === 0) return true;
     // Others are to vote in the place of a node before it goes (MetaKeeper).
     const votes = (id: string) => control.config.voters.includes(state.nodes.get(id)!.number);

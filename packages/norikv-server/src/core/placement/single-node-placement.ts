@@ -1,8 +1,8 @@
 // The placement of a cluster of one node: it has the only replica of every group.
-import { GROUP_COUNT_MAX } from '../../domain/cluster/placement.js';
+import { GROUP_COUNT_MAX } from '../../domain/cluster/groups.js';
 import type { Placement, ReplicaDescriptor } from '../../ports/placement.js';
 
-export class AlonePlacement implements Placement {
+export class SingleNodePlacement implements Placement {
   readonly #replica: ReplicaDescriptor;
 
   constructor(nodeId: string) {

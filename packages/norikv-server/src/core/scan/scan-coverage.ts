@@ -37,12 +37,12 @@ export class ScanCoverage {
   /** A node says that it never had anything of a group. */
   blank(group: number, nodeId: string): void {
     if (!this.open.has(group)) return;
-    const founders = this.#peers.foundersOf(group);
-    const at = founders.indexOf(nodeId);
+    const initialHosts = this.#peers.initialHostsOf(group);
+    const at = initialHosts.indexOf(nodeId);
     if (at < 0) return;
     this.#blank[group]! |= 1 << at;
     let votes = 0;
     for (let bits = this.#blank[group]!; bits !== 0; bits &= bits - 1) votes++;
-    if (votes > founders.length / 2) this.serve(group);
+    if (votes > initialHosts.length / 2) this.serve(group);
   }
 }

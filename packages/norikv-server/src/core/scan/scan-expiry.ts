@@ -30,7 +30,7 @@ export class GroupExpiry {
   judge(expiresAtMs: number): ExpiryVerdict {
     if (expiresAtMs <= this.#expiredToMs) return 'expired';
     if (expiresAtMs >= this.#liveFromMs) return 'live';
-    if (!this.#store.hasCome(this.#group, expiresAtMs)) {
+    if (!this.#store.hasReached(this.#group, expiresAtMs)) {
       this.#liveFromMs = expiresAtMs;
       return 'live';
     }

@@ -3,11 +3,11 @@
 // open (a leader has died, or does not answer) is asked for again, of all who do not have a question already, this node included.
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import {
-  decodePartAnswer,
+  decodePartResponse,
   encodePartRequest,
   GroupSet,
-  type PartAnswer,
   type PartRequest,
+  type PartResponse,
 } from '../../domain/peer-calls/scan-part.js';
 import type { ScanQuery } from '../../ports/kv.js';
 import type { StoredValue } from '../../ports/storage.js';
@@ -17,7 +17,7 @@ import type { RunItem, ScanRun } from './scan-heap.js';
 import { readPart } from './scan-part.js';
 
 /** Two elections: who can be elected has been by then, and the caller may have more luck with another node. */
-const PATIENCE_MS = 4_000;
+const GATHER_TIMEOUT_MS = 4_000;
 /**
  * How long a node may take for its part. It doubles after a slow failure: older versions cannot end a part among
  * deleted or expired keys, and need the time to pass all of them.
@@ -28,43 +28,43 @@ const ROUND_MAX_MS = 200;
 const RETRY_AFTER_MS = 50;
 
 /** What is asked of each node, but for the groups. */
-export type PartQuestion = Omit<PartRequest, 'groups' | 'timeoutMs'>;
+export type PartTemplate = Omit<PartRequest, 'groups' | 'timeoutMs'>;
 
 export class ScanGathering {
   readonly #parts: { readonly items: readonly RunItem[]; readonly resume: Uint8Array | undefined }[] = [];
   readonly #context: PartContext;
   readonly #query: ScanQuery;
-  readonly #question: PartQuestion;
+  readonly #template: PartTemplate;
   readonly #coverage: ScanCoverage;
   /** Nodes that have a question, this one included. */
-  readonly #asked = new Set<string>();
+  readonly #inFlight = new Set<string>();
   /** By node, where it is no longer {@link PART_TIMEOUT_MS}. */
   readonly #timeoutsMs = new Map<string, number>();
-  readonly #giveUpMs: number;
+  readonly #untilMs: number;
   #lastError: NodeError | undefined;
   #round = 0;
   #done = false;
   #wake: () => void = () => {};
 
-  constructor(context: PartContext, query: ScanQuery, question: PartQuestion, coverage: ScanCoverage) {
+  constructor(context: PartContext, query: ScanQuery, template: PartTemplate, coverage: ScanCoverage) {
     this.#context = context;
     this.#query = query;
-    this.#question = question;
+    this.#template = template;
     this.#coverage = coverage;
-    this.#giveUpMs = Math.min(query.deadlineMs, context.clock.monotonic() + PATIENCE_MS);
+    this.#untilMs = Math.min(query.deadlineMs, context.clock.monotonic() + GATHER_TIMEOUT_MS);
   }
 
-  /** Asks all that can be asked for what is open. @param but groups that are not to be asked for */
-  ask(but: readonly number[] = []): void {
+  /** Asks all that can be asked for what is open. @param except groups that are not to be asked for */
+  request(except: readonly number[] = []): void {
     const { peers, router } = this.#context;
-    if (this.#coverage.openCount <= but.length) return;
+    if (this.#coverage.openCount <= except.length) return;
     const open = GroupSet.ofSize(router.groupCount);
     open.bits.set(this.#coverage.open.bits);
-    for (const group of but) open.delete(group);
-    const isStale = this.#question.consistency === 'stale_ok';
-    const nodes = peers.reachable().filter((nodeId) => !this.#asked.has(nodeId));
+    for (const group of except) open.delete(group);
+    const isStale = this.#template.consistency === 'stale_ok';
+    const nodes = peers.reachable().filter((nodeId) => !this.#inFlight.has(nodeId));
     const chosen = isStale ? this.#hosts(nodes, open) : new Map(nodes.map((nodeId) => [nodeId, open]));
-    for (const [nodeId, groups] of chosen) this.#askNode(nodeId, groups);
+    for (const [nodeId, groups] of chosen) this.#requestFrom(nodeId, groups);
     this.#round++;
   }
 
@@ -86,44 +86,44 @@ export class ScanGathering {
     return chosen;
   }
 
-  #askNode(nodeId: string, groups: GroupSet): void {
+  #requestFrom(nodeId: string, groups: GroupSet): void {
     const { peers, clock } = this.#context;
-    const askedMs = clock.monotonic();
-    const timeoutMs = Math.ceil(Math.min(this.#timeoutsMs.get(nodeId) ?? PART_TIMEOUT_MS, this.#giveUpMs - askedMs));
+    const sentMs = clock.monotonic();
+    const timeoutMs = Math.ceil(Math.min(this.#timeoutsMs.get(nodeId) ?? PART_TIMEOUT_MS, this.#untilMs - sentMs));
     if (timeoutMs <= 0) return;
-    const request = encodePartRequest({ ...this.#question, groups, timeoutMs });
+    const request = encodePartRequest({ ...this.#template, groups, timeoutMs });
     const response = peers.scanPart(nodeId, request, timeoutMs);
     response.catch(() => {
-      if (clock.monotonic() - askedMs > timeoutMs / 2) this.#timeoutsMs.set(nodeId, 2 * timeoutMs);
+      if (clock.monotonic() - sentMs > timeoutMs / 2) this.#timeoutsMs.set(nodeId, 2 * timeoutMs);
     });
-    this.#track(nodeId, response.then(decodePartAnswer));
+    this.#track(nodeId, response.then(decodePartResponse));
   }
 
   /** This node may lead by now what it did not lead at first. */
-  #askItself(): void {
+  #readLocally(): void {
     const { peers, router } = this.#context;
-    if (this.#asked.has(peers.nodeId)) return;
+    if (this.#inFlight.has(peers.nodeId)) return;
     const groups = GroupSet.ofSize(router.groupCount);
     for (const group of this.#coverage.open) groups.add(group);
-    this.#track(peers.nodeId, readPart({ ...this.#question, groups, timeoutMs: PART_TIMEOUT_MS }, this.#context));
+    this.#track(peers.nodeId, readPart({ ...this.#template, groups, timeoutMs: PART_TIMEOUT_MS }, this.#context));
   }
 
-  #track(nodeId: string, answer: Promise<PartAnswer>): void {
-    this.#asked.add(nodeId);
-    answer.then(
+  #track(nodeId: string, response: Promise<PartResponse>): void {
+    this.#inFlight.add(nodeId);
+    response.then(
       (part) => {
-        this.#asked.delete(nodeId);
-        if (!this.#done) this.#take(nodeId, part);
+        this.#inFlight.delete(nodeId);
+        if (!this.#done) this.#accept(nodeId, part);
         if (this.#coverage.openCount === 0) this.#wake();
       },
       (error: unknown) => {
-        this.#asked.delete(nodeId);
+        this.#inFlight.delete(nodeId);
         this.#lastError = asNodeError(error);
       },
     );
   }
 
-  #take(nodeId: string, { served, blank, resume, entries }: PartAnswer): void {
+  #accept(nodeId: string, { served, blank, resume, entries }: PartResponse): void {
     for (const group of blank) this.#coverage.blank(group, nodeId);
     const taken = GroupSet.ofSize(this.#context.router.groupCount);
     let count = 0;
@@ -160,9 +160,9 @@ export class ScanGathering {
       await this.#wait(waitMs);
       if (this.#coverage.openCount === 0) break;
       if (this.#query.signal?.aborted === true) throw new NodeError('CANCELLED', 'The scan was cancelled.');
-      if (this.#context.clock.monotonic() >= this.#giveUpMs) throw this.#failure();
-      this.ask();
-      this.#askItself();
+      if (this.#context.clock.monotonic() >= this.#untilMs) throw this.#failure();
+      this.request();
+      this.#readLocally();
     }
     return this.#parts.map(({ items, resume }) => new PartRun(items, resume));
   }
@@ -177,7 +177,7 @@ export class ScanGathering {
         this.#wake = () => {};
         resolve();
       };
-      const timer = clock.setTimer(Math.max(1, Math.min(ms, this.#giveUpMs - clock.monotonic())), done);
+      const timer = clock.setTimer(Math.max(1, Math.min(ms, this.#untilMs - clock.monotonic())), done);
       signal?.addEventListener('abort', done);
       this.#wake = done;
     });
@@ -186,7 +186,7 @@ export class ScanGathering {
   #failure(): NodeError {
     const count = this.#coverage.openCount;
     const [first] = this.#coverage.open;
-    const silent = [...this.#asked].filter((nodeId) => nodeId !== this.#context.peers.nodeId);
+    const silent = [...this.#inFlight].filter((nodeId) => nodeId !== this.#context.peers.nodeId);
     const why =
       silent.length > 0 ? `no answer from ${silent.join(', ')}` : (this.#lastError?.message ?? 'nobody leads them');
     const which = `${count} of the replication groups, group ${first} among them, could not be read in time: ${why}`;

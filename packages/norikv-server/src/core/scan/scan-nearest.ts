@@ -24,14 +24,14 @@ export class NearestKeys {
     const keys = this.#keys;
     for (const { key, isExpired, isSkipped } of items) {
       if (isExpired || isSkipped) continue;
-      const at = this.#placeOf(key);
+      const at = this.#insertionPoint(key);
       if (at === this.#count) return;
       if (keys.length === this.#count) keys.pop();
       keys.splice(at, 0, key);
     }
   }
 
-  #placeOf(key: Uint8Array): number {
+  #insertionPoint(key: Uint8Array): number {
     let low = 0;
     let high = this.#keys.length;
     while (low < high) {

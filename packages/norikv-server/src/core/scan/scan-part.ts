@@ -3,16 +3,16 @@ import { LIMITS } from 'norikv-protocol';
 import { NodeError } from '../../domain/node-error.js';
 import {
   decodePartRequest,
-  encodePartAnswer,
+  encodePartResponse,
   GroupSet,
-  type PartAnswer,
   type PartRequest,
+  type PartResponse,
 } from '../../domain/peer-calls/scan-part.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
 import type { ReadFreshness } from '../../ports/kv.js';
 import type { Store } from '../store/store.js';
+import { type GroupSource, readableGroups } from './local-scan-reader.js';
 import type { PartContext } from './scan-context.js';
-import { type GroupSource, readableGroups } from './scan-groups.js';
 import { readMerged, SHARED_SKIP_BUDGET } from './scan-read.js';
 import { ScanSlicer } from './scan-slicer.js';
 
@@ -27,14 +27,14 @@ const RETRY_AFTER_MS = 50;
  * beginning. One that was added later knows nothing before it has caught up.
  */
 export const hasReplica = (group: number, store: Store, peers: GroupPeers): boolean =>
-  store.isActive(group) || peers.foundersOf(group).includes(peers.nodeId);
+  store.isActive(group) || peers.initialHostsOf(group).includes(peers.nodeId);
 
 /** Whether a node can answer a read of a group that may be as old as `maxStalenessMs`; 0: of any age. */
 export const isFreshEnough = (group: number, maxStalenessMs: number, store: Store, peers: GroupPeers): boolean =>
   maxStalenessMs > 0 ? store.reads.isFresh(group, maxStalenessMs) : hasReplica(group, store, peers);
 
 /** Groups of a request that this node can speak for, as things stand. */
-export const sortGroups = (
+export const selectReadable = (
   groups: Iterable<number>,
   { consistency, maxStalenessMs }: ReadFreshness,
   { router, peers }: PartContext,
@@ -52,7 +52,7 @@ export const sortGroups = (
 };
 
 /** Makes a node's part. @throws NodeError `DEADLINE_EXCEEDED` and what reading throws */
-export const readPart = async (request: PartRequest, context: PartContext): Promise<PartAnswer> => {
+export const readPart = async (request: PartRequest, context: PartContext): Promise<PartResponse> => {
   const { clock } = context;
   const { groups, consistency, limit, bytesMax, timeoutMs } = request;
   const deadlineMs = clock.monotonic() + timeoutMs;
@@ -60,9 +60,9 @@ export const readPart = async (request: PartRequest, context: PartContext): Prom
   const blank = GroupSet.ofSize(groupCount);
   const known = GroupSet.ofSize(groupCount);
   for (const group of groups) if (group <= groupCount) known.add(group);
-  const candidates = sortGroups(known, request, context, (group) => blank.add(group));
-  const patienceMs = Math.min(BARRIER_MS_MAX, timeoutMs / 2);
-  const { sources } = await readableGroups(candidates, consistency, patienceMs, clock);
+  const candidates = selectReadable(known, request, context, (group) => blank.add(group));
+  const barrierTimeoutMs = Math.min(BARRIER_MS_MAX, timeoutMs / 2);
+  const { sources } = await readableGroups(candidates, consistency, barrierTimeoutMs, clock);
   const served = GroupSet.ofSize(groupCount);
   for (const { group } of sources) served.add(group);
   const { entries, resume } = await readMerged(sources, {
@@ -87,7 +87,7 @@ export class ScanPartServer {
   }
 
   /** @throws NodeError, which travels */
-  async answer(body: Uint8Array): Promise<Uint8Array> {
+  async handle(body: Uint8Array): Promise<Uint8Array> {
     if (this.#running >= PARTS_MAX) {
       const message = `This node makes ${this.#running} parts of scans already. Try again later.`;
       throw new NodeError('UNAVAILABLE', message, { retryAfterMs: RETRY_AFTER_MS });
@@ -104,7 +104,7 @@ export class ScanPartServer {
     }
     this.#running++;
     try {
-      return encodePartAnswer(await readPart(request, this.#context));
+      return encodePartResponse(await readPart(request, this.#context));
     } finally {
       this.#running--;
     }

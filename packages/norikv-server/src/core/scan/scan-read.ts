@@ -3,8 +3,8 @@
 // group, and no group needs that twice.
 import type { Clock } from 'nori-io';
 import type { ReadConsistency } from '../../ports/kv.js';
+import { type GroupSource, LocalScanReader } from './local-scan-reader.js';
 import { ScanExpiry } from './scan-expiry.js';
-import { GroupReader, type GroupSource } from './scan-groups.js';
 import type { ScanRun } from './scan-heap.js';
 import { type Merged, type MergeLimits, mergeRuns } from './scan-merge.js';
 import type { ScanRange } from './scan-range.js';
@@ -47,7 +47,7 @@ export const readMerged = async (
   const { range, limits, skipBudget, deadlineMs, clock, slicer } = read;
   const expiry = new ScanExpiry(read.consistency, deadlineMs);
   for (;;) {
-    const reader = new GroupReader(sources, { range, limit: limits.entries, slicer, expiry });
+    const reader = new LocalScanReader(sources, { range, limit: limits.entries, slicer, expiry });
     let merged: Merged;
     try {
       const runs = await reader.runs();

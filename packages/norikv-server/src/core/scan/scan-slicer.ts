@@ -5,9 +5,9 @@ import type { ScanQuery } from '../../ports/kv.js';
 
 const SLICE_MS = 2;
 /** Steps between two looks at the clock. */
-const STEPS_PER_LOOK = 16;
+const STEPS_PER_CLOCK_READ = 16;
 /** Bytes read between two looks at the clock. */
-const BYTES_PER_LOOK = 1024 * 1024;
+const BYTES_PER_CLOCK_READ = 1024 * 1024;
 
 /** Lets other work in once a slice of time is used up, and ends the scan when its caller has gone. */
 export class ScanSlicer {
@@ -41,13 +41,13 @@ export class ScanSlicer {
 
   /** Called after each step; undefined: go on. */
   pause(): Promise<void> | undefined {
-    if (++this.#steps < STEPS_PER_LOOK && this.#bytes < BYTES_PER_LOOK) return undefined;
+    if (++this.#steps < STEPS_PER_CLOCK_READ && this.#bytes < BYTES_PER_CLOCK_READ) return undefined;
     this.#steps = 0;
     this.#bytes = 0;
-    return this.#clock.monotonic() - this.#sliceStartMs < SLICE_MS ? undefined : this.#letOthersIn();
+    return this.#clock.monotonic() - this.#sliceStartMs < SLICE_MS ? undefined : this.#yield();
   }
 
-  async #letOthersIn(): Promise<void> {
+  async #yield(): Promise<void> {
     this.check();
     await new Promise<void>((resolve) => this.#clock.nextTurn(resolve));
     this.#sliceStartMs = this.#clock.monotonic();

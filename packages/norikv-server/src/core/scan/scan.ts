@@ -11,15 +11,15 @@
 // A page may end before its limit: where the part of another node does, since its groups would have to be read a second time.
 // It also ends, possibly empty, when it has spent its time on deleted and expired keys.
 import { LIMITS } from 'norikv-protocol';
-import { groupAt } from '../../domain/cluster/placement.js';
+import { groupIdAt } from '../../domain/cluster/groups.js';
 import type { ScanPage, ScanQuery } from '../../ports/kv.js';
 import { freshnessProblem } from '../service/validation.js';
+import { readableGroups } from './local-scan-reader.js';
 import type { ScanContext } from './scan-context.js';
 import { ScanCoverage } from './scan-coverage.js';
-import { type PartQuestion, ScanGathering } from './scan-gathering.js';
-import { readableGroups } from './scan-groups.js';
+import { type PartTemplate, ScanGathering } from './scan-gathering.js';
 import type { Merged } from './scan-merge.js';
-import { BARRIER_MS_MAX, isFreshEnough, sortGroups } from './scan-part.js';
+import { BARRIER_MS_MAX, isFreshEnough, selectReadable } from './scan-part.js';
 import { encodeToken, NO_TOKEN, pageLimit, rangeOf, type ScanRange } from './scan-range.js';
 import {
   type PageRead,
@@ -58,7 +58,7 @@ export const scanPage = async (query: ScanQuery, context: ScanContext): Promise<
   const { router, peers, admission } = context;
   const only = router.groupOfPrefix(query.prefix);
   if (only === undefined) {
-    const groups = Array.from({ length: router.groupCount }, (_, place) => groupAt(place));
+    const groups = Array.from({ length: router.groupCount }, (_, groupIndex) => groupIdAt(groupIndex));
     return admission.run(query, () => readGroups(groups, page));
   }
   const store = router.storeOf(only);
@@ -73,10 +73,10 @@ const readGroups = async (groups: readonly number[], page: PageContext): Promise
   const { query, router, peers, clock } = page;
   const { consistency } = query;
   const coverage = new ScanCoverage(groups, router.groupCount, peers);
-  const own = sortGroups(groups, query, page, (group) => coverage.blank(group, peers.nodeId));
-  const gathering = new ScanGathering(page, query, questionOf(page), coverage);
+  const own = selectReadable(groups, query, page, (group) => coverage.blank(group, peers.nodeId));
+  const gathering = new ScanGathering(page, query, templateOf(page), coverage);
   try {
-    gathering.ask(own.map(({ group }) => group));
+    gathering.request(own.map(({ group }) => group));
     const { sources, failure } = await readableGroups(own, consistency, BARRIER_MS_MAX, clock);
     if (failure !== undefined) gathering.noteFailure(failure);
     const merged = await readMerged(
@@ -101,7 +101,7 @@ const readOf = ({ query, range, limit, slicer, clock }: PageContext, skipBudget:
 });
 
 /** What other nodes are asked for: of a large page their share and half as much again. */
-const questionOf = ({ query, range, limit, peers }: PageContext): PartQuestion => {
+const templateOf = ({ query, range, limit, peers }: PageContext): PartTemplate => {
   const share = Math.min(1, 1.5 / (peers.reachable().length + 1));
   const { scanPageBytesMax } = LIMITS;
   return {

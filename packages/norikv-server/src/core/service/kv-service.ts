@@ -1,7 +1,7 @@
 // The node behind the driving port: checks what transports hand in, finds the shard, and lets the store do it.
 import type { Clock } from 'nori-io';
 import { LIMITS } from 'norikv-protocol';
-import { SHARD_COUNT } from '../../domain/cluster/placement.js';
+import { SHARD_COUNT } from '../../domain/cluster/groups.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
 import type {

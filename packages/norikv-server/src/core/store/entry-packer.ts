@@ -8,7 +8,7 @@ import type { Proposal } from '../../ports/replicated-log.js';
 import type { EntryTimeline } from '../../ports/trace.js';
 
 /** Bytes of entries in one turn, beyond which the rest waits for the next. */
-const TURN_BYTES_MAX = 4 * 1024 * 1024;
+const BATCH_BYTES_MAX = 4 * 1024 * 1024;
 /** Bytes of keys and values in one entry, beyond which a request begins another; a single request may be larger. */
 const ENTRY_BYTES_MAX = 1024 * 1024;
 /** Operations of one entry: they are applied in one go, within a few milliseconds. */
@@ -25,7 +25,7 @@ export interface TimeRequest extends WriteRequest {
 }
 
 /** What {@link EntryPacker} needs to know of the moment and of each group. */
-export interface PackingMoment {
+export interface PackingContext {
   readonly monotonicMs: number;
   readonly entryFormat: EntryFormat;
   /** The time an entry of the group gets. */
@@ -44,23 +44,23 @@ export class EntryPacker {
    * Takes what fits from `pending` (in place) and returns the entries, or none if nothing is left to propose.
    * Requests that must not be started any more are answered here.
    */
-  pack(pending: PendingWrites, context: PackingMoment): Proposal[] {
+  pack(pending: PendingWrites, context: PackingContext): Proposal[] {
     const writer = this.#writer;
     writer.reset(BUFFER_KEEP_BYTES_MAX);
     const entries: { group: number; requests: WriteRequest[]; start: number; end: number }[] = [];
     // A group with requests left over moves to the end of the map, so that groups take turns.
     let unvisited = pending.size;
     for (const [group, requests] of pending) {
-      if (unvisited-- === 0 || writer.length >= TURN_BYTES_MAX) break;
-      const allowance = context.allowance?.(group, writer.length) ?? TURN_BYTES_MAX;
-      const bytesMax = Math.min(allowance, TURN_BYTES_MAX - writer.length);
+      if (unvisited-- === 0 || writer.length >= BATCH_BYTES_MAX) break;
+      const allowance = context.allowance?.(group, writer.length) ?? BATCH_BYTES_MAX;
+      const bytesMax = Math.min(allowance, BATCH_BYTES_MAX - writer.length);
       const { count, bytes } = headOf(requests, bytesMax, context.monotonicMs);
       if (count === 0) continue;
       pending.delete(group);
       const taken = count === requests.length ? requests : requests.splice(0, count);
       if (taken !== requests) pending.set(group, requests);
       context.taken?.(group, count, bytes);
-      for (const entryRequests of splitIntoEntries(startable(taken, context.monotonicMs))) {
+      for (const entryRequests of splitIntoEntries(dropLate(taken, context.monotonicMs))) {
         const start = writer.length;
         writer.varint(context.entryTimeMs(group));
         encodeCommands(entryRequests, writer, context.entryFormat);
@@ -73,13 +73,13 @@ export class EntryPacker {
       group,
       data: all.subarray(start, end),
       context: requests,
-      timeline: followed(requests, context.monotonicMs),
+      timeline: timelineOf(requests, context.monotonicMs),
     }));
   }
 }
 
 /** What the log is to tell of an entry, if any of its writes is traced. */
-const followed = (requests: readonly WriteRequest[], sinceMs: number): EntryTimeline | undefined => {
+const timelineOf = (requests: readonly WriteRequest[], sinceMs: number): EntryTimeline | undefined => {
   let timeline: EntryTimeline | undefined;
   for (let i = 0; i < requests.length; i++) {
     const { trace } = requests[i]!;
@@ -120,7 +120,7 @@ const isLate = (request: WriteRequest, monotonicMs: number): boolean =>
   request.cancelled || request.deadlineMs <= monotonicMs;
 
 /** The requests that may still be started; the others are answered. */
-const startable = (requests: WriteRequest[], monotonicMs: number): WriteRequest[] => {
+const dropLate = (requests: WriteRequest[], monotonicMs: number): WriteRequest[] => {
   let late = false;
   for (const request of requests) late ||= isLate(request, monotonicMs);
   if (!late) return requests;

@@ -8,7 +8,7 @@
 //
 // Expired keys in the memtable are flushed first. That also releases their part of the log. Each node decides from its
 // own tables, and one without enough expired data writes nothing.
-import type { ExpiringTable, HasCome, Storage } from '../../ports/storage.js';
+import type { ExpiringTable, HasReached, Storage } from '../../ports/storage.js';
 
 /** Share of a table that must have expired, as for a compaction. The time advances again with each further share. */
 const EXPIRED_SHARE = 1 / 4;
@@ -24,7 +24,7 @@ const BUSY_FLUSH_ROUNDS = 12;
 
 /** What the reclaimer needs of the groups of a store. */
 export interface ReclaimedGroups {
-  readonly hasCome: HasCome;
+  readonly hasReached: HasReached;
   isActive(group: number): boolean;
   leads(group: number): boolean;
   appliedTimeMs(group: number): number;
@@ -85,7 +85,7 @@ export class ExpiryReclaimer {
   }
 
   async #round(): Promise<void> {
-    const sampled = await this.#storage.expiringTables(this.#groups.hasCome);
+    const sampled = await this.#storage.expiringTables(this.#groups.hasReached);
     if (this.#isStopped) return;
     const targetsMs = new Map<number, number>();
     let expiredBytes = 0;
@@ -114,7 +114,7 @@ export class ExpiryReclaimer {
       // The expired keys may all belong to one group.
       const gain = expiredBytesAt(milestones, appliedMs) - expiredBytesAt(milestones, groups.durableTimeMs(group));
       undurable = Math.max(undurable, gain);
-      const reached = milestones.findLast(({ timeMs }) => groups.hasCome(group, timeMs));
+      const reached = milestones.findLast(({ timeMs }) => groups.hasReached(group, timeMs));
       if (reached === undefined) continue;
       expired = Math.max(expired, reached.bytes);
       if (reached.timeMs > Math.max(appliedMs, targetsMs.get(group) ?? 0) && groups.leads(group)) {
@@ -131,7 +131,7 @@ export class ExpiryReclaimer {
   }
 
   #isFlushDue(undurableBytes: number): boolean {
-    const expiredInMemory = this.#storage.expiredMemtableBytes(this.#groups.hasCome);
+    const expiredInMemory = this.#storage.expiredMemtableBytes(this.#groups.hasReached);
     if (undurableBytes + expiredInMemory < RECLAIM_BYTES_MIN) {
       this.#flushRounds = 0;
       return false;

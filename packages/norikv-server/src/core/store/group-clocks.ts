@@ -1,5 +1,5 @@
 import type { Clock } from 'nori-io';
-import { GROUP_COUNT_MAX } from '../../domain/cluster/placement.js';
+import { GROUP_COUNT_MAX } from '../../domain/cluster/groups.js';
 import type { ClusterTime } from '../../ports/cluster-time.js';
 import { localTime } from '../time/local-time.js';
 
@@ -16,7 +16,7 @@ const SPEED_WHEN_FAR = 0.99;
  * an earlier leader's was ahead. The group's time then advances with the monotonic clock, somewhat slower than real
  * time, so that keys still expire and the cluster's time eventually catches up.
  */
-export class ShardTimes {
+export class GroupClocks {
   readonly cluster: ClusterTime;
   readonly #clock: Clock;
   /** The earliest time that the next entry of a group may have, and the monotonic time at which that was set. */
@@ -29,7 +29,7 @@ export class ShardTimes {
   }
 
   /** Entries of the group get no time before this one from now on. */
-  isAtLeast(group: number, timeMs: number): void {
+  advanceTo(group: number, timeMs: number): void {
     const leastMs = this.#timesMs[group]!;
     if (timeMs <= leastMs) return;
     const nowMs = this.cluster.now();
@@ -40,7 +40,7 @@ export class ShardTimes {
   }
 
   /** The time for an entry of the group that is proposed at cluster time `nowMs`. */
-  ofEntry(group: number, nowMs: number, monotonicMs: number): number {
+  nextEntryTimeMs(group: number, nowMs: number, monotonicMs: number): number {
     const timeMs = this.#at(group, nowMs, monotonicMs);
     this.#timesMs[group] = timeMs;
     this.#sinceMs[group] = monotonicMs;
@@ -48,7 +48,7 @@ export class ShardTimes {
   }
 
   /** Whether the group's time has reached `timeMs`. */
-  hasCome(group: number, timeMs: number): boolean {
+  hasReached(group: number, timeMs: number): boolean {
     const nowMs = this.cluster.now();
     return timeMs <= nowMs || timeMs <= this.#advance(group, nowMs, this.#clock.monotonic());
   }

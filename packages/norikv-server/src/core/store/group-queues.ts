@@ -3,7 +3,7 @@
 // When the bound is reached, the longest queue loses its newest writes. Groups that cannot commit therefore never take
 // the room of those that can, however many of them there are.
 import { mustAscend } from 'nori-observe/invariants';
-import { GROUP_COUNT_MAX } from '../../domain/cluster/placement.js';
+import { GROUP_COUNT_MAX } from '../../domain/cluster/groups.js';
 import type { WriteRequest } from '../../ports/kv.js';
 import { type PendingWrites, requestBytes } from './entry-packer.js';
 

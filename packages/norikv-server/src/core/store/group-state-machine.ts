@@ -4,9 +4,9 @@
 import { decodeGroupConfig, encodeGroupConfig, type GroupConfig } from '../../domain/cluster/group-config.js';
 import { ByteReader } from '../../domain/codec/byte-reader.js';
 import type { ByteWriter } from '../../domain/codec/byte-writer.js';
-import { ClientOutcomes } from '../../domain/dedup/client-outcomes.js';
+import { type DedupLimits, MULTI_SHARD_LIMITS, SINGLE_SHARD_LIMITS } from '../../domain/dedup/dedup-limits.js';
+import { DedupTable } from '../../domain/dedup/dedup-table.js';
 import type { Outcome } from '../../domain/dedup/outcome.js';
-import { GROUP_BOUNDS, type OutcomeBounds, SHARD_BOUNDS } from '../../domain/dedup/outcome-bounds.js';
 import type { Command, EntryFormat } from '../../domain/kv/command.js';
 import type { WriteOperation } from '../../domain/kv/operation.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
@@ -18,20 +18,20 @@ import type { Storage, StoredValue } from '../../ports/storage.js';
  * its conditions depend on cannot be read, in which case nothing was done and no outcome is kept. That only where the shard has no other
  * replicas, which could read theirs.
  */
-export type Verdict = Outcome | 'below_floor' | 'unknown' | NodeError;
+export type ApplyResult = Outcome | 'below_floor' | 'unknown' | NodeError;
 
 /** Of groups that carry many shards: outcomes are in runs. */
-const MARK_FORMAT_OF_RUNS = 4;
+const FORMAT_WITH_RUNS = 4;
 /** With clients that were forgotten: of shards that have applied an entry of format 2. */
-const MARK_FORMAT = 3;
-const MARK_FORMAT_WITHOUT_FORGOTTEN = 2;
+const FORMAT_WITH_EVICTED = 3;
+const FORMAT_WITH_CONFIG = 2;
 /** Read only: without a configuration. */
-const MARK_FORMAT_ALONE = 1;
+const FORMAT_WITHOUT_CONFIG = 1;
 const EXISTED: readonly boolean[] = [true];
 const DID_NOT_EXIST: readonly boolean[] = [false];
 
 /** The applied state of one shard besides its keys. */
-export class Shard {
+export class GroupStateMachine {
   readonly group: number;
   term = 0;
   /** Index of the last applied entry. */
@@ -42,14 +42,14 @@ export class Shard {
   timeMs = 0;
   /** True if the mark has changed since it was last collected. */
   dirty = false;
-  readonly #bounds: OutcomeBounds;
-  #outcomes: ClientOutcomes;
+  readonly #limits: DedupLimits;
+  #dedup: DedupTable;
 
-  /** @param bounds one of the two that there are, the same at all replicas: marks say only which */
-  constructor(group: number, bounds: OutcomeBounds = SHARD_BOUNDS) {
+  /** @param limits one of the two that there are, the same at all replicas: marks say only which */
+  constructor(group: number, limits: DedupLimits = SINGLE_SHARD_LIMITS) {
     this.group = group;
-    this.#bounds = bounds;
-    this.#outcomes = new ClientOutcomes(bounds);
+    this.#limits = limits;
+    this.#dedup = new DedupTable(limits);
   }
 
   /**
@@ -63,9 +63,9 @@ export class Shard {
     format: EntryFormat,
     commands: readonly Command[],
     storage: Storage,
-  ): Verdict[] {
+  ): ApplyResult[] {
     const timeMs = Math.max(entryTimeMs, this.timeMs);
-    if (format > 1) this.#outcomes.rememberForgotten(timeMs);
+    if (format > 1) this.#dedup.trackEvicted(timeMs);
     /** Of all commands that are done and found their keys. */
     const done: Outcome = {
       status: 'done',
@@ -75,20 +75,20 @@ export class Shard {
       failedOperation: 0,
       timeMs,
     };
-    const verdicts = new Array<Verdict>(commands.length);
+    const results = new Array<ApplyResult>(commands.length);
     /** Outcomes of commands that were decided now. */
     const fresh = new Array<Outcome | undefined>(commands.length);
     for (let i = 0; i < commands.length; i++) {
       const { identity, operations } = commands[i]!;
-      const admission = identity === undefined ? 'new' : this.#outcomes.admit(identity, timeMs);
+      const admission = identity === undefined ? 'new' : this.#dedup.admit(identity, timeMs);
       if (admission !== 'new') {
-        verdicts[i] = admission;
+        results[i] = admission;
         continue;
       }
       const outcome = decide(operations, entry.group, done, storage);
-      verdicts[i] = outcome;
+      results[i] = outcome;
       if (!(outcome instanceof NodeError)) fresh[i] = outcome;
-      else if (this.#hasOthers) throw outcome;
+      else if (this.#hasOtherReplicas) throw outcome;
     }
     for (let i = 0; i < commands.length; i++) {
       const outcome = fresh[i];
@@ -98,17 +98,17 @@ export class Shard {
     for (let i = 0; i < commands.length; i++) {
       const outcome = fresh[i];
       const { identity } = commands[i]!;
-      if (outcome !== undefined && identity !== undefined) this.#outcomes.record(identity, outcome);
+      if (outcome !== undefined && identity !== undefined) this.#dedup.record(identity, outcome);
     }
     this.term = entry.term;
     this.index = entry.index;
     this.timeMs = timeMs;
     this.dirty = true;
-    return verdicts;
+    return results;
   }
 
   /** Whether other replicas apply the same entries. */
-  get #hasOthers(): boolean {
+  get #hasOtherReplicas(): boolean {
     if (this.config === undefined) return false;
     const { voters, votersOutgoing, learners } = this.config;
     return voters.length + votersOutgoing.length + learners.length > 1;
@@ -122,34 +122,34 @@ export class Shard {
     this.dirty = true;
   }
 
-  /** Appends the shard's mark (docs/formats/shard-mark.md). */
-  encodeMark(to: ByteWriter): void {
-    if (this.#bounds.rules === 2) to.u8(MARK_FORMAT_OF_RUNS);
-    else to.u8(this.#outcomes.remembersForgotten ? MARK_FORMAT : MARK_FORMAT_WITHOUT_FORGOTTEN);
+  /** Appends the shard's mark (docs/formats/applied-state.md). */
+  encodeAppliedState(to: ByteWriter): void {
+    if (this.#limits.rules === 2) to.u8(FORMAT_WITH_RUNS);
+    else to.u8(this.#dedup.tracksEvicted ? FORMAT_WITH_EVICTED : FORMAT_WITH_CONFIG);
     to.varint(this.term);
     to.varint(this.index);
     to.varint(this.timeMs);
     to.u8(this.config === undefined ? 0 : 1);
     if (this.config !== undefined) encodeGroupConfig(this.config, to);
-    this.#outcomes.encode(to);
+    this.#dedup.encode(to);
   }
 
   /** @throws RangeError if the bytes are not a mark. */
-  static fromMark(group: number, mark: Uint8Array): Shard {
-    const from = new ByteReader(mark);
+  static fromAppliedState(group: number, appliedState: Uint8Array): GroupStateMachine {
+    const from = new ByteReader(appliedState);
     const format = from.u8();
-    if (format < MARK_FORMAT_ALONE || format > MARK_FORMAT_OF_RUNS) {
+    if (format < FORMAT_WITHOUT_CONFIG || format > FORMAT_WITH_RUNS) {
       throw new RangeError(`shard mark format ${format} is not known`);
     }
-    const hasRuns = format === MARK_FORMAT_OF_RUNS;
-    const shard = new Shard(group, hasRuns ? GROUP_BOUNDS : SHARD_BOUNDS);
-    shard.term = from.varint();
-    shard.index = from.varint();
-    shard.timeMs = from.varint();
-    if (format !== MARK_FORMAT_ALONE && from.u8() === 1) shard.config = decodeGroupConfig(from);
-    if (hasRuns) shard.#outcomes = ClientOutcomes.decode(from, true, GROUP_BOUNDS);
-    else shard.#outcomes = ClientOutcomes.decode(from, format === MARK_FORMAT);
-    return shard;
+    const hasRuns = format === FORMAT_WITH_RUNS;
+    const machine = new GroupStateMachine(group, hasRuns ? MULTI_SHARD_LIMITS : SINGLE_SHARD_LIMITS);
+    machine.term = from.varint();
+    machine.index = from.varint();
+    machine.timeMs = from.varint();
+    if (format !== FORMAT_WITHOUT_CONFIG && from.u8() === 1) machine.config = decodeGroupConfig(from);
+    if (hasRuns) machine.#dedup = DedupTable.decode(from, true, MULTI_SHARD_LIMITS);
+    else machine.#dedup = DedupTable.decode(from, format === FORMAT_WITH_EVICTED);
+    return machine;
   }
 }
 

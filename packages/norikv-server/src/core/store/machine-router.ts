@@ -1,22 +1,22 @@
 // All groups of a node as the log drives them: the meta group goes to its own state machine, shards to their store.
 import type { GroupConfig } from '../../domain/cluster/group-config.js';
+import { META_GROUP } from '../../domain/cluster/groups.js';
 import type { MetaResult } from '../../domain/cluster/meta-state.js';
-import { META_GROUP } from '../../domain/cluster/placement.js';
 import { asNodeError, type NodeError } from '../../domain/node-error.js';
 import type {
   EntryPosition,
   GroupPosition,
   GroupSnapshot,
-  NodeMachine,
   StagedGroup,
+  StoreStateMachine,
 } from '../../ports/replicated-log.js';
 import { type MetaGroup, MetaProposal } from '../meta/meta-group.js';
 
-export class GroupMachines implements NodeMachine {
+export class GroupMachines implements StoreStateMachine {
   readonly #meta: MetaGroup;
-  readonly #store: NodeMachine;
+  readonly #store: StoreStateMachine;
 
-  constructor(meta: MetaGroup, store: NodeMachine) {
+  constructor(meta: MetaGroup, store: StoreStateMachine) {
     this.#meta = meta;
     this.#store = store;
   }
@@ -33,9 +33,9 @@ export class GroupMachines implements NodeMachine {
     return entry.group === META_GROUP ? this.#meta.apply(entry, data) : this.#store.apply(entry, data);
   }
 
-  moved(group: number, position: GroupPosition & { readonly config: GroupConfig }): void {
-    if (group === META_GROUP) this.#meta.moved(position);
-    else this.#store.moved(group, position);
+  advance(group: number, position: GroupPosition & { readonly config: GroupConfig }): void {
+    if (group === META_GROUP) this.#meta.advance(position);
+    else this.#store.advance(group, position);
   }
 
   snapshot(group: number, position: GroupPosition & { readonly config: GroupConfig }): GroupSnapshot {
@@ -54,14 +54,14 @@ export class GroupMachines implements NodeMachine {
     return group === META_GROUP ? this.#meta.durableIndex() : this.#store.durableIndex(group);
   }
 
-  applied(context: unknown, result: unknown): void {
+  onApplied(context: unknown, result: unknown): void {
     if (context instanceof MetaProposal) context.resolve(result as MetaResult);
-    else this.#store.applied(context, result);
+    else this.#store.onApplied(context, result);
   }
 
-  refused(context: unknown, error: NodeError): void {
+  onRefused(context: unknown, error: NodeError): void {
     if (context instanceof MetaProposal) context.reject(asNodeError(error));
-    else this.#store.refused(context, error);
+    else this.#store.onRefused(context, error);
   }
 
   drop(group: number): Promise<void> {
@@ -69,16 +69,16 @@ export class GroupMachines implements NodeMachine {
     return group === META_GROUP ? Promise.resolve() : this.#store.drop(group);
   }
 
-  refusalChanged(): void {
-    this.#store.refusalChanged();
+  onRefusalChanged(): void {
+    this.#store.onRefusalChanged();
   }
 
-  idle(): void {
-    this.#store.idle();
+  onCapacity(): void {
+    this.#store.onCapacity();
   }
 
-  stopped(error: NodeError): void {
-    this.#store.stopped(error);
+  onLogFailed(error: NodeError): void {
+    this.#store.onLogFailed(error);
   }
 
   writable(): Promise<void> | undefined {

@@ -1,4 +1,4 @@
-// A shard on its way to another node (docs/formats/shard-snapshot.md): its mark, which says where it stands and what it remembers of
+// A shard on its way to another node (docs/formats/group-snapshot.md): its mark, which says where it stands and what it remembers of
 // its clients, and behind it the copy of its keys that the storage gives.
 
 import type { GroupConfig } from '../../domain/cluster/group-config.js';
@@ -6,25 +6,25 @@ import { ByteWriter } from '../../domain/codec/byte-writer.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { GroupSnapshot } from '../../ports/replicated-log.js';
 import type { ReceivedGroup, Storage } from '../../ports/storage.js';
-import type { Shard } from './group-state-machine.js';
+import type { GroupStateMachine } from './group-state-machine.js';
 
 const LENGTH_BYTES = 4;
 
 /** The shard as applied now. */
 export const takeSnapshot = (
-  shard: Shard,
+  machine: GroupStateMachine,
   config: GroupConfig,
   storage: Storage,
   { inParts }: { readonly inParts: boolean },
 ): GroupSnapshot => {
-  const { term, index } = shard;
+  const { term, index } = machine;
   const writer = new ByteWriter(256);
-  shard.encodeMark(writer);
-  const mark = writer.view();
-  const head = new Uint8Array(LENGTH_BYTES + mark.length);
-  new DataView(head.buffer).setUint32(0, mark.length);
-  head.set(mark, LENGTH_BYTES);
-  const copy = storage.copyGroup(shard.group, inParts);
+  machine.encodeAppliedState(writer);
+  const appliedState = writer.view();
+  const head = new Uint8Array(LENGTH_BYTES + appliedState.length);
+  new DataView(head.buffer).setUint32(0, appliedState.length);
+  head.set(appliedState, LENGTH_BYTES);
+  const copy = storage.exportGroup(machine.group, inParts);
   return {
     term,
     index,
@@ -43,7 +43,7 @@ export const receiveSnapshot = async (
   group: number,
   chunks: AsyncIterable<Uint8Array>,
   storage: Storage,
-): Promise<{ readonly mark: Uint8Array; readonly received: ReceivedGroup }> => {
+): Promise<{ readonly appliedState: Uint8Array; readonly received: ReceivedGroup }> => {
   const iterator = chunks[Symbol.asyncIterator]();
   let head: Uint8Array = new Uint8Array(0);
   const need = async (bytes: number) => {
@@ -59,10 +59,10 @@ export const receiveSnapshot = async (
   await need(LENGTH_BYTES);
   const length = new DataView(head.buffer, head.byteOffset).getUint32(0);
   await need(LENGTH_BYTES + length);
-  const mark = head.slice(LENGTH_BYTES, LENGTH_BYTES + length);
+  const appliedState = head.slice(LENGTH_BYTES, LENGTH_BYTES + length);
   const rest = head.subarray(LENGTH_BYTES + length);
   const received = await storage.receiveGroup(group, following(rest, iterator));
-  return { mark, received };
+  return { appliedState, received };
 };
 
 async function* following(first: Uint8Array, iterator: AsyncIterator<Uint8Array>): AsyncGenerator<Uint8Array> {

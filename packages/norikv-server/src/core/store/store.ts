@@ -2,11 +2,11 @@
 // from applied state (reads.ts). Everything here runs on one event loop and never awaits between looking and acting.
 import type { Clock, TimerHandle } from 'nori-io';
 import type { Gauge, Meter } from 'nori-observe';
-import { COPIES_IN_PARTS_LEVEL } from '../../domain/cluster/features.js';
+import { SNAPSHOT_PARTS_LEVEL } from '../../domain/cluster/features.js';
 import type { GroupConfig } from '../../domain/cluster/group-config.js';
-import { GROUP_COUNT_MAX } from '../../domain/cluster/placement.js';
+import { GROUP_COUNT_MAX } from '../../domain/cluster/groups.js';
 import { ByteReader } from '../../domain/codec/byte-reader.js';
-import type { OutcomeBounds } from '../../domain/dedup/outcome-bounds.js';
+import type { DedupLimits } from '../../domain/dedup/dedup-limits.js';
 import { decodeCommands, decodeEntryFormat } from '../../domain/kv/command.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { ClusterTime } from '../../ports/cluster-time.js';
@@ -16,21 +16,21 @@ import type {
   EntryPosition,
   GroupPosition,
   GroupSnapshot,
-  NodeMachine,
   ReplayReport,
   ReplicatedLog,
   StagedGroup,
+  StoreStateMachine,
 } from '../../ports/replicated-log.js';
 import type { Storage, StorageHooks } from '../../ports/storage.js';
-import { answer } from './answer.js';
-import { Durability } from './durability.js';
+import { DurabilityTracker } from './durability-tracker.js';
 import { failRequest, type TimeRequest } from './entry-packer.js';
 import { ExpiryReclaimer } from './expiry-reclaimer.js';
-import { ShardTimes } from './group-clocks.js';
-import { Shard, type Verdict } from './group-state-machine.js';
-import { Reads } from './reads.js';
+import { GroupClocks } from './group-clocks.js';
+import { type ApplyResult, GroupStateMachine } from './group-state-machine.js';
+import { ProposalQueue } from './proposal-queue.js';
+import { ReadPath } from './read-path.js';
+import { respond } from './respond.js';
 import { receiveSnapshot, takeSnapshot } from './snapshot-format.js';
-import { WriteQueue } from './write-queue.js';
 
 /**
  * When so much of the log is not in tables yet it is made shorter by flushing, however little is in memory. A group may keep as much of it from
@@ -41,14 +41,14 @@ const MAINTENANCE_INTERVAL_MS = 1_000;
 /** Every so many maintenance rounds, the store checks for expired data. */
 const RECLAIM_EVERY_ROUNDS = 5;
 /** What clocks of machines that ask a time server do not differ by. */
-const AHEAD_TOLD_MS = 5_000;
+const AHEAD_WARNING_MS = 5_000;
 /** How often a full disk is looked at again. */
 const RETRY_AFTER_MS = 100;
 /** At the end, when nobody waits for answers any more: how long accepted writes may take. Without a quorum they would take 10 s. */
-const SETTLE_MS = 500;
+const DRAIN_TIMEOUT_MS = 500;
 
 /** What a store is made of. */
-export interface StoreParts {
+export interface StoreDependencies {
   readonly log: ReplicatedLog;
   /** Opens the storage with the store's hooks. */
   readonly openStorage: (hooks: StorageHooks) => Promise<Storage>;
@@ -60,44 +60,44 @@ export interface StoreParts {
   /** The feature level that all nodes of the cluster have (domain/cluster/features.ts). */
   readonly level: () => number;
   /** Of what new groups remember of their clients. */
-  readonly outcomeBounds: OutcomeBounds;
+  readonly dedupLimits: DedupLimits;
   /** Applies what comes from elsewhere than the log, before that starts. Flushes, if there was any. */
-  readonly adopt?: (machine: NodeMachine, flush: () => Promise<void>) => Promise<void>;
+  readonly adopt?: (machine: StoreStateMachine, flush: () => Promise<void>) => Promise<void>;
 }
 
 /** One log, one storage, and their shards. */
-export class Store implements NodeMachine {
+export class Store implements StoreStateMachine {
   readonly #log: ReplicatedLog;
   readonly #clock: Clock;
   readonly #meter: Meter;
   readonly #logger: Logger;
   readonly #level: () => number;
-  readonly #outcomeBounds: OutcomeBounds;
-  readonly #shards: (Shard | undefined)[] = new Array(GROUP_COUNT_MAX).fill(undefined);
-  readonly #durability: Durability;
-  readonly #times: ShardTimes;
+  readonly #dedupLimits: DedupLimits;
+  readonly #groups: (GroupStateMachine | undefined)[] = new Array(GROUP_COUNT_MAX).fill(undefined);
+  readonly #durability: DurabilityTracker;
+  readonly #clocks: GroupClocks;
   readonly #aheadGauge: Gauge;
   /** The log has been told that the clock is behind. */
-  #isBehind = false;
+  #isClockBehind = false;
   #storage!: Storage;
-  #writes!: WriteQueue;
-  #reads!: Reads;
+  #writes!: ProposalQueue;
+  #reads!: ReadPath;
   #reclaimer!: ExpiryReclaimer;
   #maintenanceRounds = 0;
   /** Groups that are being let go of: nobody may read what is left of them. */
-  readonly #leaving = new Set<number>();
+  readonly #dropping = new Set<number>();
   #maintenance: TimerHandle | undefined;
 
-  private constructor(parts: StoreParts) {
-    this.#log = parts.log;
-    this.#clock = parts.clock;
-    this.#meter = parts.meter;
-    this.#logger = parts.logger;
-    this.#level = parts.level;
-    this.#outcomeBounds = parts.outcomeBounds;
-    this.#durability = new Durability(this.#shards);
-    this.#times = new ShardTimes(parts.clock, parts.time);
-    this.#aheadGauge = parts.meter.gauge('kv_shard_time_ahead_seconds', undefined, {
+  private constructor(deps: StoreDependencies) {
+    this.#log = deps.log;
+    this.#clock = deps.clock;
+    this.#meter = deps.meter;
+    this.#logger = deps.logger;
+    this.#level = deps.level;
+    this.#dedupLimits = deps.dedupLimits;
+    this.#durability = new DurabilityTracker(this.#groups);
+    this.#clocks = new GroupClocks(deps.clock, deps.time);
+    this.#aheadGauge = deps.meter.gauge('kv_shard_time_ahead_seconds', undefined, {
       help: "How far the time of the most advanced Raft group is ahead of the cluster's time.",
     });
   }
@@ -106,26 +106,26 @@ export class Store implements NodeMachine {
    * Opens storage, restores the shards from their marks and replays the log.
    * @throws NodeError `CORRUPTION`, and what log and storage throw; the storage is closed again
    */
-  static async open(parts: StoreParts): Promise<{ store: Store; report: ReplayReport }> {
-    const store = new Store(parts);
-    const storage = await parts.openStorage(store.#durability);
-    const times = store.#times;
-    const writes = new WriteQueue({ ...parts, storage, times });
+  static async open(deps: StoreDependencies): Promise<{ store: Store; report: ReplayReport }> {
+    const store = new Store(deps);
+    const storage = await deps.openStorage(store.#durability);
+    const clocks = store.#clocks;
+    const writes = new ProposalQueue({ ...deps, storage, clocks });
     store.#storage = storage;
     store.#writes = writes;
-    store.#reads = new Reads({ ...parts, storage, writes, times });
+    store.#reads = new ReadPath({ ...deps, storage, writes, clocks });
     store.#reclaimer = new ExpiryReclaimer(storage, {
-      hasCome: (group, timeMs) => times.hasCome(group, timeMs),
+      hasReached: (group, timeMs) => clocks.hasReached(group, timeMs),
       isActive: (group) => store.isActive(group),
       leads: (group) => store.leads(group),
-      appliedTimeMs: (group) => store.shardTimeMs(group),
+      appliedTimeMs: (group) => store.groupTimeMs(group),
       durableTimeMs: (group) => store.#durability.durableTimeMs(group),
       commitTime: (group, timeMs, settled) => writes.commitTime(group, timeMs, Number.POSITIVE_INFINITY, settled),
     });
     try {
       store.#restore();
-      await parts.adopt?.(store, () => store.flush());
-      const report = await parts.log.start(store);
+      await deps.adopt?.(store, () => store.flush());
+      const report = await deps.log.start(store);
       store.#scheduleMaintenance();
       return { store, report };
     } catch (error) {
@@ -135,17 +135,17 @@ export class Store implements NodeMachine {
   }
 
   #restore(): void {
-    for (const [group, mark] of this.#storage.marks()) {
-      let shard: Shard;
+    for (const [group, appliedState] of this.#storage.appliedStates()) {
+      let machine: GroupStateMachine;
       try {
-        shard = Shard.fromMark(group, mark);
+        machine = GroupStateMachine.fromAppliedState(group, appliedState);
       } catch (cause) {
         const message = `The mark of group ${group} cannot be understood: ${(cause as Error).message}. It was written by another version, or by a defect.`;
         throw new NodeError('CORRUPTION', message, { cause });
       }
-      this.#shards[group] = shard;
-      this.#times.isAtLeast(group, shard.timeMs);
-      this.#durability.restored(shard);
+      this.#groups[group] = machine;
+      this.#clocks.advanceTo(group, machine.timeMs);
+      this.#durability.restored(machine);
     }
   }
 
@@ -153,7 +153,7 @@ export class Store implements NodeMachine {
     return this.#storage;
   }
 
-  get reads(): Reads {
+  get reads(): ReadPath {
     return this.#reads;
   }
 
@@ -164,12 +164,12 @@ export class Store implements NodeMachine {
 
   /** Whether anything of a group is here. */
   isActive(group: number): boolean {
-    return this.#shards[group] !== undefined && !this.#leaving.has(group);
+    return this.#groups[group] !== undefined && !this.#dropping.has(group);
   }
 
   /** Whether nothing of a group ever was here: no replica that could have voted for a leader, and nothing stored. */
   isBlank(group: number): boolean {
-    return this.#shards[group] === undefined && this.#log.isBlank(group);
+    return this.#groups[group] === undefined && this.#log.isBlank(group);
   }
 
   /** Why this node cannot serve a group. */
@@ -188,18 +188,18 @@ export class Store implements NodeMachine {
   }
 
   /** Whether a time has come in a group's shard: entries that are made from now on are not earlier. */
-  hasCome(group: number, timeMs: number): boolean {
-    return this.#times.hasCome(group, timeMs);
+  hasReached(group: number, timeMs: number): boolean {
+    return this.#clocks.hasReached(group, timeMs);
   }
 
   /** The applied time of a group's shard. */
-  shardTimeMs(group: number): number {
-    return this.#shards[group]?.timeMs ?? 0;
+  groupTimeMs(group: number): number {
+    return this.#groups[group]?.timeMs ?? 0;
   }
 
   /** Groups that have been written to, ascending. */
   *activeGroups(): IterableIterator<number> {
-    for (const shard of this.#shards) if (shard !== undefined) yield shard.group;
+    for (const machine of this.#groups) if (machine !== undefined) yield machine.group;
   }
 
   /** Queues a write for the next turn of the log, or refuses it. */
@@ -215,21 +215,21 @@ export class Store implements NodeMachine {
   // --- the state machine
 
   position(group: number): GroupPosition | undefined {
-    return this.#shards[group];
+    return this.#groups[group];
   }
 
   snapshot(group: number, position: GroupPosition & { readonly config: GroupConfig }): GroupSnapshot {
     const { term, index, config } = position;
-    const shard = this.#shard(group);
+    const machine = this.#machineOf(group);
     // A group of which nothing was applied has been nowhere yet.
-    if (shard.index < index) shard.moveTo(term, index, config);
-    const snapshot = takeSnapshot(shard, config, this.#storage, { inParts: this.#level() >= COPIES_IN_PARTS_LEVEL });
+    if (machine.index < index) machine.moveTo(term, index, config);
+    const snapshot = takeSnapshot(machine, config, this.#storage, { inParts: this.#level() >= SNAPSHOT_PARTS_LEVEL });
     // It is read later, when the shard's time has moved on.
-    const letGo = this.#durability.hold(group);
+    const unpin = this.#durability.pin(group);
     return {
       ...snapshot,
       release: () => {
-        letGo();
+        unpin();
         snapshot.release();
       },
     };
@@ -240,37 +240,37 @@ export class Store implements NodeMachine {
   }
 
   async stage(group: number, chunks: AsyncIterable<Uint8Array>): Promise<StagedGroup> {
-    const { mark, received } = await receiveSnapshot(group, chunks, this.#storage).catch((error: unknown) => {
+    const { appliedState, received } = await receiveSnapshot(group, chunks, this.#storage).catch((error: unknown) => {
       if (error instanceof NodeError && error.code === 'RESOURCE_EXHAUSTED')
         this.#logger.warn({ group }, error.message);
       throw error;
     });
     return {
       install: async () => {
-        const shard = Shard.fromMark(group, mark);
-        await received.install(mark);
-        this.#replaceShard(shard);
+        const machine = GroupStateMachine.fromAppliedState(group, appliedState);
+        await received.install(appliedState);
+        this.#restoreGroup(machine);
       },
       discard: () => received.discard(),
     };
   }
 
-  #replaceShard(shard: Shard): void {
-    this.#shards[shard.group] = shard;
-    this.#times.isAtLeast(shard.group, shard.timeMs);
-    this.#durability.restored(shard);
+  #restoreGroup(machine: GroupStateMachine): void {
+    this.#groups[machine.group] = machine;
+    this.#clocks.advanceTo(machine.group, machine.timeMs);
+    this.#durability.restored(machine);
   }
 
   async drop(group: number): Promise<void> {
-    if (this.#shards[group] === undefined) return;
-    this.#leaving.add(group);
+    if (this.#groups[group] === undefined) return;
+    this.#dropping.add(group);
     try {
       // The shard stays until its keys are gone: its mark goes with whatever is flushed meanwhile.
       await this.#storage.dropGroup(group);
-      this.#shards[group] = undefined;
+      this.#groups[group] = undefined;
       this.#durability.forget(group);
     } finally {
-      this.#leaving.delete(group);
+      this.#dropping.delete(group);
     }
   }
 
@@ -288,41 +288,41 @@ export class Store implements NodeMachine {
       try {
         await this.#storage.whenWritable();
       } catch (error) {
-        if (this.#writes.hasEnded || (this.#storage.stalled && !this.#storage.isFull)) throw error;
+        if (this.#writes.isStopped || (this.#storage.stalled && !this.#storage.isFull)) throw error;
         await new Promise<void>((resolve) => this.#clock.setTimer(RETRY_AFTER_MS, resolve, { unref: true }));
       }
     }
   }
 
-  apply(entry: EntryPosition, data: Uint8Array): readonly Verdict[] {
+  apply(entry: EntryPosition, data: Uint8Array): readonly ApplyResult[] {
     const reader = new ByteReader(data);
     const timeMs = reader.varint();
-    const shard = this.#shard(entry.group);
+    const machine = this.#machineOf(entry.group);
     const format = decodeEntryFormat(reader);
-    const verdicts = shard.apply(entry, timeMs, format, decodeCommands(reader), this.#storage);
-    this.#times.isAtLeast(entry.group, shard.timeMs);
-    return verdicts;
+    const results = machine.apply(entry, timeMs, format, decodeCommands(reader), this.#storage);
+    this.#clocks.advanceTo(entry.group, machine.timeMs);
+    return results;
   }
 
-  moved(group: number, { term, index, config }: GroupPosition & { readonly config: GroupConfig }): void {
-    this.#shard(group).moveTo(term, index, config);
+  advance(group: number, { term, index, config }: GroupPosition & { readonly config: GroupConfig }): void {
+    this.#machineOf(group).moveTo(term, index, config);
   }
 
-  applied(context: unknown, result: unknown): void {
+  onApplied(context: unknown, result: unknown): void {
     const requests = context as readonly WriteRequest[];
-    const verdicts = result as readonly Verdict[];
-    for (let i = 0; i < requests.length; i++) answer(requests[i]!, verdicts[i]!);
+    const results = result as readonly ApplyResult[];
+    for (let i = 0; i < requests.length; i++) respond(requests[i]!, results[i]!);
   }
 
-  refused(context: unknown, error: NodeError): void {
+  onRefused(context: unknown, error: NodeError): void {
     for (const request of context as readonly WriteRequest[]) failRequest(request, error);
   }
 
-  idle(): void {
+  onCapacity(): void {
     this.#writes.wake();
   }
 
-  refusalChanged(): void {
+  onRefusalChanged(): void {
     const { refusal } = this.#log;
     const atMs = this.#clock.now();
     if (refusal === undefined) {
@@ -335,17 +335,17 @@ export class Store implements NodeMachine {
     this.#writes.failTimeRequests(refusal);
   }
 
-  stopped(error: NodeError): void {
+  onLogFailed(error: NodeError): void {
     this.#writes.stop(error);
   }
 
-  #shard(group: number): Shard {
-    let shard = this.#shards[group];
-    if (shard === undefined) {
-      shard = new Shard(group, this.#outcomeBounds);
-      this.#shards[group] = shard;
+  #machineOf(group: number): GroupStateMachine {
+    let machine = this.#groups[group];
+    if (machine === undefined) {
+      machine = new GroupStateMachine(group, this.#dedupLimits);
+      this.#groups[group] = machine;
     }
-    return shard;
+    return machine;
   }
 
   // --- upkeep
@@ -355,10 +355,10 @@ export class Store implements NodeMachine {
   }
 
   #maintain(): void {
-    if (this.#writes.hasEnded) return;
-    this.#times.advanceAll();
-    this.#compareTimes();
-    if (this.#storage.isFull) this.#log.giveUpReserve();
+    if (this.#writes.isStopped) return;
+    this.#clocks.advanceAll();
+    this.#reportClockLag();
+    if (this.#storage.isFull) this.#log.releaseBallast();
     if (++this.#maintenanceRounds % RECLAIM_EVERY_ROUNDS === 0) this.#reclaimer.run();
     const done = () => this.#scheduleMaintenance();
     // A flush that is under way is going to make it shorter; with one more behind it writers would have to wait.
@@ -368,16 +368,16 @@ export class Store implements NodeMachine {
   }
 
   /** Where shards are ahead, this node's clock was set back, or that of another node is or was ahead. */
-  #compareTimes(): void {
-    const aheadMs = this.#times.aheadMs();
+  #reportClockLag(): void {
+    const aheadMs = this.#clocks.aheadMs();
     this.#aheadGauge.set(aheadMs / 1000);
-    const isBehind = aheadMs > AHEAD_TOLD_MS;
-    if (isBehind && !this.#isBehind) {
+    const isClockBehind = aheadMs > AHEAD_WARNING_MS;
+    if (isClockBehind && !this.#isClockBehind) {
       const seconds = Math.round(aheadMs / 1000);
       const message = `The time of a Raft group is ${seconds} s ahead of the clock: the clock was set back, or was ahead earlier. Keys with a TTL in that group can expire late. Check the clocks of all nodes`;
       this.#logger.warn({ aheadMs: Math.round(aheadMs) }, message);
     }
-    this.#isBehind = isBehind;
+    this.#isClockBehind = isClockBehind;
   }
 
   // --- the end
@@ -400,9 +400,9 @@ export class Store implements NodeMachine {
    * @param options `timeoutMs`: given up when a flush takes longer. Default: never
    */
   async close(options: { readonly flush: boolean; readonly timeoutMs?: number }): Promise<unknown> {
-    await this.#within(SETTLE_MS, this.drain());
+    await this.#withTimeout(DRAIN_TIMEOUT_MS, this.drain());
     const flushed = options.flush ? this.#storage.flush() : undefined;
-    const unflushed = await this.#within(options.timeoutMs, flushed).catch((error: unknown) => error);
+    const unflushed = await this.#withTimeout(options.timeoutMs, flushed).catch((error: unknown) => error);
     try {
       await this.#log.close();
     } finally {
@@ -412,14 +412,14 @@ export class Store implements NodeMachine {
   }
 
   /** Resolves with `work`, or with an error when it takes longer. */
-  async #within(timeoutMs: number | undefined, work: Promise<void> | undefined): Promise<Error | undefined> {
+  async #withTimeout(timeoutMs: number | undefined, work: Promise<void> | undefined): Promise<Error | undefined> {
     if (work === undefined || timeoutMs === undefined) return work as Promise<undefined> | undefined;
     let timer: TimerHandle | undefined;
-    const timeUp = new Promise<Error>((resolve) => {
+    const timeout = new Promise<Error>((resolve) => {
       timer = this.#clock.setTimer(timeoutMs, () => resolve(new Error(`It took longer than ${timeoutMs} ms`)));
     });
     try {
-      return (await Promise.race([work, timeUp])) ?? undefined;
+      return (await Promise.race([work, timeout])) ?? undefined;
     } finally {
       timer?.cancel();
     }

@@ -11,7 +11,7 @@
 // proposals with a node in common cannot both be formed, and those that were named together have all nodes in common.
 
 /** The first nodes of a cluster, and its id. Stored before it is told. */
-export interface Founding {
+export interface BootstrapProposal {
   /** 16 bytes as hex. */
   readonly clusterId: string;
   /** Node ids, ascending. */
@@ -21,7 +21,7 @@ export interface Founding {
 /** What a node stores. */
 export interface BootstrapState {
   /** The proposal that this node has accepted, or made. */
-  readonly accepted: Founding | undefined;
+  readonly accepted: BootstrapProposal | undefined;
   /** All have accepted it: this node belongs to the cluster. */
   readonly isFormed: boolean;
 }
@@ -49,9 +49,9 @@ export type BootstrapStep =
   /** Wait: for the nodes `missing`, if they are known by name, or for what `why` says. */
   | { readonly type: 'wait'; readonly missing: readonly string[]; readonly why: string }
   /** Store this proposal as accepted, then tell. */
-  | { readonly type: 'accept'; readonly founding: Founding }
+  | { readonly type: 'accept'; readonly proposal: BootstrapProposal }
   /** Store that the cluster is formed. */
-  | { readonly type: 'form'; readonly founding: Founding }
+  | { readonly type: 'form'; readonly proposal: BootstrapProposal }
   /** There is a cluster already: ask it to take this node in. */
   | { readonly type: 'join'; readonly clusterId: string; readonly through: string }
   /** An operator must help. */
@@ -121,7 +121,7 @@ const whenAllAreThere = (
   const lowest = members[0]!;
   if (lowest === nodeId) {
     const other = seen.find(({ clusterId }) => clusterId !== '');
-    if (other === undefined) return { type: 'accept', founding: { clusterId: newClusterId(), members } };
+    if (other === undefined) return { type: 'accept', proposal: { clusterId: newClusterId(), members } };
     return refuse(
       `node ${other.nodeId} has accepted cluster ${other.clusterId}, of which this node knows nothing: its directory was lost, or emptied; ${EMPTY_ALL}`,
     );
@@ -129,14 +129,18 @@ const whenAllAreThere = (
   const proposal = seen.find((notice) => notice.nodeId === lowest)!;
   if (proposal.clusterId === '') return wait(`node ${lowest} is to propose the cluster`);
   if (proposal.members === membersKey(members)) {
-    return { type: 'accept', founding: { clusterId: proposal.clusterId, members } };
+    return { type: 'accept', proposal: { clusterId: proposal.clusterId, members } };
   }
   return refuse(
     `node ${lowest} proposes a cluster of other nodes than ${members.join(', ')}, which this node was told of: give all nodes the same --join`,
   );
 };
 
-const afterAccepting = (nodeId: string, accepted: Founding, seen: readonly BootstrapNotice[]): BootstrapStep => {
+const afterAccepting = (
+  nodeId: string,
+  accepted: BootstrapProposal,
+  seen: readonly BootstrapNotice[],
+): BootstrapStep => {
   const others = accepted.members.filter((member) => member !== nodeId);
   const missing: string[] = [];
   let isFormedElsewhere = false;
@@ -150,6 +154,6 @@ const afterAccepting = (nodeId: string, accepted: Founding, seen: readonly Boots
     } else if (notice.isFormed) isFormedElsewhere = true;
   }
   // Who has formed has seen that all have accepted.
-  if (missing.length === 0 || isFormedElsewhere) return { type: 'form', founding: accepted };
+  if (missing.length === 0 || isFormedElsewhere) return { type: 'form', proposal: accepted };
   return wait(`${missing.join(', ')} must accept cluster ${accepted.clusterId}`, missing);
 };

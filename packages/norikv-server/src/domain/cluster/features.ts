@@ -13,9 +13,9 @@ import type { MetaCommand } from './meta-command.js';
 /** Of this software. */
 export const FEATURE_LEVEL = 3;
 /** From which on a shard's entries may have format 2. */
-export const FORGOTTEN_CLIENTS_LEVEL = 2;
+export const EVICTED_CLIENTS_LEVEL = 2;
 /** From which on the tables of a group may be sent in parts. */
-export const COPIES_IN_PARTS_LEVEL = 3;
+export const SNAPSHOT_PARTS_LEVEL = 3;
 
 /** From which level on a command may be proposed. */
 export const COMMAND_LEVELS: Readonly<Record<MetaCommand['type'], number>> = {

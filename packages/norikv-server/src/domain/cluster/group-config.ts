@@ -22,7 +22,7 @@ export const votersOnly = (voters: readonly number[]): GroupConfig => ({
   autoLeave: false,
 });
 
-/** Appends a configuration (docs/formats/shard-mark.md). */
+/** Appends a configuration (docs/formats/applied-state.md). */
 export const encodeGroupConfig = (config: GroupConfig, to: ByteWriter): void => {
   to.u8(config.autoLeave ? 1 : 0);
   for (const ids of [config.voters, config.votersOutgoing, config.learners, config.learnersNext]) {

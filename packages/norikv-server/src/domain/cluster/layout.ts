@@ -16,22 +16,24 @@ const byRing = (a: string, b: string): number => ringHash(a) - ringHash(b) || (a
  * @param nodeIds distinct, at least one
  * @param replicas of each shard; at most as many as there are nodes
  */
-export const initialLayout = (nodeIds: readonly string[], shards: number, replicas: number): string[][] => {
+export const initialLayout = (nodeIds: readonly string[], groupCount: number, replicas: number): string[][] => {
   const ring = [...nodeIds].sort(byRing);
   const size = ring.length;
   const layout: string[][] = [];
-  const turns = Math.floor(shards / size);
+  const rounds = Math.floor(groupCount / size);
   // Replicas of the last turn, which may be cut short: who leads there is known before.
-  const load = ring.map((_, position) => (position < shards % size ? 1 : 0));
-  for (let shard = 0; shard < shards; shard++) {
-    const turn = Math.floor(shard / size);
-    const positions = [shard % size];
+  const load = ring.map((_, position) => (position < groupCount % size ? 1 : 0));
+  for (let groupIndex = 0; groupIndex < groupCount; groupIndex++) {
+    const round = Math.floor(groupIndex / size);
+    const positions = [groupIndex % size];
     for (let i = 0; positions.length < replicas; i++) {
       // In the last turn the least loaded go first.
       const next =
-        turn < turns ? (shard + 1 + ((turn + i) % (size - 1))) % size : leastLoaded(load, positions, shard % size);
+        round < rounds
+          ? (groupIndex + 1 + ((round + i) % (size - 1))) % size
+          : leastLoaded(load, positions, groupIndex % size);
       positions.push(next);
-      if (turn >= turns) load[next]!++;
+      if (round >= rounds) load[next]!++;
     }
     layout.push(positions.map((position) => ring[position]!));
   }

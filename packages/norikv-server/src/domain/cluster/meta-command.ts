@@ -52,11 +52,11 @@ export type MetaCommand =
   /** A node that has no replicas any more goes; its name does not come back. */
   | { readonly type: 'remove-node'; readonly id: string }
   /** Gives a node a replica of a shard, with an id of its own. */
-  | { readonly type: 'add-replica'; readonly shard: number; readonly nodeId: string }
+  | { readonly type: 'add-replica'; readonly groupIndex: number; readonly nodeId: string }
   /** Takes a replica of a shard away; its id does not come back. */
-  | { readonly type: 'remove-replica'; readonly shard: number; readonly replicaId: number }
+  | { readonly type: 'remove-replica'; readonly groupIndex: number; readonly replicaId: number }
   /** Says which replica of a shard shall lead. */
-  | { readonly type: 'prefer'; readonly shard: number; readonly replicaId: number }
+  | { readonly type: 'prefer'; readonly groupIndex: number; readonly replicaId: number }
   /** A node is to leave the cluster for good, or to stay after all. */
   | { readonly type: 'decommission'; readonly id: string; readonly isLeaving: boolean }
   /** Raises the number of replicas that each shard is to have. */
@@ -126,12 +126,12 @@ export const encodeMetaCommand = (command: MetaCommand): Uint8Array => {
       writeText(command.id, to);
       break;
     case 'add-replica':
-      to.varint(command.shard);
+      to.varint(command.groupIndex);
       writeText(command.nodeId, to);
       break;
     case 'remove-replica':
     case 'prefer':
-      to.varint(command.shard);
+      to.varint(command.groupIndex);
       to.varint(command.replicaId);
       break;
     case 'decommission':
@@ -169,10 +169,10 @@ export const decodeMetaCommand = (bytes: Uint8Array): MetaCommand => {
     case 'remove-node':
       return { type, id: readText(from) };
     case 'add-replica':
-      return { type, shard: from.varint(), nodeId: readText(from) };
+      return { type, groupIndex: from.varint(), nodeId: readText(from) };
     case 'remove-replica':
     case 'prefer':
-      return { type, shard: from.varint(), replicaId: from.varint() };
+      return { type, groupIndex: from.varint(), replicaId: from.varint() };
     case 'decommission':
       return { type, id: readText(from), isLeaving: from.u8() === 1 };
     case 'replicate':

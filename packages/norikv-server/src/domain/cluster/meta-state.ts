@@ -4,6 +4,7 @@ import { ByteReader } from '../codec/byte-reader.js';
 import { readText, writeText } from '../codec/byte-text.js';
 import { ByteWriter } from '../codec/byte-writer.js';
 import { levelOf, plainVersion } from './features.js';
+import { evenRanges, groupIdAt } from './groups.js';
 import { mayFollow } from './incarnation.js';
 import { initialLayout } from './layout.js';
 import {
@@ -14,7 +15,6 @@ import {
   type MetaCommand,
   type NodeDescription,
 } from './meta-command.js';
-import { evenRanges, groupAt } from './placement.js';
 
 /** A node that belongs to the cluster. */
 export interface MetaNode extends NodeDescription {
@@ -33,7 +33,7 @@ export interface GroupReplica {
 export interface GroupDescriptor {
   readonly replicas: readonly GroupReplica[];
   /** Those that it began with. */
-  readonly founders: readonly number[];
+  readonly initialReplicas: readonly number[];
   readonly nextReplicaId: number;
 }
 
@@ -134,11 +134,11 @@ export class MetaState {
       case 'remove-node':
         return this.#removeNode(command.id, index);
       case 'add-replica':
-        return this.#addReplica(command.shard, command.nodeId, index);
+        return this.#addReplica(command.groupIndex, command.nodeId, index);
       case 'remove-replica':
-        return this.#removeReplica(command.shard, command.replicaId, index);
+        return this.#removeReplica(command.groupIndex, command.replicaId, index);
       case 'prefer':
-        return this.#prefer(command.shard, command.replicaId, index);
+        return this.#prefer(command.groupIndex, command.replicaId, index);
       case 'decommission':
         return this.#decommission(command.id, command.isLeaving, index);
       case 'replicate':
@@ -171,7 +171,7 @@ export class MetaState {
     this.#groupOfShard = evenRanges(shardCount, groupCount);
     this.#groups = initialLayout(members, groupCount, replicationFactor).map((nodeIds) => ({
       replicas: nodeIds.map((nodeId, i) => ({ replicaId: i + 1, nodeId })),
-      founders: nodeIds.map((_, i) => i + 1),
+      initialReplicas: nodeIds.map((_, i) => i + 1),
       nextReplicaId: nodeIds.length + 1,
     }));
     this.#epoch = index;
@@ -180,7 +180,7 @@ export class MetaState {
 
   #register(node: NodeDescription, index: number): MetaResult {
     const known = this.#nodes.get(node.id);
-    if (known === undefined) return this.#strange(node.id);
+    if (known === undefined) return this.#unknownNode(node.id);
     if (known.incarnation !== '' && !mayFollow(known.incarnation, node.incarnation)) return otherLog(node.id);
     if (isSameNode(known, node)) return DONE;
     if (levelOf(node.version) < this.level) return tooOld(node);
@@ -192,7 +192,7 @@ export class MetaState {
   #join(node: NodeDescription, index: number): MetaResult {
     const known = this.#nodes.get(node.id);
     if (known !== undefined) return known.incarnation === '' ? otherLog(node.id) : this.#register(node, index);
-    if (this.#removed.has(node.id)) return this.#strange(node.id);
+    if (this.#removed.has(node.id)) return this.#unknownNode(node.id);
     if (levelOf(node.version) < this.level) return tooOld(node);
     this.#setNode({ ...node, number: this.#nextNumber++ });
     this.#epoch = index;
@@ -204,7 +204,7 @@ export class MetaState {
     this.#level = undefined;
   }
 
-  #strange(id: string): MetaResult {
+  #unknownNode(id: string): MetaResult {
     return this.#removed.has(id)
       ? refuse(
           'NODE_REMOVED',
@@ -215,7 +215,7 @@ export class MetaState {
 
   #removeNode(id: string, index: number): MetaResult {
     const node = this.#nodes.get(id);
-    if (node === undefined) return this.#strange(id);
+    if (node === undefined) return this.#unknownNode(id);
     // It may have been told to stay since that was decided.
     if (!this.#leaving.has(id)) return refuse('NODE_BUSY', `Node ${id} is not to leave.`);
     const busy = this.#groups.findIndex(({ replicas }) => replicas.some(({ nodeId }) => nodeId === id));
@@ -229,7 +229,7 @@ export class MetaState {
   }
 
   #decommission(id: string, isLeaving: boolean, index: number): MetaResult {
-    if (!this.#nodes.has(id)) return this.#strange(id);
+    if (!this.#nodes.has(id)) return this.#unknownNode(id);
     if (this.#leaving.has(id) === isLeaving) return DONE;
     const { replicationFactor } = this.#settings!;
     if (isLeaving && this.#nodes.size - this.#leaving.size <= replicationFactor) {
@@ -258,36 +258,36 @@ export class MetaState {
   }
 
   #addReplica(number: number, nodeId: string, index: number): MetaResult {
-    const shard = this.#groups[number];
-    if (shard === undefined) return refuse('INVALID', `There is no shard ${number}.`);
-    if (!this.#nodes.has(nodeId)) return this.#strange(nodeId);
+    const descriptor = this.#groups[number];
+    if (descriptor === undefined) return refuse('INVALID', `There is no shard ${number}.`);
+    if (!this.#nodes.has(nodeId)) return this.#unknownNode(nodeId);
     // Asked for twice: once is enough.
-    if (shard.replicas.some((replica) => replica.nodeId === nodeId)) return DONE;
-    const replicas = [...shard.replicas, { replicaId: shard.nextReplicaId, nodeId }];
-    this.#groups[number] = { ...shard, replicas, nextReplicaId: shard.nextReplicaId + 1 };
+    if (descriptor.replicas.some((replica) => replica.nodeId === nodeId)) return DONE;
+    const replicas = [...descriptor.replicas, { replicaId: descriptor.nextReplicaId, nodeId }];
+    this.#groups[number] = { ...descriptor, replicas, nextReplicaId: descriptor.nextReplicaId + 1 };
     this.#epoch = index;
     return DONE;
   }
 
   #removeReplica(number: number, replicaId: number, index: number): MetaResult {
-    const shard = this.#groups[number];
-    if (shard === undefined) return refuse('INVALID', `There is no shard ${number}.`);
-    const replicas = shard.replicas.filter((replica) => replica.replicaId !== replicaId);
-    if (replicas.length === shard.replicas.length) return DONE;
+    const descriptor = this.#groups[number];
+    if (descriptor === undefined) return refuse('INVALID', `There is no shard ${number}.`);
+    const replicas = descriptor.replicas.filter((replica) => replica.replicaId !== replicaId);
+    if (replicas.length === descriptor.replicas.length) return DONE;
     if (replicas.length === 0) return refuse('INVALID', `Replica ${replicaId} is the last one of shard ${number}.`);
-    this.#groups[number] = { ...shard, replicas };
+    this.#groups[number] = { ...descriptor, replicas };
     this.#epoch = index;
     return DONE;
   }
 
   #prefer(number: number, replicaId: number, index: number): MetaResult {
-    const shard = this.#groups[number];
-    const preferred = shard?.replicas.find((replica) => replica.replicaId === replicaId);
-    if (shard === undefined || preferred === undefined) {
+    const descriptor = this.#groups[number];
+    const preferred = descriptor?.replicas.find((replica) => replica.replicaId === replicaId);
+    if (descriptor === undefined || preferred === undefined) {
       return refuse('INVALID', `Shard ${number} has no replica ${replicaId}.`);
     }
-    const others = shard.replicas.filter((replica) => replica !== preferred);
-    this.#groups[number] = { ...shard, replicas: [preferred, ...others] };
+    const others = descriptor.replicas.filter((replica) => replica !== preferred);
+    this.#groups[number] = { ...descriptor, replicas: [preferred, ...others] };
     this.#epoch = index;
     return DONE;
   }
@@ -320,10 +320,10 @@ export class MetaState {
     const numberOf = (id: string): number => this.#nodes.get(id)!.number;
     to.varint(this.#leaving.size);
     for (const id of this.#leaving) to.varint(numberOf(id));
-    for (const { replicas, founders, nextReplicaId } of this.#groups) {
+    for (const { replicas, initialReplicas, nextReplicaId } of this.#groups) {
       to.varint(nextReplicaId);
-      to.varint(founders.length);
-      for (const id of founders) to.varint(id);
+      to.varint(initialReplicas.length);
+      for (const id of initialReplicas) to.varint(id);
       to.varint(replicas.length);
       for (const { replicaId, nodeId } of replicas) {
         to.varint(replicaId);
@@ -363,17 +363,17 @@ export class MetaState {
       if (id === undefined) throw new RangeError('a node is leaving that is not there');
       state.#leaving.add(id);
     }
-    for (let place = 0; place < groupCount; place++) {
+    for (let groupIndex = 0; groupIndex < groupCount; groupIndex++) {
       const nextReplicaId = from.varint();
-      const founders = Array.from({ length: bounded(from) }, () => from.varint());
+      const initialReplicas = Array.from({ length: bounded(from) }, () => from.varint());
       const replicas = Array.from({ length: bounded(from) }, () => {
         const replicaId = from.varint();
         const nodeId = idOf.get(from.varint());
         if (nodeId === undefined)
-          throw new RangeError(`group ${groupAt(place)} has a replica on a node that is not there`);
+          throw new RangeError(`group ${groupIdAt(groupIndex)} has a replica on a node that is not there`);
         return { replicaId, nodeId };
       });
-      state.#groups.push({ replicas, founders, nextReplicaId });
+      state.#groups.push({ replicas, initialReplicas, nextReplicaId });
     }
     return state;
   }

@@ -17,7 +17,7 @@ const PHASES = ['blank', 'accepted', 'formed', 'joining'] as const;
 export type NodePhase = (typeof PHASES)[number];
 
 /** A node's card. */
-export interface NodeCard {
+export interface NodeDescriptor {
   readonly protocolVersion: number;
   readonly shardCount: number;
   readonly phase: NodePhase;
@@ -39,27 +39,28 @@ export interface NodeCard {
 const FORMAT = 1;
 const STORES_MAX = 64;
 /** What gossip carries of a node. */
-export const CARD_BYTES_MAX = 512;
+export const DESCRIPTOR_BYTES_MAX = 512;
 
-export const encodeCard = (card: NodeCard): Uint8Array => {
+export const encodeDescriptor = (descriptor: NodeDescriptor): Uint8Array => {
   const to = new ByteWriter(256);
   to.u8(FORMAT);
-  to.varint(card.protocolVersion);
-  to.varint(card.shardCount);
-  to.u8(PHASES.indexOf(card.phase));
-  for (const text of [card.clusterId, card.members, card.version, card.http]) writeText(text, to);
-  to.varint(card.stores.length);
-  for (const { client, peer } of card.stores) {
+  to.varint(descriptor.protocolVersion);
+  to.varint(descriptor.shardCount);
+  to.u8(PHASES.indexOf(descriptor.phase));
+  for (const text of [descriptor.clusterId, descriptor.members, descriptor.version, descriptor.http])
+    writeText(text, to);
+  to.varint(descriptor.stores.length);
+  for (const { client, peer } of descriptor.stores) {
     writeText(client, to);
     writeText(peer, to);
   }
   // Behind what older nodes read.
-  if (card.groups !== card.shardCount) to.varint(card.groups);
+  if (descriptor.groups !== descriptor.shardCount) to.varint(descriptor.groups);
   return to.view().slice();
 };
 
 /** Undefined if the bytes are no card; of another protocol version, only the numbers are known. */
-export const decodeCard = (bytes: Uint8Array): NodeCard | undefined => {
+export const decodeDescriptor = (bytes: Uint8Array): NodeDescriptor | undefined => {
   try {
     const from = new ByteReader(bytes);
     if (from.u8() !== FORMAT) return undefined;
@@ -88,11 +89,11 @@ export const decodeCard = (bytes: Uint8Array): NodeCard | undefined => {
 };
 
 /** The cluster that a node belongs to or is joining; empty while it is blank or has only accepted a proposal. */
-export const clusterOf = (card: NodeCard | undefined): string =>
-  card?.phase === 'formed' || card?.phase === 'joining' ? card.clusterId : '';
+export const clusterOf = (descriptor: NodeDescriptor | undefined): string =>
+  descriptor?.phase === 'formed' || descriptor?.phase === 'joining' ? descriptor.clusterId : '';
 
 /** What a card says about forming a cluster. */
-export const noticeOf = (nodeId: string, { phase, clusterId, members }: NodeCard): BootstrapNotice => ({
+export const noticeOf = (nodeId: string, { phase, clusterId, members }: NodeDescriptor): BootstrapNotice => ({
   nodeId,
   // Who is joining belongs to no cluster yet.
   clusterId: phase === 'joining' ? '' : clusterId,

@@ -7,9 +7,10 @@
 //                                   the one that is too many, which is then struck off
 //
 // Nothing is kept of what is under way but the replica too many: whoever leads next goes on from there.
+
+import { REPLICATION_FACTOR } from './groups.js';
 import type { MetaCommand } from './meta-command.js';
 import type { GroupDescriptor, GroupReplica, MetaState } from './meta-state.js';
-import { REPLICATION_FACTOR } from './placement.js';
 
 /** `away`: not there, but expected back. `gone`: for so long that it is to be replaced. `leaving`: there, and to be replaced all the same. */
 export type NodeStanding = 'here' | 'away' | 'gone' | 'leaving';
@@ -47,12 +48,12 @@ export const surplusOf = (
 
 /**
  * What the cluster is to decide next; nothing when all is as it should be, or when it is not the time.
- * @param underWayMax shards that may change at a time
+ * @param concurrentMovesMax shards that may change at a time
  */
 export const planChanges = (
   state: MetaState,
   standingOf: (nodeId: string) => NodeStanding,
-  underWayMax: number,
+  concurrentMovesMax: number,
 ): MetaCommand[] => {
   if (state.settings === undefined) return [];
   const { replicationFactor } = state.settings;
@@ -67,7 +68,7 @@ export const planChanges = (
   const hasQuorum = (replicas: readonly GroupReplica[]) =>
     replicationFactor - replicas.filter(({ nodeId }) => absent.includes(nodeId)).length > replicationFactor / 2;
   const changing = state.groups.filter(({ replicas }) => replicas.length > replicationFactor && hasQuorum(replicas));
-  const room = underWayMax - changing.length;
+  const room = concurrentMovesMax - changing.length;
   // With two nodes down, whatever is changed may be what would have saved a shard; unless it has been said that they do not come back.
   const isUncertain = absent.length > 1 && !absent.every((id) => state.leavingNodes.has(id));
   if (room <= 0 || isUncertain || here.length < replicationFactor) return [];
@@ -91,7 +92,7 @@ export const planChanges = (
   // What is under way will change how full nodes are; and a single copy gains nothing by moving.
   if (changing.length > 0 || replicationFactor < 2) return [];
   const moves = spread(state, here, loads, room);
-  return moves.length > 0 ? moves : spreadLeaders(state, here, underWayMax);
+  return moves.length > 0 ? moves : spreadLeaders(state, here, concurrentMovesMax);
 };
 
 /** As many replicas more for each shard as `lacking` says, on the nodes with the fewest that have none of it. */
@@ -103,13 +104,13 @@ const give = (
   room: number,
 ): MetaCommand[] => {
   const commands: MetaCommand[] = [];
-  for (const [shard, { replicas }] of groups.entries()) {
+  for (const [groupIndex, { replicas }] of groups.entries()) {
     if (commands.length >= room) break;
     const free = here.filter((id) => !has(replicas, id));
     for (let left = lacking(replicas); left > 0 && free.length > 0; left--) {
       const nodeId = least(free, loads)!;
       free.splice(free.indexOf(nodeId), 1);
-      commands.push({ type: 'add-replica', shard, nodeId });
+      commands.push({ type: 'add-replica', groupIndex, nodeId });
       add(loads, nodeId, 1);
     }
   }
@@ -129,12 +130,12 @@ const spread = (
     const to = least(here, loads)!;
     const from = most(here, loads)!;
     if (loads.get(from)! - loads.get(to)! < 2) break;
-    const shard = groups.findIndex(
+    const groupIndex = groups.findIndex(
       ({ replicas }, number) => !moved.has(number) && has(replicas, from) && !has(replicas, to),
     );
-    if (shard < 0) break;
-    moved.add(shard);
-    commands.push({ type: 'add-replica', shard, nodeId: to });
+    if (groupIndex < 0) break;
+    moved.add(groupIndex);
+    commands.push({ type: 'add-replica', groupIndex, nodeId: to });
     add(loads, to, 1);
     add(loads, from, -1);
   }
@@ -159,12 +160,12 @@ const spreadLeaders = ({ groups }: MetaState, here: readonly string[], room: num
           ({ replicas }, number) => !changed.has(number) && replicas[0]!.nodeId === from && has(replicas, to),
         ),
       }))
-      .find(({ shard }) => shard >= 0);
+      .find(({ shard: groupIndex }) => groupIndex >= 0);
     if (choice === undefined) break;
-    const { from, shard } = choice;
-    changed.add(shard);
-    const { replicaId } = groups[shard]!.replicas.find(({ nodeId }) => nodeId === to)!;
-    commands.push({ type: 'prefer', shard, replicaId });
+    const { from, shard: groupIndex } = choice;
+    changed.add(groupIndex);
+    const { replicaId } = groups[groupIndex]!.replicas.find(({ nodeId }) => nodeId === to)!;
+    commands.push({ type: 'prefer', groupIndex, replicaId });
     add(leads, to, 1);
     add(leads, from, -1);
   }

@@ -22,9 +22,9 @@ export class OutcomeList {
   /** The greatest sequence that was ever added; 0: none. */
   greatest = 0;
 
-  /** @param isSearched whether it always is, however many there are; only then may a sequence be added twice */
-  constructor(isSearched: boolean) {
-    this.#fewMax = isSearched ? Number.POSITIVE_INFINITY : FEW_MAX;
+  /** @param isAlwaysLinear whether it always is, however many there are; only then may a sequence be added twice */
+  constructor(isAlwaysLinear: boolean) {
+    this.#fewMax = isAlwaysLinear ? Number.POSITIVE_INFINITY : FEW_MAX;
   }
 
   get size(): number {

@@ -1,4 +1,4 @@
-// The outcomes of one client in marks of groups that keep many (docs/formats/shard-mark.md): those of consecutive sequences that one entry
+// The outcomes of one client in marks of groups that keep many (docs/formats/applied-state.md): those of consecutive sequences that one entry
 // decided alike are a run, and a run says only in what it differs from the one before.
 import type { ByteReader } from '../codec/byte-reader.js';
 import type { ByteWriter } from '../codec/byte-writer.js';
@@ -28,7 +28,7 @@ const BEFORE_ALL: Outcome = {
 const isPlain = ({ status, existed, failedOperation }: Outcome): boolean =>
   status === 'done' && existed.length === 1 && existed[0] === true && failedOperation === 0;
 
-const wayToSay = (outcome: Outcome, before: Outcome): number => {
+const encodingOf = (outcome: Outcome, before: Outcome): number => {
   if (outcome === before) return SAME;
   if (!isPlain(outcome)) return FULL;
   const { term, index, timeMs } = before;
@@ -48,22 +48,22 @@ export const encodeRuns = (outcomes: OutcomeList, floor: number, to: ByteWriter)
   let current = BEFORE_ALL;
   const endRun = (): void => {
     if (next === first) return;
-    const way = wayToSay(current, before);
+    const encoding = encodingOf(current, before);
     const isBehind = first >= end;
     const count = next - first;
-    to.u8(way | (count > 1 ? HAS_COUNT : 0) | (isBehind ? 0 : FROM_FLOOR));
+    to.u8(encoding | (count > 1 ? HAS_COUNT : 0) | (isBehind ? 0 : FROM_FLOOR));
     to.varint(first - (isBehind ? end : floor));
     if (count > 1) to.varint(count);
-    if (way === LATER) {
+    if (encoding === LATER) {
       to.varint(current.term - before.term);
       to.varint(current.index - before.index);
       to.varint(current.timeMs - before.timeMs);
-    } else if (way === FULL) encodeOutcome(current, to);
+    } else if (encoding === FULL) encodeOutcome(current, to);
     before = current;
     end = next;
   };
   outcomes.forEach((outcome, sequence) => {
-    if (sequence !== next || wayToSay(outcome, current) !== SAME) {
+    if (sequence !== next || encodingOf(outcome, current) !== SAME) {
       endRun();
       first = sequence;
       current = outcome;
@@ -84,15 +84,15 @@ export const decodeRuns = (outcomes: OutcomeList, floor: number, countMax: numbe
   let next = floor;
   while (left > 0) {
     const flags = from.u8();
-    const way = flags & OUTCOME_MASK;
-    if (way > FULL || flags > (OUTCOME_MASK | HAS_COUNT | FROM_FLOOR)) {
+    const encoding = flags & OUTCOME_MASK;
+    if (encoding > FULL || flags > (OUTCOME_MASK | HAS_COUNT | FROM_FLOOR)) {
       throw new RangeError(`flags ${flags} of outcomes are not known`);
     }
     next = ((flags & FROM_FLOOR) === 0 ? next : floor) + from.varint();
     const count = (flags & HAS_COUNT) === 0 ? 1 : from.varint();
     if (count > left) throw new RangeError('a run of outcomes is longer than their number');
-    if (way === LATER) outcome = laterThan(outcome, from);
-    else if (way === FULL) outcome = decodeOutcome(from);
+    if (encoding === LATER) outcome = laterThan(outcome, from);
+    else if (encoding === FULL) outcome = decodeOutcome(from);
     for (const end = next + count; next < end; next++) outcomes.add(next, outcome);
     left -= count;
   }

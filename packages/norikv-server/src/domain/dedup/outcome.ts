@@ -1,4 +1,4 @@
-// What became of a write when it was applied, and its bytes in marks (docs/formats/shard-mark.md).
+// What became of a write when it was applied, and its bytes in marks (docs/formats/applied-state.md).
 import type { ByteReader } from '../codec/byte-reader.js';
 import type { ByteWriter } from '../codec/byte-writer.js';
 

@@ -16,7 +16,7 @@ const SCAN_FLAG = { start: 1, startExclusive: 2, end: 4, endInclusive: 8, revers
 const OPERATION_BYTES = 48;
 
 /** A read. */
-export interface PassedGet {
+export interface ForwardedGet {
   readonly kind: 'get';
   readonly key: Uint8Array;
   readonly consistency: (typeof CONSISTENCIES)[number];
@@ -24,14 +24,14 @@ export interface PassedGet {
 }
 
 /** One write, or several that happen together. Their tags are their positions. */
-export interface PassedWrite {
+export interface ForwardedWrite {
   readonly kind: 'write';
   readonly operations: readonly WriteOperation[];
   readonly identity: WriteIdentity | undefined;
 }
 
 /** A page of a scan whose keys are all of one shard. */
-export interface PassedScan {
+export interface ForwardedScan {
   readonly kind: 'scan';
   readonly consistency: (typeof CONSISTENCIES)[number];
   readonly maxStalenessMs: number;
@@ -46,26 +46,26 @@ export interface PassedScan {
 }
 
 /** What is passed on. */
-export interface PassedOperation {
+export interface ForwardedOperation {
   /** How long somebody waits; 0: for as long as it takes. */
   readonly timeoutMs: number;
   /** Where it is in a trace; empty: in none. */
   readonly traceparent?: string;
-  readonly operation: PassedGet | PassedWrite | PassedScan;
+  readonly operation: ForwardedGet | ForwardedWrite | ForwardedScan;
 }
 
 /** What a scan found. */
-export interface PassedPage {
+export interface ForwardedPage {
   readonly entries: readonly { readonly key: Uint8Array; readonly value: Uint8Array; readonly version: Version }[];
   readonly nextToken: Uint8Array;
 }
 
 /** What came of a read, of a scan, or of one operation of a write. */
-export type PassedResult =
+export type ForwardedResult =
   | { readonly kind: 'value'; readonly value: Uint8Array; readonly version: Version }
   | { readonly kind: 'absent' }
   | { readonly kind: 'written'; readonly version: Version; readonly existed: boolean }
-  | { readonly kind: 'page'; readonly page: PassedPage }
+  | { readonly kind: 'page'; readonly page: ForwardedPage }
   | { readonly kind: 'failed'; readonly error: NodeError };
 
 const writeVersion = ({ term, index }: Version, to: ByteWriter): void => {
@@ -101,7 +101,7 @@ const readOperation = (from: ByteReader, tag: number): WriteOperation => {
   };
 };
 
-const writeScan = (scan: PassedScan, to: ByteWriter): void => {
+const writeScan = (scan: ForwardedScan, to: ByteWriter): void => {
   const { start, startExclusive, end, endInclusive, reverse } = scan;
   to.u8(
     (start === undefined ? 0 : SCAN_FLAG.start) |
@@ -114,7 +114,7 @@ const writeScan = (scan: PassedScan, to: ByteWriter): void => {
   for (const bytes of [scan.prefix, start, end, scan.token]) if (bytes !== undefined) to.blob(bytes);
 };
 
-const readScan = (from: ByteReader): Omit<PassedScan, 'kind' | 'consistency' | 'maxStalenessMs'> => {
+const readScan = (from: ByteReader): Omit<ForwardedScan, 'kind' | 'consistency' | 'maxStalenessMs'> => {
   const flags = from.u8();
   const has = (flag: number): boolean => (flags & flag) !== 0;
   return {
@@ -129,7 +129,7 @@ const readScan = (from: ByteReader): Omit<PassedScan, 'kind' | 'consistency' | '
   };
 };
 
-export const encodePassed = ({ timeoutMs, traceparent = '', operation }: PassedOperation): Uint8Array => {
+export const encodeForwarded = ({ timeoutMs, traceparent = '', operation }: ForwardedOperation): Uint8Array => {
   const operations = operation.kind === 'write' ? operation.operations : [];
   let bytes = 256;
   for (const { key, value } of operations) bytes += key.length + value.length + OPERATION_BYTES;
@@ -155,7 +155,7 @@ export const encodePassed = ({ timeoutMs, traceparent = '', operation }: PassedO
 };
 
 /** Keys and values are views of the bytes. @throws RangeError if the bytes are none */
-export const decodePassed = (bytes: Uint8Array): PassedOperation => {
+export const decodeForwarded = (bytes: Uint8Array): ForwardedOperation => {
   const from = new ByteReader(bytes);
   const timeoutMs = from.varint();
   from.blob();
@@ -180,8 +180,8 @@ export const decodePassed = (bytes: Uint8Array): PassedOperation => {
   return { ...common, operation: { kind: 'write', operations, identity } };
 };
 
-/** Whether a request that {@link decodePassed} accepts is a get or a scan. */
-export const isPassedRead = (bytes: Uint8Array): boolean => {
+/** Whether a request that {@link decodeForwarded} accepts is a get or a scan. */
+export const isForwardedRead = (bytes: Uint8Array): boolean => {
   const from = new ByteReader(bytes);
   from.varint();
   from.blob();
@@ -215,7 +215,7 @@ const readError = (from: ByteReader): NodeError => {
   return new NodeError(code, message, { current, leader, retryAfterMs: retryAfterMs === 0 ? undefined : retryAfterMs });
 };
 
-const writePage = ({ entries, nextToken }: PassedPage, to: ByteWriter): void => {
+const writePage = ({ entries, nextToken }: ForwardedPage, to: ByteWriter): void => {
   to.blob(nextToken);
   to.varint(entries.length);
   for (const { key, value, version } of entries) {
@@ -225,16 +225,16 @@ const writePage = ({ entries, nextToken }: PassedPage, to: ByteWriter): void => 
   }
 };
 
-const readPage = (from: ByteReader): PassedPage => {
+const readPage = (from: ByteReader): ForwardedPage => {
   const nextToken = from.blob();
-  const entries: PassedPage['entries'][number][] = [];
+  const entries: ForwardedPage['entries'][number][] = [];
   for (let left = from.varint(); left > 0; left--) {
     entries.push({ key: from.blob(), value: from.blob(), version: readVersion(from) });
   }
   return { entries, nextToken };
 };
 
-export const encodeResults = (results: readonly PassedResult[]): Uint8Array => {
+export const encodeResults = (results: readonly ForwardedResult[]): Uint8Array => {
   let bytes = 16;
   for (const result of results) bytes += 128 + (result.kind === 'value' ? result.value.length : 0);
   const to = new ByteWriter(bytes);
@@ -253,9 +253,9 @@ export const encodeResults = (results: readonly PassedResult[]): Uint8Array => {
 };
 
 /** Values are views of the bytes. @throws RangeError if the bytes are none */
-export const decodeResults = (bytes: Uint8Array): PassedResult[] => {
+export const decodeResults = (bytes: Uint8Array): ForwardedResult[] => {
   const from = new ByteReader(bytes);
-  const results: PassedResult[] = [];
+  const results: ForwardedResult[] = [];
   for (let left = from.varint(); left > 0; left--) {
     const kind = from.u8();
     if (kind === RESULT.value) results.push({ kind: 'value', version: readVersion(from), value: from.blob() });

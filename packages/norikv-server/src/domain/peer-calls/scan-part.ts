@@ -1,7 +1,7 @@
 // What one node asks another for when it puts a page of a scan together: the other's part of it, and what that node could say about
 // which groups (docs/formats/peer-call.md).
 
-import { groupAt, placeOf } from '../cluster/placement.js';
+import { groupIdAt, groupIndexOf } from '../cluster/groups.js';
 import { ByteReader } from '../codec/byte-reader.js';
 import { ByteWriter } from '../codec/byte-writer.js';
 import type { Version } from '../kv/version.js';
@@ -19,17 +19,17 @@ export class GroupSet {
   }
 
   has(group: number): boolean {
-    const at = placeOf(group);
+    const at = groupIndexOf(group);
     return ((this.bits[at >>> 3] ?? 0) & (1 << (at & 7))) !== 0;
   }
 
   add(group: number): void {
-    const at = placeOf(group);
+    const at = groupIndexOf(group);
     this.bits[at >>> 3]! |= 1 << (at & 7);
   }
 
   delete(group: number): void {
-    const at = placeOf(group);
+    const at = groupIndexOf(group);
     this.bits[at >>> 3]! &= ~(1 << (at & 7));
   }
 
@@ -37,7 +37,7 @@ export class GroupSet {
   *[Symbol.iterator](): IterableIterator<number> {
     for (let at = 0; at < this.bits.length; at++) {
       for (let byte = this.bits[at]!; byte !== 0; byte &= byte - 1)
-        yield groupAt(at * 8 + (31 - Math.clz32(byte & -byte)));
+        yield groupIdAt(at * 8 + (31 - Math.clz32(byte & -byte)));
     }
   }
 }
@@ -70,7 +70,7 @@ export interface PartEntry {
 }
 
 /** What is answered. */
-export interface PartAnswer {
+export interface PartResponse {
   /** Groups that `entries` speaks for. */
   readonly served: GroupSet;
   /** Groups of which the node never had a replica: it has voted for no leader, and stored nothing. */
@@ -133,7 +133,7 @@ export const decodePartRequest = (bytes: Uint8Array): PartRequest => {
   };
 };
 
-export const encodePartAnswer = ({ served, blank, resume, entries }: PartAnswer): Uint8Array => {
+export const encodePartResponse = ({ served, blank, resume, entries }: PartResponse): Uint8Array => {
   let bytes = 512;
   for (const { key, value } of entries) bytes += key.length + value.length + 24;
   const to = new ByteWriter(bytes + served.bits.length + blank.bits.length + (resume?.length ?? 0));
@@ -151,7 +151,7 @@ export const encodePartAnswer = ({ served, blank, resume, entries }: PartAnswer)
 };
 
 /** Keys and values are views of the bytes. @throws RangeError if the bytes are no answer. */
-export const decodePartAnswer = (bytes: Uint8Array): PartAnswer => {
+export const decodePartResponse = (bytes: Uint8Array): PartResponse => {
   const from = new ByteReader(bytes);
   const served = new GroupSet(from.blob());
   const blank = new GroupSet(from.blob());

@@ -6,7 +6,7 @@ import {
   checkReachable,
 } from '../../../src/adapters/membership/own-addresses.js';
 import { loadConfig } from '../../../src/config/index.js';
-import type { NodeCard } from '../../../src/domain/cluster/node-descriptor.js';
+import type { NodeDescriptor } from '../../../src/domain/cluster/node-descriptor.js';
 
 /** As on a machine of Debian, where a machine's own name is 127.0.1.1. */
 const HOSTS: Readonly<Record<string, string>> = { 'db1.internal': '127.0.1.1', 'db2.internal': '10.0.0.2' };
@@ -63,7 +63,12 @@ test.each([
 
 test('a node that was alone, and still is for everybody elsewhere, is not joined', () => {
   const seen = (address: string, client: string, peer: string) => [
-    { nodeId: 'db1', address, presence: 'alive' as const, card: { stores: [{ client, peer }] } as unknown as NodeCard },
+    {
+      nodeId: 'db1',
+      address,
+      presence: 'alive' as const,
+      descriptor: { stores: [{ client, peer }] } as unknown as NodeDescriptor,
+    },
   ];
   const check = (...others: [string, string, string]) => checkOthersReachable('10.0.0.2:7449', seen(...others));
   expect(() => check('10.0.0.1:7449', '127.0.0.1:7447', '127.0.0.1:7448')).toThrow(

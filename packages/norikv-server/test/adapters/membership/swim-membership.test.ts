@@ -20,7 +20,7 @@ test('members that are heard of together are one change', async () => {
   const membership = await SwimMembership.start({
     nodeId: 'n1',
     bind: { host: '127.0.0.1', port: 0 },
-    card: new Uint8Array(0),
+    descriptor: new Uint8Array(0),
     meter: noopMeter,
   });
   closing.push(membership);

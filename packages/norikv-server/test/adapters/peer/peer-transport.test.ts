@@ -3,17 +3,17 @@ import type { Lane } from 'nori-raft';
 import { type PeerEvent, TcpTransport } from 'nori-raft/tcp-transport';
 import { afterEach, expect, test, vi } from 'vitest';
 import { NodeTransport } from '../../../src/adapters/peer/peer-transport.js';
-import { encodePassed } from '../../../src/domain/peer-calls/forwarded-operation.js';
+import { encodeForwarded } from '../../../src/domain/peer-calls/forwarded-operation.js';
 import { PEER_METHOD, type PeerHandler } from '../../../src/ports/peer-calls.js';
 
 const MIB = 1024 * 1024;
 const TIMEOUT_MS = 60_000;
 const NOTHING = new Uint8Array(0);
-const GET = encodePassed({
+const GET = encodeForwarded({
   timeoutMs: 0,
   operation: { kind: 'get', key: Uint8Array.of(1), consistency: 'lease', maxStalenessMs: 0 },
 });
-const WRITE = encodePassed({ timeoutMs: 0, operation: { kind: 'write', operations: [], identity: undefined } });
+const WRITE = encodeForwarded({ timeoutMs: 0, operation: { kind: 'write', operations: [], identity: undefined } });
 
 /** A node, or a bare TCP transport that plays a peer frame by frame. */
 interface Endpoint {
@@ -98,14 +98,14 @@ test('a port for peers that is in use is named, with the flag that changes it', 
 test("ignores an older peer's response to the previous process, and a response with another method", async () => {
   const [callee, before] = await Promise.all([startBare('n2'), startNode('n1')]);
   await link(callee, before);
-  const lost = before.transport.call('n2', PEER_METHOD.operate, NOTHING, TIMEOUT_MS).catch((error: unknown) => error);
+  const lost = before.transport.call('n2', PEER_METHOD.forward, NOTHING, TIMEOUT_MS).catch((error: unknown) => error);
   await until(() => expect(callee.frames).toHaveLength(1));
   await before.transport.close();
   expect(await lost).toMatchObject({ code: 'UNAVAILABLE', isLost: true });
 
   const after = await startNode('n1');
   await link(callee, after);
-  const call = after.transport.call('n2', PEER_METHOD.operate, NOTHING, TIMEOUT_MS);
+  const call = after.transport.call('n2', PEER_METHOD.forward, NOTHING, TIMEOUT_MS);
   await until(() => expect(callee.frames).toHaveLength(2));
   callee.tcp.send('n1', 'control', responseTo(callee.frames[0]!, 1));
   callee.tcp.send('n1', 'control', responseTo(callee.frames[1]!, 2, PEER_METHOD.scanPart));
@@ -116,7 +116,7 @@ test("ignores an older peer's response to the previous process, and a response w
 test.each(['start 1', 'start 2'])('does not respond to the next process of an older caller (%s)', async (next) => {
   const { respond, handler } = manual();
   const [callee, before] = await Promise.all([startNode('n2', handler), startBare('n1')]);
-  const request = Uint8Array.of(0x80, 1, 1, PEER_METHOD.operate);
+  const request = Uint8Array.of(0x80, 1, 1, PEER_METHOD.forward);
   await link(callee, before);
   before.tcp.send('n2', 'control', request);
   await until(() => expect(respond).toHaveLength(1));
@@ -136,7 +136,7 @@ test('fails a call when the connection for its response ends', async () => {
   const { respond, handler } = manual();
   const [caller, callee, other] = await Promise.all([startNode('n1'), startNode('n2', handler), startBare('n3')]);
   await link(caller, callee);
-  const call = caller.transport.call('n2', PEER_METHOD.operate, WRITE, TIMEOUT_MS);
+  const call = caller.transport.call('n2', PEER_METHOD.forward, WRITE, TIMEOUT_MS);
   await until(() => expect(respond).toHaveLength(1));
   callee.tcp.setPeers(new Map([['n1', other.tcp.address]]));
   await expect(call).rejects.toMatchObject({ message: 'The connection to node n2 ended.', isLost: true });
@@ -144,7 +144,7 @@ test('fails a call when the connection for its response ends', async () => {
 });
 
 test.each([
-  ['get', PEER_METHOD.operate, GET],
+  ['get', PEER_METHOD.forward, GET],
   ['scan part', PEER_METHOD.scanPart, NOTHING],
 ] as const)('under congestion refuses a %s, responds to a write and leaves room for Raft', async (_, method, body) => {
   const { respond, handler } = manual();
@@ -153,7 +153,7 @@ test.each([
   const reads = Promise.allSettled(
     Array.from({ length: 80 }, () => caller.transport.call('n2', method, body, TIMEOUT_MS)),
   );
-  const write = caller.transport.call('n2', PEER_METHOD.operate, WRITE, TIMEOUT_MS);
+  const write = caller.transport.call('n2', PEER_METHOD.forward, WRITE, TIMEOUT_MS);
   await until(() => expect(respond).toHaveLength(81));
   const large = new Uint8Array(MIB);
   for (const each of respond) each(large);
@@ -175,7 +175,7 @@ test.each<[Lane, number]>([
   const { respond, handler } = manual();
   const [caller, callee] = await Promise.all([startNode('n1'), startNode('n2', handler)]);
   await link(caller, callee);
-  const call = caller.transport.call('n2', PEER_METHOD.operate, GET, TIMEOUT_MS);
+  const call = caller.transport.call('n2', PEER_METHOD.forward, GET, TIMEOUT_MS);
   await until(() => expect(respond).toHaveLength(1));
   const append = new Uint8Array(MIB);
   while (callee.transport.send('n1', lane, append));
@@ -188,7 +188,7 @@ test('reports a request as lost only if the connection had accepted it', async (
   await link(caller, callee);
   const large = new Uint8Array(MIB);
   const calls = Array.from({ length: 8 }, () =>
-    caller.transport.call('n2', PEER_METHOD.operate, large, TIMEOUT_MS).catch(({ isLost }) => isLost),
+    caller.transport.call('n2', PEER_METHOD.forward, large, TIMEOUT_MS).catch(({ isLost }) => isLost),
   );
   await caller.transport.close();
   expect(await Promise.all(calls)).toEqual([true, true, true, true, false, false, false, false]);

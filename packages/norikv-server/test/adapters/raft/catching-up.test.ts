@@ -15,7 +15,7 @@ test('a node that leads its shards has nothing to catch up with', async () => {
 test('a replica without a leader is waited for, but not for ever', async () => {
   const clock = new HeldClock();
   fixture = await openFixture({ clock, replicaIdOf: () => 1, absent: [2, 3] });
-  void fixture.log.settled(1);
+  void fixture.log.awaitLeader(1);
   while (fixture.log.control(1) === undefined) await new Promise((resolve) => setImmediate(resolve));
   expect(fixture.log.catchingUp).toBe(1);
   clock.advance(10_000);

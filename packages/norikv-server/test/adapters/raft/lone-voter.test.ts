@@ -1,7 +1,7 @@
 // A node that is started with groups of which it has the only vote.
 import { MemoryFileSystem } from 'nori-io/memory';
 import { expect, test } from 'vitest';
-import { META_GROUP } from '../../../src/domain/cluster/placement.js';
+import { META_GROUP } from '../../../src/domain/cluster/groups.js';
 import { get, openFixture, put } from '../../core/fixture.js';
 
 const pause = (ms: number) => new Promise<void>((resolve) => setTimeout(resolve, ms));
@@ -10,7 +10,7 @@ test('is waited for, however long its own vote takes', { timeout: 30_000 }, asyn
   const fs = new MemoryFileSystem();
   const before = await openFixture({ fs });
   await put(before.node, 'key', 'value');
-  const { group } = [...before.log.held()].find((each) => each.group !== META_GROUP)!;
+  const { group } = [...before.log.localReplicas()].find((each) => each.group !== META_GROUP)!;
   // Since others have listened to it, it votes for nobody for two seconds after a start.
   await before.log.control(group)!.add([2], 'learner');
   await before.store.close({ flush: false });

@@ -3,7 +3,7 @@ import { RecordingMeter } from 'nori-observe';
 import { VirtualClock } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { WritePacer } from '../../../src/adapters/raft/write-pacer.js';
-import { META_GROUP } from '../../../src/domain/cluster/placement.js';
+import { META_GROUP } from '../../../src/domain/cluster/groups.js';
 import { silentLogger } from '../../../src/ports/logger.js';
 
 const MIB = 1024 * 1024;

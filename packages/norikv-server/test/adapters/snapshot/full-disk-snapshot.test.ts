@@ -1,6 +1,6 @@
 // A replica that is given its group anew, or gives it up, while the disk is full: it waits for space. The node goes on meanwhile.
 import { afterEach, expect, test } from 'vitest';
-import { META_GROUP } from '../../../src/domain/cluster/placement.js';
+import { META_GROUP } from '../../../src/domain/cluster/groups.js';
 import { type Fixture, get, openFixture, put } from '../../core/fixture.js';
 
 let fixture: Fixture | undefined;
@@ -15,7 +15,7 @@ test('what has arrived is taken in once there is space', async () => {
   fixture = await openFixture();
   const { store, node, fs, log } = fixture;
   await put(node, 'k', 'one');
-  const { group } = [...log.held()].find((each) => each.group !== META_GROUP)!;
+  const { group } = [...log.localReplicas()].find((each) => each.group !== META_GROUP)!;
   const { term, index } = store.position(group)!;
   const config = { voters: [1], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
   const source = store.snapshot(group, { term, index, config });
@@ -38,7 +38,7 @@ test('what is given up is gone once there is space', async () => {
   fixture = await openFixture();
   const { store, node, fs, log } = fixture;
   await put(node, 'k', 'one');
-  const { group } = [...log.held()].find((each) => each.group !== META_GROUP)!;
+  const { group } = [...log.localReplicas()].find((each) => each.group !== META_GROUP)!;
   const fault = fs.inject({ on: 'write', code: 'IO_NO_SPACE', times: Number.POSITIVE_INFINITY });
   const retiring = log.retire(group);
   await pause();

@@ -4,8 +4,8 @@ import { MemoryFileSystem } from 'nori-io/memory';
 import { inlineExecutor, Lsm } from 'nori-lsm';
 import { Rng } from 'nori-testkit';
 import { expect, test } from 'vitest';
-import { GroupCopies } from '../../../src/adapters/snapshot/group-snapshots.js';
-import { GroupExport } from '../../../src/adapters/snapshot/snapshot-export.js';
+import { GroupSnapshots } from '../../../src/adapters/snapshot/group-snapshots.js';
+import { SnapshotExport } from '../../../src/adapters/snapshot/snapshot-export.js';
 
 const GROUP = 7;
 const PREFIX = Uint8Array.of(0, GROUP);
@@ -19,7 +19,7 @@ const openAt = async (dir: string, fs = new MemoryFileSystem()) => {
     memtableBytes: 64 * 1024,
     executor: inlineExecutor(fs),
   });
-  return { fs, lsm, copies: await GroupCopies.open(lsm, fs, systemClock, `${dir}/copies`) };
+  return { fs, lsm, copies: await GroupSnapshots.open(lsm, fs, systemClock, `${dir}/copies`) };
 };
 
 /** 300 keys of random kilobytes, and others around them. */
@@ -53,7 +53,7 @@ for (const inParts of [true, false]) {
   test(`a group arrives whole ${inParts ? 'in parts' : 'at once'}, from wherever it is read again`, async () => {
     const from = await filled();
     const group = { lsm: from.lsm, fs: from.fs, dirs: from.copies, prefix: PREFIX, partBytes: 50_000 };
-    const copy = new GroupExport(group, inParts);
+    const copy = new SnapshotExport(group, inParts);
     // Is not part of it.
     await from.lsm.put(keyOf(5), 'later');
     const bytes = await read(copy.read(0));
@@ -84,7 +84,7 @@ for (const inParts of [true, false]) {
 
 test('of a copy in parts only what is on its way takes space', async () => {
   const { fs, lsm, copies } = await filled();
-  const copy = new GroupExport({ lsm, fs, dirs: copies, prefix: PREFIX, partBytes: 50_000 }, true);
+  const copy = new SnapshotExport({ lsm, fs, dirs: copies, prefix: PREFIX, partBytes: 50_000 }, true);
   let offset = 0;
   let most = 0;
   for await (const chunk of copy.read(0)) {
@@ -104,7 +104,7 @@ test('of a copy in parts only what is on its way takes space', async () => {
 
 test('a copy that does not fit on the disk is refused before it is written', async () => {
   const from = await filled();
-  const bytes = await read(from.copies.copy(GROUP, true).read(0));
+  const bytes = await read(from.copies.export(GROUP, true).read(0));
   const to = await openAt('/b', new MemoryFileSystem({ capacityBytes: 400_000 }));
   const chunks = (async function* () {
     yield bytes.subarray(0, 100);

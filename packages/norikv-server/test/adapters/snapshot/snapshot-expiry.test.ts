@@ -34,7 +34,7 @@ const apply = (
   const put = { kind: 'put', key: utf8(key), value: utf8(`at ${timeMs}`), ttlMs, ifAbsent: false, tag: 0 } as const;
   encodeCommands([{ identity: undefined, operations: [{ ...put, ifVersion }] }], to, 2);
   const [verdict] = store.apply({ group: GROUP, term: 1, index }, to.view());
-  store.moved(GROUP, { term: 1, index, config });
+  store.advance(GROUP, { term: 1, index, config });
   return verdict;
 };
 

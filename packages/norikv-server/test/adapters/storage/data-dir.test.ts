@@ -10,7 +10,7 @@ test('the directory of a node that formed the largest cluster opens again', asyn
   const members = Array.from({ length: 1024 }, (_, i) => `n${i}`.padEnd(63, 'x'));
   const options = { fs: new MemoryFileSystem(), dir: '/data', nodeId: members[0]!, nowMs: 0 };
   const first = await openDataDir(options);
-  await first.become({ clusterId: '0'.repeat(32), phase: 'formed', members });
+  await first.saveIdentity({ clusterId: '0'.repeat(32), phase: 'formed', members });
   await first.lock.release();
   expect((await openDataDir(options)).identity?.members).toEqual(members);
 });
@@ -21,8 +21,12 @@ test('a directory says how many groups its shards share, and older versions refu
     const dir = `/data ${groups}`;
     const options = { fs, dir, nodeId: 'n1', nowMs: 0 };
     const first = await openDataDir(options);
-    await first.become({ clusterId: '0'.repeat(32), phase: 'accepted', ...(groups === undefined ? {} : { groups }) });
-    await first.become({ clusterId: '0'.repeat(32), phase: 'formed' });
+    await first.saveIdentity({
+      clusterId: '0'.repeat(32),
+      phase: 'accepted',
+      ...(groups === undefined ? {} : { groups }),
+    });
+    await first.saveIdentity({ clusterId: '0'.repeat(32), phase: 'formed' });
     await first.lock.release();
     return (await openDataDir(options)).identity;
   };

@@ -2,7 +2,7 @@
 import { VirtualClock } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import type { ClusterDirectory } from '../../../src/core/cluster/cluster-directory.js';
-import { GossipKeeper } from '../../../src/core/cluster/gossip-rejoin.js';
+import { GossipRejoin } from '../../../src/core/cluster/gossip-rejoin.js';
 import type { MetaState } from '../../../src/domain/cluster/meta-state.js';
 import { silentLogger } from '../../../src/ports/logger.js';
 
@@ -20,7 +20,7 @@ const asked = async (nodes: readonly string[], heard: readonly string[]): Promis
   } as unknown as ClusterDirectory;
   const state = { nodes: new Map(nodes.map((id) => [id, { id, gossip: `${id}:7946` }])) } as unknown as MetaState;
   const guard = { isConfirmed: true, onIdConflict: () => {} };
-  const keeper = new GossipKeeper({ clock, logger: silentLogger, directory, guard, state: () => state, seeds: SEEDS });
+  const keeper = new GossipRejoin({ clock, logger: silentLogger, directory, guard, state: () => state, seeds: SEEDS });
   keeper.wake();
   await clock.advanceAsync(2_900);
   keeper.close();

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { ClusterDirectory } from '../../../src/core/cluster/cluster-directory.js';
 import { logPresence } from '../../../src/core/cluster/presence-log.js';
-import type { NodeCard } from '../../../src/domain/cluster/node-descriptor.js';
+import type { NodeDescriptor } from '../../../src/domain/cluster/node-descriptor.js';
 import { silentLogger } from '../../../src/ports/logger.js';
 import type { Membership, Peer } from '../../../src/ports/membership.js';
 
@@ -15,7 +15,7 @@ test('the log says who comes and goes, each change once', () => {
       return () => {};
     },
   } as unknown as Membership;
-  const directory = new ClusterDirectory({ nodeId: 'n1', card: {} as NodeCard, membership });
+  const directory = new ClusterDirectory({ nodeId: 'n1', descriptor: {} as NodeDescriptor, membership });
   const lines: string[] = [];
   const about = new Set<string>();
   const note = (level: string) => (facts: object, message: string) => {
@@ -24,7 +24,7 @@ test('the log says who comes and goes, each change once', () => {
   };
   logPresence(directory, { ...silentLogger, info: note('info'), warn: note('warn') });
   for (const state of ['alive', 'suspect', 'alive', 'suspect', 'dead', 'dead', 'alive', 'left'] as const) {
-    peers = [{ nodeId: 'n2', address: '10.0.0.2:7449', state, card: new Uint8Array(0) }];
+    peers = [{ nodeId: 'n2', address: '10.0.0.2:7449', state, descriptor: new Uint8Array(0) }];
     changed();
   }
   const last = peers;

@@ -2,8 +2,8 @@
 import { noopMeter } from 'nori-observe';
 import { Rng, VirtualClock } from 'nori-testkit';
 import { expect, test } from 'vitest';
-import { PassedOperations } from '../../../src/core/forwarding/forwarded-request-handler.js';
-import { PassingNode } from '../../../src/core/forwarding/request-forwarder.js';
+import { ForwardedRequestHandler } from '../../../src/core/forwarding/forwarded-request-handler.js';
+import { RequestForwarder } from '../../../src/core/forwarding/request-forwarder.js';
 import { NodeError } from '../../../src/domain/node-error.js';
 import type { GroupPeers } from '../../../src/ports/group-peers.js';
 import type { KvNode, ResultSink, WriteIdentity, WriteRequest } from '../../../src/ports/kv.js';
@@ -46,7 +46,7 @@ class FakeNode {
 
 interface World {
   readonly clock: VirtualClock;
-  readonly node: PassingNode;
+  readonly node: RequestForwarder;
   readonly asked: string[];
 }
 
@@ -58,15 +58,15 @@ const makeWorld = (own: FakeNode, others: Record<string, FakeNode>, lost: (NodeE
     nodeId: 'n1',
     reachable: () => Object.keys(others),
     hostsOf: () => Object.keys(others),
-    operate: async (nodeId: string, request: Uint8Array) => {
+    forward: async (nodeId: string, request: Uint8Array) => {
       asked.push(nodeId);
-      const answer = await new PassedOperations(others[nodeId] as unknown as KvNode, clock).answer(request);
+      const answer = await new ForwardedRequestHandler(others[nodeId] as unknown as KvNode, clock).handle(request);
       const error = lost.shift();
       if (error !== undefined) throw error;
       return answer;
     },
   } as unknown as GroupPeers;
-  const node = new PassingNode(own as unknown as KvNode, clock, noopMeter);
+  const node = new RequestForwarder(own as unknown as KvNode, clock, noopMeter);
   const rng = new Rng(1);
   node.connect(peers, { groupOf: (key) => key[0]!, randomBytes: (length) => rng.bytes(length) });
   return { clock, node, asked };

@@ -14,10 +14,10 @@ test('an entry that is applied just when a save ends is saved too', async () => 
       saved = resolve;
     });
     const group = await MetaGroup.open({ load: async () => undefined, save: async () => saved() }, systemClock);
-    group.moved({ term: 1, index: 1, config: votersOnly([1]) });
+    group.advance({ term: 1, index: 1, config: votersOnly([1]) });
     await ended;
     for (let turn = 0; turn < turns; turn++) await undefined;
-    group.moved({ term: 1, index: 2, config: votersOnly([1]) });
+    group.advance({ term: 1, index: 2, config: votersOnly([1]) });
     await new Promise((resolve) => setImmediate(resolve));
     if (group.durableIndex() !== 2) missed.push(turns);
   }

@@ -9,10 +9,10 @@ import type { MetaFile } from '../../../src/ports/meta-file.js';
 const SETTINGS = { shardCount: 4, groupCount: 4, replicationFactor: 1, protocolVersion: 1 };
 const COMMANDS: readonly MetaCommand[] = [
   { type: 'form', settings: SETTINGS, members: ['n1', 'n2'] },
-  { type: 'add-replica', shard: 0, nodeId: 'n2' },
-  { type: 'remove-replica', shard: 0, replicaId: 1 },
-  { type: 'add-replica', shard: 0, nodeId: 'n1' },
-  { type: 'prefer', shard: 0, replicaId: 3 },
+  { type: 'add-replica', groupIndex: 0, nodeId: 'n2' },
+  { type: 'remove-replica', groupIndex: 0, replicaId: 1 },
+  { type: 'add-replica', groupIndex: 0, nodeId: 'n1' },
+  { type: 'prefer', groupIndex: 0, replicaId: 3 },
 ];
 const config = { voters: [1], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
 
@@ -37,13 +37,13 @@ test('a node that was lent the state and then applies the log from its beginning
   for (const [i, command] of COMMANDS.entries()) {
     const place = { group: 0, term: 1, index: i + 2 };
     group.apply(place, encodeMetaCommand(command));
-    group.moved({ ...place, config });
+    group.advance({ ...place, config });
     // What is older than what was lent is not shown.
     expect(group.state.encode()).toEqual(agreed.encode());
   }
   expect(new Set(told)).toEqual(new Set([agreed.epoch]));
   // From then on it is its own.
-  group.apply({ group: 0, term: 1, index: 20 }, encodeMetaCommand({ type: 'prefer', shard: 0, replicaId: 2 }));
+  group.apply({ group: 0, term: 1, index: 20 }, encodeMetaCommand({ type: 'prefer', groupIndex: 0, replicaId: 2 }));
   expect(group.state.epoch).toBe(20);
   await group.close();
 });

@@ -3,10 +3,10 @@ import { VirtualClock } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { ClusterDirectory } from '../../../src/core/cluster/cluster-directory.js';
 import type { MetaClient } from '../../../src/core/meta/meta-client.js';
-import { MetaKeeper } from '../../../src/core/meta/meta-reconciler.js';
+import { MetaReconciler } from '../../../src/core/meta/meta-reconciler.js';
 import { votersOnly } from '../../../src/domain/cluster/group-config.js';
 import { MetaState } from '../../../src/domain/cluster/meta-state.js';
-import type { NodeCard } from '../../../src/domain/cluster/node-descriptor.js';
+import type { NodeDescriptor } from '../../../src/domain/cluster/node-descriptor.js';
 import type { GroupControl } from '../../../src/ports/group-control.js';
 import { silentLogger } from '../../../src/ports/logger.js';
 import type { Membership, Peer } from '../../../src/ports/membership.js';
@@ -26,7 +26,12 @@ const start = () => {
     address: '',
     peers: () =>
       MEMBERS.slice(1).map(
-        (nodeId): Peer => ({ nodeId, address: '', state: nodeId === 'n2' ? n2 : 'alive', card: new Uint8Array(0) }),
+        (nodeId): Peer => ({
+          nodeId,
+          address: '',
+          state: nodeId === 'n2' ? n2 : 'alive',
+          descriptor: new Uint8Array(0),
+        }),
       ),
     onChange: (listener: () => void) => {
       changed = listener;
@@ -39,7 +44,7 @@ const start = () => {
     get config() {
       return config;
     },
-    caughtUp: (number: number) => number !== 2,
+    isCaughtUp: (number: number) => number !== 2,
     setPeer: () => {},
     add: async (numbers: readonly number[], as: 'learner' | 'voter') => {
       const others = (ids: readonly number[]) => ids.filter((id) => !numbers.includes(id));
@@ -48,15 +53,15 @@ const start = () => {
     },
   };
   const clock = new VirtualClock();
-  const keeper = new MetaKeeper({
+  const keeper = new MetaReconciler({
     clock,
     logger: silentLogger,
-    directory: new ClusterDirectory({ nodeId: 'n1', card: { version: '1.0.0' } as NodeCard, membership }),
+    directory: new ClusterDirectory({ nodeId: 'n1', descriptor: { version: '1.0.0' } as NodeDescriptor, membership }),
     connected: () => (isConnected ? MEMBERS : MEMBERS.filter((id) => id !== 'n2')),
     client: { propose: async () => ({ result: { ok: true }, state }) } as unknown as MetaClient,
     state: () => state,
     control: () => control as unknown as GroupControl,
-    founders: MEMBERS,
+    initialMembers: MEMBERS,
     groupCount: 1,
     incarnation: 'log',
     replaceAfterMs: REPLACE_AFTER_MS,

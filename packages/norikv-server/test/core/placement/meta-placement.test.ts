@@ -2,10 +2,10 @@
 import { expect, test } from 'vitest';
 import { ClusterDirectory } from '../../../src/core/cluster/cluster-directory.js';
 import { MetaPlacement } from '../../../src/core/placement/meta-placement.js';
+import { groupIdAt } from '../../../src/domain/cluster/groups.js';
 import type { MetaCommand, NodeDescription } from '../../../src/domain/cluster/meta-command.js';
 import { MetaState } from '../../../src/domain/cluster/meta-state.js';
-import type { NodeCard } from '../../../src/domain/cluster/node-descriptor.js';
-import { groupAt } from '../../../src/domain/cluster/placement.js';
+import type { NodeDescriptor } from '../../../src/domain/cluster/node-descriptor.js';
 
 const describeNode = (id: string): NodeDescription => ({
   ...{ id, incarnation: `log of ${id}`, version: '1', gossip: '', http: '', stores: [] },
@@ -21,16 +21,16 @@ const movedShard = (): MetaState => {
       members: ['n1', 'n2', 'n3'],
     },
     { type: 'join', node: describeNode('n4') },
-    { type: 'add-replica', shard: 0, nodeId: 'n4' },
-    { type: 'remove-replica', shard: 0, replicaId: 1 },
-    { type: 'prefer', shard: 0, replicaId: 4 },
+    { type: 'add-replica', groupIndex: 0, nodeId: 'n4' },
+    { type: 'remove-replica', groupIndex: 0, replicaId: 1 },
+    { type: 'prefer', groupIndex: 0, replicaId: 4 },
   ];
   for (const [index, command] of commands.entries()) expect(state.apply(command, index + 1)).toEqual({ ok: true });
   return state;
 };
 
 const expectedBy = (nodeId: string, state: MetaState): string | undefined => {
-  const card: NodeCard = {
+  const card: NodeDescriptor = {
     protocolVersion: 1,
     shardCount: 1,
     phase: 'formed',
@@ -41,8 +41,8 @@ const expectedBy = (nodeId: string, state: MetaState): string | undefined => {
     stores: [],
     groups: 1,
   };
-  const directory = new ClusterDirectory({ nodeId, card, membership: undefined });
-  return new MetaPlacement(() => state, directory, undefined).expectedLeader(groupAt(0));
+  const directory = new ClusterDirectory({ nodeId, descriptor: card, membership: undefined });
+  return new MetaPlacement(() => state, directory, undefined).expectedLeader(groupIdAt(0));
 };
 
 test('who has no replica takes the one for the leader that is to lead', () => {

@@ -4,12 +4,12 @@ import { expect, test } from 'vitest';
 import { ClusterDirectory } from '../../../src/core/cluster/cluster-directory.js';
 import type { MetaClient } from '../../../src/core/meta/meta-client.js';
 import { MetaPlacement } from '../../../src/core/placement/meta-placement.js';
-import { type PlacedLog, PlacementKeeper } from '../../../src/core/placement/placement-reconciler.js';
+import { type PlacedLog, PlacementReconciler } from '../../../src/core/placement/placement-reconciler.js';
 import { votersOnly } from '../../../src/domain/cluster/group-config.js';
+import { META_GROUP } from '../../../src/domain/cluster/groups.js';
 import type { MetaCommand } from '../../../src/domain/cluster/meta-command.js';
 import { MetaState } from '../../../src/domain/cluster/meta-state.js';
-import type { NodeCard } from '../../../src/domain/cluster/node-descriptor.js';
-import { META_GROUP } from '../../../src/domain/cluster/placement.js';
+import type { NodeDescriptor } from '../../../src/domain/cluster/node-descriptor.js';
 import type { GroupControl } from '../../../src/ports/group-control.js';
 import { silentLogger } from '../../../src/ports/logger.js';
 import type { Membership, Peer } from '../../../src/ports/membership.js';
@@ -25,7 +25,7 @@ const leavingLeader = (): MetaState => {
   for (const [index, command] of commands.entries()) expect(state.apply(command, index + 1)).toEqual({ ok: true });
   const leader = state.groups[0]!.replicas[0]!.nodeId;
   expect(state.apply({ type: 'decommission', id: leader, isLeaving: true }, 3)).toEqual({ ok: true });
-  expect(state.apply({ type: 'add-replica', shard: 0, nodeId: 'n4' }, 4)).toEqual({ ok: true });
+  expect(state.apply({ type: 'add-replica', groupIndex: 0, nodeId: 'n4' }, 4)).toEqual({ ok: true });
   return state;
 };
 
@@ -33,13 +33,13 @@ const leavingLeader = (): MetaState => {
 const logOf = (control: GroupControl | undefined) =>
   ({
     control: (group: number) => (group === META_GROUP ? undefined : control),
-    held: () => [],
+    localReplicas: () => [],
   }) as unknown as PlacedLog;
 
 const keeperOf = (state: MetaState, directory: ClusterDirectory, connected: readonly string[], log: PlacedLog) => {
   const clock = new VirtualClock();
   const placement = new MetaPlacement(() => state, directory, undefined);
-  const keeper = new PlacementKeeper({
+  const keeper = new PlacementReconciler({
     clock,
     logger: silentLogger,
     directory,
@@ -61,17 +61,17 @@ test('a shard is not handed over to a replica that is not there', async () => {
       nodeId,
       address: '',
       state: nodeId === dead!.nodeId ? 'dead' : 'alive',
-      card: new Uint8Array(0),
+      descriptor: new Uint8Array(0),
     }),
   );
   const membership = { peers: () => peers, onChange: () => () => {} } as unknown as Membership;
-  const directory = new ClusterDirectory({ nodeId: own!.nodeId, card: {} as NodeCard, membership });
+  const directory = new ClusterDirectory({ nodeId: own!.nodeId, descriptor: {} as NodeDescriptor, membership });
   const heirs = new Set<number>();
   const control = {
     leads: true,
     config: votersOnly([1, 2, 3, 4]),
-    caughtUp: (replicaId: number) => replicaId !== dead!.replicaId,
-    handOver: (replicaId: number) => void heirs.add(replicaId),
+    isCaughtUp: (replicaId: number) => replicaId !== dead!.replicaId,
+    transferLeadership: (replicaId: number) => void heirs.add(replicaId),
     setPeer: () => {},
     prefer: () => {},
   } as unknown as GroupControl;
@@ -88,10 +88,10 @@ test('a node that is heard of and does not take part is soon not expected to lea
   state.apply({ type: 'form', settings, members: ['n1', 'n2', 'n3'] }, 1);
   const [broken, next, own] = state.groups[0]!.replicas.map(({ nodeId }) => nodeId);
   const peers = [broken!, next!].map(
-    (nodeId): Peer => ({ nodeId, address: '', state: 'alive', card: new Uint8Array(0) }),
+    (nodeId): Peer => ({ nodeId, address: '', state: 'alive', descriptor: new Uint8Array(0) }),
   );
   const membership = { peers: () => peers, onChange: () => () => {} } as unknown as Membership;
-  const directory = new ClusterDirectory({ nodeId: own!, card: {} as NodeCard, membership });
+  const directory = new ClusterDirectory({ nodeId: own!, descriptor: {} as NodeDescriptor, membership });
   const { keeper, placement, clock } = keeperOf(state, directory, [next!], logOf(undefined));
   keeper.wake();
   await new Promise((resolve) => setImmediate(resolve));
@@ -107,19 +107,19 @@ test('who was struck off before this node heard of it does not stay in the group
   const n4 = { id: 'n4', incarnation: 'log of n4', version: '1', gossip: '', http: '', stores: [] };
   state.apply({ type: 'form', settings, members: ['n1', 'n2', 'n3'] }, 1);
   state.apply({ type: 'join', node: n4 }, 2);
-  state.apply({ type: 'add-replica', shard: 0, nodeId: 'n4' }, 3);
+  state.apply({ type: 'add-replica', groupIndex: 0, nodeId: 'n4' }, 3);
   const own = state.groups[0]!.replicas[0]!.nodeId;
   const others = ['n1', 'n2', 'n3', 'n4'].filter((nodeId) => nodeId !== own);
-  const peers = others.map((nodeId): Peer => ({ nodeId, address: '', state: 'alive', card: new Uint8Array(0) }));
+  const peers = others.map((nodeId): Peer => ({ nodeId, address: '', state: 'alive', descriptor: new Uint8Array(0) }));
   const membership = { peers: () => peers, onChange: () => () => {} } as unknown as Membership;
-  const directory = new ClusterDirectory({ nodeId: own, card: {} as NodeCard, membership });
+  const directory = new ClusterDirectory({ nodeId: own, descriptor: {} as NodeDescriptor, membership });
   let config = votersOnly([1, 2, 3]);
   const control = {
     leads: true,
     get config() {
       return config;
     },
-    caughtUp: () => false,
+    isCaughtUp: () => false,
     setPeer: () => {},
     prefer: () => {},
     add: async (learners: readonly number[]) => {
@@ -139,7 +139,7 @@ test('who was struck off before this node heard of it does not stay in the group
   keeper.wake();
   await pass();
   expect(config.learners).toEqual([4]);
-  state.apply({ type: 'remove-replica', shard: 0, replicaId: 4 }, 4);
+  state.apply({ type: 'remove-replica', groupIndex: 0, replicaId: 4 }, 4);
   await pass();
   keeper.close();
   expect(config).toEqual(votersOnly([1, 2, 3]));

@@ -4,12 +4,12 @@ import { expect, test } from 'vitest';
 import { ClusterDirectory } from '../../../src/core/cluster/cluster-directory.js';
 import type { MetaClient } from '../../../src/core/meta/meta-client.js';
 import { MetaPlacement } from '../../../src/core/placement/meta-placement.js';
-import { type PlacedLog, PlacementKeeper } from '../../../src/core/placement/placement-reconciler.js';
+import { type PlacedLog, PlacementReconciler } from '../../../src/core/placement/placement-reconciler.js';
 import { type GroupConfig, votersOnly } from '../../../src/domain/cluster/group-config.js';
+import { META_GROUP } from '../../../src/domain/cluster/groups.js';
 import type { MetaCommand } from '../../../src/domain/cluster/meta-command.js';
 import { MetaState } from '../../../src/domain/cluster/meta-state.js';
-import type { NodeCard } from '../../../src/domain/cluster/node-descriptor.js';
-import { META_GROUP } from '../../../src/domain/cluster/placement.js';
+import type { NodeDescriptor } from '../../../src/domain/cluster/node-descriptor.js';
 import type { GroupControl } from '../../../src/ports/group-control.js';
 import { silentLogger } from '../../../src/ports/logger.js';
 import type { Membership, Peer } from '../../../src/ports/membership.js';
@@ -40,7 +40,7 @@ const startCluster = (count: number) => {
     get config() {
       return config;
     },
-    caughtUp: () => true,
+    isCaughtUp: () => true,
     add: async (learners) => {
       config = { ...config, learners };
     },
@@ -48,25 +48,27 @@ const startCluster = (count: number) => {
       config = votersOnly([...config.voters.filter((id) => id !== replicaId), by]);
     },
     remove: () => Promise.reject(new Error('a voter must be replaced, not removed')),
-    handOver: () => {},
+    transferLeadership: () => {},
     prefer: () => {},
     setPeer: () => {},
   };
-  const keepers = new Map<string, PlacementKeeper>();
+  const keepers = new Map<string, PlacementReconciler>();
   for (const nodeId of ids) {
     const others = ids.filter((id) => id !== nodeId);
     const reachable = (): string[] => others.filter((id) => !down.has(id));
-    const peers = others.map((id): Peer => ({ nodeId: id, address: '', state: 'alive', card: new Uint8Array(0) }));
+    const peers = others.map(
+      (id): Peer => ({ nodeId: id, address: '', state: 'alive', descriptor: new Uint8Array(0) }),
+    );
     const membership = { peers: () => peers, onChange: () => () => {} } as unknown as Membership;
-    const directory = new ClusterDirectory({ nodeId, card: {} as NodeCard, membership });
+    const directory = new ClusterDirectory({ nodeId, descriptor: {} as NodeDescriptor, membership });
     const meta = { leads: nodeId === ids.at(-1) };
     const log = {
       control: (id: number) => (id === META_GROUP ? meta : nodeId === leader ? group : undefined),
-      held: () => [],
+      localReplicas: () => [],
       readBarrier: async () => {},
       peerLag: (): PeerLag[] => (nodeId === leader && hosts().includes(slow) ? [lag] : []),
     } as unknown as PlacedLog;
-    const keeper = new PlacementKeeper({
+    const keeper = new PlacementReconciler({
       clock,
       logger: silentLogger,
       directory,

@@ -9,8 +9,8 @@ import { ScanAdmission } from '../../../src/core/scan/scan-admission.js';
 import { readPart } from '../../../src/core/scan/scan-part.js';
 import { Router } from '../../../src/core/service/router.js';
 import type { Store } from '../../../src/core/store/store.js';
-import { evenRanges, GROUP_COUNT_MAX, SHARD_COUNT } from '../../../src/domain/cluster/placement.js';
-import { decodePartRequest, encodePartAnswer, GroupSet } from '../../../src/domain/peer-calls/scan-part.js';
+import { evenRanges, GROUP_COUNT_MAX, SHARD_COUNT } from '../../../src/domain/cluster/groups.js';
+import { decodePartRequest, encodePartResponse, GroupSet } from '../../../src/domain/peer-calls/scan-part.js';
 import type { GroupPeers } from '../../../src/ports/group-peers.js';
 import { type Fixture, HeldClock, openFixture, put, remove, scanQuery, text, utf8 } from '../fixture.js';
 
@@ -76,8 +76,8 @@ test('a paged scan returns every live key once, with hedged and overlapping part
     nodeId: 'n1',
     reachable: () => OTHERS,
     hostsOf: () => OTHERS,
-    foundersOf: () => OTHERS,
-    operate: () => Promise.reject(new Error('nothing is forwarded here')),
+    initialHostsOf: () => OTHERS,
+    forward: () => Promise.reject(new Error('nothing is forwarded here')),
     scanPart: async (nodeId, body) => {
       const request = decodePartRequest(body);
       const ofPage = served;
@@ -94,7 +94,7 @@ test('a paged scan returns every live key once, with hedged and overlapping part
       }
       // Groups without keys need not be read.
       for (const group of request.groups) if (!store.isActive(group)) part.served.add(group);
-      return encodePartAnswer(part);
+      return encodePartResponse(part);
     },
   };
   for (let round = 0; round < 24; round++) {

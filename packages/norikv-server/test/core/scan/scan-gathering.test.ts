@@ -10,15 +10,15 @@ import { mergeRuns } from '../../../src/core/scan/scan-merge.js';
 import { ScanSlicer } from '../../../src/core/scan/scan-slicer.js';
 import { Router } from '../../../src/core/service/router.js';
 import type { Store } from '../../../src/core/store/store.js';
-import { evenRanges } from '../../../src/domain/cluster/placement.js';
+import { evenRanges } from '../../../src/domain/cluster/groups.js';
 import {
-  decodePartAnswer,
   decodePartRequest,
-  encodePartAnswer,
+  decodePartResponse,
   encodePartRequest,
+  encodePartResponse,
   GroupSet,
-  type PartAnswer,
   type PartRequest,
+  type PartResponse,
 } from '../../../src/domain/peer-calls/scan-part.js';
 import { scanQuery, text, utf8 } from '../fixture.js';
 
@@ -45,7 +45,7 @@ const groups = (...numbers: readonly number[]): GroupSet => {
 };
 const all = Array.from({ length: SHARDS }, (_, place) => place + 1);
 
-const answer = (keys: readonly string[], change: Partial<PartAnswer> = {}): PartAnswer => ({
+const answer = (keys: readonly string[], change: Partial<PartResponse> = {}): PartResponse => ({
   served: groups(),
   blank: groups(),
   resume: undefined,
@@ -55,7 +55,7 @@ const answer = (keys: readonly string[], change: Partial<PartAnswer> = {}): Part
   ...change,
 });
 
-type Script = (request: PartRequest, count: number) => PartAnswer | Error | undefined;
+type Script = (request: PartRequest, count: number) => PartResponse | Error | undefined;
 
 /** Gathers from nodes that answer as scripted (undefined: not at all); resolves with what the page is. */
 const gather = async (scripts: Readonly<Record<string, Script>>, deadlineInMs = 10_000) => {
@@ -67,14 +67,14 @@ const gather = async (scripts: Readonly<Record<string, Script>>, deadlineInMs = 
       nodeId: 'n1',
       reachable: () => Object.keys(scripts),
       hostsOf: () => ['n1', 'n2', 'n3'],
-      foundersOf: () => ['n1', 'n2', 'n3'],
-      operate: () => Promise.reject(new Error('nothing is passed on here')),
+      initialHostsOf: () => ['n1', 'n2', 'n3'],
+      forward: () => Promise.reject(new Error('nothing is passed on here')),
       scanPart: async (nodeId, request) => {
         const count = (counts.get(nodeId) ?? 0) + 1;
         counts.set(nodeId, count);
         const part = scripts[nodeId]!(decodePartRequest(request), count);
         if (part instanceof Error) throw part;
-        return part === undefined ? new Promise<never>(() => {}) : encodePartAnswer(part);
+        return part === undefined ? new Promise<never>(() => {}) : encodePartResponse(part);
       },
     },
   };
@@ -84,7 +84,7 @@ const gather = async (scripts: Readonly<Record<string, Script>>, deadlineInMs = 
   const question = { ...range, consistency: 'lease', maxStalenessMs: 0, limit: 100, bytesMax: 1_000_000 } as const;
   const gathering = new ScanGathering(context, query, question, coverage);
   try {
-    gathering.ask();
+    gathering.request();
     const runs = await gathering.finish();
     const merged = await mergeRuns(runs, false, { entries: 100, bytes: 1e6 }, new ScanSlicer(query, systemClock));
     return {
@@ -119,10 +119,10 @@ test('requests and answers survive the way', () => {
   fc.assert(
     fc.property(request, part, (asked, answered) => {
       expect(decodePartRequest(encodePartRequest(asked))).toEqual(asked);
-      expect(decodePartAnswer(encodePartAnswer(answered))).toEqual(answered);
-      const encoded = encodePartAnswer(answered);
+      expect(decodePartResponse(encodePartResponse(answered))).toEqual(answered);
+      const encoded = encodePartResponse(answered);
       for (let cut = 0; cut < encoded.length; cut++) {
-        expect(() => decodePartAnswer(encoded.subarray(0, cut))).toThrow(RangeError);
+        expect(() => decodePartResponse(encoded.subarray(0, cut))).toThrow(RangeError);
       }
     }),
     { numRuns: 50 },

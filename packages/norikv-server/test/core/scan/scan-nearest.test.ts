@@ -10,7 +10,7 @@ import { readPart } from '../../../src/core/scan/scan-part.js';
 import { compareKeys } from '../../../src/core/scan/scan-range.js';
 import { ScanSlicer } from '../../../src/core/scan/scan-slicer.js';
 import { Router } from '../../../src/core/service/router.js';
-import { evenRanges, GROUP_COUNT_MAX, SHARD_COUNT } from '../../../src/domain/cluster/placement.js';
+import { evenRanges, GROUP_COUNT_MAX, SHARD_COUNT } from '../../../src/domain/cluster/groups.js';
 import { GroupSet } from '../../../src/domain/peer-calls/scan-part.js';
 import type { ReadConsistency } from '../../../src/ports/kv.js';
 import type { StorageCursor } from '../../../src/ports/storage.js';
@@ -188,9 +188,9 @@ test('a part is the first of all keys, and says whether there are more', async (
     nodeId: 'n1',
     reachable: () => [],
     hostsOf: () => ['n1'],
-    foundersOf: () => ['n1'],
+    initialHostsOf: () => ['n1'],
     scanPart: () => Promise.reject(new Error('there are no other nodes')),
-    operate: () => Promise.reject(new Error('there are no other nodes')),
+    forward: () => Promise.reject(new Error('there are no other nodes')),
   };
   const groups = GroupSet.ofSize(SHARD_COUNT);
   for (let group = 1; group <= SHARD_COUNT; group++) groups.add(group);

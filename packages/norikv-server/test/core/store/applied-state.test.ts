@@ -1,6 +1,6 @@
 // Marks of each format, as nodes have written them: they are read, mean the same, and are written again byte for byte.
 import { expect, test } from 'vitest';
-import { Shard } from '../../../src/core/store/group-state-machine.js';
+import { GroupStateMachine } from '../../../src/core/store/group-state-machine.js';
 import { ByteWriter } from '../../../src/domain/codec/byte-writer.js';
 import type { Storage } from '../../../src/ports/storage.js';
 import { utf8 } from '../fixture.js';
@@ -41,7 +41,7 @@ const MARKS = [
 const storage = { get: () => undefined, stagePut: () => {}, stageDelete: () => {}, commit: () => {} };
 
 /** What becomes of a put that comes again. */
-const retried = (shard: Shard, client: string, sequence: number) =>
+const retried = (shard: GroupStateMachine, client: string, sequence: number) =>
   shard.apply(
     { group: GROUP, term: 4, index: shard.index + 1 },
     SECOND_MS + 1000,
@@ -62,11 +62,11 @@ const retried = (shard: Shard, client: string, sequence: number) =>
 
 test.each(MARKS)('a mark of format $format', ({ format, hex }) => {
   const mark = Buffer.from(hex, 'hex');
-  const shard = Shard.fromMark(GROUP, mark);
+  const shard = GroupStateMachine.fromAppliedState(GROUP, mark);
   expect([mark[0], shard.term, shard.index, shard.timeMs]).toEqual([format, 3, 303, SECOND_MS]);
   expect(shard.config?.voters).toEqual([1, 2, 4]);
   const writer = new ByteWriter();
-  shard.encodeMark(writer);
+  shard.encodeAppliedState(writer);
   expect(Buffer.from(writer.view()).toString('hex')).toBe(hex);
 
   const done = { status: 'done', term: 3, index: 302, existed: [true], failedOperation: 0, timeMs: FIRST_MS };

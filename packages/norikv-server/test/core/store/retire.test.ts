@@ -7,7 +7,7 @@ import { Rng, seedFromEnv } from 'nori-testkit';
 import { afterEach, expect, test } from 'vitest';
 import { noPeers } from '../../../src/adapters/raft/no-peers.js';
 import { votersOnly } from '../../../src/domain/cluster/group-config.js';
-import { META_GROUP } from '../../../src/domain/cluster/placement.js';
+import { META_GROUP } from '../../../src/domain/cluster/groups.js';
 import { ByteWriter } from '../../../src/domain/codec/byte-writer.js';
 import { encodeCommands } from '../../../src/domain/kv/command.js';
 import { type Fixture, get, openFixture, put, scanAll, utf8 } from '../fixture.js';
@@ -27,7 +27,7 @@ test('what it had is gone, and nothing else, also after a restart', async () => 
   const fs = new MemoryFileSystem();
   fixture = await openFixture({ fs });
   for (let i = 0; i < KEYS; i++) await put(fixture.node, `key ${i}`, 'x');
-  const groups = [...fixture.log.held()].map(({ group }) => group).filter((group) => group !== META_GROUP);
+  const groups = [...fixture.log.localReplicas()].map(({ group }) => group).filter((group) => group !== META_GROUP);
   const [gone, kept] = [groups.slice(0, 10), groups.slice(10)];
   const before = await keysOf(fixture);
   await Promise.all(gone.map((group) => fixture!.log.retire(group)));
@@ -42,7 +42,7 @@ test('what it had is gone, and nothing else, also after a restart', async () => 
   await fixture.store.close({ flush: true });
   fixture = await openFixture({ fs });
   expect(await keysOf(fixture)).toEqual(after);
-  expect([...fixture.log.held()].map(({ group }) => group).sort()).toEqual(kept.sort());
+  expect([...fixture.log.localReplicas()].map(({ group }) => group).sort()).toEqual(kept.sort());
 });
 
 test('a node that dies while replicas go has each of them whole, or not at all', async () => {
@@ -53,14 +53,14 @@ test('a node that dies while replicas go has each of them whole, or not at all',
     const first = await openFixture({ fs });
     for (let i = 0; i < KEYS; i++) await put(first.node, `key ${i}`, 'x');
     const before = await keysOf(first);
-    const groups = [...first.log.held()].map(({ group }) => group).filter((group) => group !== META_GROUP);
+    const groups = [...first.log.localReplicas()].map(({ group }) => group).filter((group) => group !== META_GROUP);
     const retiring = groups.slice(0, 10).map((group) => first.log.retire(group).catch(() => {}));
     for (let turns = rng.int(60); turns > 0; turns--) await new Promise((resolve) => setImmediate(resolve));
     const after = fs.crash(rng);
     await Promise.all(retiring);
     await first.store.close({ flush: false }).catch(() => {});
     fixture = await openFixture({ fs: after });
-    const held = new Set([...fixture.log.held()].map(({ group }) => group));
+    const held = new Set([...fixture.log.localReplicas()].map(({ group }) => group));
     expect([...fixture.store.activeGroups()].length, `seed ${seed}`).toBe(
       groups.filter((group) => held.has(group)).length,
     );
@@ -84,7 +84,7 @@ test('a new replica of the same group begins with nothing, however soon it comes
   const replicaIdOf = () => replicaId;
   fixture = await openFixture({ fs, replicaIdOf });
   for (let i = 0; i < KEYS; i++) await put(fixture.node, `key ${i}`, 'old');
-  const groups = [...fixture.log.held()].map(({ group }) => group);
+  const groups = [...fixture.log.localReplicas()].map(({ group }) => group);
   const { log, node } = fixture;
   replicaId = 2;
   const retiring = groups.map((group) => log.retire(group));
@@ -104,7 +104,7 @@ test('a node starts with replicas that are others by now, which are retired then
   await first.store.close({ flush: false });
   fixture = await openFixture({ fs, replicaIdOf: () => 2 });
   const { log, node } = fixture;
-  for (const { group, replicaId } of [...log.held()]) {
+  for (const { group, replicaId } of [...log.localReplicas()]) {
     expect(replicaId).toBe(1);
     await log.retire(group);
   }
@@ -126,7 +126,7 @@ test('what was committed and waited for the tables does not come after the repli
   fixture = await openFixture({ fs });
   for (let i = 0; i < KEYS; i++) await put(fixture.node, `key ${i}`, 'x');
   const { log, store } = fixture;
-  const [busy, gone] = [...log.held()].map(({ group }) => group).filter((group) => group !== META_GROUP);
+  const [busy, gone] = [...log.localReplicas()].map(({ group }) => group).filter((group) => group !== META_GROUP);
   const turns = async (count: number) => {
     for (let left = count; left > 0; left--) await new Promise((resolve) => setImmediate(resolve));
   };
@@ -190,7 +190,7 @@ test('a new replica begins with nothing also where the node died before the old 
   const fs = new MemoryFileSystem();
   const first = await openFixture({ fs, replicaIdOf: () => 1 });
   for (let i = 0; i < KEYS; i++) await put(first.node, `key ${i}`, 'old');
-  const [group] = [...first.log.held()].map((held) => held.group).filter((each) => each !== META_GROUP);
+  const [group] = [...first.log.localReplicas()].map((held) => held.group).filter((each) => each !== META_GROUP);
   await first.store.flush();
   let died: MemoryFileSystem | undefined;
   fs.onOperation = ({ path }) => {
@@ -212,7 +212,7 @@ test('a new replica begins with nothing also where the node died before the old 
   };
   fixture = await openFixture({ fs: died!, replicaIdOf: (each) => (each === group ? 2 : 1), transport });
   greet();
-  await fixture.log.settled(group!);
+  await fixture.log.awaitLeader(group!);
   expect(fixture.log.leaderTerm(group!)).toBeGreaterThan(0);
   expect(fixture.store.position(group!)?.config?.voters ?? [2]).toEqual([2]);
 });

@@ -1,7 +1,7 @@
 // What stored bytes say that cannot be read decides a write on one replica only.
 import { MemoryFileSystem } from 'nori-io/memory';
 import { afterEach, expect, test } from 'vitest';
-import { Shard } from '../../../src/core/store/group-state-machine.js';
+import { GroupStateMachine } from '../../../src/core/store/group-state-machine.js';
 import { votersOnly } from '../../../src/domain/cluster/group-config.js';
 import type { Command } from '../../../src/domain/kv/command.js';
 import type { WriteOperation } from '../../../src/domain/kv/operation.js';
@@ -25,7 +25,7 @@ const prepared = async (voters: readonly number[], isAtomic: boolean) => {
   const fs = new MemoryFileSystem();
   fixture = await openFixture({ fs });
   const { storage } = fixture.store;
-  const shard = new Shard(GROUP);
+  const shard = new GroupStateMachine(GROUP);
   const apply = (index: number, commands: Command[]) =>
     shard.apply({ group: GROUP, term: 1, index }, index, 2, commands, storage);
   apply(1, [{ identity: undefined, operations: [writeOf('put', 'old', 0)] }]);

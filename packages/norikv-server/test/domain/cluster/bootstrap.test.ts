@@ -103,9 +103,9 @@ class World {
     if (step.type === 'accept') {
       if (node.state.accepted !== undefined) throw new Error(`${node.id} accepts a second proposal`);
       if (node === this.stranger) throw new Error('a node that was not named bootstraps');
-      node.state = { accepted: step.founding, isFormed: false };
+      node.state = { accepted: step.proposal, isFormed: false };
     } else if (step.type === 'form') {
-      node.state = { accepted: step.founding, isFormed: true };
+      node.state = { accepted: step.proposal, isFormed: true };
     } else if (step.type === 'join') {
       if (!this.nodes.some(({ state }) => state.isFormed && state.accepted!.clusterId === step.clusterId)) {
         throw new Error(`${node.id} joins a cluster that there is not`);

@@ -196,16 +196,16 @@ test('replica ids are never given twice, and the last replica stays', () => {
   state.apply({ type: 'join', node: node('n4') }, 3);
   const given = new Set(state.groups[0]!.replicas.map(({ replicaId }) => replicaId));
   for (let index = 4; index < 20; index += 2) {
-    state.apply({ type: 'add-replica', shard: 0, nodeId: 'n4' }, index);
+    state.apply({ type: 'add-replica', groupIndex: 0, nodeId: 'n4' }, index);
     const { replicaId } = state.groups[0]!.replicas.find(({ nodeId }) => nodeId === 'n4')!;
     expect(given.has(replicaId)).toBe(false);
     given.add(replicaId);
-    state.apply({ type: 'remove-replica', shard: 0, replicaId }, index + 1);
+    state.apply({ type: 'remove-replica', groupIndex: 0, replicaId }, index + 1);
   }
-  expect(state.groups[0]!.founders).toEqual([1, 2, 3]);
-  for (const replicaId of [1, 2]) state.apply({ type: 'remove-replica', shard: 0, replicaId }, 30);
-  expect(state.apply({ type: 'remove-replica', shard: 0, replicaId: 3 }, 31)).toMatchObject({ code: 'INVALID' });
-  expect(state.apply({ type: 'prefer', shard: 1, replicaId: 3 }, 32)).toEqual({ ok: true });
+  expect(state.groups[0]!.initialReplicas).toEqual([1, 2, 3]);
+  for (const replicaId of [1, 2]) state.apply({ type: 'remove-replica', groupIndex: 0, replicaId }, 30);
+  expect(state.apply({ type: 'remove-replica', groupIndex: 0, replicaId: 3 }, 31)).toMatchObject({ code: 'INVALID' });
+  expect(state.apply({ type: 'prefer', groupIndex: 1, replicaId: 3 }, 32)).toEqual({ ok: true });
   expect(state.groups[1]!.replicas[0]!.replicaId).toBe(3);
 });
 
@@ -215,9 +215,9 @@ const randomCommand = (rng: Rng): MetaCommand => {
     () => ({ type: 'register', node: node(id, rng.chance(0.8) ? `log-${id}` : 'another', `${id}:${rng.int(100)}`) }),
     () => ({ type: 'join', node: node(id) }),
     () => ({ type: 'remove-node', id }),
-    () => ({ type: 'add-replica', shard: rng.int(17), nodeId: id }),
-    () => ({ type: 'remove-replica', shard: rng.int(17), replicaId: rng.range(1, 9) }),
-    () => ({ type: 'prefer', shard: rng.int(17), replicaId: rng.range(1, 9) }),
+    () => ({ type: 'add-replica', groupIndex: rng.int(17), nodeId: id }),
+    () => ({ type: 'remove-replica', groupIndex: rng.int(17), replicaId: rng.range(1, 9) }),
+    () => ({ type: 'prefer', groupIndex: rng.int(17), replicaId: rng.range(1, 9) }),
     () => ({ type: 'decommission', id, isLeaving: rng.chance(0.7) }),
     () => ({ type: 'replicate', replicationFactor: rng.range(1, 5) }),
   ];

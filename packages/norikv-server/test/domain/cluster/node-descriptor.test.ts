@@ -2,14 +2,14 @@
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import {
-  decodeCard,
-  encodeCard,
-  type NodeCard,
+  decodeDescriptor,
+  encodeDescriptor,
+  type NodeDescriptor,
   noticeOf,
   PROTOCOL_VERSION,
 } from '../../../src/domain/cluster/node-descriptor.js';
 
-const CARD: NodeCard = {
+const CARD: NodeDescriptor = {
   protocolVersion: PROTOCOL_VERSION,
   shardCount: 1024,
   phase: 'formed',
@@ -22,21 +22,25 @@ const CARD: NodeCard = {
 };
 
 test('a card is read as it was written, and fits into 512 bytes', () => {
-  expect(decodeCard(encodeCard(CARD))).toEqual(CARD);
-  expect(encodeCard(CARD).length).toBeLessThan(200);
+  expect(decodeDescriptor(encodeDescriptor(CARD))).toEqual(CARD);
+  expect(encodeDescriptor(CARD).length).toBeLessThan(200);
 });
 
 test('of a card of another protocol version only the numbers are known', () => {
-  const other = encodeCard({ ...CARD, protocolVersion: PROTOCOL_VERSION + 1, shardCount: 77 });
-  expect(decodeCard(other)).toMatchObject({ protocolVersion: PROTOCOL_VERSION + 1, shardCount: 77, clusterId: '' });
+  const other = encodeDescriptor({ ...CARD, protocolVersion: PROTOCOL_VERSION + 1, shardCount: 77 });
+  expect(decodeDescriptor(other)).toMatchObject({
+    protocolVersion: PROTOCOL_VERSION + 1,
+    shardCount: 77,
+    clusterId: '',
+  });
 });
 
 test('any bytes are a card or none', () => {
   const rng = new Rng(seedFromEnv());
   for (let i = 0; i < 2000; i++) {
-    const bytes = rng.chance(0.5) ? rng.bytes(rng.int(100)) : encodeCard(CARD);
+    const bytes = rng.chance(0.5) ? rng.bytes(rng.int(100)) : encodeDescriptor(CARD);
     if (bytes.length > 0) bytes[rng.int(bytes.length)] = rng.int(256);
-    decodeCard(bytes);
+    decodeDescriptor(bytes);
   }
 });
 

@@ -53,7 +53,7 @@ class World {
       if (changing.length === 0) continue;
       const shard = changing[choose(changing.length)]!;
       const { replicaId } = surplusOf(groups[shard]!, standingOf, replicaLoads(this.state));
-      this.do({ type: 'remove-replica', shard, replicaId });
+      this.do({ type: 'remove-replica', groupIndex: shard, replicaId });
     }
     throw new Error('It never ends');
   }
@@ -211,7 +211,7 @@ describe('the plan of placement', () => {
     const [command] = world.plan();
     if (command?.type !== 'add-replica') throw new Error('No replica is added');
     world.do(command);
-    const shard = world.state.groups[command.shard]!;
+    const shard = world.state.groups[command.groupIndex]!;
     const surplus = () => surplusOf(shard, world.standingOf, replicaLoads(world.state)).nodeId;
     expect(surplus()).toBe('n1');
     world.standing.delete('n1');

@@ -5,9 +5,9 @@ import { Rng } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { ByteReader } from '../../../src/domain/codec/byte-reader.js';
 import { ByteWriter } from '../../../src/domain/codec/byte-writer.js';
-import { type Admission, ClientOutcomes } from '../../../src/domain/dedup/client-outcomes.js';
+import { type DedupLimits, MULTI_SHARD_LIMITS, SINGLE_SHARD_LIMITS } from '../../../src/domain/dedup/dedup-limits.js';
+import { type Admission, DedupTable } from '../../../src/domain/dedup/dedup-table.js';
 import type { Outcome } from '../../../src/domain/dedup/outcome.js';
-import { GROUP_BOUNDS, type OutcomeBounds, SHARD_BOUNDS } from '../../../src/domain/dedup/outcome-bounds.js';
 import type { WriteIdentity } from '../../../src/domain/kv/operation.js';
 
 const START_MS = 1_700_000_000_000;
@@ -16,9 +16,17 @@ const HELD_UP_MAX_MS = 40_000;
 const ENTRIES = 800;
 
 /** The bounds of nodes, with less room. */
-const SMALL: readonly OutcomeBounds[] = [
-  { ...SHARD_BOUNDS, clientsMax: 8, clientRoom: 50, room: 150 },
-  { ...GROUP_BOUNDS, clientRoom: 40, room: 200, spare: 20, clientSize: 4, outcomeSize: 1, operationSize: 1 },
+const SMALL: readonly DedupLimits[] = [
+  { ...SINGLE_SHARD_LIMITS, clientsMax: 8, clientSizeMax: 50, totalSizeMax: 150 },
+  {
+    ...MULTI_SHARD_LIMITS,
+    clientSizeMax: 40,
+    totalSizeMax: 200,
+    slack: 20,
+    clientSize: 4,
+    outcomeSize: 1,
+    operationSize: 1,
+  },
 ];
 
 interface Copy extends WriteIdentity {
@@ -38,7 +46,7 @@ interface Caller {
   size: number;
 }
 
-const encoded = (outcomes: ClientOutcomes): Uint8Array => {
+const encoded = (outcomes: DedupTable): Uint8Array => {
   const writer = new ByteWriter();
   outcomes.encode(writer);
   return writer.view().slice();
@@ -51,7 +59,7 @@ const outcomeOf = (rng: Rng, index: number, timeMs: number): Outcome => {
 };
 
 /** What a client's outcomes at or above its floor take, by the model's own count. */
-const sizeOf = ({ applied, floorSeen }: Caller, { outcomeSize, operationSize }: OutcomeBounds): number => {
+const sizeOf = ({ applied, floorSeen }: Caller, { outcomeSize, operationSize }: DedupLimits): number => {
   let size = 0;
   for (const [sequence, { existed }] of applied) {
     if (sequence >= floorSeen) size += outcomeSize + existed.length * operationSize;
@@ -59,18 +67,18 @@ const sizeOf = ({ applied, floorSeen }: Caller, { outcomeSize, operationSize }: 
   return size;
 };
 
-const isCrowded = (callers: readonly Caller[], bounds: OutcomeBounds): boolean => {
+const isCrowded = (callers: readonly Caller[], bounds: DedupLimits): boolean => {
   const clients = callers.filter(({ applied }) => applied.size > 0);
   const size = clients.reduce((sum, client) => sum + client.size + bounds.clientSize, 0);
-  const hasTooMuch = bounds.rules === 1 && clients.some((client) => client.size > bounds.clientRoom);
-  return hasTooMuch || clients.length > bounds.clientsMax || size > bounds.room;
+  const hasTooMuch = bounds.rules === 1 && clients.some((client) => client.size > bounds.clientSizeMax);
+  return hasTooMuch || clients.length > bounds.clientsMax || size > bounds.totalSizeMax;
 };
 
-const run = (seed: number, bounds: OutcomeBounds): Map<string, number> => {
+const run = (seed: number, bounds: DedupLimits): Map<string, number> => {
   const rng = new Rng(seed);
-  let group = new ClientOutcomes(bounds);
-  let restored = new ClientOutcomes(bounds);
-  for (const each of [group, restored]) each.rememberForgotten(START_MS);
+  let group = new DedupTable(bounds);
+  let restored = new DedupTable(bounds);
+  for (const each of [group, restored]) each.trackEvicted(START_MS);
   const callers = Array.from({ length: rng.pick([1, 3, 6, 40]) }, (_, i): Caller => {
     const clientId = (i + 1).toString(16).padStart(32, '0');
     return { clientId, next: 1, pending: new Map(), applied: new Map(), floorSeen: 0, size: 0 };
@@ -138,11 +146,12 @@ const run = (seed: number, bounds: OutcomeBounds): Map<string, number> => {
       if (rng.chance(resolves)) caller.pending.delete(copy.sequence);
       else if (caller.pending.has(copy.sequence)) send(caller, copy.sequence);
     }
-    if (bounds.rules === 2 && group.size > bounds.room) throw new Error(`entry ${index}: ${group.size} are kept`);
+    if (bounds.rules === 2 && group.size > bounds.totalSizeMax)
+      throw new Error(`entry ${index}: ${group.size} are kept`);
     if (rng.chance(0.03)) {
       const mark = encoded(restored);
       expect(mark).toEqual(encoded(group));
-      restored = ClientOutcomes.decode(new ByteReader(mark), true, bounds);
+      restored = DedupTable.decode(new ByteReader(mark), true, bounds);
     }
     if (rng.chance(0.002)) [group, restored] = [restored, group];
   }

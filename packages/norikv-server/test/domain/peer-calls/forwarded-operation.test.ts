@@ -2,11 +2,11 @@ import { Rng, seedFromEnv } from 'nori-testkit';
 import { describe, expect, test } from 'vitest';
 import { NodeError } from '../../../src/domain/node-error.js';
 import {
-  decodePassed,
+  decodeForwarded,
   decodeResults,
-  encodePassed,
+  encodeForwarded,
   encodeResults,
-  type PassedResult,
+  type ForwardedResult,
 } from '../../../src/domain/peer-calls/forwarded-operation.js';
 
 const seed = seedFromEnv();
@@ -15,7 +15,10 @@ const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 describe(`what nodes pass on (seed ${seed})`, () => {
   test('comes out as it went in', () => {
     const get = { kind: 'get', key: bytes('k'), consistency: 'stale_ok', maxStalenessMs: 700 } as const;
-    expect(decodePassed(encodePassed({ timeoutMs: 5, operation: get }))).toEqual({ timeoutMs: 5, operation: get });
+    expect(decodeForwarded(encodeForwarded({ timeoutMs: 5, operation: get }))).toEqual({
+      timeoutMs: 5,
+      operation: get,
+    });
     const range = {
       prefix: bytes('{a}'),
       start: undefined,
@@ -32,7 +35,10 @@ describe(`what nodes pass on (seed ${seed})`, () => {
       token: bytes('t'),
       ...range,
     } as const;
-    expect(decodePassed(encodePassed({ timeoutMs: 5, operation: scan }))).toEqual({ timeoutMs: 5, operation: scan });
+    expect(decodeForwarded(encodeForwarded({ timeoutMs: 5, operation: scan }))).toEqual({
+      timeoutMs: 5,
+      operation: scan,
+    });
     const put = {
       kind: 'put',
       key: bytes('a'),
@@ -53,13 +59,13 @@ describe(`what nodes pass on (seed ${seed})`, () => {
     } as const;
     for (const identity of [undefined, { clientId: 'ab'.repeat(16), sequence: 7, floor: 3, ageMs: 12 }]) {
       const operation = { kind: 'write', operations: [put, remove], identity } as const;
-      expect(decodePassed(encodePassed({ timeoutMs: 0, operation }))).toEqual({ timeoutMs: 0, operation });
+      expect(decodeForwarded(encodeForwarded({ timeoutMs: 0, operation }))).toEqual({ timeoutMs: 0, operation });
     }
   });
 
   test('is answered with all that an error says', () => {
     const leader = { id: 'n2', address: 'h:1', term: 4 };
-    const results: PassedResult[] = [
+    const results: ForwardedResult[] = [
       { kind: 'value', value: bytes('v'), version: { term: 1, index: 2 } },
       { kind: 'absent' },
       {
@@ -83,11 +89,14 @@ describe(`what nodes pass on (seed ${seed})`, () => {
   test('damaged bytes give a RangeError or something else that can be read', () => {
     const rng = new Rng(seed);
     const operation = { kind: 'get', key: bytes('key'), consistency: 'lease', maxStalenessMs: 0 } as const;
-    const requests = [encodePassed({ timeoutMs: 100, operation }).slice(), encodeResults([{ kind: 'absent' }]).slice()];
+    const requests = [
+      encodeForwarded({ timeoutMs: 100, operation }).slice(),
+      encodeResults([{ kind: 'absent' }]).slice(),
+    ];
     for (let i = 0; i < 2000; i++) {
       const damaged = rng.pick(requests).slice(0, 1 + rng.int(40));
       damaged[rng.int(damaged.length)]! ^= 1 + rng.int(255);
-      for (const decode of [decodePassed, decodeResults]) {
+      for (const decode of [decodeForwarded, decodeResults]) {
         try {
           decode(damaged);
         } catch (error) {

@@ -20,14 +20,14 @@ import type { ByteReader } from '../codec/byte-reader.js';
 import type { ByteWriter } from '../codec/byte-writer.js';
 import { hexToBytes, toHex } from '../codec/hex.js';
 import type { WriteIdentity } from '../kv/operation.js';
-import { ForgottenClients } from './forgotten-clients.js';
+import { type DedupLimits, SINGLE_SHARD_LIMITS } from './dedup-limits.js';
+import { EvictedClients } from './evicted-clients.js';
 import { decodeOutcome, encodeOutcome, type Outcome } from './outcome.js';
-import { type OutcomeBounds, SHARD_BOUNDS } from './outcome-bounds.js';
 import { OutcomeList } from './outcome-list.js';
 import { decodeRuns, encodeRuns } from './outcome-runs.js';
 
 /** Clients kept in a group of one shard. */
-export const CLIENTS_PER_SHARD_MAX = SHARD_BOUNDS.clientsMax;
+export const CLIENTS_PER_SHARD_MAX = SINGLE_SHARD_LIMITS.clientsMax;
 /** Clients idle for longer (by the time of entries) are forgotten. */
 export const CLIENT_RETENTION_MS = 10 * 60_000;
 /** Clients idle for so long hardly wait for an answer any more: the SDK gives up long before, unless it is told otherwise. */
@@ -35,7 +35,7 @@ const QUIET_MS = 60_000;
 /** How far ahead of the forgetting the watermark lies: transit times, and differences between leaders' clocks. */
 export const CLOCK_MARGIN_MS = 60_000;
 
-/** What {@link ClientOutcomes.admit} decides. */
+/** What {@link DedupTable.admit} decides. */
 export type Admission = Outcome | 'new' | 'below_floor' | 'unknown';
 
 interface ClientRecord {
@@ -49,8 +49,8 @@ interface ClientRecord {
 }
 
 /** The outcomes one group remembers. */
-export class ClientOutcomes {
-  readonly #bounds: OutcomeBounds;
+export class DedupTable {
+  readonly #limits: DedupLimits;
   /** In order of last use, longest idle first. */
   readonly #clients = new Map<string, ClientRecord>();
   /** The last of them, which is mostly the next one, too. */
@@ -62,21 +62,21 @@ export class ClientOutcomes {
   /** No client was used last before this. */
   #oldestMs = 0;
   /** Undefined: by rules 1, and all entries had format 1 so far. */
-  #forgotten: ForgottenClients | undefined;
+  #evicted: EvictedClients | undefined;
 
-  constructor(bounds: OutcomeBounds = SHARD_BOUNDS) {
-    this.#bounds = bounds;
-    if (bounds.rules === 2) this.#forgotten = new ForgottenClients(0);
+  constructor(limits: DedupLimits = SINGLE_SHARD_LIMITS) {
+    this.#limits = limits;
+    if (limits.rules === 2) this.#evicted = new EvictedClients(0);
   }
 
   /** Whether clients that were forgotten are remembered as such: then {@link encode} writes them, too. */
-  get remembersForgotten(): boolean {
-    return this.#forgotten !== undefined;
+  get tracksEvicted(): boolean {
+    return this.#evicted !== undefined;
   }
 
   /** From now on, for good, clients that are forgotten leave their greatest sequence behind. */
-  rememberForgotten(timeMs: number): void {
-    this.#forgotten ??= new ForgottenClients(timeMs);
+  trackEvicted(timeMs: number): void {
+    this.#evicted ??= new EvictedClients(timeMs);
   }
 
   /** Clients remembered. */
@@ -99,7 +99,7 @@ export class ClientOutcomes {
     const firstSentMs = timeMs - ageMs;
     const client = this.#find(clientId);
     if (client === undefined) {
-      if (sequence <= this.#forgottenSequence(clientId)) return 'unknown';
+      if (sequence <= this.#evictedSequenceOf(clientId)) return 'unknown';
       if (isRetry && firstSentMs <= this.#watermarkMs) return 'unknown';
       this.#add(clientId, floor, timeMs);
       return 'new';
@@ -125,31 +125,31 @@ export class ClientOutcomes {
       client.lastTimeMs = outcome.timeMs;
       if (floor > client.floor) this.#raiseFloor(client, floor);
     }
-    const { rules, outcomeSize, operationSize } = this.#bounds;
+    const { rules, outcomeSize, operationSize } = this.#limits;
     if (rules === 1 || (sequence >= client.floor && client.outcomes.get(sequence) === undefined)) {
       client.outcomes.add(sequence, outcome);
       this.#size += outcomeSize + outcome.existed.length * operationSize;
     }
-    this.#makeRoom(client, outcome.timeMs);
-    if (this.#forgotten?.isDue(outcome.timeMs) === true) {
-      const forgottenMs = this.#forgotten.turn(outcome.timeMs);
-      if (forgottenMs > 0) this.#watermarkMs = Math.max(this.#watermarkMs, forgottenMs + CLOCK_MARGIN_MS);
+    this.#enforceLimits(client, outcome.timeMs);
+    if (this.#evicted?.isDue(outcome.timeMs) === true) {
+      const evictedMs = this.#evicted.rotate(outcome.timeMs);
+      if (evictedMs > 0) this.#watermarkMs = Math.max(this.#watermarkMs, evictedMs + CLOCK_MARGIN_MS);
     }
   }
 
   /** The greatest sequence that was applied for a client before it was forgotten; 0: none that is remembered. */
-  #forgottenSequence(clientId: string): number {
-    return this.#forgotten === undefined ? 0 : this.#forgotten.greatestOf(clientId);
+  #evictedSequenceOf(clientId: string): number {
+    return this.#evicted === undefined ? 0 : this.#evicted.greatestOf(clientId);
   }
 
   #add(clientId: string, floor: number, timeMs: number): ClientRecord {
     // The client may have been here before, and been forgotten.
-    const evictedSequence = this.#forgottenSequence(clientId);
+    const evictedSequence = this.#evictedSequenceOf(clientId);
     const watermarkMs = this.#watermarkMs;
-    const outcomes = new OutcomeList(this.#bounds.rules === 1);
+    const outcomes = new OutcomeList(this.#limits.rules === 1);
     const client = { floor, lastTimeMs: timeMs, evictedSequence, watermarkMs, outcomes };
     this.#append(clientId, client);
-    this.#size += this.#bounds.clientSize;
+    this.#size += this.#limits.clientSize;
     return client;
   }
 
@@ -165,7 +165,7 @@ export class ClientOutcomes {
 
   /** What a client's outcomes take. */
   #sizeOf({ size, operations }: OutcomeList): number {
-    return size * this.#bounds.outcomeSize + operations * this.#bounds.operationSize;
+    return size * this.#limits.outcomeSize + operations * this.#limits.operationSize;
   }
 
   #raiseFloor(client: ClientRecord, floor: number): void {
@@ -177,17 +177,20 @@ export class ClientOutcomes {
   }
 
   /** Makes room after a write of `client`. */
-  #makeRoom(client: ClientRecord, timeMs: number): void {
-    const { rules, clientRoom, room, spare } = this.#bounds;
-    if (rules === 1) this.#dropOldest(client, clientRoom);
-    else if (this.#size > room) {
+  #enforceLimits(client: ClientRecord, timeMs: number): void {
+    const { rules, clientSizeMax, totalSizeMax, slack } = this.#limits;
+    if (rules === 1) this.#dropOldest(client, clientSizeMax);
+    else if (this.#size > totalSizeMax) {
       // Whoever has no write under way any more comes first, then the client itself if it has much, and only then others that are in use.
-      this.#forgetIdle(timeMs, QUIET_MS);
-      if (this.#size > room) {
-        this.#dropOldest(client, Math.max(clientRoom, this.#sizeOf(client.outcomes) - (this.#size - room + spare)));
+      this.#evictIdle(timeMs, QUIET_MS);
+      if (this.#size > totalSizeMax) {
+        this.#dropOldest(
+          client,
+          Math.max(clientSizeMax, this.#sizeOf(client.outcomes) - (this.#size - totalSizeMax + slack)),
+        );
       }
     }
-    this.#forgetIdle(timeMs, Number.NEGATIVE_INFINITY);
+    this.#evictIdle(timeMs, Number.NEGATIVE_INFINITY);
   }
 
   /** Drops a client's oldest outcomes until the others take no more than `sizeMax`. */
@@ -199,28 +202,28 @@ export class ClientOutcomes {
       () => this.#sizeOf(outcomes) <= sizeMax,
       (sequence, { timeMs }) => {
         client.evictedSequence = Math.max(client.evictedSequence, sequence);
-        if (this.#bounds.rules === 1) client.watermarkMs = Math.max(client.watermarkMs, timeMs);
+        if (this.#limits.rules === 1) client.watermarkMs = Math.max(client.watermarkMs, timeMs);
       },
     );
     this.#size += this.#sizeOf(outcomes) - size;
   }
 
   /** Forgets clients that are idle for too long, and if there is too much, those idle for `crowdedMs`; never the one that was just used. */
-  #forgetIdle(timeMs: number, crowdedMs: number): void {
-    const { clientsMax, room, spare, clientSize } = this.#bounds;
-    const isCrowded = this.#clients.size > clientsMax || this.#size > room;
+  #evictIdle(timeMs: number, crowdedMs: number): void {
+    const { clientsMax, totalSizeMax, slack, clientSize } = this.#limits;
+    const isCrowded = this.#clients.size > clientsMax || this.#size > totalSizeMax;
     // Looking at the oldest client costs more than all the rest: it has not been used for long.
     if (!isCrowded && this.#oldestMs + CLIENT_RETENTION_MS > timeMs) return;
-    const sizeMax = isCrowded ? room - spare : room;
+    const sizeMax = isCrowded ? totalSizeMax - slack : totalSizeMax;
     for (const [clientId, client] of this.#clients) {
       this.#oldestMs = client.lastTimeMs;
-      const isInTheWay = this.#clients.size > clientsMax || this.#size > sizeMax;
-      if (client.lastTimeMs + (isInTheWay ? crowdedMs : CLIENT_RETENTION_MS) > timeMs) return;
+      const isOverLimit = this.#clients.size > clientsMax || this.#size > sizeMax;
+      if (client.lastTimeMs + (isOverLimit ? crowdedMs : CLIENT_RETENTION_MS) > timeMs) return;
       if (this.#clients.size === 1) return;
       this.#clients.delete(clientId);
       this.#size -= clientSize + this.#sizeOf(client.outcomes);
-      if (this.#forgotten === undefined) this.#watermarkMs = Math.max(this.#watermarkMs, timeMs + CLOCK_MARGIN_MS);
-      else this.#forgotten.add(clientId, greatestSequence(client));
+      if (this.#evicted === undefined) this.#watermarkMs = Math.max(this.#watermarkMs, timeMs + CLOCK_MARGIN_MS);
+      else this.#evicted.add(clientId, greatestSequence(client));
     }
   }
 
@@ -234,20 +237,20 @@ export class ClientOutcomes {
       to.varint(client.lastTimeMs);
       to.varint(client.evictedSequence);
       to.varint(client.watermarkMs);
-      if (this.#bounds.rules === 1) encodeOneByOne(client.outcomes, to);
+      if (this.#limits.rules === 1) encodeOneByOne(client.outcomes, to);
       else encodeRuns(client.outcomes, client.floor, to);
     }
-    this.#forgotten?.encode(to);
+    this.#evicted?.encode(to);
   }
 
   /**
-   * @param remembersForgotten whether it did when it was encoded
-   * @param bounds those of the table that was encoded
+   * @param tracksEvicted whether it did when it was encoded
+   * @param limits those of the table that was encoded
    * @throws RangeError if the bytes are not what {@link encode} writes.
    */
-  static decode(from: ByteReader, remembersForgotten: boolean, bounds: OutcomeBounds = SHARD_BOUNDS): ClientOutcomes {
-    const all = new ClientOutcomes(bounds);
-    const { rules, room, clientSize, outcomeSize } = bounds;
+  static decode(from: ByteReader, tracksEvicted: boolean, limits: DedupLimits = SINGLE_SHARD_LIMITS): DedupTable {
+    const all = new DedupTable(limits);
+    const { rules, totalSizeMax, clientSize, outcomeSize } = limits;
     all.#watermarkMs = from.varint();
     const clientCount = from.varint();
     for (let i = 0; i < clientCount; i++) {
@@ -260,11 +263,11 @@ export class ClientOutcomes {
         outcomes: new OutcomeList(rules === 1),
       };
       if (rules === 1) decodeOneByOne(client.outcomes, from);
-      else decodeRuns(client.outcomes, client.floor, room / outcomeSize, from);
+      else decodeRuns(client.outcomes, client.floor, totalSizeMax / outcomeSize, from);
       all.#size += clientSize + all.#sizeOf(client.outcomes);
       all.#append(clientId, client);
     }
-    if (remembersForgotten) all.#forgotten = ForgottenClients.decode(from);
+    if (tracksEvicted) all.#evicted = EvictedClients.decode(from);
     return all;
   }
 }

@@ -3,7 +3,7 @@
 import { LIMITS } from 'norikv-protocol';
 
 /** Sizes are in any unit, the same for all. */
-export interface OutcomeBounds {
+export interface DedupLimits {
   /**
    * Which rules besides:
    *
@@ -15,11 +15,11 @@ export interface OutcomeBounds {
   readonly rules: 1 | 2;
   /** Beyond it the client idle for longest is forgotten. */
   readonly clientsMax: number;
-  readonly clientRoom: number;
+  readonly clientSizeMax: number;
   /** Of all clients; beyond it clients are forgotten, too. */
-  readonly room: number;
+  readonly totalSizeMax: number;
   /** How much more than needed is freed then, so that not every write has to look for the oldest. */
-  readonly spare: number;
+  readonly slack: number;
   readonly clientSize: number;
   readonly outcomeSize: number;
   /** Of an operation of a batch. */
@@ -27,12 +27,12 @@ export interface OutcomeBounds {
 }
 
 /** Of a group that carries one shard of 1,024: 4,096 outcomes, 1,024 of one client. */
-export const SHARD_BOUNDS: OutcomeBounds = {
+export const SINGLE_SHARD_LIMITS: DedupLimits = {
   rules: 1,
   clientsMax: 1024,
-  clientRoom: LIMITS.outcomesPerClientMax,
-  room: 4096,
-  spare: 0,
+  clientSizeMax: LIMITS.outcomesPerClientMax,
+  totalSizeMax: 4096,
+  slack: 0,
   clientSize: 0,
   outcomeSize: 1,
   operationSize: 0,
@@ -42,12 +42,12 @@ const KIB = 1024;
 const MIB = 1024 * KIB;
 
 /** Of a group that carries many shards, or all. Sizes are bytes of memory, about. */
-export const GROUP_BOUNDS: OutcomeBounds = {
+export const MULTI_SHARD_LIMITS: DedupLimits = {
   rules: 2,
   clientsMax: Number.POSITIVE_INFINITY,
-  clientRoom: 2 * MIB,
-  room: 16 * MIB,
-  spare: 256 * KIB,
+  clientSizeMax: 2 * MIB,
+  totalSizeMax: 16 * MIB,
+  slack: 256 * KIB,
   clientSize: 640,
   outcomeSize: 128,
   operationSize: 8,

@@ -5,22 +5,22 @@ import type { WalStorage } from 'nori-raft/wal-storage';
 import type { Ballast } from '../storage/ballast.js';
 
 /** The part of the ballast's space that may be written to; the rest is for closing, and for the tables. */
-const SHARE = 1 / 2;
+const RESERVE_SHARE = 1 / 2;
 
-export class GuardedStorage implements RaftStorage {
+export class BallastedStorage implements RaftStorage {
   readonly #wal: WalStorage;
   readonly #ballast: Ballast;
   /** The last write found no space. */
   #failed: RaftError | undefined;
   #refusal: RaftError | undefined;
   #writtenSince = 0;
-  /** Called when {@link GuardedStorage.refusal} comes or goes. */
+  /** Called when {@link BallastedStorage.refusal} comes or goes. */
   onRefusal: () => void = () => {};
 
   constructor(wal: WalStorage, ballast: Ballast) {
     this.#wal = wal;
     this.#ballast = ballast;
-    ballast.onReturned = () => this.#review();
+    ballast.onRestored = () => this.#updateRefusal();
   }
 
   get storedGroups() {
@@ -36,19 +36,20 @@ export class GuardedStorage implements RaftStorage {
   }
 
   write(writes: readonly GroupWrite[]): Promise<void> {
-    if (this.#refusal === undefined) return this.#wal.write(writes).catch((error) => this.#again(error, writes));
-    return this.#writeOfReserve(writes);
+    if (this.#refusal === undefined)
+      return this.#wal.write(writes).catch((error) => this.#retryAfterFull(error, writes));
+    return this.#writeIntoReserve(writes);
   }
 
-  async #again(error: unknown, writes: readonly GroupWrite[]): Promise<void> {
+  async #retryAfterFull(error: unknown, writes: readonly GroupWrite[]): Promise<void> {
     if (!isFull(error)) throw error;
-    if (!(await this.#full(error))) throw error;
-    return this.#writeOfReserve(writes);
+    if (!(await this.#onDiskFull(error))) throw error;
+    return this.#writeIntoReserve(writes);
   }
 
-  async #writeOfReserve(writes: readonly GroupWrite[]): Promise<void> {
+  async #writeIntoReserve(writes: readonly GroupWrite[]): Promise<void> {
     const bytes = bytesOf(writes);
-    if (this.#ballast.isGivenUp && this.#writtenSince + bytes > this.#ballast.bytes * SHARE)
+    if (this.#ballast.isReleased && this.#writtenSince + bytes > this.#ballast.bytes * RESERVE_SHARE)
       throw this.#refusal ?? full();
     try {
       await this.#wal.write(writes);
@@ -58,25 +59,25 @@ export class GuardedStorage implements RaftStorage {
     }
     this.#writtenSince += bytes;
     this.#failed = undefined;
-    this.#review();
+    this.#updateRefusal();
   }
 
   /** There is no space, here or in the tables beside it. Resolves with whether some could be made. */
-  giveUp(): Promise<boolean> {
-    return this.#full(undefined);
+  releaseBallast(): Promise<boolean> {
+    return this.#onDiskFull(undefined);
   }
 
-  #full(error: RaftError | undefined): Promise<boolean> {
+  #onDiskFull(error: RaftError | undefined): Promise<boolean> {
     if (error !== undefined) this.#failed = error;
     this.#wal.dropKept();
-    const gaveUp = this.#ballast.giveUp();
-    this.#review();
-    return gaveUp;
+    const released = this.#ballast.release();
+    this.#updateRefusal();
+    return released;
   }
 
-  #review(): void {
-    if (!this.#ballast.isGivenUp) this.#writtenSince = 0;
-    const isRefusing = this.#failed !== undefined || this.#ballast.isGivenUp;
+  #updateRefusal(): void {
+    if (!this.#ballast.isReleased) this.#writtenSince = 0;
+    const isRefusing = this.#failed !== undefined || this.#ballast.isReleased;
     if (isRefusing === (this.#refusal !== undefined)) return;
     this.#refusal = isRefusing ? (this.#failed ?? full()) : undefined;
     this.onRefusal();
@@ -86,8 +87,8 @@ export class GuardedStorage implements RaftStorage {
     try {
       await this.#wal.createGroup(group);
     } catch (error) {
-      if (!isFull(error) || !(await this.#ballast.giveUp())) throw error;
-      this.#review();
+      if (!isFull(error) || !(await this.#ballast.release())) throw error;
+      this.#updateRefusal();
       await this.#wal.createGroup(group);
     }
   }

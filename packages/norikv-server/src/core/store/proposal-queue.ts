@@ -3,13 +3,13 @@
 
 import type { Clock } from 'nori-io';
 import type { Gauge, Meter } from 'nori-observe';
-import { FORGOTTEN_CLIENTS_LEVEL } from '../../domain/cluster/features.js';
+import { EVICTED_CLIENTS_LEVEL } from '../../domain/cluster/features.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import type { ResultSink, WriteRequest } from '../../ports/kv.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
 import type { Storage } from '../../ports/storage.js';
 import { EntryPacker, failRequest, type TimeRequest } from './entry-packer.js';
-import type { ShardTimes } from './group-clocks.js';
+import type { GroupClocks } from './group-clocks.js';
 import { GroupQueues } from './group-queues.js';
 
 const RETRY_AFTER_MS = 50;
@@ -29,19 +29,19 @@ const timeUnconfirmed = (): NodeError =>
     { retryAfterMs: 500 },
   );
 
-/** What a {@link WriteQueue} is made of. */
-export interface WriteQueueParts {
+/** What a {@link ProposalQueue} is made of. */
+export interface ProposalQueueDependencies {
   readonly log: ReplicatedLog;
   readonly storage: Storage;
   readonly clock: Clock;
   readonly meter: Meter;
-  readonly times: ShardTimes;
+  readonly clocks: GroupClocks;
   /** The feature level that all nodes have that may ever apply what is written. */
   readonly level: () => number;
 }
 
 /** See the top of this file. */
-export class WriteQueue {
+export class ProposalQueue {
   readonly #log: ReplicatedLog;
   readonly #storage: Storage;
   readonly #clock: Clock;
@@ -51,39 +51,39 @@ export class WriteQueue {
   /** Writes that wait for the log. */
   readonly #pending = new GroupQueues();
   /** Writes that wait to know who leads their group. */
-  readonly #unsettled = new GroupQueues();
+  readonly #awaitingLeader = new GroupQueues();
   /** The groups whose leader is being waited for. */
-  readonly #settling = new Set<number>();
-  readonly #times: ShardTimes;
+  readonly #groupsAwaitingLeader = new Set<number>();
+  readonly #clocks: GroupClocks;
   /** Writes of time on their way. */
   readonly #timeRequests = new Set<TimeRequest>();
-  #turnScheduled = false;
+  #isBatchScheduled = false;
   #waitingForStorage = false;
   #waitingForTime = false;
   /** Why no write can be taken any more. */
-  #ended: NodeError | undefined;
+  #stopReason: NodeError | undefined;
   /** Why no write can be done any more, accepted or not. */
   #failure: NodeError | undefined;
   #drain: Promise<void> | undefined;
   #drained: (() => void) | undefined;
 
-  constructor({ log, storage, clock, meter, times, level }: WriteQueueParts) {
+  constructor({ log, storage, clock, meter, clocks, level }: ProposalQueueDependencies) {
     this.#log = log;
     this.#storage = storage;
     this.#clock = clock;
-    this.#times = times;
+    this.#clocks = clocks;
     this.#level = level;
     this.#pendingGauge = meter.gauge('kv_pending_writes', undefined, { help: 'Writes that wait for the log.' });
   }
 
   /** Whether writes are no longer taken. */
-  get hasEnded(): boolean {
-    return this.#ended !== undefined;
+  get isStopped(): boolean {
+    return this.#stopReason !== undefined;
   }
 
   /** Moves a shard's time to at least `timeMs` through its log, then calls `settled`. */
   commitTime(group: number, timeMs: number, deadlineMs: number, settled: TimeRequest['settled']): void {
-    this.#times.isAtLeast(group, timeMs);
+    this.#clocks.advanceTo(group, timeMs);
     const request: TimeRequest = {
       operations: [],
       identity: undefined,
@@ -105,37 +105,37 @@ export class WriteQueue {
 
   /** Queues a write for the next turn, or refuses it. */
   write(group: number, request: WriteRequest): void {
-    if (this.#ended !== undefined) {
-      failRequest(request, this.#ended);
+    if (this.#stopReason !== undefined) {
+      failRequest(request, this.#stopReason);
       return;
     }
-    if (this.#settling.size > 0 && this.#settling.has(group)) {
-      this.#enqueue(this.#unsettled, group, request);
+    if (this.#groupsAwaitingLeader.size > 0 && this.#groupsAwaitingLeader.has(group)) {
+      this.#enqueue(this.#awaitingLeader, group, request);
       return;
     }
-    const settled = this.#log.settled(group);
+    const settled = this.#log.awaitLeader(group);
     if (settled === undefined) {
       this.#write(group, request);
       return;
     }
-    void this.#writeWhenSettled(settled, group);
-    this.#enqueue(this.#unsettled, group, request);
+    void this.#writeWhenLeaderKnown(settled, group);
+    this.#enqueue(this.#awaitingLeader, group, request);
   }
 
-  async #writeWhenSettled(settled: Promise<void>, group: number): Promise<void> {
-    this.#settling.add(group);
+  async #writeWhenLeaderKnown(settled: Promise<void>, group: number): Promise<void> {
+    this.#groupsAwaitingLeader.add(group);
     let failure: NodeError | undefined;
     try {
       await settled;
     } catch (error) {
       failure = asNodeError(error);
     }
-    this.#settling.delete(group);
-    for (const request of this.#unsettled.take(group)) {
+    this.#groupsAwaitingLeader.delete(group);
+    for (const request of this.#awaitingLeader.take(group)) {
       if (failure === undefined) this.#write(group, request);
       else failRequest(request, failure);
     }
-    this.#settleDrain();
+    this.#checkDrained();
   }
 
   #write(group: number, request: WriteRequest): void {
@@ -146,7 +146,7 @@ export class WriteQueue {
     }
     this.#enqueue(this.#pending, group, request);
     this.#pendingGauge.set(this.#pending.requests);
-    this.#scheduleTurn();
+    this.#scheduleBatch();
   }
 
   /** Adds a request. If the queues are full, either it or the newest writes of a longer queue are refused. */
@@ -190,29 +190,29 @@ export class WriteQueue {
     return new NodeError('RESOURCE_EXHAUSTED', message, { retryAfterMs: PACED_RETRY_AFTER_MS });
   }
 
-  #scheduleTurn(): void {
-    if (this.#turnScheduled || !this.#log.accepting || this.#waitingForStorage || this.#waitingForTime) return;
-    this.#turnScheduled = true;
+  #scheduleBatch(): void {
+    if (this.#isBatchScheduled || !this.#log.accepting || this.#waitingForStorage || this.#waitingForTime) return;
+    this.#isBatchScheduled = true;
     queueMicrotask(() => {
-      this.#turnScheduled = false;
-      this.#proposeTurn();
+      this.#isBatchScheduled = false;
+      this.#proposeBatch();
     });
   }
 
-  #proposeTurn(): void {
+  #proposeBatch(): void {
     if (!this.#log.accepting || this.#pending.requests === 0) return;
     if (this.#storage.stalled) {
       this.#waitForStorage();
       return;
     }
-    if (!this.#times.cluster.isConfirmed() && !this.#proceedWithoutTime()) return;
-    const nowMs = this.#times.cluster.now() || UNKNOWN_TIME_MS;
+    if (!this.#clocks.cluster.isConfirmed() && !this.#proceedWithoutTime()) return;
+    const nowMs = this.#clocks.cluster.now() || UNKNOWN_TIME_MS;
     const monotonicMs = this.#clock.monotonic();
     let hasTaken = false;
-    const turn = this.#packer.pack(this.#pending.byGroup, {
+    const batch = this.#packer.pack(this.#pending.byGroup, {
       monotonicMs,
-      entryFormat: this.#level() >= FORGOTTEN_CLIENTS_LEVEL ? 2 : 1,
-      entryTimeMs: (group) => this.#times.ofEntry(group, nowMs, monotonicMs),
+      entryFormat: this.#level() >= EVICTED_CLIENTS_LEVEL ? 2 : 1,
+      entryTimeMs: (group) => this.#clocks.nextEntryTimeMs(group, nowMs, monotonicMs),
       allowance: (group, packedBytes) => this.#log.allowance(group, packedBytes),
       taken: (group, requests, bytes) => {
         hasTaken = true;
@@ -221,10 +221,10 @@ export class WriteQueue {
     });
     this.#pending.renewIfEmpty();
     this.#pendingGauge.set(this.#pending.requests);
-    if (turn.length > 0) this.#log.propose(turn);
-    else this.#settleDrain();
+    if (batch.length > 0) this.#log.propose(batch);
+    else this.#checkDrained();
     // If every group was held back, the log calls wake().
-    if (hasTaken && this.#pending.requests > 0) this.#scheduleTurn();
+    if (hasTaken && this.#pending.requests > 0) this.#scheduleBatch();
   }
 
   /**
@@ -232,12 +232,12 @@ export class WriteQueue {
    * lower bound of the time, they would expire early. Returns whether the remaining writes may be proposed now.
    */
   #proceedWithoutTime(): boolean {
-    const confirming = this.#times.cluster.confirming();
+    const confirming = this.#clocks.cluster.confirming();
     if (confirming !== undefined) {
       this.#waitingForTime = true;
       void confirming.then(() => {
         this.#waitingForTime = false;
-        this.#scheduleTurn();
+        this.#scheduleBatch();
       });
       return false;
     }
@@ -252,7 +252,7 @@ export class WriteQueue {
     this.#storage.whenWritable().then(
       () => {
         this.#waitingForStorage = false;
-        this.#scheduleTurn();
+        this.#scheduleBatch();
       },
       (error) => {
         this.#waitingForStorage = false;
@@ -267,42 +267,42 @@ export class WriteQueue {
     const waiting = this.#pending.takeWhere(() => true);
     this.#pendingGauge.set(0);
     for (const request of waiting) failRequest(request, error);
-    this.#settleDrain();
+    this.#checkDrained();
   }
 
   /** The log takes a turn again. */
   wake(): void {
-    if (this.#pending.requests > 0) this.#scheduleTurn();
-    else this.#settleDrain();
+    if (this.#pending.requests > 0) this.#scheduleBatch();
+    else this.#checkDrained();
   }
 
   /** Nothing can be written any more: answers what waits, and refuses what comes. */
   stop(error: NodeError): void {
-    this.#ended = error;
+    this.#stopReason = error;
     this.#failure = error;
     this.#failPending(error);
   }
 
   /** Refuses new writes and resolves when those accepted are answered. */
   drain(): Promise<void> {
-    this.#ended ??= new NodeError(
+    this.#stopReason ??= new NodeError(
       'UNAVAILABLE',
       'The node is shutting down; nothing was written. Try another node, or later.',
     );
     this.#drain ??= new Promise((resolve) => {
       this.#drained = resolve;
-      this.#settleDrain();
-      this.#scheduleTurn();
+      this.#checkDrained();
+      this.#scheduleBatch();
     });
     return this.#drain;
   }
 
   /** No write waits or is on its way. */
-  get #quiet(): boolean {
-    return this.#pending.requests === 0 && this.#unsettled.requests === 0 && !this.#log.busy;
+  get #isIdle(): boolean {
+    return this.#pending.requests === 0 && this.#awaitingLeader.requests === 0 && !this.#log.busy;
   }
 
-  #settleDrain(): void {
-    if (this.#drained !== undefined && this.#quiet) this.#drained();
+  #checkDrained(): void {
+    if (this.#drained !== undefined && this.#isIdle) this.#drained();
   }
 }

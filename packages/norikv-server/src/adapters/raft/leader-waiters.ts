@@ -2,7 +2,7 @@
 import type { Clock, TimerHandle } from 'nori-io';
 
 /** Two elections: whoever can be elected has been by then. */
-const PATIENCE_MS = 4_000;
+const TIMEOUT_MS = 4_000;
 
 interface Waiting {
   readonly promise: Promise<void>;
@@ -10,7 +10,7 @@ interface Waiting {
   readonly timer: TimerHandle;
 }
 
-export class RoleWaiters {
+export class LeaderWaiters {
   readonly #clock: Clock;
   readonly #waiting = new Map<number, Waiting>();
 
@@ -26,7 +26,7 @@ export class RoleWaiters {
     const promise = new Promise<void>((settle) => {
       resolve = settle;
     });
-    const timer = this.#clock.setTimer(PATIENCE_MS, () => this.settle(group), { unref: true });
+    const timer = this.#clock.setTimer(TIMEOUT_MS, () => this.settle(group), { unref: true });
     this.#waiting.set(group, { promise, resolve, timer });
     return promise;
   }

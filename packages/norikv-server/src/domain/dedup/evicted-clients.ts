@@ -23,7 +23,7 @@ interface Generation {
 const generation = (sinceMs: number): Generation => ({ sinceMs, sequences: new Map() });
 
 /** See the top of this file. */
-export class ForgottenClients {
+export class EvictedClients {
   /** Newest first. */
   readonly #generations: Generation[];
 
@@ -45,14 +45,14 @@ export class ForgottenClients {
     this.#generations[0]!.sequences.set(clientId, greatestSequence);
   }
 
-  /** Whether {@link ForgottenClients.turn} is due. */
+  /** Whether {@link EvictedClients.rotate} is due. */
   isDue(timeMs: number): boolean {
     const { sinceMs, sequences } = this.#generations[0]!;
     return timeMs >= sinceMs + GENERATION_MS || sequences.size >= GENERATION_CLIENTS_MAX;
   }
 
   /** Lets go of the oldest generation. @returns the shard time before which its clients had been forgotten; 0: it had none */
-  turn(timeMs: number): number {
+  rotate(timeMs: number): number {
     const oldest = this.#generations.pop()!;
     const endedMs = this.#generations.at(-1)!.sinceMs;
     this.#generations.unshift(generation(timeMs));
@@ -70,13 +70,13 @@ export class ForgottenClients {
     }
   }
 
-  /** @throws RangeError if the bytes are not what {@link ForgottenClients.encode} writes. */
-  static decode(from: ByteReader): ForgottenClients {
+  /** @throws RangeError if the bytes are not what {@link EvictedClients.encode} writes. */
+  static decode(from: ByteReader): EvictedClients {
     const generations = Array.from({ length: GENERATIONS }, () => {
       const one = generation(from.varint());
       for (let left = from.varint(); left > 0; left--) one.sequences.set(toHex(from.bytes(16)), from.varint());
       return one;
     });
-    return new ForgottenClients(0, generations);
+    return new EvictedClients(0, generations);
   }
 }

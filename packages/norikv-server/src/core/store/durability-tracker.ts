@@ -4,36 +4,36 @@
 // exactly what is in memory and below. Beside the marks the shards' indexes and times are remembered under the seal's
 // number. Once the seal is durable, the log may be cut there, and compaction may drop what expired by those times.
 import { mustAscend } from 'nori-observe/invariants';
-import { GROUP_COUNT_MAX } from '../../domain/cluster/placement.js';
+import { GROUP_COUNT_MAX } from '../../domain/cluster/groups.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
 import type { StorageHooks } from '../../ports/storage.js';
-import type { Shard } from './group-state-machine.js';
+import type { GroupStateMachine } from './group-state-machine.js';
 
-interface Sealed {
+interface SealedPosition {
   readonly group: number;
   readonly index: number;
   readonly timeMs: number;
 }
 
 /** Follows the seals of one store. */
-export class Durability implements StorageHooks {
-  readonly #shards: readonly (Shard | undefined)[];
+export class DurabilityTracker implements StorageHooks {
+  readonly #groups: readonly (GroupStateMachine | undefined)[];
   readonly #durableTimesMs = new Float64Array(GROUP_COUNT_MAX);
   readonly #durableIndexes = new Float64Array(GROUP_COUNT_MAX);
   /** Seals that are not durable yet, by number, oldest first. */
-  readonly #seals = new Map<number, readonly Sealed[]>();
+  readonly #seals = new Map<number, readonly SealedPosition[]>();
   /** Shards that are needed as they were at a time. */
-  readonly #held = new Set<{ readonly group: number; readonly timeMs: number }>();
+  readonly #pins = new Set<{ readonly group: number; readonly timeMs: number }>();
 
-  /** @param shards by group; the store's own array */
-  constructor(shards: readonly (Shard | undefined)[]) {
-    this.#shards = shards;
+  /** @param groups by group; the store's own array */
+  constructor(groups: readonly (GroupStateMachine | undefined)[]) {
+    this.#groups = groups;
   }
 
   /** Takes note of a shard as its durable mark describes it. */
-  restored(shard: Shard): void {
-    this.#durableTimesMs[shard.group] = shard.timeMs;
-    this.#durableIndexes[shard.group] = shard.index;
+  restored(machine: GroupStateMachine): void {
+    this.#durableTimesMs[machine.group] = machine.timeMs;
+    this.#durableIndexes[machine.group] = machine.index;
   }
 
   /** Nothing of a group is there any more. */
@@ -45,7 +45,7 @@ export class Durability implements StorageHooks {
   /** Up to where a group's log is contained in durable tables. */
   durableIndex(group: number): number {
     const index = this.#durableIndexes[group]!;
-    globalThis.NORI_CHECKS && mustAscend('durable <= applied', index, this.#shards[group]?.index ?? 0);
+    globalThis.NORI_CHECKS && mustAscend('durable <= applied', index, this.#groups[group]?.index ?? 0);
     return index;
   }
 
@@ -54,37 +54,37 @@ export class Durability implements StorageHooks {
     return this.#durableTimesMs[group]!;
   }
 
-  shardTimeMs(group: number): number {
-    return this.#shards[group]?.timeMs ?? 0;
+  groupTimeMs(group: number): number {
+    return this.#groups[group]?.timeMs ?? 0;
   }
 
-  durableShardTimesMs(): Float64Array {
+  durableGroupTimesMs(): Float64Array {
     const timesMs = this.#durableTimesMs.slice();
-    for (const { group, timeMs } of this.#held) timesMs[group] = Math.min(timesMs[group]!, timeMs);
+    for (const { group, timeMs } of this.#pins) timesMs[group] = Math.min(timesMs[group]!, timeMs);
     return timesMs;
   }
 
   /** Keeps what lives in a shard now, though it may expire; returns the way to end that. */
-  hold(group: number): () => void {
-    const held = { group, timeMs: this.shardTimeMs(group) };
-    this.#held.add(held);
-    return () => this.#held.delete(held);
+  pin(group: number): () => void {
+    const pin = { group, timeMs: this.groupTimeMs(group) };
+    this.#pins.add(pin);
+    return () => this.#pins.delete(pin);
   }
 
-  collectMarks(seal: number): [group: number, mark: Uint8Array][] {
-    const marks: [number, Uint8Array][] = [];
-    const sealed: Sealed[] = [];
+  collectAppliedStates(seal: number): [group: number, mark: Uint8Array][] {
+    const states: [number, Uint8Array][] = [];
+    const sealed: SealedPosition[] = [];
     const writer = new ByteWriter(256);
-    for (const shard of this.#shards) {
-      if (shard === undefined || !shard.dirty) continue;
-      shard.dirty = false;
+    for (const machine of this.#groups) {
+      if (machine === undefined || !machine.dirty) continue;
+      machine.dirty = false;
       writer.reset();
-      shard.encodeMark(writer);
-      marks.push([shard.group, writer.view().slice()]);
-      sealed.push({ group: shard.group, index: shard.index, timeMs: shard.timeMs });
+      machine.encodeAppliedState(writer);
+      states.push([machine.group, writer.view().slice()]);
+      sealed.push({ group: machine.group, index: machine.index, timeMs: machine.timeMs });
     }
     this.#seals.set(seal, sealed);
-    return marks;
+    return states;
   }
 
   onDurable(seal: number): void {

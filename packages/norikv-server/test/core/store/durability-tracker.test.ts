@@ -1,15 +1,15 @@
 import { expect, test } from 'vitest';
-import { Durability } from '../../../src/core/store/durability.js';
-import { Shard } from '../../../src/core/store/group-state-machine.js';
+import { DurabilityTracker } from '../../../src/core/store/durability-tracker.js';
+import { GroupStateMachine } from '../../../src/core/store/group-state-machine.js';
 import { votersOnly } from '../../../src/domain/cluster/group-config.js';
 
 const CONFIG = votersOnly([1]);
 
 test('the log may go up to where the shard stood when the memtable was sealed, once that is durable', () => {
-  const shard = new Shard(3);
-  const durability = new Durability([undefined, undefined, undefined, shard]);
+  const shard = new GroupStateMachine(3);
+  const durability = new DurabilityTracker([undefined, undefined, undefined, shard]);
   shard.moveTo(1, 5, CONFIG);
-  durability.collectMarks(1);
+  durability.collectAppliedStates(1);
   shard.moveTo(1, 9, CONFIG);
   expect(durability.durableIndex(3)).toBe(0);
   durability.onDurable(1);
@@ -17,8 +17,8 @@ test('the log may go up to where the shard stood when the memtable was sealed, o
 });
 
 test('a shard that stands before what is durable of it is noticed', () => {
-  const shard = new Shard(3);
-  const durability = new Durability([undefined, undefined, undefined, shard]);
+  const shard = new GroupStateMachine(3);
+  const durability = new DurabilityTracker([undefined, undefined, undefined, shard]);
   shard.moveTo(1, 5, CONFIG);
   durability.restored(shard);
   shard.moveTo(1, 4, CONFIG);

@@ -1,22 +1,29 @@
 import { systemClock } from 'nori-io';
 import { noopMeter, RecordingMeter } from 'nori-observe';
 import { expect, test } from 'vitest';
-import { ShardTimes } from '../../../src/core/store/group-clocks.js';
-import { WriteQueue } from '../../../src/core/store/write-queue.js';
+import { GroupClocks } from '../../../src/core/store/group-clocks.js';
+import { ProposalQueue } from '../../../src/core/store/proposal-queue.js';
 import { NodeError } from '../../../src/domain/node-error.js';
 import type { ReplicatedLog } from '../../../src/ports/replicated-log.js';
 import type { Storage } from '../../../src/ports/storage.js';
 
-const times = new ShardTimes(systemClock);
+const times = new GroupClocks(systemClock);
 
 test('writes that wait for a leader have a bound, as those that wait for the log', async () => {
   const log = {
-    settled: () => new Promise<void>(() => {}),
+    awaitLeader: () => new Promise<void>(() => {}),
     accepting: true,
     refusal: undefined,
   } as unknown as ReplicatedLog;
   const storage = { refusal: undefined } as Storage;
-  const writes = new WriteQueue({ log, storage, clock: systemClock, meter: noopMeter, times, level: () => 2 });
+  const writes = new ProposalQueue({
+    log,
+    storage,
+    clock: systemClock,
+    meter: noopMeter,
+    clocks: times,
+    level: () => 2,
+  });
   const errors: NodeError[] = [];
   const value = new Uint8Array(1024 * 1024);
   const key = new Uint8Array([1]);
@@ -40,13 +47,20 @@ test('writes that wait for a leader have a bound, as those that wait for the log
 
 test('writes that wait for the log are counted while they wait', () => {
   const log = {
-    settled: () => undefined,
+    awaitLeader: () => undefined,
     leaderTerm: () => 1,
     accepting: false,
     busy: false,
   } as unknown as ReplicatedLog;
   const meter = new RecordingMeter();
-  const writes = new WriteQueue({ log, storage: {} as Storage, clock: systemClock, meter, times, level: () => 2 });
+  const writes = new ProposalQueue({
+    log,
+    storage: {} as Storage,
+    clock: systemClock,
+    meter,
+    clocks: times,
+    level: () => 2,
+  });
   for (let i = 0; i < 3; i++) writes.commitTime(1, i, Number.POSITIVE_INFINITY, () => {});
   expect(meter.value('kv_pending_writes')).toBe(3);
   writes.stop(new NodeError('UNAVAILABLE', 'The log has failed.'));

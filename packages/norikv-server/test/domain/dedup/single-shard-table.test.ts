@@ -2,19 +2,15 @@ import { LIMITS } from 'norikv-protocol';
 import { describe, expect, test } from 'vitest';
 import { ByteReader } from '../../../src/domain/codec/byte-reader.js';
 import { ByteWriter } from '../../../src/domain/codec/byte-writer.js';
+import { SINGLE_SHARD_LIMITS } from '../../../src/domain/dedup/dedup-limits.js';
 import {
   CLIENT_RETENTION_MS,
   CLIENTS_PER_SHARD_MAX,
   CLOCK_MARGIN_MS,
-  ClientOutcomes,
-} from '../../../src/domain/dedup/client-outcomes.js';
-import {
-  ForgottenClients,
-  GENERATION_CLIENTS_MAX,
-  GENERATION_MS,
-} from '../../../src/domain/dedup/forgotten-clients.js';
+  DedupTable,
+} from '../../../src/domain/dedup/dedup-table.js';
+import { EvictedClients, GENERATION_CLIENTS_MAX, GENERATION_MS } from '../../../src/domain/dedup/evicted-clients.js';
 import type { Outcome } from '../../../src/domain/dedup/outcome.js';
-import { SHARD_BOUNDS } from '../../../src/domain/dedup/outcome-bounds.js';
 
 const START_MS = 1_700_000_000_000;
 const client = (number: number) => number.toString(16).padStart(32, '0');
@@ -32,15 +28,15 @@ const done = (index: number, timeMs = START_MS): Outcome => ({
   failedOperation: 0,
   timeMs,
 });
-const recoded = (outcomes: ClientOutcomes): ClientOutcomes => {
+const recoded = (outcomes: DedupTable): DedupTable => {
   const writer = new ByteWriter();
   outcomes.encode(writer);
-  return ClientOutcomes.decode(new ByteReader(writer.view().slice()), outcomes.remembersForgotten);
+  return DedupTable.decode(new ByteReader(writer.view().slice()), outcomes.tracksEvicted);
 };
 /** As entries of a format make them. */
-const outcomesOf = (format: number): ClientOutcomes => {
-  const outcomes = new ClientOutcomes();
-  if (format > 1) outcomes.rememberForgotten(START_MS);
+const outcomesOf = (format: number): DedupTable => {
+  const outcomes = new DedupTable();
+  if (format > 1) outcomes.trackEvicted(START_MS);
   return outcomes;
 };
 
@@ -118,7 +114,7 @@ describe.each([1, 2])('client outcomes of entries of format %i', (format) => {
   test('no more outcomes are kept than the limit of the shard', () => {
     const outcomes = outcomesOf(format);
     const perClient = LIMITS.outcomesPerClientMax;
-    const clients = SHARD_BOUNDS.room / perClient + 1;
+    const clients = SINGLE_SHARD_LIMITS.totalSizeMax / perClient + 1;
     for (let number = 1; number <= clients; number++) {
       for (let sequence = 1; sequence <= perClient; sequence++) {
         outcomes.record(write(sequence, 1, 0, number), done(sequence));
@@ -131,7 +127,7 @@ describe.each([1, 2])('client outcomes of entries of format %i', (format) => {
 });
 
 /** Makes the shard forget whoever was there: as many others as it remembers write. */
-const crowd = (outcomes: ClientOutcomes, first: number, timeMs: number): void => {
+const crowd = (outcomes: DedupTable, first: number, timeMs: number): void => {
   for (let other = first; other < first + CLIENTS_PER_SHARD_MAX; other++) {
     expect(outcomes.admit(write(1, 1, 0, other), timeMs)).toBe('new');
     outcomes.record(write(1, 1, 0, other), done(other, timeMs));
@@ -206,11 +202,11 @@ test('a client forgotten long ago is only known by the time of its forgetting', 
 });
 
 test('generations end early when very many clients are forgotten', () => {
-  const forgotten = new ForgottenClients(START_MS);
+  const forgotten = new EvictedClients(START_MS);
   for (let i = 1; i <= GENERATION_CLIENTS_MAX; i++) forgotten.add(client(i), i);
   expect(forgotten.isDue(START_MS)).toBe(true);
-  expect(forgotten.turn(START_MS + 1)).toBe(0);
+  expect(forgotten.rotate(START_MS + 1)).toBe(0);
   expect(forgotten.greatestOf(client(7))).toBe(7);
-  expect([forgotten.turn(START_MS + 2), forgotten.turn(START_MS + 3)]).toEqual([0, START_MS + 1]);
+  expect([forgotten.rotate(START_MS + 2), forgotten.rotate(START_MS + 3)]).toEqual([0, START_MS + 1]);
   expect(forgotten.greatestOf(client(7))).toBe(0);
 });

@@ -3,9 +3,9 @@ import { Rng } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { ByteReader } from '../../../src/domain/codec/byte-reader.js';
 import { ByteWriter } from '../../../src/domain/codec/byte-writer.js';
-import { type Admission, ClientOutcomes } from '../../../src/domain/dedup/client-outcomes.js';
+import { MULTI_SHARD_LIMITS } from '../../../src/domain/dedup/dedup-limits.js';
+import { type Admission, DedupTable } from '../../../src/domain/dedup/dedup-table.js';
 import type { Outcome } from '../../../src/domain/dedup/outcome.js';
-import { GROUP_BOUNDS } from '../../../src/domain/dedup/outcome-bounds.js';
 
 const START_MS = 1_700_000_000_000;
 /** What a client of the SDK has under way at most, unless it is told otherwise. */
@@ -27,15 +27,15 @@ const done = (index: number, timeMs = START_MS): Outcome => ({
   failedOperation: 0,
   timeMs,
 });
-const encoded = (outcomes: ClientOutcomes): Uint8Array => {
+const encoded = (outcomes: DedupTable): Uint8Array => {
   const writer = new ByteWriter();
   outcomes.encode(writer);
   return writer.view().slice();
 };
-const decoded = (mark: Uint8Array): ClientOutcomes => ClientOutcomes.decode(new ByteReader(mark), true, GROUP_BOUNDS);
+const decoded = (mark: Uint8Array): DedupTable => DedupTable.decode(new ByteReader(mark), true, MULTI_SHARD_LIMITS);
 
 /** Applies first attempts, some in each entry. */
-const apply = (group: ClientOutcomes, client: string, sequences: readonly number[], floor = 1, timeMs = START_MS) => {
+const apply = (group: DedupTable, client: string, sequences: readonly number[], floor = 1, timeMs = START_MS) => {
   let refused = 0;
   for (const [i, sequence] of sequences.entries()) {
     const one = write(client, sequence, floor);
@@ -46,7 +46,7 @@ const apply = (group: ClientOutcomes, client: string, sequences: readonly number
 };
 
 /** How many of these retries do not get the first answer. */
-const lost = (group: ClientOutcomes, client: string, sequences: readonly number[]): number => {
+const lost = (group: DedupTable, client: string, sequences: readonly number[]): number => {
   const isAnswer = (admission: Admission) => typeof admission !== 'string';
   return sequences.filter((sequence) => !isAnswer(group.admit(write(client, sequence, 1, 9000), START_MS + 9000)))
     .length;
@@ -55,7 +55,7 @@ const lost = (group: ClientOutcomes, client: string, sequences: readonly number[
 const from = (first: number, count: number): number[] => Array.from({ length: count }, (_, i) => first + i);
 
 test('all that one client has under way is answered when it comes again, in whatever order it came', () => {
-  const group = new ClientOutcomes(GROUP_BOUNDS);
+  const group = new DedupTable(MULTI_SHARD_LIMITS);
   const sequences = new Rng(1).shuffle(from(1, PENDING_MAX));
   apply(group, clientId(1), sequences);
   expect(lost(group, clientId(1), sequences)).toBe(0);
@@ -63,7 +63,7 @@ test('all that one client has under way is answered when it comes again, in what
 });
 
 test('5,000 clients with three writes each, and one with all that it may have, get their answers', () => {
-  const group = new ClientOutcomes(GROUP_BOUNDS);
+  const group = new DedupTable(MULTI_SHARD_LIMITS);
   const clients = from(1, 5000).map(clientId);
   for (const sequence of [1, 2, 3]) for (const client of clients) apply(group, client, [sequence]);
   const large = clientId(9999);
@@ -76,31 +76,31 @@ test('5,000 clients with three writes each, and one with all that it may have, g
 });
 
 test('first attempts that arrive out of order are applied though older outcomes make way for them', () => {
-  const group = new ClientOutcomes(GROUP_BOUNDS);
+  const group = new DedupTable(MULTI_SHARD_LIMITS);
   const client = clientId(1);
   // The first write is held up somewhere, and with it the floor.
   apply(group, client, from(2, 110_000));
   const burst = new Rng(2).shuffle(from(110_002, PENDING_MAX - 1));
   apply(group, client, burst);
   expect(lost(group, client, burst)).toBe(0);
-  expect(group.size).toBeLessThanOrEqual(GROUP_BOUNDS.room);
+  expect(group.size).toBeLessThanOrEqual(MULTI_SHARD_LIMITS.totalSizeMax);
   // What was answered long ago made way. It may have been applied, whatever a copy says of itself.
   expect(group.admit(write(client, 2), START_MS)).toBe('unknown');
   expect(group.admit(write(client, 1, 1, 1), START_MS)).toBe('unknown');
 });
 
 test('a client that takes all the room loses outcomes of its own, and not those of others', () => {
-  const group = new ClientOutcomes(GROUP_BOUNDS);
+  const group = new DedupTable(MULTI_SHARD_LIMITS);
   const small = from(1, 1000).map(clientId);
   for (const client of small) apply(group, client, [1, 2]);
   apply(group, clientId(5000), from(1, 180_000));
-  expect(group.size).toBeLessThanOrEqual(GROUP_BOUNDS.room);
+  expect(group.size).toBeLessThanOrEqual(MULTI_SHARD_LIMITS.totalSizeMax);
   expect(small.filter((client) => lost(group, client, [1, 2]) > 0)).toEqual([]);
   expect(lost(group, clientId(5000), from(180_000 - PENDING_MAX, PENDING_MAX))).toBe(0);
 });
 
 test('clients that have been idle for a minute make way first', () => {
-  const group = new ClientOutcomes(GROUP_BOUNDS);
+  const group = new DedupTable(MULTI_SHARD_LIMITS);
   apply(group, clientId(1), from(1, PENDING_MAX));
   const laterMs = START_MS + 60_000;
   apply(group, clientId(2), from(1, PENDING_MAX), 1, laterMs);
@@ -110,7 +110,7 @@ test('clients that have been idle for a minute make way first', () => {
 });
 
 test('however many clients there are, they take no more than the room, and the latest are kept', () => {
-  const group = new ClientOutcomes(GROUP_BOUNDS);
+  const group = new DedupTable(MULTI_SHARD_LIMITS);
   for (let client = 1; client <= 40_000; client++) apply(group, clientId(client), [1]);
   expect(group.size).toBeLessThanOrEqual(16 * MIB);
   expect(group.clientCount).toBeGreaterThan(20_000);
@@ -120,20 +120,20 @@ test('however many clients there are, they take no more than the room, and the l
 });
 
 test('batches count by what they have to tell', () => {
-  const group = new ClientOutcomes(GROUP_BOUNDS);
+  const group = new DedupTable(MULTI_SHARD_LIMITS);
   const existed = new Array<boolean>(100_000).fill(false);
   for (let sequence = 1; sequence <= 100; sequence++) {
     group.record(write(clientId(1), sequence), { ...done(sequence), existed });
   }
-  expect(group.size).toBeLessThanOrEqual(GROUP_BOUNDS.room);
+  expect(group.size).toBeLessThanOrEqual(MULTI_SHARD_LIMITS.totalSizeMax);
   expect(lost(group, clientId(1), [100])).toBe(0);
 });
 
 test('marks are small where entries have many writes', () => {
-  const group = new ClientOutcomes(GROUP_BOUNDS);
+  const group = new DedupTable(MULTI_SHARD_LIMITS);
   apply(group, clientId(1), from(1, PENDING_MAX));
   expect(encoded(group).length).toBeLessThan(16 * 1024);
-  const scattered = new ClientOutcomes(GROUP_BOUNDS);
+  const scattered = new DedupTable(MULTI_SHARD_LIMITS);
   for (let i = 1; i <= PENDING_MAX; i++) {
     scattered.record(write(clientId(1), i * 24), done(i, START_MS + i));
   }

@@ -2,33 +2,33 @@
 import { NodeError } from '../../domain/node-error.js';
 import type { WriteRequest } from '../../ports/kv.js';
 import { failRequest, type TimeRequest } from './entry-packer.js';
-import type { Verdict } from './group-state-machine.js';
+import type { ApplyResult } from './group-state-machine.js';
 
 /** Tells a request's sink what became of it. */
-export const answer = (request: WriteRequest, verdict: Verdict): void => {
+export const respond = (request: WriteRequest, result: ApplyResult): void => {
   const { operations, sink } = request;
   if (operations.length === 0) {
     (request as TimeRequest).settled(undefined);
     return;
   }
-  if (verdict instanceof NodeError) {
-    failRequest(request, verdict);
+  if (result instanceof NodeError) {
+    failRequest(request, result);
     return;
   }
-  if (verdict === 'below_floor' || verdict === 'unknown') {
-    failRequest(request, verdict === 'unknown' ? outcomeUnknown() : staleSequence());
+  if (result === 'below_floor' || result === 'unknown') {
+    failRequest(request, result === 'unknown' ? outcomeUnknown() : staleSequence());
     return;
   }
-  if (verdict.status === 'done') {
+  if (result.status === 'done') {
     for (let i = 0; i < operations.length; i++) {
-      sink.written(operations[i]!.tag, verdict.term, verdict.index, verdict.existed[i] ?? true);
+      sink.written(operations[i]!.tag, result.term, result.index, result.existed[i] ?? true);
     }
     return;
   }
-  const current = verdict.index === 0 ? undefined : { term: verdict.term, index: verdict.index };
-  const at = operations.length === 1 ? '' : ` (operation ${verdict.failedOperation} of the batch; nothing was written)`;
+  const current = result.index === 0 ? undefined : { term: result.term, index: result.index };
+  const at = operations.length === 1 ? '' : ` (operation ${result.failedOperation} of the batch; nothing was written)`;
   const error =
-    verdict.status === 'already_exists'
+    result.status === 'already_exists'
       ? new NodeError('ALREADY_EXISTS', `The key exists${at}.`, { current })
       : new NodeError(
           'VERSION_MISMATCH',

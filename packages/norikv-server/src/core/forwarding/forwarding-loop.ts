@@ -10,7 +10,7 @@
 import type { Clock } from 'nori-io';
 import type { Counter } from 'nori-observe';
 import { asNodeError, type LeaderHint, NodeError } from '../../domain/node-error.js';
-import { decodeResults, type PassedResult } from '../../domain/peer-calls/forwarded-operation.js';
+import { decodeResults, type ForwardedResult } from '../../domain/peer-calls/forwarded-operation.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
 import type { KvNode } from '../../ports/kv.js';
 import { FailoverWatch } from './failover-watch.js';
@@ -41,12 +41,12 @@ export interface ForwardedRequest {
   /** The last call may have been executed, or may still be. */
   onUnknownOutcome?(nodeId: string, cause: unknown): void;
   /** Gives the caller the target's results. */
-  settle(results: readonly PassedResult[]): void;
+  settle(results: readonly ForwardedResult[]): void;
   fail(error: NodeError): void;
 }
 
 /** An attempt that has given the caller no response. */
-interface Setback {
+interface FailedAttempt {
   /** What the caller gets if there is no time for another attempt. */
   readonly error: NodeError;
   /** Where to go next without a pause. */
@@ -61,7 +61,7 @@ export const isElsewhere = (error: NodeError): boolean =>
 const notForwarded = (leader: LeaderHint, why: string): NodeError =>
   new NodeError('NOT_LEADER', `Forwarding the request to node ${leader.id} failed. ${why}`, { leader });
 
-export class Forwarder {
+export class ForwardingLoop {
   readonly #peers: GroupPeers;
   readonly #clock: Clock;
   readonly #forwarded: Counter;
@@ -95,28 +95,28 @@ export class Forwarder {
     const untilMs = Math.min(request.deadlineMs, clock.monotonic() + TIMEOUT_MS);
     let callFailures = 0;
     for (let refusal: NodeError | undefined = first; refusal !== undefined; refusal = await request.tryLocally()) {
-      let setback: Setback | undefined = { error: refusal, redirect: refusal.leader };
+      let failure: FailedAttempt | undefined = { error: refusal, redirect: refusal.leader };
       for (let calls = 0; calls <= REDIRECTS_MAX; calls++) {
         if (request.isCancelled()) throw new NodeError('CANCELLED', 'The caller has gone; nothing was written.');
-        const leader: LeaderHint | undefined = setback.redirect;
+        const leader: LeaderHint | undefined = failure.redirect;
         if (leader === undefined || !this.#peers.reachable().includes(leader.id)) break;
-        if (calls > 0 && clock.monotonic() >= untilMs) throw setback.error;
+        if (calls > 0 && clock.monotonic() >= untilMs) throw failure.error;
         reservation.moveTo(leader.id);
-        setback = await this.#call(request, leader, untilMs);
-        if (setback === undefined) return;
+        failure = await this.#call(request, leader, untilMs);
+        if (failure === undefined) return;
       }
       reservation.moveTo(undefined);
       const backoffMs = Math.min(RETRY_DELAY_MS * 2 ** callFailures, RETRY_DELAY_MAX_MS);
-      const delayMs = setback.isCallFailure ? backoffMs : RETRY_DELAY_MS;
-      if (setback.isCallFailure) callFailures++;
-      if (clock.monotonic() + delayMs >= untilMs) throw setback.error;
+      const delayMs = failure.isCallFailure ? backoffMs : RETRY_DELAY_MS;
+      if (failure.isCallFailure) callFailures++;
+      if (clock.monotonic() + delayMs >= untilMs) throw failure.error;
       await new Promise<void>((resolve) => clock.setTimer(delayMs, resolve));
     }
   }
 
   /** Returns undefined once the caller has its response. @throws NodeError a final error for the caller */
-  async #call(request: ForwardedRequest, leader: LeaderHint, untilMs: number): Promise<Setback | undefined> {
-    let results: readonly PassedResult[];
+  async #call(request: ForwardedRequest, leader: LeaderHint, untilMs: number): Promise<FailedAttempt | undefined> {
+    let results: readonly ForwardedResult[];
     try {
       const outcome = await this.#responseOrFailover(request, leader, untilMs);
       if (!(outcome instanceof Uint8Array)) {
@@ -149,7 +149,7 @@ export class Forwarder {
   ): Promise<Uint8Array | LeaderHint> {
     const leftMs = Math.max(1, Math.ceil(untilMs - this.#clock.monotonic()));
     this.#forwarded.inc();
-    const response = this.#peers.operate(leader.id, request.encode(leftMs), leftMs + RESPONSE_SLACK_MS);
+    const response = this.#peers.forward(leader.id, request.encode(leftMs), leftMs + RESPONSE_SLACK_MS);
     return new Promise((resolve, reject) => {
       const watched = { key: request.key, term: leader.term ?? 0, onFailover: resolve };
       const unwatch = this.#failovers.add(request.group, leader.id, watched);

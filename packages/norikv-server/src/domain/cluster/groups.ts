@@ -15,11 +15,11 @@ export const REPLICATION_FACTOR = 3;
 export const GROUP_COUNT_MAX = SHARD_COUNT + 1;
 
 /** The group whose descriptor is at a place. */
-export const groupAt = (place: number): number => place + 1;
+export const groupIdAt = (groupIndex: number): number => groupIndex + 1;
 
 /** Where the descriptor of a group is. */
-export const placeOf = (group: number): number => group - 1;
+export const groupIndexOf = (group: number): number => group - 1;
 
 /** Which group has each shard when so many share them: ranges that are even to within one. */
 export const evenRanges = (shardCount: number, groupCount: number): Uint16Array =>
-  Uint16Array.from({ length: shardCount }, (_, shard) => groupAt(Math.floor((shard * groupCount) / shardCount)));
+  Uint16Array.from({ length: shardCount }, (_, shard) => groupIdAt(Math.floor((shard * groupCount) / shardCount)));

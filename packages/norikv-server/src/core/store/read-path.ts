@@ -4,29 +4,29 @@ import { asNodeError } from '../../domain/node-error.js';
 import type { ReadConsistency, ResultSink } from '../../ports/kv.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
 import type { Storage, StoredValue } from '../../ports/storage.js';
-import type { ShardTimes } from './group-clocks.js';
-import type { WriteQueue } from './write-queue.js';
+import type { GroupClocks } from './group-clocks.js';
+import type { ProposalQueue } from './proposal-queue.js';
 
-/** What {@link Reads} is made of. */
-export interface ReadsParts {
+/** What {@link ReadPath} is made of. */
+export interface ReadPathDependencies {
   readonly log: ReplicatedLog;
   readonly storage: Storage;
-  readonly times: ShardTimes;
+  readonly clocks: GroupClocks;
   /** Takes the writes that move a shard's time on. */
-  readonly writes: WriteQueue;
+  readonly writes: ProposalQueue;
 }
 
 /** See the top of this file. */
-export class Reads {
+export class ReadPath {
   readonly #log: ReplicatedLog;
   readonly #storage: Storage;
-  readonly #times: ShardTimes;
-  readonly #writes: WriteQueue;
+  readonly #clocks: GroupClocks;
+  readonly #writes: ProposalQueue;
 
-  constructor({ log, storage, times, writes }: ReadsParts) {
+  constructor({ log, storage, clocks, writes }: ReadPathDependencies) {
     this.#log = log;
     this.#storage = storage;
-    this.#times = times;
+    this.#clocks = clocks;
     this.#writes = writes;
   }
 
@@ -40,7 +40,7 @@ export class Reads {
     tag: number,
   ): void {
     if (consistency === 'stale_ok') {
-      this.#answerStored(group, key, consistency, deadlineMs, sink, tag);
+      this.#readAndRespond(group, key, consistency, deadlineMs, sink, tag);
       return;
     }
     if (consistency === 'lease') {
@@ -50,7 +50,7 @@ export class Reads {
           stored = this.#storage.get(group, key);
         });
         if (found !== undefined) {
-          this.#answerFound(stored, group, key, consistency, deadlineMs, sink, tag);
+          this.#respond(stored, group, key, consistency, deadlineMs, sink, tag);
           return;
         }
       } catch (error) {
@@ -59,12 +59,12 @@ export class Reads {
       }
     }
     this.barrier(group).then(
-      () => this.#answerStored(group, key, consistency, deadlineMs, sink, tag),
+      () => this.#readAndRespond(group, key, consistency, deadlineMs, sink, tag),
       (error) => sink.failed(tag, asNodeError(error)),
     );
   }
 
-  #answerStored(
+  #readAndRespond(
     group: number,
     key: Uint8Array,
     consistency: ReadConsistency,
@@ -79,10 +79,10 @@ export class Reads {
       sink.failed(tag, asNodeError(error));
       return;
     }
-    this.#answerFound(stored, group, key, consistency, deadlineMs, sink, tag);
+    this.#respond(stored, group, key, consistency, deadlineMs, sink, tag);
   }
 
-  #answerFound(
+  #respond(
     stored: StoredValue | undefined,
     group: number,
     key: Uint8Array,
@@ -95,11 +95,11 @@ export class Reads {
     else if (!this.#isExpired(group, stored)) sink.value(tag, stored.value, stored.term, stored.index);
     else if (consistency === 'stale_ok') sink.absent(tag);
     else {
-      this.#settleExpiry(
+      this.#commitExpiry(
         group,
         stored.expiresAtMs,
         deadlineMs,
-        () => this.#answerStored(group, key, consistency, deadlineMs, sink, tag),
+        () => this.#readAndRespond(group, key, consistency, deadlineMs, sink, tag),
         () => sink.absent(tag),
         (error) => sink.failed(tag, asNodeError(error)),
       );
@@ -107,13 +107,13 @@ export class Reads {
   }
 
   /**
-   * Commits an expiry that {@link ShardTimes.hasCome} has confirmed.
+   * Commits an expiry that {@link GroupClocks.hasReached} has confirmed.
    * @returns false: the log is full and the group has no other replica, so keys count as expired without the commit
    * @throws NodeError
    */
   commitExpiry(group: number, expiresAtMs: number, deadlineMs: number): Promise<boolean> {
     return new Promise((resolve, reject) => {
-      this.#settleExpiry(
+      this.#commitExpiry(
         group,
         expiresAtMs,
         deadlineMs,
@@ -125,7 +125,7 @@ export class Reads {
   }
 
   #isExpired(group: number, { expiresAtMs }: StoredValue): boolean {
-    return expiresAtMs !== 0 && this.#times.hasCome(group, expiresAtMs);
+    return expiresAtMs !== 0 && this.#clocks.hasReached(group, expiresAtMs);
   }
 
   /**
@@ -134,7 +134,7 @@ export class Reads {
    * the shard alone calls the value `absent` all the same: no later entry of the shard gets a time before the expiry. Where others
    * could lead it the read fails, since their clocks may be behind, and the value would come back.
    */
-  #settleExpiry(
+  #commitExpiry(
     group: number,
     expiresAtMs: number,
     deadlineMs: number,
@@ -144,7 +144,7 @@ export class Reads {
   ): void {
     this.#writes.commitTime(group, expiresAtMs, deadlineMs, (error) => {
       if (error === undefined) again();
-      else if (error.code === 'RESOURCE_EXHAUSTED' && this.#log.isAlone(group)) absent();
+      else if (error.code === 'RESOURCE_EXHAUSTED' && this.#log.isSoleVoter(group)) absent();
       else failed(error);
     });
   }
@@ -161,7 +161,7 @@ export class Reads {
 
   /** Resolves when applied state holds all that was acknowledged before the call. @throws NodeError */
   async barrier(group: number): Promise<void> {
-    const settled = this.#log.settled(group);
+    const settled = this.#log.awaitLeader(group);
     if (settled !== undefined) await settled;
     if (this.#log.leaderTerm(group) === undefined) throw this.#log.notLeader(group);
     await this.#log.readBarrier(group);

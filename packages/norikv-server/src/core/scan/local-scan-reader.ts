@@ -38,7 +38,7 @@ export interface GroupSource {
 export const readableGroups = async (
   sources: readonly GroupSource[],
   consistency: ReadConsistency,
-  patienceMs: number,
+  barrierTimeoutMs: number,
   clock: Clock,
 ): Promise<{ readonly sources: readonly GroupSource[]; readonly failure: NodeError | undefined }> => {
   if (consistency === 'stale_ok') return { sources, failure: undefined };
@@ -63,7 +63,7 @@ export const readableGroups = async (
   }
   if (waits.length === 0) return { sources: readable, failure };
   await new Promise<void>((resolve) => {
-    const timer = clock.setTimer(Math.max(0, patienceMs), resolve, { unref: true });
+    const timer = clock.setTimer(Math.max(0, barrierTimeoutMs), resolve, { unref: true });
     void Promise.all(waits).then(() => {
       timer.cancel();
       resolve();
@@ -89,7 +89,7 @@ interface OpenedGroup extends GroupSource {
 }
 
 /** Reads the groups of one page. */
-export class GroupReader {
+export class LocalScanReader {
   readonly reading: GroupReading;
   readonly #cursors = new Map<Store, StorageCursor>();
   readonly #sources: OpenedGroup[] = [];
@@ -105,7 +105,7 @@ export class GroupReader {
     for (const { store, group } of sources) {
       // Nothing is to be found where nothing was ever applied.
       if (!store.isActive(group)) continue;
-      this.#sources.push({ store, group, index: store.position(group)?.index ?? 0, timeMs: store.shardTimeMs(group) });
+      this.#sources.push({ store, group, index: store.position(group)?.index ?? 0, timeMs: store.groupTimeMs(group) });
     }
     const perGroup = reading.limit / Math.max(1, this.#sources.length);
     this.runKeys = Math.ceil(perGroup * 1.25) + (perGroup < 1 ? 0 : 1);
@@ -118,7 +118,7 @@ export class GroupReader {
     }
   }
 
-  /** The first run of each group that has any key in the range, up to {@link GroupReader.completeTo}. */
+  /** The first run of each group that has any key in the range, up to {@link LocalScanReader.completeTo}. */
   async runs(): Promise<ScanRun[]> {
     const { slicer } = this.reading;
     const runs: ScanRun[] = [];
@@ -141,9 +141,9 @@ export class GroupReader {
   }
 
   /** Brings a cursor to its next key, past all that is deleted before it. */
-  async arrive(cursor: StorageCursor): Promise<void> {
+  async finishMove(cursor: StorageCursor): Promise<void> {
     const { slicer } = this.reading;
-    while (cursor.isUnderWay) {
+    while (cursor.isSuspended) {
       cursor.resume();
       const pause = slicer.pause();
       if (pause !== undefined) await pause;
@@ -166,7 +166,7 @@ class GroupRun implements ScanRun {
   items: RunItem[] = [];
   at = 0;
   exhausted = false;
-  readonly #reader: GroupReader;
+  readonly #reader: LocalScanReader;
   readonly #source: OpenedGroup;
   readonly #cursor: StorageCursor;
   #expiry: GroupExpiry | undefined;
@@ -174,7 +174,7 @@ class GroupRun implements ScanRun {
   #dueMs = 0;
   #skipsMax = FIRST_SKIPS_MAX;
 
-  private constructor(reader: GroupReader, source: OpenedGroup, cursor: StorageCursor) {
+  private constructor(reader: LocalScanReader, source: OpenedGroup, cursor: StorageCursor) {
     this.#reader = reader;
     this.#source = source;
     this.#cursor = cursor;
@@ -182,14 +182,14 @@ class GroupRun implements ScanRun {
 
   /** The run of a group; undefined: there is no key in the range that may be needed. */
   static open(
-    reader: GroupReader,
+    reader: LocalScanReader,
     source: OpenedGroup,
     cursor: StorageCursor,
   ): GroupRun | undefined | Promise<GroupRun | undefined> {
     const { lower, upper, lowerExclusive, upperExclusive, reverse } = reader.reading.range;
     const from = reverse ? upper : lower;
     cursor.seek(source.group, from, reader.completeTo);
-    if (!cursor.valid && !cursor.isUnderWay) return undefined;
+    if (!cursor.valid && !cursor.isSuspended) return undefined;
     const run = new GroupRun(reader, source, cursor);
     const unlessEmpty = () => (run.items.length > 0 ? run : undefined);
     const filling = run.#fill((reverse ? upperExclusive : lowerExclusive) ? from : undefined);
@@ -211,7 +211,7 @@ class GroupRun implements ScanRun {
     const cursor = this.#cursor;
     cursor.seek(this.#source.group, key);
     // A key that has been written again and again since, perhaps.
-    return cursor.isUnderWay ? this.#reader.arrive(cursor).then(() => cursor.entry()) : cursor.entry();
+    return cursor.isSuspended ? this.#reader.finishMove(cursor).then(() => cursor.entry()) : cursor.entry();
   }
 
   #judge(expiresAtMs: number): ExpiryVerdict {
@@ -236,8 +236,8 @@ class GroupRun implements ScanRun {
     this.exhausted = false;
     let bytes = 0;
     let skips = 0;
-    while (cursor.valid || cursor.isUnderWay) {
-      const verdict = cursor.isUnderWay ? undefined : this.#judge(cursor.expiresAtMs);
+    while (cursor.valid || cursor.isSuspended) {
+      const verdict = cursor.isSuspended ? undefined : this.#judge(cursor.expiresAtMs);
       if (verdict === 'live' || verdict === 'due') {
         const key = cursor.key();
         if (isBeyond(key, range)) break;
@@ -255,10 +255,10 @@ class GroupRun implements ScanRun {
           if (isFull || valueBytes > KEPT_VALUE_BYTES_MAX) return undefined;
         }
       } else {
-        skips += cursor.isUnderWay ? SKIPS_PER_MOVE : 1;
+        skips += cursor.isSuspended ? SKIPS_PER_MOVE : 1;
         const pause = slicer.pause();
         if (skips >= this.#skipsMax || pause !== undefined) {
-          const passed = cursor.isUnderWay ? cursor.passedKey() : cursor.key();
+          const passed = cursor.isSuspended ? cursor.passedKey() : cursor.key();
           if (passed !== undefined && isBeyond(passed, range)) {
             this.exhausted = true;
             return pause;
@@ -269,7 +269,7 @@ class GroupRun implements ScanRun {
           if (pause !== undefined) return pause.then(() => this.#fill(after));
         }
       }
-      if (cursor.isUnderWay) cursor.resume();
+      if (cursor.isSuspended) cursor.resume();
       else cursor.next();
     }
     this.exhausted = true;

@@ -1,28 +1,28 @@
 // One group of the store, as nori-raft drives it: where it stands, applying its entries, how far it is durable.
 import type { Entry, Mark, SnapshotSource, StagedSnapshot, StateMachine } from 'nori-raft';
 import type { GroupConfig } from '../../domain/cluster/group-config.js';
-import type { NodeMachine } from '../../ports/replicated-log.js';
+import type { StoreStateMachine } from '../../ports/replicated-log.js';
 
 /** What a new group's log begins with: an entry that holds its first configuration. */
-const FOUNDATION = { term: 1, index: 1 };
+const BOOTSTRAP_POSITION = { term: 1, index: 1 };
 
-export class GroupMachine implements StateMachine<unknown> {
+export class RaftMachineAdapter implements StateMachine<unknown> {
   readonly #group: number;
-  readonly #machine: NodeMachine;
-  readonly #first: GroupConfig;
+  readonly #machine: StoreStateMachine;
+  readonly #initialConfig: GroupConfig;
 
   /** @param first who replicated the group when it was made; nobody for a replica that joins later */
-  constructor(group: number, machine: NodeMachine, first: GroupConfig) {
+  constructor(group: number, machine: StoreStateMachine, first: GroupConfig) {
     this.#group = group;
     this.#machine = machine;
-    this.#first = first;
+    this.#initialConfig = first;
   }
 
   get mark(): Mark {
     const position = this.#machine.position(this.#group);
-    const config = position?.config ?? this.#first;
+    const config = position?.config ?? this.#initialConfig;
     if (position !== undefined) return { term: position.term, index: position.index, config };
-    return this.#first.voters.length === 0 ? { term: 0, index: 0, config } : { ...FOUNDATION, config };
+    return this.#initialConfig.voters.length === 0 ? { term: 0, index: 0, config } : { ...BOOTSTRAP_POSITION, config };
   }
 
   apply(entries: readonly Entry[]): readonly unknown[] | Promise<readonly unknown[]> {
@@ -35,7 +35,7 @@ export class GroupMachine implements StateMachine<unknown> {
   }
 
   applied({ term, index, config }: Mark): void {
-    this.#machine.moved(this.#group, { term, index, config });
+    this.#machine.advance(this.#group, { term, index, config });
   }
 
   durableIndex(): number {

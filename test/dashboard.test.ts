@@ -1,4 +1,4 @@
-// The dashboard in Chromium, on three real nodes: every view, in light and dark, on a telephone and on a wide screen; and what it tells when its node is killed.
+// The dashboard in Chromium against three real nodes: every view in both color schemes and two widths, and failover.
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -45,21 +45,21 @@ describe.skipIf(!isWanted)('the dashboard', () => {
   const open = async (colorScheme: 'light' | 'dark', width: number): Promise<Page> => {
     const page = await browser.newPage({ colorScheme, viewport: { width, height: 800 } });
     await page.goto(cluster.httpEndpoints[0]!);
-    await page.getByText('All is well').waitFor();
+    await page.getByRole('heading', { name: 'Healthy' }).waitFor();
     return page;
   };
 
   test.each([
     ['light', 375],
     ['dark', 1440],
-  ] as const)('has no barriers, and nothing sticks out: %s, %i pixels', async (scheme, width) => {
+  ] as const)('has no accessibility violations or horizontal overflow: %s, %i pixels', async (scheme, width) => {
     const page = await open(scheme, width);
     const wrong: string[] = [];
     page.on('pageerror', ({ message }) => wrong.push(message));
     for (const view of VIEWS) {
       await page.keyboard.press(String(VIEWS.indexOf(view) + 1));
       await page.locator(`nav a[href="#${view}"][aria-current="page"]`).waitFor();
-      // The policy of the page keeps what is put into it from running; what the browser itself is told, it does not.
+      // The page's content security policy blocks injected script tags, but not `evaluate`.
       const found = (await page.evaluate(`${AXE};axe.run()`)) as Findings;
       expect(found.passes.length).toBeGreaterThan(10);
       for (const { id, impact } of found.violations) if (/serious|critical/.test(impact)) wrong.push(`${view}: ${id}`);
@@ -70,7 +70,7 @@ describe.skipIf(!isWanted)('the dashboard', () => {
     await page.close();
   });
 
-  test('finds keys, and shows their values as they are', async () => {
+  test('finds keys by prefix and shows values unescaped', async () => {
     const page = await open('light', 1440);
     await page.keyboard.press('/');
     await page.locator('#prefix:focus').waitFor();
@@ -81,15 +81,18 @@ describe.skipIf(!isWanted)('the dashboard', () => {
     await page.close();
   });
 
-  test('goes on with another node when its own is killed, says who is away, and when it is back', async () => {
+  test('fails over when its node is killed, and shows that node going down and returning', async () => {
     const page = await open('light', 1440);
     await cluster.kill('n1');
-    await page.getByText('Node n1 does not answer.', { exact: true }).first().waitFor({ timeout: 30_000 });
+    await page.getByText('Node n1 is unreachable.', { exact: true }).first().waitFor({ timeout: 30_000 });
     expect(new URL(page.url()).origin).not.toBe(cluster.httpEndpoints[0]);
-    expect(await page.locator('.incidents').textContent()).toMatch(/Leads .* more group/);
+    expect(await page.locator('.incidents').textContent()).toMatch(/Became leader of \d+ Raft group/);
+    await page.keyboard.press('3');
+    await page.locator('section', { hasText: 'Elections and snapshots' }).getByText('Became leader').first().waitFor();
+    await page.keyboard.press('2');
     await cluster.restart('n1');
     await page
-      .getByText(/^Node n1 (is back|was started again)/)
+      .getByText(/^Node n1 (is reachable again|restarted)/)
       .first()
       .waitFor({ timeout: 30_000 });
     await page.close();

@@ -1,4 +1,4 @@
-# Alerts for Prometheus: name this file under `rule_files`. The job that scrapes the nodes is called norikv here.
+# Prometheus alerting rules. List this file under `rule_files`. The rules assume a scrape job named norikv.
 groups:
   - name: norikv
     rules:
@@ -7,29 +7,29 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
-          description: Its replicas are given to other nodes after replace-after-s. See its log, and start it again.
+          summary: "{{ $labels.instance }} is down"
+          description: Check its log and restart it. Its replicas move to other nodes after replace-after-s.
       - alert: NoriKVRequestsFail
         expr: sum by (job, instance) (rate(norikv_requests_total{status=~"UNAVAILABLE|QUORUM_UNAVAILABLE|COMMIT_TIMEOUT|RESOURCE_EXHAUSTED|CORRUPTION|INTERNAL"}[5m])) > 1
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} fails {{ $value | humanize }} requests a second"
-          description: The label status of norikv_requests_total says how. `norikv status` says what is wrong with the cluster.
+          summary: "{{ $value | humanize }} requests per second are failing on {{ $labels.instance }}"
+          description: Break norikv_requests_total down by status, and run `norikv status` to check the cluster.
       - alert: NoriKVCopyBehind
         expr: norikv_raft_staleness_max_seconds > 2
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: "A replica on {{ $labels.instance }} is {{ $value | humanizeDuration }} behind"
-          description: Its shards have no leader, or the node cannot keep up. Look for nodes that are down first, then at the disk.
+          description: Its group has no leader, or the node cannot keep up. Check for down nodes, then the disk.
       - alert: NoriKVMemberDead
         expr: max by (job) (norikv_cluster_nodes_down or norikv_swim_members{state="dead"}) > 0
         for: 1m
         labels: { severity: warning }
         annotations:
           summary: "{{ $value }} nodes of the cluster are down"
-          description: Start them again, or take them out with `norikv decommission`.
+          description: Restart them, or remove them with `norikv decommission`.
       - alert: NoriKVGroupsUnavailable
         expr: max by (job) (norikv_cluster_groups_unavailable) > 0
         for: 1m
@@ -56,33 +56,33 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: Leaders go from node to node
-          description: Somebody is too slow to be heard. Look at the network, the disks and the event loops of all nodes.
+          summary: Raft leaders are changing frequently
+          description: Heartbeats are arriving late. Check the network, fsync latency and event loop lag of all nodes.
       - alert: NoriKVDiskSlow
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(norikv_wal_fsync_duration_seconds_bucket[5m]))) > 0.02
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "The disk of {{ $labels.instance }} takes {{ $value | humanizeDuration }} to make a write durable"
-          description: Every write waits for it. Look for others that use the disk, or give the node a faster one.
+          summary: "WAL fsync p99 latency on {{ $labels.instance }} is {{ $value | humanizeDuration }}"
+          description: Slow fsyncs delay writes. Check for other processes that use the disk, or use a faster disk.
       - alert: NoriKVDiskFills
         expr: norikv_disk_free_bytes / (norikv_disk_free_bytes + norikv_disk_used_bytes) < 0.05 or predict_linear(norikv_disk_free_bytes[1h], 4 * 3600) < 0
         for: 10m
         labels: { severity: critical }
         annotations:
-          summary: "The disk of {{ $labels.instance }} is full soon"
-          description: Writes are refused when it is. Free some space, or add a node.
+          summary: "Disk space on {{ $labels.instance }} is low or running out"
+          description: Writes are rejected when the disk is full. Free disk space or add a node.
       - alert: NoriKVWritesStall
         expr: increase(norikv_lsm_stalls_total[10m]) > 0
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "Writes on {{ $labels.instance }} wait for tables to be merged"
-          description: More is written than the disk and the processor take. Spread the load, or add a node.
+          summary: "Writes are stalling on {{ $labels.instance }}"
+          description: Flushes and compactions cannot keep up with the write rate. Spread the load or add a node.
       - alert: NoriKVEventLoopBusy
         expr: nodejs_eventloop_lag_p99_seconds{job="norikv"} > 0.1
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} has more to do than one core can"
-          description: Everybody waits for it. Look for very large requests or scans, or spread the load.
+          summary: "Event loop lag on {{ $labels.instance }} is high"
+          description: The node is CPU-bound, which delays all requests. Check for very large requests, or add a node.

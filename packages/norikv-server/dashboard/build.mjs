@@ -1,10 +1,10 @@
-// Makes the dashboard one document without anything beside it: `dashboard.html` in dist/.
+// Bundles the dashboard into one self-contained file, dist/dashboard.html.
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { build } from 'esbuild';
 
-/** @param {string} dist where it is put */
+/** @param {string} dist the output directory */
 export async function buildDashboard(dist) {
   const { outputFiles } = await build({
     entryPoints: [join(import.meta.dirname, 'main.tsx')],
@@ -21,7 +21,8 @@ export async function buildDashboard(dist) {
   const script = textOf('.js').replaceAll('</script', '<\\/script');
   const page = `<!doctype html>
 <html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width, initial-scale=1">
-<title>NoriKV</title><link rel="icon" href="data:,"><style>${textOf('.css')}</style></head><body><script>${script}</script></body></html>
+<title>NoriKV</title><link rel="icon" href="data:,"><style>${textOf('.css')}</style></head>
+<body><script>${script}</script></body></html>
 `;
   await mkdir(dist, { recursive: true });
   await writeFile(join(dist, 'dashboard.html'), page);

@@ -1,4 +1,4 @@
-// A line for each node over the last hour.
+// A time series chart of the last hour, with one line per node.
 import { useEffect, useRef } from 'preact/hooks';
 import uPlot from 'uplot';
 import type { Sample } from '../src/ports/insight.js';
@@ -6,16 +6,16 @@ import { colorOf } from './colors.js';
 import { bytes, minute, time } from './format.js';
 import type { Model } from './model.js';
 
-/** So long without a sample, and a line has a gap: the node was away. */
+/** A longer interval between samples is drawn as a gap, because the node was down. */
 const GAP_SECONDS = 40;
 const HEIGHT = 140;
-/** Steps between round numbers of bytes. */
+/** Axis steps for byte values. */
 const BINARY = Array.from({ length: 45 }, (_, power) => 2 ** power);
 
 export interface ChartProps {
   readonly model: Model;
   readonly title: string;
-  /** Null: there was nothing to measure. */
+  /** Returns null if the sample has no observations. */
   readonly value: (sample: Sample) => number | null;
   readonly format: (value: number) => string;
 }
@@ -50,7 +50,7 @@ export const Chart = ({ model, title, value, format }: ChartProps) => {
   const latest = useRef(data);
   latest.current = data;
 
-  // Made anew when other nodes are in it; what it shows is set below.
+  // Recreate the plot when the set of nodes changes. The next effect updates its data.
   useEffect(() => {
     const element = box.current!;
     const make = (): void => {
@@ -105,9 +105,9 @@ export const Chart = ({ model, title, value, format }: ChartProps) => {
   useEffect(() => plot.current?.setData(latest.current));
 
   const textOf = (sample: Sample | undefined): string => {
-    if (sample === undefined) return 'no answer';
+    if (sample === undefined) return 'no data';
     const number = value(sample);
-    return number === null ? 'none' : format(number);
+    return number === null ? 'idle' : format(number);
   };
   const now = nodes.map((nodeId, at) => {
     const sample = model.report.nodes[at]!.report?.latest;

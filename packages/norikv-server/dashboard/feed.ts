@@ -1,24 +1,23 @@
-// Follows the cluster through the node that has served the page. When that goes away, the page moves to another node, which knows the same.
+// Subscribes to cluster reports from the node that served the page, and fails over to another node when it is down.
 import type { ClusterFrame } from './model.js';
 
-/** A node says something every second. One that stands still, or is cut off, does not close the connection. */
+/** A node sends a frame every second. A paused or partitioned node does not close the connection. */
 const SILENCE_MS = 4000;
 const RETRY_MS = 1000;
 const PROBE_MS = 2000;
 
-/** What happens to the connection. */
 export interface Listener {
   frame(frame: ClusterFrame): void;
-  /** Nothing comes any more. */
+  /** The connection was closed or timed out. */
   lost(): void;
-  /** The page is about to be that of another node. */
+  /** The page is about to be reloaded from another node. */
   moving(address: string): void;
 }
 
-/** Where the page is, with a slash at the end: a proxy may serve it under a path of its own. */
+/** The page's base URL, with a trailing slash. A reverse proxy may serve the page under a path prefix. */
 export const home = `${location.origin}${location.pathname}`.replace(/\/?$/, '/');
 
-/** Whether a node answers; what it says, a page of another origin may not read. */
+/** Whether a node responds. The response itself is opaque to a page of another origin. */
 const answers = async (url: string): Promise<boolean> => {
   try {
     await fetch(`${url}livez`, { mode: 'no-cors', cache: 'no-store', signal: AbortSignal.timeout(PROBE_MS) });
@@ -35,7 +34,7 @@ export const follow = (listener: Listener, others: () => readonly string[]): voi
     if (await answers(home)) return;
     const urls = others().map((address) => `${location.protocol}//${address}/`);
     const found = await Promise.any(
-      urls.map(async (url) => ((await answers(url)) ? url : Promise.reject(new Error('no answer')))),
+      urls.map(async (url) => ((await answers(url)) ? url : Promise.reject(new Error('unreachable')))),
     ).catch(() => undefined);
     if (found === undefined) return;
     listener.moving(new URL(found).host);

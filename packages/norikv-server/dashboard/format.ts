@@ -1,4 +1,4 @@
-// Numbers and times as people read them.
+// Formats numbers and times for display.
 
 const rounded = (value: number): string => {
   if (Number.isInteger(value) || value >= 100) return Math.round(value).toLocaleString('en');
@@ -21,7 +21,7 @@ export const milliseconds = (value: number): string =>
 
 export const share = (value: number): string => `${rounded(100 * value)} %`;
 
-/** How long, in its largest unit. */
+/** Formats a duration in a single unit. */
 export const duration = (ms: number): string => {
   const seconds = Math.max(0, Math.round(ms / 1000));
   if (seconds < 100) return `${seconds} s`;

@@ -1,19 +1,18 @@
-// Which node leads which shards. Shards that are replicated together are a group.
-
+// The Groups view: leader distribution, hot shards, elections and snapshots.
 import { useState } from 'preact/hooks';
 import { colorOf } from './colors.js';
 import { count, plural } from './format.js';
-import { IncidentList } from './incidents.js';
+import { IncidentList, isRaftEvent } from './incidents.js';
 import type { Model } from './model.js';
 
-/** Of more groups the cells are small, and have no names in them. */
+/** With more groups than this, the cells are small and unlabelled. */
 const NAMED_MAX = 128;
 
 export const Groups = ({ model }: { readonly model: Model }) => {
   const { nodes, groups, replicationFactor } = model.report;
   const [chosen, setChosen] = useState(0);
-  const nameOf = (position: number): string => nodes[position]?.nodeId ?? 'nobody';
-  /** Of a thousand cells one can be reached by Tab, the others from there. */
+  const nameOf = (position: number): string => nodes[position]?.nodeId ?? 'no node';
+  /** Only the selected cell is a tab stop. The arrow keys move the selection. */
   const onKey = ({ key, currentTarget }: KeyboardEvent): void => {
     const step = { ArrowRight: 1, ArrowDown: 1, ArrowLeft: -1, ArrowUp: -1 }[key];
     if (step === undefined) return;
@@ -25,14 +24,14 @@ export const Groups = ({ model }: { readonly model: Model }) => {
   const isNamed = groups.length <= NAMED_MAX;
   const led = nodes.map((_, position) => groups.filter(({ leader }) => leader === position).length);
   const lost = groups.filter(({ leader }) => leader < 0).length;
-  const moves = model.incidents.filter(({ message }) => /^(Leads|Got a copy|A copy)/.test(message)).slice(0, 30);
+  const moves = model.incidents.filter(isRaftEvent).slice(0, 30);
   const hot = nodes.flatMap(({ nodeId, report }) =>
     (report?.hotShards ?? []).map(([shard, perSecond]) => ({ nodeId, shard, perSecond })),
   );
   return (
     <>
       <section class="card">
-        <h2>Who leads what</h2>
+        <h2>Leader distribution</h2>
         <ul class="legend">
           {nodes.map(({ nodeId }, position) => (
             <li key={nodeId}>
@@ -42,14 +41,14 @@ export const Groups = ({ model }: { readonly model: Model }) => {
           ))}
           {lost > 0 && <li class="bad">{plural(lost, 'group has', 'groups have')} no leader</li>}
         </ul>
-        <div class={isNamed ? 'grid named' : 'grid'} role="group" aria-label="Groups" onKeyDown={onKey}>
+        <div class={isNamed ? 'grid named' : 'grid'} role="group" aria-label="Raft groups" onKeyDown={onKey}>
           {groups.map(({ leader, firstShard }, at) => (
             <button
               key={firstShard}
               type="button"
               tabIndex={at === chosen ? 0 : -1}
               aria-pressed={at === chosen}
-              aria-label={`Group from shard ${firstShard}, led by ${nameOf(leader)}`}
+              aria-label={`Group starting at shard ${firstShard}, led by ${nameOf(leader)}`}
               style={{ '--node': colorOf(leader) }}
               onClick={() => setChosen(at)}
             >
@@ -63,7 +62,7 @@ export const Groups = ({ model }: { readonly model: Model }) => {
               ? `Shard ${group.firstShard}`
               : `Shards ${group.firstShard} to ${group.firstShard + group.shards - 1}`}
             : led by <b>{nameOf(group.leader)}</b>
-            {group.term > 0 && ` in term ${count(group.term)}`}; copies on{' '}
+            {group.term > 0 && ` in term ${count(group.term)}`}; replicas on{' '}
             {group.replicas.map(nameOf).join(', ') || 'no node'}
             {group.replicas.filter((at) => nodes[at]?.state === 'alive').length <
               Math.min(replicationFactor, nodes.length) && <span class="bad"> (under-replicated)</span>}
@@ -72,16 +71,16 @@ export const Groups = ({ model }: { readonly model: Model }) => {
         )}
       </section>
       <section class="card">
-        <h2>Shards with most writes</h2>
+        <h2>Hot shards</h2>
         {hot.length === 0 ? (
-          <p class="dim">Nothing is written now.</p>
+          <p class="dim">No writes in the last few seconds.</p>
         ) : (
           <table>
             <thead>
               <tr>
                 <th scope="col">Shard</th>
-                <th scope="col">Led by</th>
-                <th scope="col">Writes a second</th>
+                <th scope="col">Leader</th>
+                <th scope="col">Writes/s</th>
               </tr>
             </thead>
             <tbody>
@@ -100,7 +99,7 @@ export const Groups = ({ model }: { readonly model: Model }) => {
         )}
       </section>
       <section class="card">
-        <h2>Elections and moves</h2>
+        <h2>Elections and snapshots</h2>
         <IncidentList model={model} incidents={moves} />
       </section>
     </>

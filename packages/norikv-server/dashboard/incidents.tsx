@@ -1,17 +1,27 @@
-// What has happened in the last hour.
+// Event lists, and the Events view.
 import { useState } from 'preact/hooks';
 import type { Told } from '../src/core/monitoring/merged-events.js';
 import { colorOf } from './colors.js';
 import { duration, time } from './format.js';
 import type { Model } from './model.js';
 
-/** What was told of so recently goes on. */
+/** An entry that was extended this recently is shown as ongoing. */
 const LASTS_MS = 6000;
+
+const RAFT_CODES = /^raft\.(role_changed|snapshot_)/;
+const MEMBERSHIP_CODES = /^(swim\.|node\.(ready|draining)$|NODE_|PEER_UNREACHABLE$|REPLICA_BEHIND$)/;
+
+// Older nodes send no code. Their events are recognized by the messages of those versions.
+export const isRaftEvent = ({ code, message }: Told): boolean =>
+  code === undefined ? /^(Leads|Got a copy|A copy)/.test(message) : RAFT_CODES.test(code);
+
+export const isMembershipEvent = ({ code, message }: Told): boolean =>
+  code === undefined ? /^(Node |Is ready|Shuts down)/.test(message) : MEMBERSHIP_CODES.test(code);
 
 export const IncidentList = ({ model, incidents }: { readonly model: Model; readonly incidents: readonly Told[] }) => {
   const { report } = model;
   const positions = new Map(report.nodes.map(({ nodeId }, at) => [nodeId, at]));
-  if (incidents.length === 0) return <p class="dim">Nothing in the last hour.</p>;
+  if (incidents.length === 0) return <p class="dim">No events in the last hour.</p>;
   return (
     <ol class="incidents">
       {incidents.map(({ nodeIds, id, atMs, lastMs, isBad, message }) => (
@@ -30,8 +40,7 @@ export const IncidentList = ({ model, incidents }: { readonly model: Model; read
             {lastMs - atMs > 3000 && (
               <small>
                 {' '}
-                For {duration(lastMs - atMs)}
-                {report.atMs - lastMs < LASTS_MS && ' so far'}.
+                {report.atMs - lastMs < LASTS_MS ? 'Ongoing for' : 'Lasted'} {duration(lastMs - atMs)}.
               </small>
             )}
           </span>
@@ -45,9 +54,9 @@ export const Events = ({ model }: { readonly model: Model }) => {
   const [onlyBad, setOnlyBad] = useState(false);
   return (
     <section class="card">
-      <h2>The last hour</h2>
+      <h2>Events in the last hour</h2>
       <label class="choice">
-        <input type="checkbox" checked={onlyBad} onChange={() => setOnlyBad(!onlyBad)} /> Only what went wrong
+        <input type="checkbox" checked={onlyBad} onChange={() => setOnlyBad(!onlyBad)} /> Problems only
       </label>
       <IncidentList model={model} incidents={model.incidents.filter(({ isBad }) => isBad || !onlyBad)} />
     </section>

@@ -1,10 +1,10 @@
-// Looks keys up, by how they begin.
+// The Keys view: browse keys by prefix and show their values.
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { home } from './feed.js';
 import { bytes } from './format.js';
 
 const PAGE_KEYS = 50;
-/** A longer value is shown up to here. */
+/** Longer values are truncated. */
 const SHOWN_BYTES = 64 * 1024;
 
 interface Entry {
@@ -24,7 +24,7 @@ interface Value {
   readonly text: string;
 }
 
-/** A key as it stands in a URL; one that is no text comes as base64. */
+/** The key as a URL path segment. A key that is not valid UTF-8 arrives as base64. */
 const pathOf = ({ key, keyBase64 = '' }: Entry): string =>
   key === undefined
     ? [...atob(keyBase64)].map((byte) => `%${byte.charCodeAt(0).toString(16).padStart(2, '0')}`).join('')
@@ -61,12 +61,12 @@ const ask = async (path: string): Promise<Response> => {
   const answer = await fetch(new URL(path, home), { signal: AbortSignal.timeout(30_000) });
   if (answer.ok) return answer;
   const { message } = (await answer.json().catch(() => ({}))) as { readonly message?: string };
-  throw new Error(message ?? `The node answered ${answer.status}`);
+  throw new Error(message ?? `The request failed with HTTP status ${answer.status}`);
 };
 
 let isCalled = false;
 
-/** Leads to the search, wherever the page is. */
+/** Switches to the Keys view and focuses the search field. */
 export const searchKeys = (): void => {
   isCalled = true;
   location.hash = 'keys';
@@ -99,7 +99,7 @@ export const Keys = () => {
     attempt(async () => {
       const page = (await (await ask(path)).json()) as Page;
       setEntries([...before, ...page.entries]);
-      // The node tells where it goes on from its own root; a proxy may have put it elsewhere.
+      // `next` is relative to the node's root, which a reverse proxy may serve under a prefix.
       setNext(page.next?.replace(/^\//, ''));
     });
   const look = (entry: Entry): Promise<void> =>
@@ -120,14 +120,14 @@ export const Keys = () => {
     <section class="card keys">
       <h2>Keys</h2>
       <form onSubmit={search}>
-        <label for="prefix">Keys that begin with</label>
+        <label for="prefix">Key prefix</label>
         <input id="prefix" ref={input} type="search" placeholder="user:" autocomplete="off" spellcheck={false} />
         <button type="submit" disabled={isBusy}>
-          Look up
+          Search
         </button>
       </form>
       <p role="status" class={problem === '' ? 'dim' : 'bad'}>
-        {problem || (entries?.length === 0 ? 'No key begins so.' : '')}
+        {problem || (entries?.length === 0 ? 'No keys have this prefix.' : '')}
       </p>
       <div class="columns">
         <ul>
@@ -141,7 +141,7 @@ export const Keys = () => {
           {next !== undefined && (
             <li>
               <button type="button" class="more" disabled={isBusy} onClick={() => void browse(next, entries ?? [])}>
-                More
+                Load more
               </button>
             </li>
           )}
@@ -151,7 +151,7 @@ export const Keys = () => {
             <h3>{value.name}</h3>
             <p class="dim">
               {bytes(value.size)}, version {value.version}
-              {value.size > SHOWN_BYTES && ', only the beginning is shown'}
+              {value.size > SHOWN_BYTES && ', truncated'}
             </p>
             <pre tabIndex={0}>{value.text}</pre>
           </article>

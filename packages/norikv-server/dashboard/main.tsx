@@ -1,4 +1,4 @@
-// The dashboard that every node serves at `/`, about the whole cluster.
+// The cluster dashboard that every node serves at `/`.
 import { type ComponentType, render } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import 'uplot/dist/uPlot.min.css';
@@ -25,7 +25,7 @@ const VIEWS: Readonly<Record<string, readonly [name: string, view: ComponentType
 
 const viewOf = (): string => (Object.hasOwn(VIEWS, location.hash.slice(1)) ? location.hash.slice(1) : 'overview');
 
-/** Digits lead to the views, a slash to the search for keys. */
+/** Keyboard shortcuts: a digit selects a view, and `/` opens the key search. */
 const onKey = (event: KeyboardEvent): void => {
   const { key, target, ctrlKey, metaKey, altKey } = event;
   if (ctrlKey || metaKey || altKey || target instanceof HTMLInputElement) return;
@@ -49,8 +49,8 @@ const App = () => {
         setModel(take(frame));
         setConnection('');
       },
-      lost: () => setConnection('does not answer. Trying again'),
-      moving: (address: string) => setConnection(`does not answer. Going on with ${address}`),
+      lost: () => setConnection('is unreachable. Reconnecting'),
+      moving: (address: string) => setConnection(`is unreachable. Switching to ${address}`),
     };
     follow(listener, () => others);
     addEventListener('hashchange', () => setChosen(viewOf()));
@@ -65,11 +65,11 @@ const App = () => {
           NoriKV <small>{model?.report.clusterId.slice(0, 8)}</small>
         </h1>
         <span class={connection === '' ? 'live' : 'live bad'} role="status">
-          {connection === '' ? `live, told by ${nodeId}` : `${nodeId} ${connection}`}
+          {connection === '' ? `Live via ${nodeId}` : `${nodeId} ${connection}`}
         </span>
         <nav aria-label="Views">
           {Object.entries(VIEWS).map(([id, [name]], at) => (
-            <a key={id} href={`#${id}`} aria-current={id === chosen ? 'page' : undefined} title={`Key ${at + 1}`}>
+            <a key={id} href={`#${id}`} aria-current={id === chosen ? 'page' : undefined} title={`Shortcut: ${at + 1}`}>
               {name}
             </a>
           ))}
@@ -85,9 +85,9 @@ const App = () => {
       </main>
       <footer>
         <a href={`${home}metrics`}>Metrics</a> <a href={`${home}health`}>Health</a>{' '}
-        <a href={`${home}meta/cluster`}>Shards</a>
+        <a href={`${home}meta/cluster`}>Cluster map</a>
         <span>
-          Keys <kbd>1</kbd> to <kbd>7</kbd> change the view, <kbd>/</kbd> looks for a key.
+          Press <kbd>1</kbd> to <kbd>7</kbd> to switch views, <kbd>/</kbd> to search keys.
         </span>
       </footer>
     </>

@@ -1,4 +1,4 @@
-// What the page knows of the cluster: the latest report, and what earlier ones said of the last hour.
+// The page's state: the latest report, plus the samples and events accumulated from earlier frames.
 import { type Told, ToldIncidents } from '../src/core/monitoring/merged-events.js';
 import type { ClusterReport, Sample } from '../src/ports/insight.js';
 import { SAMPLE_FIELDS } from '../src/ports/insight.js';
@@ -19,13 +19,13 @@ export interface Model {
 }
 
 const KEPT_MS = 3_600_000;
-/** Samples of every other second are kept for so long; before, there is one for fifteen seconds. */
+/** Two-second samples are kept this long. Older history has one sample per fifteen seconds. */
 const FINE_MS = 300_000;
 
 const fromRow = (row: readonly number[]): Sample =>
   Object.fromEntries(SAMPLE_FIELDS.map((field, at) => [field, row[at] ?? 0])) as Sample;
 
-/** Samples of two kinds, one after the other: coarse ones, and fine ones from where these begin. */
+/** A chart shows the coarse samples up to the first fine one. */
 interface Samples {
   coarse: Sample[];
   fine: Sample[];
@@ -34,7 +34,7 @@ interface Samples {
 const samplesOf = new Map<string, Samples>();
 const incidents = new ToldIncidents();
 
-/** Takes a frame in. */
+/** Merges a frame into the state and returns the new model. */
 export const take = ({ report, isWhole }: ClusterFrame): Model => {
   if (isWhole) samplesOf.clear();
   for (const { nodeId, report: own } of report.nodes) {

@@ -1,15 +1,15 @@
-// The nodes: how each does, and who does not hear of whom.
+// The Nodes view: resource usage, gossip state and membership events.
 import type { ClusterNode } from '../src/ports/insight.js';
 import { colorOf } from './colors.js';
 import { bytes, count, duration, milliseconds, plural, share } from './format.js';
-import { IncidentList } from './incidents.js';
+import { IncidentList, isMembershipEvent } from './incidents.js';
 import type { Model } from './model.js';
 
 const stateOf = ({ state, leaving, report }: ClusterNode): readonly [mood: string, text: string] => {
-  if (state === 'dead' || state === 'left') return ['bad', state === 'left' ? 'has left' : 'does not answer'];
-  if (state === 'suspect') return ['warn', 'is slow to answer'];
-  if (leaving) return ['warn', 'is leaving'];
-  if (report === undefined) return ['warn', 'tells nothing'];
+  if (state === 'dead' || state === 'left') return ['bad', state === 'left' ? 'stopped' : 'unreachable'];
+  if (state === 'suspect') return ['warn', 'suspect'];
+  if (leaving) return ['warn', 'decommissioning'];
+  if (report === undefined) return ['warn', 'no report'];
   return report.ready ? ['good', 'ready'] : ['warn', 'not ready'];
 };
 
@@ -36,22 +36,22 @@ const Node = ({ node, position }: { readonly node: ClusterNode; readonly positio
       </p>
       {latest !== undefined && (
         <>
-          <Meter label="Processor" value={latest.cpu} text={`${share(latest.cpu)} of a core`} />
+          <Meter label="CPU" value={latest.cpu} text={`${share(latest.cpu)} of a core`} />
           <Meter
             label="Disk"
             value={1 - latest.diskFreeBytes / Math.max(1, latest.diskBytes)}
             text={`${bytes(latest.diskFreeBytes)} free`}
           />
           <dl>
-            <dt>Operations a second</dt>
+            <dt>Operations/s</dt>
             <dd>{count(latest.gets + latest.puts + latest.deletes + latest.scans)}</dd>
             <dt>Memory</dt>
             <dd>{bytes(latest.memoryBytes)}</dd>
-            <dt>Groups</dt>
+            <dt>Raft groups</dt>
             <dd>
-              leads {count(latest.leads)}, follows {count(latest.follows)}
+              {count(latest.leads)} as leader, {count(latest.follows)} as follower
             </dd>
-            <dt>To make a write durable</dt>
+            <dt>WAL fsync latency</dt>
             <dd>{latest.syncMs === 0 ? 'no writes' : milliseconds(latest.syncMs)}</dd>
             <dt>Connections</dt>
             <dd>{count(latest.connections)}</dd>
@@ -62,21 +62,17 @@ const Node = ({ node, position }: { readonly node: ClusterNode; readonly positio
   );
 };
 
-const SEES: Readonly<Record<string, readonly [string, string]>> = {
-  alive: ['good', 'hears'],
-  suspect: ['warn', 'doubts'],
-  dead: ['bad', 'misses'],
-  left: ['bad', 'saw leave'],
-};
+const MOOD_OF_STATE: Readonly<Record<string, string>> = { alive: 'good', suspect: 'warn', dead: 'bad', left: 'bad' };
 
 const Matrix = ({ nodes }: { readonly nodes: readonly ClusterNode[] }) => (
   <section class="card">
-    <h2>Who hears of whom</h2>
-    <div class="wide" tabIndex={0} role="region" aria-label="Who hears of whom">
+    <h2>Gossip state</h2>
+    <p class="dim">Each row shows how that node sees the others.</p>
+    <div class="wide" tabIndex={0} role="region" aria-label="Gossip state">
       <table>
         <thead>
           <tr>
-            <th scope="col">Node</th>
+            <th scope="col">Observer</th>
             {nodes.map(({ nodeId }) => (
               <th scope="col" key={nodeId}>
                 {nodeId}
@@ -90,10 +86,10 @@ const Matrix = ({ nodes }: { readonly nodes: readonly ClusterNode[] }) => (
               <th scope="row">{nodeId}</th>
               {nodes.map((other) => {
                 if (other.nodeId === nodeId) return <td key={other.nodeId}>–</td>;
-                const [mood, text] = SEES[report?.sees[other.nodeId] ?? ''] ?? ['dim', 'tells nothing'];
+                const state = report?.sees[other.nodeId] ?? 'no report';
                 return (
-                  <td key={other.nodeId} class={mood}>
-                    {text}
+                  <td key={other.nodeId} class={MOOD_OF_STATE[state] ?? 'dim'}>
+                    {state}
                   </td>
                 );
               })}
@@ -107,7 +103,7 @@ const Matrix = ({ nodes }: { readonly nodes: readonly ClusterNode[] }) => (
 
 export const Nodes = ({ model }: { readonly model: Model }) => {
   const { nodes } = model.report;
-  const about = model.incidents.filter(({ message }) => /^Node |^Is ready|^Shuts down/.test(message)).slice(0, 20);
+  const about = model.incidents.filter(isMembershipEvent).slice(0, 20);
   return (
     <>
       <section class="cards" aria-label={plural(nodes.length, 'node')}>
@@ -117,7 +113,7 @@ export const Nodes = ({ model }: { readonly model: Model }) => {
       </section>
       {nodes.length > 1 && <Matrix nodes={nodes} />}
       <section class="card">
-        <h2>Who came and went, and who noticed</h2>
+        <h2>Membership events</h2>
         <IncidentList model={model} incidents={about} />
       </section>
     </>

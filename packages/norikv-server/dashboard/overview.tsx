@@ -1,4 +1,4 @@
-// The whole cluster at a glance.
+// The Overview and Latency views.
 import { Chart } from './chart.js';
 import { count, milliseconds, share } from './format.js';
 import { IncidentList } from './incidents.js';
@@ -20,33 +20,33 @@ export const Overview = ({ model }: { readonly model: Model }) => {
   return (
     <>
       <dl class="tiles">
-        <Tile name="Nodes that answer" value={`${latest.length} of ${nodes.length}`} />
-        <Tile name="Reads a second" value={count(sum(({ gets, scans }) => gets + scans))} />
-        <Tile name="Writes a second" value={count(sum(({ puts, deletes }) => puts + deletes))} />
-        <Tile name="Failures a second" value={count(sum(({ failures }) => failures))} />
+        <Tile name="Nodes reporting" value={`${latest.length} of ${nodes.length}`} />
+        <Tile name="Reads/s" value={count(sum(({ gets, scans }) => gets + scans))} />
+        <Tile name="Writes/s" value={count(sum(({ puts, deletes }) => puts + deletes))} />
+        <Tile name="Errors/s" value={count(sum(({ failures }) => failures))} />
         <Tile
-          name="Fullest disk"
+          name="Highest disk usage"
           value={share(most(({ diskBytes, diskFreeBytes }) => 1 - diskFreeBytes / Math.max(1, diskBytes)))}
         />
       </dl>
       <div class="charts">
         <Chart
           model={model}
-          title="Operations a second"
+          title="Throughput (operations/s)"
           value={({ gets, puts, deletes, scans }) => gets + puts + deletes + scans}
           format={count}
         />
         <Chart
           model={model}
-          title="Slowest writes (99th percentile)"
+          title="Write latency, p99"
           value={({ putP99Ms }) => putP99Ms || null}
           format={milliseconds}
         />
       </div>
       <section class="card">
-        <h2>Latest events</h2>
+        <h2>Recent events</h2>
         <IncidentList model={model} incidents={model.incidents.slice(0, 8)} />
-        {model.incidents.length > 8 && <a href="#events">All of the last hour</a>}
+        {model.incidents.length > 8 && <a href="#events">All events</a>}
       </section>
     </>
   );
@@ -54,28 +54,13 @@ export const Overview = ({ model }: { readonly model: Model }) => {
 
 export const Latency = ({ model }: { readonly model: Model }) => (
   <div class="charts">
-    <Chart model={model} title="Reads, median" value={({ getMs }) => getMs || null} format={milliseconds} />
-    <Chart
-      model={model}
-      title="Reads, 99th percentile"
-      value={({ getP99Ms }) => getP99Ms || null}
-      format={milliseconds}
-    />
-    <Chart model={model} title="Writes, median" value={({ putMs }) => putMs || null} format={milliseconds} />
-    <Chart
-      model={model}
-      title="Writes, 99th percentile"
-      value={({ putP99Ms }) => putP99Ms || null}
-      format={milliseconds}
-    />
-    <Chart model={model} title="Scans, median" value={({ scanMs }) => scanMs || null} format={milliseconds} />
-    <Chart
-      model={model}
-      title="Scans, 99th percentile"
-      value={({ scanP99Ms }) => scanP99Ms || null}
-      format={milliseconds}
-    />
-    <Chart model={model} title="Failures a second" value={({ failures }) => failures} format={count} />
-    <Chart model={model} title="Everybody waits for the process" value={({ lateMs }) => lateMs} format={milliseconds} />
+    <Chart model={model} title="Read latency, p50" value={({ getMs }) => getMs || null} format={milliseconds} />
+    <Chart model={model} title="Read latency, p99" value={({ getP99Ms }) => getP99Ms || null} format={milliseconds} />
+    <Chart model={model} title="Write latency, p50" value={({ putMs }) => putMs || null} format={milliseconds} />
+    <Chart model={model} title="Write latency, p99" value={({ putP99Ms }) => putP99Ms || null} format={milliseconds} />
+    <Chart model={model} title="Scan latency, p50" value={({ scanMs }) => scanMs || null} format={milliseconds} />
+    <Chart model={model} title="Scan latency, p99" value={({ scanP99Ms }) => scanP99Ms || null} format={milliseconds} />
+    <Chart model={model} title="Errors/s" value={({ failures }) => failures} format={count} />
+    <Chart model={model} title="Event loop lag" value={({ lateMs }) => lateMs} format={milliseconds} />
   </div>
 );

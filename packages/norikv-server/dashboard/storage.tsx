@@ -1,4 +1,4 @@
-// What is on the disks, and whether writes wait for it.
+// The Storage view: fsync latency, write stalls, compaction and the LSM tree of each node.
 import { Chart } from './chart.js';
 import { colorOf } from './colors.js';
 import { bytes, count, milliseconds, share } from './format.js';
@@ -14,15 +14,20 @@ export const Storage = ({ model }: { readonly model: Model }) => {
   return (
     <>
       <div class="charts">
+        <Chart model={model} title="WAL fsync latency" value={({ syncMs }) => syncMs || null} format={milliseconds} />
+        <Chart model={model} title="Write stalls (share of time)" value={({ stalled }) => stalled} format={share} />
         <Chart
           model={model}
-          title="To make a write durable"
-          value={({ syncMs }) => syncMs || null}
-          format={milliseconds}
+          title="Write throughput (per second)"
+          value={({ writtenBytes }) => writtenBytes}
+          format={bytes}
         />
-        <Chart model={model} title="Time in which writes waited" value={({ stalled }) => stalled} format={share} />
-        <Chart model={model} title="Written a second" value={({ writtenBytes }) => writtenBytes} format={bytes} />
-        <Chart model={model} title="Merged a second" value={({ mergedBytes }) => mergedBytes} format={bytes} />
+        <Chart
+          model={model}
+          title="Compaction output (per second)"
+          value={({ mergedBytes }) => mergedBytes}
+          format={bytes}
+        />
       </div>
       <section class="cards">
         {nodes.map(({ nodeId, report }, position) => (
@@ -31,14 +36,14 @@ export const Storage = ({ model }: { readonly model: Model }) => {
               <i style={{ background: colorOf(position) }} /> {nodeId}
             </h3>
             {report === undefined ? (
-              <p class="dim">Tells nothing now.</p>
+              <p class="dim">No report from this node.</p>
             ) : (
               <>
                 <table class="levels">
                   <thead>
                     <tr>
                       <th scope="col">Level</th>
-                      <th scope="col">Tables</th>
+                      <th scope="col">SSTables</th>
                       <th scope="col">Size</th>
                     </tr>
                   </thead>
@@ -55,15 +60,15 @@ export const Storage = ({ model }: { readonly model: Model }) => {
                   </tbody>
                 </table>
                 <dl>
-                  <dt>In memory, to be written</dt>
+                  <dt>Memtable size</dt>
                   <dd>{bytes(report.storage.memtableBytes)}</dd>
-                  <dt>Tables that wait to be written</dt>
+                  <dt>Memtables awaiting flush</dt>
                   <dd>{count(report.latest?.sealedMemtables ?? 0)}</dd>
-                  <dt>Log</dt>
+                  <dt>Raft log size</dt>
                   <dd>{bytes(report.log.bytes)}</dd>
-                  <dt>Cached blocks</dt>
+                  <dt>Block cache size</dt>
                   <dd>{bytes(report.storage.blockCacheBytes)}</dd>
-                  <dt>Reads of tables a second</dt>
+                  <dt>SSTable reads/s</dt>
                   <dd>{count(report.latest?.tableReads ?? 0)}</dd>
                 </dl>
               </>

@@ -1,2 +1,2 @@
-// esbuild gathers them.
+// esbuild bundles imported style sheets.
 declare module '*.css';

@@ -1,4 +1,4 @@
-// How the cluster is: one sentence, then each thing that is wrong, since when, and what to do.
+// The health banner: the overall status, then each problem with its start time and advice.
 import type { ClusterReport } from '../src/ports/insight.js';
 import { duration, time } from './format.js';
 
@@ -9,21 +9,21 @@ interface Sentence {
 
 const sentenceOf = ({ problems, nodes }: ClusterReport): Sentence => {
   const silent = nodes.find(({ state }) => state !== 'alive');
-  if (problems.some(({ isCritical }) => isCritical)) return { mood: 'bad', text: 'Needs help now' };
-  if (problems.length > 0) return { mood: 'warn', text: 'Needs attention' };
-  // What is wrong is told when it has lasted for some seconds.
-  if (silent !== undefined) return { mood: 'warn', text: `Node ${silent.nodeId} does not answer` };
-  // Nodes of an older version tell nothing of themselves.
+  if (problems.some(({ isCritical }) => isCritical)) return { mood: 'bad', text: 'Critical' };
+  if (problems.length > 0) return { mood: 'warn', text: 'Degraded' };
+  // A problem is reported only after a few seconds. Show an unreachable node at once.
+  if (silent !== undefined) return { mood: 'warn', text: `Node ${silent.nodeId} is unreachable` };
+  // Older nodes send no report, and count as ready.
   return nodes.some(({ report }) => report?.ready === false)
     ? { mood: 'warn', text: 'Not all nodes are ready' }
-    : { mood: 'good', text: 'All is well' };
+    : { mood: 'good', text: 'Healthy' };
 };
 
 const serviceOf = ({ groups }: ClusterReport): string => {
   const lost = groups.filter(({ leader }) => leader < 0).length;
   return lost === 0
-    ? 'All keys can be read and written.'
-    : `${lost} of ${groups.length} groups of shards can be neither read nor written now.`;
+    ? 'All Raft groups are available.'
+    : `${lost} of ${groups.length} Raft groups have no leader. Their keys cannot be read or written.`;
 };
 
 export const Verdict = ({ report, isShort }: { readonly report: ClusterReport; readonly isShort: boolean }) => {
@@ -33,12 +33,12 @@ export const Verdict = ({ report, isShort }: { readonly report: ClusterReport; r
     own === undefined || own.ready ? [] : [`${nodeId}: ${own.reasons.join('; ')}`],
   );
   return (
-    <section class={`verdict ${mood}`} aria-label="State of the cluster">
+    <section class={`verdict ${mood}`} aria-label="Cluster health">
       <h2 aria-live="polite">{text}</h2>
       <p>{serviceOf(report)}</p>
       {isShort && problems.length > 0 ? (
         <p>
-          {problems[0]!.message} <a href="#overview">What to do</a>
+          {problems[0]!.message} <a href="#overview">Details</a>
         </p>
       ) : (
         <ol>

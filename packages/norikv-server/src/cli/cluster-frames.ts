@@ -1,4 +1,4 @@
-// What a node tells of the whole cluster over `/ws/events?scope=cluster`, for commands.
+// Reads cluster reports from a node's `/ws/events?scope=cluster`.
 import type { ClusterReport } from '../ports/insight.js';
 
 /** See adapters/http/events-socket.ts. */
@@ -8,10 +8,10 @@ export interface ClusterFrame {
   readonly report: ClusterReport;
 }
 
-/** A node says something every second. */
+/** A node sends a frame every second, so a longer silence means that it is unreachable. */
 const SILENCE_MS = 4000;
 
-/** Frames of a node until it is silent, or has nothing more to say. */
+/** Yields a node's frames until the connection closes or times out. */
 export async function* framesOf(address: string): AsyncGenerator<ClusterFrame> {
   const { WebSocket } = await import('ws');
   const socket = new WebSocket(`ws://${address}/ws/events?format=json&scope=cluster`, { handshakeTimeout: SILENCE_MS });
@@ -51,10 +51,10 @@ export async function* framesOf(address: string): AsyncGenerator<ClusterFrame> {
   }
 }
 
-/** All of the last hour; undefined: the node does not answer, or does not know the others. */
+/** Returns a frame with the whole last hour, or undefined if the node does not respond. */
 export const wholeFrame = async (address: string): Promise<ClusterFrame | undefined> => {
   let count = 0;
-  // The others are asked once somebody watches, and have answered by the second frame after that.
+  // The node polls its peers only while it has a subscriber. Their reports have arrived by the third frame.
   for await (const _ of framesOf(address)) if (++count === 3) break;
   if (count === 0) return undefined;
   for await (const frame of framesOf(address)) return frame;

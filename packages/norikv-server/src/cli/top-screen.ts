@@ -1,10 +1,9 @@
-// What `norikv top` shows: the whole cluster on one screen.
+// Renders the screen of `norikv top`.
 import type { Told } from '../core/monitoring/merged-events.js';
 import type { ClusterNode, ClusterReport } from '../ports/insight.js';
 import { formatTable } from './output.js';
 import { formatBytes, formatDuration } from './units.js';
 
-/** How much fits, and whether there are colors. */
 export interface Screen {
   readonly columns: number;
   readonly rows: number;
@@ -21,7 +20,7 @@ const HEADER = [
   'FAILED/S',
   'READ P99',
   'WRITE P99',
-  'SYNC',
+  'FSYNC',
   'LEADS',
   'DISK FREE',
 ];
@@ -31,8 +30,8 @@ const ms = (value: number): string => (value === 0 ? '-' : `${value >= 10 ? Math
 const clock = (atMs: number): string => new Date(atMs).toLocaleTimeString('en-GB');
 
 const stateOf = ({ state, leaving, report }: ClusterNode): string => {
-  if (state === 'dead' || state === 'left') return 'away';
-  if (report === undefined) return 'silent';
+  if (state === 'dead' || state === 'left') return 'down';
+  if (report === undefined) return 'no report';
   return `${report.ready ? 'ready' : 'not ready'}${leaving ? ', leaving' : ''}`;
 };
 
@@ -55,7 +54,7 @@ const rowOf = (node: ClusterNode): string[] => {
   ];
 };
 
-/** Lines that fit on the screen. @param incidents newest first */
+/** Returns the lines that fit on the screen. @param incidents newest first */
 export const topScreen = (report: ClusterReport, incidents: readonly Told[], screen: Screen): string[] => {
   const paint = (text: string, ...codes: number[]): string =>
     screen.hasColors ? `\u001B[${codes.join(';')}m${text}\u001B[0m` : text;
@@ -63,18 +62,12 @@ export const topScreen = (report: ClusterReport, incidents: readonly Told[], scr
   const { problems, nodes, groups } = report;
   const leaderless = groups.filter(({ leader }) => leader < 0).length;
   const isWell = problems.length === 0 && !nodes.some(({ report: own }) => own?.ready === false);
-  const verdict = isWell
-    ? 'all is well'
-    : problems.some(({ isCritical }) => isCritical)
-      ? 'needs help now'
-      : 'needs attention';
+  const verdict = isWell ? 'healthy' : problems.some(({ isCritical }) => isCritical) ? 'critical' : 'degraded';
   const color = isWell ? GREEN : problems.some(({ isCritical }) => isCritical) ? RED : YELLOW;
   const service =
-    leaderless === 0
-      ? 'all keys can be read and written'
-      : `${leaderless} of ${groups.length} groups of shards have no leader`;
+    leaderless === 0 ? 'All Raft groups are available' : `${leaderless} of ${groups.length} Raft groups have no leader`;
   const lines = [
-    `${paint(`NoriKV: ${verdict}`, BOLD, color)}  ${cut(`${service}. ${clock(report.atMs)}, told by ${report.nodeId}`)}`,
+    `${paint(`NoriKV: ${verdict}`, BOLD, color)}  ${cut(`${service}. ${clock(report.atMs)}, via ${report.nodeId}`)}`,
     '',
     ...formatTable([HEADER, ...nodes.map(rowOf)])
       .trimEnd()

@@ -1,4 +1,4 @@
-// norikv top: the whole cluster, live, as the dashboard has it. Without a terminal it is told once.
+// norikv top: a live terminal view of the cluster, from the same reports as the dashboard.
 import { Command } from 'commander';
 import { ToldIncidents } from '../core/monitoring/merged-events.js';
 import { askAdmin } from './admin.js';
@@ -9,16 +9,16 @@ import { type SessionOptions, sessionOptions } from './session.js';
 import { topScreen } from './top-screen.js';
 
 const RETRY_MS = 1000;
-/** Keys that end it: Ctrl-C, Ctrl-D and Escape among them. */
+/** Keys that quit: q, Ctrl-C, Ctrl-D and Escape. */
 const ENDS: ReadonlySet<string> = new Set(['q', 'Q', '\u0003', '\u0004', '\u001B']);
-/** What stands for a terminal where there is none. */
+/** The screen size for a single printout. */
 const WIDE = { columns: 200, rows: 100, hasColors: false };
 const [HIDE, SHOW] = ['\u001B[?1049h\u001B[?25l', '\u001B[?25h\u001B[?1049l'];
 
 export const topCommand = (): Command =>
   new Command('top')
-    .description('watch the whole cluster, live; q ends it. Without a terminal, or with --once, it is shown once')
-    .option('--once', 'show it once and end')
+    .description('Show a live view of the cluster (q quits)')
+    .option('--once', 'print once and exit; implied by -o json or when output is not a terminal')
     .action(async (flags: { readonly once?: true }, command: Command) => {
       const session = sessionOptions(command);
       const nodes = await httpAddresses(session);
@@ -26,7 +26,7 @@ export const topCommand = (): Command =>
       else await watch(nodes);
     });
 
-/** HTTP addresses of the nodes of the cluster, those first that answer. */
+/** The HTTP addresses of all members, according to the first endpoint that responds. */
 const httpAddresses = async ({ endpoints, timeoutMs }: SessionOptions): Promise<string[]> => {
   let failure: unknown;
   for (const endpoint of endpoints) {
@@ -41,7 +41,7 @@ const httpAddresses = async ({ endpoints, timeoutMs }: SessionOptions): Promise<
       failure = error;
     }
   }
-  throw failure ?? new CommandFailure('UNAVAILABLE', 'No node tells where it serves HTTP.');
+  throw failure ?? new CommandFailure('UNAVAILABLE', 'No node advertises an HTTP address.');
 };
 
 const showOnce = async (nodes: readonly string[], { output }: SessionOptions): Promise<void> => {
@@ -52,7 +52,7 @@ const showOnce = async (nodes: readonly string[], { output }: SessionOptions): P
     else await writeOut(`${topScreen(frame.report, new ToldIncidents().take(frame.report, true), WIDE).join('\n')}\n`);
     return;
   }
-  throw new CommandFailure('UNAVAILABLE', `No node answers over HTTP: ${nodes.join(', ')}`);
+  throw new CommandFailure('UNAVAILABLE', `No node responds over HTTP. Tried ${nodes.join(', ')}.`);
 };
 
 const watch = async (nodes: string[]): Promise<void> => {
@@ -67,7 +67,7 @@ const watch = async (nodes: string[]): Promise<void> => {
     process.on('SIGTERM', () => resolve());
   });
   const show = (lines: readonly string[]): void => {
-    // Each line to its end, then what is below: the screen never flickers.
+    // Overwrite each line and erase the rest. Clearing the screen first would flicker.
     stdout.write(`\u001B[H${lines.map((line) => `${line}\u001B[K`).join('\r\n')}\u001B[J`);
   };
   stdout.write(HIDE);
@@ -86,7 +86,7 @@ const watch = async (nodes: string[]): Promise<void> => {
         draw = () => show(topScreen(frame.report, told, { columns: stdout.columns, rows: stdout.rows, hasColors }));
         draw();
       }
-      stdout.write(`\u001B[H${nodes[at]} does not answer. Trying ${nodes[(at + 1) % nodes.length]}\u001B[K`);
+      stdout.write(`\u001B[H${nodes[at]} is unreachable. Trying ${nodes[(at + 1) % nodes.length]}\u001B[K`);
       await new Promise((resolve) => setTimeout(resolve, RETRY_MS / nodes.length));
     }
   };

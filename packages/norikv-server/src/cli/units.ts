@@ -1,4 +1,4 @@
-// Numbers as commands show them.
+// Formats sizes and durations for the CLI.
 
 /** `1.5 MiB`. */
 export const formatBytes = (bytes: number): string => {

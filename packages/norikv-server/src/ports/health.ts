@@ -1,15 +1,12 @@
-// What a node finds wrong with itself or its cluster.
-
-/** Something that is wrong, for people to read. */
+/** A health problem of a node or its cluster. */
 export interface Problem {
-  /** Stays the same from version to version. */
+  /** Stable across versions, unlike the message. */
   readonly code: string;
-  /** Something does not work. Else it may soon, or is slow. */
+  /** True: something is unavailable. False: a warning. */
   readonly isCritical: boolean;
-  /** Since when, in milliseconds since the epoch. */
+  /** When the problem began, in milliseconds since the epoch. */
   readonly sinceMs: number;
-  /** What is wrong, as a sentence or two. */
   readonly message: string;
-  /** What to do about it, likewise. */
+  /** What the operator should do. */
   readonly advice: string;
 }

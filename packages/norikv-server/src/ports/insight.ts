@@ -1,8 +1,9 @@
-// What a node tells of itself and its cluster to those who watch: the dashboard, `norikv top`, other nodes. Everything here is JSON as it stands.
+// The reports that a node sends to the dashboard, `norikv top` and other nodes. They are serialized as JSON unchanged,
+// so the property names are part of the wire format.
 import type { Problem } from './health.js';
 import type { StorageStats } from './storage.js';
 
-/** What is measured of a node. Rates are a second; times are milliseconds. */
+/** The columns of a history row. Rates are per second, and times are in milliseconds. */
 export const SAMPLE_FIELDS = [
   'atMs',
   'cpu',
@@ -36,26 +37,33 @@ export const SAMPLE_FIELDS = [
 ] as const;
 
 /**
- * A node over some seconds. `cpu` is in cores; `stalled` is the share of time in which writes waited for the storage; `getMs` is a median,
- * `getP99Ms` what one in a hundred exceeds; `behindMs` is of the replica that is furthest behind.
- * `diskBytes` is the used and the free space together, without blocks that the file system reserves.
+ * A node's metrics over an interval.
+ *
+ * - `cpu`: cores used.
+ * - `lateMs`: event loop lag.
+ * - `getMs`, `putMs`, `scanMs`: median latency.
+ * - `stalled`: the fraction of time in write stalls.
+ * - `mergedBytes`: bytes written by compactions.
+ * - `behindMs`: the staleness of the replica that lags most.
+ * - `diskBytes`: used plus free space, without the blocks that the file system reserves.
  */
 export type Sample = Readonly<Record<(typeof SAMPLE_FIELDS)[number], number>>;
 
-/** Something that happened, or went on for a while. */
+/** An entry of a node's event history. */
 export interface Incident {
-  /** Tells it from the others of its node: it may be told again when it has gone on. */
+  /** Unique per node. An entry that is extended is sent again with the same ID. */
   readonly id: number;
+  /** The event type or the problem code. Older nodes do not send it. */
+  readonly code?: string;
   readonly atMs: number;
   readonly lastMs: number;
   readonly isBad: boolean;
-  /** As a sentence. */
   readonly message: string;
 }
 
-/** A node as it sees itself. */
+/** A node's report on itself. */
 export interface NodeReport {
-  /** Now, on its own clock. */
+  /** The current time on the node's clock. */
   readonly atMs: number;
   readonly uptimeMs: number;
   readonly ready: boolean;
@@ -63,41 +71,41 @@ export interface NodeReport {
   readonly problems: readonly Problem[];
   readonly storage: StorageStats;
   readonly log: { readonly segments: number; readonly bytes: number };
-  /** How it holds the others, by name. */
+  /** The gossip state of each other member, by node ID. */
   readonly sees: Readonly<Record<string, string>>;
-  /** The shards that are written to most, and how often a second. */
+  /** The most written shards. */
   readonly hotShards: readonly (readonly [shard: number, perSecond: number])[];
   readonly latest: Sample | undefined;
-  /** Of the last hour, as far as they were asked for: rows of {@link SAMPLE_FIELDS}. */
+  /** Rows of {@link SAMPLE_FIELDS} from the requested part of the last hour. */
   readonly history: readonly (readonly number[])[];
   readonly incidents: readonly Incident[];
 }
 
-/** A node as the cluster sees it, and itself if it answers. */
+/** A member of the cluster. */
 export interface ClusterNode {
   readonly nodeId: string;
   readonly state: 'alive' | 'suspect' | 'dead' | 'left';
   readonly version: string;
   readonly httpAddress: string;
   readonly leaving: boolean;
-  /** Undefined: it does not answer, or is of a version that does not tell. */
+  /** Undefined if the node does not respond, or runs a version without reports. */
   readonly report: NodeReport | undefined;
 }
 
-/** Shards that are replicated together. */
+/** A Raft group. */
 export interface ClusterGroup {
   readonly shards: number;
   readonly firstShard: number;
-  /** Positions among the nodes; -1: there is none. */
+  /** An index into `ClusterReport.nodes`, like `replicas`; -1 if the group has no leader. */
   readonly leader: number;
   readonly term: number;
   readonly replicas: readonly number[];
 }
 
-/** The whole cluster, as one of its nodes knows it. */
+/** The whole cluster as one node sees it. */
 export interface ClusterReport {
   readonly atMs: number;
-  /** Who tells. */
+  /** The reporting node. */
   readonly nodeId: string;
   readonly clusterId: string;
   readonly epoch: number;
@@ -107,8 +115,7 @@ export interface ClusterReport {
   readonly problems: readonly Problem[];
 }
 
-/** Tells of the cluster. */
 export interface ClusterWatch {
-  /** @param from what was told before this position is left out of histories and incidents; 0: the last hour */
+  /** @param from `next` of an earlier call, to get only newer samples and events; 0 for the whole last hour */
   since(from: number): { readonly next: number; readonly report: ClusterReport };
 }

@@ -1,9 +1,9 @@
-// Structured logging as a dependency: the part of pino's interface that the node uses.
+// The subset of pino's interface that the node uses.
 
-/** One level: fields first, then a sentence. Never a key's or value's bytes at `info` and above. */
+/** Logs at one level. Key and value bytes must never be logged at `info` or above. */
 export type LogMethod = (fields: Readonly<Record<string, unknown>>, message: string) => void;
 
-/** Where the node writes its log; a pino logger has this shape. */
+/** The node's log destination. A pino logger satisfies this interface. */
 export interface Logger {
   readonly debug: LogMethod;
   readonly info: LogMethod;
@@ -13,5 +13,5 @@ export interface Logger {
 
 const ignore: LogMethod = () => {};
 
-/** Throws everything away. */
+/** Discards all messages. */
 export const silentLogger: Logger = Object.freeze({ debug: ignore, info: ignore, warn: ignore, error: ignore });

@@ -1,49 +1,49 @@
-// What follows an operation on its way through the node, for the few whose trace is kept.
+// Tracing of sampled operations.
 
-/** When what happened to the entry that has a write, on the node's monotonic clock. The log fills it in, and goes on for a few seconds. */
+/** The progress of a write's log entry, on the monotonic clock. The log keeps updating it for a few seconds. */
 export interface EntryTimeline {
-  /** When it was proposed. */
+  /** When the entry was proposed. */
   readonly sinceMs: number;
-  /** It was durable on this node. */
+  /** When it became durable on this node. */
   storedMs?: number | undefined;
-  /** A majority had it. */
+  /** When it was committed. */
   committedMs?: number | undefined;
-  /** Other nodes have said that they have it. */
+  /** When each other node acknowledged it. */
   readonly acknowledged: Map<string, number>;
 }
 
-/** An operation whose trace is kept. */
+/** The trace of a sampled operation. */
 export interface Trace {
-  /** For other nodes that go on with it: where it is in the trace, as the W3C has it. */
+  /** The W3C trace context to send with a forwarded request. */
   readonly traceparent: string;
-  /** Its entry is on the way. */
+  /** Called when the operation's log entry is proposed. */
   proposed(timeline: EntryTimeline): void;
 }
 
-/** Where the time of a write went, as far as its entry has come. `logMs` and `commitMs` run side by side. */
+/** The latency breakdown of a write, as far as it has progressed. `logMs` and `commitMs` overlap. */
 export interface TimeSpent {
-  /** Until the log took a turn. */
+  /** From arrival to proposal. */
   readonly waitMs: number;
-  /** From then on until it was durable on this node. */
+  /** From proposal until the entry was durable on this node. */
   readonly logMs?: number;
-  /** From then on until a majority had it. */
+  /** From proposal to commit. */
   readonly commitMs?: number;
-  /** From then on until it was answered. */
+  /** From commit to response. */
   readonly applyMs?: number;
 }
 
-/** The same for who answers the operation. */
+/** A trace as seen by the transport that responds to the operation. */
 export interface OperationTrace extends Trace {
-  /** For the metrics that it is counted in. */
+  /** The exemplar to attach to the operation's metrics. */
   readonly exemplar: { readonly traceId: string; readonly spanId: string };
-  /** What is known of its time, if it took `durationMs`. Undefined: it has no entry. */
+  /** The latency breakdown, given the total duration. Undefined if the operation has no log entry. */
   spent(durationMs: number): TimeSpent | undefined;
-  /** It is over. @param error what went wrong; undefined: nothing */
+  /** Ends the trace. @param error undefined on success */
   end(endMs: number, error?: string): void;
 }
 
-/** Decides which operations are followed. */
+/** Decides which operations are traced. */
 export interface Tracing {
-  /** Undefined: this one is not. @param traceparent of whoever asks; empty: they say nothing */
+  /** Returns undefined if the operation is not sampled. @param traceparent the caller's trace context, if any */
   begin(name: string, startMs: number, traceparent: string | undefined): OperationTrace | undefined;
 }

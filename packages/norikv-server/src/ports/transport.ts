@@ -1,13 +1,13 @@
-// What the composition root asks of everything that listens: start, drain, stop.
+// The lifecycle of the node's listeners.
 
 /** Where a transport listens; `host` has no brackets. */
 export interface ListenAddress {
   readonly host: string;
-  /** Asked for, 0 means any free port; reported, it is the one in use. */
+  /** In a request to listen, 0 selects a free port. In a result, it is the bound port. */
   readonly port: number;
 }
 
-/** A listener of the node. Life: `listen` → `drain` → `close`; `close` alone is allowed at any time. */
+/** A listener. The lifecycle is `listen`, `drain`, `close`; `close` may be called at any time. */
 export interface Transport {
   /**
    * Starts to accept connections and returns the address in use.
@@ -16,11 +16,11 @@ export interface Transport {
    */
   listen(): Promise<ListenAddress>;
   /**
-   * Accepts nothing new, tells callers to go elsewhere, and lets what is under way finish. Resolves when every connection
-   * has ended, at the latest after `timeoutMs`, when those left are cut.
+   * Stops accepting requests, directs clients to other nodes, and lets requests in flight finish. Resolves when every
+   * connection has ended. Connections that remain after `timeoutMs` are destroyed.
    */
   drain(timeoutMs: number): Promise<void>;
-  /** Cuts every connection and frees the port. Idempotent. */
+  /** Destroys every connection and frees the port. Idempotent. */
   close(): Promise<void>;
 }
 

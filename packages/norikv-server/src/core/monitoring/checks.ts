@@ -1,5 +1,6 @@
-// What can be wrong with a node or its cluster: how it is noticed, what is said of it, and what helps. Each check compares the facts of now with those
-// of some seconds ago.
+// The health checks. Each compares the current input with that of about ten seconds ago.
+//
+// Messages and advice refer to the local node as "this node", which `withNodeId` replaces in cluster-wide lists.
 import { describeSkew } from '../time/clock-reporter.js';
 import { type Facts, isFailure, type Measures } from './facts.js';
 
@@ -19,18 +20,17 @@ export type ProblemCode =
   | 'SHARD_HOT'
   | 'REQUESTS_FAIL';
 
-/** Something that a check has found. */
+/** A condition that a check detects in one sample. It is reported as a `Problem` once it persists. */
 export interface Finding {
   readonly code: ProblemCode;
-  /** Which node, shard or outcome; empty: there is only one of its kind. */
+  /** The node, shard or status concerned. Empty if the code alone identifies the condition. */
   readonly subject: string;
-  /** Something does not work. Else it may soon, or is slow. */
+  /** True: something is unavailable. False: a warning. */
   readonly isCritical: boolean;
-  /** It becomes critical once it has lasted this long. */
+  /** The condition becomes critical after lasting this long. */
   readonly criticalAfterMs?: number;
-  /** What is wrong, as a sentence. */
   readonly message: string;
-  /** What to do about it, likewise. */
+  /** What the operator should do. */
   readonly advice: string;
 }
 
@@ -39,21 +39,22 @@ type Check = (now: Facts, before: Facts) => readonly Finding[];
 const SYNC_SLOW_MS = 20;
 /** Groups are routinely ahead by the difference between two leaders' clocks. */
 const AHEAD_SECONDS = 5;
-/** A node that gossip has only suspected for so long, or never heard of, is as good as dead. */
+/** A suspected node counts as dead after this long. */
 const SUSPECT_CRITICAL_MS = 30_000;
 /** Less than this is ordinary replication delay under load. */
 const BEHIND_BYTES = 16 * 2 ** 20;
-/** A node that starts gossips before it accepts peers, and one that crashed is not suspected at once. */
+/** A starting node gossips before it accepts peer connections, and a crashed node is not suspected at once. */
 const DISCONNECTED_MS = 10_000;
 const LATE_MS = 100;
 const FREE_SHARE_MIN = 0.1;
-/** Of a single shard, once there are so many writes a second. */
+/** A shard is hot if it receives this fraction of the writes and the node's write rate reaches the next limit. */
 const HOT_SHARE = 0.5;
 const HOT_WRITES_PER_SECOND = 1000;
-/** Failures a second that are no accident any more, if they are such a share of all answers. */
+/** Failures are reported when they reach both this rate and the next fraction of all responses. */
 const FAILURES_PER_SECOND = 10;
 const FAILURES_SHARE = 0.2;
 
+const KEEP_OTHERS_UP = 'Do not stop another node meanwhile.';
 const NONE: readonly Finding[] = [];
 const count = (number: number, one: string, many = `${one}s`): string => `${number} ${number === 1 ? one : many}`;
 const size = (bytes: number): string =>
@@ -68,8 +69,8 @@ const nodesAway: Check = ({ nodes, replaceAfterMs }) =>
       isCritical: state === 'dead',
       criticalAfterMs: state === 'left' ? replaceAfterMs : SUSPECT_CRITICAL_MS,
       message:
-        state === 'left' ? `Node ${nodeId} was stopped and has not returned.` : `Node ${nodeId} does not answer.`,
-      advice: 'Check its process and its machine, and start it again. If it is lost, decommission it.',
+        state === 'left' ? `Node ${nodeId} was stopped and has not restarted.` : `Node ${nodeId} is unreachable.`,
+      advice: 'Check the process and its host, and restart the node. If the node is permanently lost, decommission it.',
     }));
 
 const isAlive = ({ nodes }: Facts, id: string): boolean =>
@@ -87,7 +88,7 @@ const peersUnreachable: Check = (now, before) => {
       subject: nodeId,
       isCritical: false,
       message: `Node ${nodeId} is up, but this node has no peer connection to it and cannot replicate to it.`,
-      advice: `Check peer-addr and peer-advertise of node ${nodeId}, the firewall, and both logs. Do not stop another node meanwhile.`,
+      advice: `Check peer-addr and peer-advertise of node ${nodeId}, the firewall, and both logs. ${KEEP_OTHERS_UP}`,
     }));
 };
 
@@ -99,7 +100,9 @@ const noLeader: Check = ({ replication: { unavailable } }) => {
       code: 'NO_LEADER',
       subject: '',
       isCritical: true,
-      message: `${count(unavailable.length, 'Raft group has', 'Raft groups have')} no majority of live replicas. The keys of ${count(shards, 'shard')} cannot be read or written.`,
+      message:
+        `${count(unavailable.length, 'Raft group has', 'Raft groups have')} no majority of live replicas. ` +
+        `The keys of ${count(shards, 'shard')} cannot be read or written.`,
       advice: 'Start the nodes that are down.',
     },
   ];
@@ -112,7 +115,9 @@ const fewCopies: Check = ({ nodes, replication: { underReplicated, wanted } }) =
       code: 'FEW_COPIES',
       subject: '',
       isCritical: false,
-      message: `${count(underReplicated.length, 'Raft group is', 'Raft groups are')} under-replicated, with fewer than ${wanted} live replicas.`,
+      message:
+        `${count(underReplicated.length, 'Raft group is', 'Raft groups are')} under-replicated, ` +
+        `with fewer than ${wanted} live replicas.`,
       advice: nodes.every(({ state }) => state === 'alive')
         ? 'Replicas are being added. If that takes long, check the disk and the network of the newest nodes.'
         : 'Start or replace the nodes that are down, and do not stop another node meanwhile.',
@@ -123,7 +128,7 @@ const fewCopies: Check = ({ nodes, replication: { underReplicated, wanted } }) =
 const replicasBehind: Check = (now, before) =>
   now.lags
     .filter(({ bytes, isPaced, isAbandoned }) => bytes >= BEHIND_BYTES || isPaced || isAbandoned)
-    // A node that is down is reported as that.
+    // A node that is down is reported as NODE_AWAY instead.
     .filter((lag) => isAlive(now, lag.nodeId))
     .map(({ nodeId, bytes, isPaced, isAbandoned, isStalled }) => {
       const earlier = before.lags.find((lag) => lag.nodeId === nodeId)?.bytes ?? 0;
@@ -132,7 +137,9 @@ const replicasBehind: Check = (now, before) =>
         code: 'REPLICA_BEHIND',
         subject: nodeId,
         isCritical: isAbandoned || isStalled,
-        message: `Node ${nodeId} is ${size(bytes)} behind in the groups that this node leads, ${trend}.${isPaced ? ' Writes are being slowed down for it.' : ''}`,
+        message:
+          `Node ${nodeId} is ${size(bytes)} behind in the groups that this node leads, ${trend}.` +
+          (isPaced ? ' Writes are throttled so that it can catch up.' : ''),
         advice:
           isAbandoned || isStalled
             ? `Node ${nodeId} cannot keep up. Check its disk, network and CPU, or replace it.`
@@ -147,7 +154,9 @@ const votersMissing: Check = (now) =>
       code: 'REPLICA_BEHIND',
       subject: `${nodeId} as a voter`,
       isCritical: false,
-      message: `Node ${nodeId} does not vote yet in ${count(missingVoters, 'Raft group')} that this node leads. A group with fewer than three voters cannot lose one.`,
+      message:
+        `Node ${nodeId} is not yet a voter in ${count(missingVoters, 'Raft group')} that this node leads. ` +
+        'A group with fewer than three voters cannot tolerate a failure.',
       advice: 'Do not stop a node until the new nodes have received their replicas.',
     }));
 
@@ -157,11 +166,11 @@ const writesRefused: Check = ({ refusals }) =>
     subject: '',
     isCritical: true,
     message: `This node is not ready: ${reason}${/[.!]$/.test(reason) ? '' : '.'}`,
-    advice: 'Other nodes serve what they lead meanwhile.',
+    advice: 'Other nodes continue to serve the groups that they lead.',
   }));
 
 const diskFills: Check = ({ refusals, measures: { diskBytes, diskFreeBytes } }) => {
-  // It is told already.
+  // A full disk is reported as WRITES_REFUSED instead.
   if (refusals.some((reason) => /disk.* full/.test(reason))) return NONE;
   if (diskBytes === 0 || diskFreeBytes >= FREE_SHARE_MIN * diskBytes) return NONE;
   return [
@@ -169,8 +178,10 @@ const diskFills: Check = ({ refusals, measures: { diskBytes, diskFreeBytes } }) 
       code: 'DISK_FILLS',
       subject: '',
       isCritical: false,
-      message: `The disk of this node is nearly full: ${Math.ceil(100 * (1 - diskFreeBytes / diskBytes))} % used, ${size(diskFreeBytes)} free.`,
-      advice: 'Free some space, or add a node. Once the disk is full, writes are refused.',
+      message:
+        `Disk space is low on this node: ${Math.ceil(100 * (1 - diskFreeBytes / diskBytes))} % used, ` +
+        `${size(diskFreeBytes)} free.`,
+      advice: 'Free disk space or add a node. Writes are rejected when the disk is full.',
     },
   ];
 };
@@ -184,8 +195,8 @@ const diskSlow: Check = ({ measures: now }, { measures: before }) => {
       code: 'DISK_SLOW',
       subject: '',
       isCritical: false,
-      message: `The disk of this node takes ${Math.round(meanMs)} ms to make a write durable. Writes to the shards that it leads wait for it.`,
-      advice: 'Look for other programs that use the disk, or give the node a faster one.',
+      message: `WAL fsync takes ${Math.round(meanMs)} ms on average on this node, which delays writes.`,
+      advice: 'Check for other processes that use the disk, or move the node to a faster disk.',
     },
   ];
 };
@@ -197,8 +208,8 @@ const writesStall: Check = ({ measures: now }, { measures: before }) => {
       code: 'WRITES_STALL',
       subject: '',
       isCritical: false,
-      message: 'Writes on this node wait for tables to be merged.',
-      advice: 'More is written than its disk and processor take: spread the load, or add a node.',
+      message: 'Writes on this node are stalling until flushes and compactions catch up.',
+      advice: 'The write rate exceeds the capacity of the disk or CPU. Spread the load or add a node.',
     },
   ];
 };
@@ -210,8 +221,10 @@ const processBusy: Check = ({ measures: { lateMs } }) => {
       code: 'PROCESS_BUSY',
       subject: '',
       isCritical: false,
-      message: `This node has stood still for ${Math.round(lateMs)} ms: it has more to do than one core can, or its machine has paused it.`,
-      advice: 'Look for other programs on the machine and for very large requests, or add nodes.',
+      message: `The event loop of this node was blocked for ${Math.round(lateMs)} ms.`,
+      advice:
+        'The node is CPU-bound or was paused by its host. ' +
+        'Check for competing processes and very large requests, or add nodes.',
     },
   ];
 };
@@ -226,7 +239,8 @@ const clockSkewed: Check = ({ clock }) => {
       isCritical: clock.state === 'disputed',
       message:
         clock.state === 'disputed'
-          ? `${skew} that of node ${clock.nodeId}, and no majority agrees on the time. Writes with a TTL may be refused.`
+          ? `${skew} that of node ${clock.nodeId}, and no majority agrees on the time. ` +
+            'Writes with a TTL may be rejected.'
           : `${skew} the majority's. The node does not lead Raft groups until the clock is corrected.`,
       advice: 'Synchronize the clock with NTP.',
     },
@@ -240,7 +254,9 @@ const groupsAhead: Check = ({ measures: { aheadSeconds } }) => {
       code: 'CLOCKS_APART',
       subject: 'groups',
       isCritical: false,
-      message: `The time of a Raft group on this node is ${describeSkew(aheadSeconds * 1000)} the clock, which was set back or was ahead earlier. Keys with a TTL can expire late.`,
+      message:
+        `The TTL clock of a Raft group on this node is ${describeSkew(aheadSeconds * 1000)} the system clock, ` +
+        'which was set back or ran ahead earlier. Keys with a TTL can expire late.',
       advice: 'Keep the clocks of all nodes synchronized with NTP.',
     },
   ];
@@ -265,8 +281,10 @@ const hotShard: Check = (now, before) => {
       code: 'SHARD_HOT',
       subject: String(hottest),
       isCritical: false,
-      message: `Shard ${hottest} gets ${Math.round((100 * most) / all)} % of all writes on this node, ${Math.round(most / seconds)} a second.`,
-      advice: 'Spread what is written over more keys, and over more hash tags: keys with one tag share a shard.',
+      message:
+        `Shard ${hottest} receives ${Math.round((100 * most) / all)} % of the writes on this node ` +
+        `(${Math.round(most / seconds)} per second).`,
+      advice: 'Spread writes over more keys and hash tags. Keys with the same tag share a shard.',
     },
   ];
 };
@@ -287,11 +305,13 @@ const requestsFail: Check = (now, before) => {
       code: 'REQUESTS_FAIL',
       subject: status,
       isCritical: false,
-      message: `${Math.round(perSecond)} requests a second fail on this node with ${status}, ${Math.round((100 * perSecond) / all)} % of all.`,
+      message:
+        `${Math.round(perSecond)} requests per second fail on this node with ${status}, ` +
+        `${Math.round((100 * perSecond) / all)} % of all requests.`,
       advice:
         status === 'VERSION_MISMATCH' || status === 'ALREADY_EXISTS'
-          ? 'A program repeats writes whose condition does not hold: see that it reads the key anew, and waits longer each time.'
-          : 'Look for a program that repeats what fails without waiting.',
+          ? 'A client is retrying failed conditional writes. It should reread the key and back off between attempts.'
+          : 'Check for a client that retries without backoff.',
     }));
 };
 
@@ -301,5 +321,5 @@ const CHECKS: readonly Check[] = [
   ...[processBusy, clockSkewed, groupsAhead, hotShard, requestsFail],
 ];
 
-/** Everything that is wrong now. */
+/** Runs every check. */
 export const findingsOf = (now: Facts, before: Facts): Finding[] => CHECKS.flatMap((check) => check(now, before));

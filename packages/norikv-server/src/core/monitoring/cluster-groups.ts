@@ -1,4 +1,4 @@
-// Which node leads what, and who else has it, from a view of the cluster.
+// Derives each Raft group's leader and replicas from the per-shard cluster view.
 import type { ClusterGroup } from '../../ports/insight.js';
 import type { ClusterSnapshot } from '../../ports/kv.js';
 
@@ -6,7 +6,7 @@ import type { ClusterSnapshot } from '../../ports/kv.js';
 export const liveReplicas = (nodes: readonly { readonly state: string }[], replicas: readonly number[]): number =>
   replicas.filter((position) => nodes[position]?.state === 'alive').length;
 
-/** @param groupOfShard which shards are replicated together */
+/** @param groupOfShard the group ID of each shard */
 export const groupsOf = (
   { nodes, stores, shardLeaders, shardTerms, replicaCounts, replicas, replicationFactor }: ClusterSnapshot,
   groupOfShard: Readonly<Uint16Array>,

@@ -1,4 +1,3 @@
-// The whole cluster, for who watches it through one node. The other nodes are asked for what is new, once a second, and only while somebody watches.
 import type { Clock } from 'nori-io';
 import { toHex } from '../../domain/codec/hex.js';
 import type {
@@ -14,28 +13,28 @@ import { PEER_METHOD, type PeerCalls } from '../../ports/peer-calls.js';
 import { groupsOf } from './cluster-groups.js';
 import { mergeProblems } from './problems.js';
 
-const ASK_EVERY_MS = 900;
-const ANSWER_MS = 2000;
-/** Who has not answered for so long is shown without what it said last. */
+const POLL_INTERVAL_MS = 900;
+const CALL_TIMEOUT_MS = 2000;
+/** A node's last report is hidden once it has not responded for this long. */
 const SILENT_MS = 5000;
 const KEPT_MS = 3_600_000;
 
-/** What it needs of its node. */
+/** What the watcher needs from the local node. */
 export interface WatchedNode {
   readonly clock: Pick<Clock, 'now' | 'monotonic'>;
   readonly nodeId: string;
-  /** What this node tells of itself that is newer than this time on its clock. */
+  /** Returns the local report, with history newer than `sinceMs`. */
   readonly report: (sinceMs: number) => NodeReport;
   readonly view: () => ClusterSnapshot;
   readonly groupOfShard: () => Readonly<Uint16Array>;
-  /** Undefined: it is alone. */
+  /** Returns undefined while the node has no peer transport. */
   readonly calls: () => PeerCalls | undefined;
 }
 
-/** Clocks that are less apart than this are taken for the same: answers take their time. */
+/** A smaller clock offset is ignored, because it cannot be distinguished from response latency. */
 const APART_MS = 1000;
 
-/** Times of a node whose clock is another one, as this node would have them. */
+/** Shifts the timestamps of a peer's report to the local clock. */
 const onOwnClock = (report: NodeReport, nowMs: number): NodeReport => {
   const byMs = nowMs - report.atMs;
   if (!(Math.abs(byMs) > APART_MS)) return report;
@@ -50,11 +49,11 @@ const onOwnClock = (report: NodeReport, nowMs: number): NodeReport => {
   };
 };
 
-/** What is known of a node; positions count what was learned. */
+/** The cached state of one node. `position` is the watcher's sequence number when an item arrived. */
 interface Known {
   report: NodeReport;
   answeredMs: number;
-  /** The latest that it told of, on its own clock. */
+  /** The newest timestamp received from the node, on that node's clock. */
   toldMs: number;
   history: { readonly position: number; readonly row: readonly number[] }[];
   readonly incidents: Map<number, { readonly position: number; readonly incident: Incident }>;
@@ -68,11 +67,21 @@ const newlyKnown = (report: NodeReport): Known => ({
   incidents: new Map(),
 });
 
-/** The answer to a question of another node. */
+/** Encodes the response to the `report` peer call. */
 export const encodeReport = (report: NodeReport): Uint8Array => new TextEncoder().encode(JSON.stringify(report));
 
 const decoder = new TextDecoder();
 
+/**
+ * Builds the cluster-wide report for the dashboard and `norikv top`.
+ *
+ * Each call of `since` reads the local report and, at most once per poll interval, requests each reachable peer's
+ * changes since its last response. The responses are cached for later calls. There is no timer, so an unwatched cluster
+ * exchanges no reports.
+ *
+ * Every cached history row and event carries a sequence number. A subscriber passes back the number it last received
+ * and gets only newer items, so one cache serves all subscribers.
+ */
 export class ClusterWatcher implements ClusterWatch {
   readonly #node: WatchedNode;
   readonly #known = new Map<string, Known>();
@@ -89,7 +98,7 @@ export class ClusterWatcher implements ClusterWatch {
     const nowMs = clock.monotonic();
     const cluster = view();
     this.#learn(nodeId, this.#node.report(this.#toldMs(nodeId)), nowMs);
-    if (nowMs - this.#askedMs >= ASK_EVERY_MS) {
+    if (nowMs - this.#askedMs >= POLL_INTERVAL_MS) {
       this.#askedMs = nowMs;
       this.#ask(cluster);
     }
@@ -130,9 +139,9 @@ export class ClusterWatcher implements ClusterWatch {
     for (const { nodeId } of nodes) {
       if (peers === undefined || nodeId === own || !reachable.has(nodeId)) continue;
       const body = new TextEncoder().encode(JSON.stringify({ sinceMs: this.#toldMs(nodeId) }));
-      peers.call(nodeId, PEER_METHOD.report, body, ANSWER_MS).then(
+      peers.call(nodeId, PEER_METHOD.report, body, CALL_TIMEOUT_MS).then(
         (answer) => this.#learn(nodeId, JSON.parse(decoder.decode(answer)) as NodeReport, clock.monotonic()),
-        // It is shown as silent after a while. Nodes of an older version do not know the question.
+        // The node's report is hidden after a while. Older versions do not implement this call.
         () => {},
       );
     }
@@ -142,10 +151,10 @@ export class ClusterWatcher implements ClusterWatch {
     const position = ++this.#position;
     const known = this.#known.get(nodeId) ?? newlyKnown(report);
     this.#known.set(nodeId, known);
-    // It was started again: its incidents are counted anew.
+    // The node has restarted, so its earlier events are obsolete.
     if (report.uptimeMs < known.report.uptimeMs) known.incidents.clear();
     known.report = report;
-    // While it was silent nobody was told of it: all is new.
+    // Subscribers received nothing of this node while it was hidden, so resend its whole history.
     if (nowMs - known.answeredMs > SILENT_MS) {
       known.history = known.history.map(({ row }) => ({ position, row }));
       for (const [id, { incident }] of known.incidents) known.incidents.set(id, { position, incident });

@@ -1,19 +1,19 @@
-// What a node has counted so far, and the levels of the moment: two of them make a sample.
+// Cumulative counters and current gauges of a node. The difference between two readings is a `Sample`.
 
-/** How long operations took: observations by bucket, the last one above the highest bound. */
+/** A latency histogram. The last count is for observations above the highest bound. */
 export interface Durations {
   readonly bounds: readonly number[];
   readonly counts: readonly number[];
 }
 
-/** Since the start of the node. Seconds and bytes. */
+/** Totals since the node started. */
 export interface Counts {
   readonly atMs: number;
   readonly cpuSeconds: number;
   readonly gets: Durations;
   readonly puts: Durations;
   readonly scans: Durations;
-  /** Operations answered, by kind. */
+  /** Completed operations, by kind. */
   readonly answered: { readonly gets: number; readonly puts: number; readonly deletes: number; readonly scans: number };
   readonly failures: number;
   readonly syncs: number;
@@ -22,7 +22,7 @@ export interface Counts {
   readonly writtenBytes: number;
   readonly mergedBytes: number;
   readonly tableReads: number;
-  /** Of now. */
+  /** Current gauge values. */
   readonly levels: {
     readonly memoryBytes: number;
     readonly lateMs: number;
@@ -38,7 +38,7 @@ export interface Counts {
   };
 }
 
-/** What a share `q` of the durations between two counts did not exceed, in milliseconds; 0: there were none. */
+/** The `q` quantile, in milliseconds, of the observations between two readings; 0 if there were none. */
 export const quantileMs = (now: Durations, before: Durations, q: number): number => {
   const counts = now.counts.map((count, bucket) => count - (before.counts[bucket] ?? 0));
   const all = counts.reduce((sum, count) => sum + count, 0);

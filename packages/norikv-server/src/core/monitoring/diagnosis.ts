@@ -1,18 +1,16 @@
-// What is wrong, and since when. Something must last for a while before it is told, and is told for a while after it was seen last: what comes and goes
-// would not be found otherwise.
 import type { Problem } from '../../ports/health.js';
 import { type Finding, findingsOf } from './checks.js';
 import type { Facts } from './facts.js';
 
-/** What is compared with now is so old, or as old as there is. */
+/** Checks compare the current input with the one this long ago, or with the oldest available. */
 const WINDOW_MS = 10_000;
-/** Looked at so often, at most. */
-const LOOK_MS = 1000;
-/** How long something lasts before it is told. */
-const PATIENCE_MS = 3000;
-/** How long it is told after it was seen last. */
-const MEMORY_MS = 15_000;
-/** A node that went so often in so long a time comes and goes. */
+/** The nominal sampling interval. Samples less than half of it apart are ignored. */
+const SAMPLE_INTERVAL_MS = 1000;
+/** How long a condition must last before it is reported. */
+const PENDING_MS = 3000;
+/** How long a condition is still reported after it was last detected. */
+const RESOLVE_MS = 15_000;
+/** A node is flapping if it became unreachable this many times within `FLAPS_MS`. */
 const FLAPS = 3;
 const FLAPS_MS = 10 * 60_000;
 
@@ -26,22 +24,28 @@ interface Seen {
   lastMs: number;
 }
 
+/**
+ * Turns periodic samples into the list of problems that `/health`, `norikv status` and the dashboard show.
+ *
+ * Each sample runs all checks. A condition is identified by its code and subject. It is reported once its first and
+ * latest detections are `PENDING_MS` apart, and dropped `RESOLVE_MS` after the latest. This hysteresis hides one-off
+ * spikes and keeps intermittent faults visible. All durations use the monotonic clock.
+ */
 export class Diagnosis {
   /** Oldest first. */
   #facts: Facts[] = [];
   readonly #seen = new Map<string, Seen>();
-  /** When nodes went, by name. */
+  /** When each node became unreachable, by node ID. */
   readonly #departures = new Map<string, number[]>();
   #away: ReadonlySet<string> = new Set();
   /** Turns monotonic times into wall times. It follows only jumps, so that `sinceMs` identifies a problem. */
   #wallOffsetMs = 0;
 
-  /** Takes note of the facts of now. */
   look(facts: Facts): void {
     const atMs = facts.monotonicMs;
     if (Math.abs(facts.atMs - atMs - this.#wallOffsetMs) > JUMP_MS) this.#wallOffsetMs = facts.atMs - atMs;
     const last = this.#facts.at(-1);
-    if (last !== undefined && atMs - last.monotonicMs < LOOK_MS / 2) return;
+    if (last !== undefined && atMs - last.monotonicMs < SAMPLE_INTERVAL_MS / 2) return;
     this.#facts.push(facts);
     while (this.#facts.length > 2 && atMs - this.#facts[1]!.monotonicMs >= WINDOW_MS) this.#facts.shift();
     const findings = [...findingsOf(facts, this.#facts[0]!), ...this.#flapping(facts)];
@@ -54,7 +58,7 @@ export class Diagnosis {
         seen.lastMs = atMs;
       }
     }
-    for (const [id, { lastMs }] of this.#seen) if (atMs - lastMs > MEMORY_MS) this.#seen.delete(id);
+    for (const [id, { lastMs }] of this.#seen) if (atMs - lastMs > RESOLVE_MS) this.#seen.delete(id);
   }
 
   #flapping({ monotonicMs: atMs, nodes }: Facts): Finding[] {
@@ -76,9 +80,9 @@ export class Diagnosis {
     return findings;
   }
 
-  /** The worst first, then what has lasted for longest. */
+  /** Critical problems first, then oldest first. */
   get problems(): Problem[] {
-    const told = [...this.#seen.values()].filter(({ sinceMs, lastMs }) => lastMs - sinceMs >= PATIENCE_MS);
+    const told = [...this.#seen.values()].filter(({ sinceMs, lastMs }) => lastMs - sinceMs >= PENDING_MS);
     const flapping = new Set(told.flatMap(({ finding }) => (finding.code === 'NODE_FLAPS' ? [finding.subject] : [])));
     // NODE_FLAPS is only a warning, so it must not hide that the node is dead.
     return told
@@ -98,7 +102,8 @@ const flaps = (nodeId: string, times: number): Finding => ({
   code: 'NODE_FLAPS',
   subject: nodeId,
   isCritical: false,
-  message: `Node ${nodeId} comes and goes: ${times} times in ten minutes.`,
+  message: `Node ${nodeId} is flapping: it became unreachable ${times} times in ten minutes.`,
   advice:
-    'Look at its log, and whether its machine or network is overloaded. If all other nodes are well, stop it until that is found: they serve all keys.',
+    'Check its log, and whether its host or network is overloaded. ' +
+    'If all other nodes are healthy, they can serve all keys while you stop it and find the cause.',
 });

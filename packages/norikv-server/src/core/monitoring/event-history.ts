@@ -1,31 +1,30 @@
-// What has happened to a node in the last hour, as sentences. What repeats itself is told once, with how often it was; what a component does all the
-// time (tables written and merged, segments begun) is not told.
 import type { VizEvent } from 'nori-observe';
 import type { Problem } from '../../ports/health.js';
 import type { Incident } from '../../ports/insight.js';
 
 const KEPT_MS = 3_600_000;
 const KEPT_MAX = 1000;
-/** What is counted goes on if it comes again within this time, */
+/** A counted event is merged into the previous entry of its kind if it occurs within this time. */
 const COUNTED_MS = 10_000;
-/** and what is told in the same words. */
+/** The same for an event whose message is identical. */
 const REPEATED_MS = 3000;
 
-/** How often, and how long in all and at most. */
+/** The number of merged events, and their total and maximum duration. */
 interface Tally {
   count: number;
   sumMs: number;
   maxMs: number;
 }
 
+/** How an event appears in the history. */
 interface Notable {
-  /** What it goes together with. */
+  /** Events of the same kind are merged. */
   readonly kind: string;
   /** Default: {@link COUNTED_MS}. */
   readonly withinMs?: number;
   readonly isBad: boolean;
   readonly ms?: number;
-  /** How often it was. Default: once. */
+  /** The number of occurrences that the event stands for. Default: 1. */
   readonly times?: number;
   readonly message: (tally: Readonly<Tally>) => string;
 }
@@ -36,15 +35,14 @@ interface Kept extends Tally {
 }
 
 const times = (count: number): string => (count === 1 ? 'once' : `${count} times`);
-const groups = (count: number): string => (count === 1 ? 'one more group' : `${count} more groups`);
-const list = (names: readonly string[]): string => names.join(', ') || 'nobody';
+const groups = (count: number): string => (count === 1 ? '1 Raft group' : `${count} Raft groups`);
 const seconds = (ms: number): string => (ms < 1000 ? `${Math.round(ms)} ms` : `${(ms / 1000).toFixed(1)} s`);
 
 const RETURNS = {
   joined: 'joined',
-  restarted: 'was started again',
-  returned: 'is back',
-  refuted: 'answers after all',
+  restarted: 'restarted',
+  returned: 'is reachable again',
+  refuted: 'is no longer suspected',
 } as const;
 
 const notableOf = (event: VizEvent): Notable | undefined => {
@@ -56,32 +54,33 @@ const notableOf = (event: VizEvent): Notable | undefined => {
   });
   switch (event.type) {
     case 'node.ready':
-      return once(false, 'Is ready.');
+      return once(false, 'Ready to serve requests.');
     case 'node.draining':
-      return once(false, 'Shuts down.');
+      return once(false, 'Shutting down.');
     case 'node.writes_refused':
-      return once(true, `Refuses writes: ${event.reason}`);
+      return once(true, `Rejecting writes: ${event.reason}`);
     case 'node.writes_resumed':
-      return once(false, 'Takes writes again.');
+      return once(false, 'Accepting writes again.');
     case 'swim.alive':
       return once(false, `Node ${event.memberId} ${RETURNS[event.reason]}.`);
     case 'swim.leave':
-      return once(false, `Node ${event.memberId} has left.`);
+      return once(false, `Node ${event.memberId} left.`);
     case 'swim.suspect': {
       const { memberId, by, helpers, nacks } = event;
-      const nobody = nacks === helpers ? 'any of the others' : `${nacks} of ${helpers} others`;
-      const others = helpers === 0 ? '' : `, nor ${nobody} who were asked`;
-      return once(true, `Node ${memberId} did not answer ${by}${others}.`);
+      const indirect = helpers === 0 ? '' : ` ${nacks} of ${helpers} indirect probes also reported a failure.`;
+      return once(true, `Node ${memberId} is suspected: it did not respond to a probe from ${by}.${indirect}`);
     }
-    case 'swim.confirm':
-      return once(true, `Node ${event.memberId} is taken for dead: it did not answer ${list(event.suspectedBy)}.`);
+    case 'swim.confirm': {
+      const by = event.suspectedBy.length === 0 ? '' : ` (suspected by ${event.suspectedBy.join(', ')})`;
+      return once(true, `Node ${event.memberId} was declared dead${by}.`);
+    }
     case 'raft.role_changed':
       if (event.role !== 'leader') return undefined;
-      return { kind: 'leads', isBad: false, message: ({ count }) => `Leads ${groups(count)}.` };
+      return { kind: 'leads', isBad: false, message: ({ count }) => `Became leader of ${groups(count)}.` };
     case 'raft.snapshot_installed':
-      return { kind: 'copied', isBad: false, message: ({ count }) => `Got a copy of ${groups(count)}.` };
+      return { kind: 'snapshot', isBad: false, message: ({ count }) => `Installed a snapshot of ${groups(count)}.` };
     case 'raft.snapshot_failed':
-      return once(true, `A copy of a group did not get to ${event.to}: ${event.message}`);
+      return once(true, `Sending a snapshot to ${event.to} failed: ${event.message}`);
     case 'raft.group_failed':
     case 'raft.storage_failed':
     case 'lsm.background_error':
@@ -92,8 +91,7 @@ const notableOf = (event: VizEvent): Notable | undefined => {
         kind: 'stalled',
         isBad: true,
         ms: event.durationMs,
-        message: ({ count, sumMs }) =>
-          `Writes waited for tables to be merged: ${times(count)}, ${seconds(sumMs)} in all.`,
+        message: ({ count, sumMs }) => `Writes stalled ${times(count)}, for ${seconds(sumMs)} in total.`,
       };
     case 'node.slow_operation':
       return {
@@ -102,48 +100,51 @@ const notableOf = (event: VizEvent): Notable | undefined => {
         ms: event.durationMs,
         times: 1 + (event.others ?? 0),
         message: ({ count, maxMs }) =>
-          `${count === 1 ? 'An operation' : `${count} operations`} took up to ${seconds(maxMs)}.`,
+          `${count === 1 ? '1 slow operation' : `${count} slow operations`} took up to ${seconds(maxMs)}.`,
       };
     case 'wal.slow_sync':
       return {
         kind: 'slow',
         isBad: true,
         ms: event.durationMs,
-        message: ({ count, maxMs }) =>
-          `The disk took up to ${seconds(maxMs)} to make a write durable, ${times(count)}.`,
+        message: ({ count, maxMs }) => `WAL fsync was slow ${times(count)}, taking up to ${seconds(maxMs)}.`,
       };
     default:
       return undefined;
   }
 };
 
+/**
+ * The last hour of a node's events and health problems, as messages for operators. Repeated events are merged into one
+ * entry with a count. Routine events, such as flushes, compactions and segment rotation, are omitted.
+ */
 export class Chronicle {
   /** Oldest first. */
   #kept: Kept[] = [];
-  /** Problems that last, by code and beginning. */
+  /** The entries of ongoing problems, by code and start time. */
   #lasting = new Map<string, Kept>();
   #lastId = 0;
 
   note(event: VizEvent): void {
     const notable = notableOf(event);
     if (notable === undefined) return;
-    const { atMs } = event;
+    const { atMs, type: code } = event;
     const { kind, withinMs = COUNTED_MS, isBad, ms = 0, times: more = 1, message } = notable;
     const before = this.#kept.findLast((kept) => kept.kind === kind);
     const goesOn = before !== undefined && atMs - before.incident.lastMs < withinMs;
-    const kept = goesOn ? before : this.#add(kind, { atMs, lastMs: atMs, isBad, message: '' });
+    const kept = goesOn ? before : this.#add(kind, { code, atMs, lastMs: atMs, isBad, message: '' });
     kept.count += more;
     kept.sumMs += ms;
     kept.maxMs = Math.max(kept.maxMs, ms);
     kept.incident = { ...kept.incident, lastMs: atMs, message: message(kept) };
   }
 
-  /** Takes note of what is wrong now: it lasts until it is not told any more. */
+  /** Records the current problems. A problem's entry is extended for as long as the problem is reported. */
   follow(problems: readonly Problem[], nowMs: number): void {
     const lasting = new Map<string, Kept>();
     for (const { code, sinceMs, message } of problems) {
       const id = `${code} ${sinceMs}`;
-      const kept = this.#lasting.get(id) ?? this.#add(id, { atMs: sinceMs, lastMs: nowMs, isBad: true, message });
+      const kept = this.#lasting.get(id) ?? this.#add(id, { code, atMs: sinceMs, lastMs: nowMs, isBad: true, message });
       kept.incident = { ...kept.incident, lastMs: nowMs, message };
       lasting.set(id, kept);
     }
@@ -162,7 +163,7 @@ export class Chronicle {
     return kept;
   }
 
-  /** What has happened, or gone on, after this time. */
+  /** Returns the entries that began or were extended after `ms`. */
   since(ms: number): Incident[] {
     return this.#kept.flatMap(({ incident }) => (incident.lastMs > ms ? [incident] : []));
   }

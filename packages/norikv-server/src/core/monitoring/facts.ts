@@ -1,32 +1,31 @@
-// What a node knows of itself and its cluster at one moment, as far as it shows whether something is wrong.
+// The input of the health checks.
 import type { ClusterSnapshot } from '../../ports/kv.js';
 import type { PeerLag } from '../../ports/replicated-log.js';
 import type { ClockStatus } from '../time/cluster-clock.js';
 import type { ReplicationHealth } from './replication.js';
 
-/** Outcomes that are no failures. */
 const GOOD: ReadonlySet<string> = new Set(['OK', 'NOT_FOUND', 'NOT_LEADER']);
 
-/** Whether somebody has not got what was asked for. @param status as in `Measures.answers` */
+/** Whether a response status counts as a failed request. */
 export const isFailure = (status: string): boolean => !GOOD.has(status);
 
-/** Counts since the start of the node, and levels of now. */
+/** Totals since the node started, and current gauge values. */
 export interface Measures {
-  /** Syncs of the log, and what they took in all. */
+  /** The number of WAL fsyncs and their total duration. */
   readonly syncs: number;
   readonly syncSeconds: number;
-  /** Times writes had to wait for tables to be merged. */
+  /** The number of write stalls. */
   readonly stalls: number;
   /** How far the time of the most advanced group is ahead of the cluster's time. */
   readonly aheadSeconds: number;
   /** Used and free space together, as `df` counts them for its percentage. */
   readonly diskBytes: number;
   readonly diskFreeBytes: number;
-  /** Operations answered, by outcome. */
+  /** Completed operations, by status. */
   readonly answers: ReadonlyMap<string, number>;
   /** Writes to each shard. */
   readonly writes: Readonly<Float64Array>;
-  /** By how much the timer that looks at all this was late, in milliseconds. */
+  /** Event loop lag: how late the sampling timer fired. */
   readonly lateMs: number;
 }
 
@@ -42,7 +41,7 @@ export interface Facts {
   /** Of the peers in the groups that this node leads. */
   readonly lags: readonly PeerLag[];
   readonly clock: ClockStatus;
-  /** Why the node refuses writes. */
+  /** Why the node is not ready, unless it is only starting or catching up. */
   readonly refusals: readonly string[];
   readonly measures: Measures;
 }

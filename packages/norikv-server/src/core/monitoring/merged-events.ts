@@ -1,19 +1,21 @@
-// The last hour as one story: what several nodes tell alike is one line.
 import type { ClusterReport, Incident } from '../../ports/insight.js';
 
-/** An incident, and who tells of it. */
+/** A history entry and the nodes that reported it. */
 export interface Told extends Incident {
   readonly nodeIds: readonly string[];
 }
 
-/** Nodes notice the same thing so far apart. */
+/** Identical messages from different nodes within this time describe the same event. */
 const APART_MS = 5000;
 
-/** Gathers what reports tell, frame after frame. */
+/** Merges the event histories of all nodes into one timeline, with one line for an event that several nodes saw. */
 export class ToldIncidents {
   readonly #told = new Map<string, { readonly nodeId: string; readonly incident: Incident }>();
 
-  /** @param isWhole nothing from before counts any more @returns newest first */
+  /**
+   * Adds a report's events and returns the timeline, newest first.
+   * @param isWhole the report is complete and replaces all earlier ones
+   */
   take({ nodes }: ClusterReport, isWhole: boolean, oldestMs = 0): Told[] {
     if (isWhole) this.#told.clear();
     for (const { nodeId, report } of nodes) {

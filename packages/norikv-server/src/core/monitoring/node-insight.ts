@@ -1,4 +1,3 @@
-// How a node does, what is wrong with it, and what has happened: what it tells of itself.
 import type { VizEvent } from 'nori-observe';
 import type { NodeReport } from '../../ports/insight.js';
 import type { ClusterSnapshot, NodeStatus } from '../../ports/kv.js';
@@ -12,7 +11,7 @@ const HOT_SHARDS_MAX = 5;
 
 type HotShards = NodeReport['hotShards'];
 
-/** The shards with most writes between two counts, with how many there were a second. */
+/** The most written shards between two readings, with their writes per second. */
 const hottest = (now: Readonly<Float64Array>, before: Readonly<Float64Array>, seconds: number): HotShards => {
   const rates: [number, number][] = [];
   for (let shard = 0; shard < now.length; shard++) {
@@ -22,6 +21,10 @@ const hottest = (now: Readonly<Float64Array>, before: Readonly<Float64Array>, se
   return rates.sort(([, a], [, b]) => b - a).slice(0, HOT_SHARDS_MAX);
 };
 
+/**
+ * The monitoring state of one node: health problems, an hour of metric samples, and an hour of events. The node feeds
+ * it a sample about every two seconds and every event as it occurs. Everything is kept in memory only.
+ */
 export class NodeInsight {
   readonly #diagnosis = new Diagnosis();
   readonly #recorder = new Recorder();
@@ -29,7 +32,6 @@ export class NodeInsight {
   #last: Facts | undefined;
   #hotShards: HotShards = [];
 
-  /** To be called every other second or so. */
   look(facts: Facts, counts: Counts): void {
     this.#diagnosis.look(facts);
     this.#chronicle.follow(this.#diagnosis.problems, facts.atMs);
@@ -53,7 +55,10 @@ export class NodeInsight {
     return this.#diagnosis.problems;
   }
 
-  /** @param atMs now @param sinceMs what is older is left out of history and incidents */
+  /**
+   * @param atMs the current time
+   * @param sinceMs older samples and events are omitted
+   */
   report(status: NodeStatus, { nodes }: Pick<ClusterSnapshot, 'nodes'>, atMs: number, sinceMs: number): NodeReport {
     const { nodeId, uptimeMs, ready, reasons, problems, storage, log } = status;
     return {

@@ -1,11 +1,11 @@
-// What the nodes of a cluster find wrong, as one list: nodes say the same of each other, and "this node" of themselves.
+// Merges the problems that several nodes report into one list.
 import type { Problem } from '../../ports/health.js';
 
-/** The message of a node about itself, for who reads it elsewhere. */
+/** Replaces "this node" in a message with the node's ID, for a cluster-wide list. */
 export const named = (message: string, nodeId: string): string =>
   message.replaceAll('This node', `Node ${nodeId}`).replaceAll('this node', `node ${nodeId}`);
 
-/** The worst first, then what has lasted for longest. @param found by node */
+/** Removes duplicates, and sorts critical problems first, then oldest first. @param found problems by node ID */
 export const mergeProblems = (found: Iterable<readonly [string, readonly Problem[]]>): Problem[] => {
   const merged = new Map<string, Problem>();
   for (const [nodeId, problems] of found) {

@@ -1,11 +1,10 @@
-// How a node has done over the last hour: a sample at each look, and one for every fifteen seconds that is kept.
 import { SAMPLE_FIELDS, type Sample } from '../../ports/insight.js';
 import { type Counts, quantileMs } from './counts.js';
 
 const KEPT_EVERY_MS = 15_000;
 const KEPT_MS = 3_600_000;
 
-/** What was between two counts. */
+/** Computes rates and latencies for the interval between two readings. */
 export const sampleOf = (now: Counts, before: Counts): Sample => {
   const seconds = Math.max(0.001, (now.atMs - before.atMs) / 1000);
   const rate = (of: (counts: Counts) => number): number => Math.max(0, of(now) - of(before)) / seconds;
@@ -25,7 +24,7 @@ export const sampleOf = (now: Counts, before: Counts): Sample => {
     scanMs: quantileMs(now.scans, before.scans, 0.5),
     scanP99Ms: quantileMs(now.scans, before.scans, 0.99),
     syncMs: syncs <= 0 ? 0 : ((now.syncSeconds - before.syncSeconds) / syncs) * 1000,
-    // A stall is counted when it ends, and may have begun before.
+    // A stall is counted when it ends and may have begun before this interval.
     stalled: Math.min(
       1,
       rate(({ stallSeconds }) => stallSeconds),
@@ -37,18 +36,19 @@ export const sampleOf = (now: Counts, before: Counts): Sample => {
   };
 };
 
-/** Four digits say all there is to see. */
+/** Rounds to four significant digits, which is enough for a chart. */
 const short = (value: number): number => Number(value.toPrecision(4));
 
+/** Keeps the latest sample, and one sample per fifteen seconds for the last hour. */
 export class Recorder {
   #last: Counts | undefined;
   #kept: Counts | undefined;
   readonly #history: Sample[] = [];
-  /** Since the look before the last. */
+  /** Covers the interval between the last two readings. */
   latest: Sample | undefined;
 
   look(counts: Counts): void {
-    // A clock that was set back begins anew.
+    // If the clock was set back, this reading becomes the new baseline.
     if (this.#last !== undefined && counts.atMs > this.#last.atMs) this.latest = sampleOf(counts, this.#last);
     this.#last = counts;
     if (this.#kept === undefined || counts.atMs < this.#kept.atMs) {

@@ -1,5 +1,3 @@
-// Tells of operations that took long, in the log and to those who watch the node live: of one at once, then of one a second, with the number of the
-// others. When a disk stands still, thousands are slow in the same moment.
 import type { Clock } from 'nori-io';
 import type { Meter } from 'nori-observe';
 import type { Logger } from '../../ports/logger.js';
@@ -7,34 +5,36 @@ import type { OperationTrace } from '../../ports/trace.js';
 
 const PAUSE_MS = 1000;
 
-/** An operation that is over. */
 export interface FinishedOperation {
   readonly operation: string;
   /** `OK`, `NOT_FOUND`, or what went wrong. */
   readonly status: string;
   readonly durationMs: number;
-  /** Only its shard is told. Undefined or empty: it is not about one key. */
+  /** Only the key's shard is logged. Undefined or empty if the operation has no single key. */
   readonly key: Uint8Array | undefined;
   readonly trace: OperationTrace | undefined;
 }
 
-/** What {@link SlowOperations} is made of. */
 export interface SlowOperationsParts {
-  /** Operations that took as long are slow; 0: none are. */
+  /** Operations that take at least this long are slow. 0 disables the slow log. */
   readonly slowMs: number;
   readonly clock: Clock;
   readonly meter: Meter;
   readonly logger: Logger;
-  /** Undefined: the node does not know yet. */
+  /** Returns undefined while the node is starting. */
   readonly shardOf: (key: Uint8Array) => number | undefined;
 }
 
+/**
+ * The slow log. Reports the first slow operation at once, as a log line and an event, and then at most one per second
+ * with a count of those omitted. A stalled disk makes thousands of operations slow at the same moment.
+ */
 export class SlowOperations {
   readonly #parts: SlowOperationsParts;
-  /** Whoever finishes an operation compares with it first: {@link add} is for those that took as long. */
+  /** Callers compare a duration with this threshold before they call {@link add}. */
   readonly slowMs: number;
   #isPausing = false;
-  /** The one to tell of next. */
+  /** The operation to report when the pause ends. */
   #next: FinishedOperation | undefined;
   #others = 0;
 
@@ -43,7 +43,6 @@ export class SlowOperations {
     this.slowMs = parts.slowMs === 0 ? Number.POSITIVE_INFINITY : parts.slowMs;
   }
 
-  /** Takes a slow one. */
   add(finished: FinishedOperation): void {
     if (!this.#isPausing) {
       this.#tell(finished);
@@ -66,7 +65,7 @@ export class SlowOperations {
       ...(this.#others > 0 && { others: this.#others }),
     };
     this.#others = 0;
-    logger.warn({ ...facts, trace_id: traceId, span_id: spanId }, 'An operation was slow');
+    logger.warn({ ...facts, trace_id: traceId, span_id: spanId }, 'Slow operation');
     if (!meter.wantsEvents) return;
     meter.event({
       type: 'node.slow_operation',
@@ -84,7 +83,7 @@ export class SlowOperations {
   }
 }
 
-/** Of one that is traced it is known where the time went. */
+/** Prefers a traced operation, which has a latency breakdown, and otherwise the slower one. */
 const saysMore = (one: FinishedOperation, other: FinishedOperation): boolean =>
   (one.trace === undefined) === (other.trace === undefined)
     ? one.durationMs > other.durationMs

@@ -1,4 +1,4 @@
-// What is wrong with a node or its cluster: each kind of fault is named, with the time since when, and with what to do.
+// The health checks and their hysteresis.
 import { expect, test } from 'vitest';
 import { findingsOf } from '../../../src/core/monitoring/checks.js';
 import { groupsOf } from '../../../src/core/monitoring/cluster-groups.js';
@@ -40,7 +40,7 @@ const IDLE: Facts = {
   ...{ lags: [], clock: { state: 'agreed' }, refusals: [], measures: WELL },
 };
 
-/** Looks once a second, for as long as `facts` gives something. */
+/** Evaluates one sample per second and returns the resulting problems. */
 const diagnose = (
   seconds: number,
   facts: (second: number) => Partial<Omit<Facts, 'measures'>> & { readonly measures?: Partial<Measures> },
@@ -61,7 +61,7 @@ const diagnose = (
 
 const codesOf = (...given: Parameters<typeof diagnose>): string[] => diagnose(...given).map(({ code }) => code);
 
-test('a cluster that is well has no problems, also under load', () => {
+test('a healthy cluster under load has no problems', () => {
   const writes = (second: number) => new Float64Array(1024).fill(second * 50);
   const answers = (second: number) =>
     new Map([
@@ -76,11 +76,11 @@ test('a cluster that is well has no problems, also under load', () => {
   ).toEqual([]);
 });
 
-test('a node without load finds nothing, however long it looks', () => {
+test('an idle node has no problems', () => {
   expect(findingsOf(IDLE, IDLE)).toEqual([]);
 });
 
-test('a node that is away is named from the moment on in which it went, and no more once it is back', () => {
+test('reports a dead node from the time it went down, and ignores a brief outage', () => {
   const gone = (s: number) => (s < 10 ? THREE : clusterOf(['alive', 'alive', 'dead']));
   expect(diagnose(30, gone)).toMatchObject([
     {
@@ -88,14 +88,14 @@ test('a node that is away is named from the moment on in which it went, and no m
       isCritical: true,
       sinceMs: 10_000,
       message: expect.stringContaining('n3'),
-      advice: expect.stringContaining('start it again'),
+      advice: expect.stringContaining('restart the node'),
     },
     { code: 'FEW_COPIES', isCritical: false },
   ]);
   expect(codesOf(60, (s) => (s === 10 ? clusterOf(['alive', 'dead', 'alive']) : THREE))).toEqual([]);
 });
 
-test('a node that comes and goes is told as that', () => {
+test('reports a flapping node as NODE_FLAPS', () => {
   const flapping = (s: number) => ({ nodes: (s % 20 < 10 ? THREE : clusterOf(['alive', 'suspect', 'alive'])).nodes });
   expect(diagnose(80, flapping)).toMatchObject([{ code: 'NODE_FLAPS', message: expect.stringMatching(/n2 .*times/) }]);
 });
@@ -107,13 +107,13 @@ test('a node that stays down after it has flapped is critical', () => {
   expect(problems.map(({ code }) => code)).toContain('NODE_FLAPS');
 });
 
-test('shards without a majority come before everything else', () => {
+test('lists critical problems before warnings', () => {
   const lost = { ...clusterOf(['alive', 'dead', 'dead']), measures: { lateMs: 500 } };
   expect(codesOf(20, () => lost)).toEqual(['NODE_AWAY', 'NODE_AWAY', 'NO_LEADER', 'PROCESS_BUSY']);
   expect(codesOf(20, () => clusterOf(['alive', 'alive', 'alive'], 2))).toEqual(['FEW_COPIES']);
 });
 
-test('disks that are full, nearly full or slow are told apart', () => {
+test('distinguishes a full, a nearly full and a slow disk', () => {
   expect(codesOf(20, () => ({ refusals: ['The disk of the log is full'] }))).toEqual(['WRITES_REFUSED']);
   expect(codesOf(20, () => ({ measures: { diskFreeBytes: 4e9 } }))).toEqual(['DISK_FILLS']);
   expect(diagnose(20, (s) => ({ measures: { syncs: s * 10, syncSeconds: s * 0.8 } }))).toMatchObject([
@@ -122,7 +122,7 @@ test('disks that are full, nearly full or slow are told apart', () => {
   expect(codesOf(20, (s) => ({ measures: { stalls: s } }))).toEqual(['WRITES_STALL']);
 });
 
-test('clocks apart, a shard that gets most writes, and a program that repeats what fails are named', () => {
+test('reports clock skew, a hot shard and a retry storm', () => {
   expect(codesOf(20, () => ({ measures: { aheadSeconds: 30 } }))).toEqual(['CLOCKS_APART']);
   const hot = (s: number) => {
     const writes = new Float64Array(1024).fill(s);
@@ -130,7 +130,7 @@ test('clocks apart, a shard that gets most writes, and a program that repeats wh
     return { measures: { writes } };
   };
   expect(diagnose(20, hot)).toMatchObject([
-    { code: 'SHARD_HOT', message: expect.stringContaining('Shard 77 gets 83 %') },
+    { code: 'SHARD_HOT', message: expect.stringContaining('Shard 77 receives 83 %') },
   ]);
   const retries = (s: number) => ({
     measures: {

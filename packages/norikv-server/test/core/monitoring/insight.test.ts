@@ -1,4 +1,4 @@
-// What nodes tell of themselves and of each other: samples, what has happened, and the cluster as one of them sees it.
+// Metric samples, event history and the cluster-wide report.
 import type { VizEvent } from 'nori-observe';
 import { VirtualClock } from 'nori-testkit';
 import { expect, test } from 'vitest';
@@ -27,7 +27,7 @@ const countsAt = (atMs: number, more: Partial<Counts> = {}): Counts => ({
   ...more,
 });
 
-test('a sample has rates a second, and times of what was between two counts', () => {
+test('a sample has per-second rates and the latencies of its interval', () => {
   const before = countsAt(10_000, { cpuSeconds: 3, syncs: 100, syncSeconds: 1 });
   const now = countsAt(12_000, {
     ...{ cpuSeconds: 4, syncs: 150, syncSeconds: 1.5, stallSeconds: 1 },
@@ -50,13 +50,13 @@ test('a sample has rates a second, and times of what was between two counts', ()
   expect(sample.getP99Ms).toBe(0);
 });
 
-test('a quantile above the highest bound is that bound, and there is none of nothing', () => {
+test('a quantile is capped at the highest bound, and is 0 without observations', () => {
   const none = NO_DURATIONS;
   expect(quantileMs({ ...none, counts: [0, 0, 0, 5] }, none, 0.99)).toBe(100);
   expect(quantileMs(none, none, 0.5)).toBe(0);
 });
 
-test('an hour of history is kept, a row for fifteen seconds, and asked for from any time on', () => {
+test('keeps an hour of fifteen-second rows and returns those after a given time', () => {
   const recorder = new Recorder();
   for (let s = 0; s <= 5400; s += 2) recorder.look(countsAt(s * 1000, { cpuSeconds: s / 3 }));
   const rows = recorder.history(0);
@@ -65,7 +65,7 @@ test('an hour of history is kept, a row for fifteen seconds, and asked for from 
   expect(rows[0]).toHaveLength(SAMPLE_FIELDS.length);
   expect(rows[0]![1]).toBeCloseTo(1 / 3, 3);
   expect(recorder.history(5_390_000).length).toBeLessThan(2);
-  // Set back: it goes on from there.
+  // The clock is set back.
   recorder.look(countsAt(1000));
   recorder.look(countsAt(3000, { cpuSeconds: 1 }));
   expect(recorder.latest).toMatchObject({ atMs: 3000, cpu: 0.5 });
@@ -75,7 +75,7 @@ const became = (atMs: number, groupId: number): VizEvent => ({
   ...{ type: 'raft.role_changed', atMs, groupId, role: 'leader', term: 3, leader: 1 },
 });
 
-test('what comes together is told once, and what only components want to know is not told', () => {
+test('merges repeated events and omits routine ones', () => {
   const chronicle = new Chronicle();
   for (let group = 0; group < 8; group++) chronicle.note(became(1000 + group, group));
   chronicle.note({ type: 'lsm.flushed', atMs: 1500, table: 1, bytes: 1, durationMs: 1 });
@@ -83,36 +83,36 @@ test('what comes together is told once, and what only components want to know is
   chronicle.note({ type: 'wal.slow_sync', atMs: 4000, durationMs: 1400 });
   chronicle.note({ type: 'swim.suspect', atMs: 5000, memberId: 'n3', incarnation: 1, by: 'n2', helpers: 2, nacks: 1 });
   chronicle.note(became(60_000, 9));
-  expect(chronicle.since(0).map(({ atMs, message }) => [atMs, message])).toEqual([
-    [1000, 'Leads 8 more groups.'],
-    [2000, 'The disk took up to 1.4 s to make a write durable, 2 times.'],
-    [5000, 'Node n3 did not answer n2, nor 1 of 2 others who were asked.'],
-    [60_000, 'Leads one more group.'],
+  expect(chronicle.since(0).map(({ atMs, code, message }) => [atMs, code, message])).toEqual([
+    [1000, 'raft.role_changed', 'Became leader of 8 Raft groups.'],
+    [2000, 'wal.slow_sync', 'WAL fsync was slow 2 times, taking up to 1.4 s.'],
+    [5000, 'swim.suspect', expect.stringMatching(/^Node n3 is suspected: .* from n2\. 1 of 2 indirect probes/)],
+    [60_000, 'raft.role_changed', 'Became leader of 1 Raft group.'],
   ]);
   expect(chronicle.since(4000)).toEqual(chronicle.since(0).slice(2, 4));
 });
 
-test('a problem lasts until it is over, and is found an hour later still, but not after that', () => {
+test('extends the entry of an ongoing problem and keeps it for an hour', () => {
   const chronicle = new Chronicle();
   const problem = { code: 'DISK_SLOW', isCritical: false, sinceMs: 5000, advice: '' };
   chronicle.follow([{ ...problem, message: 'It takes 30 ms.' }], 8000);
   chronicle.follow([{ ...problem, message: 'It takes 50 ms.' }], 20_000);
   chronicle.follow([], 22_000);
-  const told = { id: 8000, atMs: 5000, lastMs: 20_000, isBad: true, message: 'It takes 50 ms.' };
+  const told = { id: 8000, code: 'DISK_SLOW', atMs: 5000, lastMs: 20_000, isBad: true, message: 'It takes 50 ms.' };
   expect(chronicle.since(0)).toEqual([told]);
   chronicle.note(became(3_600_000, 1));
   expect(chronicle.since(0)).toHaveLength(2);
   chronicle.note(became(3_700_000, 1));
   expect(chronicle.since(0)).toHaveLength(2);
-  expect(chronicle.since(0)[0]!.message).toBe('Leads one more group.');
+  expect(chronicle.since(0)[0]!.message).toBe('Became leader of 1 Raft group.');
 });
 
-test('what nodes say alike stands once, and what they say of themselves names them', () => {
+test('merges identical problems and replaces "this node" with the node ID', () => {
   const problem = {
     code: 'X',
     isCritical: false,
     sinceMs: 5,
-    message: 'Node n3 does not answer.',
+    message: 'Node n3 is unreachable.',
     advice: 'Start it.',
   };
   const own = { ...problem, message: 'The disk of this node is full.', isCritical: true, sinceMs: 9 };
@@ -120,7 +120,7 @@ test('what nodes say alike stands once, and what they say of themselves names th
   const merged = mergeProblems(new Map(Object.entries(found)));
   expect(merged.map(({ sinceMs, message }) => [sinceMs, message])).toEqual([
     [9, 'The disk of node n1 is full.'],
-    [3, 'Node n3 does not answer.'],
+    [3, 'Node n3 is unreachable.'],
   ]);
 });
 
@@ -147,7 +147,7 @@ test('shards that are replicated together are one group', () => {
   ]);
 });
 
-/** Two nodes, each with what it knows, that ask each other as real ones do. */
+/** Two nodes, of which the first polls the second. */
 const pair = (aheadMs = 0) => {
   const clock = new VirtualClock();
   const view = viewOf('alive', 'alive');
@@ -172,7 +172,7 @@ const pair = (aheadMs = 0) => {
   let next = 0;
   return {
     nodes,
-    /** A second passes, in which both look at themselves. */
+    /** Advances one second, in which both nodes take a sample. */
     second: async (): Promise<ClusterReport> => {
       await clock.advanceAsync(1000);
       const atMs = clock.now();
@@ -206,16 +206,16 @@ const pair = (aheadMs = 0) => {
 const messagesOf = ({ nodes }: ClusterReport) =>
   nodes.map(({ report }) => report?.incidents.map(({ message }) => message));
 
-test('a node tells of all others, each thing once, and of the last hour to who comes later', async () => {
+test('sends each peer event once to a subscriber, and the last hour to a new subscriber', async () => {
   const { nodes, second, whole, clock } = pair();
   nodes[1]!.insight.note(became(clock.now(), 1));
   expect(messagesOf(await second())).toEqual([[], undefined]);
-  expect(messagesOf(await second())).toEqual([[], ['Leads one more group.']]);
+  expect(messagesOf(await second())).toEqual([[], ['Became leader of 1 Raft group.']]);
   expect(messagesOf(await second())).toEqual([[], []]);
-  expect(messagesOf(whole())).toEqual([[], ['Leads one more group.']]);
+  expect(messagesOf(whole())).toEqual([[], ['Became leader of 1 Raft group.']]);
 });
 
-test('who does not answer for some seconds is silent, and what it said is told again when it is back', async () => {
+test('hides an unreachable peer and resends its history when it returns', async () => {
   const { nodes, second, connect, clock } = pair();
   nodes[1]!.insight.note(became(clock.now(), 1));
   for (let i = 0; i < 3; i++) await second();
@@ -225,10 +225,10 @@ test('who does not answer for some seconds is silent, and what it said is told a
   expect(report.nodes[1]).toMatchObject({ nodeId: 'n2', report: undefined });
   connect(true);
   await second();
-  expect(messagesOf(await second())).toEqual([[], ['Leads one more group.']]);
+  expect(messagesOf(await second())).toEqual([[], ['Became leader of 1 Raft group.']]);
 });
 
-test('a node whose clock is wrong tells of the times that the others have', async () => {
+test('shifts the timestamps of a peer with a skewed clock', async () => {
   const { nodes, second, whole, clock } = pair(-8000);
   const atMs = clock.now();
   nodes[1]!.insight.note(became(atMs - 8000, 1));
@@ -236,7 +236,7 @@ test('a node whose clock is wrong tells of the times that the others have', asyn
   expect(Math.abs(whole().nodes[1]!.report!.incidents[0]!.atMs - atMs)).toBeLessThan(1100);
 });
 
-test('what several nodes notice is one line, and what one notices again another', () => {
+test('merges the same event from different nodes, but not its repetition on one node', () => {
   const tell = (nodeId: string, id: number, atMs: number) => {
     return { nodeId, report: { incidents: [{ id, atMs, lastMs: atMs, isBad: true, message: 'Node n3 has left.' }] } };
   };

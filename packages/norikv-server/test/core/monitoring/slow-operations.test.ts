@@ -16,7 +16,7 @@ const TRACE = { trace_id: '0af7651916cd43dd8448eb211c80319c', span_id: expect.st
 const TRACEPARENT = `00-${TRACE.trace_id}-b7ad6b7169203331-01`;
 const utf8 = (text: string) => new TextEncoder().encode(text);
 
-/** A node in memory whose writes wait, and what is told of them. @param slowMs see `slow-operation-ms` */
+/** An in-memory node that holds its writes, and its slow log. @param slowMs see `slow-operation-ms` */
 const slowNode = (slowMs = 500) => {
   const clock = new VirtualClock();
   const meter = new RecordingMeter();
@@ -36,7 +36,7 @@ const slowNode = (slowMs = 500) => {
   return { clock, meter, lines, node, put, parts };
 };
 
-test('a slow operation is told of with its shard, and a quick one is not', async () => {
+test('logs a slow operation with its shard, and omits a fast one', async () => {
   const { clock, meter, lines, node, put } = slowNode();
   const slow = put('secret');
   clock.advance(499);
@@ -49,7 +49,7 @@ test('a slow operation is told of with its shard, and a quick one is not', async
   expect(meter.events).toEqual([{ type: 'node.slow_operation', atMs: clock.now(), ...told }]);
 });
 
-test('nothing is told if no operation counts as slow', async () => {
+test('logs nothing when the threshold is 0', async () => {
   const { clock, lines, node, put } = slowNode(0);
   const write = put('k');
   clock.advance(100_000);
@@ -58,7 +58,7 @@ test('nothing is told if no operation counts as slow', async () => {
   expect(lines).toEqual([]);
 });
 
-test('of one that is traced it is told where its time went', async () => {
+test('logs the latency breakdown of a traced operation', async () => {
   const { clock, lines, node, put } = slowNode();
   const write = put('k', TRACEPARENT);
   clock.advance(100);
@@ -72,7 +72,7 @@ test('of one that is traced it is told where its time went', async () => {
   expect(lines).toEqual([{ operation: 'put', status: 'OK', durationMs: 703, shard: 1, ...spent, ...TRACE }]);
 });
 
-test('of many one a second is told, a traced one or else the slowest, with the number of the others', async () => {
+test('logs one operation per second, preferring a traced one, and counts the others', async () => {
   const { clock, lines, node, put } = slowNode();
   const writes = [put('1')];
   clock.advance(10);
@@ -87,7 +87,7 @@ test('of many one a second is told, a traced one or else the slowest, with the n
   expect(lines).toHaveLength(2);
 });
 
-test('operations of a frame are told of alike, also those that fail', () => {
+test('logs slow pipelined operations, including failed ones', () => {
   const { clock, lines, node, parts } = slowNode();
   const output = { write: () => undefined, congested: false, settled: () => undefined };
   const runner = new OperationRunner({ ...parts, output });

@@ -47,9 +47,9 @@ const fail = (error: unknown) => {
 /** The cluster is founded before it starts: nodes that look for each other first take as long as all the rest. */
 const found = async (): Promise<void> => {
   const { dataDir: dir, nodeId } = config;
-  const { identity, become, lock } = await openDataDir({ fs, dir, nodeId, nowMs: clock.now() });
+  const { identity, saveIdentity, lock } = await openDataDir({ fs, dir, nodeId, nowMs: clock.now() });
   const members = ports.map((_, each) => `n${each + 1}`);
-  if (identity === undefined) await become({ clusterId, phase: 'formed', members });
+  if (identity === undefined) await saveIdentity({ clusterId, phase: 'formed', members });
   await lock.release();
 };
 

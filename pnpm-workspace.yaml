@@ -2,7 +2,7 @@ packages:
   - packages/*
   - bench
   - tools
-# What tools/ depends on is used from everywhere in the repository.
+# The dependencies of tools/ are used throughout the repository.
 publicHoistPattern:
   - "@arethetypeswrong/cli"
   - "@biomejs/biome"
@@ -28,7 +28,7 @@ publicHoistPattern:
   - vitest
 onlyBuiltDependencies:
   - esbuild
-# They come with what they need, or are not needed to compile anything: nothing is built while installing.
+# These packages ship prebuilt or do not need their install scripts, so installing builds nothing.
 ignoredBuiltDependencies:
   - "@bufbuild/buf"
   - "@parcel/watcher"
@@ -36,8 +36,8 @@ ignoredBuiltDependencies:
   - lmdb
   - msgpackr-extract
   - protobufjs
-# They would bring the types of a browser's globals into every file that is checked.
+# These would add browser globals to the types of every checked file.
 overrides:
   "@types/jsdom": "-"
-  # What OpenTelemetry's packages for Node 20 go with.
+  # The version that OpenTelemetry's packages for Node 20 require.
   "@opentelemetry/api": 1.9.1

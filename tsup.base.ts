@@ -1,5 +1,6 @@
-// The one build recipe of every package, for Node 20: ES modules, the same modules in CommonJS, declarations, a flat dist. Node itself
-// always takes the ES modules, for `require` as well, so that no class exists twice in a process; CommonJS is for what cannot load them, like jest.
+// The build of every package, for Node 20: ES modules, CommonJS copies and declarations in a flat dist/. Node always
+// loads the ES modules, also for `require`, so that no class exists twice in a process. CommonJS is for tools that
+// cannot load them, such as jest.
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { defineConfig, type Options } from 'tsup';
@@ -8,15 +9,15 @@ import { writeCommonJs } from './scripts/commonjs.mjs';
 
 type Entries = Readonly<Record<string, string>>;
 const DIST = 'dist';
-/** As in tsconfig.base.json: there they are relative to that file, here to the package. */
+/** The paths of tsconfig.base.json, relative to a package. */
 const PATHS = { 'nori-observe/invariants': ['../nori-observe/src/invariants.ts'] };
 
 /**
- * @param entries what the package exports, by the name of the built file
- * @param programs what is run and not imported: ES modules only, without declarations
- * @param threads what is run as CommonJS, which loads in half the time
- * @param ownTypes declares everything once for ES modules and once for CommonJS. Only for packages that export types of packages which
- *   do so; elsewhere a class is one type for both, and can be passed from one kind of module to the other.
+ * @param entries the package's entry points, by the name of the built file
+ * @param programs executables: ES modules only, without declarations
+ * @param threads worker scripts, built as CommonJS, which loads in half the time
+ * @param ownTypes emits separate declarations for ES modules and CommonJS. Only for packages that export types of a
+ * dependency that does so. Elsewhere a class is one type, and can be passed between the two module systems.
  */
 export const library = (
   entries: Entries,
@@ -25,7 +26,7 @@ export const library = (
   const common: Options = {
     platform: 'node',
     target: 'node20',
-    // No invariants are checked in what is published; with nothing left that uses it, their module is dropped.
+    // Published code checks no invariants, so tree shaking drops their module.
     define: { 'globalThis.NORI_CHECKS': 'false' },
     noExternal: Object.keys(PATHS),
   };

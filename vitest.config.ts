@@ -1,5 +1,5 @@
-// One run for the whole repository. Packages see each other's sources, so that a test never runs against a stale
-// build; what starts a process or a worker thread uses dist, which `npm test` builds first.
+// One run covers the whole repository. Packages import each other's sources, so a test never runs against a stale
+// build. Tests that start a process or a worker thread use dist/, which `npm test` builds first.
 import { fileURLToPath } from 'node:url';
 import { defineConfig } from 'vitest/config';
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// The norikv command. Lives outside dist, and looks for a build of the server's own beside it, so that it works in a checkout as well.
+// The norikv command. It lives outside dist/ and also looks for the server package's build, so it works in a checkout.
 import { existsSync } from 'node:fs';
 
 const places = ['../dist/norikv.js', '../packages/norikv-server/dist/launch.js'];

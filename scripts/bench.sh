@@ -1,5 +1,6 @@
 #!/bin/sh
-# Builds what is missing and measures. Arguments: `npm run bench -- [TABLE] [--quick] …`, `… duel …`, `… alternate …` or `… raft-duel …`, see bench/README.md.
+# Builds, then runs a benchmark: `npm run bench -- [TABLE] [--quick] …`, `… duel …`, `… alternate …` or `… raft-duel …`.
+# See bench/README.md.
 set -eu
 cd "$(dirname "$0")/.."
 sh scripts/build.sh

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Builds all packages. What has not changed since the last build comes out of turbo's cache.
+# Builds all packages. Unchanged packages come from turbo's cache.
 set -eu
 cd "$(dirname "$0")/.."
 . scripts/setup.sh

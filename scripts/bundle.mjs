@@ -1,7 +1,8 @@
-// Makes dist/ of the package `norikv`: all public packages in one, each under its short name. npm runs it (package.json, `prepublish`) when
-// somebody installs NoriKV from its repository, with nothing at hand but the dependencies of the root; so neither pnpm nor turbo takes part.
+// Builds dist/ of the package `norikv`, which bundles all public packages under their short names. npm runs this as
+// `prepublish` when NoriKV is installed from git. Only the root's dependencies exist then, so it uses neither pnpm nor
+// turbo.
 //
-//   node scripts/bundle.mjs [--force]     ends at once if dist/ is newer than what it is made of, unless forced
+//   node scripts/bundle.mjs [--force]     does nothing if dist/ is newer than its sources, unless forced
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -14,7 +15,7 @@ const packages = join(root, 'packages');
 const dist = join(root, 'dist');
 const readJson = (file) => JSON.parse(readFileSync(file, 'utf8'));
 
-/** What can be imported of `norikv`: `{ subpath, file, source }`, where file is its name in dist/, without the ending. */
+/** The entry points of `norikv` as `{ subpath, file, source }`; `file` is the name in dist/ without its extension. */
 export function entriesOfBundle() {
   return readdirSync(packages).flatMap((folder) => {
     const manifest = readJson(join(packages, folder, 'package.json'));
@@ -25,18 +26,19 @@ export function entriesOfBundle() {
       .map((subpath) => {
         const name = subpath.slice(2);
         const source = join(packages, folder, 'src', `${name || 'index'}.ts`);
-        // The client has the names of the package itself.
+        // The client is the package's main entry.
         if (folder === 'norikv-client') return { subpath, file: name || 'index', source };
-        // For the tests of those who use the package, and no part of a node.
+        // The test cluster is `norikv/testing`, not a subpath of the server.
         if (name === 'testing') return { subpath, file: name, source };
-        // Flat, and under its own name what a thread is started from: it is looked for beside the code that starts it.
+        // dist/ is flat. A worker script keeps its name, because the code that starts it looks for it in its own
+        // folder.
         const file = name === 'lsm-worker' ? name : [short, name].filter(Boolean).join('-');
         return { subpath: ['.', short, name].filter(Boolean).join('/'), file, source };
       });
   });
 }
 
-/** When anything below was written last. */
+/** The latest modification time below these paths. */
 function newest(...paths) {
   return Math.max(
     ...paths.map((path) => {
@@ -54,7 +56,7 @@ async function bundleCode(entries) {
     norikv: 'norikv-server/src/cli/launch.ts',
     'nori-lsm': 'nori-lsm/src/cli/main.ts',
   };
-  // Under its own name as well: the thread of a node of a test cluster.
+  // The test cluster's worker script keeps its name too.
   const threads = { 'test-node': 'norikv-server/src/testing/node-thread.ts' };
   const manifest = readJson(join(root, 'package.json'));
   await build({
@@ -82,8 +84,8 @@ async function bundleCode(entries) {
 }
 
 /**
- * Declares everything once, as CommonJS, so that a class is one type however it is loaded. Only the protocol, which exports types of a package
- * that has one for each kind of module, is declared for both.
+ * Emits declarations once, as CommonJS, so that a class is one type however it is loaded. Only the protocol is declared
+ * for both module systems, because it exports types of a dependency that is.
  */
 async function declare(entries) {
   const { default: ts } = await import('typescript');
@@ -108,7 +110,7 @@ async function declare(entries) {
   );
   if (diagnostics.length > 0) throw new Error(ts.formatDiagnostics(diagnostics, ts.createCompilerHost(config.options)));
 
-  /** The declaration of what a module names, undefined if that is a package of others. */
+  /** The declaration file of a module specifier; undefined for a third-party package. */
   const find = (from, name) => {
     if (name.startsWith('.')) return join(dirname(from), name).replaceAll('\\', '/').replace(/\.js$/, '.d.ts');
     const [, folder, subpath = 'index'] = /^(nori[a-z-]*)(?:\/(.+))?$/.exec(name) ?? [];
@@ -158,7 +160,7 @@ if (import.meta.url === pathToFileURL(process.argv[1]).href) {
     await buildDashboard(dist);
     for (const name of ['proto', 'vectors.json'])
       cpSync(join(packages, 'norikv-protocol', name), join(dist, name), { recursive: true });
-    // Last, since it tells that all is there.
+    // Written last: its presence marks a complete build.
     await declare(entries);
   }
 }

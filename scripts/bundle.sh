@@ -1,5 +1,5 @@
 #!/bin/sh
-# Makes dist/ of the package `norikv`, in a checkout where nothing may be installed yet. See bundle.mjs.
+# Installs dependencies if needed, then builds dist/ of the package `norikv`. See bundle.mjs.
 set -eu
 cd "$(dirname "$0")/.."
 . scripts/setup.sh

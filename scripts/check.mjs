@@ -1,13 +1,15 @@
-// The checks of the repository, one after the other, each with its time. All of them run, also after a failure; the
-// output of those that failed is shown. The outcome is left in .reports/checks.json.
+// Runs the static checks, one per core at a time. All of them run even if one fails, and the output of failed checks is
+// printed. The results are written to .reports/checks.json.
 //
 //   node scripts/check.mjs [name …]     only the steps whose name contains one of the given words
 import { spawn } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { availableParallelism, tmpdir } from 'node:os';
 import { delimiter, join, resolve } from 'node:path';
 
 const root = resolve(import.meta.dirname, '..');
+/** Bounds memory on machines with many cores. */
+const STEPS_AT_ONCE_MAX = 4;
 const protocol = join(root, 'packages/norikv-protocol');
 const scratch = mkdtempSync(join(tmpdir(), 'norikv-check-'));
 process.on('exit', () => rmSync(scratch, { recursive: true, force: true }));
@@ -33,14 +35,14 @@ function publicPackages() {
     .filter(({ dir }) => JSON.parse(readFileSync(join(dir, 'package.json'), 'utf8')).private !== true);
 }
 
-/** Invariants (nori-observe/src/invariants.ts) are for tests: nothing of them is published, but in source maps. */
+/** Invariant checks (nori-observe/src/invariants.ts) are for tests, and may be published only in source maps. */
 async function findInvariants(tarball) {
   const { code, output } = await run('tar', ['-xzOf', tarball, '--exclude=*.map']);
   const found = /^.*(NORI_CHECKS|nori-observe\/invariants|must always hold, and does not).*$/m.exec(output);
   return found === null ? { code, output } : { code: 1, output: `Code that checks invariants is left: ${found[0]}\n` };
 }
 
-/** Packs a package as it would be published, and looks at the archive. */
+/** Packs a package as it would be published, and checks the archive. */
 async function checkPackage(dir) {
   const target = mkdtempSync(join(scratch, 'pack-'));
   const into = ['--pack-destination', target];
@@ -59,7 +61,7 @@ async function checkPackage(dir) {
   return { code: failed.length, output: failed.map(({ output }) => output).join('') };
 }
 
-/** Generates the protocol's code anew and compares it with what is checked in. */
+/** Regenerates the protocol code and compares it with what is checked in. */
 async function generatedCode() {
   const generated = await run('buf', ['generate', '-o', scratch], protocol);
   if (generated.code !== 0) return generated;
@@ -90,11 +92,12 @@ const steps = [
 const wanted = process.argv.slice(2);
 const selected = steps.filter(([name]) => wanted.length === 0 || wanted.some((word) => name.includes(word)));
 const results = [];
-for (const [name, step] of selected) {
+
+async function runStep(name, step) {
   if (typeof step === 'string') {
     console.log(`check  ${name.padEnd(32)} SKIPPED: ${step}`);
     results.push({ name, outcome: 'skipped', durationMs: 0 });
-    continue;
+    return;
   }
   const started = performance.now();
   const { code, output } = await step();
@@ -105,6 +108,13 @@ for (const [name, step] of selected) {
   results.push({ name, outcome, durationMs });
 }
 
+const queue = selected.values();
+await Promise.all(
+  Array.from({ length: Math.min(availableParallelism(), STEPS_AT_ONCE_MAX) }, async () => {
+    for (const [name, step] of queue) await runStep(name, step);
+  }),
+);
+
 mkdirSync(join(root, '.reports'), { recursive: true });
 writeFileSync(join(root, '.reports/checks.json'), `${JSON.stringify(results, undefined, 2)}\n`);
 const failed = results.filter(({ outcome }) => outcome === 'failed');
@@ -112,6 +122,6 @@ if (failed.length > 0) {
   console.log(`check  ${failed.length} of ${results.length} failed: ${failed.map(({ name }) => name).join(', ')}`);
   process.exitCode = 1;
 } else if (results.length === 0) {
-  console.log(`check  nothing is called ${wanted.join(' or ')}: ${steps.map(([name]) => name).join(', ')}`);
+  console.log(`check  no check matches ${wanted.join(' or ')}: ${steps.map(([name]) => name).join(', ')}`);
   process.exitCode = 1;
 }

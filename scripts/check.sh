@@ -1,5 +1,5 @@
 #!/bin/sh
-# Everything about the repository that can be checked without running it. See check.mjs for the steps.
+# Builds, then runs the static checks listed in check.mjs.
 set -eu
 cd "$(dirname "$0")/.."
 sh scripts/build.sh

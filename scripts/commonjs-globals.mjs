@@ -1,5 +1,5 @@
-// What CommonJS builds use instead of these names, from where Node has it: as globals they are missing where that build is needed, in jest with
-// jsdom for one. tsup.base.ts puts in what a module uses.
+// Replacements for globals that CommonJS environments such as jest with jsdom lack, taken from Node's own modules. The
+// build injects those that a module uses.
 import { pathToFileURL } from 'node:url';
 import { deserialize, serialize } from 'node:v8';
 

@@ -1,4 +1,4 @@
-// The second half of every build: the same modules once more in CommonJS, for what cannot load ES modules, like jest.
+// The last step of every build: CommonJS copies of the modules, for tools that cannot load ES modules, such as jest.
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
@@ -6,13 +6,13 @@ import { build } from 'esbuild';
 const GLOBALS = fileURLToPath(new URL('commonjs-globals.mjs', import.meta.url));
 
 /**
- * Turns built ES modules, and what they import from beside them, into CommonJS: the same names, ending in `.cjs`.
- * @param {string} dist the folder that they are all in
- * @param {readonly string[]} entries what can be imported from outside, without the ending
- * @param {{ sourcemap: boolean, threads?: readonly string[] }} options threads: what is run and not imported
+ * Converts built ES modules and the chunks they import to CommonJS files of the same names, ending in `.cjs`.
+ * @param {string} dist the folder that holds them
+ * @param {readonly string[]} entries the public entry points, without extension
+ * @param {{ sourcemap: boolean, threads?: readonly string[] }} options threads: worker scripts
  */
 export async function writeCommonJs(dist, entries, { sourcemap, threads = [] }) {
-  // A set tells those that are added while it is walked, too.
+  // Iterating a Set also visits the items added meanwhile.
   const files = new Set([...entries, ...threads].map((name) => `${name}.js`));
   for (const file of files) {
     await build({
@@ -23,7 +23,7 @@ export async function writeCommonJs(dist, entries, { sourcemap, threads = [] }) 
       target: 'node20',
       sourcemap,
       bundle: true,
-      // Never called: Node requires the ES module, which tools that ship only the files a program needs would leave out.
+      // Never called. Node requires the ES module, so file-tracing tools must see it as a dependency.
       footer: { js: entries.includes(file.slice(0, -3)) ? `void (() => require.resolve('./${file}'));` : '' },
       inject: [GLOBALS],
       define: { 'import.meta.url': 'moduleUrl' },

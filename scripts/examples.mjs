@@ -1,8 +1,8 @@
-// Installs an example the way its users would, from packed packages, and runs it. Everything comes from this checkout: the package and
-// what it depends on are packed as they would be published, the others as they were installed. The network is not used, and
-// nothing is compiled.
+// Installs an example from package archives, as a user would, and runs it. Workspace packages are packed as for
+// publication, and third-party packages as they are installed. Needs no network and no compiler.
 //
-//   node scripts/examples.mjs NAME [DIR]     installs examples/NAME into DIR (default: a temporary folder) and runs `npm start` there
+// node scripts/examples.mjs NAME [DIR]
+// This installs examples/NAME into DIR (default: a temporary folder) and runs `npm start` there.
 import { spawn } from 'node:child_process';
 import {
   cpSync,
@@ -20,7 +20,7 @@ import { basename, delimiter, dirname, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 
 const root = resolve(import.meta.dirname, '..');
-/** What using an example in its own folder leaves there. */
+/** Files that running an example leaves in its folder. */
 const LEFT_BEHIND = new Set(['node_modules', 'package-lock.json', 'data', 'bundle']);
 const readJson = (file) => JSON.parse(readFileSync(file, 'utf8'));
 
@@ -63,7 +63,7 @@ function packageFolders(name, from, found = new Map()) {
   return found;
 }
 
-/** The folder of a package of this repository, or of another one that the tests of one of them have installed. */
+/** The folder of a workspace package, or of a third-party package that one of them has installed. */
 function folderOf(name) {
   const packages = join(root, 'packages');
   const own = join(packages, name);
@@ -97,7 +97,7 @@ export async function packAll(target, ...names) {
   }
   const into = ['--json', '--pack-destination', target];
   const [packedOurs, packedOthers] = await Promise.all([
-    // `workspace:` is what only pnpm understands: it writes the versions in its place.
+    // Only pnpm understands `workspace:`; it substitutes the versions when it packs.
     ours.length === 0
       ? '[]'
       : run('pnpm', [...ours.flatMap((each) => ['--filter', each]), 'pack', ...into], {
@@ -120,7 +120,7 @@ export const dependenciesOf = (name) =>
 export async function install(name, dir, archives, env = process.env) {
   const filter = (source) => !LEFT_BEHIND.has(basename(source));
   cpSync(join(root, 'examples', name), dir, { recursive: true, filter });
-  // Tools of its developers are not what is looked at, and not in the archives: npm would ask the network about them.
+  // Drop devDependencies: they are not in the archives, so npm would query the registry.
   const { devDependencies: _, ...manifest } = readJson(join(dir, 'package.json'));
   const dependencies = Object.fromEntries([...archives].map(([each, file]) => [each, pathToFileURL(file).href]));
   const missing = Object.keys(manifest.dependencies).filter((each) => !archives.has(each));

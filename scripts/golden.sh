@@ -1,11 +1,12 @@
 #!/bin/sh
-# Makes golden data in the formats of an earlier version: builds its commit in a folder of its own, and has today's test write them there.
+# Generates golden data in an earlier version's formats: builds that commit in a temporary worktree, and runs today's
+# golden test there.
 #
 #   sh scripts/golden.sh COMMIT packages/nori-lsm/test v1-in-use
 #   sh scripts/golden.sh COMMIT packages/norikv-server/test/end-to-end level-1
 #   sh scripts/golden.sh d8ed619 packages/norikv-server/test/end-to-end level-3-d8ed619
 #
-# What is there already is never changed: remove it first.
+# Existing golden data is never overwritten: remove it first.
 set -eu
 cd "$(dirname "$0")/.."
 commit=$1 tests=$2 name=$3

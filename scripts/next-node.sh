@@ -1,6 +1,6 @@
 #!/bin/sh
-# What depends on Node.js itself, run on the release that comes next: what surrounds packages at their users', the programs of the READMEs, and what
-# leans on memory, timers, compression and HTTP of the platform. Needs the registry, and Linux on x64. Built packages are taken as they are.
+# Runs the tests that are sensitive to the Node.js version on a newer release: module loading and bundlers, README
+# examples, memory, timers, compression and HTTP. Needs built packages, the npm registry, and Linux on x64.
 #
 #   sh scripts/next-node.sh [release]     leaves .reports/vitest-next.json
 set -eu

@@ -1,22 +1,21 @@
-# Sourced by the other scripts, from the root of the repository: `. scripts/setup.sh`. Makes sure that Node is new
-# enough and that what pnpm-lock.yaml names is installed, then puts node_modules/.bin on the PATH. It needs the network
-# only when there is something to install; everything it says goes to stderr.
+# Sourced by the other scripts from the repository root: `. scripts/setup.sh`. Checks the Node.js version, installs what
+# pnpm-lock.yaml lists, and puts node_modules/.bin on the PATH. Needs the network only to install. Prints to stderr.
 
 export TURBO_TELEMETRY_DISABLED=1 DO_NOT_TRACK=1
-# A newer npm complains about settings it does not know; that is not about this repository.
+# Newer npm versions warn about unknown user settings, which do not concern this repository.
 export npm_config_loglevel=error npm_config_update_notifier=false
 
 say() { printf 'norikv: %s\n' "$*" >&2; }
 
 if ! node -e 'const [major, minor] = process.versions.node.split("."); process.exit(+major > 20 || (+major === 20 && +minor >= 19) ? 0 : 1)'; then
-  say "Node 20.19 or newer is needed, this is $(node --version 2>/dev/null || echo 'no Node at all')."
+  say "Node 20.19 or newer is required; found $(node --version 2>/dev/null || echo 'none')."
   exit 1
 fi
 
 PATH="$PWD/node_modules/.bin:$PATH"
 export PATH
 
-# pnpm leaves a copy of the lock file behind as its last step, so an interrupted installation is done again.
+# pnpm copies the lock file as its last step, so an interrupted installation is retried.
 installed() {
   cmp -s pnpm-lock.yaml node_modules/.pnpm/lock.yaml && [ -x node_modules/.bin/pnpm ] && [ -f node_modules/.modules.yaml ]
 }
@@ -27,7 +26,7 @@ install() { CI=true npx --prefer-offline -y "pnpm@$1" install --frozen-lockfile 
 if ! installed; then
   version=$(node -p 'require("./package.json").packageManager.split("@")[1]')
   if [ -d node_modules ]; then say "the lock file has changed, installing with pnpm $version"; else say "installing dependencies with pnpm $version (first run only)"; fi
-  # What has another place than before pnpm puts there only when it begins anew.
+  # pnpm applies a changed layout, such as new hoisting patterns, only to a clean node_modules.
   if ! { install "$version" && { installed || { rm -rf node_modules && install "$version"; }; }; }; then
     say "the installation failed, see above."
     exit 1

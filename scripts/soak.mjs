@@ -1,5 +1,5 @@
-// `npm run soak -- --hours N [--nodes 3,5] [--seed S] [--faults identity]`: the misfortunes of clusters of real nodes
-// (packages/norikv-server/test/cluster) for hours. Ends with the first failure, and says with which seed it came.
+// `npm run soak -- --hours N [--nodes 3,5] [--seed S] [--faults identity]` injects faults into clusters of real nodes
+// (packages/norikv-server/test/cluster). It stops at the first failure and prints its seed.
 import { spawnSync } from 'node:child_process';
 import { parseArgs } from 'node:util';
 

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Builds, then disturbs clusters of real nodes for hours. See soak.mjs.
+# Builds, then runs the soak test. See soak.mjs.
 set -eu
 cd "$(dirname "$0")/.."
 sh scripts/build.sh

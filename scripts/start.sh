@@ -1,6 +1,6 @@
 #!/bin/sh
-# Installs and builds what is missing, then becomes the node: signals reach it, and its exit code is the script's.
-# Arguments are those of `norikv start`. Data live in ./data unless told otherwise.
+# Installs and builds if needed, then execs the node, so that it receives signals and sets the exit code. Takes the
+# arguments of `norikv start`. The data directory defaults to ./data.
 set -eu
 cd "$(dirname "$0")/.."
 sh scripts/build.sh
@@ -11,6 +11,6 @@ for argument in "$@"; do
 done
 if [ -z "$data_dir_given" ]; then set -- --data-dir ./data "$@"; fi
 
-# How a node has its memory, see packages/norikv-server/src/cli/memory-options.ts.
+# Memory settings: see packages/norikv-server/src/cli/memory-options.ts.
 export GLIBC_TUNABLES="${GLIBC_TUNABLES-glibc.malloc.hugetlb=1}"
 exec node --min-semi-space-size=8 --max-semi-space-size=32 packages/norikv-server/bin/norikv.js start "$@"

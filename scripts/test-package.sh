@@ -1,9 +1,9 @@
 #!/bin/sh
-# `npm test` in the folder of a package, `pnpm --filter nori-wal test`: its tests alone. Arguments go to vitest.
+# Runs one package's tests: `npm test` in its folder, or `pnpm --filter nori-wal test`. Arguments go to vitest.
 set -eu
 package=$(basename "$PWD")
 cd ../..
-# turbo has built what is needed before it runs this.
+# Under turbo, the packages are already built.
 if [ -z "${TURBO_HASH:-}" ]; then sh scripts/build.sh; fi
 . scripts/setup.sh
 exec vitest run --dir "packages/$package" "$@"

@@ -1,13 +1,13 @@
 #!/bin/sh
-# Builds, checks and tests everything. Arguments go to vitest (`npm test -- packages/nori-wal`). Tests run even when a
-# check has failed, so that one run tells all; the exit code is 0 only if all is fine. The last line counts the tests.
-# NORI_NEXT_NODE=24 runs those that depend on Node.js on that release, too.
+# Builds, runs the static checks and runs the tests. Arguments go to vitest (`npm test -- packages/nori-wal`). Tests run
+# even if a check failed, so that one run reports everything. The output ends with the skipped tests and a count.
+# NORI_NEXT_NODE=24 repeats the version-sensitive tests on that Node.js release.
 set -eu
 cd "$(dirname "$0")/.."
 rm -rf .reports
 sh scripts/build.sh
 . scripts/setup.sh
-# The package of the root, which programs of the README import.
+# The README examples import the root package.
 node scripts/bundle.mjs
 
 status=0

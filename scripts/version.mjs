@@ -1,4 +1,4 @@
-// Gives all packages, the root's among them, the version that changesets gave those that are published. See docs/release.md.
+// Copies the version that changesets gave the published packages to all others and the root. See docs/release.md.
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 

@@ -1,8 +1,8 @@
-// What the examples are installed and run with: node and npm, and nothing else.
+// An environment with only node and npm, for installing and running the examples.
 import { existsSync, mkdirSync, realpathSync, symlinkSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 
-/** @param scratch gets a folder for programs, and npm's cache, which is empty: what npm installs can only come from archives */
+/** @param scratch receives a bin folder and an empty npm cache, so that npm can install only from archives */
 export const bareEnvironment = (scratch: string): Record<string, string> => {
   const bin = join(scratch, 'bin');
   mkdirSync(bin);

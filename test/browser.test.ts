@@ -1,5 +1,5 @@
-// norikv-client/web in a page of another origin than the node's, in Chromium. The page tells the server that it came from how it went.
-import { execFileSync, spawn } from 'node:child_process';
+// norikv-client/web in Chromium, on a page whose origin is not the node's. The page posts its result to its web server.
+import { spawn } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -8,21 +8,11 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { build } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { chromiumPath, lacksChromium } from './chromium.js';
 import { type RunningNode, startNode } from './running-node.js';
 import { root } from './workspace.js';
 
-const hasChromium = (): boolean => {
-  try {
-    execFileSync('sh', ['-c', 'command -v chromium'], { stdio: 'ignore' });
-    return true;
-  } catch {
-    return false;
-  }
-};
-/** What CI lacks is a failure there. */
-const isWanted = process.env.CI !== undefined || hasChromium();
-
-/** What the page of an allowed origin does, and one of another, which it has in a frame. */
+/** The script of the page on the allowed origin, and of the frame that it opens on another origin. */
 const program = (endpoints: string, other: string): string => `
   import { NoriClient } from 'norikv-client/web';
 
@@ -39,24 +29,24 @@ const program = (endpoints: string, other: string): string => `
   const refused = () => db.put('page:3', '', { timeoutMs: 200 }).catch(({ message }) => message);
   const isOther = location.origin === '${other}';
   const result = await (isOther ? refused() : work()).catch(String);
-  await fetch('/told', { method: 'POST', body: JSON.stringify(result) });
+  await fetch('/result', { method: 'POST', body: JSON.stringify(result) });
   if (!isOther) document.body.append(Object.assign(document.createElement('iframe'), { src: '${other}' }));
 `;
 
-describe.skipIf(!isWanted)('in a browser', () => {
+describe.skipIf(lacksChromium())('in a browser', () => {
   let scratch: string;
   let node: RunningNode;
   let server: Server;
   let script = '';
-  const told: Promise<unknown>[] = [];
-  const tell: ((result: unknown) => void)[] = [];
+  const results: Promise<unknown>[] = [];
+  const resolvers: ((result: unknown) => void)[] = [];
   const urls: string[] = [];
 
   beforeAll(async () => {
     scratch = mkdtempSync(join(tmpdir(), 'nori-browser-'));
-    for (let i = 0; i < 2; i++) told.push(new Promise((resolve) => tell.push(resolve)));
+    for (let i = 0; i < 2; i++) results.push(new Promise((resolve) => resolvers.push(resolve)));
     server = createServer(async (request, response) => {
-      if (request.method === 'POST') tell.shift()?.(JSON.parse(await text(request)));
+      if (request.method === 'POST') resolvers.shift()?.(JSON.parse(await text(request)));
       const isScript = request.url === '/page.js';
       response.setHeader('content-type', isScript ? 'text/javascript' : 'text/html');
       response.end(isScript ? script : '<!doctype html><body><script type="module" src="/page.js"></script>');
@@ -77,9 +67,9 @@ describe.skipIf(!isWanted)('in a browser', () => {
     rmSync(scratch, { recursive: true, force: true, maxRetries: 10 });
   });
 
-  test('a page of an allowed origin puts, gets and scans, and another one is told what it lacks', async () => {
-    // It must reach nothing but this test.
-    const alone = [
+  test('a page of an allowed origin puts, gets and scans, and another origin gets an error that names the flag', async () => {
+    // The browser must reach only this test's servers.
+    const isolation = [
       '--disable-background-networking',
       '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost',
     ];
@@ -89,21 +79,21 @@ describe.skipIf(!isWanted)('in a browser', () => {
       '--disable-gpu',
       '--disable-dev-shm-usage',
       '--no-first-run',
-      ...alone,
+      ...isolation,
     ];
-    const browser = spawn('chromium', [...flags, `--user-data-dir=${join(scratch, 'profile')}`, urls[0]!], {
+    const browser = spawn(chromiumPath!, [...flags, `--user-data-dir=${join(scratch, 'profile')}`, urls[0]!], {
       stdio: 'ignore',
       detached: true,
     });
     const ended = new Promise((resolve) => browser.once('close', resolve).once('error', resolve));
     try {
       const early = ended.then((code) => Promise.reject(new Error(`Chromium ended with ${code}`)));
-      expect(await Promise.race([told[0], early])).toEqual({
+      expect(await Promise.race([results[0], early])).toEqual({
         values: ['two', 'é'],
         found: ['page:1', 'page:2'],
         code: 'ALREADY_EXISTS',
       });
-      expect(await Promise.race([told[1], early])).toContain(`--allowed-origins ${urls[1]}`);
+      expect(await Promise.race([results[1], early])).toContain(`--allowed-origins ${urls[1]}`);
       early.catch(() => {});
     } finally {
       if (browser.pid !== undefined) process.kill(-browser.pid, 'SIGKILL');

@@ -1,4 +1,4 @@
-// The package of the root, `norikv`, holds all published packages: what they offer and need stands in its package.json as well.
+// The root package `norikv` bundles all published packages, so it must list their exports and dependencies.
 import { expect, test } from 'vitest';
 // @ts-expect-error a script without declarations
 import { entriesOfBundle } from '../scripts/bundle.mjs';

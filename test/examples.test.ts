@@ -1,5 +1,5 @@
-// The examples that embed nori-lsm, as their users have them: installed by npm from packed packages, without a network and without scripts,
-// and run where there is no compiler, no make and no Python.
+// Runs the examples that embed nori-lsm as users would: installed by npm from archives, without network or install
+// scripts, on a PATH without a compiler, make or Python.
 import { type ChildProcess, spawn } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { rename, rm } from 'node:fs/promises';
@@ -23,7 +23,7 @@ beforeAll(async () => {
 
 afterAll(() => rmSync(scratch, { recursive: true, force: true }));
 
-/** Installs an example, once; its folder. */
+/** Installs an example once, and returns its folder. */
 const installed = async (name: string): Promise<string> => {
   const dir = join(scratch, name);
   await examples.install(name, dir, archives, env);
@@ -231,7 +231,7 @@ test('metrics: those of the database are in the registry of prom-client, and Ope
   const dir = join(scratch, 'metrics');
   await examples.install('plain-esm', dir, archives, env);
   cpSync(join(root, 'examples/metrics'), dir, { recursive: true });
-  // They are large, and as good where they are.
+  // These are large, so they are not packed.
   for (const name of examples.dependenciesOf('metrics').filter((each: string) => !archives.has(each))) {
     const link = join(dir, 'node_modules', name);
     mkdirSync(dirname(link), { recursive: true });
@@ -261,7 +261,7 @@ describe('electron-like', () => {
     expect(await node(dir, ['main.js'], data())).toBe(started(2));
   });
 
-  // To those who run in it, an archive of Electron looks like a folder.
+  // To the code inside it, an Electron archive looks like a folder.
   test('packed into an archive as it is, with the packages of the thread outside, runs', async () => {
     const [inside, outside] = [join(dir, 'whole/app.asar'), join(dir, 'whole/app.asar.unpacked')];
     for (const name of ['main.js', 'app.js', 'node_modules'])

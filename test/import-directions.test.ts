@@ -19,7 +19,7 @@ test.each(workspacePackages())('the imports of $folder point the right way', ({ 
   expect(wrong).toEqual([]);
 });
 
-test.each(workspacePackages())('no file of $folder needs one that needs it', ({ folder }) => {
+test.each(workspacePackages())('$folder has no import cycle', ({ folder }) => {
   const sources = filesBelow(`packages/${folder}`).filter(isSource);
   expect(cycles(new Map(sources.map((path) => [path, importsOf(readText(path))])))).toEqual([]);
 });
@@ -34,7 +34,7 @@ test('a cycle is named, however long it is', () => {
   expect(cycles(imports)).toEqual(['src/b.ts → src/multi/c.ts → src/b.ts']);
 });
 
-describe('a wrong import is named', () => {
+describe('a forbidden import is reported', () => {
   const server = 'packages/norikv-server/src';
   test.each([
     ['packages/nori-wal/src/wal.ts', 'nori-lsm', 'nori-wal may not import nori-lsm here'],
@@ -57,7 +57,7 @@ describe('a wrong import is named', () => {
     expect(violations(path, [specifier])).toEqual([`${path} imports ${specifier}: ${reason}`]);
   });
 
-  test('so are a package and a layer that nobody has thought about', () => {
+  test('a package or layer without a rule is reported', () => {
     expect(violations('packages/nori-new/src/index.ts', [])).toHaveLength(1);
     expect(violations(`${server}/helpers/index.ts`, [])).toHaveLength(1);
   });
@@ -73,7 +73,7 @@ test.each([
   expect(violations(path, [specifier])).toEqual([]);
 });
 
-test('every way to import is seen', () => {
+test('every import syntax is detected', () => {
   const text = `
     import a from 'a';
     import type { B } from 'b';

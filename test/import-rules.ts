@@ -1,5 +1,5 @@
-// Which package may import which, and which part of the server may import which: imports point one way.
-// import-directions.test.ts applies these rules to every source file. Inside a package too: no file may need one that needs it.
+// The allowed imports between packages and between the server's layers. import-directions.test.ts applies these rules
+// to every source file, and forbids import cycles.
 import { posix } from 'node:path';
 import ts from 'typescript';
 
@@ -129,7 +129,7 @@ function packageViolation(
   return undefined;
 }
 
-/** Files that import each other, by whatever way round, types included: each cycle as a sentence. */
+/** Describes each import cycle, type imports included. */
 export function cycles(imports: ReadonlyMap<string, readonly string[]>): string[] {
   const found: string[] = [];
   const done = new Set<string>();

@@ -1,4 +1,4 @@
-// NoriKV is installed as its users do, from the repository and from the archive, in empty folders outside of it. Needs the registry.
+// Installs NoriKV from its git URL and from its archive into empty folders. Needs the npm registry.
 import { execFile, execFileSync } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -6,13 +6,13 @@ import { dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { IS_CI, skipping } from './prerequisites.js';
 import { startNode } from './running-node.js';
 import { root } from './workspace.js';
 
 const run = promisify(execFile);
 const TIMEOUT_MS = 600_000;
-/** It takes two minutes, which is too long for those who wait for their own tests. */
-const isWanted = process.env.CI !== undefined;
+const isSkipped = skipping(!IS_CI, 'set CI=true (needs the npm registry, and takes minutes)');
 
 const PROGRAM = `
 import { once } from 'node:events';
@@ -48,7 +48,7 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(scratch, { recursive: true, force: true }));
 
-/** A repository of what stands in this checkout, committed or not. */
+/** Creates a git repository from this working tree, uncommitted changes included. */
 const makeRepository = (): string => {
   const dir = join(scratch, 'repository');
   const files = execFileSync('git', ['ls-files', '-z', '--cached', '--others', '--exclude-standard'], { cwd: root });
@@ -70,7 +70,7 @@ const project = (name: string): string => {
   return dir;
 };
 
-/** Does the main job of each part with what is installed in a folder. */
+/** Exercises the client, the server and each library installed in a folder. */
 const tryOut = async (dir: string): Promise<void> => {
   writeFileSync(join(dir, 'main.js'), PROGRAM);
   const node = await startNode(join(dir, 'data'), join(dir, 'node_modules/norikv/bin/norikv.js'));
@@ -84,7 +84,7 @@ const tryOut = async (dir: string): Promise<void> => {
   }
 };
 
-describe.skipIf(!isWanted)('norikv', () => {
+describe.skipIf(isSkipped)('norikv', () => {
   test(
     'installs from the URL of its repository',
     async () => {

@@ -1,5 +1,5 @@
-// What must be injected is forbidden by lint. Each rule is shown to fire in a copy of the configuration, where the
-// code in question stands at the path in question.
+// Lint forbids direct use of the clock, randomness and I/O. Each rule is tested with a copy of the configuration and
+// sample code at the paths that the rule covers.
 import { execFile } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -63,7 +63,7 @@ const ADAPTERS = [
   'packages/nori-wal/test/wal.test.ts',
 ];
 
-/** Sources that may open sockets, and nothing else of it. */
+/** Sources that may open sockets, but must take everything else by injection. */
 const SOCKETS = ['packages/nori-raft/src/tcp-transport.ts', 'packages/nori-raft/src/tcp/sockets.ts'];
 
 interface Report {

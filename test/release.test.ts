@@ -1,5 +1,5 @@
-// What docs/release.md says about publishing is carried out against a registry on loopback; each package is then installed from there in an empty
-// folder, as its users will, and the first example of its README runs. Needs the registry that this machine installs from.
+// Follows docs/release.md against a registry on loopback, installs each package from it into an empty folder, and runs
+// the first example of its README. Needs the npm registry for third-party packages.
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -8,21 +8,21 @@ import { promisify } from 'node:util';
 import { build } from 'esbuild';
 import { freePort } from 'nori-testkit';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { IS_CI, skipping } from './prerequisites.js';
 import { type RunningNode, startNode } from './running-node.js';
 import { readText, root, workspacePackages } from './workspace.js';
 
 const run = promisify(execFile);
 const TIMEOUT_MS = 300_000;
 const packages = workspacePackages().filter(({ manifest }) => manifest.private !== true);
-/** It takes two minutes, which is too long for those who wait for their own tests. */
-const isWanted = process.env.CI !== undefined;
+const isSkipped = skipping(!IS_CI, 'set CI=true (needs the npm registry, and takes minutes)');
 
 let scratch: string;
 let registry: ChildProcess | undefined;
 let env: NodeJS.ProcessEnv;
 let node: RunningNode | undefined;
 
-/** A registry that keeps what it is given, and asks the one of this machine for all else. */
+/** A registry that stores what is published to it, and proxies other packages from the configured registry. */
 const startRegistry = async (dir: string): Promise<string> => {
   const { stdout } = await run('npm', ['config', 'get', 'registry']);
   await run('npm', ['install', '--no-audit', '--no-fund', '--prefix', dir, 'verdaccio@6'], { cwd: dir });
@@ -49,13 +49,13 @@ const startRegistry = async (dir: string): Promise<string> => {
 };
 
 beforeAll(async () => {
-  if (!isWanted) return;
+  if (isSkipped) return;
   scratch = mkdtempSync(join(tmpdir(), 'norikv-release-'));
   const place = join(scratch, 'registry');
   mkdirSync(place);
   const address = await startRegistry(place);
   const userConfig = join(scratch, 'npmrc');
-  // Whoever publishes has to be somebody, and anybody may.
+  // Publishing needs a token, but any token is accepted.
   const anybody = Buffer.from('anybody:anybody').toString('base64');
   writeFileSync(
     userConfig,
@@ -92,7 +92,7 @@ const runExample = async (folder: string, dir: string): Promise<string> => {
   for (const stream of [child.stdout, child.stderr]) {
     stream.on('data', (chunk) => {
       output += String(chunk);
-      // nori-swim's is a member of a cluster until somebody stops it.
+      // The example of nori-swim runs until it is stopped.
       if (output.includes('listens on')) child.kill('SIGINT');
     });
   }
@@ -101,7 +101,7 @@ const runExample = async (folder: string, dir: string): Promise<string> => {
   return output;
 };
 
-test.skipIf(!isWanted)(
+test.skipIf(isSkipped)(
   'the published node and its command run',
   async () => {
     const dir = join(scratch, 'norikv-server');
@@ -116,7 +116,7 @@ test.skipIf(!isWanted)(
   TIMEOUT_MS,
 );
 
-test.skipIf(!isWanted).each(packages.filter(({ folder }) => folder !== 'norikv-server'))(
+test.skipIf(isSkipped).each(packages.filter(({ folder }) => folder !== 'norikv-server'))(
   '$folder installs from the registry, and the first example of its README runs',
   async ({ folder }) => {
     const dir = join(scratch, folder);
@@ -127,7 +127,7 @@ test.skipIf(!isWanted).each(packages.filter(({ folder }) => folder !== 'norikv-s
   TIMEOUT_MS,
 );
 
-test.skipIf(!isWanted)(
+test.skipIf(isSkipped)(
   'norikv, which holds them all, installs from the registry',
   async () => {
     const dir = join(scratch, 'norikv');

@@ -1,19 +1,19 @@
-// A node as its users have it: the command, in a process of its own.
+// Runs a node as users do: the `norikv` command in its own process.
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { root } from './workspace.js';
 
 export interface RunningNode {
-  /** Where clients reach it. */
+  /** `host:port` for clients. */
   readonly address: string;
-  /** `host:port` of REST and the rest of HTTP. */
+  /** `host:port` of the HTTP port. */
   readonly httpAddress: string;
   stop(): Promise<void>;
 }
 
 /**
- * @param command the program, if it is not the one of this checkout
- * @param flags further ones
+ * @param command default: the command of this checkout
+ * @param flags additional flags of `norikv start`
  */
 export const startNode = async (
   dataDir: string,

@@ -1,4 +1,5 @@
-// The packages where people use them: `require` and `import` of Node, TypeScript projects that compile to CommonJS, jest with its defaults.
+// Loads the packages through Node's `require` and `import`, TypeScript compiled to CommonJS, and jest with its
+// defaults.
 import { execFile } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -12,7 +13,7 @@ const run = promisify(execFile);
 /** Compilers and test runners start slowly on a busy machine. */
 const TIMEOUT_MS = 180_000;
 const packages = workspacePackages().filter(({ manifest }) => manifest.private !== true);
-/** What can be imported, but for files of data and what only a worker thread can run. */
+/** The public entry points, except data files and worker scripts. */
 const entries = packages.flatMap(({ manifest }) =>
   Object.keys(manifest.exports ?? {})
     .filter((subpath) => !subpath.endsWith('.json') && subpath !== './lsm-worker')
@@ -25,7 +26,7 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(scratch, { recursive: true, force: true }));
 
-/** Makes a project without a `type`, which has installed the published packages, and others of this repository's under their names. */
+/** Creates a project without a `type`, with the published packages and the named tools installed. */
 const project = (name: string, others: Readonly<Record<string, string>> = {}): string => {
   const dir = join(scratch, name);
   mkdirSync(join(dir, 'node_modules'), { recursive: true });

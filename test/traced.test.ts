@@ -1,4 +1,5 @@
-// Next.js (`output: 'standalone'`), Vercel, Nuxt and others ship of node_modules only the files that @vercel/nft finds a program to need.
+// Next.js (`output: 'standalone'`), Vercel, Nuxt and others ship only the files of node_modules that @vercel/nft
+// traces.
 import { execFile } from 'node:child_process';
 import { cpSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,4 +1,4 @@
-// The repository as its own tests see it.
+// Lists the repository's files and packages for the tests that check them.
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, relative, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';

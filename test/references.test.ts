@@ -1,4 +1,4 @@
-// What documents and comments name exists: files, functions in them, commands, flags, settings, metrics, codes, and the headings that links lead to.
+// Checks that the files, functions, flags, settings, metrics, codes and headings named in documents and comments exist.
 import { posix } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { filesBelow, readText } from './workspace.js';
@@ -10,7 +10,7 @@ const sources = files.filter((path) =>
 );
 const folders = new Set(files.flatMap((path) => path.split('/').map((_, at, parts) => parts.slice(0, at).join('/'))));
 
-/** Names of things that are not ours, that stand for others, or that a format reserves. */
+/** Third-party names, placeholders, and names that a format reserves. */
 const OTHERS: ReadonlySet<string> = new Set([
   ...['example.mjs', 'map.mjs'],
   // Bundlers, frameworks and packagers.
@@ -23,7 +23,7 @@ const OTHERS: ReadonlySet<string> = new Set([
   'range_tombstones',
 ]);
 
-/** Whether a path, as people write it, is one of the repository's: whole, from where the text stands, or its last parts. */
+/** Whether a path exists: from the root, relative to the file that names it, or as the suffix of a path. */
 const exists = (path: string, from: string): boolean => {
   const clean = path.replace(/^\.\//, '').replace(/\/$/, '');
   const near = posix.normalize(posix.join(posix.dirname(from), clean));
@@ -31,7 +31,7 @@ const exists = (path: string, from: string): boolean => {
   return files.some((file) => file === clean || file.endsWith(`/${clean}`));
 };
 
-/** As GitHub makes them of headings. */
+/** The anchors that GitHub generates for a file's headings. */
 const anchorsOf = (path: string): Set<string> => {
   const seen = new Map<string, number>();
   const text = readText(path).replace(/^```.*?^```/gms, '');
@@ -108,9 +108,9 @@ describe('names in code spans', () => {
     .join('\n');
   const words = new Set(code.match(/[A-Za-z_$][\w$]*/g));
   const dashed = new Set(code.match(/[a-z][a-z0-9]*(?:-[a-z0-9]+)+/g));
-  // Variables of settings are made from the names of these.
+  // Each setting has an environment variable.
   for (const name of dashed) words.add(`NORIKV_${name.toUpperCase().replaceAll('-', '_')}`);
-  // Nodes show metrics with the name of the product in front.
+  // Nodes can prefix metric names with the product name.
   for (const name of [...words])
     if (/^[a-z]+_[a-z0-9_]+$/.test(name)) words.add(`norikv_${name.replace(/^(kv|nori)_/, '')}`);
 

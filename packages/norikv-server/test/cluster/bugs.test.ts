@@ -1,13 +1,13 @@
-// Would the tests see it? Nodes with a mistake put in are found out by what clients see, within a few short rounds.
+// Mutation tests of the harness: the checker must detect each injected bug within a few short rounds.
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { afterEach, expect, test } from 'vitest';
-import { violationOf } from './judge.js';
+import { violationOf } from './checker.js';
 import { Load } from './load.js';
-import { answersLost, type Misfortune, misfortunes, nodeIsCutOff } from './misfortunes.js';
-import { ServerCluster } from './server-cluster.js';
+import { type Fault, nodePartitioned, responsesLost, runNemesis } from './nemesis.js';
+import { NO_BALLAST, ServerCluster } from './server-cluster.js';
 import { pause } from './store-client.js';
 
-/** Rounds within which a mistake must be found. Nearly always the first one shows it. */
+/** The rounds within which a bug must be found. The first one nearly always finds it. */
 const ROUNDS_MAX = 8;
 const ROUND_MS = 10_000;
 
@@ -18,21 +18,21 @@ afterEach(async () => {
   cluster = undefined;
 });
 
-/** What the checker says to a round, as soon as it says no; undefined: it does not. */
-const violationIn = async (one: ServerCluster, rng: Rng, name: string, kinds: readonly (readonly Misfortune[])[]) => {
+/** Runs a round and returns the first linearizability violation, if any. */
+const violationIn = async (one: ServerCluster, rng: Rng, name: string, kinds: readonly (readonly Fault[])[]) => {
   const untilMs = performance.now() + ROUND_MS;
   const load = new Load(one, rng.fork(), name);
   let violation: string | undefined;
   const isDone = () => violation !== undefined || performance.now() > untilMs;
-  // Calls may fail in any way: nodes with a mistake may notice, and end.
+  // Calls may fail in any way, because a node with a bug may detect it and exit.
   const running = load.run(isDone).catch(() => {});
-  const bad = misfortunes(one, rng, untilMs, () => {}, kinds).catch(() => {});
+  const nemesis = runNemesis(one, rng, untilMs, () => {}, kinds).catch(() => {});
   while (!isDone()) {
     await pause(500);
     violation = violationOf(load.history);
   }
   await load.close();
-  await Promise.all([running, bad]);
+  await Promise.all([running, nemesis]);
   await one.heal();
   return violation;
 };
@@ -40,11 +40,11 @@ const violationIn = async (one: ServerCluster, rng: Rng, name: string, kinds: re
 test.each([
   { bug: 'writes dropped', kinds: [] },
   { bug: 'versions mistaken', kinds: [] },
-  { bug: 'retries forgotten', kinds: [[answersLost]] },
-  { bug: 'majority of one', kinds: [[nodeIsCutOff]] },
-])('a cluster with the mistake "$bug" is found out', { timeout: 500_000 }, async ({ bug, kinds }) => {
+  { bug: 'retries forgotten', kinds: [[responsesLost]] },
+  { bug: 'majority of one', kinds: [[nodePartitioned]] },
+])('the checker detects the bug "$bug"', { timeout: 500_000 }, async ({ bug, kinds }) => {
   const seed = seedFromEnv();
-  const one = (cluster = await ServerCluster.start({ nodes: 3, clientProxies: true, bug }));
+  const one = (cluster = await ServerCluster.start({ nodes: 3, clientProxies: true, bug, args: NO_BALLAST }));
   for (let i = 0; i < ROUNDS_MAX; i++) {
     const violation = await violationIn(one, new Rng(seed + i), `${bug} ${i}`, kinds);
     if (violation === undefined) continue;

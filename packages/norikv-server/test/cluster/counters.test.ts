@@ -1,18 +1,18 @@
-// Exactly once: counters that many callers count up end at the number of writes that were done, while leaders are killed and while
-// answers get lost on their way to clients, which then write again.
+// Exactly-once writes: concurrent counters end at the number of acknowledged increments, while nodes are killed and
+// lost responses make clients retry.
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { afterEach, expect, test } from 'vitest';
 import { NumberCounter, SlotCounter, ToggledKey } from './counting.js';
-import { ServerCluster } from './server-cluster.js';
+import { NO_BALLAST, ServerCluster } from './server-cluster.js';
 import { pause } from './store-client.js';
 
 const CALLERS = 8;
 const COUNTERS = 3;
-const INCREMENTS_OF_A_CALLER = 60;
+const INCREMENTS_PER_CALLER = 60;
 const KILLS = 3;
 const RETRIES_LEAST = 20;
-/** Increments of a caller within which a mistake must be found. Nearly always the first lost answers show it. */
-const INCREMENTS_OF_A_MISTAKE = 400;
+/** The increments per caller within which the injected bug must be found. The first lost responses usually find it. */
+const INCREMENTS_TO_FIND_BUG = 400;
 
 let cluster: ServerCluster | undefined;
 
@@ -44,7 +44,7 @@ const count = async (one: ServerCluster, rng: Rng, increments: number, kills: nu
     }
     running--;
   };
-  /** All lead some of the counters' shards. */
+  /** Every node leads some of the counters' groups. */
   const killing = async (dice: Rng): Promise<void> => {
     while (killed < kills || (kills > 0 && !isDone())) {
       await pause(dice.range(1000, 2500));
@@ -55,7 +55,7 @@ const count = async (one: ServerCluster, rng: Rng, increments: number, kills: nu
       await one.startNode(victim);
     }
   };
-  /** Breaks connections whose answers are on their way: requests have been carried out, and nobody knows. */
+  /** Resets connections with responses in flight, so that clients retry requests that were applied. */
   const losing = async (dice: Rng): Promise<void> => {
     while (!isDone()) {
       await pause(dice.range(50, 400));
@@ -77,13 +77,13 @@ const count = async (one: ServerCluster, rng: Rng, increments: number, kills: nu
   return { retries: clients.reduce((sum, client) => sum + client.stats().retries, 0), kills: killed };
 };
 
-test('counters that are counted up across the deaths of leaders end at the right value', {
+test('counters end at the right value across leader failures and lost responses', {
   timeout: 500_000,
 }, async () => {
   const seed = seedFromEnv();
-  const one = (cluster = await ServerCluster.start({ nodes: 3, clientProxies: true }));
+  const one = (cluster = await ServerCluster.start({ nodes: 3, clientProxies: true, args: NO_BALLAST }));
   try {
-    const { retries, kills } = await count(one, new Rng(seed), INCREMENTS_OF_A_CALLER, KILLS);
+    const { retries, kills } = await count(one, new Rng(seed), INCREMENTS_PER_CALLER, KILLS);
     if (process.env.NORI_VERBOSE !== undefined) console.log(`seed ${seed}: ${retries} retries, ${kills} kills`);
     expect(retries).toBeGreaterThan(RETRIES_LEAST);
     expect(kills).toBeGreaterThanOrEqual(KILLS);
@@ -92,10 +92,11 @@ test('counters that are counted up across the deaths of leaders end at the right
   }
 });
 
-test('counters are wrong when nodes carry out retries as if they were new', { timeout: 500_000 }, async () => {
+test('counters detect nodes that do not deduplicate retries', { timeout: 500_000 }, async () => {
   const seed = seedFromEnv();
-  const one = (cluster = await ServerCluster.start({ nodes: 3, clientProxies: true, bug: 'retries forgotten' }));
-  await expect(count(one, new Rng(seed), INCREMENTS_OF_A_MISTAKE, 0), `NORI_SEED=${seed}`).rejects.toThrow(
+  const options = { nodes: 3, clientProxies: true, bug: 'retries forgotten', args: NO_BALLAST };
+  const one = (cluster = await ServerCluster.start(options));
+  await expect(count(one, new Rng(seed), INCREMENTS_TO_FIND_BUG, 0), `NORI_SEED=${seed}`).rejects.toThrow(
     /given away twice|to be deleted|counter-|caller-/,
   );
 });

@@ -1,25 +1,25 @@
-// Counters of three kinds, each of which shows when a write that was sent again was carried out again. Every caller writes until it
-// knows the outcome; a count is right if no write was lost and none was done twice.
+// Three kinds of counters that each detect a retried write that was applied twice. Callers retry until they know the
+// outcome, so a count is right if no write was lost or duplicated.
 import { type NoriClient, NoriError, type Version } from 'norikv-client';
 import { expect } from 'vitest';
 import { freshValue, textOfVersion } from './store-client.js';
 
-/** Longer than any misfortune: every write ends with an outcome that is known. */
-const PATIENCE_MS = 120_000;
-const options = { timeoutMs: PATIENCE_MS };
+/** Longer than any fault, so that every write ends with a known outcome. */
+const TIMEOUT_MS = 120_000;
+const options = { timeoutMs: TIMEOUT_MS };
 
 const text = (bytes: Uint8Array | undefined): string | undefined =>
   bytes === undefined ? undefined : new TextDecoder().decode(bytes);
 const codeOf = (error: unknown): string => (error instanceof NoriError ? error.code : String(error));
 
-/** Why a condition did not hold; anything else is thrown. */
+/** Returns true for a failed condition and rethrows any other error. */
 const conditionFailed = (error: unknown): true => {
   const code = codeOf(error);
   if (code === 'VERSION_MISMATCH' || code === 'ALREADY_EXISTS') return true;
   throw error;
 };
 
-/** A number that is read and written on condition of its version: a write that is done twice by way of a retry fails its own condition. */
+/** A number that is incremented by compare-and-set. A retry that is applied again fails its own condition. */
 export class NumberCounter {
   readonly #key: string;
   #done = 0;
@@ -37,7 +37,7 @@ export class NumberCounter {
         this.#done++;
         return;
       } catch (error) {
-        // For certain nothing was written: others were faster.
+        // Another caller won, and this write was not applied.
         conditionFailed(error);
       }
     }
@@ -49,7 +49,9 @@ export class NumberCounter {
   }
 }
 
-/** Slots that are taken in order, without reading: who finds its own value in a slot that it was refused has been there before. */
+/**
+ * Slots that callers claim in order with `ifAbsent`. A retry that is applied again makes its caller claim two slots.
+ */
 export class SlotCounter {
   readonly #name: string;
   readonly #taken = new Map<number, string>();
@@ -60,7 +62,7 @@ export class SlotCounter {
   }
 
   #key(slot: number): string {
-    // Of one shard each.
+    // The hash tag keeps a counter's slots in one shard.
     return `{${this.#name}}${slot}`;
   }
 
@@ -92,8 +94,8 @@ export class SlotCounter {
 }
 
 /**
- * A key that one caller alone writes, deletes and writes again, blindly: an answer must tell of this write, which is done once. Done
- * twice, a write leaves another version than it was answered with, and a delete finds nothing to delete.
+ * A key that a single caller writes and deletes unconditionally. A put that is applied twice leaves another version
+ * than its response reported, and a delete that is applied twice reports a missing key.
  */
 export class ToggledKey {
   readonly #key: string;

@@ -1,7 +1,7 @@
 // A clone, a foreign node or a wrong `join` never ends a member or locks it out. The outsider is refused.
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Outsider, refusalOf } from './identity-faults.js';
-import { ServerCluster } from './server-cluster.js';
+import { NO_BALLAST, ServerCluster } from './server-cluster.js';
 
 const OPTIONS = { timeout: 120_000 };
 const POLL = { timeout: 60_000, interval: 100 };
@@ -10,7 +10,7 @@ let cluster: ServerCluster;
 const outsiders: Outsider[] = [];
 
 beforeAll(async () => {
-  cluster = await ServerCluster.start({ nodes: 3, args: ['--ballast-mb', '0'] });
+  cluster = await ServerCluster.start({ nodes: 3, args: NO_BALLAST });
 }, OPTIONS.timeout);
 
 afterAll(async () => {

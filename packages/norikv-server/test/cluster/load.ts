@@ -1,30 +1,29 @@
-// Load on few keys that many callers fight for, beside keys that are written once, and what is asked of it in the end: what was
-// seen is linearizable, what was acknowledged is there, and all nodes agree.
+// A workload on a few contended keys and many keys that are written once, and its checks: the history is linearizable,
+// acknowledged writes survive, and all replicas agree.
 
 import type { Rng } from 'nori-testkit';
 import type { NoriClient } from 'norikv-client';
 import { expect } from 'vitest';
-import { expectLinearizable, historyOf } from './judge.js';
+import { expectLinearizable, historyOf } from './checker.js';
 import { RestClient } from './rest-client.js';
 import type { ServerCluster } from './server-cluster.js';
 import { StaleReader } from './stale-reader.js';
-import { freshValue, Notes, pause, StoreClient, type StoreOperation } from './store-client.js';
+import { freshValue, Observations, pause, StoreClient, type StoreOperation } from './store-client.js';
 
 const CALLERS = 12;
 const CLIENTS = 3;
-/** One of so many callers asks any node over REST, which has to pass on what it does not lead: a third of all operations, with three nodes. */
+/** Every second caller uses REST, so that its node has to forward the requests for groups that it does not lead. */
 const REST_SHARE = 2;
-/** Nodes that keep a key. */
 const REPLICAS = 3;
-/** Keys of one shard, that are scanned together. */
+/** A family is a set of keys with one hash tag, which are scanned together. */
 const FAMILIES = 2;
 const KEYS_PER_FAMILY = 4;
 const KEYS_ELSEWHERE = 4;
-/** Of so many calls that are answered one may have an outcome that nobody knows. */
+/** At most one operation with an unknown outcome is tolerated per this many completed ones. */
 const UNKNOWN_SHARE = 20;
 
 export interface Counts {
-  readonly answered: number;
+  readonly completed: number;
   readonly unknown: number;
   readonly failed: number;
   readonly written: number;
@@ -37,27 +36,27 @@ interface Family {
 }
 
 export class Load {
-  readonly notes = new Notes();
+  readonly observations = new Observations();
   readonly stale: StaleReader;
   readonly #name: string;
   readonly #cluster: ServerCluster;
   readonly #rng: Rng;
   readonly #families: readonly Family[];
-  /** Keys of other shards, each of its own as a rule. */
+  /** Keys without a hash tag, which usually fall into different shards. */
   readonly #elsewhere: readonly string[];
   readonly #keys: readonly string[];
   readonly #callers: StoreClient[] = [];
   readonly #clients: NoriClient[] = [];
-  /** Keys that were written once, with their values, acknowledged. */
+  /** The acknowledged write-once keys and their values. */
   readonly #once = new Map<string, string>();
   #scans = 0;
 
-  /** @param name begins all keys: each load has its own */
+  /** @param name the prefix of all keys, unique to this load */
   constructor(cluster: ServerCluster, rng: Rng, name: string) {
     this.#name = name;
     this.#cluster = cluster;
     this.#rng = rng;
-    this.stale = new StaleReader(cluster, this.notes);
+    this.stale = new StaleReader(cluster, this.observations);
     this.#families = Array.from({ length: FAMILIES }, (_, f) => {
       const prefix = `{${name}-${f}}`;
       return { prefix, keys: Array.from({ length: KEYS_PER_FAMILY }, (_, i) => `${prefix}${i}`) };
@@ -71,7 +70,7 @@ export class Load {
     for (let i = 0; i < CALLERS; i++) {
       const isRest = i % REST_SHARE === REST_SHARE - 1;
       const rest = new RestClient(this.#cluster, (i % this.#cluster.numbers.length) + 1);
-      this.#callers.push(new StoreClient(isRest ? rest : this.#clients[i % CLIENTS]!, this.notes, i + 1));
+      this.#callers.push(new StoreClient(isRest ? rest : this.#clients[i % CLIENTS]!, this.observations, i + 1));
     }
     const calls = this.#callers.map((caller) => this.#call(caller, this.#rng.fork(), isDone));
     await Promise.all([...calls, this.stale.run(this.#rng.fork(), this.#keys, isDone)]);
@@ -92,7 +91,7 @@ export class Load {
     }
   }
 
-  /** Of one shard, or of all in which there are keys of this load. */
+  /** Scans one family, or the untagged keys across all groups. */
   async #scan(caller: StoreClient, rng: Rng): Promise<void> {
     const everywhere = { prefix: `${this.#name}/`, keys: this.#elsewhere };
     const { prefix, keys } = rng.pick([...this.#families, everywhere]);
@@ -111,29 +110,29 @@ export class Load {
 
   count(): Counts {
     const perKey = new Map(this.#keys.map((key) => [key, 0]));
-    let [answered, unknown, failed, written] = [0, 0, 0, 0];
+    let [completed, unknown, failed, written] = [0, 0, 0, 0];
     for (const { input, output } of this.history) {
       if (typeof output === 'symbol') {
         if (output.description === 'unknown') unknown++;
         else failed++;
         continue;
       }
-      answered++;
+      completed++;
       if (input.f !== 'get' && output !== false) written++;
       if (perKey.has(input.key)) perKey.set(input.key, perKey.get(input.key)! + 1);
     }
-    return { answered, unknown, failed, written, leastOfAKey: Math.min(...perKey.values()) };
+    return { completed, unknown, failed, written, leastOfAKey: Math.min(...perKey.values()) };
   }
 
-  /** Whether the history says something. */
+  /** Whether the history is long enough to be worth checking. */
   isEnough(): boolean {
-    const { answered, written, leastOfAKey } = this.count();
-    return answered > 1500 && written > 400 && leastOfAKey > 40 && this.#scans > 30 && this.stale.bounded > 50;
+    const { completed, written, leastOfAKey } = this.count();
+    return completed > 1500 && written > 400 && leastOfAKey > 40 && this.#scans > 30 && this.stale.bounded > 50;
   }
 
-  /** When all is well again: everything is answered, what was acknowledged is there, at all nodes. */
+  /** After healing: every key can be read, and every acknowledged write is on all replicas. */
   async readEverything(): Promise<void> {
-    const reader = new StoreClient(this.#clients[0]!, this.notes, CALLERS + 1);
+    const reader = new StoreClient(this.#clients[0]!, this.observations, CALLERS + 1);
     reader.timeoutMs = 30_000;
     this.#callers.push(reader);
     for (const key of this.#keys) {
@@ -145,38 +144,40 @@ export class Load {
     for (const [key, value] of [...this.#once].slice(-50)) await this.#settled(key, value);
   }
 
-  /** All nodes that keep the key have what the leader has, after a while; those that do not keep it say nothing of it. */
+  /** Waits until all replicas of the key hold `value`, and no node returns another one. */
   async #settled(key: string, value: string | null): Promise<void> {
     for (let tries = 0; ; tries++) {
       const found = await Promise.all(this.#cluster.numbers.map((number) => this.stale.read(number, key)));
       const same = found.filter((each) => each === value).length;
       const silent = found.filter((each) => each === undefined).length;
-      // Nodes without a replica ask the leader.
+      // Nodes without a replica forward the read to the leader.
       if (same >= REPLICAS && same + silent === found.length) return;
-      if (tries > 600) throw new Error(`${key} should be ${value}, and is, from n1 on, ${found.join(', ')}`);
+      if (tries > 600) throw new Error(`${key} should be ${value}, but the nodes return ${found.join(', ')}`);
       await pause(50);
     }
   }
 
-  /** @throws Error that says what cannot be */
-  judge(): void {
+  /** @throws Error that describes the first violation */
+  check(): void {
     const history = this.history;
     expectLinearizable(history);
-    expect(this.notes.wrong).toEqual([]);
-    expect(this.stale.wrong).toEqual([]);
+    expect(this.observations.violations).toEqual([]);
+    expect(this.stale.violations).toEqual([]);
     const written = new Set(history.map(({ input }) => (input.f === 'put' || input.f === 'cas' ? input.value : '')));
     expect([...this.stale.values].filter((value) => !written.has(value))).toEqual([]);
-    const { answered, unknown } = this.count();
-    expect(unknown, `unknown outcomes, of ${answered} calls that were answered`).toBeLessThan(answered / UNKNOWN_SHARE);
+    const { completed, unknown } = this.count();
+    expect(unknown, `unknown outcomes, beside ${completed} completed operations`).toBeLessThan(
+      completed / UNKNOWN_SHARE,
+    );
   }
 
   summary(): string {
-    const failures = Object.fromEntries(this.notes.failures);
+    const failures = Object.fromEntries(this.observations.failures);
     return JSON.stringify({
       ...this.count(),
       once: this.#once.size,
       scans: this.#scans,
-      stale: this.stale.answered,
+      stale: this.stale.completed,
       bounded: this.stale.bounded,
       failures,
     });

@@ -1,4 +1,4 @@
-// The command as a released commit has it, built from the repository's history: for clusters whose nodes are upgraded one by one.
+// Builds the `norikv` command of a released commit from the git history, for rolling-upgrade tests.
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,7 +12,7 @@ export const RELEASES: readonly { readonly commit: string; readonly level: numbe
   { commit: 'd8ed619', level: 3 },
 ];
 
-/** Whether the history is here: a copy without it, or a shallow clone, has none. */
+/** False in a shallow clone or a source archive. */
 export const hasReleased = (commit: string): boolean => {
   try {
     execFileSync('git', ['-C', ROOT, 'cat-file', '-e', `${commit}^{commit}`], { stdio: 'ignore' });
@@ -22,13 +22,13 @@ export const hasReleased = (commit: string): boolean => {
   }
 };
 
-/** Builds the command into `dir`, with the third-party packages of today. @returns the file to run */
+/** Builds the command into `dir`, with the currently installed third-party packages. @returns the file to run */
 export const buildReleased = async (commit: string, dir: string): Promise<string> => {
   const sources = join(dir, 'sources');
   mkdirSync(sources, { recursive: true });
   const archive = execFileSync('git', ['-C', ROOT, 'archive', commit, 'packages'], { maxBuffer: 1 << 28 });
   execFileSync('tar', ['-x', '-C', sources], { input: archive });
-  // The root depends on what any of the packages needs.
+  // The root package depends on everything that any package needs.
   symlinkSync(join(ROOT, 'node_modules'), join(dir, 'node_modules'));
   const packages = join(sources, 'packages');
   const outdir = join(dir, 'build');
@@ -49,7 +49,7 @@ export const buildReleased = async (commit: string, dir: string): Promise<string
   return join(outdir, 'cli.js');
 };
 
-/** The repository's own packages come from the sources of the commit, all others from where they are installed. */
+/** Resolves the repository's own packages to the commit's sources, and leaves all others external. */
 const ownPackages = (packages: string): Plugin => ({
   name: 'own packages',
   setup({ onResolve }) {

@@ -1,4 +1,4 @@
-// Nodes of one cluster as processes of their own, and the ways between them, all of which can be disturbed.
+// A cluster of real processes with a fault proxy on each peer link.
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,11 +9,11 @@ import { type Exit, type FaultCommand, ServerProcess } from './server-process.js
 
 export interface ServerClusterOptions {
   readonly nodes: number;
-  /** Further arguments of all nodes. */
+  /** Extra arguments for all nodes. */
   readonly args?: readonly string[];
-  /** How fast the clocks of the nodes run, by position; default: all at the same rate. */
+  /** The rate of each node's clocks, by position. Default: 1. */
   readonly clockRates?: readonly number[];
-  /** A mistake of `child/bugs.mjs` that all nodes make. */
+  /** The name of a bug in `child/bugs.mjs` to inject into all nodes. */
   readonly bug?: string;
   /** Clients reach nodes through proxies, too: see {@link ServerCluster.clientLink}. */
   readonly clientProxies?: boolean;
@@ -21,14 +21,14 @@ export interface ServerClusterOptions {
   readonly binary?: string;
 }
 
-/** A node as the view of the cluster shows it. */
+/** The response of `/meta/cluster`. */
 export interface View {
   readonly epoch: number;
   readonly nodes: readonly { readonly nodeId: string; readonly state: string }[];
   readonly stores: readonly { readonly nodeId: string; readonly address: string }[];
   /** Positions in `stores` from 1; 0: unknown. */
   readonly shardLeaders: readonly number[];
-  /** Of each shard how many replicas it has, and the positions of all of them in `stores`, shard after shard. */
+  /** The replica count of each shard. `replicas` lists their positions in `stores`, shard after shard. */
   readonly replicaCounts: readonly number[];
   readonly replicas: readonly number[];
 }
@@ -40,37 +40,40 @@ interface Ports {
   readonly http: number;
 }
 
+/** For tests that never fill a disk: saves writing 64 MiB per node. */
+export const NO_BALLAST: readonly string[] = ['--ballast-mb', '0'];
+
 const HOST = '127.0.0.1';
-/** Longer than a cluster takes to form, on a machine that is busy or stands still for a while. */
+/** Long enough for a bootstrap on a busy or briefly paused machine. */
 const START_MS = 100_000;
 
 export class ServerCluster {
   /** From 1. */
   readonly numbers: readonly number[];
   readonly dir: string;
-  /** Rejects when a process ends that should not. */
+  /** Rejects when a process exits unexpectedly. */
   readonly broken: Promise<never>;
   /** How often each node was started, by number. */
-  readonly lives: number[] = [];
+  readonly starts: number[] = [];
   readonly #options: ServerClusterOptions;
   readonly #ports: Ports[] = [];
   readonly #proxies: FaultProxy[] = [];
   readonly #clientProxies: FaultProxy[] = [];
   readonly #nodes = new Map<number, ServerProcess>();
-  readonly #dismissed = new Set<ServerProcess>();
+  readonly #expectedExits = new Set<ServerProcess>();
   readonly #clients: NoriClient[] = [];
-  /** Nodes that run this build, whatever the others do. */
+  /** The nodes that run this build instead of `options.binary`. */
   readonly #upgraded = new Set<number>();
   readonly #blocked = new Map<number, Set<number>>();
   #closed = false;
-  #tellBroken!: (error: Error) => void;
+  #rejectBroken!: (error: Error) => void;
 
   private constructor(options: ServerClusterOptions, dir: string) {
     this.#options = options;
     this.numbers = Array.from({ length: options.nodes }, (_, i) => i + 1);
     this.dir = dir;
     this.broken = new Promise((_, reject) => {
-      this.#tellBroken = reject;
+      this.#rejectBroken = reject;
     });
     this.broken.catch(() => {});
   }
@@ -124,7 +127,7 @@ export class ServerCluster {
     ];
   }
 
-  /** Of a further node, which wants to join. */
+  /** The arguments of an additional node that joins the cluster. */
   argumentsOfNew(nodeId: string): string[] {
     const any = `${HOST}:0`;
     return [
@@ -145,14 +148,14 @@ export class ServerCluster {
       ...(bug === undefined ? {} : { bug }),
     });
     this.#nodes.set(number, node);
-    this.lives[number] = (this.lives[number] ?? 0) + 1;
+    this.starts[number] = (this.starts[number] ?? 0) + 1;
     const blocked = this.#blocked.get(number);
-    if (blocked !== undefined) void node.tell({ block: [...blocked] });
+    if (blocked !== undefined) void node.inject({ block: [...blocked] });
     void node.exited.then((exit) => {
       if (this.#nodes.get(number) === node) this.#nodes.delete(number);
-      // Who makes mistakes may well find out.
-      if (this.#closed || this.#dismissed.has(node) || bug !== undefined) return;
-      this.#tellBroken(new Error(`Node ${number} ended by itself: ${textOf(exit)}`));
+      // A node with an injected bug may detect it and exit.
+      if (this.#closed || this.#expectedExits.has(node) || bug !== undefined) return;
+      this.#rejectBroken(new Error(`Node ${number} exited unexpectedly: ${textOf(exit)}`));
     });
     return node;
   }
@@ -163,13 +166,13 @@ export class ServerCluster {
     await Promise.race([node.ready, this.broken, node.exited]);
   }
 
-  /** Stops a node as an operator does, and starts it with this build. */
+  /** Stops a node with SIGTERM and restarts it with this build. */
   async upgrade(number: number): Promise<void> {
     this.#upgraded.add(number);
-    const node = this.dismiss(number)!;
+    const node = this.expectExit(number)!;
     node.signal('SIGTERM');
     const exit = await node.exited;
-    if (exit.code !== 0) throw new Error(`Node ${number} did not stop well: ${textOf(exit)}`);
+    if (exit.code !== 0) throw new Error(`Node ${number} did not stop cleanly: ${textOf(exit)}`);
     await this.startNode(number);
   }
 
@@ -181,22 +184,22 @@ export class ServerCluster {
   async kill(number: number): Promise<void> {
     const node = this.#nodes.get(number);
     if (node === undefined) return;
-    this.#dismissed.add(node);
+    this.#expectedExits.add(node);
     await node.kill();
   }
 
-  /** From now on the node may end by itself. */
-  dismiss(number: number): ServerProcess | undefined {
+  /** Allows the node's process to exit without rejecting `broken`. */
+  expectExit(number: number): ServerProcess | undefined {
     const node = this.#nodes.get(number);
-    if (node !== undefined) this.#dismissed.add(node);
+    if (node !== undefined) this.#expectedExits.add(node);
     return node;
   }
 
-  tell(number: number, command: FaultCommand): Promise<boolean> {
-    return this.#nodes.get(number)?.tell(command) ?? Promise.resolve(false);
+  inject(number: number, command: FaultCommand): Promise<boolean> {
+    return this.#nodes.get(number)?.inject(command) ?? Promise.resolve(false);
   }
 
-  /** What `from` sends to `to` goes this way. */
+  /** The link that carries peer traffic from `from` to `to`. */
   link(from: number, to: number): FaultLink {
     return this.#proxies[to]!.link(`n${from}`);
   }
@@ -205,12 +208,12 @@ export class ServerCluster {
     return this.numbers.filter((other) => other !== number);
   }
 
-  /** All that a node sends to its peers and gets from them goes these ways. */
+  /** All peer links of a node, in both directions. */
   linksOf(number: number): FaultLink[] {
     return this.others(number).flatMap((other) => [this.link(number, other), this.link(other, number)]);
   }
 
-  /** Gossip between a node and all others gets lost, or not any more. */
+  /** Blocks or unblocks gossip between a node and all others. */
   async cutGossip(number: number, isCut: boolean): Promise<void> {
     for (const other of this.others(number)) {
       for (const [from, to] of [
@@ -223,10 +226,10 @@ export class ServerCluster {
         else ports.delete(this.#ports[to]!.gossip);
       }
     }
-    await Promise.all(this.numbers.map((each) => this.tell(each, { block: [...(this.#blocked.get(each) ?? [])] })));
+    await Promise.all(this.numbers.map((each) => this.inject(each, { block: [...(this.#blocked.get(each) ?? [])] })));
   }
 
-  /** Everything as it should be: ways open, all nodes run, disks fine. Resolves when all serve. */
+  /** Reverts link, gossip and disk faults, and resumes or restarts every node. Resolves when all serve. */
   async heal(): Promise<void> {
     this.#blocked.clear();
     for (const from of this.numbers) for (const to of this.others(from)) this.link(from, to).heal();
@@ -236,7 +239,7 @@ export class ServerCluster {
         const node = this.#nodes.get(number);
         if (node === undefined) return this.startNode(number);
         node.signal('SIGCONT');
-        await node.tell({ disk: 'fine', block: [] });
+        await node.inject({ disk: 'fine', block: [] });
         await Promise.race([node.ready, this.broken]);
       }),
     );
@@ -246,7 +249,7 @@ export class ServerCluster {
     return this.#clientProxies[number]?.address ?? `${HOST}:${this.#ports[number]!.rpc}`;
   }
 
-  /** What clients send to a node, and its answers, go this way. Only with `clientProxies`. */
+  /** The link between clients and a node. Requires `clientProxies`. */
   clientLink(number: number): FaultLink {
     return this.#clientProxies[number]!.link();
   }
@@ -271,7 +274,7 @@ export class ServerCluster {
     return `http://${HOST}:${this.#ports[number]!.http}`;
   }
 
-  /** A client of the cluster; ends with it. */
+  /** Connects a client that is closed with the cluster. */
   async client(options: Partial<NoriClientOptions> = {}): Promise<NoriClient> {
     const client = await NoriClient.connect({ endpoints: this.numbers.map((number) => this.rpc(number)), ...options });
     this.#clients.push(client);
@@ -282,7 +285,7 @@ export class ServerCluster {
     return (await (await fetch(`${this.http(number)}/meta/cluster`)).json()) as View;
   }
 
-  /** Which node has a replica of which shard, each as `shard@node`, as a node sees it. */
+  /** The replicas in a node's view, each as `shard@node`. */
   async replicas(number: number): Promise<ReadonlySet<string>> {
     const { stores, replicaCounts, replicas } = await this.view(number);
     const found = new Set<string>();
@@ -293,7 +296,7 @@ export class ServerCluster {
     return found;
   }
 
-  /** A metric of a node, by its name with its labels as /metrics has them. */
+  /** The value of a series, named with its labels as in `/metrics`. */
   async metric(number: number, series: string): Promise<number> {
     const text = await (await fetch(`${this.http(number)}/metrics`)).text();
     const line = text.split('\n').find((each) => each.startsWith(`${series} `));
@@ -301,9 +304,11 @@ export class ServerCluster {
     return Number(line.slice(series.length));
   }
 
-  /** What all nodes have logged of late, for people. */
+  /** The recent logs of all nodes, for failure messages. */
   logs(): string {
-    return this.numbers.map((number) => `--- n${number}\n${this.#nodes.get(number)?.log ?? 'is not there'}`).join('\n');
+    return this.numbers
+      .map((number) => `--- n${number}\n${this.#nodes.get(number)?.log ?? 'is not running'}`)
+      .join('\n');
   }
 
   async close(): Promise<void> {

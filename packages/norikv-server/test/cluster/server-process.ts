@@ -1,4 +1,4 @@
-// One node of the built command as a process of its own, with faults that can be switched on and off (child/faults.cjs).
+// One node of the built command as a child process, with faults that can be switched on and off (child/faults.cjs).
 import { type ChildProcess, spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 
@@ -7,12 +7,12 @@ const FAULTS = fileURLToPath(new URL('child/faults.cjs', import.meta.url));
 const BUG_LOADER = new URL('child/bug-register.mjs', import.meta.url).href;
 const LOG_KEPT = 60_000;
 
-/** What a node can be told while it runs. */
+/** A fault to inject into a running node. */
 export interface FaultCommand {
   readonly disk?: 'fine' | 'stalled' | 'slow' | 'full' | 'failing';
-  /** By how much syncs of a slow disk are slower. */
+  /** The extra duration of each sync on a slow disk. */
   readonly slowMs?: number;
-  /** From now on its clocks run at this rate; its wall clock jumps at once. */
+  /** Sets the rate of the node's clocks, and makes its wall clock jump. */
   readonly clock?: { readonly rate?: number; readonly jumpMs?: number };
   /** Gossip ports that it cannot reach. */
   readonly block?: readonly number[];
@@ -30,11 +30,11 @@ export interface ServerProcessOptions {
   readonly clock?: FaultCommand['clock'];
   /** The command to run; default: this build's. */
   readonly binary?: string | undefined;
-  /** A mistake of `child/bugs.mjs` to put in. */
+  /** The name of a bug in `child/bugs.mjs` to inject. */
   readonly bug?: string;
 }
 
-/** Processes that run, to end with this one even if they are stopped and cannot see it end. */
+/** Killed when this process exits, because a paused child would not notice. */
 const running = new Set<ChildProcess>();
 process.on('exit', () => {
   for (const child of running) child.kill('SIGKILL');
@@ -42,7 +42,7 @@ process.on('exit', () => {
 
 export class ServerProcess {
   readonly exited: Promise<Exit>;
-  /** Resolves when it serves; never if it does not. */
+  /** Resolves when the node serves. Stays pending if it exits first. */
   readonly ready: Promise<void>;
   readonly #child: ChildProcess;
   readonly #waiting = new Map<number, (done: boolean) => void>();
@@ -83,8 +83,8 @@ export class ServerProcess {
     return this.#log;
   }
 
-  /** Resolves with whether it was carried out: not by a process that is stopped or has ended, but a stopped one will yet. */
-  tell(command: FaultCommand, timeoutMs = 10_000): Promise<boolean> {
+  /** Resolves with whether the node confirmed the command in time. A paused node applies it when it resumes. */
+  inject(command: FaultCommand, timeoutMs = 10_000): Promise<boolean> {
     if (!this.#child.connected) return Promise.resolve(false);
     const id = ++this.#lastId;
     return new Promise((resolve) => {
@@ -103,7 +103,7 @@ export class ServerProcess {
     this.#child.kill(signal);
   }
 
-  /** Ends it without a word, whether it is stopped or not. */
+  /** Sends SIGKILL, which also ends a paused process. */
   async kill(): Promise<Exit> {
     this.#child.kill('SIGKILL');
     return this.exited;

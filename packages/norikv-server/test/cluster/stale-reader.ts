@@ -1,17 +1,16 @@
-// Reads that need not be fresh, of one node after the other, over HTTP, which no router changes. Their own rule: a node answers with
-// what was written once, never with something older than its replica had before while its process lives, and, where a bound is given, never
-// with something older than what was acknowledged by then.
+// Sends stale reads to random nodes over REST and checks them. A read returns a value that was written. Versions never
+// go backwards within one process of a node. A bounded read includes every write acknowledged before the bound.
 import type { Rng } from 'nori-testkit';
 import type { ServerCluster } from './server-cluster.js';
-import { isNewer, type Notes, textOfVersion } from './store-client.js';
+import { isNewer, type Observations, textOfVersion } from './store-client.js';
 
-/** Three heartbeats: followers can vouch for that while all is well. */
+/** Three heartbeats, which healthy followers can meet. */
 const MAX_STALENESS_MS = 900;
-/** Clocks of nodes may be so slow. */
+/** The slowest rate of a node's clock. */
 const SLOWEST_RATE = 0.95;
 
 interface Seen {
-  readonly life: number;
+  readonly start: number;
   readonly term: number;
   readonly index: number;
 }
@@ -21,23 +20,23 @@ const TIMEOUT_MS = 2000;
 export class StaleReader {
   /** Values that were read. */
   readonly values = new Set<string>();
-  readonly wrong: string[] = [];
-  answered = 0;
-  /** Of those, answers within a bound. */
+  readonly violations: string[] = [];
+  completed = 0;
+  /** Successful reads that had a staleness bound. */
   bounded = 0;
   readonly #cluster: ServerCluster;
-  readonly #notes: Notes;
+  readonly #observations: Observations;
   readonly #seen = new Map<string, Seen>();
 
-  constructor(cluster: ServerCluster, notes: Notes) {
+  constructor(cluster: ServerCluster, observations: Observations) {
     this.#cluster = cluster;
-    this.#notes = notes;
+    this.#observations = observations;
   }
 
-  /** Resolves with what a node says; null: there is no such key; undefined: it did not answer. */
+  /** Resolves with the value, null if the key is absent, or undefined if the read failed. */
   async read(number: number, key: string, maxStalenessMs = 0): Promise<string | null | undefined> {
-    const least = this.#notes.newestBefore(key, performance.now() - maxStalenessMs / SLOWEST_RATE);
-    const life = this.#cluster.lives[number]!;
+    const least = this.#observations.newestBefore(key, performance.now() - maxStalenessMs / SLOWEST_RATE);
+    const start = this.#cluster.starts[number]!;
     let response: Response;
     let value: string;
     try {
@@ -48,24 +47,29 @@ export class StaleReader {
     } catch {
       return undefined;
     }
-    if (response.status === 404) this.answered++;
+    if (response.status === 404) this.completed++;
     if (response.status !== 200) return response.status === 404 ? null : undefined;
-    this.answered++;
+    this.completed++;
     this.values.add(value);
     const [term = 0, index = 0] = (response.headers.get('norikv-version') ?? '').split('.').map(Number);
     if (maxStalenessMs > 0) {
       this.bounded++;
       if (least !== undefined && isNewer(least, { term, index })) {
-        this.wrong.push(`n${number} has ${term}.${index} for ${key}, ${textOfVersion(least)} is older than the bound`);
+        this.violations.push(
+          `n${number} has ${term}.${index} for ${key}, ${textOfVersion(least)} is older than the bound`,
+        );
       }
     }
     const at = `${number}/${key}`;
     const before = this.#seen.get(at);
-    if (before !== undefined && before.life === life && (before.term - term || before.index - index) > 0) {
-      this.wrong.push(`n${number} has ${value} (${term}.${index}) for ${key} after ${before.term}.${before.index}`);
+    if (before !== undefined && before.start === start && (before.term - term || before.index - index) > 0) {
+      this.violations.push(
+        `n${number} has ${value} (${term}.${index}) for ${key} after ${before.term}.${before.index}`,
+      );
     }
-    // Within a bound the leader may have answered, which is ahead of this replica. Started anew meanwhile: whose answer it was is not known.
-    if (maxStalenessMs === 0 && this.#cluster.lives[number] === life) this.#seen.set(at, { life, term, index });
+    // A bounded read may have been forwarded to the leader, which is ahead of this replica. If the node restarted
+    // during the read, either process may have responded.
+    if (maxStalenessMs === 0 && this.#cluster.starts[number] === start) this.#seen.set(at, { start, term, index });
     return value;
   }
 

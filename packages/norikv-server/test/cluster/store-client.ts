@@ -1,5 +1,5 @@
-// A caller of the store: one call at a time through the real client. What it saw goes to a history that the checker of nori-testkit
-// judges. A write counts as not done when the client says so, whatever the reason: only OUTCOME_UNKNOWN leaves it open.
+// A caller that issues one operation at a time and records a history for the linearizability checker of nori-testkit.
+// Every error except `OUTCOME_UNKNOWN` is recorded as "not applied".
 
 import { FAILED, type Operation, type RegisterInput, type RegisterOutput, UNKNOWN } from 'nori-testkit';
 import { type Consistency, type GetResult, type NoriClient, NoriError, type Version } from 'norikv-client';
@@ -8,10 +8,10 @@ import type { RestClient } from './rest-client.js';
 export type StoreOperation = Operation<RegisterInput, RegisterOutput>;
 
 let values = 0;
-/** A value that nobody has written. */
+/** A unique value. */
 export const freshValue = (): string => `v${++values}`;
 
-/** Errors that stand for the state of the cluster. All others are defects. */
+/** Errors that faults can cause. Any other code fails the test. */
 const EXPECTED: ReadonlySet<string> = new Set([
   'COMMIT_TIMEOUT',
   'DEADLINE_EXCEEDED',
@@ -26,15 +26,15 @@ export const isNewer = (a: Version, b: Version): boolean => (a.term - b.term || 
 export const textOfVersion = ({ term, index }: Version): string => `${term}.${index}`;
 const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
 
-/** What all callers of a test share. */
-export class Notes {
-  /** Of each value that was seen, its version: always the same. */
+/** The observations that all callers of a test share. */
+export class Observations {
+  /** The version of each value, which must never change. */
   readonly #versions = new Map<string, string>();
   /** Failures by code. */
   readonly failures = new Map<string, number>();
-  /** Answers that cannot be, whatever the order. */
-  readonly wrong: string[] = [];
-  /** Of each key the versions that were acknowledged, each newer than the one before, and when. */
+  /** Responses that are wrong in any order of operations. */
+  readonly violations: string[] = [];
+  /** The acknowledged versions of each key in ascending order, with the time of each acknowledgement. */
   readonly #acknowledged = new Map<string, { readonly version: Version; readonly atMs: number }[]>();
 
   acknowledged(key: string, version: Version): void {
@@ -53,7 +53,7 @@ export class Notes {
     const known = this.#versions.get(value);
     const seen = textOfVersion(version);
     if (known === undefined) this.#versions.set(value, seen);
-    else if (known !== seen) this.wrong.push(`${value} had version ${known} and has ${seen}`);
+    else if (known !== seen) this.violations.push(`${value} had version ${known} and has ${seen}`);
   }
 
   failed(error: unknown): string {
@@ -67,35 +67,35 @@ export class Notes {
   }
 }
 
-/** What a caller knows of a key: for compare-and-set. */
+/** The last state of a key that a caller saw, for compare-and-set. */
 interface Known {
   readonly value: string;
   readonly version: Version;
 }
 
-/** What it asks: the real client, or somebody who can do less. */
-export type Asked = Pick<RestClient, 'get' | 'put' | 'delete'> & Partial<Pick<NoriClient, 'scan'>>;
+/** norikv-client, or a {@link RestClient}, which cannot scan. */
+export type KvClient = Pick<RestClient, 'get' | 'put' | 'delete'> & Partial<Pick<NoriClient, 'scan'>>;
 
 export class StoreClient {
-  readonly #answered: StoreOperation[] = [];
-  /** The write that is under way. */
-  #underWay: StoreOperation | undefined;
-  readonly #client: Asked;
-  readonly #notes: Notes;
+  readonly #completed: StoreOperation[] = [];
+  /** The write in flight. */
+  #inFlight: StoreOperation | undefined;
+  readonly #client: KvClient;
+  readonly #observations: Observations;
   readonly #process: number;
   readonly #known = new Map<string, Known | undefined>();
   timeoutMs = 6000;
 
-  /** @param process its number in the history; scans take those from `process * 1000` on */
-  constructor(client: Asked, notes: Notes, process: number) {
+  /** @param process the caller's number in the history; its scans use the numbers from `process * 1000` on */
+  constructor(client: KvClient, observations: Observations, process: number) {
     this.#client = client;
-    this.#notes = notes;
+    this.#observations = observations;
     this.#process = process;
   }
 
-  /** What it saw; a write that is under way counts as one of unknown outcome. */
+  /** A write in flight counts as one with an unknown outcome. */
   get history(): StoreOperation[] {
-    return this.#underWay === undefined ? this.#answered : [...this.#answered, this.#underWay];
+    return this.#inFlight === undefined ? this.#completed : [...this.#completed, this.#inFlight];
   }
 
   /** Resolves with the value, null when there is none, undefined when it could not be read. */
@@ -105,7 +105,7 @@ export class StoreClient {
     try {
       found = await this.#client.get(key, { consistency, timeoutMs: this.timeoutMs });
     } catch (error) {
-      this.#notes.failed(error);
+      this.#observations.failed(error);
       this.#record({ f: 'get', key }, FAILED, callAt);
       return undefined;
     }
@@ -114,18 +114,18 @@ export class StoreClient {
     return value ?? null;
   }
 
-  /** Resolves with whether it was written; undefined: nobody knows. */
+  /** Resolves with whether the write was applied, or with undefined if its outcome is unknown. */
   async put(key: string, value = freshValue()): Promise<boolean | undefined> {
     return this.#write({ f: 'put', key, value }, async () => {
       const { version } = await this.#client.put(key, value, { timeoutMs: this.timeoutMs });
-      this.#notes.acknowledged(key, version);
-      this.#notes.sawVersion(value, version);
+      this.#observations.acknowledged(key, version);
+      this.#observations.sawVersion(value, version);
       this.#known.set(key, { value, version });
       return undefined;
     });
   }
 
-  /** Writes if the key is as this caller has last seen it. Resolves with whether it was written; undefined: nobody knows. */
+  /** Writes on condition that the key is unchanged since this caller last saw it. Resolves like `put`. */
   async compareAndSet(key: string, value = freshValue()): Promise<boolean | undefined> {
     if (!this.#known.has(key)) await this.get(key);
     const known = this.#known.get(key);
@@ -133,8 +133,8 @@ export class StoreClient {
       const condition = known === undefined ? { ifAbsent: true } : { ifVersion: known.version };
       try {
         const { version } = await this.#client.put(key, value, { ...condition, timeoutMs: this.timeoutMs });
-        this.#notes.acknowledged(key, version);
-        this.#notes.sawVersion(value, version);
+        this.#observations.acknowledged(key, version);
+        this.#observations.sawVersion(value, version);
         this.#known.set(key, { value, version });
         return true;
       } catch (error) {
@@ -149,7 +149,7 @@ export class StoreClient {
   async delete(key: string): Promise<boolean | undefined> {
     return this.#write({ f: 'delete', key }, async () => {
       const { deleted, version } = await this.#client.delete(key, { timeoutMs: this.timeoutMs });
-      this.#notes.acknowledged(key, version);
+      this.#observations.acknowledged(key, version);
       this.#known.set(key, undefined);
       return deleted;
     });
@@ -159,7 +159,7 @@ export class StoreClient {
     return this.#client.scan !== undefined;
   }
 
-  /** Reads all keys with a prefix, few enough for one page: each of `keys` counts as read within the call and the return, there or not. */
+  /** Scans a prefix that fits in one page, and records a read of each of `keys`, present or absent. */
   async scan(prefix: string, keys: readonly string[], consistency: Consistency = 'lease'): Promise<boolean> {
     const callAt = performance.now();
     const found = new Map<string, GetResult>();
@@ -168,12 +168,12 @@ export class StoreClient {
       for await (const entry of this.#client.scan!({ prefix, consistency, timeoutMs: this.timeoutMs })) {
         const key = text(entry.key);
         if (key <= before || !keys.includes(key))
-          this.#notes.wrong.push(`a scan of ${prefix} has ${key} after ${before}`);
+          this.#observations.violations.push(`a scan of ${prefix} has ${key} after ${before}`);
         before = key;
         found.set(key, entry);
       }
     } catch (error) {
-      this.#notes.failed(error);
+      this.#observations.failed(error);
       return false;
     }
     keys.forEach((key, i) => {
@@ -189,30 +189,30 @@ export class StoreClient {
       return undefined;
     }
     const value = text(found.value);
-    this.#notes.sawVersion(value, found.version);
+    this.#observations.sawVersion(value, found.version);
     this.#known.set(key, { value, version: found.version });
     return value;
   }
 
   async #write(input: RegisterInput, call: () => Promise<RegisterOutput>): Promise<boolean | undefined> {
     const callAt = performance.now();
-    this.#underWay = { process: this.#process, input, output: UNKNOWN, callAt };
+    this.#inFlight = { process: this.#process, input, output: UNKNOWN, callAt };
     try {
       const output = await call();
       this.#record(input, output, callAt);
       return output !== false || input.f === 'delete';
     } catch (error) {
       this.#known.delete(input.key);
-      const isUnknown = this.#notes.failed(error) === 'OUTCOME_UNKNOWN';
+      const isUnknown = this.#observations.failed(error) === 'OUTCOME_UNKNOWN';
       this.#record(input, isUnknown ? UNKNOWN : FAILED, callAt);
       return isUnknown ? undefined : false;
     } finally {
-      this.#underWay = undefined;
+      this.#inFlight = undefined;
     }
   }
 
   #record(input: RegisterInput, output: StoreOperation['output'], callAt: number, process = this.#process): void {
-    this.#answered.push({ process, input, output, callAt, returnAt: performance.now() });
+    this.#completed.push({ process, input, output, callAt, returnAt: performance.now() });
   }
 }
 

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { afterEach, expect, test } from 'vitest';
+import { lacking } from '../../../../test/prerequisites.js';
 import { FEATURE_LEVEL } from '../../src/domain/cluster/features.js';
 import { Load } from './load.js';
 import { buildReleased, hasReleased, RELEASES } from './released-build.js';
@@ -32,8 +33,8 @@ const untilLevel = async (one: ServerCluster, level: number): Promise<void> => {
 };
 
 for (const { commit, level } of RELEASES) {
-  // A copy without the history cannot build it; continuous integration has one with it.
-  test.skipIf(!hasReleased(commit) && process.env.CI === undefined)(
+  // Building a release needs the git history.
+  test.skipIf(lacking(hasReleased(commit), 'fetch the full git history (git fetch --unshallow)'))(
     `a cluster of ${commit} is upgraded node by node, under load`,
     { timeout: 300_000 },
     () => upgradeUnderLoad(commit, level),
@@ -62,10 +63,10 @@ const upgradeUnderLoad = async (commit: string, level: number): Promise<void> =>
     await pause(1000);
     isUpgraded = true;
     await Promise.race([running, one.broken]);
-    // What was written in the new forms is read again.
+    // Restart all nodes, so that they read what they wrote in the new formats.
     if (hasNewFormats) for (const number of one.numbers) await one.upgrade(number);
     await Promise.race([load.readEverything(), one.broken]);
-    load.judge();
+    load.check();
   } finally {
     isUpgraded = true;
     await load.close();
@@ -77,7 +78,7 @@ const untilReady = async (one: ServerCluster, number: number): Promise<void> => 
   while (!(await fetch(`${one.http(number)}/readyz`)).ok) await pause(100);
 };
 
-/** A node of the released build could not read what the others have written. */
+/** A node of the released build cannot read the new formats, so it must not join. */
 const expectRefused = async (one: ServerCluster, binary: string): Promise<void> => {
   const node = new ServerProcess({ args: one.argumentsOfNew('old'), binary });
   const exit = await node.exited;

@@ -24,7 +24,7 @@ const status = (numbers: readonly number[], ...args: string[]) =>
 test('a node whose clock jumps a year ahead expires nothing, stops leading and is the one reported', async () => {
   const client = await cluster.client({ timeoutMs: 60_000 });
   await Promise.all(KEYS.map((key) => client.put(key, 'x', { ttlMs: 30 * DAY_MS })));
-  await cluster.tell(1, { clock: { jumpMs: 365 * DAY_MS } });
+  await cluster.inject(1, { clock: { jumpMs: 365 * DAY_MS } });
   await Promise.all(KEYS.map((key) => client.put(`other-${key}`, 'x')));
   expect((await client.getMany(KEYS)).filter((found) => found === undefined)).toEqual([]);
   await expect.poll(() => cluster.metric(1, 'raft_groups{role="leader"}'), EVENTUALLY).toBe(0);
@@ -32,7 +32,7 @@ test('a node whose clock jumps a year ahead expires nothing, stops leading and i
   expect([...(await problemsAt(2)), ...(await problemsAt(3))]).not.toContain('CLOCKS_APART');
   expect((await status([1, 2, 3])).text).toContain("The clock of node n1 is 365 days ahead of the majority's");
 
-  await cluster.tell(1, { clock: { jumpMs: -365 * DAY_MS } });
+  await cluster.inject(1, { clock: { jumpMs: -365 * DAY_MS } });
   await expect.poll(() => cluster.metric(1, 'raft_groups{role="leader"}'), EVENTUALLY).toBeGreaterThan(0);
   expect((await client.getMany(KEYS)).filter((found) => found === undefined)).toEqual([]);
   expect(await cluster.metric(1, 'norikv_shard_time_ahead_seconds')).toBeLessThan(2);
@@ -52,7 +52,7 @@ test('status says when a node is safe to stop, and fails on critical problems if
   const twice = await status([1], '--safe-to-stop', 'n2', '--safe-to-stop', 'n3');
   expect([twice.code, twice.stderr]).toEqual([2, expect.stringContaining('one node at a time')]);
 
-  const stopped = cluster.dismiss(3)!;
+  const stopped = cluster.expectExit(3)!;
   stopped.signal('SIGTERM');
   await stopped.exited;
   const unsafe = await status([1], '--safe-to-stop', 'n2', '-o', 'json');

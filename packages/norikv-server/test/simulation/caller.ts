@@ -1,19 +1,19 @@
-// A caller of the world: what it wants, what it has seen, and what that must not be.
+// A simulated client: issues operations, records its history, and checks versions and expiry.
 import { FAILED, type Operation, type RegisterInput, type RegisterOutput, type Rng, UNKNOWN } from 'nori-testkit';
 import { CLIENTS_PER_SHARD_MAX } from '../../src/domain/dedup/client-outcomes.js';
+import { keyViolation } from './event-log.js';
 import {
-  type Answer,
-  type Asker,
-  PATIENCE_MS,
-  PlainAsker,
+  PlainRequester,
   type PutConditions,
-  sdkAsker,
+  type Request,
+  type Requester,
+  type Result,
+  sdkRequester,
+  TIMEOUT_MS,
   type Version,
-  type Wish,
-} from './askers.js';
-import { wrongKey } from './story.js';
+} from './requesters.js';
+import type { SharedState } from './simulated-node.js';
 import type { Process } from './virtual-net.js';
-import type { Surroundings } from './world-node.js';
 
 const PADDING_MAX = 16 * 1024;
 const LARGE_SHARE = 0.04;
@@ -22,65 +22,65 @@ const LARGE_PADDING_MAX = 1024 * 1024 - 32;
 const LABEL_LENGTH_MAX = 16;
 /** How much longer than its TTL a caller waits for a lock, because clocks differ. */
 const LOCK_WAIT_MS_MAX = 2000;
-const INSIST_ATTEMPTS = 10;
+const ATTEMPTS_MAX = 10;
 /** The results that each request may have, beside `failed` and `unknown`. */
-const RESULTS: Readonly<Record<Wish['kind'], readonly Answer['kind'][]>> = {
+const RESULTS: Readonly<Record<Request['kind'], readonly Result['kind'][]>> = {
   get: ['value', 'absent'],
   put: ['written', 'refused'],
   delete: ['written'],
   batch: ['written'],
   scan: ['page'],
 };
-/** A clock that shows whole milliseconds says so much less than it is. */
+/** A clock truncates to whole milliseconds, so it may read this much too early. */
 const CLOCK_STEP_MS = 1;
 
-export type WorldOperation = Operation<RegisterInput, RegisterOutput>;
+export type HistoryOperation = Operation<RegisterInput, RegisterOutput>;
 
-/** `sdk`: norikv-client; `plain`: single calls to leaders; `anybody`: single calls to whichever node. */
-export type Manners = 'sdk' | 'plain' | 'anybody';
+/** `sdk`: norikv-client; `plain`: single calls to the leader; `forwarded`: single calls to any node. */
+export type CallerKind = 'sdk' | 'plain' | 'forwarded';
 
 export class Caller {
   readonly name: string;
-  readonly history: WorldOperation[] = [];
+  readonly history: HistoryOperation[] = [];
   readonly #number: number;
-  readonly #all: Surroundings;
+  readonly #shared: SharedState;
   readonly #rng: Rng;
   readonly #process: Process;
-  readonly #manners: Manners;
-  #asker: Asker;
+  readonly #kind: CallerKind;
+  #requester: Requester;
   readonly #known = new Map<string, { readonly value: string; readonly version: Version } | undefined>();
   #values = 0;
 
-  constructor(number: number, manners: Manners, all: Surroundings, rng: Rng) {
+  constructor(number: number, kind: CallerKind, shared: SharedState, rng: Rng) {
     this.name = `c${number}`;
     this.#number = number;
-    this.#manners = manners;
-    this.#all = all;
+    this.#kind = kind;
+    this.#shared = shared;
     this.#rng = rng;
     this.#process = { name: this.name, run: (fn) => fn(), hasEnded: false, isClient: true };
-    this.#asker = new PlainAsker(all, this.#process, rng, manners === 'anybody');
+    this.#requester = new PlainRequester(shared, this.#process, rng, kind === 'forwarded');
   }
 
-  /** Once there is a cluster. */
+  /** Call it once the cluster serves. */
   async connect(): Promise<void> {
-    if (this.#manners === 'sdk') this.#asker = await sdkAsker(this.#all, this.#process);
+    if (this.#kind === 'sdk') this.#requester = await sdkRequester(this.#shared, this.#process);
   }
 
   close(): void {
-    this.#asker.close();
+    this.#requester.close();
   }
 
-  /** @returns what the key holds; undefined: it could not be read */
+  /** @returns the value; null if the key is absent; undefined if the read failed */
   async get(key: string, consistency: 'lease' | 'linearizable' = 'lease'): Promise<string | null | undefined> {
     const callAt = this.nowMs();
-    const answer = await this.ask({ kind: 'get', key, consistency });
-    if (answer.kind === 'value') {
-      this.#known.set(key, answer);
-      this.#checkVersion(key, answer.value, answer.version);
-      this.#record({ f: 'get', key }, answer.value, callAt);
-      return answer.value;
+    const result = await this.send({ kind: 'get', key, consistency });
+    if (result.kind === 'value') {
+      this.#known.set(key, result);
+      this.#checkVersion(key, result.value, result.version);
+      this.#record({ f: 'get', key }, result.value, callAt);
+      return result.value;
     }
-    if (answer.kind === 'absent') {
+    if (result.kind === 'absent') {
       this.#known.set(key, undefined);
       this.#record({ f: 'get', key }, undefined, callAt);
       return null;
@@ -96,16 +96,17 @@ export class Caller {
 
   /** Sends the next call for `key` through this node. */
   prefer(key: string, nodeId: string): void {
-    if (this.#asker instanceof PlainAsker) this.#asker.prefer(key, nodeId);
+    if (this.#requester instanceof PlainRequester) this.#requester.prefer(key, nodeId);
   }
 
   /** Values are unique, so the write of one and all reads of it must report the same version. */
   #checkVersion(key: string, value: string, { term, index }: Version): void {
     const label = value.slice(0, LABEL_LENGTH_MAX);
     const version = `${term}.${index}`;
-    const known = this.#all.versions.get(label) ?? version;
-    if (known !== version) throw wrongKey(key, `${key} = ${label} was reported as version ${known} and as ${version}`);
-    this.#all.versions.set(label, version);
+    const known = this.#shared.versions.get(label) ?? version;
+    if (known !== version)
+      throw keyViolation(key, `${key} = ${label} was reported as version ${known} and as ${version}`);
+    this.#shared.versions.set(label, version);
   }
 
   async put(key: string): Promise<void> {
@@ -117,7 +118,7 @@ export class Caller {
     await this.#write({ f: 'delete', key }, {}, undefined);
   }
 
-  /** Writes if the key is as this caller has last seen it. */
+  /** Writes on condition that the key is unchanged since this caller last saw it. */
   async compareAndSet(key: string): Promise<void> {
     if (!this.#known.has(key)) await this.get(key);
     const known = this.#known.get(key);
@@ -127,118 +128,118 @@ export class Caller {
   }
 
   /** Writes a key with a TTL and polls it. @throws Error if it expires early, reappears or blocks a later write */
-  async burn(key: string, isOver: () => boolean): Promise<void> {
+  async checkExpiry(key: string, isOver: () => boolean): Promise<void> {
     const ttlMs = this.#rng.range(100, 8000);
     const value = `${ttlMs}`;
-    const expiresMs = this.#all.clock.monotonic() + ttlMs - CLOCK_STEP_MS;
-    const lit = await this.ask({ kind: 'put', key, value, ttlMs });
-    if (lit.kind !== 'written') return;
+    const expiresMs = this.#shared.clock.monotonic() + ttlMs - CLOCK_STEP_MS;
+    const written = await this.send({ kind: 'put', key, value, ttlMs });
+    if (written.kind !== 'written') return;
     let isGone = false;
-    for (let look = 0; look < 12 && !isOver(); look++) {
+    for (let poll = 0; poll < 12 && !isOver(); poll++) {
       await this.#pause((this.#rng.next() * ttlMs) / 2);
-      const answer = await this.ask({ kind: 'get', key, consistency: 'lease' });
-      if (answer.kind === 'value' && isGone) throw new Error(`${key} had expired, and is back`);
-      isGone ||= answer.kind === 'absent';
+      const result = await this.send({ kind: 'get', key, consistency: 'lease' });
+      if (result.kind === 'value' && isGone) throw new Error(`${key} reappeared after it had expired`);
+      isGone ||= result.kind === 'absent';
       if (isGone) this.#checkNotEarly(key, expiresMs);
     }
     if (!isGone) return;
-    const again = await this.ask({ kind: 'put', key, value, ifAbsent: true });
-    if (again.kind === 'refused') throw new Error(`${key} had expired, and nothing can take its place`);
+    const again = await this.send({ kind: 'put', key, value, ifAbsent: true });
+    if (again.kind === 'refused') throw new Error(`${key} has expired but still blocks a put with ifAbsent`);
   }
 
   /** Writes a key that expires, and reads it just before it may be gone. @throws Error if it is gone early */
   async awaitExpiry(key: string, ttlMs: number): Promise<void> {
-    const { clock, clocks } = this.#all;
+    const { clock, clocks } = this.#shared;
     const expiresMs = clock.monotonic() + ttlMs - CLOCK_STEP_MS;
-    if ((await this.ask({ kind: 'put', key, value: '', ttlMs })).kind !== 'written') return;
+    if ((await this.send({ kind: 'put', key, value: '', ttlMs })).kind !== 'written') return;
     await this.#pause(expiresMs - clocks.ms - 200 - clock.monotonic());
-    if ((await this.ask({ kind: 'get', key, consistency: 'lease' })).kind === 'absent')
+    if ((await this.send({ kind: 'get', key, consistency: 'lease' })).kind === 'absent')
       this.#checkNotEarly(key, expiresMs);
   }
 
   #checkNotEarly(key: string, expiresMs: number): void {
-    const earlyMs = expiresMs - this.#all.clock.monotonic();
-    if (earlyMs > this.#all.clocks.ms) throw new Error(`${key} expired at least ${Math.round(earlyMs)} ms early`);
+    const earlyMs = expiresMs - this.#shared.clock.monotonic();
+    if (earlyMs > this.#shared.clocks.ms) throw new Error(`${key} expired at least ${Math.round(earlyMs)} ms early`);
   }
 
-  /** Takes a lock that expires, and when it must have expired takes it again. @throws Error if that is refused */
+  /** Takes a lock with a TTL, and takes it again after it must have expired. @throws Error if that is refused */
   async lock(key: string): Promise<void> {
-    const { clock, clocks } = this.#all;
+    const { clock, clocks } = this.#shared;
     const ttlMs = this.#rng.range(50, 1000);
-    const wish = { kind: 'put', key, value: '', ttlMs, ifAbsent: true } as const;
-    const taken = await this.ask(wish);
+    const request = { kind: 'put', key, value: '', ttlMs, ifAbsent: true } as const;
+    const taken = await this.send(request);
     const expiresMs = clock.monotonic() + ttlMs + CLOCK_STEP_MS;
     if (taken.kind !== 'written') return;
     await this.#pause(ttlMs + Math.min(clocks.ms, LOCK_WAIT_MS_MAX) + this.#rng.range(2, 50));
     const againMs = clock.monotonic();
-    const again = await this.ask(wish);
+    const again = await this.send(request);
     if (again.kind === 'refused' && againMs > expiresMs + clocks.ms) {
-      throw new Error(`${key} has expired by all clocks, and is still in the way`);
+      throw new Error(`${key} has expired by all clocks but still blocks a put with ifAbsent`);
     }
   }
 
-  /** So many clients write one key each that a shard cannot remember them all. Nobody reads these keys. */
-  async bringCrowd(prefix: string): Promise<void> {
-    // Beside its own calls.
-    const crowd = new PlainAsker(this.#all, this.#process, this.#rng.fork(), false);
-    await crowd.crowd(Array.from({ length: CLIENTS_PER_SHARD_MAX }, (_, i) => `${prefix} ${i % 100}`));
+  /** Writes from enough new client sessions to evict all others from the shard's deduplication table. */
+  async evictSessions(prefix: string): Promise<void> {
+    // A separate requester leaves this caller's own session untouched.
+    const flood = new PlainRequester(this.#shared, this.#process, this.#rng.fork(), false);
+    await flood.flood(Array.from({ length: CLIENTS_PER_SHARD_MAX }, (_, i) => `${prefix} ${i % 100}`));
   }
 
-  /** Most are small; some fill memtables and logs. */
+  /** Most values are small. Some are padded, to fill memtables and logs. */
   #freshValue(): string {
-    const isLarge = this.#all.profile.hasLargeValues === true && this.#rng.chance(LARGE_SHARE);
-    const isPadded = this.#all.profile.scenario === undefined && this.#rng.chance(0.2);
+    const isLarge = this.#shared.profile.hasLargeValues === true && this.#rng.chance(LARGE_SHARE);
+    const isPadded = this.#shared.profile.scenario === undefined && this.#rng.chance(0.2);
     const padding = isLarge ? this.#rng.int(LARGE_PADDING_MAX) : isPadded ? this.#rng.int(PADDING_MAX) : 0;
     return `${this.name}.${++this.#values}${'.'.repeat(padding)}`;
   }
 
-  /** Some callers give up soon, and what they asked for is done all the same, or is not. Others take any answer for the last one. */
-  async ask(wish: Wish): Promise<Answer> {
-    const ms = this.#rng.chance(0.2) ? this.#rng.range(500, 2000) : PATIENCE_MS;
-    const answer = await this.#asker.ask(wish, { ms, asksOnce: this.#rng.chance(0.2) });
-    const { kind } = answer;
-    if (kind === 'failed' || kind === 'unknown' || RESULTS[wish.kind].includes(kind)) return answer;
-    throw wrongKey(wish.key, `A ${wish.kind} of ${wish.key} got the response to another request: ${kind}`);
+  /** Some requests get a short timeout, which leaves their outcome unknown, and some are not retried. */
+  async send(request: Request): Promise<Result> {
+    const ms = this.#rng.chance(0.2) ? this.#rng.range(500, 2000) : TIMEOUT_MS;
+    const result = await this.#requester.send(request, { ms, noRetries: this.#rng.chance(0.2) });
+    const { kind } = result;
+    if (kind === 'failed' || kind === 'unknown' || RESULTS[request.kind].includes(kind)) return result;
+    throw keyViolation(request.key, `A ${request.kind} of ${request.key} got the response to another request: ${kind}`);
   }
 
   /** For a cluster without faults. @throws Error when the request keeps failing */
-  async insist(wish: Wish): Promise<Answer> {
-    for (let attempt = 0; attempt < INSIST_ATTEMPTS; attempt++) {
-      const answer = await this.#asker.ask(wish, { ms: PATIENCE_MS, asksOnce: false });
-      if (answer.kind !== 'failed' && answer.kind !== 'unknown') return answer;
+  async sendUntilDone(request: Request): Promise<Result> {
+    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+      const result = await this.#requester.send(request, { ms: TIMEOUT_MS, noRetries: false });
+      if (result.kind !== 'failed' && result.kind !== 'unknown') return result;
     }
-    throw new Error(`A ${wish.kind} of ${wish.key} keeps failing in a healthy cluster`);
+    throw new Error(`A ${request.kind} of ${request.key} keeps failing in a healthy cluster`);
   }
 
   async #write(input: RegisterInput, condition: PutConditions, value: string | undefined): Promise<void> {
     const { key } = input;
     const callAt = this.nowMs();
-    const wish =
+    const request =
       value === undefined ? ({ kind: 'delete', key } as const) : ({ kind: 'put', key, value, ...condition } as const);
-    const answer = await this.ask(wish);
-    if (answer.kind === 'written') {
-      this.#known.set(key, value === undefined ? undefined : { value, version: answer.version });
-      this.#record(input, input.f === 'delete' ? answer.existed : input.f === 'cas' ? true : undefined, callAt);
-      if (value !== undefined) this.#checkVersion(key, value, answer.version);
+    const result = await this.send(request);
+    if (result.kind === 'written') {
+      this.#known.set(key, value === undefined ? undefined : { value, version: result.version });
+      this.#record(input, input.f === 'delete' ? result.existed : input.f === 'cas' ? true : undefined, callAt);
+      if (value !== undefined) this.#checkVersion(key, value, result.version);
       return;
     }
     this.#known.delete(key);
-    this.#record(input, outputOf(answer), callAt);
+    this.#record(input, outputOf(result), callAt);
   }
 
-  /** For people to read: what happened in this order has it still, or the same time. */
+  /** Rounded for readability. Rounding never reverses the order of two events. */
   nowMs(): number {
-    return Math.round(this.#all.clock.monotonic() * 100) / 100;
+    return Math.round(this.#shared.clock.monotonic() * 100) / 100;
   }
 
   #pause(ms: number): Promise<void> {
-    return new Promise((resolve) => this.#all.clock.setTimer(ms, resolve));
+    return new Promise((resolve) => this.#shared.clock.setTimer(ms, resolve));
   }
 
-  #record(input: RegisterInput, output: WorldOperation['output'], callAt: number): void {
+  #record(input: RegisterInput, output: HistoryOperation['output'], callAt: number): void {
     this.history.push({ process: this.#number, input, output, callAt, returnAt: this.nowMs() });
   }
 }
 
-const outputOf = ({ kind }: Answer): WorldOperation['output'] =>
+const outputOf = ({ kind }: Result): HistoryOperation['output'] =>
   kind === 'refused' ? false : kind === 'unknown' ? UNKNOWN : FAILED;

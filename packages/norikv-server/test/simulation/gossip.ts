@@ -1,5 +1,5 @@
-// Membership of the world's nodes: each tells the others every half second whom it has heard of, and when. What nobody has heard of for seconds is
-// suspect, then dead. (nori-swim has a simulation of its own.)
+// A model of gossip (nori-swim has its own simulation). Every 500 ms each node sends all others the latest heartbeat
+// that it knows of each node. A node without a recent heartbeat becomes suspect, then dead.
 import type { Clock } from 'nori-io';
 import type { Membership, Peer } from '../../src/ports/membership.js';
 import type { Process } from './virtual-net.js';
@@ -9,29 +9,29 @@ const INTERVAL_MS = 500;
 const SUSPECT_MS = 1_500;
 const DEAD_MS = 5_000;
 const JOIN_MS = 1_000;
-/** All of it comes over one socket. */
+/** All gossip shares one lane. */
 const GOSSIP = 'gossip';
 
-/** What is said of a node. The later word counts. */
-interface Word {
+/** A node's record. The one with the later `sentMs` wins. */
+interface Heartbeat {
   readonly nodeId: string;
   readonly address: string;
-  readonly saidMs: number;
+  readonly sentMs: number;
   readonly hasLeft: boolean;
   readonly card: Uint8Array;
 }
 
 interface Gossiper {
   readonly process: Process;
-  hear(words: readonly Word[]): void;
-  readonly words: readonly Word[];
+  receive(heartbeats: readonly Heartbeat[]): void;
+  readonly heartbeats: readonly Heartbeat[];
 }
 
-/** Where nodes gossip. */
-export type GossipPlaces = Map<string, Gossiper>;
+/** The gossip endpoints, by address. */
+export type GossipEndpoints = Map<string, Gossiper>;
 
 export const startGossip = (
-  places: GossipPlaces,
+  endpoints: GossipEndpoints,
   wires: Wires,
   process: Process,
   clock: Clock,
@@ -41,41 +41,41 @@ export const startGossip = (
     card: firstCard,
   }: { readonly nodeId: string; readonly address: string; readonly card: Uint8Array },
 ): Membership => {
-  const known = new Map<string, Word>();
+  const known = new Map<string, Heartbeat>();
   const listeners = new Set<() => void>();
   let card = firstCard;
   let isOpen = true;
   let shown = '';
 
-  const say = (hasLeft = false): Word => ({ nodeId, address, saidMs: clock.monotonic(), hasLeft, card });
-  const send = (to: Gossiper, words: readonly Word[], heard?: () => void) =>
+  const ownHeartbeat = (hasLeft = false): Heartbeat => ({ nodeId, address, sentMs: clock.monotonic(), hasLeft, card });
+  const send = (to: Gossiper, heartbeats: readonly Heartbeat[], onDelivered?: () => void) =>
     wires.send(process.name, to.process.name, GOSSIP, () =>
       to.process.run(() => {
-        to.hear(words);
-        heard?.();
+        to.receive(heartbeats);
+        onDelivered?.();
       }, GOSSIP),
     );
-  const tellAll = (hasLeft = false) => {
-    const words = [say(hasLeft), ...known.values()];
-    for (const { address: there } of known.values()) {
-      const other = places.get(there);
-      if (other !== undefined) send(other, words);
+  const broadcast = (hasLeft = false) => {
+    const heartbeats = [ownHeartbeat(hasLeft), ...known.values()];
+    for (const { address: peerAddress } of known.values()) {
+      const other = endpoints.get(peerAddress);
+      if (other !== undefined) send(other, heartbeats);
     }
   };
-  const stateOf = ({ saidMs, hasLeft }: Word): Peer['state'] => {
-    const silentMs = clock.monotonic() - saidMs;
+  const stateOf = ({ sentMs, hasLeft }: Heartbeat): Peer['state'] => {
+    const silentMs = clock.monotonic() - sentMs;
     if (hasLeft) return 'left';
     if (silentMs < SUSPECT_MS) return 'alive';
     return silentMs < DEAD_MS ? 'suspect' : 'dead';
   };
   const peers = (): Peer[] =>
-    [...known.values()].map((word) => ({
-      nodeId: word.nodeId,
-      address: word.address,
-      state: stateOf(word),
-      card: word.card,
+    [...known.values()].map((heartbeat) => ({
+      nodeId: heartbeat.nodeId,
+      address: heartbeat.address,
+      state: stateOf(heartbeat),
+      card: heartbeat.card,
     }));
-  const look = () => {
+  const notifyIfChanged = () => {
     const now = peers()
       .map((peer) => `${peer.nodeId} ${peer.address} ${peer.state} ${Buffer.from(peer.card).toString('latin1')}`)
       .join('\n');
@@ -85,34 +85,34 @@ export const startGossip = (
   };
   const self: Gossiper = {
     process,
-    hear: (words) => {
+    receive: (heartbeats) => {
       if (!isOpen) return;
-      for (const word of words) {
-        if (word.nodeId !== nodeId && word.saidMs > (known.get(word.nodeId)?.saidMs ?? -1))
-          known.set(word.nodeId, word);
+      for (const heartbeat of heartbeats) {
+        if (heartbeat.nodeId !== nodeId && heartbeat.sentMs > (known.get(heartbeat.nodeId)?.sentMs ?? -1))
+          known.set(heartbeat.nodeId, heartbeat);
       }
-      look();
+      notifyIfChanged();
     },
-    get words() {
-      return [say(), ...known.values()];
+    get heartbeats() {
+      return [ownHeartbeat(), ...known.values()];
     },
   };
   const tick = () => {
     if (!isOpen) return;
-    tellAll();
-    look();
+    broadcast();
+    notifyIfChanged();
     clock.setTimer(INTERVAL_MS, tick);
   };
-  const ask = (there: string): Promise<boolean> =>
+  const exchange = (peerAddress: string): Promise<boolean> =>
     new Promise((resolve) => {
       const timer = clock.setTimer(JOIN_MS, () => resolve(false));
-      const other = places.get(there);
+      const other = endpoints.get(peerAddress);
       if (other === undefined || other === self) return;
-      send(other, self.words, () =>
+      send(other, self.heartbeats, () =>
         wires.send(other.process.name, process.name, GOSSIP, () =>
           process.run(() => {
             timer.cancel();
-            self.hear(other.words);
+            self.receive(other.heartbeats);
             resolve(true);
           }, GOSSIP),
         ),
@@ -120,18 +120,18 @@ export const startGossip = (
     });
   const close = async () => {
     isOpen = false;
-    if (places.get(address) === self) places.delete(address);
+    if (endpoints.get(address) === self) endpoints.delete(address);
   };
-  places.set(address, self);
+  endpoints.set(address, self);
   tick();
   return {
     address,
     peers,
     announce: (changed) => {
       card = changed;
-      tellAll();
+      broadcast();
     },
-    join: async (seeds) => (await Promise.all(seeds.filter((seed) => seed !== address).map(ask))).includes(true),
+    join: async (seeds) => (await Promise.all(seeds.filter((seed) => seed !== address).map(exchange))).includes(true),
     resolve: async (seeds) => new Set(seeds),
     onChange: (listener) => {
       listeners.add(listener);
@@ -139,7 +139,7 @@ export const startGossip = (
     },
     failed: new Promise(() => {}),
     leave: async () => {
-      tellAll(true);
+      broadcast(true);
       await close();
     },
     close,

@@ -1,30 +1,31 @@
-// The clock of one process in the world: its own wall time, and timers that end with the process and wait while it is stopped.
+// The clock of one simulated process. It has its own wall time. Its timers wait while the process is paused and never
+// fire after it has ended.
 import type { Clock, TimerHandle } from 'nori-io';
 import type { Rng, VirtualClock } from 'nori-testkit';
 
 export class NodeClock implements Clock {
-  readonly #world: VirtualClock;
+  readonly #base: VirtualClock;
   #wallOffsetMs: number;
   #isAlive = true;
-  /** What was due while the process was stopped, by where it comes from; undefined: it runs. */
+  /** The callbacks that became due during a pause, by connection. Undefined while the process runs. */
   #waiting: Map<string, (() => void)[]> | undefined;
 
-  constructor(world: VirtualClock, wallOffsetMs: number) {
-    this.#world = world;
+  constructor(base: VirtualClock, wallOffsetMs: number) {
+    this.#base = base;
     this.#wallOffsetMs = wallOffsetMs;
   }
 
   now(): number {
-    return this.#world.now() + this.#wallOffsetMs;
+    return this.#base.now() + this.#wallOffsetMs;
   }
 
   monotonic(): number {
-    return this.#world.monotonic();
+    return this.#base.monotonic();
   }
 
   setTimer(delayMs: number, fn: () => void, options?: { readonly unref?: boolean }): TimerHandle {
     let isCancelled = false;
-    const timer = this.#world.setTimer(delayMs, () => this.run(() => isCancelled || fn()), options);
+    const timer = this.#base.setTimer(delayMs, () => this.run(() => isCancelled || fn()), options);
     return {
       cancel: () => {
         isCancelled = true;
@@ -34,12 +35,12 @@ export class NodeClock implements Clock {
   }
 
   nextTurn(fn: () => void): void {
-    this.#world.nextTurn(() => this.run(fn));
+    this.#base.nextTurn(() => this.run(fn));
   }
 
   /**
-   * Runs `fn` in the process: at once, when it goes on, or never if it has ended.
-   * @param over the connection that it comes over; default: it is a timer of the process
+   * Runs `fn` in the process: at once, after the pause if it is paused, or never if it has ended.
+   * @param over the connection that triggers `fn`; omitted for a timer
    */
   run(fn: () => void, over = ''): void {
     if (!this.#isAlive) return;
@@ -61,15 +62,15 @@ export class NodeClock implements Clock {
   }
 
   /**
-   * The process goes on, with all that was due meanwhile in one turn after the other. Systems say which connections have something for it in any
-   * order, and then all that one has is read. Timers may come before them or after.
+   * Resumes the process. As with a real event loop, the connections and the timers are served in any order, and the
+   * callbacks of each run in their own order.
    */
-  goOn(rng: Rng): void {
+  resume(rng: Rng): void {
     const waiting = this.#waiting ?? new Map<string, (() => void)[]>();
     this.#waiting = undefined;
     for (const [over, fns] of rng.shuffle([...waiting])) {
-      // If the process is stopped again meanwhile, these stay ahead of what arrives later on their connection.
-      for (const fn of fns) this.#world.nextTurn(() => this.run(fn, over));
+      // If the process is paused again meanwhile, these stay ahead of later arrivals on their connection.
+      for (const fn of fns) this.#base.nextTurn(() => this.run(fn, over));
     }
   }
 
@@ -77,7 +78,6 @@ export class NodeClock implements Clock {
     return !this.#isAlive;
   }
 
-  /** The process has ended. */
   end(): void {
     this.#isAlive = false;
   }
@@ -86,7 +86,7 @@ export class NodeClock implements Clock {
 /** The default of `max-clock-skew-ms`. */
 const TOLERATED_SKEW_MS = 2000;
 
-/** How far the time that nodes may use has been from the right time. */
+/** The range of clock offsets that nodes may legitimately have used. */
 export class ClockSpread {
   #behindMs = 0;
   #aheadMs = 0;
@@ -102,7 +102,7 @@ export class ClockSpread {
     this.note(-TOLERATED_SKEW_MS / 2);
   }
 
-  /** Between any two clocks, at any two times. */
+  /** The largest difference between any two clocks at any two times. */
   get ms(): number {
     return this.#behindMs + this.#aheadMs;
   }

@@ -1,11 +1,11 @@
 // Scenario profiles. A seed selects one, and the profile concentrates on a few faults and workloads: a bug that needs
 // three particular things at once is found in a few seeds of its profile, and almost never in a uniform mix.
 import { SHARD_COUNT } from '../../src/domain/cluster/placement.js';
-import type { Manners } from './caller.js';
+import type { CallerKind } from './caller.js';
 import type { FaultName } from './faults.js';
 import type { Scenario } from './slow-follower.js';
 
-/** What a caller does in a loop: see `World`. */
+/** The workload that a caller runs in a loop. */
 export type Job = 'write' | 'watch' | 'scan' | 'batch';
 
 export interface Profile {
@@ -19,7 +19,7 @@ export interface Profile {
   readonly replaceAfterMs?: number;
   /** A node is replaced meanwhile. */
   readonly changesMembers?: boolean;
-  readonly callers: Readonly<Partial<Record<Job, readonly Manners[]>>>;
+  readonly callers: Readonly<Partial<Record<Job, readonly CallerKind[]>>>;
   /** Many writes go to keys that are written only once. */
   readonly insertsKeys?: boolean;
   /** Some values are up to 1 MiB long. */
@@ -32,47 +32,64 @@ export interface Profile {
 
 const MIXED: readonly FaultName[] = [
   ...(['killed', 'powerLost', 'powerLost', 'allRestarted', 'stopped', 'stopped', 'flushed', 'clockJumps'] as const),
-  ...(['callsHeldBack', 'callsHeldBack', 'deaf', 'deaf', 'answersLost', 'tablesDelayed', 'tablesDelayed'] as const),
-  ...(['peersHeldBack', 'peersReset', 'cutOff', 'cutOff', 'slowLink', 'slowDisk', 'jitter', 'lateCopy'] as const),
+  ...([
+    'requestsStalled',
+    'requestsStalled',
+    'responsesHeld',
+    'responsesHeld',
+    'clientReset',
+    'slowFlushes',
+    'slowFlushes',
+  ] as const),
+  ...([
+    'peerLinkHeld',
+    'peersReset',
+    'partitioned',
+    'partitioned',
+    'slowLink',
+    'slowDisk',
+    'jitter',
+    'lateDuplicate',
+  ] as const),
 ];
-const CRASHES: readonly FaultName[] = ['tablesDelayed', 'tablesDelayed', 'allRestarted', 'powerLost'];
-const WRITERS: readonly Manners[] = ['sdk', 'plain', 'anybody', 'plain', 'sdk', 'plain'];
-const PLAIN: readonly Manners[] = ['plain', 'plain', 'anybody', 'plain', 'plain', 'plain'];
-const FEW: readonly Manners[] = ['sdk', 'anybody', 'plain'];
-const EVERYTHING: Profile['callers'] = { write: WRITERS, watch: ['plain', 'anybody', 'plain'], batch: ['anybody'] };
+const CRASHES: readonly FaultName[] = ['slowFlushes', 'slowFlushes', 'allRestarted', 'powerLost'];
+const WRITERS: readonly CallerKind[] = ['sdk', 'plain', 'forwarded', 'plain', 'sdk', 'plain'];
+const PLAIN: readonly CallerKind[] = ['plain', 'plain', 'forwarded', 'plain', 'plain', 'plain'];
+const FEW: readonly CallerKind[] = ['sdk', 'forwarded', 'plain'];
+const EVERYTHING: Profile['callers'] = { write: WRITERS, watch: ['plain', 'forwarded', 'plain'], batch: ['forwarded'] };
 
 export const PROFILES = {
   mixed: { groups: 24, faults: [MIXED, MIXED], callers: EVERYTHING },
   groupPerShard: { groups: SHARD_COUNT, faults: [MIXED, MIXED], callers: EVERYTHING },
-  fiveNodes: { nodes: [5], faults: [MIXED, MIXED], callers: { ...EVERYTHING, write: FEW, scan: ['anybody'] } },
+  fiveNodes: { nodes: [5], faults: [MIXED, MIXED], callers: { ...EVERYTHING, write: FEW, scan: ['forwarded'] } },
   membership: { faults: [MIXED], changesMembers: true, callers: { write: FEW } },
   retries: {
-    faults: [['callsHeldBack', 'deaf', 'answersLost', 'allRestarted'], ['lateCopy']],
-    // A group of one shard remembers few enough clients for a crowd to evict them.
+    faults: [['requestsStalled', 'responsesHeld', 'clientReset', 'allRestarted'], ['lateDuplicate']],
+    // A group of one shard keeps few enough client sessions for `lateDuplicate` to evict them.
     groups: SHARD_COUNT,
     callers: { write: FEW },
   },
   // No log is kept for other nodes, so truncation follows the tables closely.
   crashes: { replaceAfterMs: 0, faults: [CRASHES, CRASHES], callers: { write: PLAIN }, insertsKeys: true },
   failover: {
-    faults: [['cutOff', 'peersHeldBack', 'quorumLost'], ['readsAtDeposedLeader']],
+    faults: [['partitioned', 'peerLinkHeld', 'quorumLost'], ['readsAtDeposedLeader']],
     callers: { write: PLAIN },
   },
   forwarding: {
     nodes: [3, 3, 5],
     faults: [['restartedWhileForwarding'], ['peersReset', 'jitter', 'paused']],
-    callers: { write: ['anybody'] },
+    callers: { write: ['forwarded'] },
   },
   scans: {
     nodes: [5, 5, 5, 3],
     groups: 24,
     faults: [['jitter'], ['paused'], ['paused', 'slowLink', 'peersReset', 'stopped', 'killed', 'flushed']],
-    callers: { write: ['anybody'], scan: new Array<Manners>(6).fill('anybody'), batch: ['anybody'] },
+    callers: { write: ['forwarded'], scan: new Array<CallerKind>(6).fill('forwarded'), batch: ['forwarded'] },
   },
   largeValues: {
     nodes: [3, 3, 5],
     faults: [MIXED, ['slowLink', 'jitter', 'peersReset']],
-    callers: { write: FEW, scan: ['anybody'] },
+    callers: { write: FEW, scan: ['forwarded'] },
     hasLargeValues: true,
   },
   clockDrift: {
@@ -86,14 +103,14 @@ export const PROFILES = {
     nodes: [3, 3, 5],
     faults: [
       ['clockWrong', 'clockWrong', 'bootedWithoutAgreement'],
-      ['killed', 'stopped', 'cutOff', 'allRestarted', 'jitter'],
+      ['killed', 'stopped', 'partitioned', 'allRestarted', 'jitter'],
     ],
-    callers: { write: ['anybody'], watch: PLAIN, batch: ['anybody'] },
+    callers: { write: ['forwarded'], watch: PLAIN, batch: ['forwarded'] },
     hasWrongClocks: true,
   },
-  slowFollower: { faults: [], callers: { write: ['anybody'] }, scenario: 'overloaded' },
-  returningFollower: { faults: [], callers: { write: ['anybody'] }, scenario: 'returning' },
-  rebuiltFollower: { faults: [], callers: { write: ['anybody'] }, scenario: 'rebuilt', replaceAfterMs: 2000 },
+  slowFollower: { faults: [], callers: { write: ['forwarded'] }, scenario: 'overloaded' },
+  returningFollower: { faults: [], callers: { write: ['forwarded'] }, scenario: 'returning' },
+  rebuiltFollower: { faults: [], callers: { write: ['forwarded'] }, scenario: 'rebuilt', replaceAfterMs: 2000 },
 } satisfies Record<string, Profile>;
 
 export type ProfileName = keyof typeof PROFILES;

@@ -5,9 +5,9 @@ import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { buildSimulator, type Patch } from '../../../nori-raft/test/mutants/build.js';
 import { sizePatches } from './scaled-sizes.js';
-import type { SeedResult, WorldWork } from './seeds-worker.js';
+import type { SeedResult, SeedWork } from './seeds-worker.js';
 
-export interface SeedRun extends WorldWork {
+export interface SeedRun extends SeedWork {
   readonly patches?: readonly Patch[];
   /** Default: 1. */
   readonly workers?: number;

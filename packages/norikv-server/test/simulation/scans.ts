@@ -2,7 +2,7 @@
 import type { Rng } from 'nori-testkit';
 import type { ReadConsistency } from '../../src/ports/kv.js';
 import type { Caller } from './caller.js';
-import type { World } from './world.js';
+import type { Simulation } from './simulation.js';
 
 const CONSISTENCIES: readonly ReadConsistency[] = ['stale_ok', 'lease', 'linearizable'];
 const FIXED_PREFIX = 'fixed ';
@@ -30,12 +30,12 @@ const describe = ({ prefix, consistency, reverse, limit }: Paging): string =>
   `The ${reverse ? 'reverse' : 'forward'} ${consistency} scan of "${prefix}" with limit ${limit}`;
 
 /** Follows the tokens to the end, each page through any node. Undefined: a page could not be read. */
-const scanAll = async (world: World, caller: Caller, paging: Paging): Promise<Seen[] | undefined> => {
+const scanAll = async (sim: Simulation, caller: Caller, paging: Paging): Promise<Seen[] | undefined> => {
   const seen: Seen[] = [];
   let token: Uint8Array = new Uint8Array(0);
   for (let pages = 0; pages < PAGES_MAX; pages++) {
     const callAt = caller.nowMs();
-    const page = await caller.ask({ kind: 'scan', key: paging.prefix, ...paging, token });
+    const page = await caller.send({ kind: 'scan', key: paging.prefix, ...paging, token });
     if (page.kind !== 'page') return undefined;
     if (page.entries.length > paging.limit) throw new Error(`${describe(paging)} exceeded its limit`);
     for (const { key, value } of page.entries) {
@@ -47,7 +47,7 @@ const scanAll = async (world: World, caller: Caller, paging: Paging): Promise<Se
     }
     token = page.nextToken;
     if (token.length === 0) return seen;
-    if (world.isOver) return undefined;
+    if (sim.isOver) return undefined;
   }
   throw new Error(`${describe(paging)} did not end after ${PAGES_MAX} pages`);
 };
@@ -56,28 +56,28 @@ const scanAll = async (world: World, caller: Caller, paging: Paging): Promise<Se
  * Writes keys that never change again, with deleted and expiring keys between them. They are in the tables of all
  * replicas afterwards, so even a stale scan must return every one.
  */
-export const writeFixedKeys = async (world: World, rng: Rng): Promise<ReadonlyMap<string, string>> => {
+export const writeFixedKeys = async (sim: Simulation, rng: Rng): Promise<ReadonlyMap<string, string>> => {
   const fixed = new Map<string, string>();
   const writes = Array.from({ length: FIXED_KEYS }, async (_, i) => {
-    const caller = world.newCaller('anybody');
+    const caller = sim.newCaller('forwarded');
     const key = `${FIXED_PREFIX}${String(i).padStart(2, '0')}`;
-    const isLarge = world.profile.hasLargeValues === true && rng.chance(0.3);
+    const isLarge = sim.profile.hasLargeValues === true && rng.chance(0.3);
     const value = `${i}${'.'.repeat(rng.int(isLarge ? LARGE_BYTES : rng.pick([10, 10, 4000])))}`;
     fixed.set(key, value);
-    await caller.insist({ kind: 'put', key, value });
+    await caller.sendUntilDone({ kind: 'put', key, value });
     if (rng.chance(0.5)) return;
-    await caller.insist({ kind: 'put', key: `${key}+`, value: '', ttlMs: rng.range(1, 5000) });
-    if (rng.chance(0.4)) await caller.insist({ kind: 'delete', key: `${key}+` });
+    await caller.sendUntilDone({ kind: 'put', key: `${key}+`, value: '', ttlMs: rng.range(1, 5000) });
+    if (rng.chance(0.4)) await caller.sendUntilDone({ kind: 'delete', key: `${key}+` });
   });
   await Promise.all(writes);
-  await world.converge([...fixed.keys()]);
-  await Promise.all(world.nodes.map((node) => node.flush()));
+  await sim.converge([...fixed.keys()]);
+  await Promise.all(sim.nodes.map((node) => node.flush()));
   return fixed;
 };
 
 /** @throws Error unless the scan returns exactly the fixed keys */
 export const scanFixedKeys = async (
-  world: World,
+  sim: Simulation,
   caller: Caller,
   rng: Rng,
   fixed: ReadonlyMap<string, string>,
@@ -89,7 +89,7 @@ export const scanFixedKeys = async (
     reverse: rng.chance(0.5),
     limit: rng.pick([1, 1, 1, 1, 2, 3, 7, 200]),
   };
-  const seen = await scanAll(world, caller, paging);
+  const seen = await scanAll(sim, caller, paging);
   if (seen === undefined) return;
   const found = new Map(seen.map(({ key, value }) => [key, value]));
   for (const [key, value] of fixed) {
@@ -101,7 +101,7 @@ export const scanFixedKeys = async (
 };
 
 /** Scans keys that are being written, and adds each one, present or absent, to the history as a read. */
-export const scanLiveKeys = async (world: World, caller: Caller, rng: Rng): Promise<void> => {
+export const scanLiveKeys = async (sim: Simulation, caller: Caller, rng: Rng): Promise<void> => {
   const paging = {
     prefix: rng.pick(['{s', '{s0}', '{s1}']),
     consistency: rng.pick(['lease', 'linearizable'] as const),
@@ -109,10 +109,10 @@ export const scanLiveKeys = async (world: World, caller: Caller, rng: Rng): Prom
     limit: rng.pick([3, 20, 200]),
   };
   const callAt = caller.nowMs();
-  const seen = await scanAll(world, caller, paging);
+  const seen = await scanAll(sim, caller, paging);
   if (seen === undefined) return;
   const found = new Map(seen.map((entry) => [entry.key, entry]));
-  for (const key of world.families.flat()) {
+  for (const key of sim.families.flat()) {
     if (!key.startsWith(paging.prefix)) continue;
     // Tokens are opaque, so an absent key is attributed to the whole scan rather than to one page.
     const entry = found.get(key);
@@ -124,7 +124,7 @@ export const scanLiveKeys = async (world: World, caller: Caller, rng: Rng): Prom
  * Replaces a lease and its two companions in one batch, at about the time when the previous lease expires, and scans
  * their hash tag concurrently. @throws Error when a page mixes two batches
  */
-export const scanDuringBatch = async (world: World, caller: Caller, rng: Rng, round: number): Promise<void> => {
+export const scanDuringBatch = async (sim: Simulation, caller: Caller, rng: Rng, round: number): Promise<void> => {
   const prefix = `{batch ${caller.name}}`;
   const ttlMs = rng.range(20, 300);
   const value = `round ${round}`;
@@ -135,13 +135,13 @@ export const scanDuringBatch = async (world: World, caller: Caller, rng: Rng, ro
   ];
   const scan = async (): Promise<void> => {
     const paging = { prefix, consistency: rng.pick(CONSISTENCIES), reverse: rng.chance(0.5), limit: 10 };
-    await world.pause(rng.next() * 5);
-    const page = await caller.ask({ kind: 'scan', key: prefix, ...paging, token: new Uint8Array(0) });
+    await sim.pause(rng.next() * 5);
+    const page = await caller.send({ kind: 'scan', key: prefix, ...paging, token: new Uint8Array(0) });
     if (page.kind !== 'page' || page.nextToken.length > 0 || page.entries.length === 0) return;
     const companions = page.entries.filter(({ key }) => key !== `${prefix}lease`);
     if (companions.length === 2 && new Set(page.entries.map((entry) => entry.value)).size === 1) return;
     throw new Error(`${describe(paging)} returned part of a batch: ${JSON.stringify(page.entries)}`);
   };
-  await Promise.all([caller.ask({ kind: 'batch', key: prefix, puts }), scan(), scan()]);
-  await world.pause(ttlMs + rng.range(-10, 200));
+  await Promise.all([caller.send({ kind: 'batch', key: prefix, puts }), scan(), scan()]);
+  await sim.pause(ttlMs + rng.range(-10, 200));
 };

@@ -3,9 +3,9 @@ import { parentPort, workerData } from 'node:worker_threads';
 import { type KeyHasher, loadKeyHasher } from 'norikv-protocol';
 import { type Plan, planOf, SHORT_MS } from './plan.js';
 import { shrink } from './shrink.js';
-import { runWorld, type WorldReport } from './world.js';
+import { type RunReport, runSimulation } from './simulation.js';
 
-export interface WorldWork {
+export interface SeedWork {
   readonly seeds: readonly number[];
   /** Virtual time with faults. Default: {@link SHORT_MS}. */
   readonly forMs?: number;
@@ -15,13 +15,13 @@ export interface WorldWork {
   readonly keepsGoing?: boolean;
 }
 
-export interface SeedResult extends WorldReport {
+export interface SeedResult extends RunReport {
   /** The event log of a failing seed. */
   readonly lines: readonly string[];
 }
 
 /** `next` holds the position of the next seed, and is shared by all workers. */
-const { work, next } = workerData as { readonly work: WorldWork; readonly next: Int32Array };
+const { work, next } = workerData as { readonly work: SeedWork; readonly next: Int32Array };
 const { seeds, forMs = SHORT_MS, shrinks = false, keepsGoing = false } = work;
 
 /** An unhandled rejection would end a node's process, so it fails the seed that is running. */
@@ -33,7 +33,7 @@ process.on('unhandledRejection', (reason) => {
 const runPlan = async (plan: Plan, hasher: KeyHasher): Promise<SeedResult> => {
   const events: { readonly line: string; readonly atMs: number }[] = [];
   rejection = undefined;
-  const report = await runWorld(plan, hasher, (line, atMs) => events.push({ line, atMs }));
+  const report = await runSimulation(plan, hasher, (line, atMs) => events.push({ line, atMs }));
   const violation = rejection ?? report.violation;
   if (violation === undefined) return { ...report, lines: [] };
   return { ...report, violation, lines: events.sort((a, b) => a.atMs - b.atMs).map(({ line }) => line) };

@@ -1,13 +1,13 @@
-// What is left of a plan that fails. (What fails here is made up: no world runs.)
+// Plan reduction, with made-up failure conditions instead of simulation runs.
 import { expect, test } from 'vitest';
 import { type Plan, planOf } from './plan.js';
 import { shrink } from './shrink.js';
 
 const plan = planOf(1, 20_000);
-/** When each misfortune begins at the earliest, by its seed. */
-const beginnings = ({ blows }: Plan): ReadonlyMap<number, number> => {
+/** The earliest start of each fault, by its seed. */
+const startTimes = ({ sequences }: Plan): ReadonlyMap<number, number> => {
   const all = new Map<number, number>();
-  for (const queue of blows) {
+  for (const queue of sequences) {
     let ms = 0;
     for (const { afterMs, seed } of queue) {
       ms += afterMs;
@@ -17,19 +17,19 @@ const beginnings = ({ blows }: Plan): ReadonlyMap<number, number> => {
   return all;
 };
 
-test('two misfortunes and a caller are left when nothing else is needed, and happen when they did', async () => {
-  const needed = [plan.blows[0]![3]!.seed, plan.blows[1]![5]!.seed];
+test('keeps only the two faults and the caller that the failure needs, at their original times', async () => {
+  const needed = [plan.sequences[0]![3]!.seed, plan.sequences[1]![5]!.seed];
   const least = await shrink(plan, async (less) => {
-    const seeds = beginnings(less);
+    const seeds = startTimes(less);
     return needed.every((seed) => seeds.has(seed)) && less.callers.some(({ number }) => number === 4);
   });
-  const before = beginnings(plan);
-  expect(beginnings(least)).toEqual(new Map(needed.map((seed) => [seed, before.get(seed)])));
+  const before = startTimes(plan);
+  expect(startTimes(least)).toEqual(new Map(needed.map((seed) => [seed, before.get(seed)])));
   expect(least.callers.map(({ number }) => number)).toEqual([4]);
   expect(least.forMs).toBeLessThan(plan.forMs);
 });
 
-test('a plan that fails only as a whole stays as it is, after a number of tries', async () => {
+test('returns the plan unchanged after a bounded number of tries if no smaller plan fails', async () => {
   let tries = 0;
   const least = await shrink(plan, async () => {
     tries++;

@@ -1,24 +1,24 @@
-// Makes a plan that fails smaller, as long as it fails: fewer misfortunes, fewer callers, less time. What is left can be read.
-import type { Blow, Plan } from './plan.js';
+// Reduces a failing plan to fewer faults, fewer callers and less time, for as long as it still fails.
+import type { Plan, PlannedFault } from './plan.js';
 
-/** Runs that are spent on it at most. */
+/** The maximum number of runs. */
 const TRIES_MAX = 80;
 
-const withoutBlows = (blows: readonly Blow[], from: number, count: number): Blow[] => {
-  const skippedMs = blows.slice(from, from + count).reduce((sum, { afterMs }) => sum + afterMs, 0);
-  // The others happen when they did before.
-  const [next, ...rest] = blows.slice(from + count);
+const withoutFaults = (sequence: readonly PlannedFault[], from: number, count: number): PlannedFault[] => {
+  const skippedMs = sequence.slice(from, from + count).reduce((sum, { afterMs }) => sum + afterMs, 0);
+  // Later faults keep their start times.
+  const [next, ...rest] = sequence.slice(from + count);
   const later = next === undefined ? [] : [{ ...next, afterMs: next.afterMs + skippedMs }, ...rest];
-  return [...blows.slice(0, from), ...later];
+  return [...sequence.slice(0, from), ...later];
 };
 
-/** All plans that are smaller by one step, the smallest first. */
+/** Yields the plans that are one reduction smaller, the largest reduction of each kind first. */
 const smaller = function* (plan: Plan): Generator<Plan> {
-  for (const [queue, blows] of plan.blows.entries()) {
-    for (let count = blows.length; count >= 1; count = Math.floor(count / 2)) {
-      for (let from = 0; from < blows.length; from += count) {
-        const left = withoutBlows(blows, from, count);
-        yield { ...plan, blows: plan.blows.map((other, i) => (i === queue ? left : other)) };
+  for (const [queue, sequence] of plan.sequences.entries()) {
+    for (let count = sequence.length; count >= 1; count = Math.floor(count / 2)) {
+      for (let from = 0; from < sequence.length; from += count) {
+        const left = withoutFaults(sequence, from, count);
+        yield { ...plan, sequences: plan.sequences.map((other, i) => (i === queue ? left : other)) };
       }
     }
   }
@@ -31,7 +31,7 @@ const smaller = function* (plan: Plan): Generator<Plan> {
   if (plan.forMs > 2000) yield { ...plan, forMs: plan.forMs / 2 };
 };
 
-/** @param fails whether a plan still does */
+/** @param fails runs a plan and returns whether it fails */
 export const shrink = async (plan: Plan, fails: (plan: Plan) => Promise<boolean>): Promise<Plan> => {
   let tries = 0;
   let least = plan;

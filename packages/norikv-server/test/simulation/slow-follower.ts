@@ -1,10 +1,10 @@
 // Scenarios in which one node takes entries more slowly than the majority commits them, and their oracles.
 // All sizes here, and the size limits of the nodes, are 1/128 of real ones: a link of 16 KiB/s stands for 2 MiB/s.
 import type { Rng } from 'nori-testkit';
-import type { Version } from './askers.js';
 import { ReceivedEntries } from './received-entries.js';
-import type { World } from './world.js';
-import type { WorldNode } from './world-node.js';
+import type { Version } from './requesters.js';
+import type { SimulatedNode } from './simulated-node.js';
+import type { Simulation } from './simulation.js';
 
 export const SIZE_DIVISOR = 128;
 const KIB = 1024;
@@ -32,15 +32,15 @@ const isOlder = (one: Version, other: Version): boolean => one.index < other.ind
 class Load {
   readonly keys = Array.from({ length: KEYS }, (_, i) => `{load ${i}}`);
   readonly acknowledged: { readonly key: string; readonly version: Version; readonly atMs: number }[] = [];
-  readonly #world: World;
+  readonly #world: Simulation;
   readonly #rng: Rng;
   /** Values are cut from it. It does not compress, so snapshots are as large as the data. */
   readonly #noise: string;
   #running: Promise<unknown> | undefined;
   #isStopped = false;
 
-  constructor(world: World, rng: Rng) {
-    this.#world = world;
+  constructor(sim: Simulation, rng: Rng) {
+    this.#world = sim;
     this.#rng = rng;
     this.#noise = Buffer.from(rng.bytes(64 * KIB)).toString('base64');
   }
@@ -52,21 +52,21 @@ class Load {
 
   /** Writes each key once, and so to every group. */
   async fill(): Promise<void> {
-    const caller = this.#world.newCaller('anybody');
-    for (const key of this.keys) await caller.insist(this.#put(key));
+    const caller = this.#world.newCaller('forwarded');
+    for (const key of this.keys) await caller.sendUntilDone(this.#put(key));
   }
 
   start(bytesPerSecond: number): void {
-    const world = this.#world;
+    const sim = this.#world;
     const intervalMs = (1000 * WRITERS * VALUE_BYTES) / bytesPerSecond;
     const write = async (): Promise<void> => {
-      const caller = world.newCaller('plain');
+      const caller = sim.newCaller('plain');
       while (!this.#isStopped) {
-        const interval = world.pause(intervalMs * (0.5 + this.#rng.next()));
-        const wish = this.#put(this.#rng.pick(this.keys));
-        const answer = await caller.ask(wish);
-        const atMs = world.clock.monotonic();
-        if (answer.kind === 'written') this.acknowledged.push({ key: wish.key, version: answer.version, atMs });
+        const interval = sim.pause(intervalMs * (0.5 + this.#rng.next()));
+        const request = this.#put(this.#rng.pick(this.keys));
+        const result = await caller.send(request);
+        const atMs = sim.clock.monotonic();
+        if (result.kind === 'written') this.acknowledged.push({ key: request.key, version: result.version, atMs });
         await interval;
       }
     };
@@ -86,32 +86,32 @@ class Load {
 
 /** One slow node, the load, and the oracles that hold in all scenarios. */
 class Stage {
-  readonly world: World;
+  readonly sim: Simulation;
   readonly load: Load;
-  readonly slow: WorldNode;
+  readonly slow: SimulatedNode;
   readonly #received = new ReceivedEntries();
 
-  constructor(world: World, rng: Rng) {
-    this.world = world;
-    this.load = new Load(world, rng.fork());
-    this.slow = rng.pick(world.nodes);
+  constructor(sim: Simulation, rng: Rng) {
+    this.sim = sim;
+    this.load = new Load(sim, rng.fork());
+    this.slow = rng.pick(sim.nodes);
   }
 
-  get healthy(): WorldNode[] {
-    return this.world.nodes.filter((node) => node !== this.slow);
+  get healthy(): SimulatedNode[] {
+    return this.sim.nodes.filter((node) => node !== this.slow);
   }
 
   /** Limits each connection to the slow node. */
   limit(bytesPerSecond: number): void {
-    this.world.tell(`connections to ${this.slow.nodeId} carry ${bytesPerSecond} bytes/s`);
-    for (const { nodeId } of this.healthy) this.world.wires.limit(nodeId, this.slow.nodeId, bytesPerSecond);
+    this.sim.log(`connections to ${this.slow.nodeId} carry ${bytesPerSecond} bytes/s`);
+    for (const { nodeId } of this.healthy) this.sim.wires.limit(nodeId, this.slow.nodeId, bytesPerSecond);
     this.slow.onFrame = (frame) => this.#received.add(frame);
   }
 
   /** Lets `ms` pass, or less if `isDone` returns true before. @returns whether it did */
   async run(ms: number, isDone: () => boolean | Promise<boolean> = () => false): Promise<boolean> {
     for (let passedMs = 0; passedMs < ms; passedMs += POLL_MS) {
-      await this.world.pause(POLL_MS);
+      await this.sim.pause(POLL_MS);
       if (passedMs % 1000 === 0) await this.#check();
       if (passedMs % 5000 === 0) this.#log();
       if (await isDone()) return true;
@@ -137,7 +137,7 @@ class Stage {
   #log(): void {
     const logs = this.healthy.map(({ service }) => service!.status().log.bytes);
     const { bytes, duplicateBytes } = this.#received;
-    this.world.tell(
+    this.sim.log(
       `${this.load.acknowledged.length} writes, logs of ${logs.join(' and ')} bytes; ${this.slow.nodeId} received ` +
         `${bytes} entry bytes, ${duplicateBytes} of them twice, and ${this.slow.snapshotsInstalled} snapshots`,
     );
@@ -150,19 +150,19 @@ class Stage {
     const missing = this.load.acknowledged.find(({ key, version }) =>
       isOlder(held.get(key) ?? { term: 0, index: 0 }, version),
     );
-    return missing === undefined ? 0 : this.world.clock.monotonic() - missing.atMs;
+    return missing === undefined ? 0 : this.sim.clock.monotonic() - missing.atMs;
   }
 
   /** Starts the slow node, which must become ready within `ms`, and not before it has caught up. */
   async restart(ms: number): Promise<void> {
     const { nodeId } = this.slow;
-    this.world.tell(`${nodeId} returns`);
-    await this.world.bringBack(this.slow);
+    this.sim.log(`${nodeId} returns`);
+    await this.sim.restart(this.slow);
     if (!(await this.run(ms, () => this.slow.service!.status().ready))) {
       throw new Error(`${nodeId} is not ready ${ms} ms after its start, and is ${await this.lagMs()} ms behind`);
     }
     const lagMs = Math.round(await this.lagMs());
-    this.world.tell(`${nodeId} is ready, ${lagMs} ms behind`);
+    this.sim.log(`${nodeId} is ready, ${lagMs} ms behind`);
     if (lagMs > READY_LAG_MS_MAX) throw new Error(`${nodeId} reports ready while it is ${lagMs} ms behind`);
   }
 
@@ -181,11 +181,11 @@ export const SCENARIOS = {
     stage.load.start(rng.range(200, 260) * KIB);
     await stage.run(rng.range(2000, 4000));
     // The leaders must then probe for the follower's position over the slow link.
-    stage.world.tell(`${stage.slow.nodeId} loses its connections`);
-    for (const { nodeId } of stage.healthy) stage.world.disconnect(nodeId, stage.slow.nodeId);
+    stage.sim.log(`${stage.slow.nodeId} loses its connections`);
+    for (const { nodeId } of stage.healthy) stage.sim.disconnect(nodeId, stage.slow.nodeId);
     await stage.run(60_000, () => stage.load.acknowledged.length * VALUE_BYTES > 0.7 * DISK_BYTES);
     await stage.load.stop();
-    stage.world.tell('the load has ended');
+    stage.sim.log('the load has ended');
     // The whole log and a snapshot of each group, over the connection of one leader.
     await stage.catchUp(Math.round((1000 * (LOG_BYTES_MAX + KEYS * VALUE_BYTES)) / linkRate));
   },
@@ -195,13 +195,13 @@ export const SCENARIOS = {
     const loadRate = rng.range(60, 80) * KIB;
     stage.load.start(loadRate);
     await stage.run(1000);
-    stage.world.tell(`${stage.slow.nodeId} is killed`);
+    stage.sim.log(`${stage.slow.nodeId} is killed`);
     stage.slow.kill(rng.chance(0.5));
     await stage.run(3000);
     const isPaced = () => stage.healthy.some((node) => node.metric('kv_pacing_peers') > 0);
     if (await stage.run(rng.range(4000, 7000), isPaced)) throw new Error('Writes are paced for a node that is down');
     stage.limit(Math.round(0.45 * loadRate));
-    const returnedMs = stage.world.clock.monotonic();
+    const returnedMs = stage.sim.clock.monotonic();
     await stage.restart(90_000);
     const share = stage.load.bytesPerSecondSince(returnedMs) / loadRate;
     if (share < 0.2) throw new Error(`Writes fell to ${share.toFixed(2)} of their rate while a node caught up`);
@@ -210,15 +210,15 @@ export const SCENARIOS = {
 
   /** A node returns after the log was cut, and installs slowly: one snapshot of each group must be enough. */
   rebuilt: async (stage: Stage, rng: Rng): Promise<void> => {
-    const { world, slow } = stage;
-    world.tell(`${slow.nodeId} is killed`);
+    const { sim, slow } = stage;
+    sim.log(`${slow.nodeId} is killed`);
     slow.kill(false);
-    await stage.run(world.profile.replaceAfterMs!);
+    await stage.run(sim.profile.replaceAfterMs!);
     await stage.load.fill();
     // Leaders cut their logs only behind their tables, and the load is too light to fill a memtable often.
     let isFlushing = true;
     void (async () => {
-      for (; isFlushing && !world.isOver; await world.pause(1500)) for (const node of stage.healthy) void node.flush();
+      for (; isFlushing && !sim.isOver; await sim.pause(1500)) for (const node of stage.healthy) void node.flush();
     })();
     await stage.run(13_000);
     stage.load.start(rng.range(5, 6) * KIB);
@@ -231,15 +231,15 @@ export const SCENARIOS = {
     await stage.load.stop();
     const count = slow.snapshotsInstalled;
     if (count === 0) throw new Error('The scenario is ineffective: no snapshot was needed');
-    if (count > world.groups) throw new Error(`${slow.nodeId} needed ${count} snapshots for ${world.groups} groups`);
+    if (count > sim.groups) throw new Error(`${slow.nodeId} needed ${count} snapshots for ${sim.groups} groups`);
   },
 };
 
 export type Scenario = keyof typeof SCENARIOS;
 
-export const runScenario = async (scenario: Scenario, world: World, rng: Rng): Promise<void> => {
-  const stage = new Stage(world, rng);
+export const runScenario = async (scenario: Scenario, sim: Simulation, rng: Rng): Promise<void> => {
+  const stage = new Stage(sim, rng);
   await stage.load.fill();
-  await world.converge(stage.load.keys);
+  await sim.converge(stage.load.keys);
   await SCENARIOS[scenario](stage, rng);
 };

@@ -1,26 +1,27 @@
-// Connections as `node:net` has them, over the wires of the world: what runs over them (frames of nori-raft, HTTP/2 of clients) is what ships.
+// A `node:net` replacement over the simulated links. The protocols on top of it (peer frames, HTTP/2) are the real
+// ones.
 //
-// A system goes on sending what a process has written when that has closed the connection, or has ended. What it has not sent when its machine
-// stops is lost, and nobody is told.
+// As with a kernel, bytes that a process has written are still delivered after it closes the socket or exits. After a
+// power loss the other side gets no reset.
 import { EventEmitter } from 'node:events';
 import type { ListenOptions, Server, Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import type { Wires } from './wires.js';
 
-/** Bytes that a system takes from a process before the other side has them. */
+/** The size of a socket's send buffer. */
 const SENT_BYTES_MAX = 512 * 1024;
 
-/** Turns of Node's event loop that HTTP/2 needs from a request to its bytes, and back. */
+/** The event loop iterations that HTTP/2 needs to turn a request into bytes, or bytes into a request. */
 const TURNS = 2;
 
-/** Somebody who has connections: a node between start and end, a caller. */
+/** An owner of sockets: one process of a node, or a caller. */
 export interface Process {
-  /** Of the machine. */
+  /** The host name. */
   readonly name: string;
-  /** Runs `fn` in the process: when it goes on, if it is stopped; never if it has ended. `over`: the connection that it comes over. */
+  /** Runs `fn` in the process, after any pause and never after its exit. `over` names the triggering connection. */
   run(fn: () => void, over?: string): void;
   readonly hasEnded: boolean;
-  /** Its connections are HTTP/2. */
+  /** Its connections carry HTTP/2. */
   readonly isClient?: boolean;
 }
 
@@ -40,7 +41,7 @@ class VirtualSocket extends Duplex {
   #wantsMore = false;
   /** Sent and not arrived yet, oldest first. */
   readonly #inFlight: ((other: VirtualSocket) => void)[] = [];
-  #underWay = 0;
+  #unreadBytes = 0;
   #blocked: (() => void) | undefined;
 
   constructor(net: VirtualNet, process: Process, remoteAddress: string, lane: string) {
@@ -73,7 +74,7 @@ class VirtualSocket extends Duplex {
     return this;
   }
 
-  /** Lets `arrive` happen at the other side, after all that was sent before. */
+  /** Calls `arrive` at the other end, after everything that was sent earlier. */
   send(arrive: (other: VirtualSocket) => void, bytes = 0): void {
     const { other } = this;
     if (other === undefined) return;
@@ -81,7 +82,7 @@ class VirtualSocket extends Duplex {
     const deliver = () => {
       // After healing, a later segment is due before those that were held back. It takes them along, in order.
       for (const earlier of this.#inFlight.splice(0, this.#inFlight.indexOf(arrive) + 1)) earlier(other);
-      // A machine that came back knows nothing of the connection, and says so.
+      // A restarted host does not know the connection, and resets it.
       if (other.process.hasEnded && this.#net.isUp(other.process.name)) this.reset();
     };
     this.#net.wires.send(this.process.name, other.process.name, this.#lane, deliver, bytes);
@@ -100,9 +101,9 @@ class VirtualSocket extends Duplex {
       this.once('connect', () => this.#send(bytes, done));
       return;
     }
-    if (this.#isHttp2) this.#net.stir();
+    if (this.#isHttp2) this.#net.noteHttp2Traffic();
     this.bytesWritten += bytes.length;
-    this.#underWay += bytes.length;
+    this.#unreadBytes += bytes.length;
     const segmentBytes = this.#net.wires.segmentBytes(this.process.name, this.remoteAddress);
     for (let at = 0; at < bytes.length; at += segmentBytes) {
       const segment = bytes.subarray(at, at + segmentBytes);
@@ -112,15 +113,15 @@ class VirtualSocket extends Duplex {
       };
       this.send((other) => other.process.run(() => read(other), this.#lane), segment.length);
     }
-    if (this.#underWay > this.#net.bufferBytes) this.#blocked = done;
+    if (this.#unreadBytes > this.#net.bufferBytes) this.#blocked = done;
     else done();
   }
 
   /** The other process has read these bytes. A blocked write completes once the rest fits into the socket buffer. */
   #acknowledge(bytes: number): void {
-    this.#underWay -= bytes;
+    this.#unreadBytes -= bytes;
     const unblock = this.#blocked;
-    if (unblock === undefined || this.#underWay > this.#net.bufferBytes) return;
+    if (unblock === undefined || this.#unreadBytes > this.#net.bufferBytes) return;
     this.#blocked = undefined;
     this.process.run(unblock, this.#lane);
   }
@@ -131,7 +132,7 @@ class VirtualSocket extends Duplex {
   }
 
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {
-    // Bytes that nobody will read are answered by a reset, as is all that comes from now on.
+    // The other end sees the end of the stream, or is destroyed if it has seen that already.
     this.send((other) => other.process.run(() => other.#end(), this.#lane));
     done(error);
   }
@@ -142,18 +143,17 @@ class VirtualSocket extends Duplex {
     else this.#receive(null);
   }
 
-  /** The connection is gone, in the middle of whatever was sent. */
+  /** Destroys this end with ECONNRESET. */
   reset(): void {
     this.process.run(() => this.destroy(refusal('ECONNRESET', 'The connection was reset')), this.#lane);
   }
 
-  /** The connection is one of a client. */
   get #isHttp2(): boolean {
     return this.process.isClient === true || this.other?.process.isClient === true;
   }
 
   #receive(bytes: Buffer | null): void {
-    if (this.#isHttp2) this.#net.stir();
+    if (this.#isHttp2) this.#net.noteHttp2Traffic();
     if (this.destroyed || this.#received.at(-1) === null) return;
     this.#received.push(bytes);
     if (this.#wantsMore) this._read();
@@ -207,7 +207,7 @@ class VirtualServer extends EventEmitter {
 
 export class VirtualNet {
   readonly wires: Wires;
-  /** Of each socket. */
+  /** The send buffer of each socket. */
   readonly bufferBytes: number;
   /** By address. */
   readonly servers = new Map<string, VirtualServer>();
@@ -220,17 +220,17 @@ export class VirtualNet {
     this.bufferBytes = SENT_BYTES_MAX / sizeDivisor;
   }
 
-  /** Bytes have moved, to or from a client. */
-  stir(): void {
+  /** Records HTTP/2 traffic, which needs real event loop iterations before virtual time advances. */
+  noteHttp2Traffic(): void {
     this.#turns = TURNS;
   }
 
-  /** Whether what was stirred needs another turn. */
+  /** Whether recent HTTP/2 traffic needs another event loop iteration. */
   needsTurn(): boolean {
     return this.#turns-- > 0;
   }
 
-  /** `node:net` as a process sees it. */
+  /** The `node:net` functions of a process. */
   of(process: Process): {
     readonly connect: (to: { readonly host: string; readonly port: number }, onConnect?: () => void) => Socket;
     readonly createServer: () => Server;
@@ -276,7 +276,7 @@ export class VirtualNet {
     return false;
   }
 
-  /** A process has ended. Its system tells the other sides, unless that has ended as well. */
+  /** Closes the sockets of a process that has ended. The other ends get a reset unless the host lost power. */
   end(process: Process, withMachine: boolean): void {
     for (const [address, server] of this.servers) if (server.process === process) this.servers.delete(address);
     for (const socket of this.sockets) {
@@ -286,7 +286,7 @@ export class VirtualNet {
     }
   }
 
-  /** All connections between two are gone. */
+  /** Resets all connections between two hosts. */
   reset(one: string, other: string): void {
     for (const socket of this.sockets) {
       const ends = [socket.process.name, socket.other?.process.name];

@@ -1,11 +1,11 @@
-// In the place of `nori-observe/time`, by which norikv-client waits: the time of the world that runs at the moment.
+// Replaces `nori-observe/time` in the simulation's bundle, so that the timers of norikv-client run in virtual time.
 import process from 'node:process';
 import type { VirtualClock } from 'nori-testkit';
 
 let clock: VirtualClock;
 
-/** From now on it is this clock's time. */
-export const live = (by: VirtualClock): void => {
+/** Selects the clock of the current run. */
+export const useClock = (by: VirtualClock): void => {
   clock = by;
 };
 
@@ -16,7 +16,7 @@ class Timeout {
 
   constructor(fn: () => void, delayMs: number) {
     this.#fn = fn;
-    // As Node has it.
+    // Node.js rounds delays in the same way.
     this.#delayMs = Math.max(1, Math.trunc(delayMs));
     this.#timer = clock.setTimer(this.#delayMs, fn);
   }

@@ -1,22 +1,21 @@
-// Connections as TCP has them: bytes arrive in the order in which they were sent, or not at all. A connection may hold them back for as long
-// as its sender goes on trying, and deliver them after that has given up and begun another one. A reset loses what is under way.
+// Simulated links with TCP semantics: a connection delivers bytes in order or not at all. A stalled connection may
+// deliver its bytes after the sender has timed out and opened another one. A reset drops the bytes in flight.
 import type { Rng, VirtualClock } from 'nori-testkit';
 
-/** A silent connection is cut after this time: so old can bytes be that arrive. */
+/** The longest stall of a connection, and so the greatest age of delivered bytes. */
 export const HELD_MS_MAX = 40_000;
 
 /** Latency without faults. */
 export const DELAY_MAX_MS = 2;
-/** Between two deliveries of a connection: it keeps their order despite rounding. */
+/** The minimum gap between two deliveries on a connection, which keeps their order despite rounding. */
 const GAP_MS = 0.001;
 
 interface Connection {
-  /** Nothing arrives before this, nor before what was sent earlier. */
+  /** The earliest time of the next delivery. */
   freeAtMs: number;
   isReset: boolean;
 }
 
-/** How long things take, and what goes wrong by itself. */
 export interface WireQuality {
   readonly delayMaxMs: number;
 }
@@ -29,7 +28,7 @@ export class Wires {
   readonly #bytesPerSecond = new Map<string, number>();
   quality: WireQuality = { delayMaxMs: DELAY_MAX_MS };
   delivered = 0;
-  /** Deliveries that were under way for seconds. */
+  /** Deliveries that took more than 5 s. */
   late = 0;
 
   constructor(clock: VirtualClock, rng: Rng) {
@@ -63,13 +62,13 @@ export class Wires {
     return fresh;
   }
 
-  /** Holds back what goes from one to the other for so long, over whatever connection. */
+  /** Holds all traffic in one direction, on new connections too. */
   hold(from: string, to: string, forMs: number): void {
     const untilMs = this.#clock.monotonic() + forMs;
     this.#held.set(`${from}>${to}`, Math.max(untilMs, this.#held.get(`${from}>${to}`) ?? 0));
   }
 
-  /** Limits the bandwidth of each connection from one to the other; Infinity lifts the limit. */
+  /** Limits the bandwidth of each connection in one direction. Infinity lifts the limit. */
   limit(from: string, to: string, bytesPerSecond: number): void {
     this.#bytesPerSecond.set(`${from}>${to}`, bytesPerSecond);
   }
@@ -79,7 +78,7 @@ export class Wires {
     return Math.ceil((this.#bytesPerSecond.get(`${from}>${to}`) ?? Number.POSITIVE_INFINITY) / 20);
   }
 
-  /** Holds back what goes over the present connections; new ones work. */
+  /** Stalls the existing connections in one direction. New connections work. */
   stall(from: string, to: string, forMs: number): void {
     const untilMs = this.#clock.monotonic() + Math.min(forMs, HELD_MS_MAX);
     for (const [name, connection] of this.#connections) {
@@ -87,26 +86,26 @@ export class Wires {
     }
   }
 
-  /** What is sent from now on goes at once, over new connections. What was held back arrives when it would have. */
+  /** Lifts all holds and limits for new traffic. Bytes that are already held keep their delivery time. */
   release(): void {
     this.#held.clear();
     this.#bytesPerSecond.clear();
     this.#connections.clear();
   }
 
-  /** The sender begins a new connection; what the old one holds back still arrives. */
+  /** Opens new connections from the sender. The bytes that the old ones hold still arrive. */
   renew(from: string, to: string): void {
     for (const name of this.#connections.keys()) if (name.startsWith(`${from}>${to}/`)) this.#connections.delete(name);
   }
 
-  /** Loses what is under way between two, both ways. */
+  /** Drops the bytes in flight between two hosts, in both directions. */
   reset(one: string, other: string): void {
     for (const [name, connection] of this.#connections) {
       if (name.startsWith(`${one}>${other}/`) || name.startsWith(`${other}>${one}/`)) connection.isReset = true;
     }
   }
 
-  /** A process has ended: nothing that was sent to it arrives; what it had sent may. */
+  /** Drops the bytes in flight to a process that has ended. The bytes that it sent may still arrive. */
   end(process: string): void {
     for (const [name, connection] of this.#connections) if (name.includes(`>${process}/`)) connection.isReset = true;
     for (const name of this.#connections.keys()) if (name.startsWith(`${process}>`)) this.#connections.delete(name);

@@ -1,7 +1,7 @@
 // Clocks that are wrong by hours or years on a minority of the nodes, and what must hold despite them.
 import type { Rng } from 'nori-testkit';
-import type { World } from './world.js';
-import type { WorldNode } from './world-node.js';
+import type { SimulatedNode } from './simulated-node.js';
+import type { Simulation } from './simulation.js';
 
 const DAY_MS = 24 * 3_600_000;
 const LONG_LIVED_KEYS = 16;
@@ -14,81 +14,81 @@ const offsetOf = (rng: Rng): number =>
   rng.pick([-1, 1, 1]) * Math.round(rng.pick([20_000, 3_600_000, 60 * DAY_MS, 365 * DAY_MS]) * (1 + rng.next()));
 
 /** Sets the clocks of a minority wrong, sometimes all by the same amount. */
-export const setMinorityWrong = (world: World, rng: Rng): WorldNode[] => {
-  const nodes = rng.shuffle(world.nodes).slice(0, rng.range(1, (world.nodes.length - 1) >> 1));
+export const setMinorityWrong = (sim: Simulation, rng: Rng): SimulatedNode[] => {
+  const nodes = rng.shuffle(sim.nodes).slice(0, rng.range(1, (sim.nodes.length - 1) >> 1));
   const sharedMs = rng.chance(0.5) ? offsetOf(rng) : undefined;
   for (const node of nodes) {
     const offsetMs = sharedMs ?? offsetOf(rng);
-    world.tell(`the wall clock of ${node.nodeId} is wrong by ${offsetMs} ms`);
+    sim.log(`the wall clock of ${node.nodeId} is wrong by ${offsetMs} ms`);
     node.setWrongClock(offsetMs);
   }
   return nodes;
 };
 
 /** The fault: corrects the clocks that are wrong, then makes others jump, or makes their nodes boot with them. */
-export const clockWrong = async (world: World, rng: Rng): Promise<void> => {
-  const wrong = world.nodes.filter((node) => node.hasWrongClock);
+export const clockWrong = async (sim: Simulation, rng: Rng): Promise<void> => {
+  const wrong = sim.nodes.filter((node) => node.hasWrongClock);
   for (const node of wrong) {
-    world.tell(`the wall clock of ${node.nodeId} is corrected`);
+    sim.log(`the wall clock of ${node.nodeId} is corrected`);
     node.setWrongClock(0);
   }
-  if (wrong.length > 0) await world.pause(SETTLE_MS);
-  const nodes = setMinorityWrong(world, rng);
+  if (wrong.length > 0) await sim.pause(SETTLE_MS);
+  const nodes = setMinorityWrong(sim, rng);
   if (rng.chance(0.4)) {
-    world.tell(`${nodes.map(({ nodeId }) => nodeId).join(' and ')} boot with a wrong clock`);
+    sim.log(`${nodes.map(({ nodeId }) => nodeId).join(' and ')} boot with a wrong clock`);
     for (const node of nodes) node.kill(rng.chance(0.5));
-    await world.pause(rng.range(0, 500));
-    for (const node of nodes) void world.bringBack(node);
+    await sim.pause(rng.range(0, 500));
+    for (const node of nodes) void sim.restart(node);
   }
-  await world.pause(rng.range(200, 3000));
+  await sim.pause(rng.range(200, 3000));
 };
 
 /** The fault: after a full stop a quorum returns that includes the wrong clocks, so no time has a majority in it. */
-export const bootedWithoutAgreement = async (world: World, rng: Rng): Promise<void> => {
-  if (!world.nodes.some((node) => node.hasWrongClock)) setMinorityWrong(world, rng);
-  const wrong = world.nodes.filter((node) => node.hasWrongClock);
-  const right = rng.shuffle(world.nodes.filter((node) => !node.hasWrongClock));
-  const quorum = [...wrong, ...right].slice(0, (world.nodes.length >> 1) + 1);
-  world.tell('all nodes are killed');
-  for (const node of world.nodes) node.kill(false);
-  await world.pause(rng.range(3000, 8000));
-  world.tell(`only ${quorum.map(({ nodeId }) => nodeId).join(', ')} return`);
-  for (const node of quorum) void world.bringBack(node);
-  await world.pause(3000);
+export const bootedWithoutAgreement = async (sim: Simulation, rng: Rng): Promise<void> => {
+  if (!sim.nodes.some((node) => node.hasWrongClock)) setMinorityWrong(sim, rng);
+  const wrong = sim.nodes.filter((node) => node.hasWrongClock);
+  const right = rng.shuffle(sim.nodes.filter((node) => !node.hasWrongClock));
+  const quorum = [...wrong, ...right].slice(0, (sim.nodes.length >> 1) + 1);
+  sim.log('all nodes are killed');
+  for (const node of sim.nodes) node.kill(false);
+  await sim.pause(rng.range(3000, 8000));
+  sim.log(`only ${quorum.map(({ nodeId }) => nodeId).join(', ')} return`);
+  for (const node of quorum) void sim.restart(node);
+  await sim.pause(3000);
   for (let i = 0; i < 6; i++) {
-    world.background(world.newCaller('anybody').awaitExpiry(`{after boot ${rng.uint32()}}`, 10_000));
+    sim.background(sim.newCaller('forwarded').awaitExpiry(`{after boot ${rng.uint32()}}`, 10_000));
   }
-  await world.pause(rng.range(2000, 5000));
-  await Promise.all(world.nodes.map((node) => world.bringBack(node)));
+  await sim.pause(rng.range(2000, 5000));
+  await Promise.all(sim.nodes.map((node) => sim.restart(node)));
 };
 
 /** Writes keys with 30 days to live. The result checks that they are all still there. */
-export const writeLongLivedKeys = async (world: World): Promise<() => Promise<void>> => {
-  const caller = world.newCaller('anybody');
+export const writeLongLivedKeys = async (sim: Simulation): Promise<() => Promise<void>> => {
+  const caller = sim.newCaller('forwarded');
   const keys = Array.from({ length: LONG_LIVED_KEYS }, (_, i) => `long-lived ${i}`);
-  for (const key of keys) await caller.insist({ kind: 'put', key, value: '', ttlMs: 30 * DAY_MS });
+  for (const key of keys) await caller.sendUntilDone({ kind: 'put', key, value: '', ttlMs: 30 * DAY_MS });
   return async () => {
     for (const key of keys) {
-      const { kind } = await caller.insist({ kind: 'get', key, consistency: 'linearizable' });
+      const { kind } = await caller.sendUntilDone({ kind: 'get', key, consistency: 'linearizable' });
       if (kind !== 'value') throw new Error(`${key} expired 30 days early`);
-      for (const node of world.nodes) {
+      for (const node of sim.nodes) {
         if ((await node.holds(key)) === 'nothing') throw new Error(`${key} expired 30 days early at ${node.nodeId}`);
       }
     }
   };
 };
 
-const leads = (node: WorldNode): boolean => {
+const leads = (node: SimulatedNode): boolean => {
   const { stores, shardLeaders, shardTerms } = node.service!.cluster();
   return shardLeaders.some((at, shard) => shardTerms[shard]! > 0 && stores[at - 1]?.nodeId === node.nodeId);
 };
 
-/** In a healed cluster, a node whose clock is still wrong reports that, leads no shard, and wins no election. */
-export const checkWrongClocksAreIsolated = async (world: World): Promise<void> => {
-  const wrong = world.nodes.filter((node) => node.hasWrongClock);
+/** In a healed cluster, a node whose clock is still wrong reports that, leads no group, and wins no election. */
+export const checkWrongClocksAreIsolated = async (sim: Simulation): Promise<void> => {
+  const wrong = sim.nodes.filter((node) => node.hasWrongClock);
   if (wrong.length === 0) return;
   for (const node of wrong) {
-    await world.eventually(DETECTION_MS, () => {
+    await sim.eventually(DETECTION_MS, () => {
       if (leads(node)) return `${node.nodeId} still leads with a wrong clock`;
       const isReported = node.service!.status().problems.some(({ code }) => code === 'CLOCKS_APART');
       return isReported ? undefined : `${node.nodeId} does not report its wrong clock`;
@@ -96,12 +96,12 @@ export const checkWrongClocksAreIsolated = async (world: World): Promise<void> =
   }
   // With five nodes, a group that lost its only replica with a right clock would have to elect a wrong one.
   if (wrong.length > 1) return;
-  const victim = world.rng.pick(world.nodes.filter((node) => !node.hasWrongClock));
-  await world.pause(SETTLE_MS);
-  world.tell(`${victim.nodeId} is killed`);
+  const victim = sim.rng.pick(sim.nodes.filter((node) => !node.hasWrongClock));
+  await sim.pause(SETTLE_MS);
+  sim.log(`${victim.nodeId} is killed`);
   victim.kill(false);
   for (let waitedMs = 0; waitedMs < 3000; waitedMs += 50) {
-    await world.pause(50);
+    await sim.pause(50);
     if (leads(wrong[0]!)) throw new Error(`${wrong[0]!.nodeId} was elected with a wrong clock`);
   }
 };

@@ -1,4 +1,4 @@
-// Changes the text of the product while it is loaded. Says so in the node's log.
+// A module loader that patches a bug into the built server, and reports that in the node's log.
 import { writeSync } from 'node:fs';
 import { BUGS } from './bugs.mjs';
 
@@ -16,6 +16,6 @@ export const load = async (url, context, nextLoad) => {
   const source = String(loaded.source);
   const changed = source.replace(from, to);
   if (changed === source) return loaded;
-  writeSync(2, `${url} has a mistake now: ${name}\n`);
+  writeSync(2, `${url} was patched with the bug: ${name}\n`);
   return { ...loaded, source: changed };
 };

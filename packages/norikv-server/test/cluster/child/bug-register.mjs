@@ -1,4 +1,4 @@
-// Loaded into a node before the product (node --import): puts in the mistake that NORI_TEST_BUG names.
+// Preloaded into a node (node --import) to inject the bug that NORI_TEST_BUG names.
 import { register } from 'node:module';
 import { isMainThread } from 'node:worker_threads';
 

@@ -1,8 +1,9 @@
-// Loaded into a node process before the product (node --require), in its worker threads too: a disk, a clock and a gossip port that
-// fail on command. Commands come from the parent over IPC: {id, disk}, {id, slowMs}, {id, clock: {rate, offsetMs}}, {id, block: ports}.
+// Preloaded into a node and its worker threads (node --require) to inject disk, clock and gossip faults. The parent
+// sends commands over IPC: {id, disk}, {id, slowMs}, {id, clock: {rate, jumpMs}} and {id, block: ports}.
 //
-// Disk: "fine"; "stalled": writes and syncs do not begin until it changes; "slow": each sync takes slowMs longer; "full": no write finds
-// space; "failing": the next sync fails with EIO. A write to a file that is opened with O_DSYNC is a sync as well.
+// Disk modes: "fine"; "stalled": writes and syncs wait until the mode changes; "slow": each sync takes slowMs longer;
+// "full": writes fail with ENOSPC; "failing": the next sync fails with EIO. A write to a file opened with O_DSYNC
+// counts as a sync.
 'use strict';
 const dgram = require('node:dgram');
 const fs = require('node:fs');
@@ -13,11 +14,11 @@ const { getEnvironmentData, isMainThread, setEnvironmentData } = require('node:w
 const MODES = ['fine', 'stalled', 'slow', 'full', 'failing'];
 const NAME = 'norikv-test-disk';
 if (isMainThread) setEnvironmentData(NAME, new SharedArrayBuffer(8));
-/** Of all threads: the mode of the disk, and by how much it is slow. */
+/** Shared by all threads: the disk mode and slowMs. */
 const disk = new Int32Array(getEnvironmentData(NAME));
 const modeOf = () => MODES[Atomics.load(disk, 0)];
-/** How often a held operation looks again. */
-const LOOK_MS = 10;
+/** How often a stalled operation checks the mode again. */
+const POLL_MS = 10;
 const realTimeout = setTimeout;
 
 // --- the disk
@@ -25,13 +26,13 @@ const realTimeout = setTimeout;
 const errorOf = (code, errno, text) => Object.assign(new Error(`${code}: ${text}`), { code, errno, syscall: 'write' });
 const noSpace = () => errorOf('ENOSPC', -28, 'no space left on device');
 const broken = () => errorOf('EIO', -5, 'i/o error');
-/** Standard streams are no files. */
+/** Excludes the standard streams. */
 const isFile = (fd) => typeof fd === 'number' && fd > 2;
 
-/** Calls `go` once the disk does something. */
+/** Calls `go` once the disk is not stalled. */
 const whenMoving = (go) => {
   if (modeOf() !== 'stalled') go();
-  else realTimeout(() => whenMoving(go), LOOK_MS);
+  else realTimeout(() => whenMoving(go), POLL_MS);
 };
 
 const failFull = (error) => (modeOf() === 'full' ? error() : undefined);
@@ -41,14 +42,14 @@ const failSync = () => {
   return broken();
 };
 
-/** Calls `go` with the error of a sync, if it is to have one. */
+/** Calls `go` after the injected delay of a sync, with its injected error if there is one. */
 const whenSynced = (go) => {
   const end = () => go(failSync());
   if (modeOf() === 'slow') realTimeout(end, Atomics.load(disk, 1));
   else end();
 };
 
-/** Files whose writes are durable when they return. */
+/** Files opened with O_DSYNC. */
 const writtenThrough = new Set();
 
 const realOpen = fs.open;
@@ -83,7 +84,7 @@ for (const name of ['fdatasync', 'fsync']) {
 for (const name of ['writeSync', 'writevSync']) {
   const real = fs[name];
   fs[name] = (fd, ...rest) => {
-    // This thread cannot be woken up by its parent when it waits here: what is written so is never held.
+    // Synchronous writes are never stalled, because a blocked thread could not receive the next command.
     const error = isFile(fd) ? failFull(noSpace) : undefined;
     if (error !== undefined) throw error;
     return real(fd, ...rest);
@@ -101,7 +102,7 @@ fs.promises.statfs = async (...given) => {
 const realNow = Date.now;
 const realMonotonic = performance.now.bind(performance);
 let rate = 1;
-/** Where the clocks stood when the rate was set, in real and in shown time. */
+/** The real and the reported clock readings at the last change of the rate. */
 let origin = { wall: realNow(), monotonic: realMonotonic(), shownWall: realNow(), shownMonotonic: realMonotonic() };
 
 const shownWall = () => Math.floor(origin.shownWall + (realNow() - origin.wall) * rate);
@@ -125,7 +126,7 @@ if (isMainThread) {
 
 // --- gossip
 
-/** Ports to which nothing gets through. */
+/** The gossip ports that this node cannot reach. */
 let blocked = new Set();
 
 const realSend = dgram.Socket.prototype.send;
@@ -140,14 +141,14 @@ net.Socket.prototype.connect = function connect(...given) {
   const options = Array.isArray(given[0]) ? given[0][0] : given[0];
   const port = typeof options === 'object' ? options?.port : options;
   if (!blocked.has(Number(port))) return realConnect.apply(this, given);
-  setImmediate(() => this.destroy(errorOf('ECONNREFUSED', -111, 'cut off, as it was told to be')));
+  setImmediate(() => this.destroy(errorOf('ECONNREFUSED', -111, 'blocked by an injected fault')));
   return this;
 };
 
 // --- commands
 
 if (isMainThread && process.send !== undefined) {
-  // Ends with its parent.
+  // Exit with the parent.
   process.on('disconnect', () => process.exit());
   process.on('message', ({ id, disk: mode, slowMs, clock, block }) => {
     if (slowMs !== undefined) Atomics.store(disk, 1, slowMs);

@@ -1,5 +1,5 @@
-// A node of the world: what `norikv start` runs, on a disk in memory, with connections over the world's wires. Only its HTTP port is missing, and
-// its gossip is simulated.
+// A simulated node: the code of `norikv start` on an in-memory disk and simulated sockets. It has no HTTP port, and its
+// gossip is a model.
 import { MemoryFileSystem } from 'nori-io/memory';
 import { inlineExecutor } from 'nori-lsm';
 import type { MetricRegistry } from 'nori-observe';
@@ -16,49 +16,49 @@ import { type RunningNode, startNodeOn } from '../../src/node.js';
 import type { Departure, KvNode, ResultSink } from '../../src/ports/kv.js';
 import { type Logger, silentLogger } from '../../src/ports/logger.js';
 import type { NodeHost } from '../../src/wiring/node-host.js';
-import type { Version } from './askers.js';
-import { type GossipPlaces, startGossip } from './gossip.js';
+import { type GossipEndpoints, startGossip } from './gossip.js';
 import { type ClockSpread, NodeClock } from './node-clock.js';
 import type { Profile } from './profiles.js';
+import type { Version } from './requesters.js';
 import { DISK_BYTES } from './slow-follower.js';
 import type { Process, VirtualNet } from './virtual-net.js';
 import type { Wires } from './wires.js';
 
-/** How long a sync takes at most. */
+/** The longest duration of a sync without faults. */
 const SYNC_MS_MAX = 2;
 /** Between two health checks, as in a real process. */
 const HEALTH_INTERVAL_MS = 2000;
 const KIB = 1024;
 const PORTS = { rpc: 7447, peer: 7448, gossip: 7946, http: 8080 };
 
-/** What all nodes share. */
-export interface Surroundings {
+/** The state that all nodes and callers of a run share. */
+export interface SharedState {
   readonly clock: VirtualClock;
   readonly wires: Wires;
   readonly net: VirtualNet;
-  readonly places: GossipPlaces;
+  readonly endpoints: GossipEndpoints;
   readonly hasher: KeyHasher;
   readonly profile: Profile;
   /** The version that callers have seen of each value, by its label. */
   readonly versions: Map<string, string>;
-  /** Who forms the cluster. */
+  /** The initial members. */
   readonly founders: readonly string[];
-  /** Raft groups that the shards share. */
+  /** The number of Raft groups. */
   readonly groups: number;
-  /** Who belongs to it now. */
+  /** The current members. */
   readonly nodeIds: readonly string[];
-  readonly nodeOf: (nodeId: string) => WorldNode | undefined;
-  /** How far the wall clocks of nodes have been from the right time so far. */
+  readonly nodeOf: (nodeId: string) => SimulatedNode | undefined;
+  /** The largest offsets that the nodes' wall clocks have had so far. */
   readonly clocks: ClockSpread;
-  /** Of the nodes. */
+  /** Receives the nodes' logs. */
   readonly logger?: Logger;
 }
 
-/** Where clients reach a node. */
+/** The node's RPC address. */
 export const clientAddress = (nodeId: string): string => `${nodeId}:${PORTS.rpc}`;
 
-/** Who founds the cluster is told of its founders; who comes later, of those that are there then. */
-const configOf = (nodeId: string, { founders, groups, nodeIds, profile }: Surroundings): NodeConfig => {
+/** `join` lists the initial members for an initial member, and the current members for a later node. */
+const configOf = (nodeId: string, { founders, groups, nodeIds, profile }: SharedState): NodeConfig => {
   const isFounder = founders.includes(nodeId);
   const at = (port: number) => ({ host: nodeId, port });
   return {
@@ -81,7 +81,7 @@ const configOf = (nodeId: string, { founders, groups, nodeIds, profile }: Surrou
     replicationGroups: groups,
     memtableBytes: 64 * KIB,
     blockCacheBytes: 256 * KIB,
-    // Less than a memtable: a log that is cut too early shows.
+    // Smaller than a memtable, so that premature log truncation loses data.
     logSegmentBytes: 16 * KIB,
     ballastBytes: 0,
     fsync: 'batch',
@@ -89,14 +89,14 @@ const configOf = (nodeId: string, { founders, groups, nodeIds, profile }: Surrou
   };
 };
 
-/** The process of a node from its start to its end. */
-interface Life {
+/** One process of a node, from start to exit. */
+interface NodeProcess {
   readonly clock: NodeClock;
   readonly process: Process;
   readonly ended: Promise<void>;
   end: () => void;
   port: ClientPort | undefined;
-  /** For callers who know who leads, and for others. */
+  /** The entry points without and with request forwarding. */
   node: KvNode | undefined;
   anybody: KvNode | undefined;
   running: RunningNode | undefined;
@@ -104,54 +104,54 @@ interface Life {
   transport?: TcpTransport;
 }
 
-export class WorldNode {
+export class SimulatedNode {
   readonly nodeId: string;
-  readonly #all: Surroundings;
+  readonly #shared: SharedState;
   readonly #rng: Rng;
   #fs: MemoryFileSystem;
-  #life: Life | undefined;
+  #current: NodeProcess | undefined;
   #wallOffsetMs = 0;
-  /** How long threads that write tables wait before each. */
+  /** The delay before each flush or compaction task. */
   #tableMs = 0;
   /** Added to each sync. */
   #syncMs = 0;
   /** Sees each frame that arrives from a peer. */
   onFrame: ((frame: Uint8Array) => void) | undefined;
-  /** Set when a node has ended by itself. */
+  /** Set when the node has failed without an injected crash. */
   failure: Error | undefined;
 
-  constructor(nodeId: string, all: Surroundings, rng: Rng) {
+  constructor(nodeId: string, shared: SharedState, rng: Rng) {
     this.nodeId = nodeId;
-    this.#all = all;
+    this.#shared = shared;
     this.#rng = rng;
-    this.#fs = new MemoryFileSystem(all.profile.scenario === undefined ? {} : { capacityBytes: DISK_BYTES });
+    this.#fs = new MemoryFileSystem(shared.profile.scenario === undefined ? {} : { capacityBytes: DISK_BYTES });
   }
 
   get isUp(): boolean {
-    return this.#life !== undefined;
+    return this.#current !== undefined;
   }
 
-  /** What serves callers who know who leads; undefined: it is down. */
+  /** The entry point that does not forward requests. Undefined while the node is down. */
   get service(): KvNode | undefined {
-    return this.#life?.node;
+    return this.#current?.node;
   }
 
-  /** What serves those who do not. */
+  /** The entry point that forwards requests to the leader. */
   get anybody(): KvNode | undefined {
-    return this.#life?.anybody;
+    return this.#current?.anybody;
   }
 
   /** Runs `fn` in the process, if there is one. */
   run(fn: () => void, over?: string): void {
-    this.#life?.clock.run(fn, over);
+    this.#current?.clock.run(fn, over);
   }
 
-  /** Resolves when it serves, or has been killed before. */
+  /** Resolves when the node serves, fails or is killed. */
   async start(): Promise<void> {
-    const life = this.#newLife();
-    const { clock } = life;
+    const current = this.#newProcess();
+    const { clock } = current;
     const fs = this.#fs;
-    // Disks take their time, so that a process can die in the middle.
+    // Syncs take time, so that a crash can interrupt them.
     fs.onOperation = ({ kind }) =>
       kind === 'datasync' || kind === 'sync-dir'
         ? new Promise((resolve) => clock.setTimer(this.#syncMs + this.#rng.next() * SYNC_MS_MAX, resolve))
@@ -161,8 +161,8 @@ export class WorldNode {
       if (this.#tableMs > 0) await new Promise<void>((resolve) => clock.setTimer(this.#tableMs, resolve));
       return executor.run(task);
     };
-    const { logger } = this.#all;
-    const serving = startNodeOn(this.#host(life), configOf(this.nodeId, this.#all), {
+    const { logger } = this.#shared;
+    const serving = startNodeOn(this.#host(current), configOf(this.nodeId, this.#shared), {
       logger: logger ?? silentLogger,
       fs,
       clock,
@@ -171,16 +171,16 @@ export class WorldNode {
       executor: { ...executor, run },
     }).then(
       (running) => {
-        life.running = running;
-        void running.failed.then((error) => this.#fail(life, error));
+        current.running = running;
+        void running.failed.then((error) => this.#fail(current, error));
       },
-      (error: Error) => this.#fail(life, error),
+      (error: Error) => this.#fail(current, error),
     );
-    await Promise.race([serving, life.ended]);
+    await Promise.race([serving, current.ended]);
   }
 
-  #newLife(): Life {
-    const clock = new NodeClock(this.#all.clock, this.#wallOffsetMs);
+  #newProcess(): NodeProcess {
+    const clock = new NodeClock(this.#shared.clock, this.#wallOffsetMs);
     let end!: () => void;
     const ended = new Promise<void>((resolve) => {
       end = resolve;
@@ -193,7 +193,7 @@ export class WorldNode {
         return clock.hasEnded;
       },
     };
-    const life: Life = {
+    const current: NodeProcess = {
       clock,
       process,
       ended,
@@ -203,17 +203,17 @@ export class WorldNode {
       anybody: undefined,
       running: undefined,
     };
-    this.#life = life;
-    return life;
+    this.#current = current;
+    return current;
   }
 
-  #fail(life: Life, error: Error): void {
-    if (this.#life === life) this.failure = error;
+  #fail(current: NodeProcess, error: Error): void {
+    if (this.#current === current) this.failure = error;
   }
 
-  #host(life: Life): NodeHost {
-    const { net, places, wires, profile } = this.#all;
-    const { clock, process } = life;
+  #host(current: NodeProcess): NodeHost {
+    const { net, endpoints, wires, profile } = this.#shared;
+    const { clock, process } = current;
     const own = net.of(process);
     return {
       ports: ({ config, node, anybody, meter, logger }) => {
@@ -222,9 +222,9 @@ export class WorldNode {
         const metrics = new RequestMetrics(meter);
         const { createServer } = own;
         const port = new ClientPort({ node, anybody, clock, meter, logger, metrics, readiness, address, createServer });
-        life.port = port;
-        life.node = node;
-        life.anybody = anybody;
+        current.port = port;
+        current.node = node;
+        current.anybody = anybody;
         return {
           rpcAddress: formatAddress(address),
           httpAddress: formatAddress(httpAddr),
@@ -237,10 +237,10 @@ export class WorldNode {
         };
       },
       membership: async ({ nodeId, bind, card }) =>
-        startGossip(places, wires, process, clock, { nodeId, address: formatAddress(bind), card }),
+        startGossip(endpoints, wires, process, clock, { nodeId, address: formatAddress(bind), card }),
       peers: (options) => {
         const transport = new TcpTransport({ ...options, net: own });
-        life.transport = transport;
+        current.transport = transport;
         const start = transport.start.bind(transport);
         transport.start = (receiver) =>
           start({
@@ -253,34 +253,34 @@ export class WorldNode {
         return transport;
       },
       watchProcess: (registry, _dir, look) => {
-        life.registry = registry;
+        current.registry = registry;
         const check = () => {
           look({ lateMs: 0, cpuSeconds: 0, memoryBytes: 0 });
           clock.setTimer(HEALTH_INTERVAL_MS, check);
         };
-        // Health checks cost time, and only these profiles look at their results.
+        // Health checks cost CPU time, and only these profiles check their results.
         if (profile.hasWrongClocks || profile.scenario !== undefined) check();
         return () => {};
       },
     };
   }
 
-  /** The process ends in the middle of whatever it does. @param power the machine with it: what was not synced may be gone */
+  /** Kills the process. @param power also lose power, so that unsynced data may be lost */
   kill(power: boolean): void {
-    const life = this.#life;
-    if (life === undefined) return;
-    life.clock.end();
-    this.#life = undefined;
+    const current = this.#current;
+    if (current === undefined) return;
+    current.clock.end();
+    this.#current = undefined;
     this.failure = undefined;
     this.#fs = power ? this.#fs.crash(this.#rng) : this.#fs.kill();
-    this.#all.net.end(life.process, power);
-    this.#all.wires.end(this.nodeId);
-    // Node's own timers would keep it in memory.
-    void life.port?.close();
-    life.end();
+    this.#shared.net.end(current.process, power);
+    this.#shared.wires.end(this.nodeId);
+    // The port uses real timers, which would keep it in memory.
+    void current.port?.close();
+    current.end();
   }
 
-  /** What its own replica has of a key. */
+  /** The value and version of a key in the node's own replica. */
   async holds(key: string): Promise<string> {
     const held = await this.#read(key);
     return typeof held === 'string' ? held : `${Buffer.from(held.value)} (${held.term}.${held.index})`;
@@ -291,9 +291,9 @@ export class WorldNode {
     return typeof held === 'string' ? undefined : held;
   }
 
-  /** A counter or gauge of the present process. @param label the value of a label, if the metric has several series */
+  /** A counter or gauge of the current process. @param label a label value, if the metric has several series */
   metric(name: string, label?: string): number {
-    const metric = this.#life?.registry?.read(name);
+    const metric = this.#current?.registry?.read(name);
     if (metric === undefined || metric.type === 'histogram') return 0;
     const series = metric.series.find(({ labels }) => label === undefined || labels.some(([, text]) => text === label));
     return series?.value ?? 0;
@@ -301,10 +301,10 @@ export class WorldNode {
 
   /** Bytes that wait in the bulk queue to a peer. */
   queuedBytes(peer: string): number {
-    return this.#life?.transport?.queuedBytes(peer, 'bulk') ?? 0;
+    return this.#current?.transport?.queuedBytes(peer, 'bulk') ?? 0;
   }
 
-  /** Of data groups, by the present process. */
+  /** Snapshots of data groups that the current process has installed. */
   get snapshotsInstalled(): number {
     return this.metric('raft_snapshots_installed_total', 'shard');
   }
@@ -318,28 +318,28 @@ export class WorldNode {
         written: () => {},
         failed: (_tag, { code }) => resolve(code),
       };
-      const deadlineMs = this.#all.clock.monotonic() + 1000;
+      const deadlineMs = this.#shared.clock.monotonic() + 1000;
       this.run(() => this.service?.get(new TextEncoder().encode(key), 'stale_ok', deadlineMs, sink, 0));
     });
   }
 
-  /** Asks it to have a node of the cluster leave for good; undefined: it could not say. */
+  /** Requests the decommission of a node through this one. Undefined: no definite response. */
   decommission(nodeId: string): Promise<Departure | undefined> {
-    const patience = new Promise<undefined>((resolve) => this.#all.clock.setTimer(10_000, () => resolve(undefined)));
-    const answer = this.service?.decommission(nodeId, true).catch((error: NodeError) => {
-      // A new node that is to take its place may not have got so far yet.
+    const timeout = new Promise<undefined>((resolve) => this.#shared.clock.setTimer(10_000, () => resolve(undefined)));
+    const response = this.service?.decommission(nodeId, true).catch((error: NodeError) => {
+      // The replacement node may not have joined yet.
       if (error.code === 'UNAVAILABLE' || error.code === 'INVALID_ARGUMENT') return undefined;
       throw error;
     });
-    return Promise.race([answer, patience]);
+    return Promise.race([response, timeout]);
   }
 
-  /** Writes memory to tables, as far as the process lives. */
+  /** Flushes the memtables, unless the process ends first. */
   async flush(): Promise<void> {
-    await this.#life?.running?.releaseMemory().catch(() => {});
+    await this.#current?.running?.releaseMemory().catch(() => {});
   }
 
-  /** Threads that write tables have to wait so long before each from now on. */
+  /** Delays each further flush or compaction task. */
   delayTables(ms: number): void {
     this.#tableMs = ms;
   }
@@ -349,11 +349,11 @@ export class WorldNode {
   }
 
   stop(): void {
-    this.#life?.clock.stop();
+    this.#current?.clock.stop();
   }
 
-  goOn(): void {
-    this.#life?.clock.goOn(this.#rng);
+  resume(): void {
+    this.#current?.clock.resume(this.#rng);
   }
 
   get hasWrongClock(): boolean {
@@ -362,15 +362,15 @@ export class WorldNode {
 
   /** Sets the clock far from the right time, which the other nodes must mask; 0 corrects it. */
   setWrongClock(offsetMs: number): void {
-    this.#all.clocks.noteWrongMinority();
-    this.#life?.clock.jumpWallTime(offsetMs - this.#wallOffsetMs);
+    this.#shared.clocks.noteWrongMinority();
+    this.#current?.clock.jumpWallTime(offsetMs - this.#wallOffsetMs);
     this.#wallOffsetMs = offsetMs;
   }
 
   /** Any number of clocks may jump like this: the oracles of expiry allow for the whole jump. */
   jumpWallTime(deltaMs: number): void {
     this.#wallOffsetMs += deltaMs;
-    this.#all.clocks.note(this.#wallOffsetMs);
-    this.#life?.clock.jumpWallTime(deltaMs);
+    this.#shared.clocks.note(this.#wallOffsetMs);
+    this.#current?.clock.jumpWallTime(deltaMs);
   }
 }

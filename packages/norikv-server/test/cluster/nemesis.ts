@@ -1,85 +1,85 @@
-// What happens to a cluster, drawn from a seed: to its processes, disks and clocks on the one hand, to the ways between them on the
-// other, both at the same time.
+// The nemesis: injects seeded faults into a cluster of real processes. One sequence targets processes, disks and
+// clocks, and a concurrent one targets the links.
 import type { Rng } from 'nori-testkit';
 import { Outsider } from './identity-faults.js';
 import type { ServerCluster } from './server-cluster.js';
 import type { FaultCommand } from './server-process.js';
 import { pause } from './store-client.js';
 
-/** Names what happens, and takes it back after a while. */
-export type Misfortune = (cluster: ServerCluster, rng: Rng, tell: (what: string) => void) => Promise<void>;
+/** Logs a fault, injects it, and usually reverts it before it resolves. */
+export type Fault = (cluster: ServerCluster, rng: Rng, log: (what: string) => void) => Promise<void>;
 
 const killedFor =
-  (minMs: number, maxMs: number): Misfortune =>
-  async (cluster, rng, tell) => {
+  (minMs: number, maxMs: number): Fault =>
+  async (cluster, rng, log) => {
     const number = rng.pick(cluster.numbers);
-    const awayMs = rng.range(minMs, maxMs);
-    tell(`kill n${number} for ${awayMs} ms`);
+    const downMs = rng.range(minMs, maxMs);
+    log(`kill n${number} for ${downMs} ms`);
     await cluster.kill(number);
-    await pause(awayMs);
+    await pause(downMs);
     await cluster.startNode(number);
   };
 
 export const killed = killedFor(100, 4000);
-/** Until the others have given what it had to somebody else, if there are enough of them. */
-const goneForLong = killedFor(5000, 9000);
+/** Long enough for the node's groups to be re-replicated, if there is a spare node. */
+const killedForLong = killedFor(5000, 9000);
 
-const allKilled: Misfortune = async (cluster, rng, tell) => {
-  tell('kill all');
+const allKilled: Fault = async (cluster, rng, log) => {
+  log('kill all');
   await Promise.all(cluster.numbers.map((number) => cluster.kill(number)));
   await pause(rng.int(500));
   await Promise.all(cluster.numbers.map((number) => cluster.startNode(number)));
 };
 
-const stopped: Misfortune = async (cluster, rng, tell) => {
+const stopped: Fault = async (cluster, rng, log) => {
   const number = rng.pick(cluster.numbers);
   const node = cluster.node(number)!;
-  tell(`stop n${number}`);
+  log(`stop n${number}`);
   node.signal('SIGSTOP');
   await pause(rng.range(100, 4000));
   node.signal('SIGCONT');
 };
 
-const ofDisk =
-  (name: string, command: (rng: Rng) => FaultCommand): Misfortune =>
-  async (cluster, rng, tell) => {
+const diskFault =
+  (name: string, command: (rng: Rng) => FaultCommand): Fault =>
+  async (cluster, rng, log) => {
     const number = rng.pick(cluster.numbers);
-    tell(`the disk of n${number} is ${name}`);
-    await cluster.tell(number, command(rng));
+    log(`the disk of n${number} is ${name}`);
+    await cluster.inject(number, command(rng));
     await pause(rng.range(300, 4000));
-    await cluster.tell(number, { disk: 'fine' });
+    await cluster.inject(number, { disk: 'fine' });
   };
 
-const diskIsSlow = ofDisk('slow', (rng) => ({ disk: 'slow', slowMs: rng.range(5, 300) }));
-const diskStalls = ofDisk('stalled', () => ({ disk: 'stalled' }));
-const diskIsFull = ofDisk('full', () => ({ disk: 'full' }));
+const diskIsSlow = diskFault('slow', (rng) => ({ disk: 'slow', slowMs: rng.range(5, 300) }));
+const diskStalls = diskFault('stalled', () => ({ disk: 'stalled' }));
+const diskIsFull = diskFault('full', () => ({ disk: 'full' }));
 
-/** The next sync fails: the process ends by itself (or else is killed when nothing is written). */
-const diskFails: Misfortune = async (cluster, rng, tell) => {
+/** Fails the next sync. The process exits, or is killed if it writes nothing. */
+const diskFails: Fault = async (cluster, rng, log) => {
   const number = rng.pick(cluster.numbers);
-  tell(`the disk of n${number} fails`);
-  const node = cluster.dismiss(number)!;
-  await node.tell({ disk: 'failing' });
+  log(`the disk of n${number} fails`);
+  const node = cluster.expectExit(number)!;
+  await node.inject({ disk: 'failing' });
   await Promise.race([node.exited, pause(4000)]);
   await node.kill();
   await pause(rng.int(1000));
   await cluster.startNode(number);
 };
 
-/** Wall clocks may be wrong by any amount; rates by as much as leases allow for. */
-const clockJumps: Misfortune = async (cluster, rng, tell) => {
+/** The jump is arbitrary. The rate stays within the drift that leases tolerate. */
+const clockJumps: Fault = async (cluster, rng, log) => {
   const number = rng.pick(cluster.numbers);
   const jumpMs = rng.range(-20_000, 20_000);
   const rate = rng.range(96, 104) / 100;
-  tell(`the wall clock of n${number} jumps by ${jumpMs} ms, and goes at ${rate}`);
-  await cluster.tell(number, { clock: { jumpMs, rate } });
+  log(`the wall clock of n${number} jumps by ${jumpMs} ms, and runs at rate ${rate}`);
+  await cluster.inject(number, { clock: { jumpMs, rate } });
 };
 
-export const nodeIsCutOff: Misfortune = async (cluster, rng, tell) => {
+export const nodePartitioned: Fault = async (cluster, rng, log) => {
   const number = rng.pick(cluster.numbers);
   const mode = rng.pick(['held', 'cut'] as const);
   const gossip = rng.chance(0.5);
-  tell(`ways of n${number} are ${mode}${gossip ? ', gossip too' : ''}`);
+  log(`the links of n${number} are ${mode}${gossip ? ', gossip too' : ''}`);
   for (const link of cluster.linksOf(number)) link.mode = mode;
   if (gossip) await cluster.cutGossip(number, true);
   await pause(rng.range(300, 4000));
@@ -87,58 +87,58 @@ export const nodeIsCutOff: Misfortune = async (cluster, rng, tell) => {
   if (gossip) await cluster.cutGossip(number, false);
 };
 
-const oneWay: Misfortune = async (cluster, rng, tell) => {
+const oneWay: Fault = async (cluster, rng, log) => {
   const [from, to] = rng.shuffle(cluster.numbers);
   const mode = rng.pick(['held', 'cut'] as const);
-  tell(`the way from n${from} to n${to} is ${mode}`);
+  log(`the link from n${from} to n${to} is ${mode}`);
   const link = cluster.link(from!, to!);
   link.mode = mode;
   await pause(rng.range(300, 4000));
   link.mode = 'open';
 };
 
-/** Nobody hears a node, and it hears everybody; or the other way round. */
-const halfCutOff: Misfortune = async (cluster, rng, tell) => {
+/** Partitions a node in one direction only. */
+const oneWayPartition: Fault = async (cluster, rng, log) => {
   const number = rng.pick(cluster.numbers);
   const mode = rng.pick(['held', 'cut'] as const);
-  const isMute = rng.chance(0.5);
-  tell(`n${number} is ${isMute ? 'mute' : 'deaf'} (${mode})`);
+  const isOutbound = rng.chance(0.5);
+  log(`the ${isOutbound ? 'outbound' : 'inbound'} links of n${number} are ${mode}`);
   const links = cluster
     .others(number)
-    .map((other) => (isMute ? cluster.link(number, other) : cluster.link(other, number)));
+    .map((other) => (isOutbound ? cluster.link(number, other) : cluster.link(other, number)));
   for (const link of links) link.mode = mode;
   await pause(rng.range(300, 4000));
   for (const link of links) link.mode = 'open';
 };
 
-const reset: Misfortune = async (cluster, rng, tell) => {
+const reset: Fault = async (cluster, rng, log) => {
   const number = rng.pick(cluster.numbers);
-  tell(`reset the ways of n${number}`);
+  log(`reset the links of n${number}`);
   for (const link of cluster.linksOf(number)) link.reset();
 };
 
-const slow: Misfortune = async (cluster, rng, tell) => {
+const slow: Fault = async (cluster, rng, log) => {
   const number = rng.pick(cluster.numbers);
   const delayMs = rng.range(5, 400);
-  tell(`ways of n${number} are slower by ${delayMs} ms`);
+  log(`the links of n${number} are slower by ${delayMs} ms`);
   for (const link of cluster.linksOf(number)) link.delayMs = delayMs;
   await pause(rng.range(300, 3000));
   for (const link of cluster.linksOf(number)) link.delayMs = 0;
 };
 
-const lossy: Misfortune = async (cluster, rng, tell) => {
+const lossy: Fault = async (cluster, rng, log) => {
   const number = rng.pick(cluster.numbers);
   const lossRate = rng.range(1, 10) / 100;
-  tell(`ways of n${number} lose ${lossRate * 100} %`);
+  log(`the links of n${number} lose ${lossRate * 100} %`);
   for (const link of cluster.linksOf(number)) link.lossRate = lossRate;
   await pause(rng.range(300, 3000));
   for (const link of cluster.linksOf(number)) link.lossRate = 0;
 };
 
-/** Answers of a node get lost on their way to clients, which do not know what became of their requests. */
-export const answersLost: Misfortune = async (cluster, rng, tell) => {
+/** Drops a node's responses to clients, which leaves the outcome of their requests unknown. */
+export const responsesLost: Fault = async (cluster, rng, log) => {
   const number = rng.pick(cluster.numbers);
-  tell(`answers of n${number} get lost`);
+  log(`responses of n${number} are lost`);
   const link = cluster.clientLink(number);
   for (let times = rng.range(2, 8); times > 0; times--) {
     link.delayMs = 20;
@@ -160,24 +160,24 @@ const staysConnected = async (cluster: ServerCluster, number: number): Promise<b
 };
 
 /** A snapshot of a running node starts on other addresses, with the cluster's `join` or with its stored addresses. */
-const cloneStarts: Misfortune = async (cluster, rng, tell) => {
+const cloneStarts: Fault = async (cluster, rng, log) => {
   const number = rng.pick(cluster.numbers);
   const seeds = rng.chance(0.5) ? cluster.numbers.map((each) => cluster.gossip(each)) : [];
-  tell(`a clone of n${number} starts ${seeds.length > 0 ? 'with' : 'without'} --join`);
+  log(`a clone of n${number} starts ${seeds.length > 0 ? 'with' : 'without'} --join`);
   const clone = await Outsider.clone(cluster, number);
   try {
-    // A clone that lacks nothing and starts while the original is cut off is a move, and rightly replaces it.
+    // A clone that lacks nothing and starts while the original is partitioned is a move, and rightly replaces it.
     if (await staysConnected(cluster, number)) await Promise.race([clone.start(seeds).exited, pause(6000)]);
   } finally {
     await clone.remove();
   }
 };
 
-/** A node dies, and a namesake of another cluster gets its addresses for a while. */
-const addressReused: Misfortune = async (cluster, rng, tell) => {
+/** A node dies, and a node of another cluster with the same id takes its addresses for a while. */
+const addressReused: Fault = async (cluster, rng, log) => {
   const number = rng.pick(cluster.numbers);
   const stayMs = rng.range(1000, 6000);
-  tell(`a node of another cluster has the addresses of n${number} for ${stayMs} ms`);
+  log(`a node of another cluster has the addresses of n${number} for ${stayMs} ms`);
   const foreign = await Outsider.blank(cluster, number);
   await cluster.kill(number);
   try {
@@ -190,11 +190,11 @@ const addressReused: Misfortune = async (cluster, rng, tell) => {
 };
 
 /** A server with a member's name, blank or a cluster of one, names this cluster in its `join`. */
-const wrongJoin: Misfortune = async (cluster, rng, tell) => {
+const wrongJoin: Fault = async (cluster, rng, log) => {
   const number = rng.pick(cluster.numbers);
   const isBlank = rng.chance(0.5);
   const seed = cluster.gossip(rng.pick(cluster.numbers));
-  tell(`a ${isBlank ? 'blank' : 'single-node'} server named n${number} joins at ${seed}`);
+  log(`a ${isBlank ? 'blank' : 'single-node'} server named n${number} joins at ${seed}`);
   const outsider = await Outsider.blank(cluster, number);
   try {
     if (!isBlank) {
@@ -208,45 +208,48 @@ const wrongJoin: Misfortune = async (cluster, rng, tell) => {
   }
 };
 
-const OF_NODES: readonly Misfortune[] = [
-  ...[killed, killed, killed, goneForLong, allKilled, stopped, stopped, stopped],
+const NODE_FAULTS: readonly Fault[] = [
+  ...[killed, killed, killed, killedForLong, allKilled, stopped, stopped, stopped],
   ...[diskIsSlow, diskStalls, diskStalls, diskIsFull, diskFails, clockJumps],
 ];
-const OF_LINKS: readonly Misfortune[] = [
-  nodeIsCutOff,
-  nodeIsCutOff,
+const LINK_FAULTS: readonly Fault[] = [
+  nodePartitioned,
+  nodePartitioned,
   oneWay,
   oneWay,
-  halfCutOff,
+  oneWayPartition,
   reset,
   slow,
   lossy,
-  answersLost,
+  responsesLost,
 ];
 
-/** What may happen, in series that run beside each other; what stands there twice happens twice as often. */
-const ALL_KINDS: readonly (readonly Misfortune[])[] = [OF_NODES, OF_LINKS];
+/** Each list feeds one sequence of faults, and the sequences run concurrently. A repeated fault is more likely. */
+const ALL_KINDS: readonly (readonly Fault[])[] = [NODE_FAULTS, LINK_FAULTS];
 
-const OF_IDENTITY: readonly Misfortune[] = [cloneStarts, addressReused, wrongJoin];
+const IDENTITY_FAULTS: readonly Fault[] = [cloneStarts, addressReused, wrongJoin];
 
 /** For a soak: identity faults start further processes, which takes too long for a single short round. */
-export const SOAK_KINDS: readonly (readonly Misfortune[])[] = [[...OF_NODES, ...OF_IDENTITY, ...OF_IDENTITY], OF_LINKS];
+export const SOAK_KINDS: readonly (readonly Fault[])[] = [
+  [...NODE_FAULTS, ...IDENTITY_FAULTS, ...IDENTITY_FAULTS],
+  LINK_FAULTS,
+];
 
 /** Only the identity faults, beside the faults of links. */
-export const IDENTITY_KINDS: readonly (readonly Misfortune[])[] = [OF_IDENTITY, OF_LINKS];
+export const IDENTITY_KINDS: readonly (readonly Fault[])[] = [IDENTITY_FAULTS, LINK_FAULTS];
 
-/** Lets misfortunes happen until `untilMs`, by `performance.now()`, and each end as it does. */
-export const misfortunes = async (
+/** Starts faults until `untilMs`, by `performance.now()`, and resolves when the last ones have ended. */
+export const runNemesis = async (
   cluster: ServerCluster,
   rng: Rng,
   untilMs: number,
-  tell: (what: string) => void,
+  log: (what: string) => void,
   kinds = ALL_KINDS,
 ): Promise<void> => {
-  const series = async (some: readonly Misfortune[], own: Rng) => {
+  const series = async (some: readonly Fault[], own: Rng) => {
     while (performance.now() < untilMs) {
       await pause(own.range(200, 2000));
-      await own.pick(some)(cluster, own, tell);
+      await own.pick(some)(cluster, own, log);
     }
   };
   await Promise.all(kinds.map((some) => series(some, rng.fork())));

@@ -1,4 +1,5 @@
-// How callers of the world ask nodes for what they want: as norikv-client does, by its own code, or as other clients do, call by call.
+// The two ways in which a simulated caller sends requests: through norikv-client, or as single calls, like a client
+// without an SDK.
 
 import type { Rng } from 'nori-testkit';
 import { Dispatcher } from '../../../norikv-client/src/dispatcher.js';
@@ -13,17 +14,16 @@ import type {
   WriteIdentity,
   WriteOperation,
 } from '../../src/ports/kv.js';
+import { clientAddress, type SharedState } from './simulated-node.js';
 import type { Process } from './virtual-net.js';
-import { clientAddress, type Surroundings } from './world-node.js';
 
-/** What is asked for. */
-export type Wish =
+export type Request =
   | { readonly kind: 'get'; readonly key: string; readonly consistency: 'lease' | 'linearizable' }
   | { readonly kind: 'delete'; readonly key: string }
   | ({ readonly kind: 'put' } & Put)
   /** Atomic. `key` is the common prefix. */
   | { readonly kind: 'batch'; readonly key: string; readonly puts: readonly Put[] }
-  | ScanWish;
+  | ScanRequest;
 
 interface Put extends PutConditions {
   readonly key: string;
@@ -31,7 +31,7 @@ interface Put extends PutConditions {
 }
 
 /** One page. `key` is the prefix. */
-interface ScanWish {
+interface ScanRequest {
   readonly kind: 'scan';
   readonly key: string;
   readonly consistency: ReadConsistency;
@@ -51,7 +51,7 @@ export interface Version {
   readonly index: number;
 }
 
-export type Answer =
+export type Result =
   | { readonly kind: 'value'; readonly value: string; readonly version: Version }
   | { readonly kind: 'absent' }
   | {
@@ -60,41 +60,40 @@ export type Answer =
       readonly nextToken: Uint8Array;
     }
   | { readonly kind: 'written'; readonly version: Version; readonly existed: boolean }
-  /** Its condition did not hold. */
+  /** The write's condition did not hold. */
   | { readonly kind: 'refused' }
-  /** Nothing was done, or read. */
+  /** The write was not applied, or the read returned nothing. */
   | { readonly kind: 'failed' }
-  /** It may have been done, or still be. */
+  /** The write may have been applied, or may be applied later. */
   | { readonly kind: 'unknown' };
 
-/** How long a caller waits, and for what. */
-export interface Patience {
+export interface RetryPolicy {
   readonly ms: number;
-  /** It waits for one answer, whatever that is, unless it is told whom to ask. */
-  readonly asksOnce: boolean;
+  /** Takes the first response as final, unless it is `NOT_LEADER`. */
+  readonly noRetries: boolean;
 }
 
-export interface Asker {
-  ask(wish: Wish, patience: Patience): Promise<Answer>;
+export interface Requester {
+  send(request: Request, patience: RetryPolicy): Promise<Result>;
   close(): void;
 }
 
-/** Callers wait no longer. */
-export const PATIENCE_MS = 12_000;
-const PATIENT: Patience = { ms: PATIENCE_MS, asksOnce: false };
+/** The longest timeout of a request, including its retries. */
+export const TIMEOUT_MS = 12_000;
+const DEFAULT_RETRY: RetryPolicy = { ms: TIMEOUT_MS, noRetries: false };
 const ATTEMPT_MS = 1_500;
-/** Nodes give up so much earlier, so that they can say so. */
-const SOONER_MS = 200;
+/** A node's deadline is this much earlier than the caller's, so that its timeout error arrives in time. */
+const DEADLINE_MARGIN_MS = 200;
 const RETRY_MS = 60;
-/** So often a caller is another client, which no shard has heard of. */
+/** The probability that a write starts a new client session. */
 const NEW_CLIENT_SHARE = 0.1;
-/** So often it asks any node, whoever answered last. */
+/** The probability that a request goes to a random node instead of the last known leader. */
 const ANY_NODE_SHARE = 0.1;
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
-/** Errors that stand for the state of the cluster. All others are defects. */
+/** Errors that faults can cause. Any other code fails the run. */
 const EXPECTED: ReadonlySet<string> = new Set([
   'NOT_LEADER',
   'UNAVAILABLE',
@@ -103,42 +102,42 @@ const EXPECTED: ReadonlySet<string> = new Set([
   'RESOURCE_EXHAUSTED',
 ]);
 const REFUSALS: ReadonlySet<string> = new Set(['VERSION_MISMATCH', 'ALREADY_EXISTS']);
-/** An attempt that ended so may have been done. */
-const OPEN: ReadonlySet<string> = new Set(['COMMIT_TIMEOUT']);
+/** An attempt that failed with one of these may have been applied. */
+const AMBIGUOUS: ReadonlySet<string> = new Set(['COMMIT_TIMEOUT']);
 
-/** norikv-client as it ships. */
-export const sdkAsker = async (all: Surroundings, process: Process): Promise<Asker> => {
-  const options: NoriClientOptions = { endpoints: all.nodeIds.map(clientAddress), timeoutMs: PATIENCE_MS };
-  const { connect } = all.net.of(process);
+/** Sends requests through the real norikv-client. */
+export const sdkRequester = async (shared: SharedState, process: Process): Promise<Requester> => {
+  const options: NoriClientOptions = { endpoints: shared.nodeIds.map(clientAddress), timeoutMs: TIMEOUT_MS };
+  const { connect } = shared.net.of(process);
   const dispatcher = new Dispatcher({ ...resolveOptions(options), dial: connect as never });
   await dispatcher.start();
-  const client: NoriClient = Reflect.construct(NoriClient, [dispatcher, all.hasher]);
-  const carryOut = async (wish: Wish, timeoutMs: number): Promise<Answer> => {
-    if (wish.kind === 'get') {
-      const found = await client.get(wish.key, { consistency: wish.consistency, timeoutMs });
+  const client: NoriClient = Reflect.construct(NoriClient, [dispatcher, shared.hasher]);
+  const execute = async (request: Request, timeoutMs: number): Promise<Result> => {
+    if (request.kind === 'get') {
+      const found = await client.get(request.key, { consistency: request.consistency, timeoutMs });
       if (found === undefined) return { kind: 'absent' };
       return { kind: 'value', value: decoder.decode(found.value), version: found.version };
     }
-    if (wish.kind === 'delete') {
-      const { deleted, version } = await client.delete(wish.key, { timeoutMs });
+    if (request.kind === 'delete') {
+      const { deleted, version } = await client.delete(request.key, { timeoutMs });
       return { kind: 'written', version, existed: deleted };
     }
-    if (wish.kind !== 'put') throw new Error(`A ${wish.kind} needs a plain caller`);
-    const { key, value, ttlMs, ifAbsent, ifVersion } = wish;
+    if (request.kind !== 'put') throw new Error(`A ${request.kind} needs a plain caller`);
+    const { key, value, ttlMs, ifAbsent, ifVersion } = request;
     const { version } = await client.put(key, value, { ttlMs, ifAbsent, ifVersion, timeoutMs });
     return { kind: 'written', version, existed: true };
   };
   return {
     close: () => dispatcher.close(),
-    ask: async (wish, { ms }) => {
+    send: async (request, { ms }) => {
       try {
-        return await carryOut(wish, ms);
+        return await execute(request, ms);
       } catch (error) {
         if (!(error instanceof NoriError)) throw error;
         if (REFUSALS.has(error.code)) return { kind: 'refused' };
         if (error.code === 'OUTCOME_UNKNOWN') return { kind: 'unknown' };
         if (EXPECTED.has(error.code)) return { kind: 'failed' };
-        throw new Error(`${process.name} was told ${error.code}: ${error.message}`, { cause: error });
+        throw new Error(`${process.name} received ${error.code}: ${error.message}`, { cause: error });
       }
     },
   };
@@ -154,7 +153,7 @@ const PUT: WriteOperation = {
   tag: 0,
 };
 
-/** What callers know of it: keys with the same hash tag are together. */
+/** The key's hash tag, which stands for its shard: keys with the same tag share one. */
 export const shardOf = (key: string): string => key.slice(0, key.indexOf('}') + 1);
 
 const putOf = ({ key, value, ttlMs = 0, ifAbsent = false, ifVersion }: Put, tag = 0): WriteOperation => ({
@@ -168,14 +167,14 @@ const putOf = ({ key, value, ttlMs = 0, ifAbsent = false, ifVersion }: Put, tag 
 });
 
 /** Undefined for a read. */
-const operationsOf = (wish: Wish): WriteOperation[] | undefined => {
-  if (wish.kind === 'put') return [putOf(wish)];
-  if (wish.kind === 'batch') return wish.puts.map(putOf);
-  return wish.kind === 'delete' ? [{ ...PUT, kind: 'delete', key: encoder.encode(wish.key) }] : undefined;
+const operationsOf = (request: Request): WriteOperation[] | undefined => {
+  if (request.kind === 'put') return [putOf(request)];
+  if (request.kind === 'batch') return request.puts.map(putOf);
+  return request.kind === 'delete' ? [{ ...PUT, kind: 'delete', key: encoder.encode(request.key) }] : undefined;
 };
 
-const scan = async (node: KvNode, wish: ScanWish, deadlineMs: number): Promise<Result> => {
-  const { key, consistency, reverse, limit, token } = wish;
+const scan = async (node: KvNode, request: ScanRequest, deadlineMs: number): Promise<AttemptResult> => {
+  const { key, consistency, reverse, limit, token } = request;
   const query: ScanQuery = {
     ...{ prefix: encoder.encode(key), consistency, maxStalenessMs: 0, reverse, limit, token, deadlineMs },
     ...{ start: undefined, startExclusive: false, end: undefined, endInclusive: false, signal: undefined },
@@ -189,67 +188,67 @@ const scan = async (node: KvNode, wish: ScanWish, deadlineMs: number): Promise<R
   }
 };
 
-type Result = Answer | { readonly kind: 'error'; readonly error: NodeError };
+type AttemptResult = Result | { readonly kind: 'error'; readonly error: NodeError };
 
 /**
- * Calls one after the other, each write with an identity. When no answer comes it is sent again elsewhere: what was sent before is still under way
- * then, and may arrive long after the call has ended.
+ * Sends one call at a time, and gives each write an idempotency key. An attempt that times out is retried on a new
+ * connection. The earlier attempt stays in flight and may arrive long after the request has completed.
  */
-export class PlainAsker implements Asker {
-  readonly #all: Surroundings;
+export class PlainRequester implements Requester {
+  readonly #shared: SharedState;
   readonly #process: Process;
   readonly #rng: Rng;
-  /** Asks any node, which passes the call on, instead of looking for the leader. */
-  readonly #asksAnybody: boolean;
+  /** Uses the entry point that forwards requests, instead of the one that responds `NOT_LEADER`. */
+  readonly #usesForwarding: boolean;
   #clientId = '';
   #sequence = 0;
-  /** Who has answered last, by shard. */
+  /** The node that responded last, by hash tag. */
   readonly #leaders = new Map<string, string>();
 
-  constructor(all: Surroundings, process: Process, rng: Rng, asksAnybody: boolean) {
-    this.#all = all;
+  constructor(shared: SharedState, process: Process, rng: Rng, usesForwarding: boolean) {
+    this.#shared = shared;
     this.#process = process;
     this.#rng = rng;
-    this.#asksAnybody = asksAnybody;
+    this.#usesForwarding = usesForwarding;
   }
 
-  /** Asks until there is a verdict, or no time. */
-  async ask(wish: Wish, { ms: patienceMs, asksOnce }: Patience): Promise<Answer> {
-    const { clock, wires } = this.#all;
+  /** Retries until the request has a definite result or times out. */
+  async send(request: Request, { ms: timeoutMs, noRetries }: RetryPolicy): Promise<Result> {
+    const { clock, wires } = this.#shared;
     const startedMs = clock.monotonic();
-    const shard = shardOf(wish.key);
+    const shard = shardOf(request.key);
     const known = this.#rng.chance(ANY_NODE_SHARE) ? undefined : this.#leaders.get(shard);
     let node = known ?? this.#anyNode();
-    const operations = operationsOf(wish);
+    const operations = operationsOf(request);
     const write = operations && { operations, identity: this.#nextIdentity() };
-    /** Something that was sent may still be done, or has been. */
-    let isOpen = false;
-    for (let attempt = 0; clock.monotonic() - startedMs < patienceMs; attempt++) {
+    /** An earlier attempt may have been applied, or may be applied later. */
+    let mayBeApplied = false;
+    for (let attempt = 0; clock.monotonic() - startedMs < timeoutMs; attempt++) {
       const ageMs = attempt === 0 ? 0 : Math.max(1, Math.round(clock.monotonic() - startedMs));
-      const request = write && { ...write, identity: { ...write.identity, ageMs } };
-      const result = await this.attempt(node, wish, request, asksOnce ? patienceMs : ATTEMPT_MS);
+      const writeRequest = write && { ...write, identity: { ...write.identity, ageMs } };
+      const result = await this.attempt(node, request, writeRequest, noRetries ? timeoutMs : ATTEMPT_MS);
       if (result === undefined) {
-        isOpen = true;
-        // Another connection, and perhaps another node.
+        mayBeApplied = true;
+        // Retry on a new connection, and perhaps at another node.
         wires.renew(this.#process.name, node);
         if (this.#rng.chance(0.5)) node = this.#anyNode();
         continue;
       }
-      const isAnswer = result.kind !== 'error' || REFUSALS.has(result.error.code);
-      if (isAnswer) this.#leaders.set(shard, node);
+      const isDefinite = result.kind !== 'error' || REFUSALS.has(result.error.code);
+      if (isDefinite) this.#leaders.set(shard, node);
       if (result.kind !== 'error') return result;
       const { code, leader, message } = result.error;
-      if (isAnswer) return { kind: 'refused' };
+      if (isDefinite) return { kind: 'refused' };
       if (code === 'OUTCOME_UNKNOWN') return { kind: 'unknown' };
-      if (OPEN.has(code)) isOpen = true;
+      if (AMBIGUOUS.has(code)) mayBeApplied = true;
       else if (!EXPECTED.has(code)) {
-        throw new Error(`${this.#process.name} was told ${code}: ${message}`, { cause: result.error });
+        throw new Error(`${this.#process.name} received ${code}: ${message}`, { cause: result.error });
       }
       node = leader?.id ?? this.#anyNode();
-      if (asksOnce && code !== 'NOT_LEADER') break;
+      if (noRetries && code !== 'NOT_LEADER') break;
       await new Promise<void>((resolve) => clock.setTimer(this.#rng.next() * RETRY_MS, resolve));
     }
-    return { kind: write !== undefined && isOpen ? 'unknown' : 'failed' };
+    return { kind: write !== undefined && mayBeApplied ? 'unknown' : 'failed' };
   }
 
   close(): void {}
@@ -261,7 +260,7 @@ export class PlainAsker implements Asker {
 
   /** In a slow-follower scenario the load must keep its rate, so it avoids the node that is down. */
   #anyNode(): string {
-    const { nodeIds, nodeOf, profile } = this.#all;
+    const { nodeIds, nodeOf, profile } = this.#shared;
     const up = profile.scenario === undefined ? [] : nodeIds.filter((id) => nodeOf(id)!.isUp);
     return this.#rng.pick(up.length > 0 ? up : nodeIds);
   }
@@ -274,52 +273,52 @@ export class PlainAsker implements Asker {
     return { clientId: this.#clientId, sequence: ++this.#sequence, floor: this.#sequence, ageMs: 0 };
   }
 
-  /** Many clients write a key each, once; nobody waits for long. */
-  async crowd(keys: readonly string[]): Promise<void> {
-    // The first one finds the leader.
-    await this.ask({ kind: 'put', key: keys[0]!, value: '' }, PATIENT);
-    const node = this.#leaders.get(shardOf(keys[0]!)) ?? this.#all.nodeIds[0]!;
+  /** Writes each key once, from a new client session and without retries. */
+  async flood(keys: readonly string[]): Promise<void> {
+    // The first write finds the leader.
+    await this.send({ kind: 'put', key: keys[0]!, value: '' }, DEFAULT_RETRY);
+    const node = this.#leaders.get(shardOf(keys[0]!)) ?? this.#shared.nodeIds[0]!;
     await Promise.all(
       keys.map((key) => {
-        const wish = { kind: 'put', key, value: '' } as const;
+        const request = { kind: 'put', key, value: '' } as const;
         const clientId = Buffer.from(this.#rng.bytes(16)).toString('hex');
         const identity = { clientId, sequence: 1, floor: 1, ageMs: 0 };
-        return this.attempt(node, wish, { operations: [putOf(wish)], identity });
+        return this.attempt(node, request, { operations: [putOf(request)], identity });
       }),
     );
   }
 
-  /** Resolves with the answer; undefined: none came in time. */
+  /** Resolves with the result of one attempt, or with undefined if it times out. */
   attempt(
     nodeId: string,
-    wish: Wish,
+    request: Request,
     write: { readonly operations: readonly WriteOperation[]; readonly identity: WriteIdentity } | undefined,
-    waitsMs = ATTEMPT_MS,
-  ): Promise<Result | undefined> {
-    const { clock, wires, nodeOf } = this.#all;
+    timeoutMs = ATTEMPT_MS,
+  ): Promise<AttemptResult | undefined> {
+    const { clock, wires, nodeOf } = this.#shared;
     const { name } = this.#process;
     return new Promise((resolve) => {
-      const timer = clock.setTimer(waitsMs, () => resolve(undefined));
-      const tell = (answer: Result) =>
+      const timer = clock.setTimer(timeoutMs, () => resolve(undefined));
+      const respond = (result: AttemptResult) =>
         wires.send(nodeId, name, 'rpc', () => {
           timer.cancel();
-          resolve(answer);
+          resolve(result);
         });
       const sink: ResultSink = {
         value: (_tag, value, term, index) =>
-          tell({ kind: 'value', value: decoder.decode(value), version: { term, index } }),
-        absent: () => tell({ kind: 'absent' }),
-        written: (_tag, term, index, existed) => tell({ kind: 'written', version: { term, index }, existed }),
-        failed: (_tag, error) => tell({ kind: 'error', error }),
+          respond({ kind: 'value', value: decoder.decode(value), version: { term, index } }),
+        absent: () => respond({ kind: 'absent' }),
+        written: (_tag, term, index, existed) => respond({ kind: 'written', version: { term, index }, existed }),
+        failed: (_tag, error) => respond({ kind: 'error', error }),
       };
       wires.send(name, nodeId, 'rpc', () =>
         nodeOf(nodeId)?.run(() => {
-          const node = this.#asksAnybody ? nodeOf(nodeId)?.anybody : nodeOf(nodeId)?.service;
+          const node = this.#usesForwarding ? nodeOf(nodeId)?.anybody : nodeOf(nodeId)?.service;
           if (node === undefined) return;
-          // Nodes know no clock but their own: a timeout goes with the question, and begins when that arrives.
-          const deadlineMs = clock.monotonic() + waitsMs - SOONER_MS;
-          if (wish.kind === 'get') node.get(encoder.encode(wish.key), wish.consistency, deadlineMs, sink, 0);
-          else if (wish.kind === 'scan') void scan(node, wish, deadlineMs).then(tell);
+          // As on the wire, the request carries a timeout that starts when it arrives.
+          const deadlineMs = clock.monotonic() + timeoutMs - DEADLINE_MARGIN_MS;
+          if (request.kind === 'get') node.get(encoder.encode(request.key), request.consistency, deadlineMs, sink, 0);
+          else if (request.kind === 'scan') void scan(node, request, deadlineMs).then(respond);
           else node.write({ ...write!, deadlineMs, sink, cancelled: false });
         }, name),
       );

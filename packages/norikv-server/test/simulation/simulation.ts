@@ -1,45 +1,46 @@
-// One world under a seed: a cluster of the nodes that ship, callers, and all that can befall them, in virtual time. The same plan does the same.
+// One run of the cluster simulation: real nodes, callers and injected faults in virtual time. A plan determines the
+// whole run.
 import { checkLinearizability, Rng, registerMap, VirtualClock } from 'nori-testkit';
 import type { KeyHasher } from 'norikv-protocol';
 import type { Logger } from '../../src/ports/logger.js';
-import { Caller, type Manners, type WorldOperation } from './caller.js';
+import { Caller, type CallerKind, type HistoryOperation } from './caller.js';
+import { brief, type EventLog, keyViolation, lineAt, logKeyHistory } from './event-log.js';
 import { FAULTS } from './faults.js';
 import { ClockSpread } from './node-clock.js';
-import type { Blow, Plan } from './plan.js';
+import type { Plan, PlannedFault } from './plan.js';
 import { type Job, PROFILES, type Profile, type ProfileName } from './profiles.js';
 import { scanDuringBatch, scanFixedKeys, scanLiveKeys, writeFixedKeys } from './scans.js';
+import { type SharedState, SimulatedNode } from './simulated-node.js';
 import { runScenario, SIZE_DIVISOR } from './slow-follower.js';
-import { brief, lineAt, type Tell, tellOfKey, wrongKey } from './story.js';
 import { VirtualNet } from './virtual-net.js';
-import { live } from './virtual-time.js';
+import { useClock } from './virtual-time.js';
 import { Wires } from './wires.js';
-import { type Surroundings, WorldNode } from './world-node.js';
 import { checkWrongClocksAreIsolated, setMinorityWrong, writeLongLivedKeys } from './wrong-clocks.js';
 
 const GROUPS = 8;
 const SHARDS = 8;
 const KEYS_PER_SHARD = 8;
-/** Between two calls of a caller. */
+/** The longest pause between two operations of a caller. */
 const REST_MS = 100;
 /** `forMs` counts the pauses between faults. With their durations, none starts later than this multiple of it. */
 const FAULT_WINDOW = 3;
-/** The same for scans, and for the callers beside a slow-follower scenario. */
+/** The pause for scans, and for the callers of a slow-follower scenario. */
 const LONG_REST_MS = 500;
 /** Callers that are created during a run are numbered from here. */
 const EXTRA_CALLERS_FROM = 100;
-/** When all is well again, everything is answered and alike within this time. */
+/** After healing, every key must be readable and all replicas must agree within this time. */
 const HEALING_MS = 60_000;
-/** So long may it take until a node has given its replicas away, whatever else happens. */
-const LEAVING_MS = 10 * 60_000;
+/** A decommission must complete within this time, despite concurrent faults. */
+const DECOMMISSION_TIMEOUT_MS = 10 * 60_000;
 
-export interface WorldReport {
+export interface RunReport {
   readonly seed: number;
   readonly profile: ProfileName;
-  /** What was wrong; undefined: nothing. */
+  /** Undefined if the run passed. */
   readonly violation: string | undefined;
   readonly operations: number;
   readonly unknown: number;
-  /** What arrived seconds after it was sent. */
+  /** Messages that were delivered more than 5 s after they were sent. */
   readonly late: number;
   readonly virtualMs: number;
 }
@@ -50,34 +51,44 @@ const divideSizes = (divisor: number): void => {
   for (const set of setters!) set(divisor);
 };
 
-export class World {
+/**
+ * A simulated cluster and its callers. {@link Simulation.run} goes through these steps:
+ *
+ * 1. Start the nodes and connect the callers.
+ * 2. Run the callers' workloads and the plan's fault sequences concurrently.
+ * 3. Heal: release the links, and resume or restart every node.
+ * 4. Read every key, wait for the replicas to converge, and check the history for linearizability.
+ *
+ * All randomness comes from the plan's seeds. Adding, removing or reordering a draw changes what every seed does.
+ */
+export class Simulation {
   readonly clock = new VirtualClock({ needsTurn: () => this.#net.needsTurn() });
   readonly rng: Rng;
   readonly profile: Profile;
   readonly groups: number;
   readonly wires: Wires;
-  nodes: readonly WorldNode[];
+  nodes: readonly SimulatedNode[];
   readonly callers: readonly Caller[];
-  /** Those of them who write all the time; if there are none, all. */
+  /** The callers whose job is `write`, or all callers if there are none. */
   readonly writers: readonly Caller[];
-  /** Keys whose history is judged, by shard. */
+  /** The keys whose history is checked, by shard. */
   readonly families: readonly (readonly string[])[];
   readonly #plan: Plan;
   readonly #net: VirtualNet;
-  readonly #all: Surroundings;
-  readonly #tell: Tell;
-  #burnt = 0;
+  readonly #shared: SharedState;
+  readonly #log: EventLog;
+  #expiringKeys = 0;
   #joined: number;
   readonly #freshKeys: string[] = [];
   readonly #background: Promise<unknown>[] = [];
   readonly #extraCallers: Caller[] = [];
   /** Keys that scans must return, with their values. */
   #fixed: ReadonlyMap<string, string> = new Map();
-  /** Members come and go one after the other: two disks lost at a time would lose data by right. */
+  /** Membership changes run one at a time, because losing two disks at once could legitimately lose data. */
   #isChanging = false;
   #isOver = false;
 
-  constructor(plan: Plan, hasher: KeyHasher, tell: Tell, logger?: Logger) {
+  constructor(plan: Plan, hasher: KeyHasher, log: EventLog, logger?: Logger) {
     this.#plan = plan;
     this.profile = PROFILES[plan.profile];
     this.groups = this.profile.groups ?? GROUPS;
@@ -88,13 +99,13 @@ export class World {
     this.rng = new Rng(plan.seed);
     this.wires = new Wires(this.clock, this.rng.fork());
     this.#net = new VirtualNet(this.wires, sizeDivisor);
-    this.#tell = tell;
-    const world = this;
-    this.#all = {
+    this.#log = log;
+    const sim = this;
+    this.#shared = {
       clock: this.clock,
       wires: this.wires,
       net: this.#net,
-      places: new Map(),
+      endpoints: new Map(),
       hasher,
       profile: this.profile,
       versions: new Map(),
@@ -102,14 +113,14 @@ export class World {
       groups: this.groups,
       clocks: new ClockSpread(),
       get nodeIds() {
-        return world.nodes.map(({ nodeId }) => nodeId);
+        return sim.nodes.map(({ nodeId }) => nodeId);
       },
       nodeOf: (nodeId) => this.nodes.find((node) => node.nodeId === nodeId),
       ...(logger === undefined ? {} : { logger }),
     };
-    this.nodes = founders.map((nodeId) => new WorldNode(nodeId, this.#all, this.rng.fork()));
+    this.nodes = founders.map((nodeId) => new SimulatedNode(nodeId, this.#shared, this.rng.fork()));
     this.callers = plan.callers.map(
-      ({ number, manners }) => new Caller(number, manners, this.#all, new Rng(plan.seed * 100 + number)),
+      ({ number, kind }) => new Caller(number, kind, this.#shared, new Rng(plan.seed * 100 + number)),
     );
     const writers = this.callers.filter((_, i) => plan.callers[i]!.job === 'write');
     this.writers = writers.length > 0 ? writers : this.callers;
@@ -123,8 +134,8 @@ export class World {
   }
 
   /** A caller beside those of the plan. Its history is checked with theirs. */
-  newCaller(manners: Exclude<Manners, 'sdk'>): Caller {
-    const caller = new Caller(EXTRA_CALLERS_FROM + this.#extraCallers.length, manners, this.#all, this.rng.fork());
+  newCaller(kind: Exclude<CallerKind, 'sdk'>): Caller {
+    const caller = new Caller(EXTRA_CALLERS_FROM + this.#extraCallers.length, kind, this.#shared, this.rng.fork());
     this.#extraCallers.push(caller);
     return caller;
   }
@@ -152,12 +163,12 @@ export class World {
     }
   }
 
-  tell(line: string): void {
+  log(line: string): void {
     const atMs = this.clock.monotonic();
-    this.#tell(lineAt(atMs, line), atMs);
+    this.#log(lineAt(atMs, line), atMs);
   }
 
-  /** One of the keys whose history is judged; as in life, some are hotter than others, and what the cold ones hold stays for long. */
+  /** Picks a checked key from a skewed distribution, so that cold keys keep their values for a long time. */
   #key(rng: Rng): string {
     const family = this.families[Math.floor(SHARDS * rng.next() ** 3)]!;
     return family[Math.floor(KEYS_PER_SHARD * rng.next() ** 2)]!;
@@ -167,13 +178,13 @@ export class World {
     return new Promise((resolve) => this.clock.setTimer(ms, resolve));
   }
 
-  /** All connections between two end, and what is under way is lost. */
+  /** Resets all connections between two hosts and drops the bytes in flight. */
   disconnect(one: string, other: string): void {
     this.wires.reset(one, other);
     this.#net.reset(one, other);
   }
 
-  /** Has `change` done, if no other change of the members is under way. */
+  /** Runs `change` unless another membership change is in progress. */
   async changeMembers(change: () => Promise<void>): Promise<void> {
     if (this.#isChanging) return;
     this.#isChanging = true;
@@ -182,78 +193,78 @@ export class World {
   }
 
   /** Starts a node that is down, if it still belongs to the cluster. */
-  async bringBack(node: WorldNode): Promise<void> {
+  async restart(node: SimulatedNode): Promise<void> {
     if (!node.isUp && this.nodes.includes(node)) await node.start();
   }
 
-  /** A new node comes to the cluster. */
-  async join(): Promise<WorldNode> {
-    const node = new WorldNode(`n${++this.#joined}`, this.#all, this.rng.fork());
-    this.tell(`${node.nodeId} comes`);
+  /** Starts a new node that joins the cluster. */
+  async join(): Promise<SimulatedNode> {
+    const node = new SimulatedNode(`n${++this.#joined}`, this.#shared, this.rng.fork());
+    this.log(`${node.nodeId} joins`);
     this.nodes = [...this.nodes, node];
     await node.start();
     return node;
   }
 
-  /** Nobody speaks to a node any more. */
-  forget(node: WorldNode): void {
+  /** Removes a node from the set that callers and faults choose from. */
+  forget(node: SimulatedNode): void {
     this.nodes = this.nodes.filter((other) => other !== node);
   }
 
-  /** Has a node leave for good; resolves when it is out. @throws Error when that takes too long */
-  async decommission(node: WorldNode): Promise<void> {
-    this.tell(`${node.nodeId} is to leave for good`);
-    const untilMs = this.clock.monotonic() + LEAVING_MS;
+  /** Decommissions a node and resolves when it has been removed. @throws Error on timeout */
+  async decommission(node: SimulatedNode): Promise<void> {
+    this.log(`${node.nodeId} is being decommissioned`);
+    const untilMs = this.clock.monotonic() + DECOMMISSION_TIMEOUT_MS;
     for (;;) {
       const others = this.nodes.filter((other) => other !== node && other.isUp);
       const { removed } = (await this.rng.pick(others)?.decommission(node.nodeId)) ?? { removed: false };
       if (removed) break;
-      if (this.clock.monotonic() > untilMs) throw new Error(`${node.nodeId} does not get away`);
+      if (this.clock.monotonic() > untilMs) throw new Error(`${node.nodeId} was not removed in time`);
       await this.pause(1000);
     }
-    this.tell(`${node.nodeId} has left for good`);
+    this.log(`${node.nodeId} has been removed`);
     node.kill(false);
     this.forget(node);
   }
 
-  /** Calls and faults for so long, then healing. @throws Error that says what was wrong */
-  async live(): Promise<void> {
-    const { blows, forMs, seed, callers } = this.#plan;
+  /** @throws Error that describes the first violation */
+  async run(): Promise<void> {
+    const { sequences, forMs, seed, callers } = this.#plan;
     const { hasWrongClocks, scenario } = this.profile;
     const rng = this.rng.fork();
     if (hasWrongClocks && rng.chance(0.3)) setMinorityWrong(this, rng);
     await Promise.all(this.nodes.map((node) => node.start()));
     this.#checkNodes();
-    this.tell('the cluster serves');
+    this.log('the cluster serves');
     await Promise.all(this.callers.map((caller) => caller.connect()));
     if (callers.some(({ job }) => job === 'scan')) this.#fixed = await writeFixedKeys(this, rng);
     const checkLongLivedKeys = hasWrongClocks ? await writeLongLivedKeys(this) : undefined;
-    // What a caller finds wrong ends the world at once.
-    const wrong = Promise.all(
+    // A violation that a caller detects ends the run at once.
+    const workloads = Promise.all(
       callers.map(({ job, number }, i) => this.#work(job, this.callers[i]!, new Rng(seed * 100 + 50 + number))),
     );
-    const faults = blows.map((queue) => this.#befall(queue));
+    const faults = sequences.map((queue) => this.#injectFaults(queue));
     if (scenario !== undefined) faults.push(runScenario(scenario, this, rng));
-    await Promise.race([Promise.all([this.pause(forMs), ...faults]), wrong]);
+    await Promise.race([Promise.all([this.pause(forMs), ...faults]), workloads]);
     await this.#heal();
-    await Promise.race([this.pause(2000), wrong]);
+    await Promise.race([this.pause(2000), workloads]);
     this.#isOver = true;
-    await Promise.all([wrong, ...this.#background]);
+    await Promise.all([workloads, ...this.#background]);
     this.#checkNodes();
     await this.#readEverything();
     await this.converge([...this.families.flat(), ...this.#freshKeys]);
     await checkLongLivedKeys?.();
     if (hasWrongClocks) await checkWrongClocksAreIsolated(this);
-    this.#judge();
+    this.#checkHistory();
   }
 
-  get history(): WorldOperation[] {
+  get history(): HistoryOperation[] {
     return [...this.callers, ...this.#extraCallers].flatMap(({ history }) => history);
   }
 
   #checkNodes(): void {
     for (const { nodeId, failure } of this.nodes) {
-      if (failure !== undefined) throw new Error(`${nodeId} has ended: ${failure.message}`, { cause: failure });
+      if (failure !== undefined) throw new Error(`${nodeId} exited: ${failure.message}`, { cause: failure });
     }
   }
 
@@ -268,20 +279,20 @@ export class World {
 
   async #call(caller: Caller, rng: Rng): Promise<void> {
     const key = this.#key(rng);
-    const dice = rng.int(100);
+    const roll = rng.int(100);
     if (this.profile.insertsKeys && rng.chance(0.3)) await caller.put(this.freshKey(rng));
-    else if (dice < 25) await caller.get(key);
-    else if (dice < 35) await caller.get(key, 'linearizable');
-    else if (dice < 65) await caller.put(key);
-    else if (dice < 90) await caller.compareAndSet(key);
+    else if (roll < 25) await caller.get(key);
+    else if (roll < 35) await caller.get(key, 'linearizable');
+    else if (roll < 65) await caller.put(key);
+    else if (roll < 90) await caller.compareAndSet(key);
     else await caller.delete(key);
     await this.pause(rng.next() * (this.profile.scenario === undefined ? REST_MS : LONG_REST_MS));
   }
 
-  /** Sees keys expire, in shards where little else moves time on. */
+  /** Checks expiry in shards that few other writes advance the time of. */
   async #watch(caller: Caller, rng: Rng): Promise<void> {
-    const key = `{quiet ${rng.int(SHARDS)}} burns ${++this.#burnt}`;
-    if (rng.chance(0.5)) await caller.burn(key, () => this.#isOver);
+    const key = `{quiet ${rng.int(SHARDS)}} burns ${++this.#expiringKeys}`;
+    if (rng.chance(0.5)) await caller.checkExpiry(key, () => this.#isOver);
     else await caller.lock(key);
   }
 
@@ -291,9 +302,9 @@ export class World {
     await this.pause(rng.next() * LONG_REST_MS);
   }
 
-  async #befall(blows: readonly Blow[]): Promise<void> {
+  async #injectFaults(sequence: readonly PlannedFault[]): Promise<void> {
     const untilMs = this.clock.monotonic() + FAULT_WINDOW * this.#plan.forMs;
-    for (const { afterMs, fault, seed } of blows) {
+    for (const { afterMs, fault, seed } of sequence) {
       await this.pause(afterMs);
       if (this.#isOver || this.clock.monotonic() > untilMs) return;
       await FAULTS[fault](this, new Rng(seed));
@@ -301,12 +312,12 @@ export class World {
   }
 
   async #heal(): Promise<void> {
-    this.tell('healing');
+    this.log('healing');
     this.wires.release();
     for (const node of this.nodes) {
-      node.goOn();
+      node.resume();
       node.delayTables(0);
-      await this.bringBack(node);
+      await this.restart(node);
     }
   }
 
@@ -315,7 +326,7 @@ export class World {
     const untilMs = this.clock.monotonic() + HEALING_MS;
     for (const key of [...this.families.flat(), ...this.#freshKeys]) {
       while ((await reader!.get(key, 'linearizable')) === undefined) {
-        if (this.clock.monotonic() > untilMs) throw wrongKey(key, `${key} cannot be read though all is well`);
+        if (this.clock.monotonic() > untilMs) throw keyViolation(key, `${key} cannot be read after healing`);
       }
     }
   }
@@ -326,73 +337,73 @@ export class World {
     for (const key of keys) {
       for (;;) {
         const held = await Promise.all(this.nodes.map((node) => node.holds(key)));
-        // Others have no replica.
+        // `NOT_LEADER` comes from nodes without a replica.
         if (new Set(held.filter((text) => text !== 'NOT_LEADER')).size === 1) break;
         if (this.clock.monotonic() > untilMs) {
           const all = held.map((text, i) => `${text} at ${this.nodes[i]!.nodeId}`);
-          throw wrongKey(key, `Replicas differ: ${key} is ${all.join(', ')}`);
+          throw keyViolation(key, `Replicas differ: ${key} is ${all.join(', ')}`);
         }
         await this.pause(100);
       }
     }
   }
 
-  #judge(): void {
+  #checkHistory(): void {
     const verdict = checkLinearizability(registerMap, this.history);
     if (verdict.result === 'not-linearizable') {
       const { partition, text } = verdict.violation;
-      throw wrongKey(String(partition), text);
+      throw keyViolation(String(partition), text);
     }
-    if (verdict.result !== 'linearizable') throw new Error(`The history could not be judged: ${verdict.result}`);
+    if (verdict.result !== 'linearizable') throw new Error(`The history could not be checked: ${verdict.result}`);
   }
 }
 
-/** So much time passes at once: small, since promises settle in between. */
+/** Virtual time advances in steps of this length, and promises settle between the steps. */
 const STEP_MS = 1000;
-/** A world that is not over by then goes round in circles. */
+/** A run that lasts longer is livelocked. */
 const END_MS = 30 * 60_000;
 
-/** Runs a plan to its end, or to the first violation. @param tell is told what happens */
-export const runWorld = async (
+/** Runs a plan to its end, or to the first violation. */
+export const runSimulation = async (
   plan: Plan,
   hasher: KeyHasher,
-  tell: Tell = () => {},
+  log: EventLog = () => {},
   logger?: Logger,
-): Promise<WorldReport> => {
-  const world = new World(plan, hasher, tell, logger);
-  live(world.clock);
-  // norikv-client draws by it, where it waits or chooses.
+): Promise<RunReport> => {
+  const sim = new Simulation(plan, hasher, log, logger);
+  useClock(sim.clock);
+  // norikv-client uses Math.random for its backoff and its choice of nodes.
   const { random } = Math;
-  const dice = new Rng(plan.seed);
-  Math.random = () => dice.next();
+  const mathRandom = new Rng(plan.seed);
+  Math.random = () => mathRandom.next();
   let isDone = false;
   let violation: string | undefined;
   const fail = (error: Error) => {
     if (isDone) return;
     isDone = true;
     violation = brief(error.message);
-    tellOfKey(error, world.history, tell);
-    world.tell(String(error.stack));
+    logKeyHistory(error, sim.history, log);
+    sim.log(String(error.stack));
   };
-  world.live().then(() => {
+  sim.run().then(() => {
     isDone = true;
   }, fail);
   // An exception in a timer callback would end a node's process.
-  while (!isDone && world.clock.monotonic() < END_MS) await world.clock.advanceAsync(STEP_MS).catch(fail);
+  while (!isDone && sim.clock.monotonic() < END_MS) await sim.clock.advanceAsync(STEP_MS).catch(fail);
   if (!isDone) fail(new Error('The run does not end'));
   Math.random = random;
-  for (const caller of world.callers) caller.close();
-  for (const node of world.nodes) node.kill(false);
-  // Connections end in the time of the world.
-  await world.clock.advanceAsync(STEP_MS).catch(fail);
-  const { history } = world;
+  for (const caller of sim.callers) caller.close();
+  for (const node of sim.nodes) node.kill(false);
+  // Connections need virtual time to close.
+  await sim.clock.advanceAsync(STEP_MS).catch(fail);
+  const { history } = sim;
   return {
     seed: plan.seed,
     profile: plan.profile,
     violation,
     operations: history.length,
     unknown: history.filter(({ output }) => typeof output === 'symbol' && output.description === 'unknown').length,
-    late: world.wires.late,
-    virtualMs: world.clock.monotonic(),
+    late: sim.wires.late,
+    virtualMs: sim.clock.monotonic(),
   };
 };

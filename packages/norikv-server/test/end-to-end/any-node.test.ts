@@ -1,5 +1,5 @@
-// Callers who do not know which node leads a key ask any: over REST, over gRPC with other clients than ours, and with ours where it cannot
-// reach the addresses that nodes give, as behind published ports, NAT or a load balancer.
+// Every node serves every key: over REST, to third-party gRPC clients, and to norikv-client when it cannot reach the
+// advertised addresses, as behind published ports, NAT or a load balancer.
 
 import { spawn, spawnSync } from 'node:child_process';
 import { createInterface } from 'node:readline';
@@ -17,6 +17,7 @@ import { FaultProxy } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
 import { Kv } from 'norikv-protocol';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { lacking } from '../../../../test/prerequisites.js';
 import { type LaunchedNode, temporaryDir } from './launch.js';
 import { launchMember, planCluster } from './launch-cluster.js';
 
@@ -25,9 +26,9 @@ const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text);
 
 let dir: Awaited<ReturnType<typeof temporaryDir>>;
 let nodes: LaunchedNode[] = [];
-/** What the nodes say that clients reach them at: a balancer that leads to any of them, nobody, and one who never answers. */
-let told: FaultProxy[] = [];
-/** Nodes that the balancer leads to, each in its turn. */
+/** The advertised RPC addresses: a load balancer for all nodes, a link that is cut, and one that never responds. */
+let advertised: FaultProxy[] = [];
+/** The load balancer's backends, used in rotation. */
 let targets: string[] = [];
 let launch: (number: number) => Promise<LaunchedNode>;
 
@@ -35,31 +36,31 @@ beforeAll(async () => {
   dir = await temporaryDir();
   const balance = (): string => {
     targets.push(targets.shift()!);
-    [told[0]!.target] = targets;
+    [advertised[0]!.target] = targets;
     return '';
   };
-  told = [await FaultProxy.open({ senderOf: balance }), await FaultProxy.open(), await FaultProxy.open()];
-  told[1]!.link().mode = 'cut';
-  told[2]!.link().mode = 'held';
+  advertised = [await FaultProxy.open({ senderOf: balance }), await FaultProxy.open(), await FaultProxy.open()];
+  advertised[1]!.link().mode = 'cut';
+  advertised[2]!.link().mode = 'held';
   const plan = await planCluster(dir.path, 3);
-  launch = (number) => launchMember(plan, number, ['--rpc-advertise', told[number - 1]!.address]);
+  launch = (number) => launchMember(plan, number, ['--rpc-advertise', advertised[number - 1]!.address]);
   nodes = await Promise.all([1, 2, 3].map(launch));
 }, 120_000);
 afterAll(async () => {
   await Promise.all(nodes.map((node) => node.kill()));
-  await Promise.all(told.map((proxy) => proxy.close()));
+  await Promise.all(advertised.map((proxy) => proxy.close()));
   await dir?.remove();
 });
 
-/** By turns, as behind a load balancer. */
+/** Round robin, as behind a load balancer. */
 const nodeFor = (turn: number): LaunchedNode => nodes[turn % nodes.length]!;
 
-const passedOn = async (): Promise<number> => {
+const forwardedCount = async (): Promise<number> => {
   const pages = await Promise.all(nodes.map(async ({ http }) => (await fetch(`${http}/metrics`)).text()));
   return pages.reduce((sum, page) => sum + Number(/^kv_passed_on_total (\d+)$/m.exec(page)?.[1] ?? 0), 0);
 };
 
-test('every node takes every key over REST', async () => {
+test('every node serves every key over REST', async () => {
   const statuses = await Promise.all(
     Array.from({ length: KEYS }, async (_, i) => {
       const put = await fetch(`${nodeFor(i).http}/kv/rest-${i}`, { method: 'PUT', body: `value ${i}` });
@@ -68,10 +69,10 @@ test('every node takes every key over REST', async () => {
     }),
   );
   expect(statuses).toEqual(Array.from({ length: KEYS }, (_, i) => [200, `value ${i}`]));
-  expect(await passedOn()).toBeGreaterThan(KEYS / 2);
+  expect(await forwardedCount()).toBeGreaterThan(KEYS / 2);
 });
 
-test('every node takes every key over gRPC, and scans of one shard', async () => {
+test('every node serves every key, and scans of one shard, over gRPC', async () => {
   const clients = nodes.map(({ rpc }) => new grpc.Client(rpc, grpc.credentials.createInsecure()));
   const call = <I extends DescMessage, O extends DescMessage>(
     client: grpc.Client,
@@ -82,11 +83,11 @@ test('every node takes every key over gRPC, and scans of one shard', async () =>
       client.makeUnaryRequest(
         `/norikv.v1.Kv/${name}`,
         (message: Uint8Array) => Buffer.from(message),
-        (answer) => fromBinary(output, answer),
+        (response) => fromBinary(output, response),
         toBinary(input, create(input, request)),
         new grpc.Metadata(),
         { deadline: Date.now() + 30_000 },
-        (error, answer) => (error === null ? resolve(answer!) : reject(error)),
+        (error, response) => (error === null ? resolve(response!) : reject(error)),
       );
     });
   try {
@@ -105,12 +106,12 @@ test('every node takes every key over gRPC, and scans of one shard', async () =>
   }
 });
 
-/** One after the other. */
+/** Sequential calls. */
 const CALLS = 18;
-/** The first Python that has gRPC: Debian's python3-grpcio is for Debian's own. */
+/** The first Python that has gRPC. Debian's python3-grpcio installs for /usr/bin/python3 only. */
 const python = ['python3', '/usr/bin/python3'].find((name) => spawnSync(name, ['-c', 'import grpc']).status === 0);
 
-/** As gRPC's documentation has it. */
+/** The service config from gRPC's documentation. */
 const ROUND_ROBIN = {
   loadBalancingConfig: [{ round_robin: {} }],
   methodConfig: [
@@ -127,22 +128,21 @@ const ROUND_ROBIN = {
   ],
 };
 
-// In CI it must be there.
-test.skipIf(python === undefined && process.env.CI !== 'true')(
+test.skipIf(lacking(python !== undefined, 'install Python with grpcio (Debian: python3-grpcio)'))(
   'Python with a list of nodes, round robin and retries loses no call, also while a node is killed',
   async () => {
     const script = fileURLToPath(new URL('./call_kv.py', import.meta.url));
     const list = `ipv4:${nodes.map(({ rpc }) => rpc).join(',')}`;
     const child = spawn(python!, [script, list, JSON.stringify(ROUND_ROBIN)], { stdio: ['pipe', 'pipe', 'inherit'] });
-    const answers = createInterface(child.stdout)[Symbol.asyncIterator]();
+    const responses = createInterface(child.stdout)[Symbol.asyncIterator]();
     const call = async <I extends DescMessage, O extends DescMessage>(
       { name, input, output }: { readonly name: string; readonly input: I; readonly output: O },
       request: MessageInitShape<I>,
     ): Promise<MessageShape<O>> => {
       child.stdin.write(`${name} ${Buffer.from(toBinary(input, create(input, request))).toString('hex')}\n`);
-      const answer = String((await answers.next()).value);
-      if (!/^[0-9a-f]*$/.test(answer)) throw new Error(`${name}: ${answer}`);
-      return fromBinary(output, Buffer.from(answer, 'hex'));
+      const response = String((await responses.next()).value);
+      if (!/^[0-9a-f]*$/.test(response)) throw new Error(`${name}: ${response}`);
+      return fromBinary(output, Buffer.from(response, 'hex'));
     };
     try {
       const clientId = crypto.getRandomValues(new Uint8Array(16));
@@ -162,9 +162,9 @@ test.skipIf(python === undefined && process.env.CI !== 'true')(
   },
 );
 
-test('our client reaches every key where the addresses that nodes give lead nowhere, also while a node is killed', async () => {
+test('norikv-client reaches every key although the advertised addresses are unreachable and a node is killed', async () => {
   targets = nodes.map(({ rpc }) => rpc);
-  const client = await NoriClient.connect({ endpoints: told[0]!.address, timeoutMs: 30_000 });
+  const client = await NoriClient.connect({ endpoints: advertised[0]!.address, timeoutMs: 30_000 });
   try {
     const write = (round: string) =>
       Promise.all(Array.from({ length: KEYS }, (_, i) => client.put(`own-${i}`, `${round} ${i}`)));

@@ -1,6 +1,6 @@
 """Unary calls of norikv.v1.Kv by gRPC's C library, which Python, Ruby, PHP and others share: call_kv.py TARGET SERVICE-CONFIG
 
-Reads `METHOD REQUEST` from each line of stdin, the request in hex, and writes a line with the answer in hex, or with the error.
+Reads `METHOD REQUEST` from each line of stdin, the request in hex, and writes a line with the response in hex, or with the error.
 """
 
 import sys

@@ -1,16 +1,17 @@
-// A node that was started alone becomes a cluster of three with three copies of everything, and leaves it: nothing depends on who began.
-// Long form: NORIKV_LONG=1 npx vitest run … waits for all copies in between, has a node leave that is lost, and one of two.
+// A single node grows into a replicated cluster and is then decommissioned, so nothing depends on the first node. With
+// NORIKV_LONG=1 the test also waits for full replication, and decommissions a dead node and one of two nodes.
 import { join } from 'node:path';
 import { NoriClient } from 'norikv-client';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { skipping } from '../../../../test/prerequisites.js';
 import { type Finished, norikv } from '../cli/norikv.js';
 import { type LaunchedNode, launchNode, temporaryDir } from './launch.js';
-import { freeGossipAddress, persist } from './launch-cluster.js';
+import { freeGossipAddress, withRetries } from './launch-cluster.js';
 
 const IS_LONG = process.env.NORIKV_LONG === '1';
 const KEYS = 300;
-/** For the machine to be slow; nothing waits that long otherwise. */
-const PATIENCE_MS = 150_000;
+/** Allows for a slow machine. */
+const TIMEOUT_MS = 150_000;
 const keys = Array.from({ length: KEYS }, (_, i) => `key ${i}`);
 
 let dir: Awaited<ReturnType<typeof temporaryDir>>;
@@ -33,7 +34,7 @@ const launch = async (id: string, args: readonly string[] = [], data = id): Prom
 
 const gossipOf = (id: string): string => gossip[Number(id.slice(1)) - 1]!;
 
-/** Starts a node that gets to know the cluster through another one. */
+/** Starts a node that joins through another one. */
 const joins = (id: string, through = 'n1', data = id): Promise<void> => {
   const args = ['--join', gossipOf(through), '--gossip-addr', gossipOf(id), '--peer-addr', '127.0.0.1:0'];
   return launch(id, args, data);
@@ -52,20 +53,20 @@ const withClient = async <T>(use: (db: NoriClient) => Promise<T>): Promise<T> =>
 };
 
 const write = (value: string): Promise<unknown> =>
-  withClient((db) => Promise.all(keys.map((key) => persist(() => db.put(key, `${value} of ${key}`)))));
+  withClient((db) => Promise.all(keys.map((key) => withRetries(() => db.put(key, `${value} of ${key}`)))));
 
 const expectAll = async (value: string): Promise<void> => {
-  const found = await withClient((db) => persist(() => db.getMany(keys)));
+  const found = await withClient((db) => withRetries(() => db.getMany(keys)));
   expect(found.map((each) => new TextDecoder().decode(each?.value))).toEqual(keys.map((key) => `${value} of ${key}`));
 };
 
-/** Asks the node itself, which ends before it can say that it has left. */
+/** Sends the command to the node itself, which exits before it can report that it has left. */
 const decommission = (id: string): Promise<Finished> => norikv(['--endpoints', nodes.get(id)!.rpc, 'decommission', id]);
 
 const statusOf = async (id: string): Promise<string> =>
   (await norikv(['--endpoints', nodes.get(id)!.rpc, 'status'])).text;
 
-/** The node ends by itself, and says why. */
+/** The node exits with `NODE_REMOVED`. */
 const expectRemoved = async (id: string): Promise<void> => {
   const { exited, log } = nodes.get(id)!;
   expect((await exited).code).toBe(4);
@@ -73,24 +74,24 @@ const expectRemoved = async (id: string): Promise<void> => {
   nodes.delete(id);
 };
 
-/** Replicas on a node, that of the meta group among them. */
+/** The number of Raft groups on a node, including the meta group. */
 const replicasOn = async (id: string): Promise<number> => {
   const metrics = await (await fetch(`${nodes.get(id)!.http}/metrics`)).text();
   return [...metrics.matchAll(/^raft_groups\{.*\} (\d+)$/gm)].reduce((sum, [, count]) => sum + Number(count), 0);
 };
 
 const until = async (what: string, holds: () => Promise<boolean>): Promise<void> => {
-  const giveUpMs = performance.now() + PATIENCE_MS;
+  const giveUpMs = performance.now() + TIMEOUT_MS;
   while (!(await holds().catch(() => false))) {
     if (performance.now() > giveUpMs) {
       const logs = [...nodes].map(([id, node]) => `${id}: ${node.log()}`).join('\n');
-      throw new Error(`Waited in vain until ${what}\n${logs}`);
+      throw new Error(`Timed out waiting until ${what}\n${logs}`);
     }
     await new Promise((resolve) => setTimeout(resolve, 200));
   }
 };
 
-test('one node becomes three, and leaves them', { timeout: 4 * PATIENCE_MS }, async () => {
+test('a single node grows into a cluster and is decommissioned', { timeout: 4 * TIMEOUT_MS }, async () => {
   await launch('n1');
   await write('first');
   await nodes.get('n1')!.stop();
@@ -100,14 +101,14 @@ test('one node becomes three, and leaves them', { timeout: 4 * PATIENCE_MS }, as
     1,
     expect.stringMatching(/^norikv: INVALID_ARGUMENT: Node n1 cannot leave: of the others 0 would stay/),
   ]);
-  // At once: none of them can tell the others anything about the cluster.
+  // They join concurrently, so none of them can learn about the cluster from another.
   await Promise.all(['n2', 'n3', ...(IS_LONG ? [] : ['n4'])].map((id) => joins(id)));
-  // In the middle of it: some shards have other replicas by now, some have not.
+  // Crash in the middle of re-replication, when only some groups have their new replicas.
   await kill('n1');
   await joins('n1');
   await expectAll('first');
   if (IS_LONG) {
-    await until('n2 has a replica of everything', async () => (await replicasOn('n2')) === 1025);
+    await until('n2 has a replica of everything', async () => (await replicasOn('n2')) === 25);
     await expectAll('first');
     await joins('n4');
   }
@@ -116,11 +117,11 @@ test('one node becomes three, and leaves them', { timeout: 4 * PATIENCE_MS }, as
   expect(await leaving).toMatchObject({ code: 0, text: 'OK n1 has left\n' });
   await expectRemoved('n1');
   await expectAll('first');
-  // It does not come back, neither with what it had nor without.
+  // A removed node is refused, with its old directory and with a blank one.
   await joins('n1', 'n2');
   await expectRemoved('n1');
   await expect(joins('n1', 'n2', 'blank')).rejects.toThrow(/NODE_REMOVED/);
-  // Two of three are enough only if what they got is really there.
+  // The remaining two nodes can serve only if their new replicas are complete.
   await kill('n2');
   await write('second');
   await expectAll('second');
@@ -131,10 +132,12 @@ test('one node becomes three, and leaves them', { timeout: 4 * PATIENCE_MS }, as
   await expectAll('second');
 });
 
-test('a node that is told to stay stays, whoever waits for it to leave', { timeout: PATIENCE_MS }, async () => {
+test('decommission --cancel keeps the node and ends the command that waits for it', {
+  timeout: TIMEOUT_MS,
+}, async () => {
   await joins('n1');
   await joins('n2');
-  // Nothing moves from now on.
+  // Without n2 no replica can move.
   await kill('n2');
   const leaving = decommission('n1');
   await until('n1 says that it is leaving', async () => (await statusOf('n1')).includes('ready, leaving'));
@@ -148,10 +151,10 @@ test('a node that is told to stay stays, whoever waits for it to leave', { timeo
   expect(await statusOf('n1')).not.toContain('leaving');
 });
 
-test.runIf(IS_LONG)(
-  'of two nodes the first one leaves, with the only copy of everything',
+test.skipIf(skipping(!IS_LONG, 'set NORIKV_LONG=1'))(
+  'the first of two nodes is decommissioned while it holds the only replicas',
   {
-    timeout: 2 * PATIENCE_MS,
+    timeout: 2 * TIMEOUT_MS,
   },
   async () => {
     await joins('n1');

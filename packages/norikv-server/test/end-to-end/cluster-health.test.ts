@@ -1,8 +1,8 @@
-// What an operator is told about real nodes with a wrong clock, and about nodes that are down.
+// Health problems, metrics and `norikv status` of real nodes, with a wrong clock and with nodes down.
 import { statfsSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { norikv } from '../cli/norikv.js';
-import { ServerCluster } from '../cluster/server-cluster.js';
+import { NO_BALLAST, ServerCluster } from '../cluster/server-cluster.js';
 
 const DAY_MS = 86_400_000;
 const EVENTUALLY = { timeout: 90_000, interval: 250 };
@@ -10,7 +10,7 @@ const KEYS = Array.from({ length: 200 }, (_, i) => `key-${i}`);
 
 let cluster: ServerCluster;
 beforeAll(async () => {
-  cluster = await ServerCluster.start({ nodes: 3 });
+  cluster = await ServerCluster.start({ nodes: 3, args: NO_BALLAST });
 });
 afterAll(() => cluster?.close());
 
@@ -45,7 +45,7 @@ test('used and free disk space are those of df', async () => {
   expect(used / (used + free)).toBeCloseTo((blocks - bfree) / (blocks - bfree + bavail), 1);
 });
 
-test('status says when a node is safe to stop, and fails on critical problems if asked to', async () => {
+test('status reports whether a node is safe to stop, and --fail-on-critical fails on a critical problem', async () => {
   await expect.poll(async () => (await status([1], '--safe-to-stop', 'n3')).code, EVENTUALLY).toBe(0);
   const typo = await status([1], '--safe-to-stop', 'm3');
   expect([typo.code, typo.stderr]).toEqual([2, expect.stringContaining('Nodes: n1, n2, n3')]);

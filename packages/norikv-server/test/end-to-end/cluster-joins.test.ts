@@ -1,11 +1,11 @@
-// Who may come to a cluster that is there, and who is refused, in one line that says why and what to do.
+// Which nodes may join a cluster. A node that is refused exits with one line that gives the reason and the remedy.
 import { cp, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Swim } from 'nori-swim';
 import { NoriClient } from 'norikv-client';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { STARTUP_EXIT } from '../../src/cli/failure.js';
-import { encodeCard, type NodeCard, PROTOCOL_VERSION } from '../../src/domain/cluster/node-descriptor.js';
+import { encodeDescriptor, type NodeDescriptor, PROTOCOL_VERSION } from '../../src/domain/cluster/node-descriptor.js';
 import type { StartupErrorCode } from '../../src/domain/startup-error.js';
 import { LaunchError, type LaunchedNode, launchNode, temporaryDir } from './launch.js';
 import { freeGossipAddress } from './launch-cluster.js';
@@ -25,7 +25,7 @@ interface Start {
   readonly id: string;
   readonly gossip: string;
   readonly join: readonly string[];
-  /** Default: as the id. */
+  /** Default: the id. */
   readonly dataDir?: string;
   readonly expect?: number;
 }
@@ -39,14 +39,14 @@ const start = async ({ id, gossip, join: seeds, dataDir = id, expect: count }: S
   return node;
 };
 
-/** The line that a node ends with; its exit code must be the one of the manual. */
+/** Checks that the exit code is the documented one for the line's error code, and returns the line. */
 const withExit = (exit: number | null, line: string): string => {
   const [, code = ''] = /^norikv: (\w+): /.exec(line) ?? [];
   expect(exit, line).toBe(STARTUP_EXIT[code as StartupErrorCode]);
   return line;
 };
 
-/** The line with which a start is refused. */
+/** The last log line of a node that must be refused before it is ready. */
 const refusal = async (what: Start): Promise<string> => {
   const error = await start(what).then(
     () => undefined,
@@ -56,8 +56,8 @@ const refusal = async (what: Start): Promise<string> => {
   return withExit((error as LaunchError).code, (error as LaunchError).stderr.trim().split('\n').at(-1)!);
 };
 
-/** As {@link refusal}, of a node that may have been ready for a moment. */
-const lastWords = async (what: Start): Promise<string> => {
+/** Like {@link refusal}, for a node that may be ready for a moment first. */
+const lateRefusal = async (what: Start): Promise<string> => {
   const { code, log } = await start(what).then(
     async (node) => ({ code: (await node.exited).code, log: node.log() }),
     (failure: LaunchError) => ({ code: failure.code, log: failure.stderr }),
@@ -72,7 +72,7 @@ const nodeStates = async (node: LaunchedNode): Promise<string[]> => {
   return view.nodes.map(({ nodeId, state }) => `${nodeId} ${state}`);
 };
 
-/** Whether one node knows of the last start of another. */
+/** Whether the meta state of `node` has registered the latest start of `other`. */
 const knowsStart = async (node: string, other: string): Promise<boolean> => {
   const { start: last } = JSON.parse(await readFile(join(dir.path, other, 'NORIKV'), 'utf8')) as {
     start: { id: string };
@@ -85,10 +85,10 @@ const until = async (what: string, holds: () => Promise<boolean>): Promise<void>
     if (await holds().catch(() => false)) return;
     await new Promise((resolve) => setTimeout(resolve, 200));
   }
-  throw new Error(`Waited in vain until ${what}\n${nodes.map((node) => node.log()).join('\n')}`);
+  throw new Error(`Timed out waiting until ${what}\n${nodes.map((node) => node.log()).join('\n')}`);
 };
 
-describe('a cluster that is there', { timeout: 90_000 }, () => {
+describe('a running cluster', { timeout: 90_000 }, () => {
   let first: LaunchedNode;
   let gossip: string;
 
@@ -97,7 +97,7 @@ describe('a cluster that is there', { timeout: 90_000 }, () => {
     first = await start({ id: 'n1', gossip, join: [gossip], expect: 1 });
   });
 
-  test('takes new nodes in; they come back, with or without --join', async () => {
+  test('admits a new node, which can restart without --join', async () => {
     const second = await start({ id: 'n2', gossip: await freeGossipAddress(), join: [gossip] });
     await until('both know of each other', async () => {
       const seen = await Promise.all([first, second].map(nodeStates));
@@ -122,16 +122,16 @@ describe('a cluster that is there', { timeout: 90_000 }, () => {
     expect(await nodeStates(first)).toEqual(['n1 alive']);
   });
 
-  test('refuses a blank directory under an id that it knows', async () => {
+  test("refuses a blank directory under a member's id", async () => {
     const second = await start({ id: 'n2', gossip: await freeGossipAddress(), join: [gossip] });
     await second.stop();
     const line = await refusal({ id: 'n2', dataDir: 'blank', gossip: await freeGossipAddress(), join: [gossip] });
     expect(line).toMatch(/^norikv: NODE_ID_KNOWN: .*n2.*blank.*--node-id/);
-    // What was refused is still blank: under a new id it may come.
+    // The refused directory is still blank, so it can join under a new id.
     await start({ id: 'n3', dataDir: 'blank', gossip: await freeGossipAddress(), join: [gossip] });
   });
 
-  test('refuses a node with an older copy of its directory, however often it comes, and takes copies of all nodes', async () => {
+  test('keeps refusing an outdated copy of one directory, and accepts a restore of all nodes', async () => {
     const other = await freeGossipAddress();
     const backup = (from: string, to: string) => cp(join(dir.path, from), join(dir.path, to), { recursive: true });
     await (await start({ id: 'n2', gossip: other, join: [gossip] })).stop();
@@ -142,7 +142,7 @@ describe('a cluster that is there', { timeout: 90_000 }, () => {
     await until('the cluster knows of its start', () => knowsStart('n1', 'n2'));
     await second.stop();
     for (let i = 0; i < 2; i++) {
-      const line = await lastWords({ id: 'n2', dataDir: 'old2', gossip: other, join: [gossip] });
+      const line = await lateRefusal({ id: 'n2', dataDir: 'old2', gossip: other, join: [gossip] });
       expect(line).toMatch(/^norikv: DATA_OUTDATED: .*older copy.*--node-id/);
     }
     await first.stop();
@@ -154,7 +154,7 @@ describe('a cluster that is there', { timeout: 90_000 }, () => {
     await client.close();
   });
 
-  test('takes a node whose file NORIKV was damaged and comes from a backup', async () => {
+  test('accepts a node whose NORIKV file was restored from a backup', async () => {
     const gossipOfSecond = await freeGossipAddress();
     const startSecond = () => start({ id: 'n2', gossip: gossipOfSecond, join: [gossip] });
     const isBack = async () => (await nodeStates(first)).includes('n2 alive');
@@ -192,10 +192,10 @@ describe('a cluster that is there', { timeout: 90_000 }, () => {
   });
 });
 
-describe('a node that meets others it must not be with', { timeout: 30_000 }, () => {
-  const meet = async (card: Partial<NodeCard>): Promise<string> => {
+describe('a bootstrapping node refuses a peer with', { timeout: 30_000 }, () => {
+  const meet = async (card: Partial<NodeDescriptor>): Promise<string> => {
     const [theirs, ours] = await Promise.all([freeGossipAddress(), freeGossipAddress()]);
-    const full: NodeCard = {
+    const full: NodeDescriptor = {
       ...{
         protocolVersion: PROTOCOL_VERSION,
         shardCount: 1024,
@@ -207,7 +207,7 @@ describe('a node that meets others it must not be with', { timeout: 30_000 }, ()
       ...{ version: '', http: '', stores: [] },
       ...card,
     };
-    const swim = await Swim.start({ id: 'z9', bind: theirs, cluster: 'norikv', metadata: encodeCard(full) });
+    const swim = await Swim.start({ id: 'z9', bind: theirs, cluster: 'norikv', metadata: encodeDescriptor(full) });
     try {
       return await refusal({ id: 'n1', gossip: ours, join: [theirs, ours], expect: 2 });
     } finally {
@@ -223,7 +223,7 @@ describe('a node that meets others it must not be with', { timeout: 30_000 }, ()
     expect(await meet({ shardCount: 64 })).toMatch(/^norikv: SHARD_COUNT_MISMATCH: .*z9.*64/);
   });
 
-  test('another number of groups that the shards are to share', async () => {
+  test('another number of Raft groups', async () => {
     expect(await meet({ groups: 7 })).toMatch(/^norikv: BOOTSTRAP_REFUSED: .*z9.* 7 .*--replication-groups/);
   });
 });

@@ -1,5 +1,5 @@
-// A leader that stands still (SIGSTOP) keeps its connections open and answers nothing: the client goes on with the next leader as soon
-// as others say that there is one. Pings are turned off here, so that nothing else can bring that about.
+// A paused leader (SIGSTOP) keeps its connections open and never responds. The client must fail over as soon as other
+// nodes report a new leader. Pings are disabled, so that they cannot trigger the failover.
 import { NoriClient } from 'norikv-client';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type LaunchedNode, temporaryDir } from './launch.js';
@@ -18,7 +18,7 @@ afterAll(async () => {
   await dir.remove();
 });
 
-test('operations that a paused leader keeps are carried out by the next one, once', { timeout: 180_000 }, async () => {
+test('operations that wait at a paused leader are applied once by its successor', { timeout: 180_000 }, async () => {
   const client = await NoriClient.connect({
     endpoints: nodes.map(({ rpc }) => rpc),
     pingIntervalMs: 600_000,
@@ -26,7 +26,7 @@ test('operations that a paused leader keeps are carried out by the next one, onc
   });
   try {
     const keys = Array.from({ length: 60 }, (_, i) => `counter ${i}`);
-    // No write may happen twice: each depends on the version of the one before.
+    // Each write is conditional on the previous version, so a duplicate would fail.
     const count = async (key: string, times: number): Promise<void> => {
       for (let i = 0; i < times; i++) {
         const found = await client.get(key);

@@ -1,18 +1,18 @@
-// Shards move: away from a node that is gone, to one that has come, and the data with them. Long form: NORIKV_LONG=1 npx vitest run …
+// Replicas move, with their data, from a dead node to the others and to a node that joins.
 import { join } from 'node:path';
 import { NoriClient } from 'norikv-client';
 import { loadKeyHasher } from 'norikv-protocol';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { type LaunchedNode, launchNode, temporaryDir } from './launch.js';
-import { type ClusterPlan, clusterArguments, freeGossipAddress, persist, planCluster } from './launch-cluster.js';
+import { type ClusterPlan, clusterArguments, freeGossipAddress, planCluster, withRetries } from './launch-cluster.js';
 
-/** NORIKV_LONG=1: the node comes back as well, and another one joins. */
+/** With NORIKV_LONG=1 the dead node also returns, and another one joins. */
 const IS_LONG = process.env.NORIKV_LONG === '1';
 const KEYS = 200;
-/** All keys are in the first shards, which are dealt with first: nobody has to wait for the others. */
+/** All keys are in the first 100 shards, and the short form waits only for these. */
 const SHARDS_USED = 100;
-/** For the machine to be slow; nothing waits that long otherwise. */
-const PATIENCE_MS = 150_000;
+/** Allows for a slow machine. */
+const TIMEOUT_MS = 150_000;
 
 const hasher = await loadKeyHasher();
 const keys: string[] = [];
@@ -53,7 +53,7 @@ interface View {
 const viewAt = async (number: number): Promise<View> =>
   (await (await fetch(`${nodes.get(number)!.http}/meta/cluster`)).json()) as View;
 
-/** How many replicas each node has, and how many shards it leads, as one of them sees it. */
+/** The shards that each node hosts and leads, in one node's view. */
 const countsAt = async (
   number: number,
 ): Promise<{ replicas: Record<string, number>; leads: Record<string, number> }> => {
@@ -70,11 +70,11 @@ const countsAt = async (
 };
 
 const until = async (what: string, holds: () => Promise<boolean>): Promise<void> => {
-  const giveUpMs = performance.now() + PATIENCE_MS;
+  const giveUpMs = performance.now() + TIMEOUT_MS;
   while (!(await holds().catch(() => false))) {
     if (performance.now() > giveUpMs) {
       const logs = [...nodes].map(([number, node]) => `n${number}: ${node.log()}`).join('\n');
-      throw new Error(`Waited in vain until ${what}: ${JSON.stringify(await countsAt(1))}\n${logs}`);
+      throw new Error(`Timed out waiting until ${what}: ${JSON.stringify(await countsAt(1))}\n${logs}`);
     }
     await new Promise((resolve) => setTimeout(resolve, 200));
   }
@@ -84,16 +84,16 @@ const client = () => NoriClient.connect({ endpoints: [...nodes.values()].map(({ 
 
 const write = async (value: string): Promise<void> => {
   await using db = await client();
-  await Promise.all(keys.map((key) => persist(() => db.put(key, `${value} of ${key}`))));
+  await Promise.all(keys.map((key) => withRetries(() => db.put(key, `${value} of ${key}`))));
 };
 
 const expectAll = async (value: string): Promise<void> => {
   await using db = await client();
-  const found = await persist(() => db.getMany(keys));
+  const found = await withRetries(() => db.getMany(keys));
   expect(found.map((each) => new TextDecoder().decode(each?.value))).toEqual(keys.map((key) => `${value} of ${key}`));
 };
 
-/** The shards that are used have as many replicas as they should, none of them on a node. */
+/** Whether each of the used shards has three replicas, none of them on the node. */
 const isRidOf = async (nodeId: string): Promise<boolean> => {
   const { stores, replicaCounts, replicas } = await viewAt(1);
   const counts = replicaCounts.slice(0, SHARDS_USED);
@@ -110,8 +110,8 @@ const evenAmong = async (ids: readonly string[], each: number): Promise<void> =>
     );
   });
 
-test('what a node had that is gone for long is given to others, with the data', {
-  timeout: 2 * PATIENCE_MS,
+test("re-replicates a dead node's groups after replace-after-s", {
+  timeout: 2 * TIMEOUT_MS,
 }, async () => {
   await Promise.all([1, 2, 3, 4].map((number) => launch(number)));
   await write('first');
@@ -119,12 +119,12 @@ test('what a node had that is gone for long is given to others, with the data', 
   if (IS_LONG) await evenAmong(['n1', 'n2', 'n3'], 1024);
   else await until('the others have what n4 had', () => isRidOf('n4'));
   await expectAll('first');
-  // Two of three are enough only if what they got is really there.
+  // The remaining two nodes can serve only if their new replicas are complete.
   await kill(3);
   await write('second');
   await expectAll('second');
   if (!IS_LONG) return;
-  // It comes back with what it had, of which nothing is its own any more, and takes over what n3 had.
+  // n4 returns with replicas that are all obsolete, and takes over those of n3.
   await launch(4);
   await evenAmong(['n1', 'n2', 'n4'], 1024);
   await kill(2);

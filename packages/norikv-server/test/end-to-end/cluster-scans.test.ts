@@ -1,4 +1,4 @@
-// Scans of clusters of real processes: asked of any node they give the ordered union of what all nodes lead.
+// Scans on clusters of real processes: every node returns the keys of all groups, merged in order.
 import { NoriClient, type ScanOptions } from 'norikv-client';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { type LaunchedNode, temporaryDir } from './launch.js';
@@ -42,7 +42,7 @@ const scan = async (client: NoriClient, options: ScanOptions = {}): Promise<[str
   return found;
 };
 
-/** One page as the node gives it, whatever other nodes there are: through the unary call, as any gRPC client would. */
+/** One page from one node, through the unary call. */
 const page = async (number: number, request: Record<string, unknown>) => {
   const response = await fetch(`http://${nodes[number - 1]!.rpc}/norikv.v1.Kv/Scan`, {
     method: 'POST',
@@ -55,7 +55,7 @@ const page = async (number: number, request: Record<string, unknown>) => {
   };
 };
 
-/** All pages of one node, as keys. */
+/** The keys and page sizes of a whole scan through one node. */
 const pages = async (
   number: number,
   request: Record<string, unknown>,
@@ -74,10 +74,10 @@ const pages = async (
   return { keys, sizes };
 };
 
-const persist = async <T>(ask: () => Promise<T>): Promise<T> => {
+const withRetries = async <T>(call: () => Promise<T>): Promise<T> => {
   for (let attempt = 1; ; attempt++) {
     try {
-      return await ask();
+      return await call();
     } catch (error) {
       if (attempt === 20) throw error;
       await new Promise((resolve) => setTimeout(resolve, 500));
@@ -92,7 +92,7 @@ const fill = async (client: NoriClient, model: Map<string, string>, prefix: stri
       keys.slice(i, i + 50).map((key, j) => {
         const value = `${key} ${'x'.repeat((i + j) % 40 === 0 ? 5_000 : 20)}`;
         model.set(key, value);
-        return persist(() => client.put(key, value, { timeoutMs: 20_000 }));
+        return withRetries(() => client.put(key, value, { timeoutMs: 20_000 }));
       }),
     );
   }
@@ -104,7 +104,7 @@ const rowsOf = (model: ReadonlyMap<string, string>, keep: (key: string) => boole
 describe('a cluster of three nodes', { timeout: 180_000 }, () => {
   beforeEach(() => launch(3), 60_000);
 
-  test('gives every key in order, whichever node is asked, shards that were never written to included', async () => {
+  test('returns every key in order through any node, also when some groups were never written to', async () => {
     for (const number of [1, 2, 3]) expect((await pages(number, {})).keys, `empty, n${number}`).toEqual([]);
     expect((await (await fetch(`${nodes[0]!.http}/health`)).json()) as object).toMatchObject({ activeShards: 0 });
     const client = await connect(1, 2, 3);
@@ -140,18 +140,18 @@ describe('a cluster of three nodes', { timeout: 180_000 }, () => {
     await Promise.all(['a:00000', 'b:07919'].map((key) => client.delete(key)));
     for (const key of ['a:00000', 'b:07919']) model.delete(key);
     expect(await scan(client)).toEqual(rowsOf(model));
-    // Only leaders can vouch for that.
+    // Only leaders can meet this staleness bound.
     expect(await scan(client, { consistency: 'stale_ok', maxStalenessMs: 1 })).toEqual(rowsOf(model));
     const stale = await scan(client, { consistency: 'stale_ok' });
     expect(stale.length).toBeGreaterThan(500);
     expect(stale.map(([key]) => key)).toEqual(stale.map(([key]) => key).sort());
   });
 
-  test('carries values of a megabyte', async () => {
+  test('returns values of 1 MiB', async () => {
     const client = await connect(1, 2, 3);
     const model = new Map<string, string>();
     for (let i = 0; i < 8; i++) model.set(`big ${i}`, String(i).repeat(i % 3 === 0 ? 1024 * 1024 : 300_000));
-    for (const [key, value] of model) await persist(() => client.put(key, value, { timeoutMs: 20_000 }));
+    for (const [key, value] of model) await withRetries(() => client.put(key, value, { timeoutMs: 20_000 }));
     const sizesOf = (rows: [string, string][]) => rows.map(([key, value]) => `${key} ${value[0]} ${value.length}`);
     expect(sizesOf(await scan(client))).toEqual(sizesOf(rowsOf(model)));
     for (const number of [1, 2, 3]) {
@@ -163,17 +163,17 @@ describe('a cluster of three nodes', { timeout: 180_000 }, () => {
     }
   });
 
-  test('goes on when a node is killed, and while one is paused', async () => {
+  test('keeps scanning while one node is paused or killed', async () => {
     const client = await connect(1, 3);
     const model = new Map<string, string>();
     await fill(client, model, 'k:', 200);
     nodes[1]!.process.kill('SIGSTOP');
-    expect(await persist(() => scan(client))).toEqual(rowsOf(model));
+    expect(await withRetries(() => scan(client))).toEqual(rowsOf(model));
     await nodes[1]!.kill();
     await fill(client, model, 'later:', 50);
-    expect(await persist(() => scan(client))).toEqual(rowsOf(model));
+    expect(await withRetries(() => scan(client))).toEqual(rowsOf(model));
     for (const number of [1, 3]) expect((await pages(number, {})).keys).toEqual(rowsOf(model).map(([key]) => key));
-    // Alone a node cannot know, says so within the time it is given, and still gives what it has to those who ask for no more.
+    // Without a quorum, a consistent scan fails within its timeout, and a stale scan still returns the local keys.
     await nodes[2]!.kill();
     const { status, body } = await page(1, {});
     expect(status, JSON.stringify(body)).toBe(503);
@@ -188,10 +188,10 @@ describe('a cluster of three nodes', { timeout: 180_000 }, () => {
   });
 });
 
-describe('a cluster of five nodes, three of which have a shard', { timeout: 240_000 }, () => {
+describe('a cluster of five nodes with three replicas per group', { timeout: 240_000 }, () => {
   beforeEach(() => launch(5), 120_000);
 
-  test('gives every key in order, whichever node is asked', async () => {
+  test('returns every key in order through any node', async () => {
     const client = await connect(1, 2, 3, 4, 5);
     const model = new Map<string, string>();
     await fill(client, model, 'k:', 300);
@@ -199,11 +199,11 @@ describe('a cluster of five nodes, three of which have a shard', { timeout: 240_
     for (const number of [1, 2, 3, 4, 5]) {
       expect((await pages(number, { limit: 150 })).keys, `n${number}`).toEqual(all);
       expect((await pages(number, { reverse: true })).keys, `n${number}`).toEqual([...all].reverse());
-      await persist(async () => {
+      await withRetries(async () => {
         expect((await pages(number, { consistency: 'CONSISTENCY_STALE_OK' })).keys, `n${number}`).toEqual(all);
       });
     }
-    // Who has no replica of a shard cannot say that a key is not there, however old the answer may be.
+    // A node without a replica of the key's group must not report the key as absent, even to a stale read.
     for (const node of nodes) {
       for (const key of all.slice(0, 40)) {
         const { status } = await fetch(`${node.http}/kv/${encodeURIComponent(key)}?consistency=stale_ok`);
@@ -211,6 +211,6 @@ describe('a cluster of five nodes, three of which have a shard', { timeout: 240_
       }
     }
     await nodes[4]!.kill();
-    expect(await persist(() => scan(client))).toEqual(rowsOf(model));
+    expect(await withRetries(() => scan(client))).toEqual(rowsOf(model));
   });
 });

@@ -1,13 +1,14 @@
-// Three processes form a cluster; one is killed, the store goes on; it comes back and has everything.
+// One cluster of three processes goes through bootstrap, failover, restarts and its monitoring endpoints.
 import { spawnSync } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { NoriClient } from 'norikv-client';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { lacking, runs } from '../../../../test/prerequisites.js';
 import { norikv } from '../cli/norikv.js';
 import { type LaunchedNode, temporaryDir } from './launch.js';
-import { type ClusterPlan, launchMember, persist, planCluster } from './launch-cluster.js';
+import { type ClusterPlan, launchMember, planCluster, withRetries } from './launch-cluster.js';
 
 const NODES = [1, 2, 3];
 const KEYS = 200;
@@ -50,7 +51,7 @@ const until = async (what: string, holds: () => Promise<boolean>): Promise<void>
     if (await holds().catch(() => false)) return;
     await new Promise((resolve) => setTimeout(resolve, 200));
   }
-  throw new Error(`Waited in vain until ${what}\n${[...nodes.values()].map((node) => node.log()).join('\n')}`);
+  throw new Error(`Timed out waiting until ${what}\n${[...nodes.values()].map((node) => node.log()).join('\n')}`);
 };
 
 const put = async (through: number, from: number, value: string): Promise<void> => {
@@ -59,7 +60,7 @@ const put = async (through: number, from: number, value: string): Promise<void> 
     for (let i = 0; i < KEYS; i += 50) {
       await Promise.all(
         Array.from({ length: 50 }, (_, j) =>
-          persist(() => client.put(`key ${from + i + j}`, value, { timeoutMs: 20_000 })),
+          withRetries(() => client.put(`key ${from + i + j}`, value, { timeoutMs: 20_000 })),
         ),
       );
     }
@@ -74,7 +75,7 @@ const missing = async (through: number, from: number, value: string): Promise<st
     const wrong: string[] = [];
     await Promise.all(
       Array.from({ length: KEYS }, async (_, i) => {
-        const found = await persist(() => client.get(`key ${from + i}`, { timeoutMs: 20_000 }));
+        const found = await withRetries(() => client.get(`key ${from + i}`, { timeoutMs: 20_000 }));
         if (found === undefined || new TextDecoder().decode(found.value) !== value) wrong.push(`key ${from + i}`);
       }),
     );
@@ -84,10 +85,10 @@ const missing = async (through: number, from: number, value: string): Promise<st
   }
 };
 
-/** Of the shards that each of three nodes leads: eight groups of 24, of 42 or 43 shards each. */
+/** The fewest shards that each of three nodes leads: 8 of 24 groups, with 42 or 43 shards each. */
 const SHARE_MIN = 8 * 42;
 
-test('three nodes form one cluster and agree on all shards, their leaders spread evenly', async () => {
+test('three nodes form one cluster with the same view and evenly spread leaders', async () => {
   await until('all views are alike', async () => {
     const views = await Promise.all(NODES.map(viewOf));
     return views.every((view) => view.epoch === views[0]!.epoch && view.nodes.every(({ state }) => state === 'alive'));
@@ -104,22 +105,24 @@ test('three nodes form one cluster and agree on all shards, their leaders spread
   }
 });
 
-test('what is written through one node is read through every other', { timeout: 120_000 }, async () => {
+test('a write through one node can be read through every node', { timeout: 120_000 }, async () => {
   await put(1, 0, 'first');
   for (const number of NODES) expect(await missing(number, 0, 'first'), `through n${number}`).toEqual([]);
 });
 
-test('one node is killed: the others go on; it comes back and takes part again', { timeout: 120_000 }, async () => {
+test('the cluster keeps serving when a node is killed, and the node rejoins after a restart', {
+  timeout: 120_000,
+}, async () => {
   await nodes.get(2)!.kill();
   await put(3, 1000, 'second');
   expect(await missing(1, 0, 'first')).toEqual([]);
   expect(await missing(1, 1000, 'second')).toEqual([]);
   await until('n2 is known to be dead', async () => (await viewOf(1)).nodes[1]!.state === 'dead');
-  await until('what is wrong is said', async () => {
+  await until('n1 reports the problem', async () => {
     const { problems } = (await (await fetch(`${nodes.get(1)!.http}/health`)).json()) as {
       problems: { message: string }[];
     };
-    return problems.some(({ message }) => message === 'Node n2 does not answer.');
+    return problems.some(({ message }) => message === 'Node n2 is unreachable.');
   });
   const led = (await viewOf(1)).shardLeaders;
   expect(led).not.toContain(2);
@@ -137,7 +140,7 @@ test('one node is killed: the others go on; it comes back and takes part again',
   });
 });
 
-test('one node is stopped: it hands its shards over before it ends', { timeout: 120_000 }, async () => {
+test('a node transfers its leaderships before it stops', { timeout: 120_000 }, async () => {
   const stopped = nodes.get(1)!;
   expect(await stopped.stop()).toBe(0);
   const told = stopped.log().match(/\{[^\n]*Other nodes lead what this one has led[^\n]*\}/)?.[0];
@@ -148,7 +151,7 @@ test('one node is stopped: it hands its shards over before it ends', { timeout: 
   expect(await missing(1, 3000, 'fourth')).toEqual([]);
 });
 
-test('all end, all start again, and everything is there', { timeout: 120_000 }, async () => {
+test('all data survives a restart of the whole cluster', { timeout: 120_000 }, async () => {
   const codes = await Promise.all([...nodes.values()].map((node) => node.stop()));
   expect(codes).toEqual([0, 0, 0]);
   await Promise.all(NODES.map(launch));
@@ -167,7 +170,7 @@ const fileAt = (path: string): Promise<string> => readFile(new URL(path, ROOT), 
 const metricsOf = async (accept = '*/*'): Promise<string> =>
   (await fetch(`${nodes.get(2)!.http}/metrics`, { headers: { accept } })).text();
 
-test('every metric of a node stands in the manual, with its labels', async () => {
+test('the manual lists every metric with its help text and labels', async () => {
   const text = await metricsOf();
   const labelsOf = (name: string): string => {
     const [, series = ''] = new RegExp(`^${name}(?:_bucket)?\\{(.*)\\}`, 'm').exec(text) ?? [];
@@ -182,8 +185,8 @@ test('every metric of a node stands in the manual, with its labels', async () =>
   expect(served.filter((line) => !manual.includes(`${line}\n`))).toEqual([]);
 });
 
-test('the alerts and the dashboard ask for metrics that nodes have', async () => {
-  // Durations are there once something was measured.
+test('the alerts and the Grafana dashboard use only metrics that nodes export', async () => {
+  // Duration histograms appear after their first observation.
   await fetch(`${nodes.get(2)!.http}/kv/measured`, { method: 'PUT', body: 'x' });
   const served = new Set([...(await metricsOf()).matchAll(/^(\w+)/gm)].map(([, name]) => name!));
   for (const path of ['deploy/prometheus/norikv.rules.yaml', 'deploy/grafana/norikv.json']) {
@@ -196,11 +199,11 @@ test('the alerts and the dashboard ask for metrics that nodes have', async () =>
   }
 });
 
-const hasPromtool = spawnSync('promtool', ['--version']).error === undefined;
-test.skipIf(!hasPromtool && process.env.CI !== 'true')('promtool takes what nodes serve, and the alerts', async () => {
+const lacksPromtool = lacking(runs('promtool', '--version'), 'install promtool (Debian: prometheus)');
+test.skipIf(lacksPromtool)('promtool accepts the metrics and the alert rules', async () => {
   const rules = new URL('deploy/prometheus/norikv.rules.yaml', ROOT).pathname;
   expect(spawnSync('promtool', ['check', 'rules', rules], { encoding: 'utf8' })).toMatchObject({ status: 0 });
-  // It finds fault with names only, and with those that are kept for older dashboards.
+  // Leave out the names that are kept for older dashboards, which promtool would reject.
   const text = (await metricsOf()).replace(/^(# (HELP|TYPE) )?(?!norikv_|process_|nodejs_)(?!# ).*\n/gm, '');
   expect(spawnSync('promtool', ['check', 'metrics'], { input: text, encoding: 'utf8' })).toMatchObject({
     status: 0,
@@ -210,7 +213,7 @@ test.skipIf(!hasPromtool && process.env.CI !== 'true')('promtool takes what node
   expect(openMetrics.endsWith('\n# EOF\n')).toBe(true);
 });
 
-test('a bundle for a report has what the nodes say that answer, names those that do not, and nothing of users', async () => {
+test('a debug bundle has the reports of live nodes, names the missing ones, and contains no user data', async () => {
   await put(1, 0, 'the value of a user');
   await nodes.get(2)!.kill();
   const file = join(dir.path, 'bundle.tar.gz');

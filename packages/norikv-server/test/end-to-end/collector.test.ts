@@ -1,5 +1,5 @@
-// Nodes that are told of an OpenTelemetry collector by the usual variables send it their metrics, their log, and traces of the operations that callers follow:
-// one trace each, whichever way they come and whoever leads the key.
+// With the standard OTEL_* variables, nodes export metrics, logs and traces to an OpenTelemetry collector. A sampled
+// operation is one trace, whichever protocol it uses and whichever node leads its group.
 import { randomBytes } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
@@ -9,7 +9,7 @@ import { dirname, join } from 'node:path';
 import { NoriClient } from 'norikv-client';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type LaunchedNode, temporaryDir } from './launch.js';
-import { launchMember, persist, planCluster } from './launch-cluster.js';
+import { launchMember, planCluster, withRetries } from './launch-cluster.js';
 import { isPrometheusWanted, type Prometheus, startPrometheus } from './prometheus.js';
 
 const require = createRequire(import.meta.url);
@@ -86,7 +86,7 @@ beforeAll(async () => {
     ...(await Promise.all([1, 2, 3].map((number) => launchMember(plan, number, ['--slow-operation-ms', '1'], env)))),
   );
   if (isPrometheusWanted) {
-    // It takes a while to begin, and does so beside the first tests.
+    // Prometheus starts slowly, so it starts during the first tests.
     prometheus = startPrometheus(
       dir.path,
       nodes.map(({ http }) => new URL(http).host),
@@ -105,7 +105,7 @@ afterAll(async () => {
   await dir.remove();
 });
 
-test('metrics go to the collector, and a variable that cannot be followed is told', async () => {
+test('exports metrics, and warns about an unsupported variable', async () => {
   await expect.poll(() => metrics.length, { timeout: 20_000 }).toBeGreaterThan(3);
   for (const text of ['norikv_requests', 'norikv_wal_fsync_duration_seconds', 'service.instance.id', 'norikv']) {
     expect(metrics.at(-1)).toContain(text);
@@ -116,7 +116,7 @@ test('metrics go to the collector, and a variable that cannot be followed is tol
 const PARENT = 'b7ad6b7169203331';
 const newTrace = (): string => randomBytes(16).toString('hex');
 
-/** What a put that is followed leaves behind: each part once, but for one `replicate` for each of the other nodes. */
+/** Checks the spans of a traced put: each once, and one `replicate` per follower. Returns whether it was forwarded. */
 const expectPut = async (traceId: string) => {
   const ofTrace = () => spans.filter((span) => span.traceId === traceId);
   await expect.poll(() => ofTrace().filter(({ name }) => name === 'apply').length, { timeout: 20_000 }).toBe(1);
@@ -140,13 +140,13 @@ const expectPut = async (traceId: string) => {
   return passed !== undefined;
 };
 
-test('a put is one trace, from its caller to each replica, also where a node passes it on', {
+test('a put is one trace from the caller to each replica, also when it is forwarded', {
   timeout: 60_000,
 }, async () => {
   let trace = '';
   const traceparent = () => (trace === '' ? undefined : `00-${trace}-${PARENT}-01`);
   const client = await NoriClient.connect({ endpoints: nodes[0]!.rpc, traceparent });
-  await persist(() => client.put('k', 'first'));
+  await withRetries(() => client.put('k', 'first'));
   trace = newTrace();
   await client.put('k', 'by the client');
   expect(await expectPut(trace)).toBe(false);
@@ -169,7 +169,7 @@ test('a put is one trace, from its caller to each replica, also where a node pas
   expect(spans.some(({ traceId }) => traceId === unfollowed)).toBe(false);
 });
 
-test('the log goes to the collector, too, and says where the time of a slow operation went', {
+test('exports logs, including the time breakdown of a slow operation', {
   timeout: 60_000,
 }, async () => {
   await expect.poll(() => lines.map(({ body }) => body), { timeout: 20_000 }).toContain('Serving');
@@ -181,13 +181,13 @@ test('the log goes to the collector, too, and says where the time of a slow oper
   };
   await expect.poll(put, { timeout: 20_000 }).toBeDefined();
   const { body, traceId, attributes } = (await put())!;
-  expect(body).toBe('An operation was slow');
+  expect(body).toBe('Slow operation');
   await expect.poll(() => spans.some((span) => span.traceId === traceId), { timeout: 20_000 }).toBe(true);
   expect(Object.keys(attributes)).toEqual(expect.arrayContaining(['shard', 'status', 'durationMs', 'waitMs', 'logMs']));
   expect(JSON.stringify(lines)).not.toContain('secret');
 });
 
-test('buckets of durations name the traces of what took so long', async () => {
+test('duration buckets carry trace exemplars', async () => {
   const response = await fetch(`${nodes[0]!.http}/metrics`, { headers: { accept: 'application/openmetrics-text' } });
   expect(await response.text()).toMatch(
     /^norikv_request_duration_seconds_bucket\{.*operation="put".*\} \d+ # \{trace_id="[0-9a-f]{32}",span_id="[0-9a-f]{16}"\} [\d.e-]+ \d+\.\d{3}$/m,
@@ -200,22 +200,22 @@ interface Panel {
 
 const withPrometheus = test.skipIf(!isPrometheusWanted);
 withPrometheus(
-  'Prometheus takes metrics, traces and alerts, and answers the dashboard',
+  'Prometheus accepts the metrics, exemplars and alerts, and has data for the dashboard',
   { timeout: 60_000 },
   async () => {
-    const { ask } = await prometheus!;
+    const { get } = await prometheus!;
     interface Targets {
       readonly activeTargets: readonly { readonly health: string; readonly lastError: string }[];
     }
     const targets = async () =>
-      (await ask<Targets>('targets')).activeTargets.map(({ health, lastError }) => `${health}${lastError}`);
+      (await get<Targets>('targets')).activeTargets.map(({ health, lastError }) => `${health}${lastError}`);
     await expect.poll(targets, { timeout: 20_000 }).toEqual(['up', 'up', 'up']);
 
     const traceId = newTrace();
     const headers = { traceparent: `00-${traceId}-${PARENT}-01` };
     expect((await fetch(`${nodes[0]!.http}/kv/k`, { method: 'PUT', body: 'scraped', headers })).status).toBe(200);
     const exemplars = () =>
-      ask('query_exemplars', {
+      get('query_exemplars', {
         query: 'norikv_request_duration_seconds_bucket{operation="put"}',
         start: String(Date.now() / 1000 - 600),
         end: String(Date.now() / 1000 + 600),
@@ -227,7 +227,7 @@ withPrometheus(
         readonly rules: readonly { readonly name: string; readonly health: string; readonly lastError?: string }[];
       }[];
     }
-    const rules = async () => (await ask<Rules>('rules')).groups.flatMap((group) => group.rules);
+    const rules = async () => (await get<Rules>('rules')).groups.flatMap((group) => group.rules);
     await expect
       .poll(async () => (await rules()).filter(({ health }) => health !== 'ok'), { timeout: 20_000 })
       .toEqual([]);
@@ -237,13 +237,13 @@ withPrometheus(
     const { panels } = JSON.parse(dashboard) as { panels: readonly Panel[] };
     const queries = panels.flatMap(({ targets: asked = [] }) => asked.map(({ expr }) => expr));
     expect(queries.length).toBeGreaterThan(15);
-    // One asks for failures, and there are none.
+    // One query selects failures, and there are none.
     const silent = queries.filter((expr) => expr.endsWith('> 0'));
     const unanswered = async (): Promise<string[]> => {
       const found = await Promise.all(
         queries.map(async (expr) => {
           const query = expr.replaceAll('$job', 'norikv').replaceAll('$__rate_interval', '5s');
-          const { result } = await ask<{ result: readonly unknown[] }>('query', { query });
+          const { result } = await get<{ result: readonly unknown[] }>('query', { query });
           return result.length > 0 ? [] : [expr];
         }),
       );

@@ -1,4 +1,4 @@
-// What a node does with data it must not use, and with data that is damaged: the table "Bad input" of the manual.
+// How a node handles a data directory that it must not use, or that is damaged.
 import { mkdir, readdir, readFile, rename, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { NoriClient } from 'norikv-client';
@@ -22,7 +22,7 @@ const launch = async (args: readonly string[] = []): Promise<LaunchedNode> => {
   return node;
 };
 
-/** @param exit 4 if starting the node again does not help */
+/** @param exit the expected exit code: 4 if a restart cannot help */
 const refused = async (exit: 1 | 4, args: readonly string[] = []): Promise<string> => {
   const error = await launch(args).then(
     () => undefined,
@@ -34,7 +34,7 @@ const refused = async (exit: 1 | 4, args: readonly string[] = []): Promise<strin
   return lines[lines.length - 1]!;
 };
 
-/** Every file below a directory with its bytes, so that "nothing was changed" can be said. */
+/** Every file below a directory with its bytes, to check that nothing was changed. */
 const contents = async (path: string): Promise<Record<string, string>> => {
   const all: Record<string, string> = {};
   for (const name of (await readdir(path, { recursive: true })).sort()) {
@@ -72,7 +72,7 @@ describe('a data directory', () => {
     await client.close();
   });
 
-  test('that was made with a carriage return at its end is found under its name, and said so', async () => {
+  test('whose name ends in a carriage return is used, with a warning', async () => {
     const made = await launch();
     await fill(made, 0, 1);
     await made.stop();
@@ -90,14 +90,14 @@ describe('a data directory', () => {
     expect(await readdir(dir.path)).toEqual(['data\r']);
   });
 
-  test('of something else is refused and left as it was', async () => {
+  test('with foreign files is refused and left unchanged', async () => {
     await writeFile(join(dir.path, 'precious.txt'), 'not yours');
     const before = await contents(dir.path);
     expect(await refused(4)).toContain('precious.txt');
     expect(await contents(dir.path)).toEqual(before);
   });
 
-  test('that cannot be made is refused, naming it', async () => {
+  test('that cannot be created is refused, naming it', async () => {
     const file = join(dir.path, 'file');
     await writeFile(file, '');
     const error = await launchNode(join(file, 'data')).then(
@@ -109,7 +109,7 @@ describe('a data directory', () => {
     expect((error as LaunchError).stderr).toContain(join(file, 'data'));
   });
 
-  test('of a newer format is refused and left as it was', async () => {
+  test('of a newer format is refused and left unchanged', async () => {
     const node = await launch();
     await node.stop();
     const identity = JSON.parse(await readFile(join(dir.path, 'NORIKV'), 'utf8'));
@@ -126,11 +126,11 @@ describe('a data directory', () => {
   });
 });
 
-/** A segment without the zeros that are written ahead of its records. */
+/** A segment without its preallocated zeros. */
 const withoutRoom = (bytes: Buffer): Buffer => bytes.subarray(0, bytes.findLastIndex((byte) => byte !== 0) + 1);
 
 describe('a damaged log', () => {
-  test('with a torn tail starts, and says how many bytes were cut and where', async () => {
+  test('with a torn tail starts, and logs how many bytes were truncated and where', async () => {
     const node = await launch();
     await fill(node, 0, 100);
     await node.kill();
@@ -148,7 +148,7 @@ describe('a damaged log', () => {
     await client.close();
   });
 
-  test('with a flipped bit below what was synced does not start, naming file and offset', async () => {
+  test('with a flipped bit in a synced record does not start, naming file and offset', async () => {
     const node = await launch();
     await fill(node, 0, 200);
     await node.kill();

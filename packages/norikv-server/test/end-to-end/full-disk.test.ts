@@ -1,11 +1,12 @@
-// A real file system that is really full: a small tmpfs. Where the checks may not mount one, the test says so.
+// Fills a real file system, a small tmpfs. The test is skipped without the privilege to mount one.
 import { execFileSync } from 'node:child_process';
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { NoriClient, NoriError } from 'norikv-client';
 import { expect, test } from 'vitest';
-import { launchNode, temporaryDir } from './launch.js';
+import { skipping } from '../../../../test/prerequisites.js';
+import { DEFAULT_BALLAST, launchNode, temporaryDir } from './launch.js';
 
 const BALLAST_BYTES = 24 * 1024 * 1024;
 const VALUE = new Uint8Array(16 * 1024).fill(7);
@@ -24,7 +25,7 @@ const canMount = (() => {
 })();
 if (!canMount) await dir.remove();
 
-test.skipIf(!canMount)(
+test.skipIf(skipping(!canMount, 'run as root on Linux, to mount a tmpfs'))(
   'a full disk refuses writes, reads go on, and writes resume by themselves',
   { timeout: 90_000 },
   async () => {
@@ -33,7 +34,11 @@ test.skipIf(!canMount)(
     const node = await (async () => {
       try {
         await writeFile(ballast, new Uint8Array(BALLAST_BYTES));
-        return await launchNode(join(dir.path, 'data'), ['--memtable-mb', '4', '--log-segment-mb', '4']);
+        return await launchNode(
+          join(dir.path, 'data'),
+          ['--memtable-mb', '4', '--log-segment-mb', '4'],
+          DEFAULT_BALLAST,
+        );
       } catch (error) {
         execFileSync('umount', ['-l', dir.path]);
         throw error;
@@ -41,7 +46,7 @@ test.skipIf(!canMount)(
     })();
     try {
       const client = await NoriClient.connect({ endpoints: [node.rpc], timeoutMs: 15_000 });
-      // A first refusal may pass: a flush that ends gives up log segments. The disk is full when refusals go on.
+      // A refusal may be transient, because a flush frees log segments. The disk is full when refusals persist.
       const refusals: unknown[] = [];
       let acknowledged = 0;
       while (refusals.length < REFUSALS_IN_A_ROW) {
@@ -61,7 +66,7 @@ test.skipIf(!canMount)(
       }
       expect(acknowledged).toBeGreaterThan(100);
       for (let i = 0; i < acknowledged; i += 50) expect((await client.get(`key ${i}`))?.value).toEqual(VALUE);
-      // Between refusals the node may find out that a small write still fits, and be ready for a moment.
+      // Between refusals a small write may still fit, which makes the node ready for a moment.
       const readinessAfterRefusal = async () => {
         await client.put(`key ${acknowledged}`, VALUE).then(() => acknowledged++, ignore);
         return (await fetch(`${node.http}/readyz`)).status;

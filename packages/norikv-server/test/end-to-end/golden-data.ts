@@ -1,5 +1,5 @@
-// Golden data directories: how they are made, how they are kept, and what must be found in them. Each is of a cluster that has written all
-// kinds of things, was stopped, started again, has written more, and was killed: so a part of it is in tables and a part in the log alone.
+// Creates, packs and unpacks golden data directories. Each cluster wrote every kind of operation, was restarted, wrote
+// more and was killed, so some of its data is in tables and some only in the log.
 import { mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { brotliCompressSync, brotliDecompressSync } from 'node:zlib';
@@ -15,19 +15,19 @@ export interface Row {
   readonly ifAbsent?: boolean;
 }
 
-/** What a write came to: for each row 0 done, 1 done and the key was not there, 2 failed; and the version that it names. */
+/** The response to a write. A row's status is 0 if it was applied, 1 if the key was absent too, and 2 if it failed. */
 export interface Answer {
   readonly statuses: readonly number[];
   readonly versions: readonly (readonly [term: number, index: number])[];
 }
 
-/** A write that was answered. */
+/** An acknowledged write. The golden files store it as JSON under these names. */
 export interface GoldenWrite {
   readonly client: number;
   readonly sequence: number;
   readonly rows: readonly Row[];
   readonly answer: Answer;
-  /** Between these the node has taken it. */
+  /** The wall-clock interval in which the node accepted the write. */
   readonly fromMs: number;
   readonly toMs: number;
 }
@@ -64,7 +64,9 @@ interface ResultFrame {
   readonly errors?: readonly { readonly code: string; readonly current?: { term?: string; index?: string } }[];
 }
 
-/** Sends a write to the node that leads its shard, under its client's identity; `ageMs` above 0: once more. */
+/**
+ * Sends a write with its idempotency key to each node in turn, until the leader takes it. `ageMs` > 0 marks a retry.
+ */
 export const send = async (
   nodes: readonly LaunchedNode[],
   { client, sequence, rows }: Pick<GoldenWrite, 'client' | 'sequence' | 'rows'>,
@@ -100,7 +102,7 @@ export const send = async (
       );
       return { statuses, versions };
     }
-    // Another node leads, or none yet.
+    // Wait for an election after a full round of the nodes.
     if ((attempt + 1) % nodes.length === 0) await new Promise((resolve) => setTimeout(resolve, 100));
   }
   throw new Error(`No node took ${JSON.stringify(rows)}`);
@@ -130,7 +132,7 @@ const writeAll = async (
   return written;
 };
 
-/** Makes the directories of a cluster of so many nodes in `dir`, and keeps them in one file. */
+/** Creates the directories of a cluster of `count` nodes in `dir`, and packs them into the file `path`. */
 export const makeGolden = async (dir: string, count: number, path: string): Promise<void> => {
   let nodes = await launchAll(dir, count);
   const writes = await writeAll(nodes, 1, FIRST);
@@ -152,7 +154,7 @@ export const makeGolden = async (dir: string, count: number, path: string): Prom
   await writeFile(path, brotliCompressSync(Buffer.concat([head, ...contents])));
 };
 
-/** Puts the directories that a file keeps into `dir`. */
+/** Unpacks the directories of a golden file into `dir`. */
 export const unpackGolden = async (
   path: string,
   dir: string,
@@ -172,7 +174,7 @@ export const unpackGolden = async (
   return { count, writes };
 };
 
-/** Keys with value and version, as the writes have left them, in order. */
+/** The keys, values and versions that the writes leave behind, in key order. */
 export const expectedEntries = (writes: readonly GoldenWrite[]): [key: string, value: string, version: string][] => {
   const entries = new Map<string, [string, string, string]>();
   for (const { rows, answer } of writes) {

@@ -1,5 +1,6 @@
-// Data directories of each feature level (domain/cluster/features.ts) open whole, and go on. NORI_UPDATE_GOLDEN=level-N writes those that are missing;
-// `scripts/golden.sh` does so with an earlier version. What is there is never changed.
+// Data directories of each feature level (domain/cluster/features.ts) open without loss and accept new writes.
+// NORI_UPDATE_GOLDEN=level-N writes the missing files, and `scripts/golden.sh` does that with an earlier commit.
+// Existing files are never changed.
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -36,7 +37,7 @@ const entriesOf = async (nodes: readonly LaunchedNode[]): Promise<[string, strin
   }
 };
 
-/** When the keys expire that a stopped node has in its tables. */
+/** The expiry times of the keys in a stopped node's tables. */
 const expiriesOf = async (dataDir: string): Promise<Map<string, number>> => {
   const tables = await Lsm.open({ dir: join(dataDir, 'store-0/tables'), readOnly: true, wal: false });
   const found = Array.from(tables.scanSync(), ([stored]) => {
@@ -58,7 +59,7 @@ const checkExpiries = async (dataDir: string, writes: readonly GoldenWrite[]): P
 };
 
 test.each(golden)(
-  '%s: all is there, no write is applied twice, and the nodes go on',
+  '%s: keeps all data, deduplicates retried writes and accepts new ones',
   { timeout: 120_000 },
   async (name) => {
     const dir = await temporaryDir();
@@ -74,7 +75,7 @@ test.each(golden)(
     for (let i = 1; i <= count; i++) await checkExpiries(join(dir.path, `n${i}`), writes);
     nodes = await launchAll(dir.path, count);
     expect(await entriesOf(nodes)).toEqual([...expected, ['~now', 'written now', answer.versions[0]!.join()]]);
-    await Promise.all(nodes.map((node) => node.stop()));
+    await Promise.all(nodes.map((node) => node.kill()));
     await dir.remove();
   },
 );

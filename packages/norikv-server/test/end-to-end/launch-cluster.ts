@@ -1,4 +1,4 @@
-// Starts nodes of one cluster as processes of their own, on loopback and free ports.
+// Starts the nodes of a cluster as child processes, on loopback and free ports.
 import { join } from 'node:path';
 import { freePort } from 'nori-testkit';
 import { type LaunchedNode, launchNode } from './launch.js';
@@ -8,7 +8,7 @@ export const freeGossipAddress = async (host = '127.0.0.1'): Promise<string> =>
   `${host.includes(':') ? `[${host}]` : host}:${await freePort(host)}`;
 
 export interface ClusterPlan {
-  /** By position: node n1 is the first. */
+  /** The gossip addresses of n1, n2 and so on. */
   readonly gossip: readonly string[];
   readonly dir: string;
 }
@@ -18,7 +18,7 @@ export const planCluster = async (dir: string, nodes: number): Promise<ClusterPl
   gossip: await Promise.all(Array.from({ length: nodes }, () => freeGossipAddress())),
 });
 
-/** Arguments of node `number` (from 1), which is to form the cluster with the others of the plan. */
+/** The arguments with which node `number` (from 1) bootstraps the cluster of the plan. */
 export const clusterArguments = ({ gossip }: ClusterPlan, number: number): string[] => [
   ...['--node-id', `n${number}`, '--gossip-addr', gossip[number - 1]!, '--peer-addr', '127.0.0.1:0'],
   ...['--join', gossip.join(','), '--expect', String(gossip.length)],
@@ -31,11 +31,11 @@ export const launchMember = (
   env: Readonly<Record<string, string>> = {},
 ): Promise<LaunchedNode> => launchNode(join(plan.dir, `n${number}`), [...clusterArguments(plan, number), ...args], env);
 
-/** Elections may take longer on a machine that is busy: what nobody led in time is asked again. */
-export const persist = async <T>(ask: () => Promise<T>): Promise<T> => {
+/** Retries `QUORUM_UNAVAILABLE`, because elections can be slow on a busy machine. */
+export const withRetries = async <T>(call: () => Promise<T>): Promise<T> => {
   for (let attempt = 1; ; attempt++) {
     try {
-      return await ask();
+      return await call();
     } catch (error) {
       if (attempt === 10 || (error as { code?: unknown }).code !== 'QUORUM_UNAVAILABLE') throw error;
       await new Promise((resolve) => setTimeout(resolve, 500));

@@ -1,4 +1,4 @@
-// Starts the real command as a process of its own, on free ports, and waits for its ready line.
+// Starts the built command as a child process, on free ports, and waits for its ready line.
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -17,20 +17,20 @@ export interface LaunchedNode {
   /** Everything written to stderr so far. */
   readonly log: () => string;
   readonly exited: Promise<{ readonly code: number | null; readonly signal: NodeJS.Signals | null }>;
-  /** Sends SIGTERM and waits for the end. */
+  /** Sends SIGTERM and resolves with the exit code. */
   stop(): Promise<number | null>;
-  /** Sends SIGKILL and waits for the end. */
+  /** Sends SIGKILL and waits for the exit. */
   kill(): Promise<void>;
 }
 
-/** A node that did not get ready: how it ended and what it said. */
+/** The exit code and output of a node that exited before it was ready. */
 export class LaunchError extends Error {
   constructor(
     readonly code: number | null,
     readonly stdout: string,
     readonly stderr: string,
   ) {
-    super(`The node ended with code ${code}: ${stderr}`);
+    super(`The node exited with code ${code}: ${stderr}`);
   }
 }
 
@@ -39,13 +39,19 @@ export const temporaryDir = async (): Promise<{ readonly path: string; remove():
   return { path, remove: () => rm(path, { recursive: true, force: true }) };
 };
 
+/** An empty variable counts as unset. */
+export const DEFAULT_BALLAST: Readonly<Record<string, string>> = { NORIKV_BALLAST_MB: '' };
+
 const running = new Set<ChildProcess>();
-// A test that gives up while its node still starts leaves no process behind.
+// A test that times out while its node is starting must leave no process behind.
 afterAll(() => {
   for (const child of running) child.kill('SIGKILL');
 });
 
-/** @throws LaunchError if the process ends before it is ready */
+/**
+ * The node has no ballast unless `env` includes {@link DEFAULT_BALLAST}, which saves writing 64 MiB per start.
+ * @throws LaunchError if the process exits before it is ready
+ */
 export const launchNode = async (
   dataDir: string,
   args: readonly string[] = [],
@@ -54,7 +60,7 @@ export const launchNode = async (
   const child = spawn(
     BINARY,
     ['start', '--data-dir', dataDir, '--rpc-addr', '127.0.0.1:0', '--http-addr', '127.0.0.1:0', ...args],
-    { stdio: ['ignore', 'pipe', 'pipe'], env: { ...process.env, ...env } },
+    { stdio: ['ignore', 'pipe', 'pipe'], env: { ...process.env, NORIKV_BALLAST_MB: '0', ...env } },
   );
   running.add(child);
   child.once('close', () => running.delete(child));

@@ -1,4 +1,4 @@
-// The data directory goes while the node runs: open files would take writes that nobody finds again.
+// The data directory disappears while the node runs. Its open files would accept writes that no restart could find.
 import { cp, rename, rm, symlink } from 'node:fs/promises';
 import { platform } from 'node:os';
 import { join } from 'node:path';
@@ -49,7 +49,7 @@ describe.skipIf(platform() === 'win32')('a node ends with exit code 4 and names 
 });
 
 test.skipIf(platform() === 'win32')(
-  'a node that is stopped after its data were deleted does not say that all is well',
+  'a node that is stopped after its data was deleted reports DATA_DIR_LOST',
   async () => {
     await rm(data, { recursive: true, maxRetries: 5 });
     expect(await node.stop()).toBe(4);
@@ -58,7 +58,7 @@ test.skipIf(platform() === 'win32')(
 );
 
 test.skipIf(platform() === 'win32')(
-  'a node that waits for the others of its cluster ends, too, when its data directory was deleted',
+  'a node that waits to bootstrap exits when its data directory is deleted',
   async () => {
     const [http, gossip, other] = [await freePort(), await freePort(), await freePort()];
     const waiting = join(dir.path, 'waiting');

@@ -1,26 +1,26 @@
-// A real Prometheus that scrapes nodes, on loopback and a free port, with the alerts that are published.
-import { spawn, spawnSync } from 'node:child_process';
+// A real Prometheus on loopback and a free port, which scrapes nodes and evaluates the published alert rules.
+import { spawn } from 'node:child_process';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { freePort } from 'nori-testkit';
+import { lacking, runs } from '../../../../test/prerequisites.js';
 
 const RULES = fileURLToPath(new URL('../../../../deploy/prometheus/norikv.rules.yaml', import.meta.url));
 
-/** What CI lacks is a failure there. */
-export const isPrometheusWanted =
-  process.env.CI === 'true' || spawnSync('prometheus', ['--version']).error === undefined;
+/** Always true in CI. */
+export const isPrometheusWanted = !lacking(runs('prometheus', '--version'), 'install Prometheus');
 
 export interface Prometheus {
-  /** What its API answers, below `data`. @throws Error with what it says, if that is an error */
-  ask<T>(path: string, parameters?: Readonly<Record<string, string>>): Promise<T>;
+  /** The `data` of an API response. @throws Error if the response is an error */
+  get<T>(path: string, parameters?: Readonly<Record<string, string>>): Promise<T>;
   stop(): Promise<void>;
 }
 
 /**
- * Resolves when it answers. It looks for its targets only five seconds later.
+ * Resolves when Prometheus is ready. It discovers its targets five seconds later.
  * @param dir for its data
- * @param targets `host:port` of nodes
+ * @param targets `host:port` of the nodes
  */
 export const startPrometheus = async (dir: string, targets: readonly string[]): Promise<Prometheus> => {
   const config = {
@@ -62,11 +62,11 @@ export const startPrometheus = async (dir: string, targets: readonly string[]): 
       () => false,
     );
   while (!(await isReady())) {
-    if (hasEnded) throw new Error(`Prometheus has ended: ${log}`);
+    if (hasEnded) throw new Error(`Prometheus exited: ${log}`);
     await new Promise((resolve) => setTimeout(resolve, 50));
   }
   return {
-    ask: async <T>(path: string, parameters: Readonly<Record<string, string>> = {}): Promise<T> => {
+    get: async <T>(path: string, parameters: Readonly<Record<string, string>> = {}): Promise<T> => {
       const response = await fetch(`http://${address}/api/v1/${path}?${new URLSearchParams(parameters)}`);
       const { status, data, error } = (await response.json()) as { status: string; data: T; error?: string };
       if (status !== 'success') throw new Error(`${path} ${JSON.stringify(parameters)}: ${error}`);

@@ -1,11 +1,11 @@
-// The real command, killed with SIGKILL under load, again and again on the same data. After each restart every key holds
-// the last value that was acknowledged, or a later one that was on its way; counters that were incremented by
-// compare-and-set show every acknowledged increment once.
+// Kills the built command with SIGKILL under load, repeatedly on the same data. After each restart every key holds the
+// last acknowledged value or a later one that was in flight, and a compare-and-set counter includes every acknowledged
+// increment once.
 
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { NoriClient, NoriError } from 'norikv-client';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { type LaunchedNode, launchNode, temporaryDir } from './launch.js';
+import { DEFAULT_BALLAST, type LaunchedNode, launchNode, temporaryDir } from './launch.js';
 
 const ROUNDS = Number(process.env.NORI_KILL_ROUNDS ?? 8);
 const KEYS = 64;
@@ -40,7 +40,7 @@ describe('a node killed under load', () => {
     const rng = new Rng(seed);
     const histories = Array.from({ length: KEYS }, (): KeyHistory => ({ acknowledged: 0, issued: 0 }));
     for (let round = 0; round < ROUNDS; round++) {
-      const launched = (node = await launchNode(dir.path, ['--memtable-mb', '4']));
+      const launched = (node = await launchNode(dir.path, ['--memtable-mb', '4'], DEFAULT_BALLAST));
       const client = await connect(launched);
       await check(client, histories);
       let stopped = false;

@@ -1,4 +1,5 @@
-// Containers get 10 s from SIGTERM to SIGKILL. A node needs less, whoever is connected, and whatever waits for nodes that are gone.
+// Containers get 10 s between SIGTERM and SIGKILL. A node must stop sooner, despite open connections and requests that
+// wait for dead peers.
 import { connect } from 'node:net';
 import { NoriClient } from 'norikv-client';
 import { afterEach, beforeEach, expect, test } from 'vitest';
@@ -22,7 +23,7 @@ afterEach(async () => {
   await dir.remove();
 });
 
-/** All kinds of connections that do not end by themselves. */
+/** Opens each kind of connection that never closes on its own. */
 const occupy = async ({ http, rpc }: LaunchedNode): Promise<void> => {
   const { host, hostname, port } = new URL(http);
   const events = new WebSocket(`ws://${host}/ws/events?format=json`);
@@ -37,7 +38,7 @@ const occupy = async ({ http, rpc }: LaunchedNode): Promise<void> => {
   ends.push(() => events.terminate(), ...halfRequests.map((socket) => () => socket.destroy()));
 };
 
-/** Writes until the end, each as soon as one before is answered. */
+/** Starts a closed-loop write load that runs until the test ends. */
 const load = async (node: LaunchedNode, callers: number): Promise<void> => {
   const client = await NoriClient.connect({ endpoints: [node.rpc] });
   let isRunning = true;
@@ -69,7 +70,7 @@ test('a node under load stops in time', { timeout: 60_000 }, async () => {
   expect(await msToStop(node)).toBeLessThan(KILLED_AFTER_MS);
 });
 
-test('a node stops in time after the others of its cluster are gone, with writes under way', {
+test('a node stops in time with writes in flight after its peers have died', {
   timeout: 90_000,
 }, async () => {
   const plan = await planCluster(dir.path, 3);

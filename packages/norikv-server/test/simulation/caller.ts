@@ -1,6 +1,6 @@
 // A simulated client: issues operations, records its history, and checks versions and expiry.
 import { FAILED, type Operation, type RegisterInput, type RegisterOutput, type Rng, UNKNOWN } from 'nori-testkit';
-import { CLIENTS_PER_SHARD_MAX } from '../../src/domain/dedup/client-outcomes.js';
+import { CLIENTS_PER_SHARD_MAX } from '../../src/domain/dedup/dedup-table.js';
 import { keyViolation } from './event-log.js';
 import {
   PlainRequester,

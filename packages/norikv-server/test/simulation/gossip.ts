@@ -18,7 +18,7 @@ interface Heartbeat {
   readonly address: string;
   readonly sentMs: number;
   readonly hasLeft: boolean;
-  readonly card: Uint8Array;
+  readonly descriptor: Uint8Array;
 }
 
 interface Gossiper {
@@ -38,16 +38,22 @@ export const startGossip = (
   {
     nodeId,
     address,
-    card: firstCard,
-  }: { readonly nodeId: string; readonly address: string; readonly card: Uint8Array },
+    descriptor: initialDescriptor,
+  }: { readonly nodeId: string; readonly address: string; readonly descriptor: Uint8Array },
 ): Membership => {
   const known = new Map<string, Heartbeat>();
   const listeners = new Set<() => void>();
-  let card = firstCard;
+  let descriptor = initialDescriptor;
   let isOpen = true;
   let shown = '';
 
-  const ownHeartbeat = (hasLeft = false): Heartbeat => ({ nodeId, address, sentMs: clock.monotonic(), hasLeft, card });
+  const ownHeartbeat = (hasLeft = false): Heartbeat => ({
+    nodeId,
+    address,
+    sentMs: clock.monotonic(),
+    hasLeft,
+    descriptor,
+  });
   const send = (to: Gossiper, heartbeats: readonly Heartbeat[], onDelivered?: () => void) =>
     wires.send(process.name, to.process.name, GOSSIP, () =>
       to.process.run(() => {
@@ -73,11 +79,11 @@ export const startGossip = (
       nodeId: heartbeat.nodeId,
       address: heartbeat.address,
       state: stateOf(heartbeat),
-      card: heartbeat.card,
+      descriptor: heartbeat.descriptor,
     }));
   const notifyIfChanged = () => {
     const now = peers()
-      .map((peer) => `${peer.nodeId} ${peer.address} ${peer.state} ${Buffer.from(peer.card).toString('latin1')}`)
+      .map((peer) => `${peer.nodeId} ${peer.address} ${peer.state} ${Buffer.from(peer.descriptor).toString('latin1')}`)
       .join('\n');
     if (now === shown) return;
     shown = now;
@@ -128,7 +134,7 @@ export const startGossip = (
     address,
     peers,
     announce: (changed) => {
-      card = changed;
+      descriptor = changed;
       broadcast();
     },
     join: async (seeds) => (await Promise.all(seeds.filter((seed) => seed !== address).map(exchange))).includes(true),

@@ -1,6 +1,6 @@
 // Scenario profiles. A seed selects one, and the profile concentrates on a few faults and workloads: a bug that needs
 // three particular things at once is found in a few seeds of its profile, and almost never in a uniform mix.
-import { SHARD_COUNT } from '../../src/domain/cluster/placement.js';
+import { SHARD_COUNT } from '../../src/domain/cluster/groups.js';
 import type { CallerKind } from './caller.js';
 import type { FaultName } from './faults.js';
 import type { Scenario } from './slow-follower.js';

@@ -1,6 +1,6 @@
 // Counts the log entries that reach a node, and those that reach it more than once.
-import { decodeFrame } from '../../../nori-raft/src/multi/frame-decoder.js';
-import { FRAME_VERSION } from '../../../nori-raft/src/multi/frame-format.js';
+import { decodeFrame } from '../../../nori-raft/src/multi/wire/frame-decoder.js';
+import { FRAME_VERSION } from '../../../nori-raft/src/multi/wire/frame-format.js';
 
 export class ReceivedEntries {
   bytes = 0;

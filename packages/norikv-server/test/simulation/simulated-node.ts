@@ -236,8 +236,8 @@ export class SimulatedNode {
           close: () => port.close(),
         };
       },
-      membership: async ({ nodeId, bind, card }) =>
-        startGossip(endpoints, wires, process, clock, { nodeId, address: formatAddress(bind), card }),
+      membership: async ({ nodeId, bind, descriptor }) =>
+        startGossip(endpoints, wires, process, clock, { nodeId, address: formatAddress(bind), descriptor }),
       peers: (options) => {
         const transport = new TcpTransport({ ...options, net: own });
         current.transport = transport;

@@ -7,10 +7,9 @@ export type {
   CompactionFilterOptions,
 } from './base/compaction-filter.js';
 export { LsmError, type LsmErrorCode, type LsmErrorDetails } from './base/errors.js';
-// For those who bring their own threads or file system.
-export type { TaskExecutor } from './base/executor.js';
 export { BATCH_BYTES_MAX, BATCH_OPERATIONS_MAX, KEY_BYTES_MAX, VALUE_BYTES_MAX } from './base/limits.js';
 export { type TableMeta, tableName } from './base/table-meta.js';
+// For those who bring their own threads or file system.
 export type {
   CompactTask,
   ExpiryHorizon,
@@ -18,6 +17,7 @@ export type {
   FlushTask,
   TableSettings,
   Task,
+  TaskExecutor,
   TaskInput,
   TaskResult,
 } from './base/task.js';

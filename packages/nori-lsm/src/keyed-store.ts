@@ -1,5 +1,6 @@
 // Reads and writes of one keyspace: what a database and its keyspaces have in common.
 import { isTaken } from 'nori-io';
+import { copyBytes } from './base/bytes.js';
 import { assertObject, invalid } from './base/errors.js';
 import { rangeOf, withOwnBounds } from './base/key-range.js';
 import { KIND_PUT, KIND_TOMBSTONE } from './base/limits.js';
@@ -22,7 +23,6 @@ import type {
   WriteOptions,
 } from './base/types.js';
 import type { Database } from './db/database.js';
-import { KeptKeys } from './kept-keys.js';
 import type { Scope } from './manifest/keyspace-registry.js';
 import type { RangeCursor } from './read/db-cursor.js';
 import { scanEntries, scanEntriesSync } from './read/scan.js';
@@ -229,5 +229,36 @@ export abstract class KeyedStore {
   #assertOpen(): void {
     this.#database.assertOpen();
     this.#database.keyspaces.assertKnown(this.#scope);
+  }
+}
+
+/** Keys as they were given. Copies lie in one piece of memory, so that many thousands are made in a moment. */
+class KeptKeys {
+  readonly #given: readonly Bytes[];
+  readonly #bytes: Uint8Array;
+  /** Where the copy of each key ends; of text there is none. */
+  readonly #ends: Float64Array;
+
+  /** @throws LsmError `LSM_INVALID_ARGUMENT` */
+  constructor(keys: readonly Bytes[]) {
+    this.#given = keys.slice();
+    this.#ends = new Float64Array(keys.length);
+    let end = 0;
+    for (let i = 0; i < keys.length; i++) {
+      const key = keys[i]!;
+      if (typeof key !== 'string') end += checkedKey(key).length;
+      this.#ends[i] = end;
+    }
+    this.#bytes = new Uint8Array(end);
+    for (let i = 0, at = 0; i < keys.length; at = this.#ends[i++]!) {
+      const key = keys[i]!;
+      if (typeof key !== 'string') copyBytes(key, 0, key.length, this.#bytes, at);
+    }
+  }
+
+  at(index: number): Bytes {
+    const given = this.#given[index]!;
+    if (typeof given === 'string') return given;
+    return this.#bytes.subarray(index === 0 ? 0 : this.#ends[index - 1], this.#ends[index]);
   }
 }

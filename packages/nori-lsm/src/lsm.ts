@@ -9,6 +9,7 @@ import { Keyspace } from './keyspace.js';
 import { checkKeyspaceName, checkKeyspaceSettings, nextKeyspaceId } from './manifest/keyspace-meta.js';
 import type { Scope } from './manifest/keyspace-registry.js';
 import { openDatabase } from './recovery/open.js';
+import { workerExecutor } from './worker-executor.js';
 import { storedBatch } from './write/operations.js';
 import type { WriteBatch } from './write/write-batch.js';
 
@@ -30,7 +31,7 @@ export class Lsm extends KeyedStore {
    * `LSM_CHANGED` (with `readOnly`: its writer was too fast; try again)
    */
   static async open(options: LsmOptions): Promise<Lsm> {
-    return new Lsm(await openDatabase(options));
+    return new Lsm(await openDatabase(options, workerExecutor));
   }
 
   // --- Keyspaces.

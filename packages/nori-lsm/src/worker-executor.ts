@@ -2,11 +2,10 @@
 // for a long compaction. Threads are shared by all databases of the process, start with the first task or shortly before, do not
 // keep the process alive while idle, and end when the last database is closed, or when one of them gives memory back.
 import { existsSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
 import { LsmError, type LsmErrorCode } from './base/errors.js';
-import type { TaskExecutor } from './base/executor.js';
-import type { Task, TaskResult } from './base/task.js';
-import { workerEntry } from './worker-entry.js';
+import type { Task, TaskExecutor, TaskResult } from './base/task.js';
 
 /** What goes to the thread and what comes back. */
 export interface TaskRequest {
@@ -194,4 +193,29 @@ const errorOf = ({
 }: Extract<TaskReply, { error: unknown }>['error']): LsmError => {
   const cause = reason === '' ? undefined : Object.assign(new Error(message), { code: reason });
   return new LsmError(code as LsmErrorCode, message, { file, offset, cause });
+};
+
+const PLACES = ['./lsm-worker.js', './lsm-worker.cjs', './lsm-worker.mjs', '../dist/lsm-worker.js'] as const;
+/** What an Electron application keeps out of `app.asar` lies in `app.asar.unpacked`. */
+const ARCHIVE = /\.asar(?=[\\/])/;
+
+/**
+ * @param moduleUrl `import.meta.url` of the module that starts the thread, or of any beside it; undefined in bundles in CommonJS
+ * @param exists whether there is a file
+ * @throws LsmError `LSM_INVALID_OPTIONS` if it is in none of its places: the default of `executor` cannot be used
+ */
+export const workerEntry = (moduleUrl: string | undefined, exists: (path: string) => boolean): string => {
+  if (moduleUrl?.startsWith('file:')) {
+    for (const place of PLACES) {
+      const path = fileURLToPath(new URL(place, moduleUrl));
+      for (const each of new Set([path.replace(ARCHIVE, '.asar.unpacked'), path])) if (exists(each)) return each;
+    }
+  }
+  const from = moduleUrl === undefined ? 'a module without import.meta.url' : moduleUrl;
+  throw new LsmError(
+    'LSM_INVALID_OPTIONS',
+    `The file that worker threads run, lsm-worker.js, is not beside the code that needs it (${from}). If you bundle nori-lsm, ` +
+      'bundle nori-lsm/lsm-worker beside it, with webpack under importMeta: false; with Next.js name node_modules/nori-lsm/dist in ' +
+      'outputFileTracingIncludes (see Bundling in the README of nori-lsm). Or pass executor: inlineExecutor(…). In a checkout, build the package.',
+  );
 };

@@ -1,7 +1,7 @@
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
 import { LsmError } from '../src/index.js';
-import { workerEntry } from '../src/worker-entry.js';
+import { workerEntry } from '../src/worker-executor.js';
 
 const path = (url: string): string => fileURLToPath(url);
 const having =

@@ -119,3 +119,6 @@ export const callbackError = (name: string, thrown: unknown): LsmError =>
 /** True if trying again later may help (space, passing I/O trouble), false for corruption and programming errors. */
 export const isRetryable = (error: LsmError): boolean =>
   error.code === 'LSM_NO_SPACE' || error.code === 'LSM_IO_FAILED';
+
+/** The error for whoever uses a closed database. */
+export const closedError = (): LsmError => new LsmError('LSM_CLOSED', 'The database is closed.');

@@ -50,3 +50,15 @@ export const checkEntrySize = (keyBytes: number, valueBytes: number): void => {
     );
   }
 };
+
+/** @throws LsmError `LSM_BATCH_TOO_LARGE` */
+export const checkBatchSize = (count: number, bytes: number): void => {
+  if (count <= BATCH_OPERATIONS_MAX && bytes <= BATCH_BYTES_MAX) return;
+  throw new LsmError(
+    'LSM_BATCH_TOO_LARGE',
+    `A batch may have ${BATCH_OPERATIONS_MAX} operations and ${BATCH_BYTES_MAX} bytes, this one has ${count} and ${bytes}.`,
+  );
+};
+
+/** The lowest level. */
+export const LAST_LEVEL = LEVELS - 1;

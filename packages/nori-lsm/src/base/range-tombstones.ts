@@ -6,8 +6,8 @@
 // look-up is a binary search by four bytes of the bounds, those behind what all of them share. Sets never change: cursors
 // keep the one they began with.
 
-import { stripeOf } from '../task/entry-filters.js';
 import { compareKeys, compareRange, prefixHigh, prefixLow } from './bytes.js';
+import { stripeOf } from './snapshot-stripes.js';
 import type { TableMeta } from './table-meta.js';
 
 /** One range tombstone. */

@@ -43,3 +43,20 @@ export const tableName = (number: number): string => `${String(number).padStart(
 /** The number in a table's file name, or undefined if it is no table's name. */
 export const tableNumber = (name: string): number | undefined =>
   /^\d{6,15}\.sst$/.test(name) ? Number.parseInt(name, 10) : undefined;
+
+/** What the manifest is to say about a table that was just written. */
+export const metaOf = (number: number, properties: TableProperties): TableMeta => ({
+  number,
+  fileBytes: properties.fileBytes,
+  entries: properties.entries,
+  tombstones: properties.tombstones,
+  expiring: properties.expiring,
+  earliestExpiryMs: properties.earliestExpiryMs,
+  shadowed: properties.entries - properties.keys,
+  smallestSeq: properties.smallestSeq,
+  largestSeq: properties.largestSeq,
+  cleanSeq: 0,
+  sequence: 0,
+  smallestKey: properties.smallestKey,
+  largestKey: properties.largestKey,
+});

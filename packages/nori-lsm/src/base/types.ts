@@ -4,7 +4,7 @@ import type { Meter } from 'nori-observe';
 import type { Bytes } from './bytes.js';
 import type { CompactionFilterOptions } from './compaction-filter.js';
 import type { LsmError } from './errors.js';
-import type { TaskExecutor } from './executor.js';
+import type { TaskExecutor } from './task.js';
 
 export type { Bytes } from './bytes.js';
 

@@ -2,10 +2,9 @@
 // functions here make correct picks of tables that others chose: compaction-picker.ts by size, garbage-picker.ts by
 // what can be reclaimed, compactor.ts for callers.
 import { compareKeys } from '../base/bytes.js';
-import { LEVELS } from '../base/limits.js';
+import { LAST_LEVEL, LEVELS } from '../base/limits.js';
 import type { Version } from '../manifest/version.js';
 import type { Table } from '../table/table.js';
-import { LAST_LEVEL } from './level-targets.js';
 
 /** Why a compaction runs. */
 export type CompactionReason =

@@ -6,17 +6,20 @@
 //            ▲  └─► run ─► install ─┐
 //            └──────────────────────┘     a failure that retrying cannot help blocks its tables for a while
 import type { TimerHandle } from 'nori-io';
-import { LsmError, toLsmError } from '../base/errors.js';
-import type { TaskResult } from '../base/task.js';
+import { closedError, type LsmError, toLsmError } from '../base/errors.js';
+import { LAST_LEVEL } from '../base/limits.js';
+import { overlaps, type RangeTombstone } from '../base/range-tombstones.js';
+import type { CompactTask, TaskInput, TaskResult } from '../base/task.js';
 import type { Background } from '../context/background.js';
+import { keyspaceTables } from '../manifest/keyspace-meta.js';
 import type { ManifestEdit } from '../manifest/version-edit.js';
+import type { Tree } from '../manifest/version-set.js';
 import type { Table } from '../table/table.js';
-import { type CompactionPick, nextLevelWith, pickInto, pickRewrite } from './compaction.js';
-import { compactTask } from './compaction-task.js';
+import { type CompactionPick, keyRange, nextLevelWith, pickInto, pickRewrite, rangesBelow } from './compaction.js';
 import { nextLookMs, PAYOFF_MIN, pickGarbage, type Rest, restAfter } from './garbage-picker.js';
-import { LAST_LEVEL, levelTargets } from './level-targets.js';
+import { levelTargets } from './level-targets.js';
 import { mayHide } from './range-garbage.js';
-import { LOOKUPS_MIN, pickBySize, pickForReads } from './size-picker.js';
+import { cutsFor, LOOKUPS_MIN, pickBySize, pickForReads } from './size-picker.js';
 import { BlockedTables } from './table-backoff.js';
 
 /** Shortest and longest time until expiries are looked at again. */
@@ -219,7 +222,7 @@ export class Compactor {
     this.#claims++;
     try {
       while (this.#running !== undefined) await this.#orFailure(this.#running.catch(() => {}));
-      if (background.isStopping) throw new LsmError('LSM_CLOSED', 'The database is closed.');
+      if (background.isStopping) throw closedError();
       await this.#orFailure(this.#run(work));
     } finally {
       this.#claims--;
@@ -335,3 +338,49 @@ export class Compactor {
     if (rest !== undefined) for (const { number } of tables) this.#rests.set(number, rest);
   }
 }
+
+/** File numbers that a task may take: how much it will write is not known. What it does not take is given back. */
+const NUMBERS = 1_000_000;
+
+/** The task that merges the tables of a pick. */
+const compactTask = (background: Background, pick: CompactionPick): CompactTask => {
+  const { options, tree } = background;
+  const version = tree.current;
+  const inputs: TaskInput[] = [
+    ...pick.upper.map((table) => ({
+      number: table.meta.number,
+      sequence: table.meta.sequence,
+      run: pick.level === 0 ? -1 : 0,
+    })),
+    ...pick.lower.map((table) => ({ number: table.meta.number, sequence: table.meta.sequence, run: 1 })),
+  ];
+  const tables = [...pick.upper, ...pick.lower];
+  const settings = background.taskSettings(pick.outputLevel, overlapping(tree, keyRange(tables)), tree.flushedSeq);
+  return {
+    kind: 'compact',
+    ...settings,
+    inputs,
+    outputLevel: pick.outputLevel,
+    firstNumber: tree.allocate(NUMBERS),
+    numbers: NUMBERS,
+    // In L0 keyspaces share tables, which are few.
+    keyspaces: pick.outputLevel === 0 ? [] : keyspaceTables(tree.manifest.state.keyspaces.values(), settings.tables),
+    ...(options.compactionFilter === undefined
+      ? {}
+      : { filter: { ...options.compactionFilter, keyspaces: keyspaceNames(background) } }),
+    // Within L0 tables are few rather than small: every read asks each of them.
+    tableBytes: pick.outputLevel === 0 ? Number.POSITIVE_INFINITY : options.tableBytes,
+    cuts: cutsFor(version, pick),
+    ...(options.compactionBytesPerSecond === undefined ? {} : { bytesPerSecond: options.compactionBytesPerSecond }),
+    // For manual ones somebody waits.
+    ...(background.pace === undefined || pick.reason === 'manual' ? {} : { shares: background.pace.shares }),
+    hurry: background.hurry,
+    deeper: rangesBelow(version, pick),
+  };
+};
+
+const keyspaceNames = ({ tree }: Background): Map<number, string> =>
+  new Map([...tree.manifest.state.keyspaces.values()].map(({ id, name }) => [id, name]));
+
+const overlapping = (tree: Tree, [smallest, largest]: readonly [Uint8Array, Uint8Array]): RangeTombstone[] =>
+  [...tree.ranges.values()].filter((range) => overlaps(range, smallest, largest));

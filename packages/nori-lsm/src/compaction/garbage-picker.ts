@@ -9,7 +9,7 @@
 // reclaimed less than it promised leaves tables of which more is asked (`Rest`); what has not expired is looked at again
 // when the clock says so (`nextLookMs`).
 
-import { LEVELS } from '../base/limits.js';
+import { LAST_LEVEL, LEVELS } from '../base/limits.js';
 import type { RangeTombstones } from '../base/range-tombstones.js';
 import type { ExpiryHorizon } from '../base/task.js';
 import type { Version } from '../manifest/version.js';
@@ -23,7 +23,6 @@ import {
   pickInto,
   pickRewrite,
 } from './compaction.js';
-import { LAST_LEVEL } from './level-targets.js';
 import { rangeGarbage } from './range-garbage.js';
 
 /** From this payoff on a table is worth a compaction. */

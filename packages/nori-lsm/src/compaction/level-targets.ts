@@ -9,11 +9,8 @@
 //
 // A tree that was filled from the top (earlier versions), or has shrunk, has tables above its base. Those levels drain:
 // their target is 0, and L0 is compacted into the uppermost of them until it is empty, so that newer stays above older.
-import { LEVELS } from '../base/limits.js';
+import { LAST_LEVEL, LEVELS } from '../base/limits.js';
 import type { Version } from '../manifest/version.js';
-
-/** The lowest level. */
-export const LAST_LEVEL = LEVELS - 1;
 
 /** Shape of the tree. */
 export interface TreeShape {

@@ -1,8 +1,8 @@
 // How much of a table range tombstones hide from every reader, for those who choose what to compact.
 
 import type { RangeTombstones } from '../base/range-tombstones.js';
+import { stripeOf } from '../base/snapshot-stripes.js';
 import type { Table } from '../table/table.js';
-import { stripeOf } from '../task/entry-filters.js';
 
 /** From this part of its data on a table is worth being rewritten. */
 const SHARE_MIN = 0.25;

@@ -3,11 +3,11 @@
 // L0 counts tables, because every read asks each of them; other levels count bytes (level-targets.ts). Tables that
 // cannot be compacted for now are passed over: what does not touch them goes on.
 import { compareKeys } from '../base/bytes.js';
-import { LEVELS } from '../base/limits.js';
+import { LAST_LEVEL, LEVELS } from '../base/limits.js';
 import type { Version } from '../manifest/version.js';
 import type { Table } from '../table/table.js';
 import { type CompactionPick, keyRange, nextLevelWith, pickInto } from './compaction.js';
-import { LAST_LEVEL, type LevelTargets, levelScores, levelTargets, type TreeShape } from './level-targets.js';
+import { type LevelTargets, levelScores, levelTargets, type TreeShape } from './level-targets.js';
 
 /** L0 is merged within itself while merging it into the base level would rewrite so many times its own bytes. */
 const INTRA_L0_RATIO = 2;

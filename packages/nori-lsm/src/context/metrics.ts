@@ -2,9 +2,15 @@
 import type { Counter, Gauge, Histogram, Meter } from 'nori-observe';
 import { LEVELS } from '../base/limits.js';
 import type { TaskResult } from '../base/task.js';
-import type { CompactionPick } from '../compaction/compaction.js';
 import type { Version } from '../manifest/version.js';
 import type { Hold } from '../read/pins.js';
+
+interface FinishedCompaction {
+  readonly kind: 'merge' | 'move' | 'drop';
+  readonly level: number;
+  readonly outputLevel: number;
+  readonly upper: readonly unknown[];
+}
 
 /** Handles of all metrics of one database, and the counts behind `stats()`. */
 export class LsmMetrics {
@@ -77,7 +83,7 @@ export class LsmMetrics {
     );
   }
 
-  compactionSeconds(level: number, result: 'ok' | 'failed' | 'cancelled'): Histogram {
+  compactionSeconds(level: number, result: 'ok' | 'failed'): Histogram {
     const key = `${level} ${result}`;
     let histogram = this.#compactionSeconds.get(key);
     if (histogram === undefined) {
@@ -101,7 +107,7 @@ export class LsmMetrics {
   }
 
   /** Counts a compaction that is done. */
-  compacted(pick: CompactionPick, { bytesRead, bytesWritten }: TaskResult, durationMs: number, atMs: number): void {
+  compacted(pick: FinishedCompaction, { bytesRead, bytesWritten }: TaskResult, durationMs: number, atMs: number): void {
     const { counts, meter } = this;
     counts.compactions++;
     counts.compactionReadBytes += bytesRead;

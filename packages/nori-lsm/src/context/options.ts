@@ -4,13 +4,11 @@ import { type Clock, type Compression, codecFor, type FileSystem, nodeFileSystem
 import { type Meter, noopMeter } from 'nori-observe';
 import { type CompactionFilterSpec, filterSpec } from '../base/compaction-filter.js';
 import { LsmError, type LsmErrorCode } from '../base/errors.js';
-import type { TaskExecutor } from '../base/executor.js';
 import { LEVELS } from '../base/limits.js';
+import type { TaskExecutor } from '../base/task.js';
 import type { Durability, ExpirySource, LsmOptions } from '../base/types.js';
-import { OpenFiles } from '../fs/file-cache.js';
-import { processFiles } from '../fs/process-files.js';
+import { OpenFiles, processFiles } from '../fs/file-cache.js';
 import { inlineExecutor } from '../task/inline-executor.js';
-import { workerExecutor } from '../worker-executor.js';
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -54,7 +52,7 @@ export interface ResolvedOptions {
 }
 
 /** @throws LsmError `LSM_INVALID_OPTIONS` naming the option and what is allowed */
-export const resolveOptions = (options: LsmOptions): ResolvedOptions => {
+export const resolveOptions = (options: LsmOptions, workerExecutor: () => TaskExecutor): ResolvedOptions => {
   if (typeof options !== 'object' || options === null) throw invalid('options must be an object with a dir');
   const fs = options.fs ?? nodeFileSystem;
   const clock = options.clock ?? systemClock;

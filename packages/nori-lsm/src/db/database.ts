@@ -3,7 +3,7 @@
 import type { Clock, DirectoryLock, IoError } from 'nori-io';
 import type { Wal } from 'nori-wal';
 import { copyOf } from '../base/bytes.js';
-import { invalid, LsmError, toLsmError } from '../base/errors.js';
+import { closedError, invalid, LsmError, toLsmError } from '../base/errors.js';
 import { DEFAULT_KEYS, type KeyMap, PLAIN_KEYS } from '../base/key-codec.js';
 import type { KeyRange } from '../base/key-range.js';
 import { checkEntrySize, KIND_PUT, LEVELS } from '../base/limits.js';
@@ -28,7 +28,7 @@ import { type Condition, conditionOf, Judge } from '../write/conditions.js';
 import { readLogHeader } from '../write/log-record.js';
 import { gathererOf, gatherOperations, refuseConditions } from '../write/operations.js';
 import { WriteBatch } from '../write/write-batch.js';
-import { closedError, WriteQueue, type WriteTarget } from '../write/write-pipeline.js';
+import { WriteQueue, type WriteTarget } from '../write/write-pipeline.js';
 import { writeCheckpoint } from './checkpoint.js';
 import type { Engine } from './engine.js';
 import { exportTables } from './export.js';

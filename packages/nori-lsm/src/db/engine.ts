@@ -4,21 +4,15 @@
 import { mustAscend } from 'nori-observe/invariants';
 import type { BlockCache, TableEntry } from 'nori-sstable';
 import { compareKeys, compareRange, copyOf } from '../base/bytes.js';
-import { callbackError, LsmError, toLsmError } from '../base/errors.js';
+import { callbackError, closedError, toLsmError } from '../base/errors.js';
 import type { Source } from '../base/internal-iterator.js';
 import { type KeyMap, keyMapOf, keyspaceOf } from '../base/key-codec.js';
 import type { KeyRange } from '../base/key-range.js';
-import {
-  BATCH_BYTES_MAX,
-  BATCH_OPERATIONS_MAX,
-  KIND_PUT,
-  KIND_RANGE_TOMBSTONE,
-  KIND_TOMBSTONE,
-  LEVELS,
-} from '../base/limits.js';
+import { checkBatchSize, KIND_PUT, KIND_RANGE_TOMBSTONE, KIND_TOMBSTONE, LEVELS } from '../base/limits.js';
 import type { RangeTombstone } from '../base/range-tombstones.js';
 import type { CursorOptions, LsmStats, Snapshot } from '../base/types.js';
 import { Compactor } from '../compaction/compactor.js';
+import { levelScores, levelTargets, pendingCompactionBytes, type TreeShape } from '../compaction/level-targets.js';
 import { Background } from '../context/background.js';
 import type { LsmMetrics } from '../context/metrics.js';
 import type { ResolvedOptions } from '../context/options.js';
@@ -48,7 +42,6 @@ import {
 } from '../write/log-record.js';
 import type { WriteBatch } from '../write/write-batch.js';
 import { Stall } from '../write/write-controller.js';
-import { treeStats } from './stats.js';
 
 /** What an engine is made of. */
 export interface EngineParts {
@@ -364,7 +357,7 @@ export class Engine {
   async stop(): Promise<void> {
     this.deletions.stop();
     this.background.stop();
-    this.stall.fail(new LsmError('LSM_CLOSED', 'The database is closed.'));
+    this.stall.fail(closedError());
     await Promise.all([this.flusher.stopped(), this.compactor.stopped()]);
     this.#holds.stop();
     for (const hold of this.#holds) if (hold.kind === 'cursor') hold.close();
@@ -478,15 +471,6 @@ export class Engine {
   }
 }
 
-/** @throws LsmError `LSM_BATCH_TOO_LARGE` */
-export const checkBatchSize = (count: number, bytes: number): void => {
-  if (count <= BATCH_OPERATIONS_MAX && bytes <= BATCH_BYTES_MAX) return;
-  throw new LsmError(
-    'LSM_BATCH_TOO_LARGE',
-    `A batch may have ${BATCH_OPERATIONS_MAX} operations and ${BATCH_BYTES_MAX} bytes, this one has ${count} and ${bytes}.`,
-  );
-};
-
 /** Everything that may hold entries in a range that are not all hidden, as sources of a merge. */
 const sourcesOf = (
   memtables: readonly Memtable[],
@@ -524,5 +508,45 @@ const readNowOf = ({ expiry }: ResolvedOptions, hasMappedKeys: boolean): ((store
   return (stored) => {
     if (stored[0] !== 0xff) return readNowMs(stored);
     return readNowMs(keyMapOf(keyspaceOf(stored, 0, stored.length)).toKey(stored, stored.length));
+  };
+};
+
+type TreeStats = Pick<
+  LsmStats,
+  | 'levels'
+  | 'baseLevel'
+  | 'tableBytes'
+  | 'pendingCompactionBytes'
+  | 'spaceAmplification'
+  | 'pinnedBytes'
+  | 'writeAmplification'
+>;
+
+/** Looks at every table once. */
+const treeStats = (
+  version: Version,
+  shape: TreeShape,
+  counts: { readonly flushedBytes: number; readonly compactionWrittenBytes: number },
+): TreeStats => {
+  const targets = levelTargets(version, shape);
+  const scores = levelScores(version, shape, targets);
+  const deepestBytes = version.bytesIn(version.deepestLevel);
+  let pinnedBytes = 0;
+  for (const tables of version.levels) for (const table of tables) pinnedBytes += table.pinnedBytes;
+  const { flushedBytes, compactionWrittenBytes } = counts;
+  return {
+    levels: version.levels.map((tables, level) => ({
+      level,
+      tables: tables.length,
+      bytes: version.bytesIn(level),
+      targetBytes: targets.bytes[level]!,
+      score: scores[level]!,
+    })),
+    baseLevel: targets.base,
+    tableBytes: version.bytes,
+    pendingCompactionBytes: pendingCompactionBytes(version, shape, targets),
+    spaceAmplification: deepestBytes === 0 ? 1 : version.bytes / deepestBytes,
+    pinnedBytes,
+    writeAmplification: flushedBytes === 0 ? 0 : (flushedBytes + compactionWrittenBytes) / flushedBytes,
   };
 };

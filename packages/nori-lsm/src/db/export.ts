@@ -3,12 +3,11 @@
 import { type FileSystem, syncParents } from 'nori-io';
 import { type KeyMap, PLAIN_KEYS } from '../base/key-codec.js';
 import type { KeyRange } from '../base/key-range.js';
-import { LEVELS } from '../base/limits.js';
+import { LAST_LEVEL, LEVELS } from '../base/limits.js';
 import type { RangeTombstone } from '../base/range-tombstones.js';
 import { tableName } from '../base/table-meta.js';
 import type { ExportTask, TaskInput } from '../base/task.js';
 import type { ExportReport } from '../base/types.js';
-import { LAST_LEVEL } from '../compaction/level-targets.js';
 import type { Background } from '../context/background.js';
 import type { Version } from '../manifest/version.js';
 import { makeEmptyDirectory } from './checkpoint.js';

@@ -7,10 +7,9 @@ import { SSTableReader, type TableProperties } from 'nori-sstable';
 import { compareKeys } from '../base/bytes.js';
 import { codeOf, LsmError, toLsmError } from '../base/errors.js';
 import { type KeyMap, PLAIN_KEYS } from '../base/key-codec.js';
-import { LEVELS } from '../base/limits.js';
+import { LAST_LEVEL, LEVELS } from '../base/limits.js';
 import type { RangeTombstone } from '../base/range-tombstones.js';
-import { type TableMeta, tableName } from '../base/table-meta.js';
-import { LAST_LEVEL } from '../compaction/level-targets.js';
+import { metaOf, type TableMeta, tableName } from '../base/table-meta.js';
 import type { Background } from '../context/background.js';
 import type { ManifestEdit } from '../manifest/version-edit.js';
 import type { Tree } from '../manifest/version-set.js';
@@ -203,7 +202,7 @@ export const ingestEdit = (tree: Tree, plan: IngestPlan): ManifestEdit => {
       const message = `A table cannot be in level ${plan.level}: tables in its range are in level ${lowest + 1} or above. Nothing was taken.`;
       throw new LsmError('LSM_TABLES_OVERLAP', message);
     }
-    return { level: plan.level ?? lowest, meta: metaOf(table, plan.sequence) };
+    return { level: plan.level ?? lowest, meta: ingestedMeta(table, plan.sequence) };
   });
   return {
     usedSeq: plan.sequence,
@@ -228,18 +227,11 @@ const lowestLevel = (tree: Tree, { smallestKey, largestKey }: TableProperties): 
   return LAST_LEVEL;
 };
 
-const metaOf = ({ number, properties }: PreparedTable, sequence: number): TableMeta => ({
-  number,
-  fileBytes: properties.fileBytes,
-  entries: properties.entries,
-  tombstones: properties.tombstones,
-  expiring: properties.expiring,
-  earliestExpiryMs: properties.earliestExpiryMs,
+const ingestedMeta = ({ number, properties }: PreparedTable, sequence: number): TableMeta => ({
+  ...metaOf(number, properties),
   shadowed: 0,
   smallestSeq: sequence,
   largestSeq: sequence,
   cleanSeq: sequence,
   sequence,
-  smallestKey: properties.smallestKey,
-  largestKey: properties.largestKey,
 });

@@ -9,7 +9,7 @@
 // Trouble is retried, whatever it is: what passes (no space, I/O) soon, the rest with growing delays. Until it has passed,
 // memtables pile up and writes stall. Who waits for a flush is told of the first try that fails; the tries go on without them.
 import { mustAscend } from 'nori-observe/invariants';
-import { callbackError, LsmError, toLsmError } from '../base/errors.js';
+import { callbackError, closedError, type LsmError, toLsmError } from '../base/errors.js';
 import type { FlushTask } from '../base/task.js';
 import type { Background } from '../context/background.js';
 import type { ManifestEdit } from '../manifest/version-edit.js';
@@ -85,7 +85,7 @@ export class Flusher {
    */
   whenDurable(number: number): Promise<void> {
     if (this.#queue.every(({ memtable }) => memtable.number > number)) return Promise.resolve();
-    if (this.#background.isStopping) return Promise.reject(closing());
+    if (this.#background.isStopping) return Promise.reject(closedError());
     const done = new Promise<void>((resolve, reject) => this.#waiters.push({ number, resolve, reject }));
     this.#background.retrier.wake();
     this.#background.changed();
@@ -95,7 +95,7 @@ export class Flusher {
   /** Resolves once no flush runs; to be called after the background was told to stop. */
   async stopped(): Promise<void> {
     await this.#running;
-    this.#fail(closing());
+    this.#fail(closedError());
     for (const { memtable } of this.#queue) memtable.release();
     this.#queue.length = 0;
   }
@@ -235,5 +235,3 @@ const mustFollow = (last: SealedMemtable | undefined, { memtable, lastSeq }: Sea
   mustAscend('memtables are flushed in order', last.memtable.number + 1, memtable.number);
   mustAscend('later memtables have later writes', last.lastSeq, lastSeq);
 };
-
-const closing = (): LsmError => new LsmError('LSM_CLOSED', 'The database is closed.');

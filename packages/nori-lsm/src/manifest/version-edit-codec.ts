@@ -241,7 +241,7 @@ const decodeRange = (field: Decoder): RangeTombstone => {
 const decodeTable = (field: Decoder): AddedTable => {
   const level = field.varint();
   const keyspace = field.varint();
-  if (keyspace !== KEYSPACE_DEFAULT) refuseIfRequired(17);
+  if (keyspace !== KEYSPACE_DEFAULT) refuseIfRequired(FIELD.keyspace);
   const meta = {
     number: field.varint(),
     fileBytes: field.varint(),

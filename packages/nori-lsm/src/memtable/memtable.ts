@@ -1,10 +1,10 @@
 // The newest entries, sorted, in memory. A memtable is active (the one that is written to), then sealed (immutable,
 // waiting for its flush), then released once its table is installed and no cursor reads it any more.
 
+import { copyOf } from '../base/bytes.js';
 import { neededBeside, type RangeTombstone, RangeTombstones } from '../base/range-tombstones.js';
 import type { ArenaPool } from './arena-pool.js';
 import { EMPTY_BYTES, ENTRY_OVERHEAD, MemtableTree } from './btree.js';
-import { DeletedKeys } from './deleted-keys.js';
 
 /** What is kept free of a memtable, at most: how much memory the splits of a batch need is estimated, not known. */
 const SPARE_BYTES_MAX = 64 * 1024;
@@ -111,5 +111,29 @@ export class Memtable {
     // What goes beyond the full size is one large batch, and its splits must not each ask anew.
     const spare = needBytes <= this.#fullBytes ? 0 : needBytes >>> 3;
     return this.#pool.grow(this.entries.memory.byteLength, needBytes + spare);
+  }
+}
+
+/** Keys in the sample, at most: half of them go when it is full. */
+const KEYS_MAX = 64;
+
+/** See the top of the file. */
+class DeletedKeys {
+  /** Deletions so far. */
+  count = 0;
+  /** Some came since this was last set to false. */
+  hasNews = false;
+  keys: Uint8Array[] = [];
+  /** One key of so many is taken: a power of two. */
+  #every = 1;
+
+  add(bytes: Uint8Array, start: number, length: number): void {
+    this.hasNews = true;
+    if ((this.count++ & (this.#every - 1)) !== 0) return;
+    if (this.keys.length === KEYS_MAX) {
+      this.keys = this.keys.filter((_, i) => i % 2 === 0);
+      this.#every *= 2;
+    }
+    this.keys.push(copyOf(bytes.subarray(start, start + length)));
   }
 }

@@ -1,9 +1,8 @@
 // Scans: cursors as iterators. The asynchronous one works in slices and gives up the thread between them.
 import type { Clock } from 'nori-io';
-import { assertObject, LsmError } from '../base/errors.js';
+import { assertObject, closedError, LsmError } from '../base/errors.js';
 import { Slice } from '../base/time-slice.js';
 import type { CursorOptions, ScanOptions } from '../base/types.js';
-import { closedError } from '../write/write-pipeline.js';
 import type { RangeCursor } from './db-cursor.js';
 
 /** Entries that a cursor looks at between two looks at the slice: all of them may be deleted. */

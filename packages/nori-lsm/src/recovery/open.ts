@@ -4,6 +4,7 @@ import { BlockCache } from 'nori-sstable';
 import { Wal } from 'nori-wal';
 import { codeOf, LsmError, tableGone, toLsmError } from '../base/errors.js';
 import { LOG_RECORD_BYTES_MAX } from '../base/limits.js';
+import type { TaskExecutor } from '../base/task.js';
 import type { LsmOptions } from '../base/types.js';
 import { LsmMetrics } from '../context/metrics.js';
 import { type ResolvedOptions, resolveOptions } from '../context/options.js';
@@ -17,8 +18,8 @@ import { openView } from './read-only.js';
 import { checkLogMeetsTables, checkManifestIsNewEnough, LogReplay } from './replay.js';
 
 /** See `Lsm.open`. */
-export const openDatabase = async (options: LsmOptions): Promise<Database> => {
-  const resolved = resolveOptions(options);
+export const openDatabase = async (options: LsmOptions, workerExecutor: () => TaskExecutor): Promise<Database> => {
+  const resolved = resolveOptions(options, workerExecutor);
   try {
     if (resolved.readOnly) return await openReadOnly(resolved, options.wal);
     const { manifest, lock } = await openDirectory(resolved);

@@ -12,8 +12,7 @@ import { applyLogRecord, rangesOf } from '../write/log-record.js';
 import { LogWalk } from './log-scan.js';
 import type { LostFolder } from './lost-folder.js';
 import type { RepairProgress } from './report.js';
-import { writerSettings } from './rewrite-table.js';
-import { taskSettings } from './task-settings.js';
+import { taskSettings, writerSettings } from './rewrite-table.js';
 
 const MEMTABLE_BYTES = 8 * 1024 * 1024;
 

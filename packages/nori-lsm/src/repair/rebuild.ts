@@ -8,7 +8,7 @@
 // Until CURRENT is switched a crash leaves all that was there, and perhaps tables that repeat it; the next repair merges those too. After
 // that it leaves a log of which nothing is taken any more.
 import type { FileSystem } from 'nori-io';
-import { LEVELS } from '../base/limits.js';
+import { LAST_LEVEL } from '../base/limits.js';
 import { type TableMeta, tableName } from '../base/table-meta.js';
 import type { TaskInput } from '../base/task.js';
 import { manifestNumber } from '../manifest/directory.js';
@@ -22,11 +22,9 @@ import type { LostFolder } from './lost-folder.js';
 import { recoveredState } from './recovered-state.js';
 import { nextTableNumber } from './repair-tables.js';
 import type { RepairProgress } from './report.js';
-import { rewriteTable, writerSettings } from './rewrite-table.js';
-import { taskSettings } from './task-settings.js';
+import { rewriteTable, taskSettings, writerSettings } from './rewrite-table.js';
 
 const TABLE_BYTES = 8 * 1024 * 1024;
-const LEVEL = LEVELS - 1;
 
 type OnProgress = ((progress: RepairProgress) => void) | undefined;
 
@@ -55,7 +53,7 @@ export const rebuild = async (
   const keys = await lookAtKeys(fs, dir, merged);
   const { edit, keyspaces } = recoveredState(found, { keys, log });
   const nextNumber = firstNumber + temporary.length + merged.length;
-  const added = merged.map((meta) => ({ level: LEVEL, meta }));
+  const added = merged.map((meta) => ({ level: LAST_LEVEL, meta }));
   const last = Math.max(0, ...manifests.map((name) => manifestNumber(name)!));
   const manifest = await Manifest.create(fs, dir, { ...edit, nextNumber, added }, last);
   await manifest.close();
@@ -121,7 +119,7 @@ const mergeAll = async (
       kind: 'compact',
       ...taskSettings(dir, settings),
       inputs,
-      outputLevel: LEVEL,
+      outputLevel: LAST_LEVEL,
       firstNumber,
       numbers: Number.POSITIVE_INFINITY,
       tableBytes: TABLE_BYTES,

@@ -1,8 +1,8 @@
 // Writes what can be read of a damaged table as a new one.
 import type { FileSystem } from 'nori-io';
 import { SSTableWriter, salvageTable, type TableProperties } from 'nori-sstable';
-import { type TableMeta, tableName } from '../base/table-meta.js';
-import { metaOf } from '../table/output-writer.js';
+import { metaOf, type TableMeta, tableName } from '../base/table-meta.js';
+import type { TableSettings, TaskSettings } from '../base/task.js';
 import type { TableFinding } from './examine-tables.js';
 import type { LostFolder } from './lost-folder.js';
 
@@ -48,3 +48,16 @@ export const writerSettings = (properties: TableProperties | undefined) => {
 /** Properties that are not the format's. */
 const userProperties = ({ extra }: TableProperties): [string, Uint8Array][] =>
   [...extra].filter(([name]) => !name.startsWith('nori.'));
+
+export const taskSettings = (dir: string, tables: TableSettings): TaskSettings => ({
+  dir,
+  tables,
+  hasMappedKeys: true,
+  snapshots: [],
+  // By whose time expiry is judged is not known here.
+  horizon: 0,
+  // Range tombstones stay: the database carries them out.
+  ranges: [],
+  rangesSeq: 0,
+  cancel: new Int32Array(new SharedArrayBuffer(4)),
+});

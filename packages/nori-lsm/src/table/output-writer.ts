@@ -5,13 +5,13 @@
 // its size on such a place is taken (a little later if many were passed), and up to 1.5 times its size it is waited for.
 // That saves an eighth of all that compactions write.
 import type { FileSystem } from 'nori-io';
-import { SSTableWriter, type TableProperties } from 'nori-sstable';
+import { SSTableWriter } from 'nori-sstable';
 import { compareRange, prefixHigh } from '../base/bytes.js';
 import { LsmError } from '../base/errors.js';
 import type { Source } from '../base/internal-iterator.js';
 import { keyspaceOf } from '../base/key-codec.js';
 import { KIND_PUT, KIND_TOMBSTONE } from '../base/limits.js';
-import { type TableMeta, tableName } from '../base/table-meta.js';
+import { metaOf, type TableMeta, tableName } from '../base/table-meta.js';
 import type { TableSettings } from '../base/task.js';
 
 const NO_VALUE = new Uint8Array(0);
@@ -169,20 +169,3 @@ export class TableOutput {
     this.#done.push(metaOf(this.#settings.firstNumber + this.#used - 1, properties));
   }
 }
-
-/** What the manifest is to say about a table that was just written. */
-export const metaOf = (number: number, properties: TableProperties): TableMeta => ({
-  number,
-  fileBytes: properties.fileBytes,
-  entries: properties.entries,
-  tombstones: properties.tombstones,
-  expiring: properties.expiring,
-  earliestExpiryMs: properties.earliestExpiryMs,
-  shadowed: properties.entries - properties.keys,
-  smallestSeq: properties.smallestSeq,
-  largestSeq: properties.largestSeq,
-  cleanSeq: 0,
-  sequence: 0,
-  smallestKey: properties.smallestKey,
-  largestKey: properties.largestKey,
-});

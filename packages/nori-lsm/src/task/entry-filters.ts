@@ -5,6 +5,11 @@
 // see. Of each stripe only the newest entry of a key can ever be seen. A tombstone in the oldest stripe hides only
 // what lies in older tables: where there is none, it goes, and with it everything it hid.
 
+import { compareKeys } from '../base/bytes.js';
+import type { Source } from '../base/internal-iterator.js';
+import { RangeProbe, type RangeTombstone, RangeTombstones } from '../base/range-tombstones.js';
+import { stripeOf } from '../base/snapshot-stripes.js';
+
 /** What to do with an entry. */
 export const VERDICT = { keep: 0, drop: 1, makeTombstone: 2 } as const;
 
@@ -44,15 +49,63 @@ export class VersionFilter {
   }
 }
 
-/** Number of snapshots (ascending) below `seq`: those cannot see it. */
-export const stripeOf = (snapshots: readonly number[], seq: number): number => {
-  if (snapshots.length === 0) return 0;
-  let low = 0;
-  let high = snapshots.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (snapshots[middle]! < seq) low = middle + 1;
-    else high = middle;
+/** Fed with entries in key order; see the top of the file. */
+export class RangeSweeper {
+  readonly #set: RangeTombstones;
+  readonly #probe: RangeProbe;
+  readonly #snapshots: readonly number[];
+  #cleanSeq: number;
+
+  /**
+   * @param ranges all that may concern the entries, up to sequence number `rangesSeq`
+   * @param snapshots sequence numbers of open snapshots, ascending
+   */
+  constructor(ranges: readonly RangeTombstone[], rangesSeq: number, snapshots: readonly number[]) {
+    this.#set = RangeTombstones.of(ranges, snapshots);
+    this.#probe = new RangeProbe(this.#set);
+    this.#snapshots = snapshots;
+    this.#cleanSeq = rangesSeq;
   }
-  return low;
-};
+
+  /** Nothing that was kept is hidden by a range tombstone up to this sequence number. */
+  get cleanSeq(): number {
+    return this.#cleanSeq;
+  }
+
+  /** True if nobody can see the current entry. */
+  drops({ keyBytes, keyStart, keyLength, seq }: Source): boolean {
+    if (seq >= this.#set.newestSeq) return false;
+    const hiddenFrom = this.#set.oldestAbove(this.#probe.moveTo(keyBytes, keyStart, keyLength), seq);
+    if (hiddenFrom === 0) return false;
+    // No snapshot lies between the entry and what hides it.
+    if (stripeOf(this.#snapshots, seq) === stripeOf(this.#snapshots, hiddenFrom)) return true;
+    this.#cleanSeq = Math.min(this.#cleanSeq, hiddenFrom - 1);
+    return false;
+  }
+}
+
+/** A set of inclusive key ranges, merged and ordered. */
+export class KeyRanges {
+  readonly #smallest: Uint8Array[] = [];
+  readonly #largest: Uint8Array[] = [];
+  #at = 0;
+
+  constructor(ranges: readonly (readonly [smallest: Uint8Array, largest: Uint8Array])[]) {
+    const sorted = [...ranges].sort((a, b) => compareKeys(a[0], b[0]));
+    for (const [smallest, largest] of sorted) {
+      const last = this.#largest.length - 1;
+      if (last >= 0 && compareKeys(smallest, this.#largest[last]!) <= 0) {
+        if (compareKeys(largest, this.#largest[last]!) > 0) this.#largest[last] = largest;
+      } else {
+        this.#smallest.push(smallest);
+        this.#largest.push(largest);
+      }
+    }
+  }
+
+  /** True if a range contains `key`; keys must come in ascending order. */
+  mayHold(key: Uint8Array): boolean {
+    while (this.#at < this.#largest.length && compareKeys(this.#largest[this.#at]!, key) < 0) this.#at++;
+    return this.#at < this.#smallest.length && compareKeys(this.#smallest[this.#at]!, key) <= 0;
+  }
+}

@@ -1,10 +1,9 @@
 // Runs background tasks on the calling thread, in slices: between them the event loop gets its turn. For file systems that
 // live in this thread only (tests, simulation), and for places without worker threads.
 import type { Clock, FileSystem } from 'nori-io';
-import type { TaskExecutor } from '../base/executor.js';
-import type { Task, TaskResult } from '../base/task.js';
+import type { Task, TaskExecutor, TaskResult } from '../base/task.js';
+import { timerPacer } from './pacing.js';
 import { runTask } from './run-task.js';
-import { timerPacer } from './throttle.js';
 
 /** Options of {@link inlineExecutor}. */
 export interface InlineExecutorOptions {

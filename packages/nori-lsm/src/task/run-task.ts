@@ -17,11 +17,8 @@ import { MemtableSource } from '../memtable/memtable-iterator.js';
 import { MergingCursor } from '../read/merging-iterator.js';
 import { type OutputSettings, TableOutput } from '../table/output-writer.js';
 import { type SourceTable, TableSource } from '../table/table-iterator.js';
-import { VERDICT, VersionFilter } from './entry-filters.js';
-import { KeyRanges } from './key-ranges.js';
-import { PACED } from './pacing.js';
-import { RangeSweeper } from './range-sweeper.js';
-import { type Pacer, Rests, Throttle } from './throttle.js';
+import { KeyRanges, RangeSweeper, VERDICT, VersionFilter } from './entry-filters.js';
+import { PACED, type Pacer, Rests, Throttle } from './pacing.js';
 
 /** Of each table. What a merge of a dozen works on fits the processor's cache then, and slows down others less. */
 const READ_AHEAD_BYTES = 64 * 1024;

@@ -3,9 +3,15 @@ import { checkBytes, toBytes, valueToBytes } from '../base/bytes.js';
 import { assertObject, invalid } from '../base/errors.js';
 import type { KeyMap } from '../base/key-codec.js';
 import { rangeOf } from '../base/key-range.js';
-import { checkEntrySize, fittedRange, KIND_PUT, KIND_RANGE_TOMBSTONE, KIND_TOMBSTONE } from '../base/limits.js';
+import {
+  checkBatchSize,
+  checkEntrySize,
+  fittedRange,
+  KIND_PUT,
+  KIND_RANGE_TOMBSTONE,
+  KIND_TOMBSTONE,
+} from '../base/limits.js';
 import type { BatchOperation, Bytes, KeyBounds, KeyspaceSettings } from '../base/types.js';
-import { checkBatchSize } from '../db/engine.js';
 import type { Scope } from '../manifest/keyspace-registry.js';
 import { type Condition, conditionOf } from './conditions.js';
 import { WriteBatch } from './write-batch.js';

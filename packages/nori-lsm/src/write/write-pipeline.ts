@@ -20,7 +20,7 @@
 // is there at the moment it is applied. What earlier calls of the group are going to write counts: all of the group is one record.
 
 import { copyOf } from '../base/bytes.js';
-import { LsmError, toLsmError } from '../base/errors.js';
+import { closedError, type LsmError, toLsmError } from '../base/errors.js';
 import type { Durability } from '../base/types.js';
 import { type Condition, Judge, type JudgedState } from './conditions.js';
 import { LogRecord, operationBytes } from './log-record.js';
@@ -432,6 +432,3 @@ export class WriteQueue {
     this.dropRecord(group.record);
   }
 }
-
-/** The error for whoever uses a closed database. */
-export const closedError = (): LsmError => new LsmError('LSM_CLOSED', 'The database is closed.');

@@ -11,7 +11,7 @@ import { MemoryFileSystem } from 'nori-io/memory';
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { NoriLevel } from '../../src/abstract-level.js';
-import { tablesFor } from '../../src/fs/process-files.js';
+import { tablesFor } from '../../src/fs/file-cache.js';
 import { withOpening } from '../../src/fs/with-opening.js';
 import { type Cursor, inlineExecutor, Lsm, type LsmOptions, type Snapshot } from '../../src/index.js';
 import { DIR, entriesOf, namesOf } from '../faults-support.js';

@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest';
-import { VERDICT, VersionFilter } from '../../src/task/entry-filters.js';
-import { KeyRanges } from '../../src/task/key-ranges.js';
+import { KeyRanges, VERDICT, VersionFilter } from '../../src/task/entry-filters.js';
 import { utf8 } from '../support.js';
 
 const { keep, drop, makeTombstone } = VERDICT;

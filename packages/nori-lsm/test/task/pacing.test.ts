@@ -5,8 +5,7 @@ import { join } from 'node:path';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { expect, test } from 'vitest';
 import { inlineExecutor, Lsm, type Task, type TaskExecutor, workerExecutor } from '../../src/index.js';
-import { PACED, Pace, type Pressure } from '../../src/task/pacing.js';
-import { Rests } from '../../src/task/throttle.js';
+import { PACED, Pace, type Pressure, Rests } from '../../src/task/pacing.js';
 
 const calm: Pressure = { filled: 0, sealed: 1, l0Tables: 0, l0Trigger: 8, l0Stop: 12, isAwaited: false };
 

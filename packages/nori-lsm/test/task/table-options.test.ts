@@ -5,7 +5,7 @@ import { SSTableReader } from 'nori-sstable';
 import { expect, test } from 'vitest';
 import { withSyncSteps } from '../../src/fs/incremental-sync.js';
 import { inlineExecutor, Lsm, type LsmOptions, type Task, type TaskExecutor } from '../../src/index.js';
-import { Throttle } from '../../src/task/throttle.js';
+import { Throttle } from '../../src/task/pacing.js';
 import { JumpingClock, text } from '../support.js';
 
 const DIR = '/db';

@@ -25,17 +25,20 @@ import type {
 import type { Database } from './db/database.js';
 import type { Scope } from './manifest/keyspace-registry.js';
 import type { RangeCursor } from './read/db-cursor.js';
+import type { Reader } from './read/reader.js';
 import { scanEntries, scanEntriesSync } from './read/scan.js';
 import { checkedKey, checkedValue, NO_VALUE } from './write/operations.js';
 
 /** A sorted set of keys and their values. All methods may be called at any time and concurrently. */
 export abstract class KeyedStore {
   readonly #database: Database;
+  readonly #reader: Reader;
   readonly #scope: Scope;
 
   /** @internal */
   constructor(database: Database, scope: Scope) {
     this.#database = database;
+    this.#reader = database.engine.reader;
     this.#scope = scope;
   }
 
@@ -52,17 +55,15 @@ export abstract class KeyedStore {
   /** As {@link get}, on the calling thread: from memory, or with a short read of the disk. */
   getSync(key: Bytes, options?: ReadOptions): Uint8Array | undefined {
     this.#assertOpen();
-    const { engine } = this.#database;
     const stored = this.#scope.keys.toStored(checkedKey(key));
-    return engine.lookUp(stored, engine.seqOf(options?.snapshot))?.value;
+    return this.#reader.get(stored, this.#reader.seqOf(options?.snapshot))?.value;
   }
 
   /** As {@link getSync}, with expiry and version. */
   getEntry(key: Bytes, options?: ReadOptions): FoundEntry | undefined {
     this.#assertOpen();
-    const { engine } = this.#database;
     const stored = this.#scope.keys.toStored(checkedKey(key));
-    const found = engine.lookUp(stored, engine.seqOf(options?.snapshot));
+    const found = this.#reader.get(stored, this.#reader.seqOf(options?.snapshot));
     return found && { value: found.value, expiresAtMs: found.expiresAtMs, version: found.seq };
   }
 
@@ -73,8 +74,9 @@ export abstract class KeyedStore {
     const { engine, clock } = this.#database;
     const map = this.#scope.keys;
     const slice = new Slice(clock);
-    const seq = engine.seqOf(options?.snapshot) ?? engine.lastSeq;
-    const valueNow = (key: Bytes): Uint8Array | undefined => engine.lookUp(map.toStored(checkedKey(key)), seq)?.value;
+    const seq = this.#reader.seqOf(options?.snapshot) ?? engine.lastSeq;
+    const valueNow = (key: Bytes): Uint8Array | undefined =>
+      this.#reader.get(map.toStored(checkedKey(key)), seq)?.value;
     let held: Snapshot | undefined;
     let kept: KeptKeys | undefined;
     try {
@@ -84,7 +86,7 @@ export abstract class KeyedStore {
         if (!slice.isOver()) continue;
         // Within one turn nothing can be written or reclaimed: only who lets others in between needs to hold on to the moment. Also to that
         // of a given snapshot, which its owner may close as soon as this has returned.
-        held ??= engine.snapshot(seq);
+        held ??= this.#reader.snapshot(seq);
         kept ??= new KeptKeys(keys);
         await slice.next();
       }
@@ -112,7 +114,7 @@ export abstract class KeyedStore {
     if (!(Number.isInteger(stepsMax) && stepsMax > 0))
       throw invalid(`stepsMax must be a whole number above 0, not ${stepsMax}`);
     const { keys } = this.#scope;
-    return this.#database.engine.cursor(options, keys.toStoredRange(rangeOf(options)), keys);
+    return this.#reader.cursor(options, keys.toStoredRange(rangeOf(options)), keys);
   }
 
   /**
@@ -132,7 +134,8 @@ export abstract class KeyedStore {
 
   /** A consistent view of everything written so far, in all keyspaces. */
   snapshot(): Snapshot {
-    return this.#database.snapshot();
+    this.#database.assertOpen();
+    return this.#reader.snapshot();
   }
 
   // --- Writes.

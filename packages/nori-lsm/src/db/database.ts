@@ -16,7 +16,6 @@ import type {
   IngestOptions,
   IngestReport,
   KeyspaceSettings,
-  Snapshot,
   VerifyReport,
   WriteOptions,
 } from '../base/types.js';
@@ -103,11 +102,6 @@ export class Database {
     if (!this.options.readOnly) return;
     const { dir } = this.options;
     throw new LsmError('LSM_READ_ONLY', `${dir} is open with readOnly: open it without that to write to it.`);
-  }
-
-  snapshot(): Snapshot {
-    this.assertOpen();
-    return this.engine.snapshot();
   }
 
   /** Resolves as soon as writers need not wait. */
@@ -270,7 +264,7 @@ export class Database {
     }
     const dir = fixedPath(this.options.fs, path);
     // One of its own: the owner of the given one may close it as soon as this has returned.
-    const snapshot = this.engine.snapshot(this.engine.seqOf(given));
+    const snapshot = this.engine.reader.snapshot(this.engine.reader.seqOf(given));
     try {
       // Not for each part of a long range: what a snapshot holds is in tables from the first one on.
       if (snapshot.seq > this.tree.flushedSeq) await this.flush();
@@ -392,8 +386,8 @@ export class Database {
       get nextSequence() {
         return next();
       },
-      versionOf: (key) => engine.versionOf(key),
-      isExpired: (key, expiresAtMs) => engine.isExpired(key, expiresAtMs),
+      versionOf: (key) => engine.reader.versionOf(key),
+      isExpired: (key, expiresAtMs) => engine.reader.isExpired(key, expiresAtMs),
       takeSequence: (count) => this.#takeSequence(count),
       nextTurn: (callback) => void this.clock.nextTurn(callback),
       insertAhead: (record) => engine.insertAhead(record),
@@ -439,7 +433,7 @@ export class Database {
   }
 
   #applyIf(batch: WriteBatch, conditions: readonly Condition[] | undefined): void {
-    if (conditions !== undefined) new Judge(this.engine).check(conditions);
+    if (conditions !== undefined) new Judge(this.engine.reader).check(conditions);
     this.apply(batch);
   }
 

@@ -2,15 +2,12 @@
 //
 //   active memtable ─ full: sealed ─ flushed: L0 ─ compacted: L1 … L6         reads ask them in this order
 import { mustAscend } from 'nori-observe/invariants';
-import type { BlockCache, TableEntry } from 'nori-sstable';
-import { compareKeys, compareRange, copyOf } from '../base/bytes.js';
-import { callbackError, closedError, toLsmError } from '../base/errors.js';
-import type { Source } from '../base/internal-iterator.js';
-import { type KeyMap, keyMapOf, keyspaceOf } from '../base/key-codec.js';
-import type { KeyRange } from '../base/key-range.js';
-import { checkBatchSize, KIND_PUT, KIND_RANGE_TOMBSTONE, KIND_TOMBSTONE, LEVELS } from '../base/limits.js';
+import type { BlockCache } from 'nori-sstable';
+import { compareRange, copyOf } from '../base/bytes.js';
+import { callbackError, closedError } from '../base/errors.js';
+import { checkBatchSize, KIND_RANGE_TOMBSTONE, KIND_TOMBSTONE } from '../base/limits.js';
 import type { RangeTombstone } from '../base/range-tombstones.js';
-import type { CursorOptions, LsmStats, Snapshot } from '../base/types.js';
+import type { LsmStats } from '../base/types.js';
 import { Compactor } from '../compaction/compactor.js';
 import { levelScores, levelTargets, pendingCompactionBytes, type TreeShape } from '../compaction/level-targets.js';
 import { Background } from '../context/background.js';
@@ -25,14 +22,10 @@ import { ArenaPool } from '../memtable/arena-pool.js';
 import { EMPTY_BYTES } from '../memtable/btree.js';
 import { batchFootprint, Memtable } from '../memtable/memtable.js';
 import { MemtableSource } from '../memtable/memtable-iterator.js';
-import { CursorHold, RangeCursor } from '../read/db-cursor.js';
 import { RangeBook } from '../read/live-range-tombstones.js';
-import { MergingCursor } from '../read/merging-iterator.js';
 import { HoldList } from '../read/pins.js';
-import { findInTables } from '../read/reader.js';
+import { Reader, type ReadState } from '../read/reader.js';
 import { SnapshotList } from '../read/snapshots.js';
-import type { Table } from '../table/table.js';
-import { firstEndingAtOrAfter, type SourceTable, TableSource } from '../table/table-iterator.js';
 import {
   applyLogRecord,
   type LogRecordHeader,
@@ -51,14 +44,12 @@ export interface EngineParts {
   readonly metrics: LsmMetrics;
 }
 
-/** What a reader sees of a key. */
-type SeenEntry = Pick<TableEntry, 'value' | 'expiresAtMs' | 'seq'>;
-
 /** How often the pace of background work is looked at while a memtable fills. */
 const REPACED_TIMES = 16;
 
 /** See the top of the file. */
 export class Engine {
+  readonly reader: Reader;
   readonly background: Background;
   readonly flusher: Flusher;
   readonly compactor: Compactor;
@@ -74,12 +65,7 @@ export class Engine {
   readonly #pool: ArenaPool;
   /** Size of a memtable's memory. */
   readonly #arenaBytes: number;
-  readonly #readNowMs: (key: Uint8Array) => number;
-  #active: Memtable;
-  /** Sealed memtables, newest first; replaced, never changed. */
-  #sealed: readonly Memtable[] = [];
-  /** What readers see ends here: the active memtable may hold more, see {@link Engine.insertAhead}. */
-  #lastSeq: number;
+  readonly #state: ReadState;
   /** Records in the active memtable that are not applied yet, oldest first. */
   #ahead: Uint8Array[] = [];
   #logPosition: number | undefined;
@@ -94,18 +80,25 @@ export class Engine {
     this.#metrics = metrics;
     this.#holds = new HoldList(options.clock, (hold, openMs) => metrics.leaked(hold, openMs, options.clock.now()));
     this.#snapshots = new SnapshotList(this.#holds);
-    this.#lastSeq = tree.flushedSeq;
     this.#hasPrepared = options.readOnly;
-    this.#readNowMs = readNowOf(options, tree.manifest.state.mappedKeys);
     this.#arenaBytes = EMPTY_BYTES + options.memtableBytes;
     this.#pool = new ArenaPool(this.#arenaBytes, options.memtablesMax);
-    this.#active = new Memtable(1, this.#pool, this.#arenaBytes);
+    this.#state = { active: new Memtable(1, this.#pool, this.#arenaBytes), sealed: [], lastSeq: tree.flushedSeq };
     this.#ranges = new RangeBook(tree.ranges.values(), this.#snapshots);
     this.background = new Background(options, tree, this.#snapshots, metrics, this.#ranges);
     this.flusher = new Flusher(this.background, () => this.#dropFlushed());
     this.compactor = new Compactor(this.background);
+    this.reader = new Reader({
+      state: this.#state,
+      tree,
+      ranges: this.#ranges,
+      holds: this.#holds,
+      snapshots: this.#snapshots,
+      expiry: options.expiry,
+      onL0Seeks: (count) => this.compactor.lookedUp(count),
+    });
     this.stall = new Stall(this.background, () => this.flusher.sealed.length);
-    this.deletions = new DeletionWatch(this.background, () => this.#active);
+    this.deletions = new DeletionWatch(this.background, () => this.#state.active);
     this.background.changed = () => this.#backgroundChanged();
     this.#snapshots.closed = () => {
       this.compactor.snapshotClosed();
@@ -116,17 +109,17 @@ export class Engine {
 
   /** Sequence number of the last operation applied. */
   get lastSeq(): number {
-    return this.#lastSeq;
+    return this.#state.lastSeq;
   }
 
   /** Number of the active memtable. */
   get sealSequence(): number {
-    return this.#active.number;
+    return this.#state.active.number;
   }
 
   /** After the log was replayed: goes on behind all sequence numbers that were ever used. */
   replayed(): void {
-    this.#lastSeq = Math.max(this.#lastSeq, this.#tree.manifest.state.usedSeq);
+    this.#state.lastSeq = Math.max(this.#state.lastSeq, this.#tree.manifest.state.usedSeq);
   }
 
   /** Applies a batch, giving its operations the next sequence numbers. */
@@ -135,7 +128,7 @@ export class Engine {
     if (count === 0) return;
     checkBatchSize(count, bytes);
     const memtable = this.#memtableFor(batchFootprint(count, bytes));
-    const firstSeq = this.#lastSeq + 1;
+    const firstSeq = this.#state.lastSeq + 1;
     const keptSeq = this.#holds.newestSeq;
     const ranges: RangeTombstone[] = [];
     for (let i = 0; i < count; i++) {
@@ -146,7 +139,7 @@ export class Engine {
       } else ranges.push({ seq, start: copyOf(keys[i]!), end: copyOf(values[i]!) });
     }
     if (ranges.length > 0) this.#addRanges(memtable, ranges);
-    this.#lastSeq = firstSeq + count - 1;
+    this.#state.lastSeq = firstSeq + count - 1;
     this.#applied(bytes);
   }
 
@@ -154,9 +147,9 @@ export class Engine {
   applyRecord(record: Uint8Array, header: LogRecordHeader, position: number | undefined): void {
     if (this.#ahead[0] === record) this.#ahead.shift();
     else applyLogRecord(record, header, this.#memtableFor(header.footprint));
-    if (header.hasRanges) this.#addRanges(this.#active, rangesOf(record, header));
-    globalThis.NORI_CHECKS && mustAscend('sequence numbers only grow', this.#lastSeq + 1, header.firstSeq);
-    this.#lastSeq = header.lastSeq;
+    if (header.hasRanges) this.#addRanges(this.#state.active, rangesOf(record, header));
+    globalThis.NORI_CHECKS && mustAscend('sequence numbers only grow', this.#state.lastSeq + 1, header.firstSeq);
+    this.#state.lastSeq = header.lastSeq;
     if (position !== undefined) this.#logPosition = position;
     this.#applied(record.length);
   }
@@ -167,10 +160,10 @@ export class Engine {
    */
   insertAhead(record: Uint8Array): void {
     const header = readLogHeader(record);
-    if (this.#ahead.includes(record) || !this.#active.hasRoom(header.footprint)) return;
+    if (this.#ahead.includes(record) || !this.#state.active.hasRoom(header.footprint)) return;
     this.#reserve(header.footprint);
     this.#ahead.push(record);
-    applyLogRecord(record, header, this.#active);
+    applyLogRecord(record, header, this.#state.active);
   }
 
   /** Takes out a record that was inserted ahead, if it is still there. */
@@ -178,72 +171,12 @@ export class Engine {
     const index = this.#ahead.indexOf(record);
     if (index < 0) return;
     this.#ahead.splice(index, 1);
-    takeBackLogRecord(record, readLogHeader(record), this.#active);
-  }
-
-  /** What a reader at `seq` sees of `key`; its version is the sequence number. */
-  lookUp(key: Uint8Array, seq = this.#lastSeq): SeenEntry | undefined {
-    let { entries } = this.#active;
-    let entry = entries.find(key, seq);
-    for (let i = 0; entry === 0 && i < this.#sealed.length; i++) {
-      entries = this.#sealed[i]!.entries;
-      entry = entries.find(key, seq);
-    }
-    if (entry === 0) return this.#lookUpInTables(key, seq);
-    if (entries.kindOf(entry) !== KIND_PUT) return undefined;
-    const ranges = this.#ranges.set;
-    if (ranges.newestSeq !== 0 && ranges.hides(key, entries.seqOf(entry), seq)) return undefined;
-    const expiresAtMs = entries.expiresAtOf(entry);
-    if (this.isExpired(key, expiresAtMs)) return undefined;
-    return { value: entries.copyValue(entry), expiresAtMs, seq: entries.seqOf(entry) };
-  }
-
-  /** Version of what a reader of `key` sees now; 0 if that is nothing. */
-  versionOf(key: Uint8Array): number {
-    return this.lookUp(key)?.seq ?? 0;
-  }
-
-  /** Whether an entry with this expiry is hidden from readers of `key`. */
-  isExpired(key: Uint8Array, expiresAtMs: number): boolean {
-    return expiresAtMs !== 0 && expiresAtMs <= this.#readNowMs(key);
-  }
-
-  /** Opens a cursor over what there is now in a range of stored keys, which it shows as the keyspace's callers have them. */
-  cursor(options: CursorOptions, range: KeyRange, keys: KeyMap): RangeCursor {
-    const version = this.#tree.current;
-    const memtables = [this.#active, ...this.#sealed].filter((memtable) => !memtable.isEmpty);
-    const seq = this.seqOf(options.snapshot) ?? this.#lastSeq;
-    version.retain();
-    for (const memtable of memtables) memtable.retain();
-    const ranges = this.#ranges.set;
-    const isHidden = (table: Table): boolean => ranges.hidesAllOf(table.meta, seq);
-    const { sources, l0Count } = sourcesOf(memtables, version, range, isHidden);
-    const merge = new MergingCursor(sources);
-    const counted = { release: () => void (l0Count > 1 && this.compactor.lookedUp((l0Count - 1) * merge.lookups)) };
-    const hold = new CursorHold(this.#holds, seq, [version, ...memtables, counted]);
-    const failed = (error: unknown): Error => toLsmError(error, 'Cannot read');
-    const cursor = new RangeCursor(merge, range, options.reverse ?? false, seq, {
-      keys,
-      ranges: ranges.isEmpty ? undefined : ranges,
-      readNowMs: options.showExpired ? undefined : this.#readNowMs,
-      failed,
-      hold,
-      stepsMax: options.stepsMax,
-    });
-    this.#holds.add(hold, cursor);
-    if (options.unpositioned) return cursor;
-    try {
-      cursor.first();
-    } catch (error) {
-      cursor.close();
-      throw error;
-    }
-    return cursor;
+    takeBackLogRecord(record, readLogHeader(record), this.#state.active);
   }
 
   /** True if a memtable has a key of the range, both ends included; an empty `end` stands for all keys from `start` on. */
   memtablesHold(start: Uint8Array, end: Uint8Array): boolean {
-    return [this.#active, ...this.#sealed].some((memtable) => {
+    return [this.#state.active, ...this.#state.sealed].some((memtable) => {
       const source = new MemtableSource(memtable.entries);
       source.seek(start, Number.MAX_SAFE_INTEGER);
       if (!source.valid) return false;
@@ -255,24 +188,14 @@ export class Engine {
 
   /** True if all that was applied is in tables. */
   get isFlushed(): boolean {
-    return this.#active.isEmpty && this.#sealed.length === 0;
+    return this.#state.active.isEmpty && this.#state.sealed.length === 0;
   }
 
   /** In the moment in which the tree changed by more than a flush or compaction: takes note of what came with it. */
   ingested(seq: number, ranges: readonly RangeTombstone[]): void {
-    globalThis.NORI_CHECKS && mustAscend('sequence numbers only grow', this.#lastSeq, seq);
-    this.#lastSeq = seq;
+    globalThis.NORI_CHECKS && mustAscend('sequence numbers only grow', this.#state.lastSeq, seq);
+    this.#state.lastSeq = seq;
     if (ranges.length > 0) this.#ranges.add(ranges);
-  }
-
-  /** The sequence number of a snapshot. @throws LsmError `LSM_INVALID_ARGUMENT` if it is closed, or of another database */
-  seqOf(snapshot: Snapshot | undefined): number | undefined {
-    return snapshot === undefined ? undefined : this.#snapshots.seqOf(snapshot);
-  }
-
-  /** Opens a snapshot: of now, or of a sequence number that an open one has. */
-  snapshot(seq = this.#lastSeq): Snapshot {
-    return this.#snapshots.open(seq);
   }
 
   /**
@@ -281,7 +204,7 @@ export class Engine {
    * @throws LsmError `LSM_INTERNAL` if `collectMarks` throws; nothing has changed then
    */
   seal(segmentStart?: number): void {
-    const memtable = this.#active;
+    const memtable = this.#state.active;
     // All that can fail comes before the first change, and collectMarks last: its owner takes what it gave as kept.
     const next = new Memtable(memtable.number + 1, this.#pool, this.#arenaBytes);
     let marks: SealedMemtable['marks'];
@@ -299,12 +222,12 @@ export class Engine {
       return;
     }
     if (segmentStart !== undefined) this.#logPosition = segmentStart;
-    this.#active = next;
-    if (!memtable.isEmpty) this.#sealed = [memtable, ...this.#sealed];
+    this.#state.active = next;
+    if (!memtable.isEmpty) this.#state.sealed = [memtable, ...this.#state.sealed];
     this.flusher.add({
       memtable,
       sealedAtMs: this.#options.clock.monotonic(),
-      lastSeq: this.#lastSeq,
+      lastSeq: this.#state.lastSeq,
       logPosition: this.#logPosition,
       endsSegment: segmentStart !== undefined,
       marks,
@@ -319,14 +242,14 @@ export class Engine {
   async flush(segmentStart?: number): Promise<void> {
     // While flushes fail, calls of this must not pile up memtables without entries.
     const isStuck = this.background.flushError !== undefined && this.flusher.sealed.length > 0;
-    if (!isStuck || !this.#active.isEmpty) this.seal(segmentStart);
-    return this.flusher.whenDurable(this.#active.number - 1);
+    if (!isStuck || !this.#state.active.isEmpty) this.seal(segmentStart);
+    return this.flusher.whenDurable(this.#state.active.number - 1);
   }
 
   /** See `Lsm.releaseMemory`. @param flush makes everything applied so far durable in tables */
   async releaseMemory(flush: () => Promise<void>): Promise<void> {
     this.#pool.clear();
-    if (this.#active.isFullSize) await flush();
+    if (this.#state.active.isFullSize) await flush();
     this.#pool.clear();
     this.#hasPrepared = false;
     this.#options.executor.releaseMemory?.();
@@ -339,16 +262,16 @@ export class Engine {
     return {
       ...counts,
       ...treeStats(version, this.#options, counts),
-      memtableBytes: this.#active.isEmpty ? 0 : this.#active.entries.usedBytes,
-      memtableEntries: this.#active.entries.count,
-      sealedMemtables: this.#sealed.length,
-      sealedBytes: this.#sealed.reduce((sum, { entries }) => sum + entries.usedBytes, 0),
+      memtableBytes: this.#state.active.isEmpty ? 0 : this.#state.active.entries.usedBytes,
+      memtableEntries: this.#state.active.entries.count,
+      sealedMemtables: this.#state.sealed.length,
+      sealedBytes: this.#state.sealed.reduce((sum, { entries }) => sum + entries.usedBytes, 0),
       cache: { hits, misses, bytes },
       stalled: this.stall.reason,
       snapshots: this.#snapshots.size,
       rangeTombstones: this.#ranges.set.list.length,
       oldestSnapshotMs: this.#snapshots.oldestMs,
-      lastSequence: this.#lastSeq,
+      lastSequence: this.#state.lastSeq,
       backgroundError: this.background.error,
     };
   }
@@ -382,21 +305,21 @@ export class Engine {
   }
 
   #memtableFor(footprint: number): Memtable {
-    if (!this.#active.hasRoom(footprint)) this.seal();
+    if (!this.#state.active.hasRoom(footprint)) this.seal();
     this.#reserve(footprint);
-    return this.#active;
+    return this.#state.active;
   }
 
   #reserve(footprint: number): void {
-    if (this.#active.reserve(footprint) && !this.#hasPrepared) this.#prepare();
+    if (this.#state.active.reserve(footprint) && !this.#hasPrepared) this.#prepare();
   }
 
   /** Begins the active memtable anew, after all that was inserted was taken back. */
   #renewActive(): void {
-    const { number } = this.#active;
+    const { number } = this.#state.active;
     const renewed = new Memtable(number, this.#pool, this.#arenaBytes);
-    this.#active.release();
-    this.#active = renewed;
+    this.#state.active.release();
+    this.#state.active = renewed;
   }
 
   /** The memtable is growing: starts the thread of the flush to come, between the writes rather than in one. */
@@ -415,9 +338,9 @@ export class Engine {
   #applied(bytes: number): void {
     this.#metrics.counts.writtenBytes += bytes;
     this.#metrics.writtenBytes.inc(bytes);
-    this.#metrics.memtableBytes.set(this.#active.entries.usedBytes);
-    if (this.#active.filled >= this.#repaceAt) this.#repace();
-    const { deleted } = this.#active;
+    this.#metrics.memtableBytes.set(this.#state.active.entries.usedBytes);
+    if (this.#state.active.filled >= this.#repaceAt) this.#repace();
+    const { deleted } = this.#state.active;
     if (!deleted.hasNews) return;
     deleted.hasNews = false;
     this.deletions.changed();
@@ -431,7 +354,7 @@ export class Engine {
       return;
     }
     const { l0Trigger, l0Stop } = this.#options;
-    const { filled } = this.#active;
+    const { filled } = this.#state.active;
     this.#repaceAt = filled + 1 / REPACED_TIMES;
     pace.set({
       filled,
@@ -443,23 +366,10 @@ export class Engine {
     });
   }
 
-  #lookUpInTables(key: Uint8Array, seq: number): SeenEntry | undefined {
-    let entry: TableEntry | undefined;
-    try {
-      entry = findInTables(this.#tree.current, key, seq);
-    } catch (error) {
-      throw toLsmError(error, 'Cannot read');
-    }
-    if (entry === undefined || entry.kind !== KIND_PUT) return undefined;
-    const ranges = this.#ranges.set;
-    if (ranges.newestSeq !== 0 && ranges.hides(key, entry.seq, seq)) return undefined;
-    return this.isExpired(key, entry.expiresAtMs) ? undefined : entry;
-  }
-
   /** In the turn in which a flush became visible. */
   #dropFlushed(): void {
     const waiting = new Set(this.flusher.sealed.map(({ memtable }) => memtable));
-    this.#sealed = this.#sealed.filter((memtable) => waiting.has(memtable));
+    this.#state.sealed = this.#state.sealed.filter((memtable) => waiting.has(memtable));
   }
 
   #backgroundChanged(): void {
@@ -470,46 +380,6 @@ export class Engine {
     this.compactor.poke();
   }
 }
-
-/** Everything that may hold entries in a range that are not all hidden, as sources of a merge. */
-const sourcesOf = (
-  memtables: readonly Memtable[],
-  version: Version,
-  { lower, upper }: KeyRange,
-  isHidden: (table: Table) => boolean,
-): { readonly sources: readonly Source[]; readonly l0Count: number } => {
-  const sources: Source[] = memtables.map((memtable) => new MemtableSource(memtable.entries));
-  const mayHold = ({ smallestKey, largestKey }: SourceTable): boolean =>
-    compareKeys(largestKey, lower) >= 0 && (upper === undefined || compareKeys(smallestKey, upper) < 0);
-  for (const table of version.tablesIn(0))
-    if (mayHold(table) && !isHidden(table)) sources.push(new TableSource([table]));
-  const l0Count = sources.length - memtables.length;
-  for (let level = 1; level < LEVELS; level++) {
-    const tables = version.tablesIn(level);
-    const first = firstEndingAtOrAfter(tables, lower);
-    let end = upper === undefined ? tables.length : firstEndingAtOrAfter(tables, upper);
-    if (end < tables.length && mayHold(tables[end]!)) end++;
-    const shown = tables.slice(first, end).filter((table) => !isHidden(table));
-    if (shown.length > 0) sources.push(new TableSource(shown));
-  }
-  return { sources, l0Count };
-};
-
-/** The time by which a stored key is read. */
-const readNowOf = ({ expiry }: ResolvedOptions, hasMappedKeys: boolean): ((stored: Uint8Array) => number) => {
-  const readNowMs = (key: Uint8Array): number => {
-    try {
-      return expiry.readNowMs(key);
-    } catch (thrown) {
-      throw callbackError('expiry.readNowMs', thrown);
-    }
-  };
-  if (!hasMappedKeys) return readNowMs;
-  return (stored) => {
-    if (stored[0] !== 0xff) return readNowMs(stored);
-    return readNowMs(keyMapOf(keyspaceOf(stored, 0, stored.length)).toKey(stored, stored.length));
-  };
-};
 
 type TreeStats = Pick<
   LsmStats,

@@ -4,7 +4,7 @@ import { copyBytes } from './base/bytes.js';
 import { assertObject, invalid } from './base/errors.js';
 import { rangeOf, withOwnBounds } from './base/key-range.js';
 import { KIND_PUT, KIND_TOMBSTONE } from './base/limits.js';
-import { Slice } from './base/time-slice.js';
+import { TimeSlice } from './base/time-slice.js';
 import type {
   BatchOperation,
   Bytes,
@@ -23,8 +23,8 @@ import type {
   WriteOptions,
 } from './base/types.js';
 import type { Database } from './db/database.js';
-import type { Scope } from './manifest/keyspace-registry.js';
-import type { RangeCursor } from './read/db-cursor.js';
+import type { KeyspaceState } from './manifest/keyspace-registry.js';
+import type { DbCursor } from './read/db-cursor.js';
 import type { Reader } from './read/reader.js';
 import { scanEntries, scanEntriesSync } from './read/scan.js';
 import { checkedKey, checkedValue, NO_VALUE } from './write/operations.js';
@@ -33,10 +33,10 @@ import { checkedKey, checkedValue, NO_VALUE } from './write/operations.js';
 export abstract class KeyedStore {
   readonly #database: Database;
   readonly #reader: Reader;
-  readonly #scope: Scope;
+  readonly #scope: KeyspaceState;
 
   /** @internal */
-  constructor(database: Database, scope: Scope) {
+  constructor(database: Database, scope: KeyspaceState) {
     this.#database = database;
     this.#reader = database.engine.reader;
     this.#scope = scope;
@@ -73,12 +73,12 @@ export abstract class KeyedStore {
     const values: (Uint8Array | undefined)[] = new Array(keys.length);
     const { engine, clock } = this.#database;
     const map = this.#scope.keys;
-    const slice = new Slice(clock);
+    const slice = new TimeSlice(clock);
     const seq = this.#reader.seqOf(options?.snapshot) ?? engine.lastSeq;
     const valueNow = (key: Bytes): Uint8Array | undefined =>
       this.#reader.get(map.toStored(checkedKey(key)), seq)?.value;
     let held: Snapshot | undefined;
-    let kept: KeptKeys | undefined;
+    let kept: CopiedKeys | undefined;
     try {
       for (let i = 0; i < values.length; i++) {
         this.#assertOpen();
@@ -87,7 +87,7 @@ export abstract class KeyedStore {
         // Within one turn nothing can be written or reclaimed: only who lets others in between needs to hold on to the moment. Also to that
         // of a given snapshot, which its owner may close as soon as this has returned.
         held ??= this.#reader.snapshot(seq);
-        kept ??= new KeptKeys(keys);
+        kept ??= new CopiedKeys(keys);
         await slice.next();
       }
       // Meanwhile somebody may have transferred the memory that values lie in.
@@ -106,7 +106,7 @@ export abstract class KeyedStore {
   }
 
   /** As {@link cursor}, with what only this package needs. @internal */
-  openCursor(options: CursorOptions): RangeCursor {
+  openCursor(options: CursorOptions): DbCursor {
     this.#assertOpen();
     assertObject(options, 'options');
     const { stepsMax = 1 } = options;
@@ -236,7 +236,7 @@ export abstract class KeyedStore {
 }
 
 /** Keys as they were given. Copies lie in one piece of memory, so that many thousands are made in a moment. */
-class KeptKeys {
+class CopiedKeys {
   readonly #given: readonly Bytes[];
   readonly #bytes: Uint8Array;
   /** Where the copy of each key ends; of text there is none. */

@@ -3,15 +3,15 @@
 import type { KeyspaceSettings } from './base/types.js';
 import type { Database } from './db/database.js';
 import { KeyedStore } from './keyed-store.js';
-import { type Scope, scopes } from './manifest/keyspace-registry.js';
+import { type KeyspaceState, scopes } from './manifest/keyspace-registry.js';
 
 /** Made by `Lsm.openKeyspace` and `Lsm.keyspace`. After it was dropped its methods fail with `LSM_UNKNOWN_KEYSPACE`. */
 export class Keyspace extends KeyedStore {
   readonly name: string;
-  readonly #scope: Scope;
+  readonly #scope: KeyspaceState;
 
   /** @internal */
-  constructor(database: Database, scope: Scope) {
+  constructor(database: Database, scope: KeyspaceState) {
     super(database, scope);
     this.name = scope.name;
     this.#scope = scope;

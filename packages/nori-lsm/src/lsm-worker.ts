@@ -6,14 +6,18 @@ import { getPriority, setPriority } from 'node:os';
 import { parentPort } from 'node:worker_threads';
 import { nodeFileSystem, systemClock } from 'nori-io';
 import { codeOf, toLsmError } from './base/errors.js';
-import { timerPacer } from './task/pacing.js';
+import { taskClock } from './task/pacing.js';
 import { runTask } from './task/run-task.js';
 import type { TaskReply, TaskRequest } from './worker-executor.js';
 
 /** Enough for the event loop to come first; a thread alone on a core is not slower for it. */
 const NICENESS = 10;
 
-const DOING = { flush: 'Cannot write a memtable', compact: 'Cannot compact tables', export: 'Cannot export tables' };
+const OPERATIONS = {
+  flush: 'Cannot write a memtable',
+  compact: 'Cannot compact tables',
+  export: 'Cannot export tables',
+};
 
 const NICENESS_MAX = 19;
 
@@ -34,16 +38,16 @@ const lowerThreadPriority = (niceness: number): void => {
 
 const port = parentPort;
 if (port !== null) lowerThreadPriority(NICENESS);
-const host = { pacer: timerPacer(systemClock) };
+const host = { clock: taskClock(systemClock) };
 
-const answer = async ({ id, task }: TaskRequest): Promise<TaskReply> => {
+const handle = async ({ id, task }: TaskRequest): Promise<TaskReply> => {
   try {
     return { id, result: await runTask(nodeFileSystem, task, host) };
   } catch (thrown) {
-    const doing = DOING[task.kind];
-    const { code, message, file, offset, cause } = toLsmError(thrown, doing);
+    const operation = OPERATIONS[task.kind];
+    const { code, message, file, offset, cause } = toLsmError(thrown, operation);
     return { id, error: { code, message, file, offset, reason: codeOf(cause) } };
   }
 };
 
-port?.on('message', async (request: TaskRequest) => port.postMessage(await answer(request)));
+port?.on('message', async (request: TaskRequest) => port.postMessage(await handle(request)));

@@ -7,7 +7,7 @@ import type { Database } from './db/database.js';
 import { KeyedStore } from './keyed-store.js';
 import { Keyspace } from './keyspace.js';
 import { checkKeyspaceName, checkKeyspaceSettings, nextKeyspaceId } from './manifest/keyspace-meta.js';
-import type { Scope } from './manifest/keyspace-registry.js';
+import type { KeyspaceState } from './manifest/keyspace-registry.js';
 import { openDatabase } from './recovery/open.js';
 import { workerExecutor } from './worker-executor.js';
 import { storedBatch } from './write/operations.js';
@@ -42,7 +42,7 @@ export class Lsm extends KeyedStore {
    * of an earlier version, which has no keyspaces), `LSM_INVALID_OPTIONS`
    */
   openKeyspace(name: string, options: KeyspaceOptions = {}): Promise<Keyspace> {
-    return this.#inTurn(() => this.#openKeyspace(checkKeyspaceName(name), options));
+    return this.#serialized(() => this.#openKeyspace(checkKeyspaceName(name), options));
   }
 
   /** A keyspace that is there. @throws LsmError `LSM_UNKNOWN_KEYSPACE` */
@@ -64,7 +64,7 @@ export class Lsm extends KeyedStore {
    * @throws LsmError `LSM_UNKNOWN_KEYSPACE`, `LSM_NO_SPACE`, `LSM_IO_FAILED`
    */
   dropKeyspace(name: string): Promise<void> {
-    return this.#inTurn(() => this.#dropKeyspace(name));
+    return this.#serialized(() => this.#dropKeyspace(name));
   }
 
   // --- The surface for state machines that have their own log (wal: false).
@@ -81,7 +81,7 @@ export class Lsm extends KeyedStore {
 
   /** True while writers should wait: too many memtables wait for their flush, or too many tables for compaction. */
   get stalled(): boolean {
-    return this.#database.engine.stall.isStalled;
+    return this.#database.engine.writeController.isStalled;
   }
 
   /**
@@ -95,7 +95,7 @@ export class Lsm extends KeyedStore {
   /** The newest durable mark of each id: describes what the tables contain. The marks are the caller's own. */
   durableMarks(): ReadonlyMap<number, Uint8Array> {
     // What came back changed, or not at all, would go into the next manifest.
-    return new Map(Array.from(this.#database.tree.marks, ([id, mark]) => [id, copyOf(mark)]));
+    return new Map(Array.from(this.#database.versions.marks, ([id, mark]) => [id, copyOf(mark)]));
   }
 
   /** Number of the active memtable: grows by one with each seal, from 1 at open. */
@@ -114,7 +114,7 @@ export class Lsm extends KeyedStore {
   ): Promise<ExpiringTable[]> {
     this.#database.assertOpen();
     const { background, compactor } = this.#database.engine;
-    return sampleExpiries(background, hasExpired, () => compactor.poke());
+    return sampleExpiries(background, hasExpired, () => compactor.maybeSchedule());
   }
 
   /** What keeps flushes or compactions from getting on, if anything. */
@@ -182,9 +182,9 @@ export class Lsm extends KeyedStore {
     const database = this.#database;
     database.assertOpen();
     const settings = checkKeyspaceSettings(given);
-    const { state } = database.tree.manifest;
+    const { state } = database.versions.manifest;
     const known = database.keyspaces.get(name);
-    if (known?.isDropped) await this.#takeBack(known);
+    if (known?.isDropped) await this.#undoDrop(known);
     const isNew = known === undefined;
     if (isNew && !createIfMissing) return this.keyspace(name);
     if (!isNew && Object.keys(settings).length === 0) return new Keyspace(database, known);
@@ -210,18 +210,18 @@ export class Lsm extends KeyedStore {
       await database.settled();
       await database.ingest([], { replace: { gte: '' } }, scope, { removedKeyspaces: [id] });
     } finally {
-      if (database.tree.manifest.state.keyspaces.has(id)) await this.#takeBack(scope).catch(() => {});
+      if (database.versions.manifest.state.keyspaces.has(id)) await this.#undoDrop(scope).catch(() => {});
       else database.keyspaces.forget(scope);
     }
   }
 
   /** Lets a keyspace be used again whose drop failed. On disk it may be gone: what is written to it from now on must not go with it. */
-  async #takeBack(scope: Scope): Promise<void> {
-    if (this.#database.tree.manifest.isInDoubt) await this.#database.changeManifest({});
+  async #undoDrop(scope: KeyspaceState): Promise<void> {
+    if (this.#database.versions.manifest.isIndeterminate) await this.#database.changeManifest({});
     scope.isDropped = false;
   }
 
-  #inTurn<T>(change: () => Promise<T>): Promise<T> {
+  #serialized<T>(change: () => Promise<T>): Promise<T> {
     const done = this.#changing.then(change);
     this.#changing = done.catch(() => {});
     return done;

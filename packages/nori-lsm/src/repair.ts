@@ -6,15 +6,15 @@
 import { resolve } from 'node:path';
 import { type FileSystem, nodeFileSystem } from 'nori-io';
 import { LsmError, toLsmError } from './base/errors.js';
-import { refuseOtherStore } from './manifest/directory.js';
+import { rejectForeignStore } from './manifest/directory.js';
 import type { KeyspaceMeta } from './manifest/keyspace-meta.js';
 import { takeLock } from './recovery/open-directory.js';
-import { reportOf } from './repair/build-report.js';
+import { buildReport } from './repair/build-report.js';
 import { type Examination, examine } from './repair/examine.js';
 import { LostFolder } from './repair/lost-folder.js';
 import { rebuild } from './repair/rebuild.js';
-import { mendLog } from './repair/repair-log.js';
-import { mendTables } from './repair/repair-tables.js';
+import { repairLog } from './repair/repair-log.js';
+import { repairTables } from './repair/repair-tables.js';
 import type { RepairProgress, RepairReport } from './repair/report.js';
 
 export { LsmError, type LsmErrorCode, type LsmErrorDetails } from './base/errors.js';
@@ -54,9 +54,9 @@ export const repair = async (options: RepairOptions): Promise<RepairReport> => {
   try {
     return await whileLocked(fs, dir, async () => {
       const found = await examine(fs, dir, onProgress);
-      if (found.problems.length === 0) return reportOf(found, undefined, []);
+      if (found.problems.length === 0) return buildReport(found, undefined, []);
       const lost = await LostFolder.open(fs, dir);
-      return reportOf(found, lost, await mend(fs, dir, found, lost, onProgress));
+      return buildReport(found, lost, await applyRepairs(fs, dir, found, lost, onProgress));
     });
   } catch (error) {
     throw toLsmError(error, `Cannot repair ${dir}`);
@@ -68,7 +68,7 @@ export const whileLocked = async <T>(fs: FileSystem, dir: string, body: () => Pr
   const stat = await fs.stat(dir);
   if (stat?.kind !== 'directory') throw new LsmError('LSM_NOT_FOUND', `There is no directory ${dir}.`, { file: dir });
   // Another store has its own lock, which would be taken for one of ours.
-  await refuseOtherStore(fs, dir);
+  await rejectForeignStore(fs, dir);
   const lock = await takeLock({ fs, dir });
   try {
     return await body();
@@ -78,7 +78,7 @@ export const whileLocked = async <T>(fs: FileSystem, dir: string, body: () => Pr
 };
 
 /** Returns the keyspaces that were made because their names are lost. */
-const mend = async (
+const applyRepairs = async (
   fs: FileSystem,
   dir: string,
   found: Examination,
@@ -86,7 +86,7 @@ const mend = async (
   onProgress: RepairOptions['onProgress'],
 ): Promise<readonly KeyspaceMeta[]> => {
   if (found.mustRebuild) return rebuild(fs, dir, found, lost, onProgress);
-  const number = await mendTables(fs, dir, found, lost, onProgress);
-  if (found.log.state === 'damaged' || found.log.state === 'apart') await mendLog(fs, dir, number, lost, onProgress);
+  const number = await repairTables(fs, dir, found, lost, onProgress);
+  if (found.log.state === 'damaged' || found.log.state === 'apart') await repairLog(fs, dir, number, lost, onProgress);
   return [];
 };

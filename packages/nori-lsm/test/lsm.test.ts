@@ -454,9 +454,9 @@ test('expiry follows the injected clocks: reading by key, dropping by prefix', a
 test('a flush does not wait for a long compaction', async () => {
   const fs = new MemoryFileSystem();
   const inline = inlineExecutor(fs);
-  let letGo = (): void => {};
+  let releaseResources = (): void => {};
   const held = new Promise<void>((resolve) => {
-    letGo = resolve;
+    releaseResources = resolve;
   });
   const started: Task['kind'][] = [];
   const executor = {
@@ -476,7 +476,7 @@ test('a flush does not wait for a long compaction', async () => {
   await db.flush();
   expect(started).toContain('compact');
   expect(db.stats().flushes).toBe(3);
-  letGo();
+  releaseResources();
   await db.compact();
   expect(text(db.getSync('a'))).toBe('3');
   await db.close();

@@ -12,7 +12,7 @@ const SIGN = 0x8000_0000;
 /** Up to here a loop beats `set`. */
 const COPY_LOOP_MAX = 24;
 /** Half of a surrogate pair: UTF-8 has none, and one replacement for all of them. */
-export const HALF_CHARACTER = /\p{Surrogate}/u;
+export const LONE_SURROGATE = /\p{Surrogate}/u;
 const encoder = new TextEncoder();
 
 /** Compares `a[aStart, aStart + aLength)` with `b[bStart, bStart + bLength)`, whose first `from` bytes are known equal. */
@@ -93,7 +93,7 @@ export const valueToBytes = (value: Bytes): Uint8Array => (typeof value === 'str
 export const toBytes = (bytes: Bytes): Uint8Array => {
   if (typeof bytes !== 'string') return bytes;
   const utf8 = encoder.encode(bytes);
-  if (utf8.length !== bytes.length && HALF_CHARACTER.test(bytes)) {
+  if (utf8.length !== bytes.length && LONE_SURROGATE.test(bytes)) {
     throw invalid(
       'A key with half a character (a lone surrogate) has no UTF-8: cut text between characters, or give bytes',
     );

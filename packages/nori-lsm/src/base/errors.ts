@@ -63,7 +63,7 @@ export class LsmError extends Error {
 }
 
 /** For a table that went, or was replaced, while the database is open. */
-export const tableGone = (file: string, cause: unknown): LsmError => {
+export const missingTableError = (file: string, cause: unknown): LsmError => {
   const what = `${file} was removed, or another file took its place, while the database was open. Restore it from a backup.`;
   return new LsmError('LSM_MISSING_TABLE', what, { file, cause });
 };
@@ -83,7 +83,7 @@ export const codeOf = (error: unknown): string => {
 };
 
 /** Turns what a lower layer threw into an {@link LsmError}; one that is already is returned as it is. */
-export const toLsmError = (error: unknown, doing: string): LsmError => {
+export const toLsmError = (error: unknown, operation: string): LsmError => {
   if (error instanceof LsmError) return error;
   const code = codeOf(error);
   const { file, path, offset, message } = error as { file?: string; path?: string; offset?: number; message?: string };
@@ -91,23 +91,27 @@ export const toLsmError = (error: unknown, doing: string): LsmError => {
   const why = message ?? String(error);
   if (code.startsWith('LSM_')) return new LsmError(code as LsmErrorCode, why, details);
   if (code.startsWith('SSTABLE_UNSUPPORTED')) return new LsmError('LSM_UNSUPPORTED_VERSION', why, details);
-  if (code.startsWith('SSTABLE_')) return new LsmError('LSM_CORRUPT_TABLE', `${doing}: ${why}`, details);
+  if (code.startsWith('SSTABLE_')) return new LsmError('LSM_CORRUPT_TABLE', `${operation}: ${why}`, details);
   if (code === 'WAL_NO_SPACE' || code === 'IO_NO_SPACE') {
     return new LsmError(
       'LSM_NO_SPACE',
-      `${doing}: no space is left on the device. Free some; it goes on by itself.`,
+      `${operation}: no space is left on the device. Free some; it goes on by itself.`,
       details,
     );
   }
   // A file of the log that is gone, or whose first bytes are not those of a log: damage too, however it came about.
   if (code.startsWith('WAL_CORRUPT') || code === 'WAL_MISSING_SEGMENT' || code === 'WAL_NOT_A_LOG') {
-    return new LsmError('LSM_CORRUPT_LOG', `${doing}: ${why}`, details);
+    return new LsmError('LSM_CORRUPT_LOG', `${operation}: ${why}`, details);
   }
-  if (code === 'WAL_CHANGED') return new LsmError('LSM_CHANGED', `${doing}: ${why}.`, details);
+  if (code === 'WAL_CHANGED') return new LsmError('LSM_CHANGED', `${operation}: ${why}.`, details);
   if (code.startsWith('WAL_UNSUPPORTED')) return new LsmError('LSM_UNSUPPORTED_VERSION', why, details);
-  if (code.startsWith('WAL_')) return new LsmError('LSM_LOG_FAILED', `${doing}: ${why}`, details);
-  if (code.startsWith('IO_')) return new LsmError('LSM_IO_FAILED', `${doing}: ${why}`, details);
-  return new LsmError('LSM_INTERNAL', `${doing}: ${why}. This is a defect; please report it with its cause.`, details);
+  if (code.startsWith('WAL_')) return new LsmError('LSM_LOG_FAILED', `${operation}: ${why}`, details);
+  if (code.startsWith('IO_')) return new LsmError('LSM_IO_FAILED', `${operation}: ${why}`, details);
+  return new LsmError(
+    'LSM_INTERNAL',
+    `${operation}: ${why}. This is a defect; please report it with its cause.`,
+    details,
+  );
 };
 
 /** For what a function given by the caller has thrown. */

@@ -5,7 +5,7 @@
  * A sorted run with a position. The fields describe the current entry and mean something only while `valid`; the key
  * lies in `keyBytes` (possibly shared memory) and stays there until the source moves.
  */
-export interface Source {
+export interface InternalIterator {
   readonly valid: boolean;
   /** Prefix words of the key, see `prefixHigh`. */
   readonly high: number;

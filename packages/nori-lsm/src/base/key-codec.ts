@@ -21,7 +21,7 @@ export const KEYSPACE_ID_MAX = 0xffff;
 const DEFAULT_END = Uint8Array.of(ESCAPE, NAMED);
 
 /** Keys of one keyspace as the caller has them, and as the database has them (*stored*). */
-export interface KeyMap {
+export interface KeyCodec {
   /** Number of the keyspace, 0: the default one; -1: the database has none. */
   readonly id: number;
   /** @throws LsmError `LSM_KEY_TOO_LARGE` */
@@ -35,7 +35,7 @@ export interface KeyMap {
 }
 
 /** Keys of a database without keyspaces. */
-export const PLAIN_KEYS: KeyMap = {
+export const PLAIN_KEYS: KeyCodec = {
   id: -1,
   toStored: (key) => key,
   toBound: (key) => key,
@@ -44,7 +44,7 @@ export const PLAIN_KEYS: KeyMap = {
 };
 
 /** Keys of the default keyspace. */
-export const DEFAULT_KEYS: KeyMap = {
+export const DEFAULT_KEYS: KeyCodec = {
   id: 0,
   toStored: (key) => (key[0] === ESCAPE ? escaped(fitting(key, 1)) : key),
   toBound: (key) => (key[0] === ESCAPE ? escaped(key) : key),
@@ -61,7 +61,7 @@ export const DEFAULT_KEYS: KeyMap = {
 };
 
 /** Keys of keyspace `id`, from 1 on. */
-export const namedKeys = (id: number): KeyMap => {
+export const namedKeys = (id: number): KeyCodec => {
   const prefix = Uint8Array.of(ESCAPE, NAMED, id >>> 8, id & 0xff);
   const end =
     id === KEYSPACE_ID_MAX
@@ -86,7 +86,7 @@ export const namedKeys = (id: number): KeyMap => {
 };
 
 /** The map with this id. */
-export const keyMapOf = (id: number): KeyMap => (id < 0 ? PLAIN_KEYS : id === 0 ? DEFAULT_KEYS : namedKeys(id));
+export const keyCodecOf = (id: number): KeyCodec => (id < 0 ? PLAIN_KEYS : id === 0 ? DEFAULT_KEYS : namedKeys(id));
 
 /** Number of the keyspace of a stored key, in a database with keyspaces. */
 export const keyspaceOf = (stored: Uint8Array, start: number, length: number): number =>

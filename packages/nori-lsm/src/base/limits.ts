@@ -25,7 +25,7 @@ export const KIND_RANGE_TOMBSTONE = 3;
  * The bound of a range (empty `end`: there is none) as keys can be long: what lies behind the largest key with the bound's first bytes
  * begins with the next larger bytes. Undefined if the range is empty.
  */
-export const fittedRange = (
+export const clampRange = (
   start: Uint8Array,
   end: Uint8Array,
 ): readonly [start: Uint8Array, end: Uint8Array] | undefined => {

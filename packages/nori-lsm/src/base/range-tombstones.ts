@@ -25,8 +25,8 @@ type Cover = readonly number[];
 const NONE: Cover = [];
 
 /** An immutable set; see the top of the file. */
-export class RangeTombstones {
-  static readonly EMPTY = new RangeTombstones([], [], [], 0);
+export class FragmentedRangeTombstones {
+  static readonly EMPTY = new FragmentedRangeTombstones([], [], [], 0);
   /** All of them, in the order in which they were added. */
   readonly list: readonly RangeTombstone[];
   /** Sequence number of the newest; 0 if there are none: nothing at or above it is hidden. */
@@ -56,8 +56,8 @@ export class RangeTombstones {
    * The set of these tombstones, for readers at the open snapshots (ascending) and at the newest of the tombstones or later: of each
    * interval it keeps what these need.
    */
-  static of(list: readonly RangeTombstone[], snapshots: readonly number[]): RangeTombstones {
-    if (list.length === 0) return RangeTombstones.EMPTY;
+  static of(list: readonly RangeTombstone[], snapshots: readonly number[]): FragmentedRangeTombstones {
+    if (list.length === 0) return FragmentedRangeTombstones.EMPTY;
     const bounds = distinct(list.flatMap(({ start, end }) => (end.length === 0 ? [start] : [start, end])));
     const covers: number[][] = bounds.map(() => []);
     // From the newest on: most intervals are complete with the first one, and are passed over from then on.
@@ -67,15 +67,15 @@ export class RangeTombstones {
       const to = end.length === 0 ? bounds.length : lowerBound(bounds, end);
       for (let i = open.from(lowerBound(bounds, start)); i < to; i = open.from(i + 1)) {
         const cover = covers[i]!;
-        if (cover.length === 0 || isSeenBetween(snapshots, seq, cover.at(-1)!)) cover.push(seq);
+        if (cover.length === 0 || hasSnapshotBetween(snapshots, seq, cover.at(-1)!)) cover.push(seq);
         if (stripeOf(snapshots, seq) === 0) open.remove(i);
       }
     }
-    return new RangeTombstones(list, bounds, covers, sorted[0]!.seq);
+    return new FragmentedRangeTombstones(list, bounds, covers, sorted[0]!.seq);
   }
 
   /** This set with one more, which is newer than all. What it hides from everyone who could see it goes. */
-  with(added: RangeTombstone, snapshots: readonly number[]): RangeTombstones {
+  with(added: RangeTombstone, snapshots: readonly number[]): FragmentedRangeTombstones {
     const bounds = this.#bounds.slice();
     const covers = this.#covers.slice();
     const split = (key: Uint8Array): number => {
@@ -93,15 +93,15 @@ export class RangeTombstones {
     for (let i = from; i < to; i++) {
       const [newest] = covers[i]!;
       // Of the older ones at least the newest is needed by whoever can tell it from this one.
-      const isKept = newest !== undefined && !isAlone && isSeenBetween(snapshots, newest, seq);
+      const isKept = newest !== undefined && !isAlone && hasSnapshotBetween(snapshots, newest, seq);
       covers[i] =
         newest === undefined || (!isKept && covers[i]!.length === 1)
           ? only
           : [seq, ...covers[i]!.slice(isKept ? 0 : 1)];
     }
     if (isAlone) removeInner(bounds, covers, from, to);
-    const kept = neededBeside(added, this.list, snapshots);
-    return new RangeTombstones([...kept, added], bounds, covers, seq);
+    const kept = notSupersededBy(added, this.list, snapshots);
+    return new FragmentedRangeTombstones([...kept, added], bounds, covers, seq);
   }
 
   get isEmpty(): boolean {
@@ -143,7 +143,7 @@ export class RangeTombstones {
   }
 
   /** True if an interval holds the key, and that is plain to see: if false it may yet hold it. */
-  plainlyHolds(interval: number, bytes: Uint8Array, start: number, length: number): boolean {
+  certainlyContains(interval: number, bytes: Uint8Array, start: number, length: number): boolean {
     const words = this.#words!;
     const common = this.#common;
     const shared = common.length;
@@ -234,20 +234,20 @@ export class RangeTombstones {
 }
 
 /** Asks one set about entries that come in key order, in either direction: most lie in the interval of the one before. */
-export class RangeProbe {
-  readonly #set: RangeTombstones;
+export class RangeTombstoneCursor {
+  readonly #set: FragmentedRangeTombstones;
   #interval = -2;
   /** The newest tombstone of the interval for readers at that sequence number. */
   #newest = 0;
   #readSeq = -1;
 
-  constructor(set: RangeTombstones) {
+  constructor(set: FragmentedRangeTombstones) {
     this.#set = set;
   }
 
   /** Finds the interval of a key. */
   moveTo(bytes: Uint8Array, start: number, length: number): number {
-    if (this.#interval < 0 || !this.#set.plainlyHolds(this.#interval, bytes, start, length)) {
+    if (this.#interval < 0 || !this.#set.certainlyContains(this.#interval, bytes, start, length)) {
       this.#interval = this.#set.intervalOf(bytes, start, length);
       this.#readSeq = -1;
     }
@@ -317,15 +317,16 @@ class Successors {
 }
 
 /** True if a snapshot is at or after `older`, but before `newer`: its reader sees the older of two tombstones alone. */
-const isSeenBetween = (snapshots: readonly number[], older: number, newer: number): boolean =>
+const hasSnapshotBetween = (snapshots: readonly number[], older: number, newer: number): boolean =>
   stripeOf(snapshots, older) !== stripeOf(snapshots, newer);
 
 /** Those of a list that are needed beside one that is newer than all of them. @param snapshots ascending */
-export const neededBeside = (
+export const notSupersededBy = (
   added: RangeTombstone,
   list: readonly RangeTombstone[],
   snapshots: readonly number[],
-): RangeTombstone[] => list.filter((old) => !coversRange(added, old) || isSeenBetween(snapshots, old.seq, added.seq));
+): RangeTombstone[] =>
+  list.filter((old) => !coversRange(added, old) || hasSnapshotBetween(snapshots, old.seq, added.seq));
 
 /** True if the whole range of `inner` is in that of `outer`. */
 const coversRange = (outer: RangeTombstone, inner: RangeTombstone): boolean =>

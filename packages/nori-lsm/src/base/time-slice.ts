@@ -7,10 +7,10 @@ const SLICE_MS = 2;
 const STRIDE = 16;
 
 /** Asked after each step of long work. */
-export class Slice {
+export class TimeSlice {
   readonly #clock: Clock;
   #endMs: number;
-  #untilLook = STRIDE;
+  #untilCheck = STRIDE;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -19,8 +19,8 @@ export class Slice {
 
   /** True if it is the others' turn: await {@link Slice.next} before going on. */
   isOver(): boolean {
-    if (--this.#untilLook > 0) return false;
-    this.#untilLook = STRIDE;
+    if (--this.#untilCheck > 0) return false;
+    this.#untilCheck = STRIDE;
     return this.#clock.monotonic() >= this.#endMs;
   }
 

@@ -4,7 +4,7 @@ import { EXIT } from './failure.js';
 import { openToWrite } from './open.js';
 import { mib, Progress, writeOut } from './output.js';
 
-const LOOK_MS = 200;
+const POLL_MS = 200;
 
 export const compact: Command = {
   usage: 'DIR',
@@ -15,10 +15,10 @@ export const compact: Command = {
   async run(args) {
     const db = await openToWrite(args.positionals[0]!);
     const progress = new Progress();
-    const look = setInterval(() => {
+    const poll = setInterval(() => {
       const { compactionWrittenBytes, tableBytes } = db.stats();
       progress.update(() => `written ${mib(compactionWrittenBytes)}, tables ${mib(tableBytes)}`);
-    }, LOOK_MS);
+    }, POLL_MS);
     try {
       await db.flush();
       const before = db.stats().tableBytes;
@@ -30,7 +30,7 @@ export const compact: Command = {
         `tables ${mib(before)} before, ${mib(tableBytes)} after; ${mib(compactionWrittenBytes)} written in ${seconds} s\n`,
       );
     } finally {
-      clearInterval(look);
+      clearInterval(poll);
       progress.end();
       await db.close();
     }

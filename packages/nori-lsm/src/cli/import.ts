@@ -3,12 +3,12 @@ import { nodeFileSystem } from 'nori-io';
 import { compareKeys } from '../base/bytes.js';
 import { LsmError } from '../base/errors.js';
 import type { BatchOperation } from '../base/types.js';
-import { isHarmless } from '../fs/foreign-files.js';
+import { isIgnorable } from '../fs/foreign-files.js';
 import { Lsm } from '../lsm.js';
 import { openSource, type Source } from './classic-level.js';
 import type { Command } from './command.js';
 import { EXIT, usageFailure } from './failure.js';
-import { mib, Progress, tell, writeOut } from './output.js';
+import { mib, Progress, writeError, writeOut } from './output.js';
 
 const BATCH_BYTES = 1024 * 1024;
 const READ_ENTRIES = 1000;
@@ -53,7 +53,7 @@ const checkPlaces = async (from: string, to: string): Promise<void> => {
   }
   const found = await nodeFileSystem.stat(to);
   if (found === undefined) return;
-  if (found.kind === 'directory' && (await nodeFileSystem.readdir(to)).every(isHarmless)) return;
+  if (found.kind === 'directory' && (await nodeFileSystem.readdir(to)).every(isIgnorable)) return;
   throw new LsmError('LSM_EXISTS', `${to} is there already, and is no empty directory. Nothing was changed.`, {
     file: to,
   });
@@ -77,7 +77,7 @@ const importInto = async (source: Source, dir: string, mustVerify: boolean): Pro
       await db.close();
     }
   } catch (error) {
-    tell(
+    writeError(
       `What was imported into ${dir} is not complete. Remove it before you try again: rm -r '${dir.replaceAll("'", "'\\''")}'`,
     );
     throw error;

@@ -6,7 +6,7 @@ import { compact } from './compact.js';
 import { dump } from './dump.js';
 import { describe, EXIT, type ExitCode, OutputClosed, UsageFailure, usageFailure } from './failure.js';
 import { importCommand } from './import.js';
-import { flushOut, tell, watchOutput, writeOut } from './output.js';
+import { flushOut, watchOutput, writeError, writeOut } from './output.js';
 import { repair } from './repair.js';
 import { stats } from './stats.js';
 import { verify } from './verify.js';
@@ -45,7 +45,7 @@ const runToEnd = async (): Promise<ExitCode> => {
     return await run(process.argv.slice(2));
   } catch (error) {
     if (error instanceof OutputClosed) return EXIT.done;
-    tell(describe(error));
+    writeError(describe(error));
     return error instanceof UsageFailure ? EXIT.usage : EXIT.failed;
   }
 };

@@ -46,7 +46,7 @@ export const flushOut = (): Promise<void> =>
   });
 
 /** Writes a message to stderr. */
-export const tell = (line: string): void => {
+export const writeError = (line: string): void => {
   process.stderr.write(`${line}\n`);
 };
 

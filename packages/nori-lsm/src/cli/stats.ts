@@ -20,13 +20,13 @@ export const stats: Command = {
     const dir = args.positionals[0]!;
     const db = await openToRead(dir);
     try {
-      const seen: Seen = {
+      const summary: Summary = {
         stats: db.stats(),
         keyspaces: db.keyspaces().map((name) => ({ name, ...db.keyspace(name).settings })),
         marks: db.durableMarks().size,
         logBytes: await sizeOfLog(dir),
       };
-      await writeOut(args.has('json') ? `${JSON.stringify({ dir, ...asJson(seen) })}\n` : asText(seen));
+      await writeOut(args.has('json') ? `${JSON.stringify({ dir, ...asJson(summary) })}\n` : asText(summary));
     } finally {
       await db.close();
     }
@@ -35,7 +35,7 @@ export const stats: Command = {
 };
 
 /** What there is to tell. */
-interface Seen {
+interface Summary {
   readonly stats: LsmStats;
   readonly keyspaces: readonly ({ readonly name: string } & KeyspaceSettings)[];
   readonly marks: number;
@@ -44,7 +44,7 @@ interface Seen {
 }
 
 /** Numbers that JSON does not have become null. */
-const asJson = ({ stats: found, keyspaces, marks, logBytes }: Seen) => ({
+const asJson = ({ stats: found, keyspaces, marks, logBytes }: Summary) => ({
   ownLog: logBytes !== undefined,
   logBytes: logBytes ?? 0,
   marks,
@@ -53,7 +53,7 @@ const asJson = ({ stats: found, keyspaces, marks, logBytes }: Seen) => ({
   backgroundError: found.backgroundError?.message,
 });
 
-const asText = ({ stats: found, keyspaces, marks, logBytes }: Seen): string => {
+const asText = ({ stats: found, keyspaces, marks, logBytes }: Summary): string => {
   const rows = [['level', 'tables', 'bytes', 'target', 'score']];
   for (const { level, tables, bytes, targetBytes, score } of found.levels) {
     const target = Number.isFinite(targetBytes) ? mib(targetBytes) : '-';
@@ -75,7 +75,7 @@ const asText = ({ stats: found, keyspaces, marks, logBytes }: Seen): string => {
 };
 
 /** `name`, or `name (ttlMs 1000)`. */
-const keyspaceText = ({ name, ...settings }: Seen['keyspaces'][number]): string => {
+const keyspaceText = ({ name, ...settings }: Summary['keyspaces'][number]): string => {
   const given = Object.entries(settings).map(([setting, value]) => `${setting} ${value}`);
   return given.length === 0 ? show(toBytes(name), 'utf8') : `${show(toBytes(name), 'utf8')} (${given.join(', ')})`;
 };

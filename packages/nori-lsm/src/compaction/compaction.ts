@@ -19,7 +19,7 @@ export type CompactionReason =
   | 'manual';
 
 /** Tables to merge into a level below, or to rewrite in place, if both levels are the same. */
-export interface CompactionPick {
+export interface Compaction {
   readonly reason: CompactionReason;
   /**
    * `merge`: entries are read, judged and written; `move`: nothing to merge and nothing to drop, the tables just change
@@ -41,7 +41,7 @@ export const pickInto = (
   level: number,
   upper: readonly Table[],
   outputLevel: number,
-): CompactionPick => {
+): Compaction => {
   const [smallest, largest] = keyRange(upper);
   const lower = version.overlapping(outputLevel, smallest, largest);
   const isMove =
@@ -50,7 +50,7 @@ export const pickInto = (
 };
 
 /** Rewrites one table where it is, to drop what it need not hold. */
-export const pickRewrite = (reason: CompactionReason, level: number, table: Table): CompactionPick => ({
+export const pickRewrite = (reason: CompactionReason, level: number, table: Table): Compaction => ({
   reason,
   kind: 'merge',
   level,
@@ -60,7 +60,7 @@ export const pickRewrite = (reason: CompactionReason, level: number, table: Tabl
 });
 
 /** Lets tables go that hold nothing of use. */
-export const pickDrop = (reason: CompactionReason, level: number, upper: readonly Table[]): CompactionPick => ({
+export const pickDrop = (reason: CompactionReason, level: number, upper: readonly Table[]): Compaction => ({
   reason,
   kind: 'drop',
   level,
@@ -78,7 +78,7 @@ export const nextLevelWith = (version: Version, level: number, tables: readonly 
 };
 
 /** Key ranges of all tables that may hold older versions of what a pick writes. */
-export const rangesBelow = (version: Version, pick: CompactionPick): (readonly [Uint8Array, Uint8Array])[] => {
+export const rangesBelow = (version: Version, pick: Compaction): (readonly [Uint8Array, Uint8Array])[] => {
   const [smallest, largest] = keyRange([...pick.upper, ...pick.lower]);
   const ranges: (readonly [Uint8Array, Uint8Array])[] = [];
   const add = ({ smallestKey, largestKey }: Table): unknown => ranges.push([smallestKey, largestKey]);
@@ -106,7 +106,7 @@ export const keyRange = (tables: readonly Table[]): readonly [Uint8Array, Uint8A
 };
 
 /** True if nothing below `level` (and, for L0, nothing older in it) overlaps the table. */
-export const isBottom = (version: Version, level: number, table: Table): boolean => {
+export const isBottommost = (version: Version, level: number, table: Table): boolean => {
   const { smallestKey, largestKey, meta } = table;
   for (let below = level + 1; below < LEVELS; below++) {
     if (version.overlapping(below, smallestKey, largestKey).length > 0) return false;
@@ -119,7 +119,7 @@ export const isBottom = (version: Version, level: number, table: Table): boolean
 /** True if a merge at the bottom would leave something of the table out. */
 const hasGarbage = (version: Version, outputLevel: number, table: Table): boolean => {
   const { tombstones, shadowed } = table.meta;
-  return shadowed > 0 || (tombstones > 0 && isBottom(version, outputLevel, table));
+  return shadowed > 0 || (tombstones > 0 && isBottommost(version, outputLevel, table));
 };
 
 const areDisjoint = (tables: readonly Table[]): boolean => {

@@ -10,79 +10,79 @@ import { closedError, type LsmError, toLsmError } from '../base/errors.js';
 import { LAST_LEVEL } from '../base/limits.js';
 import { overlaps, type RangeTombstone } from '../base/range-tombstones.js';
 import type { CompactTask, TaskInput, TaskResult } from '../base/task.js';
-import type { Background } from '../context/background.js';
+import type { BackgroundContext } from '../context/background.js';
 import { keyspaceTables } from '../manifest/keyspace-meta.js';
-import type { ManifestEdit } from '../manifest/version-edit.js';
-import type { Tree } from '../manifest/version-set.js';
+import type { VersionEdit } from '../manifest/version-edit.js';
+import type { VersionSet } from '../manifest/version-set.js';
 import type { Table } from '../table/table.js';
-import { type CompactionPick, keyRange, nextLevelWith, pickInto, pickRewrite, rangesBelow } from './compaction.js';
-import { nextLookMs, PAYOFF_MIN, pickGarbage, type Rest, restAfter } from './garbage-picker.js';
+import { type Compaction, keyRange, nextLevelWith, pickInto, pickRewrite, rangesBelow } from './compaction.js';
+import { backoffAfter, nextExpiryCheckMs, PAYOFF_MIN, pickGarbage, type ReclaimBackoff } from './garbage-picker.js';
 import { levelTargets } from './level-targets.js';
 import { mayHide } from './range-garbage.js';
-import { cutsFor, LOOKUPS_MIN, pickBySize, pickForReads } from './size-picker.js';
-import { BlockedTables } from './table-backoff.js';
+import { LOOKUPS_MIN, outputBoundaries, pickBySize, pickForReads } from './size-picker.js';
+import { TableBackoff } from './table-backoff.js';
 
 /** Shortest and longest time until expiries are looked at again. */
-const LOOK_MS_MIN = 1_000;
-const LOOK_MS_MAX = 3_600_000;
+const WAKE_UP_MS_MIN = 1_000;
+const WAKE_UP_MS_MAX = 3_600_000;
 /** How long the time by which entries may be dropped is given to catch up with the clock. */
 const LAG_MS = 60_000;
 
 /** See the top of the file. */
 export class Compactor {
-  readonly #background: Background;
-  readonly #blocked = new BlockedTables();
+  readonly #background: BackgroundContext;
+  readonly #blocked = new TableBackoff();
   /** What is asked of tables that were compacted for less than was promised. */
-  readonly #rests = new Map<number, Rest>();
+  readonly #reclaimBackoffs = new Map<number, ReclaimBackoff>();
   #running: Promise<void> | undefined;
   /** The compaction under way, if that is only an edit of the manifest. */
-  #editing: Promise<unknown> | undefined;
+  #metadataOnly: Promise<unknown> | undefined;
   #timer: TimerHandle | undefined;
   #isHeldBySnapshot = false;
   /** See {@link pickForReads}. */
-  #lookups = 0;
+  #l0Seeks = 0;
   /** So many are worth another look at what to pick. */
-  #lookupsDue = LOOKUPS_MIN;
+  #l0SeeksDue = LOOKUPS_MIN;
   /** Callers that wait for their turn to compact. */
-  #claims = 0;
+  #exclusiveCallers = 0;
   /** Callers who are to be told of the next try that fails. */
-  readonly #impatient = new Set<(error: LsmError) => void>();
+  readonly #failureListeners = new Set<(error: LsmError) => void>();
 
-  constructor(background: Background) {
+  constructor(background: BackgroundContext) {
     this.#background = background;
   }
 
   /** Starts compacting if something needs it and nothing runs. */
-  poke(): void {
+  maybeSchedule(): void {
     const { options, isStopping } = this.#background;
-    if (!options.autoCompact || isStopping || this.#running !== undefined || this.#claims > 0) return;
+    if (!options.autoCompact || isStopping || this.#running !== undefined || this.#exclusiveCallers > 0) return;
     const pick = this.#pick();
-    if (pick === undefined) this.#rest();
+    if (pick === undefined) this.#scheduleWakeUp();
     else this.#run(() => this.#compactWhileNeeded(pick)).catch(() => {});
   }
 
   /** To be called when a snapshot was closed. */
   snapshotClosed(): void {
-    if (this.#isHeldBySnapshot) this.poke();
+    if (this.#isHeldBySnapshot) this.maybeSchedule();
   }
 
   /** A cursor has looked for so many keys in tables of L0, not counting one table for each. */
-  lookedUp(count: number): void {
-    this.#lookups += count;
-    if (this.#lookups < this.#lookupsDue) return;
-    this.#lookupsDue = 1.25 * this.#lookups;
-    this.poke();
+  recordL0Seeks(count: number): void {
+    this.#l0Seeks += count;
+    if (this.#l0Seeks < this.#l0SeeksDue) return;
+    this.#l0SeeksDue = 1.25 * this.#l0Seeks;
+    this.maybeSchedule();
   }
 
   /** Moves everything that is in tables now to the last level, leaving out all that can go. */
   async compactAll(): Promise<void> {
-    const { tree } = this.#background;
+    const { versions } = this.#background;
     const written = new Set<number>();
     for (let level = 0; level < LAST_LEVEL; level++) {
-      const todo = new Set(tree.current.tablesIn(level).map((table) => table.meta.number));
+      const todo = new Set(versions.current.tablesIn(level).map((table) => table.meta.number));
       while (todo.size > 0) {
-        await this.#claimed(async () => {
-          const pick = this.#pickDown(level, todo);
+        await this.#runExclusive(async () => {
+          const pick = this.#pickManual(level, todo);
           if (pick === undefined) return todo.clear();
           for (const { meta } of pick.upper) todo.delete(meta.number);
           const made = await this.#compact(pick);
@@ -90,17 +90,17 @@ export class Compactor {
         });
       }
     }
-    await this.#rewriteLast(written);
+    await this.#rewriteLastLevel(written);
   }
 
   /** Runs `work` while no compaction runs or begins. */
-  async alone(work: () => Promise<void>): Promise<void> {
-    await this.#claimed(work);
+  async exclusive(work: () => Promise<void>): Promise<void> {
+    await this.#runExclusive(work);
   }
 
   /** Resolves once no tables are left that can just go, unless something longer comes first. Fails with the first try that fails. */
   async dropped(): Promise<void> {
-    while (this.#editing !== undefined) await this.#orFailure(this.#editing.then(() => {}));
+    while (this.#metadataOnly !== undefined) await this.#orFailure(this.#metadataOnly.then(() => {}));
   }
 
   /** Resolves once nothing runs; to be called after the background was told to stop. */
@@ -110,8 +110,8 @@ export class Compactor {
   }
 
   /** For a caller: all of L0, or one of these tables, down to the first level that has something in its range. */
-  #pickDown(level: number, todo: ReadonlySet<number>): CompactionPick | undefined {
-    const version = this.#background.tree.current;
+  #pickManual(level: number, todo: ReadonlySet<number>): Compaction | undefined {
+    const version = this.#background.versions.current;
     const tables = version.tablesIn(level).filter(({ meta }) => todo.has(meta.number));
     if (tables.length === 0) return undefined;
     if (level === 0) {
@@ -123,28 +123,30 @@ export class Compactor {
   }
 
   /** Drops what the tables of the last level need not hold any more. */
-  async #rewriteLast(written: ReadonlySet<number>): Promise<void> {
-    const { tree } = this.#background;
+  async #rewriteLastLevel(written: ReadonlySet<number>): Promise<void> {
+    const { versions } = this.#background;
     const horizon = this.#background.horizon();
     const latest = typeof horizon === 'number' ? horizon : horizon.reduce((a, b) => Math.max(a, b), 0);
-    const isAsked = this.#background.options.compactionFilter !== undefined;
-    const ranges = tree.rangeSet(this.#background.snapshots.sequences());
-    const isDue = (table: Table): boolean => isAsked || isGarbage(table) || mayHide(ranges, table);
+    const hasFilter = this.#background.options.compactionFilter !== undefined;
+    const ranges = versions.rangeSet(this.#background.snapshots.sequences());
+    const isDue = (table: Table): boolean => hasFilter || isGarbage(table) || mayHide(ranges, table);
     const isGarbage = ({ meta }: Table): boolean =>
       meta.tombstones > 0 || meta.shadowed > 0 || (meta.expiring > 0 && meta.earliestExpiryMs <= latest);
-    const due = tree.current.tablesIn(LAST_LEVEL).filter((table) => !written.has(table.meta.number) && isDue(table));
+    const due = versions.current
+      .tablesIn(LAST_LEVEL)
+      .filter((table) => !written.has(table.meta.number) && isDue(table));
     for (const { meta } of due) {
-      await this.#claimed(async () => {
-        const table = tree.current.tablesIn(LAST_LEVEL).find((other) => other.meta.number === meta.number);
+      await this.#runExclusive(async () => {
+        const table = versions.current.tablesIn(LAST_LEVEL).find((other) => other.meta.number === meta.number);
         if (table !== undefined) await this.#compact(pickRewrite('manual', LAST_LEVEL, table));
       });
     }
   }
 
   /** What to do next; undefined: nothing, for now. */
-  #pick(): CompactionPick | undefined {
-    const { tree, options, snapshots } = this.#background;
-    const version = tree.current;
+  #pick(): Compaction | undefined {
+    const { versions, options, snapshots } = this.#background;
+    const version = versions.current;
     const nowMs = this.#background.clock.monotonic();
     const isBlocked = ({ meta }: Table): boolean =>
       this.#blocked.size > 0 && this.#blocked.isBlocked(meta.number, nowMs);
@@ -158,58 +160,62 @@ export class Compactor {
         isBlocked,
         oldestSnapshot: snapshots.oldest,
         horizon: this.#background.horizon(),
-        hasMappedKeys: tree.manifest.state.mappedKeys,
-        ranges: tree.rangeSet(snapshots.sequences()),
+        hasMappedKeys: versions.manifest.state.mappedKeys,
+        ranges: versions.rangeSet(snapshots.sequences()),
         snapshots: snapshots.sequences(),
-        restOf: ({ meta }) => this.#rests.get(meta.number),
+        backoffOf: ({ meta }) => this.#reclaimBackoffs.get(meta.number),
       },
       levelTargets(version, options).base,
     );
     this.#isHeldBySnapshot = found.isHeldBySnapshot;
-    return found.pick ?? pickForReads(view, this.#lookups);
+    return found.pick ?? pickForReads(view, this.#l0Seeks);
   }
 
   /** Nothing is to be done: sets the timer for when something may be. */
-  #rest(): void {
+  #scheduleWakeUp(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
-    const { clock, tree } = this.#background;
+    const { clock, versions } = this.#background;
     if (this.#blocked.size > 0 && this.#blocked.forgetDue(clock.monotonic())) {
       this.#background.compactionError = this.#blocked.error;
       this.#background.isCompactionStuck = false;
     }
     const nowMs = clock.now();
-    const expiryMs = nextLookMs(tree.current, nowMs);
+    const expiryMs = nextExpiryCheckMs(versions.current, nowMs);
     const retryMs = this.#blocked.nextMs - clock.monotonic();
-    let delayMs = Math.min(LOOK_MS_MAX, retryMs, expiryMs === undefined ? Number.POSITIVE_INFINITY : expiryMs - nowMs);
+    let delayMs = Math.min(
+      WAKE_UP_MS_MAX,
+      retryMs,
+      expiryMs === undefined ? Number.POSITIVE_INFINITY : expiryMs - nowMs,
+    );
     if (expiryMs === undefined && retryMs === Number.POSITIVE_INFINITY) {
       if (!this.#hasExpired(nowMs)) return;
       delayMs = LAG_MS;
     }
-    this.#timer = clock.setTimer(Math.max(LOOK_MS_MIN, delayMs), () => this.poke(), { unref: true });
+    this.#timer = clock.setTimer(Math.max(WAKE_UP_MS_MIN, delayMs), () => this.maybeSchedule(), { unref: true });
   }
 
   /** Something has expired by the clock, though what may be dropped lags behind. */
   #hasExpired(nowMs: number): boolean {
-    return this.#background.tree.current.levels.some((tables) =>
+    return this.#background.versions.current.levels.some((tables) =>
       tables.some(({ meta }) => meta.expiring > 0 && meta.earliestExpiryMs <= nowMs),
     );
   }
 
-  async #compactWhileNeeded(first: CompactionPick): Promise<void> {
-    let pick: CompactionPick | undefined = first;
+  async #compactWhileNeeded(first: Compaction): Promise<void> {
+    let pick: Compaction | undefined = first;
     try {
       while (pick !== undefined) {
         const compacting = this.#compact(pick).catch((thrown: unknown) => {
           if (toLsmError(thrown, 'Cannot compact').code === 'LSM_CANCELLED') throw thrown;
         });
-        this.#editing = pick.kind === 'merge' ? undefined : compacting;
+        this.#metadataOnly = pick.kind === 'merge' ? undefined : compacting;
         await compacting;
-        if (this.#background.isStopping || this.#claims > 0) return;
+        if (this.#background.isStopping || this.#exclusiveCallers > 0) return;
         pick = this.#pick();
       }
     } finally {
-      this.#editing = undefined;
+      this.#metadataOnly = undefined;
     }
   }
 
@@ -217,24 +223,24 @@ export class Compactor {
    * Waits for the turn of a caller, then works; automatic compactions go on afterwards. Fails with the first try that
    * fails; the work under way then goes on without the caller.
    */
-  async #claimed(work: () => Promise<void>): Promise<void> {
+  async #runExclusive(work: () => Promise<void>): Promise<void> {
     const background = this.#background;
-    this.#claims++;
+    this.#exclusiveCallers++;
     try {
       while (this.#running !== undefined) await this.#orFailure(this.#running.catch(() => {}));
       if (background.isStopping) throw closedError();
       await this.#orFailure(this.#run(work));
     } finally {
-      this.#claims--;
-      this.poke();
+      this.#exclusiveCallers--;
+      this.maybeSchedule();
     }
   }
 
   /** Settles as `running` does, but fails with its next try that fails. A try that was put off is made at once. */
   #orFailure(running: Promise<void>): Promise<void> {
     return new Promise((resolve, reject) => {
-      this.#impatient.add(reject);
-      running.finally(() => this.#impatient.delete(reject)).then(resolve, reject);
+      this.#failureListeners.add(reject);
+      running.finally(() => this.#failureListeners.delete(reject)).then(resolve, reject);
       this.#background.retrier.wake();
     });
   }
@@ -249,39 +255,39 @@ export class Compactor {
       }
     })();
     this.#running = running;
-    const next = (): void => this.poke();
+    const next = (): void => this.maybeSchedule();
     running.then(next, next);
     return running;
   }
 
   /** Carries out one compaction and tells the numbers of the tables it made. */
-  async #compact(pick: CompactionPick): Promise<readonly number[]> {
+  async #compact(pick: Compaction): Promise<readonly number[]> {
     const background = this.#background;
-    const { tree, retrier, metrics, clock, options } = background;
+    const { versions, retrier, metrics, clock, options } = background;
     const startedMs = clock.monotonic();
     const inputs = [...pick.upper, ...pick.lower];
     const failed = (error: LsmError): void => {
       metrics.compactionSeconds(pick.level, 'failed').observe((clock.monotonic() - startedMs) / 1000);
       background.compactionFailed(error, true);
-      for (const tell of this.#impatient) tell(error);
-      this.#impatient.clear();
+      for (const listener of this.#failureListeners) listener(error);
+      this.#failureListeners.clear();
     };
     // The inputs stay on disk for as long as the version that lists them is held.
-    const version = tree.current;
+    const version = versions.current;
     version.retain();
     try {
-      const result = await retrier.run('Cannot compact', () => this.#tables(pick), failed);
-      const edit: ManifestEdit = {
+      const result = await retrier.run('Cannot compact', () => this.#writeOutputs(pick), failed);
+      const edit: VersionEdit = {
         removed: [
           ...pick.upper.map((table) => ({ level: pick.level, number: table.meta.number })),
           ...pick.lower.map((table) => ({ level: pick.outputLevel, number: table.meta.number })),
         ],
         added: result.tables.map((meta) => ({ level: pick.outputLevel, meta })),
       };
-      await retrier.run('Cannot write the manifest', () => tree.install(edit), failed);
-      this.#settle(inputs, pick, result);
+      await retrier.run('Cannot write the manifest', () => versions.install(edit), failed);
+      this.#updateHeuristics(inputs, pick, result);
       metrics.compacted(pick, result, clock.monotonic() - startedMs, clock.now());
-      await background.forgetRanges();
+      await background.dropObsoleteRanges();
       background.compactionSucceeded(this.#blocked.error);
       return result.tables.map((meta) => meta.number);
     } catch (thrown) {
@@ -298,32 +304,32 @@ export class Compactor {
   }
 
   /** The tables that are to be in the place of those picked. */
-  async #tables(pick: CompactionPick): Promise<TaskResult> {
+  async #writeOutputs(pick: Compaction): Promise<TaskResult> {
     if (pick.kind === 'drop') return { tables: [], bytesRead: 0, bytesWritten: 0 };
     if (pick.kind === 'move') {
       return { tables: pick.upper.map((table) => table.meta), bytesRead: 0, bytesWritten: 0 };
     }
-    const { tree } = this.#background;
+    const { versions } = this.#background;
     const task = compactTask(this.#background, pick);
     const result = await this.#background.run(task);
     const last = result.tables.reduce((most, { number }) => Math.max(most, number + 1), task.firstNumber);
-    tree.giveBack(last, task.firstNumber + task.numbers);
+    versions.returnUnused(last, task.firstNumber + task.numbers);
     return result;
   }
 
   /** Notes what the tables that were written, and those that are gone, mean for the picks to come. */
-  #settle(inputs: readonly Table[], pick: CompactionPick, { tables }: TaskResult): void {
+  #updateHeuristics(inputs: readonly Table[], pick: Compaction, { tables }: TaskResult): void {
     this.#blocked.delete(inputs.map(({ meta }) => meta.number));
     if (pick.level === 0) {
-      this.#lookups = 0;
-      this.#lookupsDue = LOOKUPS_MIN;
+      this.#l0Seeks = 0;
+      this.#l0SeeksDue = LOOKUPS_MIN;
     }
     let before = 0;
     let payoffMin = PAYOFF_MIN;
     for (const { meta } of inputs) {
       before += meta.entries;
-      payoffMin = Math.max(payoffMin, this.#rests.get(meta.number)?.payoffMin ?? 0);
-      this.#rests.delete(meta.number);
+      payoffMin = Math.max(payoffMin, this.#reclaimBackoffs.get(meta.number)?.payoffMin ?? 0);
+      this.#reclaimBackoffs.delete(meta.number);
     }
     if (pick.reason !== 'tombstones' && pick.reason !== 'expired') return;
     const after = tables.reduce((sum, { entries }) => sum + entries, 0);
@@ -334,8 +340,8 @@ export class Compactor {
     if (wasSampled && bytesBefore - bytesAfter >= (PAYOFF_MIN / 2) * bytesBefore) return;
     // What was pushed down has come nearer to its end. What was rewritten in place has not, if little of it is gone.
     const isInPlace = pick.level === pick.outputLevel || pick.outputLevel === LAST_LEVEL;
-    const rest = isInPlace ? restAfter(before, after, this.#background.snapshots.oldest, payoffMin) : undefined;
-    if (rest !== undefined) for (const { number } of tables) this.#rests.set(number, rest);
+    const backoff = isInPlace ? backoffAfter(before, after, this.#background.snapshots.oldest, payoffMin) : undefined;
+    if (backoff !== undefined) for (const { number } of tables) this.#reclaimBackoffs.set(number, backoff);
   }
 }
 
@@ -343,9 +349,9 @@ export class Compactor {
 const NUMBERS = 1_000_000;
 
 /** The task that merges the tables of a pick. */
-const compactTask = (background: Background, pick: CompactionPick): CompactTask => {
-  const { options, tree } = background;
-  const version = tree.current;
+const compactTask = (background: BackgroundContext, pick: Compaction): CompactTask => {
+  const { options, versions } = background;
+  const version = versions.current;
   const inputs: TaskInput[] = [
     ...pick.upper.map((table) => ({
       number: table.meta.number,
@@ -355,22 +361,27 @@ const compactTask = (background: Background, pick: CompactionPick): CompactTask 
     ...pick.lower.map((table) => ({ number: table.meta.number, sequence: table.meta.sequence, run: 1 })),
   ];
   const tables = [...pick.upper, ...pick.lower];
-  const settings = background.taskSettings(pick.outputLevel, overlapping(tree, keyRange(tables)), tree.flushedSeq);
+  const settings = background.taskSettings(
+    pick.outputLevel,
+    overlapping(versions, keyRange(tables)),
+    versions.flushedSeq,
+  );
   return {
     kind: 'compact',
     ...settings,
     inputs,
     outputLevel: pick.outputLevel,
-    firstNumber: tree.allocate(NUMBERS),
+    firstNumber: versions.allocate(NUMBERS),
     numbers: NUMBERS,
     // In L0 keyspaces share tables, which are few.
-    keyspaces: pick.outputLevel === 0 ? [] : keyspaceTables(tree.manifest.state.keyspaces.values(), settings.tables),
+    keyspaces:
+      pick.outputLevel === 0 ? [] : keyspaceTables(versions.manifest.state.keyspaces.values(), settings.tables),
     ...(options.compactionFilter === undefined
       ? {}
       : { filter: { ...options.compactionFilter, keyspaces: keyspaceNames(background) } }),
     // Within L0 tables are few rather than small: every read asks each of them.
     tableBytes: pick.outputLevel === 0 ? Number.POSITIVE_INFINITY : options.tableBytes,
-    cuts: cutsFor(version, pick),
+    cuts: outputBoundaries(version, pick),
     ...(options.compactionBytesPerSecond === undefined ? {} : { bytesPerSecond: options.compactionBytesPerSecond }),
     // For manual ones somebody waits.
     ...(background.pace === undefined || pick.reason === 'manual' ? {} : { shares: background.pace.shares }),
@@ -379,8 +390,8 @@ const compactTask = (background: Background, pick: CompactionPick): CompactTask 
   };
 };
 
-const keyspaceNames = ({ tree }: Background): Map<number, string> =>
-  new Map([...tree.manifest.state.keyspaces.values()].map(({ id, name }) => [id, name]));
+const keyspaceNames = ({ versions }: BackgroundContext): Map<number, string> =>
+  new Map([...versions.manifest.state.keyspaces.values()].map(({ id, name }) => [id, name]));
 
-const overlapping = (tree: Tree, [smallest, largest]: readonly [Uint8Array, Uint8Array]): RangeTombstone[] =>
-  [...tree.ranges.values()].filter((range) => overlaps(range, smallest, largest));
+const overlapping = (versions: VersionSet, [smallest, largest]: readonly [Uint8Array, Uint8Array]): RangeTombstone[] =>
+  [...versions.ranges.values()].filter((range) => overlaps(range, smallest, largest));

@@ -2,7 +2,7 @@
 
 import { LEVELS } from '../base/limits.js';
 import type { ExpiringTable } from '../base/types.js';
-import type { Background } from '../context/background.js';
+import type { BackgroundContext } from '../context/background.js';
 import { ExpirySample, type SampledEntry } from '../table/expiry-sample.js';
 import type { Table } from '../table/table.js';
 
@@ -14,13 +14,13 @@ const NO_PREFIX = -1;
 
 /** See `Lsm.sampleExpiries`. @param sampled called if a table has got its sample */
 export const sampleExpiries = async (
-  background: Background,
+  background: BackgroundContext,
   hasExpired: (smallestKey: Uint8Array, earliestExpiryMs: number) => boolean,
   sampled: () => void,
 ): Promise<ExpiringTable[]> => {
   const due: Table[] = [];
   for (let level = 0; level < LEVELS; level++) {
-    for (const table of background.tree.current.tablesIn(level)) {
+    for (const table of background.versions.current.tablesIn(level)) {
       const { expiring, smallestKey, earliestExpiryMs } = table.meta;
       if (expiring > 0 && hasExpired(smallestKey.slice(), earliestExpiryMs)) due.push(table);
     }
@@ -40,7 +40,7 @@ export const sampleExpiries = async (
 };
 
 /** Reads one block per event loop iteration. The sample is empty if the table is removed meanwhile, or damaged. */
-const sampleTable = async (table: Table, background: Background): Promise<ExpirySample> => {
+const sampleTable = async (table: Table, background: BackgroundContext): Promise<ExpirySample> => {
   const count = Math.min(SAMPLES_MAX, table.meta.entries);
   const entries: SampledEntry[] = [];
   for (let i = 0; i < count; i++) {
@@ -49,7 +49,7 @@ const sampleTable = async (table: Table, background: Background): Promise<Expiry
     const fraction = ((i + 1) * GOLDEN_RATIO) % 1;
     try {
       const offset = Math.floor(((i + fraction) / count) * table.dataBytes);
-      entries.push(sampleBlock(table, offset, fraction, background.tree.manifest.state.mappedKeys));
+      entries.push(sampleBlock(table, offset, fraction, background.versions.manifest.state.mappedKeys));
     } catch {
       // Reads and compactions report the damage. Without a sample the table is judged by its properties.
       return new ExpirySample([]);

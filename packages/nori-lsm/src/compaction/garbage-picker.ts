@@ -10,13 +10,13 @@
 // when the clock says so (`nextLookMs`).
 
 import { LAST_LEVEL, LEVELS } from '../base/limits.js';
-import type { RangeTombstones } from '../base/range-tombstones.js';
+import type { FragmentedRangeTombstones } from '../base/range-tombstones.js';
 import type { ExpiryHorizon } from '../base/task.js';
 import type { Version } from '../manifest/version.js';
 import type { Table } from '../table/table.js';
 import {
-  type CompactionPick,
-  isBottom,
+  type Compaction,
+  isBottommost,
   keyRange,
   nextLevelWith,
   pickDrop,
@@ -33,7 +33,7 @@ const IN_PLACE_SHARE_MIN = 0.5;
 const IN_PLACE_ENTRY_BYTES_MIN = 128;
 
 /** What a compaction for reclaiming left behind, for a table that it wrote. */
-export interface Rest {
+export interface ReclaimBackoff {
   /** Until the oldest snapshot is beyond, nothing hidden can go. */
   readonly oldestSnapshot: number;
   readonly payoffMin: number;
@@ -47,16 +47,16 @@ export interface GarbageView {
   readonly horizon: ExpiryHorizon;
   /** See `TaskSettings`. */
   readonly hasMappedKeys: boolean;
-  readonly ranges: RangeTombstones;
+  readonly ranges: FragmentedRangeTombstones;
   /** Sequence numbers of the open snapshots, ascending. */
   readonly snapshots: readonly number[];
   readonly isBlocked: (table: Table) => boolean;
-  readonly restOf: (table: Table) => Rest | undefined;
+  readonly backoffOf: (table: Table) => ReclaimBackoff | undefined;
 }
 
 /** What {@link pickGarbage} finds. */
 export interface GarbageFound {
-  readonly pick?: CompactionPick;
+  readonly pick?: Compaction;
   /** Something would be worth it but for an open snapshot. */
   readonly isHeldBySnapshot: boolean;
 }
@@ -78,7 +78,7 @@ export const pickGarbage = (view: GarbageView, base: number): GarbageFound => {
       if (isWhollyExpired(view, level, table)) return { pick: pickDrop('expired', level, [table]), isHeldBySnapshot };
       // L0 overlaps itself: what is judged there is all of it, with its newest table.
       const upper = level === 0 ? view.version.tablesIn(0) : [table];
-      if (!isWorthIt(view, level, upper, base)) {
+      if (!isWorthwhile(view, level, upper, base)) {
         if (!hasManyExpiredValues(view, table)) continue;
         if (!isHeld(view, [table])) return { pick: pickRewrite('expired', level, table), isHeldBySnapshot };
         isHeldBySnapshot = true;
@@ -102,7 +102,7 @@ const whollyHidden = ({ version, ranges, snapshots, isBlocked }: GarbageView, le
  * When the next table will be worth a look for what expires in it, as wall time; undefined: none will. Times that have
  * passed without {@link pickGarbage} finding anything are passed over, up to the moment when all in the table has expired.
  */
-export const nextLookMs = (version: Version, nowMs: number): number | undefined => {
+export const nextExpiryCheckMs = (version: Version, nowMs: number): number | undefined => {
   let next = Number.POSITIVE_INFINITY;
   for (let level = 0; level < LEVELS; level++) {
     for (const table of version.tablesIn(level)) {
@@ -120,10 +120,10 @@ export const nextLookMs = (version: Version, nowMs: number): number | undefined 
   return Number.isFinite(next) ? Math.ceil(next) : undefined;
 };
 
-const pickDown = ({ version }: GarbageView, level: number, upper: readonly Table[], base: number): CompactionPick => {
+const pickDown = ({ version }: GarbageView, level: number, upper: readonly Table[], base: number): Compaction => {
   const reason = upper.some(({ meta }) => meta.tombstones + meta.shadowed > 0) ? 'tombstones' : 'expired';
   if (level === 0) return { ...pickInto(version, reason, 0, upper, base), kind: 'merge' };
-  if (isBottom(version, level, upper[0]!)) return pickRewrite(reason, level, upper[0]!);
+  if (isBottommost(version, level, upper[0]!)) return pickRewrite(reason, level, upper[0]!);
   return pickInto(version, reason, level, upper, nextLevelWith(version, level, upper));
 };
 
@@ -131,13 +131,13 @@ const pickDown = ({ version }: GarbageView, level: number, upper: readonly Table
 const isWhollyExpired = (view: GarbageView, level: number, table: Table): boolean => {
   const { entries, tombstones, expiring } = table.meta;
   if (expiring === 0 || expiring + tombstones < entries) return false;
-  return table.latestExpiryMs <= horizonOf(view, table, 'strict') && isBottom(view.version, level, table);
+  return table.latestExpiryMs <= horizonOf(view, table, 'strict') && isBottommost(view.version, level, table);
 };
 
 /** Rewriting the table alone turns its expired entries into tombstones, which frees their values. */
 const hasManyExpiredValues = (view: GarbageView, table: Table): boolean => {
   const { fileBytes, entries } = table.meta;
-  if (fileBytes < IN_PLACE_ENTRY_BYTES_MIN * entries || view.restOf(table) !== undefined) return false;
+  if (fileBytes < IN_PLACE_ENTRY_BYTES_MIN * entries || view.backoffOf(table) !== undefined) return false;
   return expiredBytesIn(view, table) >= IN_PLACE_SHARE_MIN * fileBytes;
 };
 
@@ -149,31 +149,31 @@ const expiredBytesIn = ({ horizon }: GarbageView, { meta, expirySample }: Table)
 const isHeld = ({ oldestSnapshot }: GarbageView, upper: readonly Table[]): boolean =>
   upper.some(({ meta }) => meta.largestSeq > oldestSnapshot);
 
-const isWorthIt = (view: GarbageView, level: number, upper: readonly Table[], base: number): boolean => {
+const isWorthwhile = (view: GarbageView, level: number, upper: readonly Table[], base: number): boolean => {
   const { version } = view;
   const next = level === 0 ? base : level < LAST_LEVEL ? nextLevelWith(version, level, upper) : LAST_LEVEL;
   const [smallest, largest] = keyRange(upper);
   const lower = level === LAST_LEVEL ? [] : version.overlapping(next, smallest, largest);
   let rewritten = 0;
-  let gone = 0;
+  let dropped = 0;
   let rewrittenBytes = 0;
-  let goneBytes = 0;
+  let droppedBytes = 0;
   let payoffMin = PAYOFF_MIN;
   for (const table of [...upper, ...lower]) {
     rewritten += table.meta.entries;
-    gone += table.meta.shadowed + expiredIn(view, table);
+    dropped += table.meta.shadowed + expiredIn(view, table);
     rewrittenBytes += table.meta.fileBytes;
-    goneBytes += expiredBytesIn(view, table);
-    const rest = view.restOf(table);
-    const isAtRest = rest !== undefined && view.oldestSnapshot <= rest.oldestSnapshot;
-    if (isAtRest) payoffMin = Math.max(payoffMin, rest.payoffMin);
+    droppedBytes += expiredBytesIn(view, table);
+    const backoff = view.backoffOf(table);
+    const isBackingOff = backoff !== undefined && view.oldestSnapshot <= backoff.oldestSnapshot;
+    if (isBackingOff) payoffMin = Math.max(payoffMin, backoff.payoffMin);
   }
   // A tombstone takes what it hides with it, here or on its way down, and goes itself once there is nothing below.
   let tombstones = 0;
   for (const { meta } of upper) tombstones += meta.tombstones;
-  gone += Math.min(tombstones, entriesBelow(version, next, smallest, largest, level === LAST_LEVEL));
-  if (entriesBelow(version, next, smallest, largest, true) === 0) gone += tombstones;
-  return (gone > 0 && gone >= payoffMin * rewritten) || goneBytes >= payoffMin * rewrittenBytes;
+  dropped += Math.min(tombstones, entriesBelow(version, next, smallest, largest, level === LAST_LEVEL));
+  if (entriesBelow(version, next, smallest, largest, true) === 0) dropped += tombstones;
+  return (dropped > 0 && dropped >= payoffMin * rewritten) || droppedBytes >= payoffMin * rewrittenBytes;
 };
 
 /** Entries of the tables from level `first` on (or below it) that overlap the range. */
@@ -229,12 +229,12 @@ const horizonOf = (
 };
 
 /** What is to be asked of the tables that a compaction wrote, if it reclaimed less than it promised. */
-export const restAfter = (
+export const backoffAfter = (
   entriesBefore: number,
   entriesAfter: number,
   oldestSnapshot: number,
   before: number,
-): Rest | undefined => {
+): ReclaimBackoff | undefined => {
   if (entriesBefore - entriesAfter >= (PAYOFF_MIN / 2) * entriesBefore) return undefined;
   return { oldestSnapshot, payoffMin: before >= 0.5 ? Number.POSITIVE_INFINITY : Math.min(PAYOFF_MAX, before * 2) };
 };

@@ -1,6 +1,6 @@
 // How much of a table range tombstones hide from every reader, for those who choose what to compact.
 
-import type { RangeTombstones } from '../base/range-tombstones.js';
+import type { FragmentedRangeTombstones } from '../base/range-tombstones.js';
 import { stripeOf } from '../base/snapshot-stripes.js';
 import type { Table } from '../table/table.js';
 
@@ -17,7 +17,11 @@ const BLOCKS_MIN = 4;
 export type RangeGarbage = 'all' | 'much' | 'held' | 'none';
 
 /** See {@link RangeGarbage}. */
-export const rangeGarbage = (ranges: RangeTombstones, snapshots: readonly number[], table: Table): RangeGarbage => {
+export const rangeGarbage = (
+  ranges: FragmentedRangeTombstones,
+  snapshots: readonly number[],
+  table: Table,
+): RangeGarbage => {
   if (!mayHide(ranges, table)) return 'none';
   const { smallestSeq, largestSeq, cleanSeq, smallestKey, largestKey } = table.meta;
   const [first, last] = ranges.intervals(smallestKey, largestKey);
@@ -39,7 +43,11 @@ export const rangeGarbage = (ranges: RangeTombstones, snapshots: readonly number
 };
 
 /** About how many bytes go if the table is compacted for what range tombstones hide; 0 if that is not worth it, or not possible. */
-export const reclaimableBytes = (ranges: RangeTombstones, snapshots: readonly number[], table: Table): number => {
+export const reclaimableBytes = (
+  ranges: FragmentedRangeTombstones,
+  snapshots: readonly number[],
+  table: Table,
+): number => {
   const found = rangeGarbage(ranges, snapshots, table);
   if (found === 'all') return table.meta.fileBytes;
   if (found !== 'much') return 0;
@@ -54,7 +62,7 @@ export const reclaimableBytes = (ranges: RangeTombstones, snapshots: readonly nu
 };
 
 /** True if some range tombstone may hide something in the table. */
-export const mayHide = (ranges: RangeTombstones, { meta }: Table): boolean => {
+export const mayHide = (ranges: FragmentedRangeTombstones, { meta }: Table): boolean => {
   const { smallestSeq, cleanSeq, smallestKey, largestKey } = meta;
   if (ranges.newestSeq <= Math.max(smallestSeq, cleanSeq)) return false;
   const [first, last] = ranges.intervals(smallestKey, largestKey);
@@ -65,7 +73,7 @@ export const mayHide = (ranges: RangeTombstones, { meta }: Table): boolean => {
 };
 
 /** About how many bytes of the table's data lie in an interval. */
-const bytesIn = (ranges: RangeTombstones, interval: number, table: Table): number => {
+const bytesIn = (ranges: FragmentedRangeTombstones, interval: number, table: Table): number => {
   const from = interval < 0 ? 0 : table.approximateOffset(ranges.startOf(interval));
   const end = ranges.endOf(interval);
   return (end === undefined ? table.dataBytes : table.approximateOffset(end)) - from;

@@ -6,7 +6,7 @@ import { compareKeys } from '../base/bytes.js';
 import { LAST_LEVEL, LEVELS } from '../base/limits.js';
 import type { Version } from '../manifest/version.js';
 import type { Table } from '../table/table.js';
-import { type CompactionPick, keyRange, nextLevelWith, pickInto } from './compaction.js';
+import { type Compaction, keyRange, nextLevelWith, pickInto } from './compaction.js';
 import { type LevelTargets, levelScores, levelTargets, type TreeShape } from './level-targets.js';
 
 /** L0 is merged within itself while merging it into the base level would rewrite so many times its own bytes. */
@@ -27,10 +27,10 @@ export interface PickerView {
 }
 
 /** The compaction that the sizes of levels ask for most; undefined if none does. */
-export const pickBySize = (view: PickerView): CompactionPick | undefined => {
+export const pickBySize = (view: PickerView): Compaction | undefined => {
   const { version, shape } = view;
   const targets = levelTargets(version, shape);
-  const sinking = pickSinking(view, targets);
+  const sinking = pickLevelMove(view, targets);
   if (sinking !== undefined) return sinking;
   const scores = levelScores(version, shape, targets);
   const due = scores.flatMap((score, level) => (score >= 1 && level < LAST_LEVEL ? [level] : []));
@@ -46,7 +46,7 @@ export const pickBySize = (view: PickerView): CompactionPick | undefined => {
  * A whole level that has nothing but empty levels between itself and where it belongs: a change of the list of tables is
  * enough. That is how a tree that an earlier version filled from the top comes to stand on the last level.
  */
-const pickSinking = ({ version }: PickerView, { settledBase }: LevelTargets): CompactionPick | undefined => {
+const pickLevelMove = ({ version }: PickerView, { settledBase }: LevelTargets): Compaction | undefined => {
   const { deepestLevel } = version;
   for (let level = LAST_LEVEL - 1; level > 0; level--) {
     const upper = version.tablesIn(level);
@@ -63,7 +63,7 @@ const pickSinking = ({ version }: PickerView, { settledBase }: LevelTargets): Co
  * L0, though it has fewer tables than its trigger, once cursors have paid for it. `lookups` counts the tables that seeks have looked into, but one
  * for each seek. A look is taken to cost as much as rewriting {@link BYTES_PER_LOOKUP}: LevelDB's rule for seeks.
  */
-export const pickForReads = (view: PickerView, lookups: number): CompactionPick | undefined => {
+export const pickForReads = (view: PickerView, lookups: number): Compaction | undefined => {
   const { version, shape } = view;
   if (lookups < LOOKUPS_MIN || version.tablesIn(0).length < 2) return undefined;
   const { base } = levelTargets(version, shape);
@@ -73,7 +73,7 @@ export const pickForReads = (view: PickerView, lookups: number): CompactionPick 
 };
 
 /** All of L0, which overlaps itself, into the base level; or only within itself, while that is much cheaper. */
-export const pickL0 = (view: PickerView, base: number): CompactionPick | undefined => {
+export const pickL0 = (view: PickerView, base: number): Compaction | undefined => {
   const { version, isBlocked } = view;
   const tables = version.tablesIn(0);
   // What is newer than a table that must stay has to stay above it.
@@ -85,7 +85,7 @@ export const pickL0 = (view: PickerView, base: number): CompactionPick | undefin
 };
 
 /** The newest tables of L0, as long as each more makes it cheaper to have one table less. */
-const pickIntraL0 = ({ version, shape, isBlocked }: PickerView, tablesMin: number): CompactionPick | undefined => {
+const pickIntraL0 = ({ version, shape, isBlocked }: PickerView, tablesMin: number): Compaction | undefined => {
   const tables = version.tablesIn(0);
   let from = 0;
   while (from < tables.length && isBlocked(tables[from]!)) from++;
@@ -104,7 +104,7 @@ const pickIntraL0 = ({ version, shape, isBlocked }: PickerView, tablesMin: numbe
 };
 
 /** The table of a level that is cheapest to move down. */
-const pickFrom = (view: PickerView, level: number, isDraining: boolean): CompactionPick | undefined => {
+const pickFrom = (view: PickerView, level: number, isDraining: boolean): Compaction | undefined => {
   const { version, isBlocked } = view;
   const below = isDraining ? nextLevelWith(version, level, version.tablesIn(level)) : level + 1;
   for (const table of byOverlap(version, level, below)) {
@@ -149,7 +149,10 @@ export const byOverlap = (version: Version, level: number, belowLevel: number): 
 };
 
 /** Keys at which a merge into `outputLevel` should cut its tables: the ends of the tables they will next be merged with. */
-export const cutsFor = (version: Version, { outputLevel, upper, lower }: CompactionPick): readonly Uint8Array[] => {
+export const outputBoundaries = (
+  version: Version,
+  { outputLevel, upper, lower }: Compaction,
+): readonly Uint8Array[] => {
   if (outputLevel === 0) return [];
   const [smallest, largest] = keyRange([...upper, ...lower]);
   for (let level = outputLevel + 1; level < LEVELS; level++) {

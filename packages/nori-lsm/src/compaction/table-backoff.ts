@@ -5,8 +5,8 @@ import type { LsmError } from '../base/errors.js';
 import { tableNumber } from '../base/table-meta.js';
 import type { Table } from '../table/table.js';
 
-const FIRST_DELAY_MS = 1_000;
-const LAST_DELAY_MS = 300_000;
+const MIN_DELAY_MS = 1_000;
+const MAX_DELAY_MS = 300_000;
 
 interface Blocked {
   readonly error: LsmError;
@@ -15,7 +15,7 @@ interface Blocked {
 }
 
 /** See the top of the file. Times are monotonic. */
-export class BlockedTables {
+export class TableBackoff {
   readonly #tables = new Map<number, Blocked>();
 
   /** Leaves the culprits alone from now on: the table that the error names, or all that took part. */
@@ -23,8 +23,8 @@ export class BlockedTables {
     const named = error.file === undefined ? undefined : tableNumber(basename(error.file));
     const numbers = tables.map(({ meta }) => meta.number);
     for (const number of named !== undefined && numbers.includes(named) ? [named] : numbers) {
-      const before = this.#tables.get(number)?.delayMs ?? FIRST_DELAY_MS / 2;
-      const delayMs = Math.min(before * 2, LAST_DELAY_MS);
+      const before = this.#tables.get(number)?.delayMs ?? MIN_DELAY_MS / 2;
+      const delayMs = Math.min(before * 2, MAX_DELAY_MS);
       this.#tables.set(number, { error, untilMs: nowMs + delayMs, delayMs });
     }
   }

@@ -3,11 +3,11 @@ import type { Clock } from 'nori-io';
 import { callbackError, type LsmError, toLsmError } from '../base/errors.js';
 import type { RangeTombstone } from '../base/range-tombstones.js';
 import type { ExpiryHorizon, Task, TaskResult, TaskSettings } from '../base/task.js';
-import { lacksDescriptors } from '../fs/file-cache.js';
-import type { Tree } from '../manifest/version-set.js';
-import type { RangeBook } from '../read/live-range-tombstones.js';
+import { isOutOfDescriptors } from '../fs/file-cache.js';
+import type { VersionSet } from '../manifest/version-set.js';
+import type { LiveRangeTombstones } from '../read/live-range-tombstones.js';
 import type { SnapshotList } from '../read/snapshots.js';
-import { Pace } from '../task/pacing.js';
+import { PaceController } from '../task/pacing.js';
 import type { LsmMetrics } from './metrics.js';
 import type { ResolvedOptions } from './options.js';
 import { Retrier } from './retry.js';
@@ -21,20 +21,20 @@ const PACED_SYNC_STEP_BYTES = 512 * 1024;
 const TASK_FILES_MAX = 32;
 
 /** Shared state of background work. */
-export class Background {
+export class BackgroundContext {
   readonly options: ResolvedOptions;
   readonly clock: Clock;
-  readonly tree: Tree;
+  readonly versions: VersionSet;
   readonly snapshots: SnapshotList;
   readonly metrics: LsmMetrics;
-  readonly ranges: RangeBook;
+  readonly ranges: LiveRangeTombstones;
   readonly retrier: Retrier;
   /** Set to 1 when running tasks are to stop. */
   readonly cancel = new Int32Array(new SharedArrayBuffer(4));
   /** Set to 1 while writers wait: budgets do not hold then. */
   readonly hurry = new Int32Array(new SharedArrayBuffer(4));
   /** Shares of the time for flushes and compactions; undefined: all of it. */
-  readonly pace: Pace | undefined;
+  readonly pace: PaceController | undefined;
   /** Why flushes do not get on for now; tries go on. */
   flushError: LsmError | undefined;
   /** Why a compaction does not get on for now; tries go on, and so do compactions that the cause does not touch. */
@@ -45,15 +45,21 @@ export class Background {
   expiryError: LsmError | undefined;
   /** Called when stalls may have begun or ended, after flushes, compactions and changes of the errors. */
   changed: () => void = () => {};
-  constructor(options: ResolvedOptions, tree: Tree, snapshots: SnapshotList, metrics: LsmMetrics, ranges: RangeBook) {
+  constructor(
+    options: ResolvedOptions,
+    versions: VersionSet,
+    snapshots: SnapshotList,
+    metrics: LsmMetrics,
+    ranges: LiveRangeTombstones,
+  ) {
     this.options = options;
     this.clock = options.clock;
-    this.tree = tree;
+    this.versions = versions;
     this.snapshots = snapshots;
     this.metrics = metrics;
     this.ranges = ranges;
     this.retrier = new Retrier(options.clock);
-    this.pace = options.paceBackground ? new Pace() : undefined;
+    this.pace = options.paceBackground ? new PaceController() : undefined;
   }
 
   get isStopping(): boolean {
@@ -80,10 +86,10 @@ export class Background {
       this.expiryError = undefined;
       return found;
     } catch (thrown) {
-      const isNews = this.expiryError === undefined;
+      const isFirstFailure = this.expiryError === undefined;
       this.expiryError = callbackError('expiry.durableNowMs', thrown);
       this.metrics.expiryFailures.inc();
-      if (isNews) this.report(this.expiryError);
+      if (isFirstFailure) this.report(this.expiryError);
       return 0;
     }
   }
@@ -93,7 +99,7 @@ export class Background {
    * task writes is going to be.
    */
   taskSettings(level: number, ranges: readonly RangeTombstone[], rangesSeq: number): TaskSettings {
-    const { options, snapshots, cancel, tree } = this;
+    const { options, snapshots, cancel, versions } = this;
     return {
       dir: options.dir,
       tables: {
@@ -101,7 +107,7 @@ export class Background {
         bloomBitsPerKey: options.bloomBitsPerKey,
         compression: options.compression[level]!,
       },
-      hasMappedKeys: tree.manifest.state.mappedKeys,
+      hasMappedKeys: versions.manifest.state.mappedKeys,
       snapshots: snapshots.sequences(),
       horizon: this.horizon(),
       ranges,
@@ -118,8 +124,8 @@ export class Background {
     try {
       return await executor.run(task);
     } catch (error) {
-      const isLacking = lacksDescriptors(error) || lacksDescriptors((error as Error | undefined)?.cause);
-      if (!isLacking || !openFiles.spare(1)) throw error;
+      const isExhausted = isOutOfDescriptors(error) || isOutOfDescriptors((error as Error | undefined)?.cause);
+      if (!isExhausted || !openFiles.evict(1)) throw error;
       return executor.run(task);
     }
   }
@@ -128,15 +134,15 @@ export class Background {
    * Takes range tombstones out of the manifest that have nothing left to hide. Never fails, and tries once: those that stay do no harm,
    * and whoever calls this has done what was asked for.
    */
-  async forgetRanges(): Promise<void> {
-    const { tree, ranges, clock } = this;
-    if (tree.ranges.size === 0) return;
+  async dropObsoleteRanges(): Promise<void> {
+    const { versions, ranges, clock } = this;
+    if (versions.ranges.size === 0) return;
     const pause = (): Promise<void> => new Promise((resolve) => void clock.nextTurn(() => resolve()));
-    const gone = await ranges.leaving([...tree.ranges.values()], () => tree.current, pause);
-    if (gone.length === 0 || this.isStopping) return;
+    const obsolete = await ranges.findObsolete([...versions.ranges.values()], () => versions.current, pause);
+    if (obsolete.length === 0 || this.isStopping) return;
     try {
-      await tree.install({ removedRanges: gone.map(({ seq }) => seq) });
-      ranges.forget(gone);
+      await versions.install({ removedRanges: obsolete.map(({ seq }) => seq) });
+      ranges.remove(obsolete);
     } catch (thrown) {
       this.report(toLsmError(thrown, 'Cannot write the manifest'));
     }

@@ -3,7 +3,7 @@ import type { Counter, Gauge, Histogram, Meter } from 'nori-observe';
 import { LEVELS } from '../base/limits.js';
 import type { TaskResult } from '../base/task.js';
 import type { Version } from '../manifest/version.js';
-import type { Hold } from '../read/pins.js';
+import type { Pin } from '../read/pins.js';
 
 interface FinishedCompaction {
   readonly kind: 'merge' | 'move' | 'drop';
@@ -95,14 +95,14 @@ export class LsmMetrics {
   }
 
   /** Counts and tells a snapshot or cursor that was collected without having been closed. */
-  leaked({ kind, seq }: Pick<Hold, 'kind' | 'seq'>, openMs: number, atMs: number): void {
+  leaked({ kind, seq }: Pick<Pin, 'kind' | 'seq'>, openMs: number, atMs: number): void {
     const { meter } = this;
     meter.counter('lsm_leaked_total', { kind }, { help: 'Snapshots and cursors dropped without being closed.' }).inc();
     if (meter.wantsEvents) meter.event({ type: 'lsm.snapshot_leaked', atMs, held: kind, sequence: seq, openMs });
   }
 
   /** Tells that the database was closed while snapshots were open. */
-  closedWith(snapshots: number, atMs: number): void {
+  closedWithSnapshots(snapshots: number, atMs: number): void {
     if (this.meter.wantsEvents) this.meter.event({ type: 'lsm.closed_with_snapshots', atMs, snapshots });
   }
 
@@ -131,7 +131,7 @@ export class LsmMetrics {
   }
 
   /** Tells the sizes of a new version. */
-  showVersion(version: Version): void {
+  recordVersion(version: Version): void {
     for (let level = 0; level < LEVELS; level++) {
       this.#tables[level]!.set(version.tablesIn(level).length);
       this.#levelBytes[level]!.set(version.bytesIn(level));

@@ -7,7 +7,7 @@ import { LsmError, type LsmErrorCode } from '../base/errors.js';
 import { LEVELS } from '../base/limits.js';
 import type { TaskExecutor } from '../base/task.js';
 import type { Durability, ExpirySource, LsmOptions } from '../base/types.js';
-import { OpenFiles, processFiles } from '../fs/file-cache.js';
+import { FileCache, sharedFileCache } from '../fs/file-cache.js';
 import { inlineExecutor } from '../task/inline-executor.js';
 
 const KIB = 1024;
@@ -48,7 +48,7 @@ export interface ResolvedOptions {
   readonly compactionFilter: CompactionFilterSpec | undefined;
   readonly lock: boolean;
   /** Those of tables. */
-  readonly openFiles: OpenFiles;
+  readonly openFiles: FileCache;
 }
 
 /** @throws LsmError `LSM_INVALID_OPTIONS` naming the option and what is allowed */
@@ -65,7 +65,7 @@ export const resolveOptions = (options: LsmOptions, workerExecutor: () => TaskEx
   // The arena is made of 32-bit words.
   const memtableBytes = Math.ceil(integer(options, 'memtableBytes', 32 * MIB, KIB, 1024 * MIB) / 4) * 4;
   return Object.freeze({
-    dir: fixedPath(fs, options.dir),
+    dir: absolutePath(fs, options.dir),
     fs,
     clock,
     meter: options.meter ?? noopMeter,
@@ -104,15 +104,15 @@ export const resolveOptions = (options: LsmOptions, workerExecutor: () => TaskEx
 };
 
 /** Other file systems have no limit that could be known. */
-const openFilesOf = (options: LsmOptions, fs: FileSystem): OpenFiles => {
+const openFilesOf = (options: LsmOptions, fs: FileSystem): FileCache => {
   if (options.maxOpenFiles !== undefined) {
-    return new OpenFiles(integer(options, 'maxOpenFiles', 0, 1, Number.MAX_SAFE_INTEGER));
+    return new FileCache(integer(options, 'maxOpenFiles', 0, 1, Number.MAX_SAFE_INTEGER));
   }
-  return fs === nodeFileSystem ? processFiles() : new OpenFiles(Number.POSITIVE_INFINITY);
+  return fs === nodeFileSystem ? sharedFileCache() : new FileCache(Number.POSITIVE_INFINITY);
 };
 
 /** The path as it is meant now: the process may change its working directory before it is used. What names nothing stays as it is. */
-export const fixedPath = (fs: FileSystem, path: string): string =>
+export const absolutePath = (fs: FileSystem, path: string): string =>
   fs === nodeFileSystem && typeof path === 'string' && path !== '' ? resolve(path) : path;
 
 /** @throws LsmError if there is no such mode, or the database has no log that could keep it */

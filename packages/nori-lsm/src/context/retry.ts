@@ -2,8 +2,8 @@
 import type { Clock, TimerHandle } from 'nori-io';
 import { isRetryable, LsmError, toLsmError } from '../base/errors.js';
 
-const FIRST_DELAY_MS = 20;
-const LAST_DELAY_MS = 2_000;
+const MIN_DELAY_MS = 20;
+const MAX_DELAY_MS = 2_000;
 
 /** Waits between tries through the clock, without keeping the process alive for it; `wake` and `stop` end the waiting. */
 export class Retrier {
@@ -24,14 +24,14 @@ export class Retrier {
    * @param failed told of each failure before it is retried; what it throws ends the tries
    * @throws LsmError the first failure that retrying cannot help; `LSM_CANCELLED` once stopped
    */
-  async run<T>(doing: string, step: () => Promise<T>, failed: (error: LsmError) => void): Promise<T> {
-    for (let delayMs = FIRST_DELAY_MS; ; delayMs = Math.min(delayMs * 2, LAST_DELAY_MS)) {
-      if (this.#stopped) throw stoppedError(doing);
+  async run<T>(operation: string, step: () => Promise<T>, failed: (error: LsmError) => void): Promise<T> {
+    for (let delayMs = MIN_DELAY_MS; ; delayMs = Math.min(delayMs * 2, MAX_DELAY_MS)) {
+      if (this.#stopped) throw stoppedError(operation);
       try {
         return await step();
       } catch (thrown) {
-        const error = toLsmError(thrown, doing);
-        if (this.#stopped) throw stoppedError(doing);
+        const error = toLsmError(thrown, operation);
+        if (this.#stopped) throw stoppedError(operation);
         if (!isRetryable(error)) throw error;
         failed(error);
         await this.pause(delayMs);
@@ -71,4 +71,5 @@ export class Retrier {
   }
 }
 
-const stoppedError = (doing: string): LsmError => new LsmError('LSM_CANCELLED', `${doing}: the database is closing.`);
+const stoppedError = (operation: string): LsmError =>
+  new LsmError('LSM_CANCELLED', `${operation}: the database is closing.`);

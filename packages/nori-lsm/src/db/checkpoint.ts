@@ -7,9 +7,9 @@
 import { type FileSystem, syncParents } from 'nori-io';
 import { codeOf, invalid, LsmError } from '../base/errors.js';
 import { tableName } from '../base/table-meta.js';
-import { isHarmless } from '../fs/foreign-files.js';
+import { isIgnorable } from '../fs/foreign-files.js';
 import { Manifest } from '../manifest/manifest.js';
-import type { ManifestEdit } from '../manifest/version-edit.js';
+import type { VersionEdit } from '../manifest/version-edit.js';
 
 const LINKS_AT_ONCE = 8;
 const COPY_BYTES = 1024 * 1024;
@@ -18,7 +18,7 @@ const COPY_BYTES = 1024 * 1024;
 export interface CheckpointSource {
   readonly dir: string;
   /** The one edit that makes a manifest of it. */
-  readonly edit: ManifestEdit;
+  readonly edit: VersionEdit;
 }
 
 /** @throws LsmError `LSM_EXISTS` if there is something in `dir` already; `LSM_NO_SPACE`, `LSM_IO_FAILED`: what was made is removed again */
@@ -44,7 +44,7 @@ export const writeCheckpoint = async (fs: FileSystem, source: CheckpointSource, 
   } catch (error) {
     // All that counts in it was made here, unless a name was taken: then another checkpoint is being made there, whose files stay.
     const isShared = codeOf(error) === 'IO_EXISTS';
-    const names = isShared ? linked : (await fs.readdir(dir).catch(() => [])).filter((name) => !isHarmless(name));
+    const names = isShared ? linked : (await fs.readdir(dir).catch(() => [])).filter((name) => !isIgnorable(name));
     for (const name of names) await fs.unlink(`${dir}/${name}`).catch(() => {});
     throw isShared ? notEmpty(dir) : error;
   }
@@ -55,7 +55,7 @@ export const makeEmptyDirectory = async (fs: FileSystem, dir: string): Promise<v
   if (typeof dir !== 'string' || dir === '') throw invalid('dir must name a directory');
   const found = await fs.stat(dir);
   if (found === undefined) await fs.mkdir(dir);
-  else if (found.kind !== 'directory' || !(await fs.readdir(dir)).every(isHarmless)) {
+  else if (found.kind !== 'directory' || !(await fs.readdir(dir)).every(isIgnorable)) {
     throw notEmpty(dir);
   }
   await syncParents(fs, dir);

@@ -4,7 +4,7 @@ import type { Clock, DirectoryLock, IoError } from 'nori-io';
 import type { Wal } from 'nori-wal';
 import { copyOf } from '../base/bytes.js';
 import { closedError, invalid, LsmError, toLsmError } from '../base/errors.js';
-import { DEFAULT_KEYS, type KeyMap, PLAIN_KEYS } from '../base/key-codec.js';
+import { DEFAULT_KEYS, type KeyCodec, PLAIN_KEYS } from '../base/key-codec.js';
 import type { KeyRange } from '../base/key-range.js';
 import { checkEntrySize, KIND_PUT, LEVELS } from '../base/limits.js';
 import type {
@@ -19,30 +19,30 @@ import type {
   VerifyReport,
   WriteOptions,
 } from '../base/types.js';
-import { checkDurability, fixedPath, type ResolvedOptions } from '../context/options.js';
-import { KeyspaceList, type Scope } from '../manifest/keyspace-registry.js';
-import type { ManifestEdit } from '../manifest/version-edit.js';
-import type { Tree } from '../manifest/version-set.js';
-import { type Condition, conditionOf, Judge } from '../write/conditions.js';
+import { absolutePath, checkDurability, type ResolvedOptions } from '../context/options.js';
+import { KeyspaceRegistry, type KeyspaceState } from '../manifest/keyspace-registry.js';
+import type { VersionEdit } from '../manifest/version-edit.js';
+import type { VersionSet } from '../manifest/version-set.js';
+import { type Condition, ConditionEvaluator, conditionOf } from '../write/conditions.js';
 import { readLogHeader } from '../write/log-record.js';
-import { gathererOf, gatherOperations, refuseConditions } from '../write/operations.js';
+import { addOperations, refuseConditions, sinkOf } from '../write/operations.js';
 import { WriteBatch } from '../write/write-batch.js';
-import { WriteQueue, type WriteTarget } from '../write/write-pipeline.js';
+import { WritePipeline, type WriteTarget } from '../write/write-pipeline.js';
 import { writeCheckpoint } from './checkpoint.js';
 import type { Engine } from './engine.js';
 import { exportTables } from './export.js';
 import { type IngestTarget, ingest } from './ingest.js';
 import { verifyTree } from './verify.js';
-import { LogUpkeep } from './wal-trimmer.js';
+import { WalTrimmer } from './wal-trimmer.js';
 
 /** Calls of one turn go to the log together, up to so many bytes. */
 const GROUP_BYTES_MAX = 1024 * 1024;
 
 /** What a database is made of. */
-export interface DatabaseParts {
+export interface DatabaseDependencies {
   readonly options: ResolvedOptions;
   readonly engine: Engine;
-  readonly tree: Tree;
+  readonly versions: VersionSet;
   /** The own log, if there is one and it may be written. */
   readonly wal: Wal | undefined;
   readonly lock: DirectoryLock;
@@ -52,15 +52,15 @@ export interface DatabaseParts {
 export class Database {
   readonly options: ResolvedOptions;
   readonly engine: Engine;
-  readonly tree: Tree;
+  readonly versions: VersionSet;
   /** The keyspaces, and the default one. */
-  readonly keyspaces: KeyspaceList;
+  readonly keyspaces: KeyspaceRegistry;
   readonly #wal: Wal | undefined;
-  readonly #queue: WriteQueue | undefined;
-  readonly #log: LogUpkeep | undefined;
+  readonly #pipeline: WritePipeline | undefined;
+  readonly #trimmer: WalTrimmer | undefined;
   readonly #lock: DirectoryLock;
   /** Set once the directory is no longer in its place: files that are open take writes all the same, and nobody finds these again. */
-  #lost: IoError | undefined;
+  #directoryLost: IoError | undefined;
   /** The next sequence number of a write that goes through the log. */
   #nextSeq: number;
   /** Writes without log that wait for room, in order. */
@@ -68,22 +68,23 @@ export class Database {
   #waitingCount = 0;
   #closing: Promise<void> | undefined;
   /** What is under way beside flushes and compactions: closing waits for it. */
-  readonly #works = new Set<Promise<unknown>>();
+  readonly #activeOperations = new Set<Promise<unknown>>();
   /** Aborted when the database closes. */
   readonly #closer = new AbortController();
 
-  constructor({ options, engine, tree, wal, lock }: DatabaseParts) {
+  constructor({ options, engine, versions, wal, lock }: DatabaseDependencies) {
     this.options = options;
     this.engine = engine;
-    this.tree = tree;
+    this.versions = versions;
     this.#wal = wal;
     this.#lock = lock;
-    void lock.watch?.lost.then((error) => (this.#lost = error));
+    void lock.watch?.lost.then((error) => (this.#directoryLost = error));
     this.#nextSeq = engine.lastSeq + 1;
-    this.#queue = wal && new WriteQueue(wal, this.#writeTarget(), Math.min(GROUP_BYTES_MAX, options.memtableBytes / 8));
-    this.#log = wal && new LogUpkeep(wal, this.#queue!, engine, options.memtableBytes);
-    const { mappedKeys, keyspaces } = tree.manifest.state;
-    this.keyspaces = new KeyspaceList(mappedKeys ? DEFAULT_KEYS : PLAIN_KEYS, keyspaces.values());
+    this.#pipeline =
+      wal && new WritePipeline(wal, this.#writeTarget(), Math.min(GROUP_BYTES_MAX, options.memtableBytes / 8));
+    this.#trimmer = wal && new WalTrimmer(wal, this.#pipeline!, engine, options.memtableBytes);
+    const { mappedKeys, keyspaces } = versions.manifest.state;
+    this.keyspaces = new KeyspaceRegistry(mappedKeys ? DEFAULT_KEYS : PLAIN_KEYS, keyspaces.values());
   }
 
   get clock(): Clock {
@@ -98,7 +99,7 @@ export class Database {
   /** @throws LsmError `LSM_CLOSED`, `LSM_READ_ONLY`, `LSM_DIRECTORY_LOST` */
   assertWritable(): void {
     if (this.#closing !== undefined) throw closedError();
-    if (this.#lost !== undefined) throw lostError(this.options.dir, this.#lost);
+    if (this.#directoryLost !== undefined) throw lostError(this.options.dir, this.#directoryLost);
     if (!this.options.readOnly) return;
     const { dir } = this.options;
     throw new LsmError('LSM_READ_ONLY', `${dir} is open with readOnly: open it without that to write to it.`);
@@ -108,7 +109,7 @@ export class Database {
   whenWritable(): Promise<void> {
     try {
       this.assertWritable();
-      return this.engine.stall.wait();
+      return this.engine.writeController.wait();
     } catch (error) {
       return Promise.reject(error);
     }
@@ -120,65 +121,69 @@ export class Database {
     key: Uint8Array,
     value: Uint8Array,
     options: ConditionalWriteOptions | undefined,
-    { keys, settings }: Scope,
+    { keys, settings }: KeyspaceState,
   ): Promise<void> {
     this.assertWritable();
     checkEntrySize(key.length, value.length);
     const durability = this.#durability(options);
     const expiresAtMs = kind === KIND_PUT ? this.#expiryOf(options?.ttlMs ?? settings.ttlMs) : 0;
     const condition = options === undefined ? undefined : conditionOf(key, options, keys);
-    const queue = this.#queue;
-    if (queue === undefined) {
+    const pipeline = this.#pipeline;
+    if (pipeline === undefined) {
       const batch = new WriteBatch();
-      gathererOf(batch).add(kind, key, value, expiresAtMs);
+      sinkOf(batch).add(kind, key, value, expiresAtMs);
       return this.#applyWhenWritable(batch, condition && [condition]);
     }
-    if (condition === undefined) return queue.add(durability, kind, key, value, expiresAtMs);
-    const record = queue.takeRecord();
+    if (condition === undefined) return pipeline.add(durability, kind, key, value, expiresAtMs);
+    const record = pipeline.takeRecord();
     record.add(kind, key, value, expiresAtMs);
-    return queue.addConditional(durability, record, [condition]);
+    return pipeline.addConditional(durability, record, [condition]);
   }
 
   /** Writes operations that happen together or not at all. @param scope of those that name no keyspace */
-  writeBatch(operations: readonly BatchOperation[], options: WriteOptions | undefined, scope: Scope): Promise<void> {
+  writeBatch(
+    operations: readonly BatchOperation[],
+    options: WriteOptions | undefined,
+    scope: KeyspaceState,
+  ): Promise<void> {
     this.assertWritable();
     if (!Array.isArray(operations)) throw invalid('operations must be an array');
     if (options !== undefined) refuseConditions(options, 'A batch');
     const durability = this.#durability(options);
-    const queue = this.#queue;
+    const pipeline = this.#pipeline;
     const context = {
       expiryOf: (ttlMs: number | undefined, settings: KeyspaceSettings) =>
         this.#expiryOf(ttlMs ?? options?.ttlMs ?? settings.ttlMs),
       scopeOf: (keyspace: BatchOperation['keyspace']) =>
         keyspace === undefined ? scope : this.keyspaces.find(keyspace),
     };
-    if (queue === undefined) {
+    if (pipeline === undefined) {
       const batch = new WriteBatch();
-      const conditions = gatherOperations(operations, gathererOf(batch), context);
+      const conditions = addOperations(operations, sinkOf(batch), context);
       const isEmpty = batch.count === 0 && conditions === undefined;
       return isEmpty ? Promise.resolve() : this.#applyWhenWritable(batch, conditions);
     }
     // Into a record of its own, that becomes the group's if no group is open: an operation that is refused leaves nothing.
-    const record = queue.takeRecord();
+    const record = pipeline.takeRecord();
     try {
-      const conditions = gatherOperations(operations, record, context);
-      if (conditions !== undefined) return queue.addConditional(durability, record, conditions);
-      if (record.count > 0) return queue.addRecord(durability, record);
+      const conditions = addOperations(operations, record, context);
+      if (conditions !== undefined) return pipeline.addConditional(durability, record, conditions);
+      if (record.count > 0) return pipeline.addRecord(durability, record);
     } catch (error) {
-      queue.dropRecord(record);
+      pipeline.dropRecord(record);
       throw error;
     }
-    queue.dropRecord(record);
+    pipeline.dropRecord(record);
     return Promise.resolve();
   }
 
   /** Applies a batch of stored keys at once. @throws LsmError `LSM_BUSY`, `LSM_INVALID_ARGUMENT` if the database has its own log */
   apply(batch: WriteBatch): void {
     this.assertWritable();
-    if (this.#queue !== undefined) {
+    if (this.#pipeline !== undefined) {
       throw new LsmError('LSM_INVALID_ARGUMENT', 'apply is for databases opened with wal: false. Use batch.');
     }
-    if (this.engine.stall.isHeld) {
+    if (this.engine.writeController.isHeld) {
       throw new LsmError('LSM_BUSY', 'Tables are being taken in at this moment. Await whenWritable, then apply again.');
     }
     this.engine.apply(batch);
@@ -204,24 +209,24 @@ export class Database {
   }
 
   /** Begins to give back space that is not needed, while others go on. To be called once, after the database was opened. */
-  beginUpkeep(): void {
+  startMaintenance(): void {
     // What keeps a flush from getting on is reported by the flusher, which goes on trying.
     const flush = (): void => {
-      if (this.#lost === undefined) this.#atWork(this.#flush()).catch(() => {});
+      if (this.#directoryLost === undefined) this.#track(this.#flush()).catch(() => {});
     };
-    if (this.#log?.isDue) flush();
+    if (this.#trimmer?.isDue) flush();
     this.engine.deletions.begin(flush);
   }
 
   async checkpoint(path: string): Promise<void> {
-    const dir = fixedPath(this.options.fs, path);
+    const dir = absolutePath(this.options.fs, path);
     await this.flush();
     this.assertOpen();
-    const { current } = this.tree;
-    const { logPosition: _, ...edit } = this.tree.manifestEdit();
+    const { current } = this.versions;
+    const { logPosition: _, ...edit } = this.versions.snapshotEdit();
     current.retain();
     try {
-      await this.#atWork(writeCheckpoint(this.options.fs, { dir: this.options.dir, edit }, dir));
+      await this.#track(writeCheckpoint(this.options.fs, { dir: this.options.dir, edit }, dir));
     } catch (error) {
       throw toLsmError(error, `Cannot make a checkpoint in ${dir}`);
     } finally {
@@ -233,18 +238,22 @@ export class Database {
   async ingest(
     paths: readonly string[],
     options: IngestOptions,
-    scope: Scope,
-    also?: ManifestEdit,
+    scope: KeyspaceState,
+    extraEdit?: VersionEdit,
   ): Promise<IngestReport> {
     this.assertWritable();
-    const { tree, engine } = this;
+    const { versions, engine } = this;
     const takeSequence = (count: number): number => this.#takeSequence(count);
     const wal = this.#wal;
-    const parts = { options: this.options, tree, engine, wal, queue: this.#queue, takeSequence };
-    const assertWanted = (): void => this.keyspaces.assertKnown(scope);
-    const target: IngestTarget = { ...parts, keys: scope.keys, ...(also ? { also } : { assertWanted }) };
+    const parts = { options: this.options, versions, engine, wal, pipeline: this.#pipeline, takeSequence };
+    const assertKeyspaceExists = (): void => this.keyspaces.assertKnown(scope);
+    const target: IngestTarget = {
+      ...parts,
+      keys: scope.keys,
+      ...(extraEdit ? { extraEdit } : { assertKeyspaceExists }),
+    };
     try {
-      return await this.#atWork(ingest(target, paths, options));
+      return await this.#track(ingest(target, paths, options));
     } catch (error) {
       throw toLsmError(error, 'Cannot take tables');
     }
@@ -254,7 +263,7 @@ export class Database {
   async exportTables(
     path: string,
     range: KeyRange,
-    keys: KeyMap,
+    keys: KeyCodec,
     { snapshot: given, tableBytes = this.options.tableBytes, bytesMax = Number.POSITIVE_INFINITY }: ExportOptions,
   ): Promise<ExportReport> {
     this.assertWritable();
@@ -262,22 +271,22 @@ export class Database {
       if (typeof value === 'number' && value > 0) continue;
       throw invalid(`${name} must be a number above 0, not ${JSON.stringify(value)}`);
     }
-    const dir = fixedPath(this.options.fs, path);
+    const dir = absolutePath(this.options.fs, path);
     // One of its own: the owner of the given one may close it as soon as this has returned.
     const snapshot = this.engine.reader.snapshot(this.engine.reader.seqOf(given));
     try {
       // Not for each part of a long range: what a snapshot holds is in tables from the first one on.
-      if (snapshot.seq > this.tree.flushedSeq) await this.flush();
+      if (snapshot.seq > this.versions.flushedSeq) await this.flush();
       this.assertOpen();
-      const version = this.tree.current;
+      const version = this.versions.current;
       version.retain();
       try {
         const { background } = this.engine;
-        const ranges = [...this.tree.ranges.values()];
+        const ranges = [...this.versions.ranges.values()];
         const source = { background, version, ranges, keys, seq: snapshot.seq, tableBytes, bytesMax };
         const end = version.endOfPart(range, 2 * bytesMax);
         const part = end === undefined ? range : { ...range, upper: end };
-        const report = await this.#atWork(exportTables(this.options.fs, { ...source, range: part }, dir));
+        const report = await this.#track(exportTables(this.options.fs, { ...source, range: part }, dir));
         return end === undefined || report.next !== undefined
           ? report
           : { ...report, next: keys.toKey(end, end.length) };
@@ -297,7 +306,7 @@ export class Database {
     const end = upper ?? new Uint8Array(0);
     let bytes = 0;
     for (let level = 0; level < LEVELS; level++) {
-      for (const table of this.tree.current.overlappingRange(level, lower, end)) {
+      for (const table of this.versions.current.overlappingRange(level, lower, end)) {
         bytes +=
           (upper === undefined ? table.dataBytes : table.approximateOffset(upper)) - table.approximateOffset(lower);
       }
@@ -308,14 +317,14 @@ export class Database {
   /** Reads and checks every table. @throws LsmError `LSM_CLOSED`, also if the database closes meanwhile */
   verify(): Promise<VerifyReport> {
     this.assertOpen();
-    return this.#atWork(verifyTree(this.tree.current, this.#closer.signal));
+    return this.#track(verifyTree(this.versions.current, this.#closer.signal));
   }
 
   /** Makes a change of the manifest durable. If it fails, a crash before the next change may yet bring it about. */
-  async changeManifest(edit: ManifestEdit): Promise<void> {
+  async changeManifest(edit: VersionEdit): Promise<void> {
     this.assertWritable();
     try {
-      await this.#atWork(this.tree.install(edit));
+      await this.#track(this.versions.install(edit));
     } catch (error) {
       throw toLsmError(error, 'Cannot write the manifest');
     }
@@ -323,7 +332,7 @@ export class Database {
 
   /** Resolves once everything written so far is settled, whether it succeeded or not. */
   async settled(): Promise<void> {
-    await this.#queue?.settled();
+    await this.#pipeline?.settled();
     await this.#waiting;
   }
 
@@ -339,43 +348,43 @@ export class Database {
   async #close(): Promise<void> {
     this.#closer.abort(closedError());
     try {
-      await this.#log?.settled();
-      await this.#queue?.close();
-      await this.#leaveLittle();
+      await this.#trimmer?.settled();
+      await this.#pipeline?.close();
+      await this.#reclaimOnClose();
       await this.engine.stop();
-      await Promise.allSettled(this.#works);
+      await Promise.allSettled(this.#activeOperations);
       await this.#wal?.close();
     } catch (error) {
       throw toLsmError(error, `Cannot close ${this.options.dir} in order`);
     } finally {
-      await this.tree.close();
+      await this.versions.close();
       this.options.executor.release();
       await this.#lock.release();
     }
   }
 
   /** Before the database closes: gives back space that takes no long work. What fails leaves all as it is. */
-  async #leaveLittle(): Promise<void> {
+  async #reclaimOnClose(): Promise<void> {
     const { background, deletions, compactor } = this.engine;
-    if (this.#log === undefined || this.#lost !== undefined || background.flushError !== undefined) return;
+    if (this.#trimmer === undefined || this.#directoryLost !== undefined || background.flushError !== undefined) return;
     try {
-      if (this.#log.isDue || deletions.hideMuch()) await this.#log.flush();
+      if (this.#trimmer.isDue || deletions.shouldFlush()) await this.#trimmer.flush();
       await compactor.dropped();
     } catch {
       // The next opening finds the same to do.
     }
   }
 
-  #flush(isThorough?: boolean): Promise<void> {
-    return this.#log === undefined ? this.engine.flush() : this.#log.flush(isThorough);
+  #flush(force?: boolean): Promise<void> {
+    return this.#trimmer === undefined ? this.engine.flush() : this.#trimmer.flush(force);
   }
 
-  async #atWork<T>(work: Promise<T>): Promise<T> {
-    this.#works.add(work);
+  async #track<T>(work: Promise<T>): Promise<T> {
+    this.#activeOperations.add(work);
     try {
       return await work;
     } finally {
-      this.#works.delete(work);
+      this.#activeOperations.delete(work);
     }
   }
 
@@ -391,9 +400,9 @@ export class Database {
       takeSequence: (count) => this.#takeSequence(count),
       nextTurn: (callback) => void this.clock.nextTurn(callback),
       insertAhead: (record) => engine.insertAhead(record),
-      takeBack: (record) => engine.takeBack(record),
+      rollBack: (record) => engine.rollBack(record),
       applyRecord: (record, position) => engine.applyRecord(record, readLogHeader(record), position),
-      waitWritable: () => (engine.stall.isStalled ? engine.stall.wait() : undefined),
+      waitWritable: () => (engine.writeController.isStalled ? engine.writeController.wait() : undefined),
       flushApplied: () => engine.flush(),
     };
   }
@@ -408,7 +417,7 @@ export class Database {
 
   /** Applies at once if writes go on and nobody waits before, else in turn; in either case if the conditions hold then. */
   #applyWhenWritable(batch: WriteBatch, conditions: readonly Condition[] | undefined): Promise<void> {
-    if (this.#waitingCount === 0 && !this.engine.stall.isStalled) {
+    if (this.#waitingCount === 0 && !this.engine.writeController.isStalled) {
       this.#applyIf(batch, conditions);
       return Promise.resolve();
     }
@@ -422,7 +431,7 @@ export class Database {
     const done = this.#waiting.then(async () => {
       try {
         do await this.whenWritable();
-        while (this.engine.stall.isHeld);
+        while (this.engine.writeController.isHeld);
         this.#applyIf(batch, ownConditions);
       } finally {
         this.#waitingCount--;
@@ -433,7 +442,7 @@ export class Database {
   }
 
   #applyIf(batch: WriteBatch, conditions: readonly Condition[] | undefined): void {
-    if (conditions !== undefined) new Judge(this.engine.reader).check(conditions);
+    if (conditions !== undefined) new ConditionEvaluator(this.engine.reader).check(conditions);
     this.apply(batch);
   }
 

@@ -10,20 +10,20 @@ import type { RangeTombstone } from '../base/range-tombstones.js';
 import type { LsmStats } from '../base/types.js';
 import { Compactor } from '../compaction/compactor.js';
 import { levelScores, levelTargets, pendingCompactionBytes, type TreeShape } from '../compaction/level-targets.js';
-import { Background } from '../context/background.js';
+import { BackgroundContext } from '../context/background.js';
 import type { LsmMetrics } from '../context/metrics.js';
 import type { ResolvedOptions } from '../context/options.js';
-import { DeletionWatch } from '../flush/delete-flush-trigger.js';
+import { DeleteFlushTrigger } from '../flush/delete-flush-trigger.js';
 import { Flusher, type SealedMemtable } from '../flush/flusher.js';
 import type { Version } from '../manifest/version.js';
 import { copiedMarks } from '../manifest/version-edit.js';
-import type { Tree } from '../manifest/version-set.js';
+import type { VersionSet } from '../manifest/version-set.js';
 import { ArenaPool } from '../memtable/arena-pool.js';
 import { EMPTY_BYTES } from '../memtable/btree.js';
 import { batchFootprint, Memtable } from '../memtable/memtable.js';
-import { MemtableSource } from '../memtable/memtable-iterator.js';
-import { RangeBook } from '../read/live-range-tombstones.js';
-import { HoldList } from '../read/pins.js';
+import { MemtableIterator } from '../memtable/memtable-iterator.js';
+import { LiveRangeTombstones } from '../read/live-range-tombstones.js';
+import { PinList } from '../read/pins.js';
 import { Reader, type ReadState } from '../read/reader.js';
 import { SnapshotList } from '../read/snapshots.js';
 import {
@@ -31,15 +31,15 @@ import {
   type LogRecordHeader,
   rangesOf,
   readLogHeader,
-  takeBackLogRecord,
+  rollBackLogRecord,
 } from '../write/log-record.js';
 import type { WriteBatch } from '../write/write-batch.js';
-import { Stall } from '../write/write-controller.js';
+import { WriteController } from '../write/write-controller.js';
 
 /** What an engine is made of. */
-export interface EngineParts {
+export interface EngineDependencies {
   readonly options: ResolvedOptions;
-  readonly tree: Tree;
+  readonly versions: VersionSet;
   readonly cache: BlockCache;
   readonly metrics: LsmMetrics;
 }
@@ -50,18 +50,18 @@ const REPACED_TIMES = 16;
 /** See the top of the file. */
 export class Engine {
   readonly reader: Reader;
-  readonly background: Background;
+  readonly background: BackgroundContext;
   readonly flusher: Flusher;
   readonly compactor: Compactor;
-  readonly stall: Stall;
-  readonly deletions: DeletionWatch;
+  readonly writeController: WriteController;
+  readonly deletions: DeleteFlushTrigger;
   readonly #options: ResolvedOptions;
-  readonly #tree: Tree;
+  readonly #versions: VersionSet;
   readonly #cache: BlockCache;
   readonly #metrics: LsmMetrics;
-  readonly #holds: HoldList;
+  readonly #pins: PinList;
   readonly #snapshots: SnapshotList;
-  readonly #ranges: RangeBook;
+  readonly #ranges: LiveRangeTombstones;
   readonly #pool: ArenaPool;
   /** Size of a memtable's memory. */
   readonly #arenaBytes: number;
@@ -73,38 +73,38 @@ export class Engine {
   /** How full the active memtable is when the pace of background work is looked at again. */
   #repaceAt = 0;
 
-  constructor({ options, tree, cache, metrics }: EngineParts) {
+  constructor({ options, versions, cache, metrics }: EngineDependencies) {
     this.#options = options;
-    this.#tree = tree;
+    this.#versions = versions;
     this.#cache = cache;
     this.#metrics = metrics;
-    this.#holds = new HoldList(options.clock, (hold, openMs) => metrics.leaked(hold, openMs, options.clock.now()));
-    this.#snapshots = new SnapshotList(this.#holds);
+    this.#pins = new PinList(options.clock, (pin, openMs) => metrics.leaked(pin, openMs, options.clock.now()));
+    this.#snapshots = new SnapshotList(this.#pins);
     this.#hasPrepared = options.readOnly;
     this.#arenaBytes = EMPTY_BYTES + options.memtableBytes;
     this.#pool = new ArenaPool(this.#arenaBytes, options.memtablesMax);
-    this.#state = { active: new Memtable(1, this.#pool, this.#arenaBytes), sealed: [], lastSeq: tree.flushedSeq };
-    this.#ranges = new RangeBook(tree.ranges.values(), this.#snapshots);
-    this.background = new Background(options, tree, this.#snapshots, metrics, this.#ranges);
+    this.#state = { active: new Memtable(1, this.#pool, this.#arenaBytes), sealed: [], lastSeq: versions.flushedSeq };
+    this.#ranges = new LiveRangeTombstones(versions.ranges.values(), this.#snapshots);
+    this.background = new BackgroundContext(options, versions, this.#snapshots, metrics, this.#ranges);
     this.flusher = new Flusher(this.background, () => this.#dropFlushed());
     this.compactor = new Compactor(this.background);
     this.reader = new Reader({
       state: this.#state,
-      tree,
+      versions,
       ranges: this.#ranges,
-      holds: this.#holds,
+      pins: this.#pins,
       snapshots: this.#snapshots,
       expiry: options.expiry,
-      onL0Seeks: (count) => this.compactor.lookedUp(count),
+      onL0Seeks: (count) => this.compactor.recordL0Seeks(count),
     });
-    this.stall = new Stall(this.background, () => this.flusher.sealed.length);
-    this.deletions = new DeletionWatch(this.background, () => this.#state.active);
+    this.writeController = new WriteController(this.background, () => this.flusher.sealed.length);
+    this.deletions = new DeleteFlushTrigger(this.background, () => this.#state.active);
     this.background.changed = () => this.#backgroundChanged();
     this.#snapshots.closed = () => {
       this.compactor.snapshotClosed();
       this.deletions.changed();
     };
-    metrics.showVersion(tree.current);
+    metrics.recordVersion(versions.current);
   }
 
   /** Sequence number of the last operation applied. */
@@ -119,7 +119,7 @@ export class Engine {
 
   /** After the log was replayed: goes on behind all sequence numbers that were ever used. */
   replayed(): void {
-    this.#state.lastSeq = Math.max(this.#state.lastSeq, this.#tree.manifest.state.usedSeq);
+    this.#state.lastSeq = Math.max(this.#state.lastSeq, this.#versions.manifest.state.usedSeq);
   }
 
   /** Applies a batch, giving its operations the next sequence numbers. */
@@ -129,12 +129,12 @@ export class Engine {
     checkBatchSize(count, bytes);
     const memtable = this.#memtableFor(batchFootprint(count, bytes));
     const firstSeq = this.#state.lastSeq + 1;
-    const keptSeq = this.#holds.newestSeq;
+    const pinnedSeq = this.#pins.newestSeq;
     const ranges: RangeTombstone[] = [];
     for (let i = 0; i < count; i++) {
       const seq = firstSeq + i;
       if (kinds[i] !== KIND_RANGE_TOMBSTONE) {
-        memtable.entries.put(keys[i]!, seq, kinds[i]!, expiries[i]!, values[i]!, keptSeq);
+        memtable.entries.put(keys[i]!, seq, kinds[i]!, expiries[i]!, values[i]!, pinnedSeq);
         if (kinds[i] === KIND_TOMBSTONE) memtable.deleted.add(keys[i]!, 0, keys[i]!.length);
       } else ranges.push({ seq, start: copyOf(keys[i]!), end: copyOf(values[i]!) });
     }
@@ -167,17 +167,17 @@ export class Engine {
   }
 
   /** Takes out a record that was inserted ahead, if it is still there. */
-  takeBack(record: Uint8Array): void {
+  rollBack(record: Uint8Array): void {
     const index = this.#ahead.indexOf(record);
     if (index < 0) return;
     this.#ahead.splice(index, 1);
-    takeBackLogRecord(record, readLogHeader(record), this.#state.active);
+    rollBackLogRecord(record, readLogHeader(record), this.#state.active);
   }
 
   /** True if a memtable has a key of the range, both ends included; an empty `end` stands for all keys from `start` on. */
   memtablesHold(start: Uint8Array, end: Uint8Array): boolean {
     return [this.#state.active, ...this.#state.sealed].some((memtable) => {
-      const source = new MemtableSource(memtable.entries);
+      const source = new MemtableIterator(memtable.entries);
       source.seek(start, Number.MAX_SAFE_INTEGER);
       if (!source.valid) return false;
       return (
@@ -215,7 +215,7 @@ export class Engine {
       throw error;
     }
     // What is not logged yet must not come into a table: it is inserted anew when it is applied.
-    for (const record of this.#ahead.splice(0)) takeBackLogRecord(record, readLogHeader(record), memtable);
+    for (const record of this.#ahead.splice(0)) rollBackLogRecord(record, readLogHeader(record), memtable);
     if (memtable.isEmpty && marks.length === 0 && segmentStart === undefined) {
       next.release();
       if (!memtable.isUnused) this.#renewActive();
@@ -234,7 +234,7 @@ export class Engine {
     });
     this.#metrics.sealedMemtables.set(this.flusher.sealed.length);
     this.#metrics.memtableBytes.set(0);
-    this.stall.update();
+    this.writeController.update();
     this.#repace();
   }
 
@@ -256,7 +256,7 @@ export class Engine {
   }
 
   stats(): LsmStats {
-    const version = this.#tree.current;
+    const version = this.#versions.current;
     const { counts } = this.#metrics;
     const { hits, misses, bytes } = this.#cache.stats();
     return {
@@ -267,7 +267,7 @@ export class Engine {
       sealedMemtables: this.#state.sealed.length,
       sealedBytes: this.#state.sealed.reduce((sum, { entries }) => sum + entries.usedBytes, 0),
       cache: { hits, misses, bytes },
-      stalled: this.stall.reason,
+      stalled: this.writeController.reason,
       snapshots: this.#snapshots.size,
       rangeTombstones: this.#ranges.set.list.length,
       oldestSnapshotMs: this.#snapshots.oldestMs,
@@ -280,11 +280,11 @@ export class Engine {
   async stop(): Promise<void> {
     this.deletions.stop();
     this.background.stop();
-    this.stall.fail(closedError());
+    this.writeController.fail(closedError());
     await Promise.all([this.flusher.stopped(), this.compactor.stopped()]);
-    this.#holds.stop();
-    for (const hold of this.#holds) if (hold.kind === 'cursor') hold.close();
-    if (this.#snapshots.size > 0) this.#metrics.closedWith(this.#snapshots.size, this.#options.clock.now());
+    this.#pins.stop();
+    for (const pin of this.#pins) if (pin.kind === 'cursor') pin.close();
+    if (this.#snapshots.size > 0) this.#metrics.closedWithSnapshots(this.#snapshots.size, this.#options.clock.now());
   }
 
   #collectMarks(): SealedMemtable['marks'] {
@@ -341,8 +341,8 @@ export class Engine {
     this.#metrics.memtableBytes.set(this.#state.active.entries.usedBytes);
     if (this.#state.active.filled >= this.#repaceAt) this.#repace();
     const { deleted } = this.#state.active;
-    if (!deleted.hasNews) return;
-    deleted.hasNews = false;
+    if (!deleted.hasChanged) return;
+    deleted.hasChanged = false;
     this.deletions.changed();
   }
 
@@ -359,7 +359,7 @@ export class Engine {
     pace.set({
       filled,
       sealed: this.flusher.sealed.length,
-      l0Tables: this.#tree.current.tablesIn(0).length,
+      l0Tables: this.#versions.current.tablesIn(0).length,
       l0Trigger,
       l0Stop,
       isAwaited: this.flusher.isAwaited,
@@ -373,11 +373,11 @@ export class Engine {
   }
 
   #backgroundChanged(): void {
-    this.#metrics.showVersion(this.#tree.current);
+    this.#metrics.recordVersion(this.#versions.current);
     this.#metrics.sealedMemtables.set(this.flusher.sealed.length);
-    this.stall.update();
+    this.writeController.update();
     this.#repace();
-    this.compactor.poke();
+    this.compactor.maybeSchedule();
   }
 }
 

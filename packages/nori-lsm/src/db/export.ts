@@ -1,20 +1,20 @@
 // Writes what a range of keys holds as tables of a directory: each key once, nothing that is deleted or has expired. The work is a task of
 // the executor, like a compaction that reads everything and leaves the tree as it is.
 import { type FileSystem, syncParents } from 'nori-io';
-import { type KeyMap, PLAIN_KEYS } from '../base/key-codec.js';
+import { type KeyCodec, PLAIN_KEYS } from '../base/key-codec.js';
 import type { KeyRange } from '../base/key-range.js';
 import { LAST_LEVEL, LEVELS } from '../base/limits.js';
 import type { RangeTombstone } from '../base/range-tombstones.js';
 import { tableName } from '../base/table-meta.js';
 import type { ExportTask, TaskInput } from '../base/task.js';
 import type { ExportReport } from '../base/types.js';
-import type { Background } from '../context/background.js';
+import type { BackgroundContext } from '../context/background.js';
 import type { Version } from '../manifest/version.js';
 import { makeEmptyDirectory } from './checkpoint.js';
 
 /** What is to be exported. */
 export interface ExportSource {
-  readonly background: Background;
+  readonly background: BackgroundContext;
   /** Held by the caller. */
   readonly version: Version;
   /** The range tombstones that belong to the version. */
@@ -22,7 +22,7 @@ export interface ExportSource {
   /** Of stored keys. */
   readonly range: KeyRange;
   /** The keyspace: its keys are written as callers have them. */
-  readonly keys: KeyMap;
+  readonly keys: KeyCodec;
   /** As a reader at this sequence number sees it. */
   readonly seq: number;
   readonly tableBytes: number;

@@ -6,13 +6,13 @@ import type { FileSystem } from 'nori-io';
 import { SSTableReader, type TableProperties } from 'nori-sstable';
 import { compareKeys } from '../base/bytes.js';
 import { codeOf, LsmError, toLsmError } from '../base/errors.js';
-import { type KeyMap, PLAIN_KEYS } from '../base/key-codec.js';
+import { type KeyCodec, PLAIN_KEYS } from '../base/key-codec.js';
 import { LAST_LEVEL, LEVELS } from '../base/limits.js';
 import type { RangeTombstone } from '../base/range-tombstones.js';
 import { metaOf, type TableMeta, tableName } from '../base/table-meta.js';
-import type { Background } from '../context/background.js';
-import type { ManifestEdit } from '../manifest/version-edit.js';
-import type { Tree } from '../manifest/version-set.js';
+import type { BackgroundContext } from '../context/background.js';
+import type { VersionEdit } from '../manifest/version-edit.js';
+import type { VersionSet } from '../manifest/version-set.js';
 import { linkOrCopy } from './checkpoint.js';
 
 /** A table that is in the directory but not yet in the tree. */
@@ -23,9 +23,9 @@ export interface PreparedTable {
 
 /** What tables are to become tables of. */
 export interface Destination {
-  readonly background: Background;
+  readonly background: BackgroundContext;
   /** The keyspace that the keys are to be of. */
-  readonly keys: KeyMap;
+  readonly keys: KeyCodec;
   readonly isVerified: boolean;
 }
 
@@ -34,10 +34,10 @@ export interface Destination {
  * form are written anew. Nothing is left if it fails.
  */
 export const prepareTables = async (paths: readonly string[], destination: Destination): Promise<PreparedTable[]> => {
-  const { options, tree } = destination.background;
+  const { options, versions } = destination.background;
   const { fs, dir } = options;
   const prepared: PreparedTable[] = [];
-  const first = tree.allocate(paths.length);
+  const first = versions.allocate(paths.length);
   try {
     for (const [i, path] of paths.entries()) {
       const own = `${dir}/${tableName(first + i)}`;
@@ -92,7 +92,7 @@ const rewritten = async (
   { number, properties }: PreparedTable,
   { background, keys }: Destination,
 ): Promise<PreparedTable[]> => {
-  const { options, tree } = background;
+  const { options, versions } = background;
   const { fs, dir } = options;
   const { tables } = await background.run({
     kind: 'export',
@@ -100,7 +100,7 @@ const rewritten = async (
     horizon: 0,
     inputs: [{ number, sequence: 0, run: 0 }],
     outputDir: dir,
-    firstNumber: tree.allocate(),
+    firstNumber: versions.allocate(),
     fromKeys: PLAIN_KEYS.id,
     toKeys: keys.id,
     withTombstones: true,
@@ -195,9 +195,9 @@ export interface IngestPlan {
 }
 
 /** The change of the tree that takes the tables in. @throws LsmError `LSM_TABLES_OVERLAP` if they cannot be in the level asked for */
-export const ingestEdit = (tree: Tree, plan: IngestPlan): ManifestEdit => {
+export const ingestEdit = (versions: VersionSet, plan: IngestPlan): VersionEdit => {
   const added = plan.tables.map((table) => {
-    const lowest = lowestLevel(tree, table.properties);
+    const lowest = lowestLevel(versions, table.properties);
     if (plan.level !== undefined && plan.level > lowest) {
       const message = `A table cannot be in level ${plan.level}: tables in its range are in level ${lowest + 1} or above. Nothing was taken.`;
       throw new LsmError('LSM_TABLES_OVERLAP', message);
@@ -208,21 +208,21 @@ export const ingestEdit = (tree: Tree, plan: IngestPlan): ManifestEdit => {
     usedSeq: plan.sequence,
     added,
     // What it hides is not dropped here: a snapshot may be opened until the edit is there.
-    ...(plan.replaced === undefined || !isNeeded(tree, plan.replaced) ? {} : { addedRanges: [plan.replaced] }),
+    ...(plan.replaced === undefined || !isNeeded(versions, plan.replaced) ? {} : { addedRanges: [plan.replaced] }),
   };
 };
 
 /** True if a table has something in the range. */
-const isNeeded = (tree: Tree, { start, end }: RangeTombstone): boolean =>
-  tree.current.levels.some((_, level) => tree.current.overlappingRange(level, start, end).length > 0);
+const isNeeded = (versions: VersionSet, { start, end }: RangeTombstone): boolean =>
+  versions.current.levels.some((_, level) => versions.current.overlappingRange(level, start, end).length > 0);
 
 /** Whether one of the tables would come into L0 now. */
-export const entersL0 = (tree: Tree, tables: readonly PreparedTable[], level: number | undefined): boolean =>
-  level === undefined ? tables.some(({ properties }) => lowestLevel(tree, properties) === 0) : level === 0;
+export const entersL0 = (versions: VersionSet, tables: readonly PreparedTable[], level: number | undefined): boolean =>
+  level === undefined ? tables.some(({ properties }) => lowestLevel(versions, properties) === 0) : level === 0;
 
-const lowestLevel = (tree: Tree, { smallestKey, largestKey }: TableProperties): number => {
+const lowestLevel = (versions: VersionSet, { smallestKey, largestKey }: TableProperties): number => {
   for (let level = 0; level < LEVELS; level++) {
-    if (tree.current.overlapping(level, smallestKey, largestKey).length > 0) return Math.max(0, level - 1);
+    if (versions.current.overlapping(level, smallestKey, largestKey).length > 0) return Math.max(0, level - 1);
   }
   return LAST_LEVEL;
 };

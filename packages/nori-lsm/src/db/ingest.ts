@@ -7,30 +7,30 @@
 // files stay, and a crash before it may bring the tables about, all or none.
 import type { Wal } from 'nori-wal';
 import { invalid, LsmError } from '../base/errors.js';
-import type { KeyMap } from '../base/key-codec.js';
+import type { KeyCodec } from '../base/key-codec.js';
 import { LEVELS } from '../base/limits.js';
 import type { IngestOptions, IngestReport } from '../base/types.js';
-import { fixedPath, type ResolvedOptions } from '../context/options.js';
-import { copiedMarks, type ManifestEdit } from '../manifest/version-edit.js';
-import type { Tree } from '../manifest/version-set.js';
+import { absolutePath, type ResolvedOptions } from '../context/options.js';
+import { copiedMarks, type VersionEdit } from '../manifest/version-edit.js';
+import type { VersionSet } from '../manifest/version-set.js';
 import { deletedRange } from '../write/operations.js';
-import type { WriteQueue } from '../write/write-pipeline.js';
+import type { WritePipeline } from '../write/write-pipeline.js';
 import type { Engine } from './engine.js';
 import { entersL0, ingestEdit, type PreparedTable, prepareTables, removeFiles } from './ingest-tables.js';
 
 /** The database that takes the tables. */
 export interface IngestTarget {
   /** The keyspace that takes them. */
-  readonly keys: KeyMap;
+  readonly keys: KeyCodec;
   /** Throws if nobody wants the tables any more. */
-  assertWanted?(): void;
+  assertKeyspaceExists?(): void;
   /** What else is to change in the manifest in the same moment. */
-  readonly also?: ManifestEdit;
+  readonly extraEdit?: VersionEdit;
   readonly options: ResolvedOptions;
-  readonly tree: Tree;
+  readonly versions: VersionSet;
   readonly engine: Engine;
   readonly wal: Wal | undefined;
-  readonly queue: WriteQueue | undefined;
+  readonly pipeline: WritePipeline | undefined;
   /** Takes the next sequence numbers and tells the first. */
   takeSequence(count: number): number;
 }
@@ -54,12 +54,12 @@ export const ingest = async (
   const { keys } = target;
   const replace = options.replace === undefined ? undefined : deletedRange(options.replace, keys);
   const { background } = target.engine;
-  const fixedPaths = paths.map((path) => fixedPath(fs, path));
+  const fixedPaths = paths.map((path) => absolutePath(fs, path));
   const tables = await prepareTables(fixedPaths, { background, keys, isVerified: options.verify ?? false });
   const step = { tables, replace, level, marks, isInstalling: false };
   let report: IngestReport | undefined;
   try {
-    await target.engine.compactor.alone(() =>
+    await target.engine.compactor.exclusive(() =>
       withoutWrites(target, async () => {
         report = await install(target, step);
       }),
@@ -84,41 +84,41 @@ interface IngestStep {
 }
 
 /** Runs `work` while nothing is written. */
-const withoutWrites = async ({ queue, engine }: IngestTarget, work: () => Promise<void>): Promise<void> => {
-  if (queue !== undefined) return queue.alone(work);
-  engine.stall.hold(true);
+const withoutWrites = async ({ pipeline, engine }: IngestTarget, work: () => Promise<void>): Promise<void> => {
+  if (pipeline !== undefined) return pipeline.exclusive(work);
+  engine.writeController.hold(true);
   try {
     await work();
   } finally {
-    engine.stall.hold(false);
+    engine.writeController.hold(false);
   }
 };
 
 const install = async (target: IngestTarget, step: IngestStep): Promise<IngestReport> => {
-  const { tree, engine, wal } = target;
+  const { versions, engine, wal } = target;
   const { tables, replace, marks } = step;
-  target.assertWanted?.();
-  const isInTheWay = tables.some(({ properties }) =>
+  target.assertKeyspaceExists?.();
+  const overlapsMemtable = tables.some(({ properties }) =>
     engine.memtablesHold(properties.smallestKey, properties.largestKey),
   );
   // Marks tell of all that was applied.
-  if (replace !== undefined || marks.length > 0 || isInTheWay) await engine.flush();
+  if (replace !== undefined || marks.length > 0 || overlapsMemtable) await engine.flush();
   // A crash must not lose what was written before, and leave this.
   else await wal?.sync();
   // L0 is in the order of sequence numbers, and tables next to each other are merged: nothing that is older may come between them later.
-  if (!engine.isFlushed && entersL0(tree, tables, step.level)) await engine.flush();
+  if (!engine.isFlushed && entersL0(versions, tables, step.level)) await engine.flush();
   const first = target.takeSequence(2);
   const sequence = first + 1;
   const replaced = replace && { seq: first, start: replace[0], end: replace[1] };
   const edit = {
-    ...ingestEdit(tree, { tables, sequence, replaced, level: step.level }),
+    ...ingestEdit(versions, { tables, sequence, replaced, level: step.level }),
     ...(engine.isFlushed ? { flushedSeq: sequence } : {}),
     marks,
-    ...target.also,
+    ...target.extraEdit,
   };
   step.isInstalling = true;
-  await tree.install(edit, () => engine.ingested(sequence, edit.addedRanges ?? []));
-  await engine.background.forgetRanges();
+  await versions.install(edit, () => engine.ingested(sequence, edit.addedRanges ?? []));
+  await engine.background.dropObsoleteRanges();
   engine.background.changed();
   return {
     sequence,

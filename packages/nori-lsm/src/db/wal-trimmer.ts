@@ -5,26 +5,26 @@
 //
 // A crash before the manifest names the segment finds the whole log; after that, whatever is left of it holds nothing that is needed.
 import type { Wal } from 'nori-wal';
-import type { WriteQueue } from '../write/write-pipeline.js';
+import type { WritePipeline } from '../write/write-pipeline.js';
 import type { Engine } from './engine.js';
 
 /** A log that holds no more is not worth a new segment. */
-const LITTLE_BYTES = 4096;
+const SMALL_LOG_BYTES = 4096;
 /** A log is left alone while it holds no more than this part of a memtable's size. */
 const MEMTABLE_SHARE = 1 / 8;
 
 /** See the top of the file. */
-export class LogUpkeep {
+export class WalTrimmer {
   readonly #wal: Wal;
-  readonly #queue: WriteQueue;
+  readonly #pipeline: WritePipeline;
   readonly #engine: Engine;
   readonly #bytesMax: number;
   /** Settled once no segment is being begun. */
   #beginning: Promise<unknown> = Promise.resolve();
 
-  constructor(wal: Wal, queue: WriteQueue, engine: Engine, memtableBytes: number) {
+  constructor(wal: Wal, pipeline: WritePipeline, engine: Engine, memtableBytes: number) {
     this.#wal = wal;
-    this.#queue = queue;
+    this.#pipeline = pipeline;
     this.#engine = engine;
     this.#bytesMax = memtableBytes * MEMTABLE_SHARE;
   }
@@ -35,12 +35,12 @@ export class LogUpkeep {
   }
 
   /** As `Engine.flush`. @param isThorough the log begins anew even if it holds only a little */
-  async flush(isThorough = false): Promise<void> {
-    const isWorthIt = isThorough ? this.#holdsMoreThan(LITTLE_BYTES) : this.isDue;
+  async flush(force = false): Promise<void> {
+    const isWorthwhile = force ? this.#holdsMoreThan(SMALL_LOG_BYTES) : this.isDue;
     // What keeps flushes from getting on is told by the flush itself.
-    if (!isWorthIt || this.#engine.background.flushError !== undefined) return this.#engine.flush();
+    if (!isWorthwhile || this.#engine.background.flushError !== undefined) return this.#engine.flush();
     let flushed: Promise<void> | undefined;
-    const begun = this.#queue.alone(async () => {
+    const begun = this.#pipeline.exclusive(async () => {
       flushed = this.#engine.flush(await this.#wal.beginSegment());
       flushed.catch(() => {});
     });

@@ -6,9 +6,9 @@ import { hashKey, KeyHash } from 'nori-sstable';
 import { compareKeys } from '../base/bytes.js';
 import { LEVELS } from '../base/limits.js';
 import { reclaimableBytes } from '../compaction/range-garbage.js';
-import type { Background } from '../context/background.js';
+import type { BackgroundContext } from '../context/background.js';
 import type { Memtable } from '../memtable/memtable.js';
-import { MemtableSource } from '../memtable/memtable-iterator.js';
+import { MemtableIterator } from '../memtable/memtable-iterator.js';
 import type { Table } from '../table/table.js';
 
 /** Shortest time between two looks; and they take no more than this part of the time. */
@@ -21,48 +21,48 @@ const MEMTABLE_SHARE = 1 / 32;
 const ENTRIES_SHARE = 1 / 4;
 
 /** See the top of the file. */
-export class DeletionWatch {
-  readonly #background: Background;
+export class DeleteFlushTrigger {
+  readonly #background: BackgroundContext;
   readonly #active: () => Memtable;
   readonly #hash = new KeyHash();
-  #found: (() => void) | undefined;
+  #requestFlush: (() => void) | undefined;
   #timer: { cancel(): void } | undefined;
   #delayMs = DELAY_MS;
 
   /** @param active the memtable that is written to */
-  constructor(background: Background, active: () => Memtable) {
+  constructor(background: BackgroundContext, active: () => Memtable) {
     this.#background = background;
     this.#active = active;
   }
 
   /** Begins to look. @param found called when a flush is worth it */
-  begin(found: () => void): void {
+  begin(requestFlush: () => void): void {
     if (!this.#background.options.autoCompact) return;
-    this.#found = found;
+    this.#requestFlush = requestFlush;
     this.changed();
   }
 
   /** To be called when something was deleted, or a snapshot closed. */
   changed(): void {
-    if (this.#found === undefined || this.#timer !== undefined) return;
+    if (this.#requestFlush === undefined || this.#timer !== undefined) return;
     const { clock } = this.#background;
-    const look = (): void => {
+    const check = (): void => {
       this.#timer = undefined;
       const startedMs = clock.monotonic();
-      const isMuch = this.hideMuch();
+      const isDue = this.shouldFlush();
       this.#delayMs = Math.max(DELAY_MS, (clock.monotonic() - startedMs) / TIME_SHARE);
-      if (isMuch) this.#found?.();
+      if (isDue) this.#requestFlush?.();
     };
-    this.#timer = clock.setTimer(this.#delayMs, look, { unref: true });
+    this.#timer = clock.setTimer(this.#delayMs, check, { unref: true });
   }
 
   stop(): void {
-    this.#found = undefined;
+    this.#requestFlush = undefined;
     this.#timer?.cancel();
   }
 
   /** True if the deletions of the active memtable hide so much that it should be flushed. */
-  hideMuch(): boolean {
+  shouldFlush(): boolean {
     const memtable = this.#active();
     if (memtable.ranges.length === 0 && memtable.deleted.count === 0) return false;
     const { usedBytes } = memtable.entries;
@@ -72,9 +72,9 @@ export class DeletionWatch {
 
   /** What compactions would free but for the ranges not being flushed yet. */
   #hiddenByRanges(memtable: Memtable): number {
-    const { tree, snapshots, ranges, options } = this.#background;
+    const { versions, snapshots, ranges, options } = this.#background;
     if (memtable.ranges.length === 0) return 0;
-    const version = tree.current;
+    const version = versions.current;
     const sequences = snapshots.sequences();
     const touched = new Set<Table>();
     for (const { start, end } of memtable.ranges) {
@@ -82,7 +82,7 @@ export class DeletionWatch {
         for (const table of version.overlappingRange(level, start, end)) touched.add(table);
       }
     }
-    const flushed = tree.rangeSet(sequences);
+    const flushed = versions.rangeSet(sequences);
     let bytes = 0;
     for (const table of touched) {
       const all = reclaimableBytes(ranges.set, sequences, table);
@@ -94,11 +94,11 @@ export class DeletionWatch {
 
   /** An estimate by a sample: the filters of the tables tell which of the deleted keys they have. */
   #hiddenByKeys({ deleted }: Memtable): number {
-    const { tree, snapshots } = this.#background;
+    const { versions, snapshots } = this.#background;
     const { keys, count } = deleted;
     // Compactions leave alone what an open snapshot may see.
     if (keys.length === 0 || snapshots.size > 0) return 0;
-    const version = tree.current;
+    const version = versions.current;
     let bytes = 0;
     let entries = 0;
     let smallest = keys[0]!;
@@ -126,7 +126,7 @@ export class DeletionWatch {
 
 /** True if one of a memtable's ranges covers all of its entries. */
 const isCovered = ({ entries, ranges }: Memtable): boolean => {
-  const source = new MemtableSource(entries);
+  const source = new MemtableIterator(entries);
   const keyOf = (): Uint8Array => source.keyBytes.slice(source.keyStart, source.keyStart + source.keyLength);
   source.first();
   if (!source.valid) return false;

@@ -11,12 +11,12 @@
 import { mustAscend } from 'nori-observe/invariants';
 import { callbackError, closedError, type LsmError, toLsmError } from '../base/errors.js';
 import type { FlushTask } from '../base/task.js';
-import type { Background } from '../context/background.js';
-import type { ManifestEdit } from '../manifest/version-edit.js';
+import type { BackgroundContext } from '../context/background.js';
+import type { VersionEdit } from '../manifest/version-edit.js';
 import type { Memtable } from '../memtable/memtable.js';
 
-const FIRST_DELAY_MS = 1_000;
-const LAST_DELAY_MS = 60_000;
+const MIN_DELAY_MS = 1_000;
+const MAX_DELAY_MS = 60_000;
 
 /** A memtable that waits for its flush. */
 export interface SealedMemtable {
@@ -41,7 +41,7 @@ export interface FlushLog {
 export class Flusher {
   /** Oldest first. */
   readonly #queue: SealedMemtable[] = [];
-  readonly #background: Background;
+  readonly #background: BackgroundContext;
   #log: FlushLog | undefined;
   #hasBegun = false;
   readonly #installed: () => void;
@@ -50,7 +50,7 @@ export class Flusher {
     [];
 
   /** @param installed called after each flush, in the turn in which it became visible */
-  constructor(background: Background, installed: () => void) {
+  constructor(background: BackgroundContext, installed: () => void) {
     this.#background = background;
     this.#installed = installed;
   }
@@ -110,17 +110,17 @@ export class Flusher {
 
   async #drain(): Promise<void> {
     const background = this.#background;
-    let delayMs = FIRST_DELAY_MS;
+    let delayMs = MIN_DELAY_MS;
     while (this.#queue.length > 0 && !background.isStopping) {
       try {
         await this.#flush(this.#queue[0]!);
-        delayMs = FIRST_DELAY_MS;
+        delayMs = MIN_DELAY_MS;
       } catch (thrown) {
         const error = toLsmError(thrown, 'Cannot flush');
         if (error.code === 'LSM_CANCELLED') return;
         this.#failed(error);
         await background.retrier.pause(delayMs);
-        delayMs = Math.min(delayMs * 2, LAST_DELAY_MS);
+        delayMs = Math.min(delayMs * 2, MAX_DELAY_MS);
       }
     }
   }
@@ -136,7 +136,7 @@ export class Flusher {
 
   async #flush(sealed: SealedMemtable): Promise<void> {
     const background = this.#background;
-    const { tree, retrier, clock } = background;
+    const { versions, retrier, clock } = background;
     const startedMs = clock.monotonic();
     const failed = (error: LsmError): void => this.#failed(error);
     const log = this.#log;
@@ -149,33 +149,33 @@ export class Flusher {
         : await retrier.run('Cannot flush', () => background.run(this.#task(sealed)), failed);
     const added = (result?.tables ?? []).map((meta) => ({ level: 0, meta }));
     const { ranges } = sealed.memtable;
-    const edit: ManifestEdit = {
-      addedRanges: background.ranges.needed(ranges, tree.current, result?.tables ?? []),
+    const edit: VersionEdit = {
+      addedRanges: background.ranges.needed(ranges, versions.current, result?.tables ?? []),
       added,
       marks: sealed.marks,
       ...(sealed.logPosition === undefined ? {} : { logPosition: sealed.logPosition }),
     };
     const install = (): Promise<void> => {
       // While a memtable without entries waits for its turn, tables may be ingested: all is flushed then up to these.
-      return tree.install({ ...edit, flushedSeq: Math.max(sealed.lastSeq, tree.flushedSeq) });
+      return versions.install({ ...edit, flushedSeq: Math.max(sealed.lastSeq, versions.flushedSeq) });
     };
     await retrier.run('Cannot write the manifest', install, failed);
     this.#queue.shift();
-    background.ranges.flushed(sealed.lastSeq, tree.ranges);
+    background.ranges.flushed(sealed.lastSeq, versions.ranges);
     background.flushError = undefined;
     this.#installed();
     sealed.memtable.release();
     this.#measure(sealed, result?.bytesWritten ?? 0, added[0]?.meta.number ?? 0, startedMs);
-    if (ranges.length > 0) await background.forgetRanges();
-    if (sealed.endsSegment) await this.#cutLog(sealed);
-    this.#settle(sealed.memtable.number);
-    this.#tellDurable(sealed.memtable.number);
+    if (ranges.length > 0) await background.dropObsoleteRanges();
+    if (sealed.endsSegment) await this.#truncateLog(sealed);
+    this.#resolveWaiters(sealed.memtable.number);
+    this.#notifyDurable(sealed.memtable.number);
     background.changed();
-    if (!sealed.endsSegment) await this.#cutLog(sealed);
+    if (!sealed.endsSegment) await this.#truncateLog(sealed);
   }
 
   /** What the tables contain may go from the log. If it cannot, it is tried again after the next flush. */
-  async #cutLog({ logPosition, endsSegment }: SealedMemtable): Promise<void> {
+  async #truncateLog({ logPosition, endsSegment }: SealedMemtable): Promise<void> {
     if (logPosition === undefined) return;
     await this.#log?.truncateBefore(logPosition, { keepSpares: !endsSegment }).catch((thrown: unknown) => {
       this.#background.report(toLsmError(thrown, 'Cannot cut the log'));
@@ -183,7 +183,7 @@ export class Flusher {
   }
 
   /** What the caller's function throws must not stop flushing. */
-  #tellDurable(number: number): void {
+  #notifyDurable(number: number): void {
     const { options } = this.#background;
     try {
       options.onDurable?.(number);
@@ -197,10 +197,10 @@ export class Flusher {
     return {
       kind: 'flush',
       // Not those of newer memtables, which a crash may lose.
-      ...background.taskSettings(0, [...background.tree.ranges.values(), ...memtable.ranges], lastSeq),
+      ...background.taskSettings(0, [...background.versions.ranges.values(), ...memtable.ranges], lastSeq),
       ...(background.pace === undefined ? {} : { shares: background.pace.shares }),
       arena: memtable.entries.memory,
-      number: background.tree.allocate(),
+      number: background.versions.allocate(),
     };
   }
 
@@ -216,7 +216,7 @@ export class Flusher {
     }
   }
 
-  #settle(number: number): void {
+  #resolveWaiters(number: number): void {
     const waiters = this.#waiters;
     this.#waiters = waiters.filter((waiter) => waiter.number > number);
     for (const waiter of waiters) if (waiter.number <= number) waiter.resolve();

@@ -9,18 +9,18 @@ import { codeOf, type LsmError } from '../base/errors.js';
 import { withOpening } from './with-opening.js';
 
 /** Makes the error for a file that is no longer at its path when it is to be opened again. */
-export type Gone = (path: string, cause: unknown) => LsmError;
+export type MissingFileError = (path: string, cause: unknown) => LsmError;
 
 /** See the top of the file. */
-export class OpenFiles {
+export class FileCache {
   readonly max: number;
   /** Files that have a descriptor, in no order. */
-  readonly #open: RestingFile[] = [];
+  readonly #open: CachedFile[] = [];
   #hand = 0;
   /** Those being opened now. */
   #opening = 0;
   /** How many descriptors were given up so far. */
-  #rests = 0;
+  #evictions = 0;
 
   /** @param max so many at a time; more only while awaited reads hold them */
   constructor(max: number) {
@@ -28,7 +28,7 @@ export class OpenFiles {
   }
 
   /** `fs`, but where the system has no descriptor left, opening a file takes some from tables. */
-  withRoom(fs: FileSystem): FileSystem {
+  withEviction(fs: FileSystem): FileSystem {
     return withOpening(fs, {
       open: (path, mode) => this.#tryOpen(fs, path, mode),
       openSync: (path, mode) => this.#tryOpenSync(fs, path, mode),
@@ -36,28 +36,28 @@ export class OpenFiles {
   }
 
   /** As {@link OpenFiles.withRoom}; and files that are opened with `read` are bounded. */
-  bounded(fs: FileSystem, gone: Gone): FileSystem {
+  bounded(fs: FileSystem, missing: MissingFileError): FileSystem {
     return withOpening(fs, {
       open: async (path, mode) => {
         if (mode !== 'read') return this.#tryOpen(fs, path, mode);
         this.makeRoom(1);
         this.#opening++;
         try {
-          return this.#added(await this.#tryOpen(fs, path, mode), fs, gone);
+          return this.#added(await this.#tryOpen(fs, path, mode), fs, missing);
         } finally {
           this.#opening--;
         }
       },
       openSync: (path, mode) => {
         if (mode !== 'read') return this.#tryOpenSync(fs, path, mode);
-        return this.#added(this.openSync(fs, path), fs, gone);
+        return this.#added(this.openSync(fs, path), fs, missing);
       },
     });
   }
 
   /** Closes such a share of the files, of those that can be spared, for others to be opened. Returns whether there were any. */
-  spare(share = 0.5): boolean {
-    return this.#rest(Math.ceil(this.#open.length * share)) > 0;
+  evict(share = 0.5): boolean {
+    return this.#closeUnused(Math.ceil(this.#open.length * share)) > 0;
   }
 
   /** For a {@link RestingFile}: its new descriptor. */
@@ -67,21 +67,21 @@ export class OpenFiles {
   }
 
   /** For a {@link RestingFile} that has a descriptor. */
-  add(file: RestingFile): void {
-    file.place = this.#open.length;
+  add(file: CachedFile): void {
+    file.index = this.#open.length;
     this.#open.push(file);
   }
 
   /** For a {@link RestingFile} that is to have none. */
-  remove(file: RestingFile): void {
+  remove(file: CachedFile): void {
     const last = this.#open.pop()!;
     if (last === file) return;
-    last.place = file.place;
-    this.#open[file.place] = last;
+    last.index = file.index;
+    this.#open[file.index] = last;
   }
 
-  #added(file: File, fs: FileSystem, gone: Gone): File {
-    const added = new RestingFile(file, { files: this, fs, gone });
+  #added(file: File, fs: FileSystem, missing: MissingFileError): File {
+    const added = new CachedFile(file, { files: this, fs, missing });
     this.add(added);
     return added;
   }
@@ -89,32 +89,32 @@ export class OpenFiles {
   /** Closes what is too much, if `more` are to be opened. */
   makeRoom(more: number): void {
     const count = this.#open.length + this.#opening + more;
-    if (count > this.max) this.#rest(count - this.max);
+    if (count > this.max) this.#closeUnused(count - this.max);
   }
 
   /** Closes up to `count` files and returns how many. */
-  #rest(count: number): number {
+  #closeUnused(count: number): number {
     let closed = 0;
     // The first round may only find files that were read since the last one.
-    for (let looks = 2 * this.#open.length; looks > 0 && closed < count; looks--) {
+    for (let steps = 2 * this.#open.length; steps > 0 && closed < count; steps--) {
       if (this.#hand >= this.#open.length) this.#hand = 0;
       const file = this.#open[this.#hand]!;
-      if (file.rest()) closed++;
+      if (file.tryEvict()) closed++;
       else this.#hand++;
     }
-    this.#rests += closed;
+    this.#evictions += closed;
     return closed;
   }
 
   async #tryOpen(fs: FileSystem, path: string, mode: OpenMode): Promise<File> {
     for (;;) {
-      const restsBefore = this.#rests;
+      const evictionsBefore = this.#evictions;
       try {
         return await fs.open(path, mode);
       } catch (error) {
-        if (!lacksDescriptors(error)) throw error;
+        if (!isOutOfDescriptors(error)) throw error;
         // Of several that fail at once, the first makes room for all.
-        if (this.#rests === restsBefore && !this.spare()) throw error;
+        if (this.#evictions === evictionsBefore && !this.evict()) throw error;
       }
     }
   }
@@ -124,30 +124,30 @@ export class OpenFiles {
       try {
         return fs.openSync(path, mode);
       } catch (error) {
-        if (!lacksDescriptors(error) || !this.spare()) throw error;
+        if (!isOutOfDescriptors(error) || !this.evict()) throw error;
       }
     }
   }
 }
 
 /** True if the process, or the system, has as many files open as it may. */
-export const lacksDescriptors = (error: unknown): boolean => codeOf(error) === 'IO_TOO_MANY_FILES';
+export const isOutOfDescriptors = (error: unknown): boolean => codeOf(error) === 'IO_TOO_MANY_FILES';
 
 interface Origin {
-  readonly files: OpenFiles;
+  readonly files: FileCache;
   readonly fs: FileSystem;
-  readonly gone: Gone;
+  readonly missing: MissingFileError;
 }
 
 /** An open file that may be without a descriptor between two reads. */
-class RestingFile implements File {
+class CachedFile implements File {
   readonly path: string;
   /** Where {@link OpenFiles} has it. */
-  place = 0;
+  index = 0;
   readonly #origin: Origin;
   /** Undefined while it rests, and once it is closed. */
   #file: File | undefined;
-  #wasRead = true;
+  #isReferenced = true;
   /** Awaited calls that use the descriptor. */
   #uses = 0;
   #modifiedMs: number | undefined;
@@ -160,11 +160,11 @@ class RestingFile implements File {
   }
 
   /** Gives up the descriptor, unless it is in use or was used since this was last asked. */
-  rest(): boolean {
+  tryEvict(): boolean {
     const file = this.#file!;
     if (this.#uses > 0) return false;
-    if (this.#wasRead) {
-      this.#wasRead = false;
+    if (this.#isReferenced) {
+      this.#isReferenced = false;
       return false;
     }
     this.#file = undefined;
@@ -211,14 +211,14 @@ class RestingFile implements File {
   }
 
   async close(): Promise<void> {
-    await this.#taken()?.close();
+    await this.#detach()?.close();
   }
 
   closeSync(): void {
-    this.#taken()?.closeSync();
+    this.#detach()?.closeSync();
   }
 
-  #taken(): File | undefined {
+  #detach(): File | undefined {
     const file = this.#file;
     this.#isClosed = true;
     this.#file = undefined;
@@ -238,24 +238,24 @@ class RestingFile implements File {
   }
 
   #opened(): File {
-    this.#wasRead = true;
-    return this.#file ?? this.#openAgain();
+    this.#isReferenced = true;
+    return this.#file ?? this.#reopen();
   }
 
-  #openAgain(): File {
+  #reopen(): File {
     const { path } = this;
     if (this.#isClosed) throw new IoError('IO_CLOSED', `Cannot read ${path}: the file is closed`, { path });
-    const { files, fs, gone } = this.#origin;
+    const { files, fs, missing } = this.#origin;
     let file: File;
     try {
       file = files.openSync(fs, path);
     } catch (error) {
-      throw codeOf(error) === 'IO_NOT_FOUND' ? gone(path, error) : error;
+      throw codeOf(error) === 'IO_NOT_FOUND' ? missing(path, error) : error;
     }
     // Who puts another database in the place of this one has tables of the same names, which may even be of the same shape.
     if (file.modifiedMsSync?.() !== this.#modifiedMs) {
       file.closeSync();
-      throw gone(path, undefined);
+      throw missing(path, undefined);
     }
     this.#file = file;
     files.add(this);
@@ -270,13 +270,13 @@ const LIMIT_ELSEWHERE = 8192;
 const OTHERS = 64;
 const TABLES_MIN = 8;
 
-let shared: OpenFiles | undefined;
+let shared: FileCache | undefined;
 
 /** The bound that all databases share which have none of their own. */
-export const processFiles = (): OpenFiles => (shared ??= new OpenFiles(tablesFor(readLimits())));
+export const sharedFileCache = (): FileCache => (shared ??= new FileCache(tableFileLimit(readLimits())));
 
 /** Half of what is left is the application's. @param limits the text of /proc/self/limits; undefined: there is none */
-export const tablesFor = (limits: string | undefined): number => {
+export const tableFileLimit = (limits: string | undefined): number => {
   const soft = /^Max open files +(\d+|unlimited) /m.exec(limits ?? '')?.[1];
   if (soft === 'unlimited') return Number.POSITIVE_INFINITY;
   const limit = soft === undefined ? LIMIT_ELSEWHERE : Number(soft);

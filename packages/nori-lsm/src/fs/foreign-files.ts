@@ -12,7 +12,7 @@ const LEFT_BY_SYSTEMS = new Set([
 ]);
 
 /** True of a file that is no content of a folder: a database, or a copy of one, can be made beside it. */
-export const isHarmless = (name: string): boolean => name.startsWith('.') || LEFT_BY_SYSTEMS.has(name.toLowerCase());
+export const isIgnorable = (name: string): boolean => name.startsWith('.') || LEFT_BY_SYSTEMS.has(name.toLowerCase());
 
 const LEVELDB_CURRENT = /^MANIFEST-\d+\s*$/;
 const LEVELDB_FILES = /^(LOG|LOG\.old|\d+\.(ldb|log))$/;
@@ -22,7 +22,11 @@ const ROCKSDB_FILES = /^(IDENTITY|OPTIONS-\d+|\d+\.blob)$/;
  * What other store a directory is of, and what to do; undefined if it is known for none.
  * @param current what its file CURRENT says, if it has one
  */
-export const otherStore = (dir: string, names: readonly string[], current: string | undefined): string | undefined => {
+export const describeForeignStore = (
+  dir: string,
+  names: readonly string[],
+  current: string | undefined,
+): string | undefined => {
   if (names.some((name) => ROCKSDB_FILES.test(name))) {
     return `${dir} is a database of RocksDB. Nothing was changed. Copy its entries with a program that opens both.`;
   }

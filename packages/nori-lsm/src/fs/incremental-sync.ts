@@ -5,15 +5,15 @@ import type { File, FileSystem } from 'nori-io';
 import { withOpening } from './with-opening.js';
 
 /** `fs`, but files opened with `create` are synced in steps. */
-export const withSyncSteps = (fs: FileSystem, stepBytes: number): FileSystem =>
+export const withIncrementalSync = (fs: FileSystem, stepBytes: number): FileSystem =>
   withOpening(fs, {
     openSync: (path, mode) => {
       const file = fs.openSync(path, mode);
-      return mode === 'create' ? new SteppedFile(file, stepBytes) : file;
+      return mode === 'create' ? new IncrementallySyncedFile(file, stepBytes) : file;
     },
   });
 
-class SteppedFile implements File {
+class IncrementallySyncedFile implements File {
   readonly path: string;
   readonly #file: File;
   readonly #stepBytes: number;

@@ -7,9 +7,9 @@ import { AbstractIterator } from 'abstract-level';
 import type { Clock } from 'nori-io';
 import { compareKeys, toBytes } from '../base/bytes.js';
 import type { KeyRange } from '../base/key-range.js';
-import { Slice } from '../base/time-slice.js';
+import { TimeSlice } from '../base/time-slice.js';
 import type { RangeOptions } from '../base/types.js';
-import type { RangeCursor } from '../read/db-cursor.js';
+import type { DbCursor } from '../read/db-cursor.js';
 import { decode, decodeOwn, type Format, keyOf, type Stored } from './encoding.js';
 import { abortError, levelError, levelErrorOf } from './level-error.js';
 
@@ -29,7 +29,7 @@ export interface LevelIteratorOptions extends LevelRange {
 
 /** What an iterator reads from; the cursor is its own, and stands nowhere yet. */
 export interface LevelIteratorSource {
-  readonly cursor: RangeCursor;
+  readonly cursor: DbCursor;
   readonly range: KeyRange;
   readonly clock: Clock;
 }
@@ -50,7 +50,7 @@ type Entry = [key: Stored | undefined, value: Stored | undefined];
 /** See the top of the file. */
 export class LevelIterator<TDatabase, K, V> extends AbstractIterator<TDatabase, K, V> {
   readonly #clock: Clock;
-  readonly #cursor: RangeCursor;
+  readonly #cursor: DbCursor;
   readonly #range: KeyRange;
   readonly #keyFormat: Format | undefined;
   readonly #valueFormat: Format | undefined;
@@ -99,7 +99,7 @@ export class LevelIterator<TDatabase, K, V> extends AbstractIterator<TDatabase, 
 
   /** @internal */
   _next(): Promise<Entry | undefined> {
-    return this.#signal === undefined && this.#isThere() ? Promise.resolve(this.#take()) : this.#takeLater();
+    return this.#signal === undefined && this.#isPositioned() ? Promise.resolve(this.#take()) : this.#takeLater();
   }
 
   /** @internal */
@@ -108,9 +108,9 @@ export class LevelIterator<TDatabase, K, V> extends AbstractIterator<TDatabase, 
     this.#isReading = true;
     try {
       const entries: Entry[] = [];
-      const slice = new Slice(this.#clock);
+      const slice = new TimeSlice(this.#clock);
       while (entries.length < size) {
-        if (!this.#isThere()) await this.#arrive(slice);
+        if (!this.#isPositioned()) await this.#finishMove(slice);
         const entry = this.#take();
         if (entry === undefined) break;
         entries.push(entry);
@@ -144,9 +144,9 @@ export class LevelIterator<TDatabase, K, V> extends AbstractIterator<TDatabase, 
   /** What `for await` gives. Each step is as one of `next`, which is left what it refuses, and what takes longer. */
   async *#walk(): AsyncGenerator<[K, V], void, unknown> {
     try {
-      const slice = new Slice(this.#clock);
+      const slice = new TimeSlice(this.#clock);
       for (;;) {
-        const isNext = this.#isClosing || this.#isReading || !this.#isThere();
+        const isNext = this.#isClosing || this.#isReading || !this.#isPositioned();
         const entry = isNext ? await this.next() : this.#takeDecoded();
         if (entry === undefined) return;
         yield entry;
@@ -176,7 +176,7 @@ export class LevelIterator<TDatabase, K, V> extends AbstractIterator<TDatabase, 
     if (this.#signal !== undefined) await this.#checkSignal(this.#signal);
     this.#isReading = true;
     try {
-      if (!this.#isThere()) await this.#arrive(new Slice(this.#clock));
+      if (!this.#isPositioned()) await this.#finishMove(new TimeSlice(this.#clock));
       return this.#take();
     } finally {
       this.#isReading = false;
@@ -184,7 +184,7 @@ export class LevelIterator<TDatabase, K, V> extends AbstractIterator<TDatabase, 
   }
 
   /** True if the cursor has come to its next entry, or to the end. */
-  #isThere(): boolean {
+  #isPositioned(): boolean {
     if (this.#isFresh) {
       this.#isFresh = false;
       this.#read(() => this.#cursor.first());
@@ -193,14 +193,14 @@ export class LevelIterator<TDatabase, K, V> extends AbstractIterator<TDatabase, 
   }
 
   /** Brings the cursor to its next entry: past all that is deleted before that, which may be much. */
-  async #arrive(slice: Slice): Promise<void> {
+  async #finishMove(slice: TimeSlice): Promise<void> {
     while (this.#cursor.isUnderWay) {
       if (slice.isOver()) await this.#pause(slice);
       this.#read(() => this.#cursor.resume());
     }
   }
 
-  async #pause(slice: Slice): Promise<void> {
+  async #pause(slice: TimeSlice): Promise<void> {
     await slice.next();
     if (this.#signal !== undefined) await this.#checkSignal(this.#signal);
   }

@@ -8,7 +8,7 @@
 import { crc32c, type FileSystem } from 'nori-io';
 import { LsmError } from '../base/errors.js';
 import { tableNumber } from '../base/table-meta.js';
-import { isHarmless, otherStore } from '../fs/foreign-files.js';
+import { describeForeignStore, isIgnorable } from '../fs/foreign-files.js';
 import { FORMAT_VERSION } from './manifest-records.js';
 
 const CURRENT = 'CURRENT';
@@ -57,7 +57,7 @@ export const inspectDirectory = async (fs: FileSystem, dir: string): Promise<Dir
   // A crash while the database was being created leaves a first manifest at most: nothing was ever acknowledged.
   const others = names.filter(
     (name) =>
-      !isLockName(name) && name !== CURRENT_TMP && name !== manifestName(1) && name !== LOG_DIR && !isHarmless(name),
+      !isLockName(name) && name !== CURRENT_TMP && name !== manifestName(1) && name !== LOG_DIR && !isIgnorable(name),
   );
   if (others.length === 0) return { kind: 'empty', names };
   const isOurs = (name: string): boolean =>
@@ -74,18 +74,18 @@ export const inspectDirectory = async (fs: FileSystem, dir: string): Promise<Dir
     );
   }
   const what =
-    otherStore(dir, names, undefined) ??
+    describeForeignStore(dir, names, undefined) ??
     `${dir} is no database: it holds other files (${others.slice(0, 3).join(', ')}). Nothing was changed; choose another directory.`;
   throw new LsmError('LSM_NOT_A_DATABASE', what, { file: dir });
 };
 
 /** @throws LsmError `LSM_NOT_A_DATABASE` if a directory is known for one of another store */
-export const refuseOtherStore = async (fs: FileSystem, dir: string): Promise<void> => {
+export const rejectForeignStore = async (fs: FileSystem, dir: string): Promise<void> => {
   const names = await fs.readdir(dir);
   // One that cannot be read may be ours, and damaged.
   const current = names.includes(CURRENT) ? await readWhole(fs, `${dir}/${CURRENT}`).then(decode, () => '') : undefined;
   if (current !== undefined && OURS.test(current)) return;
-  const what = otherStore(dir, names, current);
+  const what = describeForeignStore(dir, names, current);
   if (what !== undefined) throw new LsmError('LSM_NOT_A_DATABASE', what, { file: dir });
 };
 
@@ -129,7 +129,7 @@ const readCurrent = async (fs: FileSystem, dir: string): Promise<number> => {
   const corrupt = (): LsmError =>
     new LsmError('LSM_CORRUPT_MANIFEST', `${file} is damaged. Restore it from a backup.`, { file, offset: 0 });
   if (version === undefined) {
-    await refuseOtherStore(fs, dir);
+    await rejectForeignStore(fs, dir);
     if (!/nori|lsm|MANIFEST/.test(text)) {
       throw new LsmError('LSM_NOT_A_DATABASE', `${dir} is no database of this kind: its CURRENT is not ours.`, {
         file,

@@ -1,6 +1,6 @@
 // What the manifest knows of keyspaces: named sets of keys of one database, with settings of their own (docs/formats/manifest.md, "Keys").
 import { type Compression, codecFor } from 'nori-io';
-import { HALF_CHARACTER } from '../base/bytes.js';
+import { LONE_SURROGATE } from '../base/bytes.js';
 import { LsmError } from '../base/errors.js';
 import { KEYSPACE_ID_MAX } from '../base/key-codec.js';
 import type { TableSettings } from '../base/task.js';
@@ -18,7 +18,7 @@ export interface KeyspaceMeta {
 
 /** @throws LsmError `LSM_INVALID_ARGUMENT` */
 export const checkKeyspaceName = (name: string): string => {
-  const isText = typeof name === 'string' && !HALF_CHARACTER.test(name);
+  const isText = typeof name === 'string' && !LONE_SURROGATE.test(name);
   const bytes = isText ? new TextEncoder().encode(name).length : 0;
   if (bytes >= 1 && bytes <= NAME_BYTES_MAX) return name;
   throw new LsmError(

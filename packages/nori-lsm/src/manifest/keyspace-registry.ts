@@ -1,15 +1,15 @@
 // The keyspaces of an open database by name, and what each means for those who read and write: how its keys are stored, how long its
 // entries live.
 import { LsmError } from '../base/errors.js';
-import { type KeyMap, namedKeys } from '../base/key-codec.js';
+import { type KeyCodec, namedKeys } from '../base/key-codec.js';
 import type { KeyspaceSettings } from '../base/types.js';
 import type { KeyspaceMeta } from './keyspace-meta.js';
 
 /** One keyspace of an open database. */
-export interface Scope {
+export interface KeyspaceState {
   /** Empty: the default keyspace. */
   readonly name: string;
-  readonly keys: KeyMap;
+  readonly keys: KeyCodec;
   /** As the database keeps them; replaced when they change. */
   settings: KeyspaceSettings;
   /** It was dropped, or is being dropped: whoever still has it is refused. */
@@ -17,11 +17,11 @@ export interface Scope {
 }
 
 /** See the top of the file. */
-export class KeyspaceList {
-  readonly default: Scope;
-  readonly #named = new Map<string, Scope>();
+export class KeyspaceRegistry {
+  readonly default: KeyspaceState;
+  readonly #named = new Map<string, KeyspaceState>();
 
-  constructor(defaultKeys: KeyMap, named: Iterable<KeyspaceMeta>) {
+  constructor(defaultKeys: KeyCodec, named: Iterable<KeyspaceMeta>) {
     this.default = { name: '', keys: defaultKeys, settings: {}, isDropped: false };
     for (const meta of named) this.set(meta);
   }
@@ -31,12 +31,12 @@ export class KeyspaceList {
     return [...this.#named.values()].flatMap(({ name, isDropped }) => (isDropped ? [] : [name])).sort();
   }
 
-  get(name: string): Scope | undefined {
+  get(name: string): KeyspaceState | undefined {
     return this.#named.get(name);
   }
 
   /** @throws LsmError `LSM_UNKNOWN_KEYSPACE` */
-  find(keyspace: string | { readonly name: string }): Scope {
+  find(keyspace: string | { readonly name: string }): KeyspaceState {
     const isNamed = typeof keyspace === 'string';
     const scope = isNamed ? this.#named.get(keyspace) : scopes.get(keyspace);
     if (scope === undefined) throw unknownKeyspace(isNamed ? keyspace : keyspace?.name);
@@ -45,13 +45,13 @@ export class KeyspaceList {
   }
 
   /** @throws LsmError `LSM_UNKNOWN_KEYSPACE` if the keyspace was dropped, or is of another database */
-  assertKnown(scope: Scope): void {
+  assertKnown(scope: KeyspaceState): void {
     const isKnown = scope === this.default || this.#named.get(scope.name) === scope;
     if (!isKnown || scope.isDropped) throw unknownKeyspace(scope.name);
   }
 
   /** Takes note of a keyspace, or of its new settings. */
-  set({ id, name, settings }: KeyspaceMeta): Scope {
+  set({ id, name, settings }: KeyspaceMeta): KeyspaceState {
     const known = this.#named.get(name);
     if (known?.keys.id === id) {
       known.settings = settings;
@@ -63,13 +63,13 @@ export class KeyspaceList {
   }
 
   /** Forgets a keyspace that is dropped. */
-  forget(scope: Scope): void {
+  forget(scope: KeyspaceState): void {
     this.#named.delete(scope.name);
   }
 }
 
 /** What callers have of keyspaces, and what it stands for. */
-export const scopes = new WeakMap<object, Scope>();
+export const scopes = new WeakMap<object, KeyspaceState>();
 
 /** The error for whoever names a keyspace that is not there. */
 const unknownKeyspace = (name: string | undefined): LsmError =>

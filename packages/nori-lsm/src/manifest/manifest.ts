@@ -13,7 +13,7 @@ import {
   scanManifest,
   scanRecords,
 } from './manifest-records.js';
-import { type ManifestEdit, ManifestState } from './version-edit.js';
+import { ManifestState, type VersionEdit } from './version-edit.js';
 import { decodeEdit, encodeEdit } from './version-edit-codec.js';
 
 const REWRITE_BYTES_MIN = 1024 * 1024;
@@ -46,7 +46,7 @@ export class Manifest {
   }
 
   /** Creates the first manifest of a database; or, for a repair, one in the place of manifest `before`, the newest there is. */
-  static async create(fs: FileSystem, dir: string, edit: ManifestEdit, before = 0): Promise<Manifest> {
+  static async create(fs: FileSystem, dir: string, edit: VersionEdit, before = 0): Promise<Manifest> {
     const state = new ManifestState();
     state.apply(edit);
     const manifest = new Manifest(fs, dir, before, state);
@@ -109,7 +109,7 @@ export class Manifest {
   }
 
   /** True if a write failed since the last change: until the next one succeeds, opening may find what {@link Manifest.state} does not have. */
-  get isInDoubt(): boolean {
+  get isIndeterminate(): boolean {
     return this.#mustRewrite;
   }
 
@@ -132,7 +132,7 @@ export class Manifest {
    * Makes a change durable, then applies it to {@link Manifest.state}. If it fails, the state is as it was, and the change may be tried
    * again; a crash before the next change succeeds may bring it about.
    */
-  append(edit: ManifestEdit): Promise<void> {
+  append(edit: VersionEdit): Promise<void> {
     const done = this.#queue.then(() => this.#append(edit));
     this.#queue = done.catch(() => {});
     return done;
@@ -156,7 +156,7 @@ export class Manifest {
     }
   }
 
-  async #append(edit: ManifestEdit): Promise<void> {
+  async #append(edit: VersionEdit): Promise<void> {
     const isLarge = this.#end > Math.max(REWRITE_BYTES_MIN, this.#firstBytes * REWRITE_RATIO);
     const file = this.#file;
     // Nothing is written that could not be read again.
@@ -184,7 +184,7 @@ export class Manifest {
   }
 
   /** Writes the whole state, with a change, to a new file and makes CURRENT name it. The state is changed once that has succeeded. */
-  async #rewrite(edit: ManifestEdit = {}): Promise<void> {
+  async #rewrite(edit: VersionEdit = {}): Promise<void> {
     const fs = this.#fs;
     const number = ++this.#lastTried;
     const path = `${this.#dir}/${manifestName(number)}`;

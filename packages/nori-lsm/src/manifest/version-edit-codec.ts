@@ -8,7 +8,7 @@ import type { RangeTombstone } from '../base/range-tombstones.js';
 import type { TableMeta } from '../base/table-meta.js';
 import type { KeyspaceSettings } from '../base/types.js';
 import type { KeyspaceMeta } from './keyspace-meta.js';
-import type { AddedTable, ManifestEdit, RemovedTable } from './version-edit.js';
+import type { AddedTable, RemovedTable, VersionEdit } from './version-edit.js';
 
 /** Field ids. Reserved for later versions: 21 removed mark. Never used again: `unused`. */
 const FIELD = {
@@ -85,7 +85,7 @@ class Encoder {
 }
 
 /** Payload of the record that holds `edit`. */
-export const encodeEdit = (edit: ManifestEdit): Uint8Array => {
+export const encodeEdit = (edit: VersionEdit): Uint8Array => {
   const out = new Encoder();
   out.number(FIELD.nextNumber, edit.nextNumber);
   out.number(FIELD.flushedSeq, edit.flushedSeq);
@@ -183,8 +183,8 @@ class Decoder {
  * The edit in a record's payload.
  * @throws LsmError `LSM_CORRUPT_MANIFEST`, or `LSM_UNSUPPORTED_VERSION` for an unknown field that must be understood
  */
-export const decodeEdit = (payload: Uint8Array): ManifestEdit => {
-  const edit: { -readonly [Name in keyof ManifestEdit]: ManifestEdit[Name] } = {};
+export const decodeEdit = (payload: Uint8Array): VersionEdit => {
+  const edit: { -readonly [Name in keyof VersionEdit]: VersionEdit[Name] } = {};
   const added: AddedTable[] = [];
   const removed: RemovedTable[] = [];
   const marks: [number, Uint8Array][] = [];

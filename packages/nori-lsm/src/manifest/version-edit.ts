@@ -17,7 +17,7 @@ export interface RemovedTable {
 }
 
 /** A change of the tree. What is left out stays as it is. */
-export interface ManifestEdit {
+export interface VersionEdit {
   /** Numbers from here on have never been used for a file. */
   readonly nextNumber?: number;
   /** Every entry up to this sequence number is in a table. */
@@ -62,7 +62,7 @@ export class ManifestState {
   readonly levels: readonly Map<number, TableMeta>[] = Array.from({ length: LEVELS }, () => new Map());
 
   /** Applies an edit. @throws LsmError `LSM_CORRUPT_MANIFEST` if it contradicts the state; nothing is changed then */
-  apply(edit: ManifestEdit): void {
+  apply(edit: VersionEdit): void {
     this.check(edit);
     if (edit.nextNumber !== undefined) this.nextNumber = Math.max(this.nextNumber, edit.nextNumber);
     if (edit.flushedSeq !== undefined) this.flushedSeq = Math.max(this.flushedSeq, edit.flushedSeq);
@@ -87,7 +87,7 @@ export class ManifestState {
   }
 
   /** The one edit that makes this state out of nothing. */
-  snapshot(): ManifestEdit {
+  snapshot(): VersionEdit {
     const added: AddedTable[] = [];
     this.levels.forEach((tables, level) => {
       for (const meta of tables.values()) added.push({ level, meta });
@@ -108,7 +108,7 @@ export class ManifestState {
   }
 
   /** @throws LsmError `LSM_CORRUPT_MANIFEST` if the edit contradicts the state */
-  check(edit: ManifestEdit): void {
+  check(edit: VersionEdit): void {
     for (const { id, name } of edit.keyspaces ?? []) {
       const others = [...this.keyspaces.values()].filter((other) => !edit.removedKeyspaces?.includes(other.id));
       if (others.some((other) => other.name === name && other.id !== id)) {

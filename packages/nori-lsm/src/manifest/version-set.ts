@@ -5,40 +5,40 @@ import type { Meter } from 'nori-observe';
 import { mustAscend } from 'nori-observe/invariants';
 import { type BlockCache, SSTableReader } from 'nori-sstable';
 import { codeOf, LsmError, toLsmError } from '../base/errors.js';
-import { type RangeTombstone, RangeTombstones } from '../base/range-tombstones.js';
+import { FragmentedRangeTombstones, type RangeTombstone } from '../base/range-tombstones.js';
 import { isDescribedBy, type TableMeta, tableName } from '../base/table-meta.js';
 import { Table } from '../table/table.js';
 import type { Manifest } from './manifest.js';
 import { sortLevel, Version } from './version.js';
-import { type ManifestEdit, ManifestState } from './version-edit.js';
+import { ManifestState, type VersionEdit } from './version-edit.js';
 
 const OPEN_AT_ONCE = 16;
 const INSTALL_AT_ONCE = 2;
 
 /** What a tree needs. */
-export interface TreeOptions {
+export interface VersionSetOptions {
   readonly fs: FileSystem;
   readonly dir: string;
   readonly cache: BlockCache;
   readonly meter: Meter;
   /** Told of a table that is damaged: it stays in the tree, reads that touch it fail. */
-  readonly damaged: (error: LsmError) => void;
+  readonly onCorruptTable: (error: LsmError) => void;
 }
 
 /** See the top of the file. */
-export class Tree {
+export class VersionSet {
   readonly manifest: Manifest;
-  readonly #options: TreeOptions;
+  readonly #options: VersionSetOptions;
   #current: Version = Version.empty();
   /** What the manifest said when the current version came: the manifest itself may be a change ahead. */
-  readonly #shown = new ManifestState();
-  #rangeSet: RangeTombstones | undefined;
+  readonly #installed = new ManifestState();
+  #rangeSet: FragmentedRangeTombstones | undefined;
   #nextNumber: number;
   readonly #open = new Map<number, Table>();
   readonly #closing = new Set<Promise<void>>();
   #lastClosing: Promise<void> = Promise.resolve();
 
-  private constructor(manifest: Manifest, options: TreeOptions) {
+  private constructor(manifest: Manifest, options: VersionSetOptions) {
     this.manifest = manifest;
     this.#options = options;
     this.#nextNumber = manifest.state.nextNumber;
@@ -48,15 +48,15 @@ export class Tree {
    * Opens every table that the manifest lists.
    * @throws LsmError `LSM_MISSING_TABLE` if one is not there
    */
-  static async open(manifest: Manifest, options: TreeOptions): Promise<Tree> {
-    const tree = new Tree(manifest, options);
+  static async open(manifest: Manifest, options: VersionSetOptions): Promise<VersionSet> {
+    const versions = new VersionSet(manifest, options);
     try {
-      await tree.#openListed();
+      await versions.#openListed();
     } catch (error) {
-      for (const table of tree.#open.values()) await table.close();
+      for (const table of versions.#open.values()) await table.close();
       throw error;
     }
-    return tree;
+    return versions;
   }
 
   /** The newest version; retain it to use it beyond the current turn. */
@@ -66,24 +66,24 @@ export class Tree {
 
   /** The range tombstones in the manifest, by sequence number. */
   get ranges(): ReadonlyMap<number, RangeTombstone> {
-    return this.#shown.ranges;
+    return this.#installed.ranges;
   }
 
   /** As {@link Tree.ranges}, for looking up. @param snapshots sequence numbers of the open ones, ascending */
-  rangeSet(snapshots: readonly number[]): RangeTombstones {
+  rangeSet(snapshots: readonly number[]): FragmentedRangeTombstones {
     // A snapshot that is opened later is newer than all that is in the manifest: it sees the newest of each.
-    this.#rangeSet ??= RangeTombstones.of([...this.#shown.ranges.values()], snapshots);
+    this.#rangeSet ??= FragmentedRangeTombstones.of([...this.#installed.ranges.values()], snapshots);
     return this.#rangeSet;
   }
 
   /** Newest mark of each id. */
   get marks(): ReadonlyMap<number, Uint8Array> {
-    return this.#shown.marks;
+    return this.#installed.marks;
   }
 
   /** Every entry, and every range tombstone, up to this sequence number is in the tables and the manifest. */
   get flushedSeq(): number {
-    return this.#shown.flushedSeq;
+    return this.#installed.flushedSeq;
   }
 
   /** Takes `count` consecutive file numbers and returns the first. */
@@ -94,7 +94,7 @@ export class Tree {
   }
 
   /** Gives back numbers, from `number` on, of those that were taken last, if no others were taken since. */
-  giveBack(number: number, end: number): void {
+  returnUnused(number: number, end: number): void {
     if (this.#nextNumber === end) this.#nextNumber = number;
   }
 
@@ -103,14 +103,14 @@ export class Tree {
    * durable here. If it fails, it may be tried again.
    * @param visible called in the moment in which the change becomes visible
    */
-  async install(edit: ManifestEdit, visible?: () => void): Promise<void> {
+  async install(edit: VersionEdit, onVisible?: () => void): Promise<void> {
     const added: { readonly level: number; readonly table: Table }[] = [];
     const tables = edit.added ?? [];
     // A few at a time: decoding what an open table pins takes the thread for a moment, and others want their turn.
     for (let i = 0; i < tables.length; i += INSTALL_AT_ONCE) {
       const some = tables.slice(i, i + INSTALL_AT_ONCE);
       added.push(
-        ...(await Promise.all(some.map(async ({ level, meta }) => ({ level, table: await this.#sound(meta) })))),
+        ...(await Promise.all(some.map(async ({ level, meta }) => ({ level, table: await this.#openNewTable(meta) })))),
       );
     }
     if (added.length > 0) await this.#options.fs.syncDir(this.#options.dir);
@@ -120,14 +120,14 @@ export class Tree {
     const before = this.#current;
     this.#current = before.edited(new Set((edit.removed ?? []).map(({ number }) => number)), added);
     if (edit.addedRanges !== undefined || edit.removedRanges !== undefined) this.#rangeSet = undefined;
-    this.#shown.apply({ nextNumber: this.#nextNumber, ...edit });
-    visible?.();
+    this.#installed.apply({ nextNumber: this.#nextNumber, ...edit });
+    onVisible?.();
     before.release();
   }
 
   /** The one edit that makes a manifest of the current version. */
-  manifestEdit(): ManifestEdit {
-    return this.#shown.snapshot();
+  snapshotEdit(): VersionEdit {
+    return this.#installed.snapshot();
   }
 
   /** Closes tables; versions still held keep theirs open until they are let go. */
@@ -147,7 +147,7 @@ export class Tree {
       const opened = await Promise.allSettled(listed.slice(i, i + OPEN_AT_ONCE).map((meta) => this.#table(meta)));
       for (const result of opened) if (result.status === 'rejected') throw result.reason;
     }
-    this.#shown.apply(this.manifest.state.snapshot());
+    this.#installed.apply(this.manifest.state.snapshot());
     this.#current = new Version(
       levels.map((tables, level) => {
         const opened = [...tables.keys()].map((number) => this.#open.get(number)!);
@@ -158,7 +158,7 @@ export class Tree {
   }
 
   /** A table that was just written: unlike one found at open, it must not come into the tree if it is damaged. */
-  async #sound(meta: TableMeta): Promise<Table> {
+  async #openNewTable(meta: TableMeta): Promise<Table> {
     // A table that only changes its level is known.
     const known = this.#open.get(meta.number);
     if (known !== undefined) return known;
@@ -175,13 +175,13 @@ export class Tree {
   async #table(meta: TableMeta): Promise<Table> {
     const known = this.#open.get(meta.number);
     if (known !== undefined) return known;
-    const table = new Table(meta, await this.#openReader(meta), (unused) => this.#letGo(unused));
+    const table = new Table(meta, await this.#openReader(meta), (unused) => this.#releaseTable(unused));
     this.#open.set(meta.number, table);
     return table;
   }
 
   async #openReader(meta: TableMeta): Promise<SSTableReader | LsmError> {
-    const { fs, dir, cache, meter, damaged } = this.#options;
+    const { fs, dir, cache, meter, onCorruptTable } = this.#options;
     const path = `${dir}/${tableName(meta.number)}`;
     let reader: SSTableReader;
     try {
@@ -195,7 +195,7 @@ export class Tree {
       }
       const error = toLsmError(thrown, `Cannot open ${path}`);
       if (error.code !== 'LSM_CORRUPT_TABLE') throw error;
-      damaged(error);
+      onCorruptTable(error);
       return error;
     }
     if (isDescribedBy(reader.properties, meta)) return reader;
@@ -204,11 +204,11 @@ export class Tree {
       file: path,
       offset: 0,
     });
-    damaged(error);
+    onCorruptTable(error);
     return error;
   }
 
-  #letGo(table: Table): void {
+  #releaseTable(table: Table): void {
     const { fs, dir } = this.#options;
     const { number } = table.meta;
     this.#open.delete(number);

@@ -9,18 +9,18 @@ const SECOND_BYTES = 1024 * 1024;
 /** Hands out and takes back memory for memtables of one size. */
 export class ArenaPool {
   readonly #fullBytes: number;
-  readonly #keptMax: number;
-  readonly #kept: SharedArrayBuffer[] = [];
+  readonly #freeMax: number;
+  readonly #free: SharedArrayBuffer[] = [];
 
   /** @param keptMax how many returned arenas to keep */
-  constructor(fullBytes: number, keptMax: number) {
+  constructor(fullBytes: number, freeMax: number) {
     this.#fullBytes = fullBytes;
-    this.#keptMax = keptMax;
+    this.#freeMax = freeMax;
   }
 
   /** Memory for a new memtable that will hold at least `needBytes`. */
   take(needBytes: number): SharedArrayBuffer {
-    const kept = needBytes <= this.#fullBytes ? this.#kept.pop() : undefined;
+    const kept = needBytes <= this.#fullBytes ? this.#free.pop() : undefined;
     return kept ?? new SharedArrayBuffer(this.#fitting(FIRST_BYTES, needBytes));
   }
 
@@ -33,12 +33,12 @@ export class ArenaPool {
 
   /** Takes back memory nobody reads any more. */
   give(memory: SharedArrayBuffer): void {
-    if (memory.byteLength === this.#fullBytes && this.#kept.length < this.#keptMax) this.#kept.push(memory);
+    if (memory.byteLength === this.#fullBytes && this.#free.length < this.#freeMax) this.#free.push(memory);
   }
 
   /** Lets go of what is kept. */
   clear(): void {
-    this.#kept.length = 0;
+    this.#free.length = 0;
   }
 
   #fitting(wantBytes: number, needBytes: number): number {

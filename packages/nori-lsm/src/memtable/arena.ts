@@ -19,7 +19,7 @@ const HAS_EXPIRY = 0x10;
 const KIND_MASK = 0x0f;
 const FREE_SHIFT = 5;
 /** From so many free bytes on their number stands in them. */
-const FREE_NOTED = 7;
+const FREE_SPILLED = 7;
 const TWO_32 = 0x1_0000_0000;
 
 /** The header's word that says where free memory begins. */
@@ -32,7 +32,7 @@ export const PADDING_BYTES = 7;
 export type Grow = (needBytes: number) => SharedArrayBuffer;
 
 /** Memory with entries in it; see the top of the file. */
-export class EntryMemory {
+export class Arena {
   words: Int32Array;
   bytes: Uint8Array;
   #view: DataView | undefined;
@@ -128,7 +128,7 @@ export class EntryMemory {
    * Gives an entry the next version of its key, in the place of the one it has if that is large enough. Returns false, and changes nothing, if
    * the entry has no room for an expiry.
    */
-  protected renew(
+  protected overwrite(
     entry: number,
     key: Uint8Array,
     seq: number,
@@ -146,9 +146,9 @@ export class EntryMemory {
     } else {
       const valueStart = this.words[entry + 4]! + key.length;
       copyBytes(value, 0, value.length, this.bytes, valueStart);
-      if (free >= FREE_NOTED) {
+      if (free >= FREE_SPILLED) {
         this.view.setUint32(valueStart + value.length, free);
-        free = FREE_NOTED;
+        free = FREE_SPILLED;
       }
     }
     const { words } = this;
@@ -165,8 +165,8 @@ export class EntryMemory {
   /** Bytes behind an entry's value that an older and longer one of its key has left. */
   #freeBehind(entry: number): number {
     const { words } = this;
-    const free = (words[entry + 1]! >>> FREE_SHIFT) & FREE_NOTED;
-    return free < FREE_NOTED ? free : this.view.getUint32(words[entry + 4]! + words[entry + 2]! + words[entry + 3]!);
+    const free = (words[entry + 1]! >>> FREE_SHIFT) & FREE_SPILLED;
+    return free < FREE_SPILLED ? free : this.view.getUint32(words[entry + 4]! + words[entry + 2]! + words[entry + 3]!);
   }
 
   seqOf(entry: number): number {

@@ -6,7 +6,7 @@
 // A pair of words holds 8 bytes of the key (big-endian, sign bit flipped: signed order is byte order). Which 8 bytes: those behind the
 // node's `skip` first ones, which all keys of the node have in common, and which lie at `prefix` in the memory.
 import { prefixHigh, prefixLow } from '../base/bytes.js';
-import { END, EntryMemory } from './arena.js';
+import { Arena, END } from './arena.js';
 
 /** Entries of a node, at most. */
 export const SLOTS = 64;
@@ -25,7 +25,7 @@ const sink = new Int32Array(1);
  * Reads a word of each cache line of a node's columns. An insert needs most of them, one after the other, and in a large tree none is in
  * the processor's cache; this way they are fetched side by side.
  */
-export const fetchLines = (words: Int32Array, columns: number): void => {
+export const prefetchLines = (words: Int32Array, columns: number): void => {
   let sum = 0;
   for (let at = columns + LINE_WORDS - 1; at < columns + COLUMNS_WORDS; at += LINE_WORDS) sum += words[at]!;
   sink[0] = sum;
@@ -35,7 +35,7 @@ export const fetchLines = (words: Int32Array, columns: number): void => {
 const AHEAD_BYTES_MAX = 2048;
 
 /** Memory with nodes in it; see the top of the file. */
-export class TreeNodes extends EntryMemory {
+export class BTreeNodes extends Arena {
   /** Of the key that was last compared with what a node's keys begin with: how many bytes are the same, if not all; else -1. */
   protected common = -1;
 
@@ -142,11 +142,11 @@ export class TreeNodes extends EntryMemory {
     const last = words[node]! - 1;
     if (last < 1 || words[columns] !== words[columns + last]) return;
     const lows = columns + SLOTS;
-    let alike = 0;
+    let shared = 0;
     for (let i = 0; i < last; i++) {
-      if (words[lows + i] === words[lows + i + 1] && words[columns + i] === words[columns + i + 1]) alike++;
+      if (words[lows + i] === words[lows + i + 1] && words[columns + i] === words[columns + i + 1]) shared++;
     }
-    if (alike * 8 <= last) return;
+    if (shared * 8 <= last) return;
     const one = words[lows + SLOTS]!;
     const other = words[lows + SLOTS + last]!;
     const common = Math.min(words[one + 2]!, words[other + 2]!);
@@ -178,7 +178,7 @@ export class TreeNodes extends EntryMemory {
    * Reads a little of each cache line of a node's entries, for who is going to copy all of them: they lie in the order in which they came,
    * so that each would be waited for by itself.
    */
-  protected fetchEntriesOf(node: number, columns: number): void {
+  protected prefetchEntriesOf(node: number, columns: number): void {
     const { words } = this;
     const column = columns + 2 * SLOTS;
     const end = column + words[node]!;

@@ -16,13 +16,13 @@
 // empty: entries that were taken back leave their nodes behind.
 import { compareRange, prefixHigh, prefixLow } from '../base/bytes.js';
 import { END, ENTRY_WORDS, type Grow, PADDING_BYTES } from './arena.js';
-import { COLUMNS_WORDS, fetchLines, SKIP, SLOTS, TreeNodes } from './btree-nodes.js';
+import { BTreeNodes, COLUMNS_WORDS, prefetchLines, SKIP, SLOTS } from './btree-nodes.js';
 
 const HALF = SLOTS / 2;
 /** How far from its middle a leaf may be split. */
 const SPLIT_RANGE = SLOTS / 4;
 /** Bytes of two keys' words. */
-const ALL_ALIKE = 8;
+const WORD_PAIR_BYTES = 8;
 
 // The header, but for the first free word.
 const ROOT = 1;
@@ -53,7 +53,7 @@ export const EMPTY_BYTES = (FIRST_LEAF + LEAF_WORDS) * 4;
 export const ENTRY_OVERHEAD = (ENTRY_WORDS + 2) * 4 + 3 + PADDING_BYTES + Math.ceil((LEAF_WORDS * 4 * 3) / SLOTS);
 
 /** A place in a tree: moved by the tree's methods, void once the tree changes (see {@link MemtableTree.changes}). */
-export class TreePosition {
+export class BTreePosition {
   leaf = 0;
   slot = 0;
   /** The entry there; 0: behind the last, or before the first. */
@@ -61,7 +61,7 @@ export class TreePosition {
 }
 
 /** The tree; see the top of the file. */
-export class MemtableTree extends TreeNodes {
+export class BTree extends BTreeNodes {
   /** Grows with each change of the tree: positions found before it are void. */
   changes = 0;
   /** The inner nodes and slots of the last descent, by level, and the leaf and slot it ended at. */
@@ -74,8 +74,8 @@ export class MemtableTree extends TreeNodes {
   #isAscending = false;
 
   /** Makes an empty tree; whatever `memory` held is ignored. */
-  static create(memory: SharedArrayBuffer, grow: Grow): MemtableTree {
-    const tree = new MemtableTree(memory, grow);
+  static create(memory: SharedArrayBuffer, grow: Grow): BTree {
+    const tree = new BTree(memory, grow);
     const { words } = tree;
     words.fill(0, 0, FIRST_LEAF + LEAF_COLUMNS);
     words[ROOT] = words[LAST_LEAF] = FIRST_LEAF;
@@ -84,8 +84,8 @@ export class MemtableTree extends TreeNodes {
   }
 
   /** A tree that another thread has filled and sealed: for reading only. */
-  static attach(memory: SharedArrayBuffer): MemtableTree {
-    return new MemtableTree(memory, () => {
+  static attach(memory: SharedArrayBuffer): BTree {
+    return new BTree(memory, () => {
       throw new Error('An attached tree cannot grow.');
     });
   }
@@ -99,11 +99,11 @@ export class MemtableTree extends TreeNodes {
    * Inserts an entry whose `seq` is the highest there is. The version of the key before it gives up its place if it is newer than `keptSeq`:
    * nobody can ask for it any more. Positions stay good then.
    */
-  put(key: Uint8Array, seq: number, kind: number, expiresAtMs: number, value: Uint8Array, keptSeq: number): void {
+  put(key: Uint8Array, seq: number, kind: number, expiresAtMs: number, value: Uint8Array, pinnedSeq: number): void {
     this.#findPlace(key, 0, key.length, seq);
     const before = this.#entryHere();
-    if (before !== 0 && this.seqOf(before) > keptSeq && this.keyEquals(before, key)) {
-      if (this.renew(before, key, seq, kind, expiresAtMs, value)) return;
+    if (before !== 0 && this.seqOf(before) > pinnedSeq && this.keyEquals(before, key)) {
+      if (this.overwrite(before, key, seq, kind, expiresAtMs, value)) return;
     }
     this.#insertHere(this.addEntry(this.copyPairIn(key, value), key.length, seq, kind, expiresAtMs, value.length));
   }
@@ -167,7 +167,7 @@ export class MemtableTree extends TreeNodes {
   }
 
   /** Moves `position` to the first entry at or after the key and `seq`: the newest version not above `seq`, or a later key. */
-  seek(position: TreePosition, key: Uint8Array, keyStart: number, keyLength: number, seq: number): void {
+  seek(position: BTreePosition, key: Uint8Array, keyStart: number, keyLength: number, seq: number): void {
     this.#descend(key, keyStart, keyLength, seq);
     const { leaf, slot, entry } = this.#placeHere();
     position.leaf = leaf;
@@ -175,19 +175,19 @@ export class MemtableTree extends TreeNodes {
     position.entry = entry;
   }
 
-  first(position: TreePosition): void {
+  first(position: BTreePosition): void {
     position.leaf = FIRST_LEAF;
     position.slot = -1;
     this.next(position);
   }
 
-  last(position: TreePosition): void {
+  last(position: BTreePosition): void {
     position.leaf = this.words[LAST_LEAF]!;
     position.slot = this.words[position.leaf]!;
     this.previous(position);
   }
 
-  next(position: TreePosition): void {
+  next(position: BTreePosition): void {
     const { words } = this;
     let { leaf } = position;
     let slot = position.slot + 1;
@@ -205,7 +205,7 @@ export class MemtableTree extends TreeNodes {
     position.entry = words[leaf + LEAF_COLUMNS + 2 * SLOTS + slot]!;
   }
 
-  previous(position: TreePosition): void {
+  previous(position: BTreePosition): void {
     const { words } = this;
     let { leaf } = position;
     let slot = position.slot - 1;
@@ -223,8 +223,8 @@ export class MemtableTree extends TreeNodes {
   }
 
   /** For who is going to copy all entries of a leaf. */
-  fetchEntries(leaf: number): void {
-    this.fetchEntriesOf(leaf, leaf + LEAF_COLUMNS);
+  prefetchEntries(leaf: number): void {
+    this.prefetchEntriesOf(leaf, leaf + LEAF_COLUMNS);
   }
 
   /** The entry at which the last descent ended, or the next one there is; 0 if there is none. */
@@ -241,7 +241,7 @@ export class MemtableTree extends TreeNodes {
   }
 
   /** Where the last descent ended, moved on to the next leaf if it ended behind a leaf's last entry. */
-  #placeHere(): TreePosition {
+  #placeHere(): BTreePosition {
     place.leaf = this.#leaf;
     place.slot = this.#slot - 1;
     this.next(place);
@@ -285,7 +285,7 @@ export class MemtableTree extends TreeNodes {
       const columns = node + (level > 0 ? INNER_COLUMNS : LEAF_COLUMNS);
       const count = words[node]!;
       const skip = words[node + SKIP]!;
-      if (isInsert) fetchLines(words, columns);
+      if (isInsert) prefetchLines(words, columns);
       this.common = -1;
       let order = 0;
       if (skip > matched) {
@@ -329,7 +329,7 @@ export class MemtableTree extends TreeNodes {
     const isRun =
       slot === count &&
       (this.#isAscending || words[leaf + LEAF_COLUMNS + 2 * SLOTS + count - 1] === this.#lastInserted);
-    const middle = isRun ? SLOTS : this.#middleOf(leaf);
+    const middle = isRun ? SLOTS : this.#splitPoint(leaf);
     this.moveColumns(leaf, leaf + LEAF_COLUMNS, middle, right, right + LEAF_COLUMNS);
     this.#link(leaf, right);
     const left = leaf;
@@ -347,20 +347,20 @@ export class MemtableTree extends TreeNodes {
    * Where to split a full leaf: near its middle, where neighbours have the least in common. Keys that begin alike then lie in leaves of their own,
    * whose words tell them apart.
    */
-  #middleOf(leaf: number): number {
+  #splitPoint(leaf: number): number {
     const { words } = this;
     const highs = leaf + LEAF_COLUMNS;
     const lows = highs + SLOTS;
     let best = HALF;
-    let least = ALL_ALIKE + 1;
+    let least = WORD_PAIR_BYTES + 1;
     for (let distance = 0; distance < SPLIT_RANGE; distance++) {
       for (let side = 0; side < 2; side++) {
         const at = side === 0 ? HALF + distance : HALF - distance;
         const high = words[highs + at - 1]! ^ words[highs + at]!;
-        const alike =
+        const shared =
           (high !== 0 ? Math.clz32(high) : 32 + Math.clz32(words[lows + at - 1]! ^ words[lows + at]!)) >>> 3;
-        if (alike < least) {
-          least = alike;
+        if (shared < least) {
+          least = shared;
           best = at;
         }
       }
@@ -379,11 +379,11 @@ export class MemtableTree extends TreeNodes {
     const lastStart = words[last + 4]!;
     const firstStart = words[first + 4]!;
     const common = Math.min(words[last + 2]!, words[first + 2]!);
-    let alike = 0;
-    while (alike < common && bytes[lastStart + alike] === bytes[firstStart + alike]) alike++;
+    let shared = 0;
+    while (shared < common && bytes[lastStart + shared] === bytes[firstStart + shared]) shared++;
     // Two versions of a key. Only the newest is ever replaced, so that the other one parts them for good.
-    if (alike === words[first + 2]!) return first;
-    return this.addEntry(firstStart, alike + 1, Number.MAX_SAFE_INTEGER, 0, 0, 0);
+    if (shared === words[first + 2]!) return first;
+    return this.addEntry(firstStart, shared + 1, Number.MAX_SAFE_INTEGER, 0, 0, 0);
   }
 
   /** Links a new child to the right of the one the last descent went through, all the way up as nodes overflow. */
@@ -405,7 +405,7 @@ export class MemtableTree extends TreeNodes {
         words[next + CHILDREN] = child;
       } else {
         // The separator in the middle moves up.
-        const risen = words[node + INNER_COLUMNS + 2 * SLOTS + HALF]!;
+        const promoted = words[node + INNER_COLUMNS + 2 * SLOTS + HALF]!;
         this.moveColumns(node, node + INNER_COLUMNS, HALF + 1, next, next + INNER_COLUMNS);
         words.copyWithin(next + CHILDREN, node + CHILDREN + HALF + 1, node + CHILDREN + SLOTS + 1);
         words[node] = HALF;
@@ -417,7 +417,7 @@ export class MemtableTree extends TreeNodes {
         this.#putChild(node, slot, entry, child);
         this.chooseSkip(full, full + INNER_COLUMNS);
         this.chooseSkip(next, next + INNER_COLUMNS);
-        entry = risen;
+        entry = promoted;
       }
       child = next;
     }
@@ -456,4 +456,4 @@ export class MemtableTree extends TreeNodes {
 }
 
 /** Reused: methods do not call each other while they use it. */
-const place = new TreePosition();
+const place = new BTreePosition();

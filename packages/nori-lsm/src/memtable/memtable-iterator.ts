@@ -1,13 +1,13 @@
 // A memtable as a source. The memtable may grow, and take entries, while the source stands in it: it then finds its place
 // again by the entry it stands on.
 import { prefixHigh, prefixLow } from '../base/bytes.js';
-import type { Source } from '../base/internal-iterator.js';
-import { type MemtableTree, TreePosition } from './btree.js';
+import type { InternalIterator } from '../base/internal-iterator.js';
+import { type BTree, BTreePosition } from './btree.js';
 
 const NO_BYTES = new Uint8Array(0);
 
 /** {@link Source} over the entries of a memtable. */
-export class MemtableSource implements Source {
+export class MemtableIterator implements InternalIterator {
   valid = false;
   high = 0;
   low = 0;
@@ -16,14 +16,14 @@ export class MemtableSource implements Source {
   keyLength = 0;
   seq = 0;
   kind = 0;
-  readonly #entries: MemtableTree;
+  readonly #entries: BTree;
   readonly #readsAhead: boolean;
-  readonly #position = new TreePosition();
+  readonly #position = new BTreePosition();
   /** The tree's count of changes when the position was found. */
   #changes = 0;
 
   /** @param readsAhead for who walks through all of it: entries are fetched into the processor's cache a leaf at a time */
-  constructor(entries: MemtableTree, readsAhead = false) {
+  constructor(entries: BTree, readsAhead = false) {
     this.#entries = entries;
     this.#readsAhead = readsAhead;
   }
@@ -53,46 +53,46 @@ export class MemtableSource implements Source {
 
   seek(key: Uint8Array, seq: number): void {
     this.#entries.seek(this.#position, key, 0, key.length, seq);
-    this.#stand();
+    this.#load();
   }
 
   first(): void {
     this.#entries.first(this.#position);
-    this.#stand();
+    this.#load();
   }
 
   last(): void {
     this.#entries.last(this.#position);
-    this.#stand();
+    this.#load();
   }
 
   next(): void {
     const { entry } = this.#position;
-    if (this.#changes !== this.#entries.changes) this.#findAgain();
+    if (this.#changes !== this.#entries.changes) this.#reseek();
     // If the entry was taken out meanwhile, the position is already on the one behind it.
     if (this.#position.entry === entry) this.#entries.next(this.#position);
-    this.#stand();
+    this.#load();
   }
 
   previous(): void {
-    if (this.#changes !== this.#entries.changes) this.#findAgain();
+    if (this.#changes !== this.#entries.changes) this.#reseek();
     this.#entries.previous(this.#position);
-    this.#stand();
+    this.#load();
   }
 
-  #findAgain(): void {
+  #reseek(): void {
     // The entry may have got a newer version of its key meanwhile.
     const seq = this.#entries.seqOf(this.#position.entry);
     this.#entries.seek(this.#position, this.keyBytes, this.keyStart, this.keyLength, seq);
   }
 
-  #stand(): void {
+  #load(): void {
     const entries = this.#entries;
     const { entry } = this.#position;
     this.#changes = entries.changes;
     this.valid = entry !== 0;
     if (entry === 0) return;
-    if (this.#readsAhead && this.#position.slot === 0) entries.fetchEntries(this.#position.leaf);
+    if (this.#readsAhead && this.#position.slot === 0) entries.prefetchEntries(this.#position.leaf);
     this.keyBytes = entries.bytes;
     this.keyStart = entries.keyStartOf(entry);
     this.keyLength = entries.keyLengthOf(entry);

@@ -2,9 +2,9 @@
 // waiting for its flush), then released once its table is installed and no cursor reads it any more.
 
 import { copyOf } from '../base/bytes.js';
-import { neededBeside, type RangeTombstone, RangeTombstones } from '../base/range-tombstones.js';
+import { FragmentedRangeTombstones, notSupersededBy, type RangeTombstone } from '../base/range-tombstones.js';
 import type { ArenaPool } from './arena-pool.js';
-import { EMPTY_BYTES, ENTRY_OVERHEAD, MemtableTree } from './btree.js';
+import { BTree, EMPTY_BYTES, ENTRY_OVERHEAD } from './btree.js';
 
 /** What is kept free of a memtable, at most: how much memory the splits of a batch need is estimated, not known. */
 const SPARE_BYTES_MAX = 64 * 1024;
@@ -32,11 +32,11 @@ export const batchFootprint = (operations: number, bytes: number): number => ope
 export class Memtable {
   /** Seal sequence: grows by one with each memtable. */
   readonly number: number;
-  readonly entries: MemtableTree;
+  readonly entries: BTree;
   /** Range tombstones that came with its entries, oldest first. */
   ranges: readonly RangeTombstone[] = [];
   /** Keys that were deleted one by one. */
-  readonly deleted = new DeletedKeys();
+  readonly deleted = new DeletedKeySample();
   #rangeBytes = 0;
   readonly #pool: ArenaPool;
   readonly #fullBytes: number;
@@ -50,7 +50,7 @@ export class Memtable {
     this.#pool = pool;
     this.#fullBytes = fullBytes;
     this.#spareBytes = Math.min(SPARE_BYTES_MAX, fullBytes >>> 3);
-    this.entries = MemtableTree.create(pool.take(EMPTY_BYTES), (needBytes) => this.#larger(needBytes));
+    this.entries = BTree.create(pool.take(EMPTY_BYTES), (needBytes) => this.#larger(needBytes));
   }
 
   get isEmpty(): boolean {
@@ -81,8 +81,9 @@ export class Memtable {
 
   /** Adds range tombstones; older ones that they make needless go. @param snapshots sequence numbers of the open ones, ascending */
   addRanges(added: readonly RangeTombstone[], snapshots: readonly number[]): void {
-    if (added.length > FEW_RANGES) this.ranges = RangeTombstones.of([...this.ranges, ...added], snapshots).prunedList;
-    else for (const one of added) this.ranges = [...neededBeside(one, this.ranges, snapshots), one];
+    if (added.length > FEW_RANGES)
+      this.ranges = FragmentedRangeTombstones.of([...this.ranges, ...added], snapshots).prunedList;
+    else for (const one of added) this.ranges = [...notSupersededBy(one, this.ranges, snapshots), one];
     this.#rangeBytes = 0;
     for (const { start, end } of this.ranges) this.#rangeBytes += RANGE_OVERHEAD + start.length + end.length;
   }
@@ -118,21 +119,21 @@ export class Memtable {
 const KEYS_MAX = 64;
 
 /** See the top of the file. */
-class DeletedKeys {
+class DeletedKeySample {
   /** Deletions so far. */
   count = 0;
   /** Some came since this was last set to false. */
-  hasNews = false;
+  hasChanged = false;
   keys: Uint8Array[] = [];
   /** One key of so many is taken: a power of two. */
-  #every = 1;
+  #interval = 1;
 
   add(bytes: Uint8Array, start: number, length: number): void {
-    this.hasNews = true;
-    if ((this.count++ & (this.#every - 1)) !== 0) return;
+    this.hasChanged = true;
+    if ((this.count++ & (this.#interval - 1)) !== 0) return;
     if (this.keys.length === KEYS_MAX) {
       this.keys = this.keys.filter((_, i) => i % 2 === 0);
-      this.#every *= 2;
+      this.#interval *= 2;
     }
     this.keys.push(copyOf(bytes.subarray(start, start + length)));
   }

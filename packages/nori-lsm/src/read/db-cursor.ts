@@ -5,14 +5,14 @@
 // moved past all of them before the newest is known: the entry is kept aside. Turning round seeks anew from the key.
 import { isTaken } from 'nori-io';
 import { compareKeys, compareRange, copyBytes, keyAfter } from '../base/bytes.js';
-import type { Source } from '../base/internal-iterator.js';
-import type { KeyMap } from '../base/key-codec.js';
+import type { InternalIterator } from '../base/internal-iterator.js';
+import type { KeyCodec } from '../base/key-codec.js';
 import { boundOf, type KeyRange } from '../base/key-range.js';
 import { KIND_PUT } from '../base/limits.js';
-import { RangeProbe, type RangeTombstones } from '../base/range-tombstones.js';
+import { type FragmentedRangeTombstones, RangeTombstoneCursor } from '../base/range-tombstones.js';
 import type { Bytes, Cursor } from '../base/types.js';
-import type { MergingCursor } from './merging-iterator.js';
-import { Hold, type HoldList } from './pins.js';
+import type { MergingIterator } from './merging-iterator.js';
+import { Pin, type PinList } from './pins.js';
 
 const NO_BYTES = new Uint8Array(0);
 const NEWEST = Number.MAX_SAFE_INTEGER;
@@ -20,46 +20,46 @@ const NEWEST = Number.MAX_SAFE_INTEGER;
 const SKIP_AFTER = 16;
 
 /** What a cursor needs of the engine. */
-export interface CursorHost {
+export interface CursorContext {
   /** How the keys shown are stored. */
-  readonly keys: KeyMap;
+  readonly keys: KeyCodec;
   /** What hides entries by range; undefined: nothing does. */
-  readonly ranges: RangeTombstones | undefined;
+  readonly ranges: FragmentedRangeTombstones | undefined;
   /** The time at which a key is read; undefined: expired entries are shown. */
   readonly readNowMs: ((key: Uint8Array) => number) | undefined;
   /** Turns what reading threw into the engine's error. */
   readonly failed: (error: unknown) => Error;
   /** What keeps the sources of the merge: once it is closed, by whomever, so is the cursor. */
-  readonly hold: Hold;
+  readonly pin: Pin;
   /** See `CursorOptions`. */
   readonly stepsMax?: number | undefined;
 }
 
 /** Keeps what a cursor reads from being reclaimed. */
-export class CursorHold extends Hold {
+export class CursorPin extends Pin {
   readonly kind = 'cursor';
   readonly #held: readonly { release(): void }[];
 
   /** @param held retained for the cursor; released when it is closed */
-  constructor(list: HoldList, seq: number, held: readonly { release(): void }[]) {
+  constructor(list: PinList, seq: number, held: readonly { release(): void }[]) {
     super(list, seq);
     this.#held = held;
   }
 
-  protected letGo(): void {
+  protected releaseResources(): void {
     for (const each of this.#held) each.release();
   }
 }
 
 /** {@link Cursor} over a merge; not positioned until its first move. */
-export class RangeCursor implements Cursor {
-  readonly #merge: MergingCursor;
+export class DbCursor implements Cursor {
+  readonly #merge: MergingIterator;
   readonly #range: KeyRange;
   readonly #reverse: boolean;
   readonly #seq: number;
-  readonly #host: CursorHost;
-  readonly #hold: Hold;
-  readonly #probe: RangeProbe | undefined;
+  readonly #context: CursorContext;
+  readonly #pin: Pin;
+  readonly #rangeCursor: RangeTombstoneCursor | undefined;
   /** The range as it is until the next positioning: its end in the cursor's direction may be nearer. */
   #lower: Uint8Array;
   #upper: Uint8Array | undefined;
@@ -67,7 +67,7 @@ export class RangeCursor implements Cursor {
   #end: Uint8Array = NO_BYTES;
   #valid = false;
   /** True while the merge goes up and stands on the current entry. */
-  #goesUp = true;
+  #isForward = true;
   /** Key of the current entry, or of the one whose older versions are to be skipped. */
   #key: Uint8Array = NO_BYTES;
   #keyLength = 0;
@@ -79,7 +79,7 @@ export class RangeCursor implements Cursor {
   #keyCopy: Uint8Array | undefined;
   /** Entries that may still be looked at in this go; below 0: there is no bound. */
   #stepsLeft = -1;
-  #isUnderWay = false;
+  #isSuspended = false;
   /** Of a move that is under way: the merge may still stand on versions of the key kept, and whether the last one is to be shown. */
   #isAtKey = false;
   #isAtLive = false;
@@ -87,40 +87,40 @@ export class RangeCursor implements Cursor {
   #passed: Uint8Array = NO_BYTES;
   #passedLength = -1;
 
-  constructor(merge: MergingCursor, range: KeyRange, reverse: boolean, seq: number, host: CursorHost) {
+  constructor(merge: MergingIterator, range: KeyRange, reverse: boolean, seq: number, context: CursorContext) {
     this.#merge = merge;
     this.#range = range;
     this.#lower = range.lower;
     this.#upper = range.upper;
     this.#reverse = reverse;
     this.#seq = seq;
-    this.#host = host;
-    this.#probe = host.ranges && new RangeProbe(host.ranges);
-    this.#hold = host.hold;
+    this.#context = context;
+    this.#rangeCursor = context.ranges && new RangeTombstoneCursor(context.ranges);
+    this.#pin = context.pin;
   }
 
   get valid(): boolean {
-    return this.#valid && this.#hold.isOpen;
+    return this.#valid && this.#pin.isOpen;
   }
 
   /** False once it was closed, be it by the database. */
   get isOpen(): boolean {
-    return this.#hold.isOpen;
+    return this.#pin.isOpen;
   }
 
   get isUnderWay(): boolean {
-    return this.#isUnderWay && this.#hold.isOpen;
+    return this.#isSuspended && this.#pin.isOpen;
   }
 
   resume(): void {
-    if (this.isUnderWay) this.#run(this.#goesUp ? this.#goOnUp : this.#goOnDown);
+    if (this.isUnderWay) this.#run(this.#isForward ? this.#resumeForward : this.#resumeBackward);
   }
 
   get passedKey(): Uint8Array | undefined {
     if (!this.isUnderWay) return undefined;
-    const { keys } = this.#host;
+    const { keys } = this.#context;
     // Going up, the first visible version of a key decides. Going down, the last one does.
-    if (this.#goesUp) return this.#isAtKey ? keys.toKey(this.#key, this.#keyLength) : undefined;
+    if (this.#isForward) return this.#isAtKey ? keys.toKey(this.#key, this.#keyLength) : undefined;
     return this.#passedLength < 0 ? undefined : keys.toKey(this.#passed, this.#passedLength);
   }
 
@@ -128,14 +128,14 @@ export class RangeCursor implements Cursor {
     const copy = this.#keyCopy;
     // The caller may have transferred it.
     if (copy !== undefined && copy.length > 0) return copy;
-    return (this.#keyCopy = this.#host.keys.toKey(this.#key, this.#keyLength));
+    return (this.#keyCopy = this.#context.keys.toKey(this.#key, this.#keyLength));
   }
 
   get value(): Uint8Array {
     const known = this.#value;
     if (known !== undefined && (known.length > 0 || !isTaken(known))) return known;
     if (!this.valid) return new Uint8Array(0);
-    if (!this.#goesUp) this.#returnToEntry();
+    if (!this.#isForward) this.#returnToEntry();
     return (this.#value = this.#merge.top.value());
   }
 
@@ -148,28 +148,28 @@ export class RangeCursor implements Cursor {
   }
 
   next(): void {
-    if (this.valid) this.#run(this.#reverse ? this.#stepDown : this.#stepUp);
+    if (this.valid) this.#run(this.#reverse ? this.#stepBackward : this.#stepForward);
   }
 
   previous(): void {
-    if (this.valid) this.#run(this.#reverse ? this.#stepUp : this.#stepDown);
+    if (this.valid) this.#run(this.#reverse ? this.#stepForward : this.#stepBackward);
   }
 
   first(): void {
-    if (!this.#hold.isOpen) return;
+    if (!this.#pin.isOpen) return;
     this.#endAt(undefined);
     this.#run(this.#reverse ? this.#toUpperEnd : this.#toLowerEnd);
   }
 
   last(): void {
-    if (!this.#hold.isOpen) return;
+    if (!this.#pin.isOpen) return;
     this.#endAt(undefined);
     this.#run(this.#reverse ? this.#toLowerEnd : this.#toUpperEnd);
   }
 
   seek(key: Bytes, end?: Bytes): void {
-    if (!this.#hold.isOpen) return;
-    const { keys } = this.#host;
+    if (!this.#pin.isOpen) return;
+    const { keys } = this.#context;
     const stored = keys.toBound(boundOf(key));
     this.#endAt(end === undefined ? undefined : keys.toBound(boundOf(end)));
     const { lower, upper } = this.#range;
@@ -183,30 +183,31 @@ export class RangeCursor implements Cursor {
     const { lower, upper } = this.#range;
     if (this.#reverse) this.#lower = end === undefined || compareKeys(end, lower) < 0 ? lower : keyAfter(end);
     else
-      this.#upper = end === undefined || (upper !== undefined && compareKeys(upper, end) < 0) ? upper : this.#kept(end);
+      this.#upper =
+        end === undefined || (upper !== undefined && compareKeys(upper, end) < 0) ? upper : this.#copyEnd(end);
   }
 
   /** A copy of an end, in memory of the cursor's own that the next one takes again. */
-  #kept(end: Uint8Array): Uint8Array {
+  #copyEnd(end: Uint8Array): Uint8Array {
     if (this.#end.length !== end.length) this.#end = new Uint8Array(end.length);
     copyBytes(end, 0, end.length, this.#end, 0);
     return this.#end;
   }
 
   close(): void {
-    this.#hold.close();
+    this.#pin.close();
     this.#valid = false;
   }
 
   #run(move: (key: Uint8Array) => void, key: Uint8Array = NO_BYTES): void {
     this.#keyCopy = undefined;
     this.#valid = false;
-    this.#isUnderWay = false;
-    this.#stepsLeft = this.#host.stepsMax ?? -1;
+    this.#isSuspended = false;
+    this.#stepsLeft = this.#context.stepsMax ?? -1;
     try {
       move.call(this, key);
     } catch (error) {
-      throw this.#host.failed(error);
+      throw this.#context.failed(error);
     }
   }
 
@@ -214,24 +215,24 @@ export class RangeCursor implements Cursor {
     const { lower } = this.#range;
     if (lower.length === 0) this.#merge.first();
     else this.#merge.seek(lower, NEWEST, this.#upper);
-    this.#settleUp(false);
+    this.#findNextVisible(false);
   }
 
   #toUpperEnd(): void {
     const { upper } = this.#range;
     if (upper === undefined) this.#merge.last();
     else this.#merge.seekBefore(upper);
-    this.#settleDown();
+    this.#findPreviousVisible();
   }
 
   #toAtOrAfter(key: Uint8Array): void {
     this.#merge.seek(key, NEWEST, this.#upper);
-    this.#settleUp(false);
+    this.#findNextVisible(false);
   }
 
   #toAtOrBefore(key: Uint8Array): void {
     this.#merge.seekBefore(keyAfter(key));
-    this.#settleDown();
+    this.#findPreviousVisible();
   }
 
   /** Puts the merge, which has gone down past the current entry, back on it. */
@@ -240,54 +241,54 @@ export class RangeCursor implements Cursor {
       this.#merge.seek(this.#key.subarray(0, this.#keyLength), this.#version, this.#upper);
     } catch (error) {
       this.#valid = false;
-      throw this.#host.failed(error);
+      throw this.#context.failed(error);
     }
-    this.#goesUp = true;
+    this.#isForward = true;
   }
 
-  #stepUp(): void {
-    if (this.#goesUp) {
+  #stepForward(): void {
+    if (this.#isForward) {
       this.#merge.advance();
-      this.#settleUp(true);
+      this.#findNextVisible(true);
     } else {
       // No entry has sequence number 0, so that this lands behind every version of the key.
       this.#merge.seek(this.#key.subarray(0, this.#keyLength), 0, this.#upper);
-      this.#settleUp(false);
+      this.#findNextVisible(false);
     }
   }
 
-  #stepDown(): void {
-    if (this.#goesUp) this.#merge.seekBefore(this.#key.slice(0, this.#keyLength));
-    this.#settleDown();
+  #stepBackward(): void {
+    if (this.#isForward) this.#merge.seekBefore(this.#key.slice(0, this.#keyLength));
+    this.#findPreviousVisible();
   }
 
-  #goOnUp(): void {
-    this.#settleUp(this.#isAtKey);
+  #resumeForward(): void {
+    this.#findNextVisible(this.#isAtKey);
   }
 
-  #goOnDown(): void {
-    this.#continueDown(this.#isAtKey, this.#isAtLive);
+  #resumeBackward(): void {
+    this.#continueBackward(this.#isAtKey, this.#isAtLive);
   }
 
-  #stopOnTheWay(isAtKey: boolean, isAtLive: boolean): void {
-    this.#isUnderWay = true;
+  #suspend(isAtKey: boolean, isAtLive: boolean): void {
+    this.#isSuspended = true;
     this.#isAtKey = isAtKey;
     this.#isAtLive = isAtLive;
   }
 
   /** Moves up to the next entry to show; `skip`: past further versions of the key kept. */
-  #settleUp(skip: boolean): void {
-    this.#goesUp = true;
+  #findNextVisible(skip: boolean): void {
+    this.#isForward = true;
     const merge = this.#merge;
     const upper = this.#upper;
     let skipping = skip;
     for (; merge.valid; this.#advance()) {
       if (this.#stepsLeft-- === 0) {
-        this.#stopOnTheWay(skipping, false);
+        this.#suspend(skipping, false);
         return;
       }
       const top = merge.top;
-      if (skipping && this.#isKept(top)) continue;
+      if (skipping && this.#isSavedKey(top)) continue;
       if (
         upper !== undefined &&
         compareRange(top.keyBytes, top.keyStart, top.keyLength, upper, 0, upper.length, 0) >= 0
@@ -295,7 +296,7 @@ export class RangeCursor implements Cursor {
         return;
       }
       if (top.seq > this.#seq) continue;
-      this.#keep(top);
+      this.#saveKey(top);
       skipping = true;
       if (this.#isLive(top)) {
         this.#value = undefined;
@@ -308,31 +309,31 @@ export class RangeCursor implements Cursor {
   }
 
   /** Moves down to the next entry to show and keeps it; the merge then stands below all its versions. */
-  #settleDown(): void {
+  #findPreviousVisible(): void {
     this.#passedLength = -1;
-    this.#continueDown(false, false);
+    this.#continueBackward(false, false);
   }
 
-  #continueDown(isAtKey: boolean, isAtLive: boolean): void {
-    this.#goesUp = false;
+  #continueBackward(isAtKey: boolean, isAtLive: boolean): void {
+    this.#isForward = false;
     const merge = this.#merge;
     const lower = this.#lower;
     let haveKey = isAtKey;
     let live = isAtLive;
     for (; merge.valid; this.#advance()) {
       if (this.#stepsLeft-- === 0) {
-        this.#stopOnTheWay(haveKey, live);
+        this.#suspend(haveKey, live);
         return;
       }
       const top = merge.top;
-      if (haveKey && !this.#isKept(top)) {
+      if (haveKey && !this.#isSavedKey(top)) {
         if (live) break;
         haveKey = false;
-        this.#passKept();
+        this.#passSavedKey();
       }
       if (compareRange(top.keyBytes, top.keyStart, top.keyLength, lower, 0, lower.length, 0) < 0) break;
       if (top.seq > this.#seq) continue;
-      if (!haveKey) this.#keep(top);
+      if (!haveKey) this.#saveKey(top);
       haveKey = true;
       live = this.#isLive(top);
       if (live) {
@@ -351,31 +352,31 @@ export class RangeCursor implements Cursor {
 
   #skipRange(): boolean {
     this.#hidden = 0;
-    const { ranges } = this.#host;
+    const { ranges } = this.#context;
     const merge = this.#merge;
     const { top } = merge;
-    const interval = this.#probe!.moveTo(top.keyBytes, top.keyStart, top.keyLength);
+    const interval = this.#rangeCursor!.moveTo(top.keyBytes, top.keyStart, top.keyLength);
     if (ranges === undefined || ranges.newestIn(interval, this.#seq) <= top.newestSeq) return false;
-    const end = this.#goesUp ? (ranges.endOf(interval) ?? this.#upper) : ranges.startOf(interval);
+    const end = this.#isForward ? (ranges.endOf(interval) ?? this.#upper) : ranges.startOf(interval);
     if (end === undefined) return false;
     merge.skipTop(end);
     return true;
   }
 
-  #isLive(top: Source): boolean {
+  #isLive(top: InternalIterator): boolean {
     if (top.kind !== KIND_PUT) return false;
-    if (this.#probe?.hides(top.keyBytes, top.keyStart, top.keyLength, top.seq, this.#seq)) {
+    if (this.#rangeCursor?.hides(top.keyBytes, top.keyStart, top.keyLength, top.seq, this.#seq)) {
       this.#hidden++;
       return false;
     }
     this.#hidden = 0;
     const { expiresAtMs } = top;
-    const { readNowMs } = this.#host;
+    const { readNowMs } = this.#context;
     if (expiresAtMs === 0 || readNowMs === undefined) return true;
     return expiresAtMs > readNowMs(top.keyBytes.slice(top.keyStart, top.keyStart + top.keyLength));
   }
 
-  #keep(top: Source): void {
+  #saveKey(top: InternalIterator): void {
     const { keyBytes, keyStart, keyLength } = top;
     if (this.#key.length < keyLength) this.#key = new Uint8Array(Math.max(64, keyLength * 2));
     const kept = this.#key;
@@ -384,7 +385,7 @@ export class RangeCursor implements Cursor {
   }
 
   /** Makes the kept key the passed one by swapping their buffers. */
-  #passKept(): void {
+  #passSavedKey(): void {
     const free = this.#passed;
     this.#passed = this.#key;
     this.#passedLength = this.#keyLength;
@@ -392,7 +393,7 @@ export class RangeCursor implements Cursor {
     this.#keyLength = 0;
   }
 
-  #isKept(top: Source): boolean {
+  #isSavedKey(top: InternalIterator): boolean {
     const length = this.#keyLength;
     return top.keyLength === length && compareRange(top.keyBytes, top.keyStart, length, this.#key, 0, length, 0) === 0;
   }

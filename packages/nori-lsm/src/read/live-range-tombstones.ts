@@ -1,6 +1,6 @@
 // The range tombstones of an open database: those in the manifest, and those that are still with their memtables. Knows which of them
 // are needed: a tombstone can go once there is nothing left for it to hide, or newer ones hide it all as well.
-import { overlaps, type RangeTombstone, RangeTombstones } from '../base/range-tombstones.js';
+import { FragmentedRangeTombstones, overlaps, type RangeTombstone } from '../base/range-tombstones.js';
 import type { TableMeta } from '../base/table-meta.js';
 import type { Version } from '../manifest/version.js';
 import type { SnapshotList } from './snapshots.js';
@@ -10,13 +10,13 @@ const PRUNE_FROM = 1024;
 /** So many at once are put into the set that is there; for more a set is made anew. */
 const FEW = 8;
 /** Tombstones looked at without letting others in between: about a millisecond. */
-const LOOKS_AT_ONCE = 500;
+const CHECKS_PER_SLICE = 500;
 
 /** See the top of the file. */
-export class RangeBook {
+export class LiveRangeTombstones {
   readonly #snapshots: SnapshotList;
   /** Undefined while nobody has asked for it since many were added. */
-  #set: RangeTombstones | undefined;
+  #set: FragmentedRangeTombstones | undefined;
   /** All of them, in the order of their sequence numbers, while there is no set. */
   #list: RangeTombstone[];
 
@@ -26,7 +26,7 @@ export class RangeBook {
   }
 
   /** All of them, as they are now. */
-  get set(): RangeTombstones {
+  get set(): FragmentedRangeTombstones {
     this.#set ??= this.#make();
     return this.#set;
   }
@@ -50,11 +50,11 @@ export class RangeBook {
    */
   needed(of: readonly RangeTombstone[], version: Version, tables: readonly TableMeta[]): RangeTombstone[] {
     const needed = this.#needed(of);
-    return of.filter((tombstone) => needed(tombstone) && !isDone(tombstone, version, tables));
+    return of.filter((tombstone) => needed(tombstone) && !isObsolete(tombstone, version, tables));
   }
 
   /** Forgets some: there is nothing left for them to hide. */
-  forget(gone: readonly RangeTombstone[]): void {
+  remove(gone: readonly RangeTombstone[]): void {
     if (gone.length === 0) return;
     const sequences = new Set(gone.map(({ seq }) => seq));
     this.#list = (this.#set?.list ?? this.#list).filter(({ seq }) => !sequences.has(seq));
@@ -71,37 +71,37 @@ export class RangeBook {
   }
 
   /** Those in the manifest that are not needed any more. Lets others in between by `pause`; `current` is the version then. */
-  async leaving(
+  async findObsolete(
     durable: readonly RangeTombstone[],
     current: () => Version,
     pause: () => Promise<void>,
   ): Promise<RangeTombstone[]> {
     const needed = this.#needed(durable);
     const gone: RangeTombstone[] = [];
-    for (let i = 0; i < durable.length; i += LOOKS_AT_ONCE) {
+    for (let i = 0; i < durable.length; i += CHECKS_PER_SLICE) {
       if (i > 0) await pause();
-      for (const one of durable.slice(i, i + LOOKS_AT_ONCE))
-        if (!needed(one) || isDone(one, current(), [])) gone.push(one);
+      for (const one of durable.slice(i, i + CHECKS_PER_SLICE))
+        if (!needed(one) || isObsolete(one, current(), [])) gone.push(one);
     }
     return gone;
   }
 
-  #make(): RangeTombstones {
+  #make(): FragmentedRangeTombstones {
     const snapshots = this.#snapshots.sequences();
-    const set = RangeTombstones.of(this.#list, snapshots);
-    return this.#list.length < PRUNE_FROM ? set : RangeTombstones.of(set.prunedList, snapshots);
+    const set = FragmentedRangeTombstones.of(this.#list, snapshots);
+    return this.#list.length < PRUNE_FROM ? set : FragmentedRangeTombstones.of(set.prunedList, snapshots);
   }
 
   /** Tells those of which newer ones of the same list do not hide everything from everyone; of a short list, all. */
   #needed(list: readonly RangeTombstone[]): (tombstone: RangeTombstone) => boolean {
     if (list.length < PRUNE_FROM) return () => true;
-    const { needed } = RangeTombstones.of(list, this.#snapshots.sequences());
+    const { needed } = FragmentedRangeTombstones.of(list, this.#snapshots.sequences());
     return ({ seq }) => needed.has(seq);
   }
 }
 
 /** True if no table has anything that the tombstone hides. */
-const isDone = (tombstone: RangeTombstone, version: Version, tables: readonly TableMeta[]): boolean => {
+const isObsolete = (tombstone: RangeTombstone, version: Version, tables: readonly TableMeta[]): boolean => {
   const { seq, start, end } = tombstone;
   const isClean = (meta: TableMeta): boolean => meta.smallestSeq >= seq || meta.cleanSeq >= seq;
   if (tables.some((meta) => !isClean(meta) && overlaps(tombstone, meta.smallestKey, meta.largestKey))) return false;

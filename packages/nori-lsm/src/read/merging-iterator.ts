@@ -1,16 +1,16 @@
 // Merges sources into one run: key ascending, then sequence number descending, in either direction. A binary heap of
 // source numbers; while one source keeps winning, a step costs one or two comparisons.
 import { compareRange, prefixHigh, prefixLow } from '../base/bytes.js';
-import type { Source } from '../base/internal-iterator.js';
+import type { InternalIterator } from '../base/internal-iterator.js';
 
 /** Order of the current entries of two valid sources. */
-const compareSources = (a: Source, b: Source): number => {
+const compareSources = (a: InternalIterator, b: InternalIterator): number => {
   const order = compareSourceKeys(a, b);
   // Sequence numbers are unique, so that two entries are never equal.
   return order !== 0 ? order : b.seq - a.seq;
 };
 
-const compareSourceKeys = (a: Source, b: Source): number => {
+const compareSourceKeys = (a: InternalIterator, b: InternalIterator): number => {
   if (a.high !== b.high) return a.high < b.high ? -1 : 1;
   if (a.low !== b.low) return a.low < b.low ? -1 : 1;
   if (a.keyLength <= 8 || b.keyLength <= 8) return a.keyLength - b.keyLength;
@@ -18,7 +18,7 @@ const compareSourceKeys = (a: Source, b: Source): number => {
 };
 
 /** Whether the current entry of a valid source lies below a key with these prefix words. */
-const isBelow = (source: Source, key: Uint8Array, high: number, low: number): boolean => {
+const isBelow = (source: InternalIterator, key: Uint8Array, high: number, low: number): boolean => {
   if (source.high !== high) return source.high < high;
   if (source.low !== low) return source.low < low;
   if (source.keyLength <= 8 || key.length <= 8) return source.keyLength < key.length;
@@ -26,16 +26,16 @@ const isBelow = (source: Source, key: Uint8Array, high: number, low: number): bo
 };
 
 /** The merge. `top` is the source that holds the current entry. */
-export class MergingCursor {
-  readonly #sources: readonly Source[];
+export class MergingIterator {
+  readonly #sources: readonly InternalIterator[];
   /** The valid sources as a heap, the current one first. */
-  readonly #heap: Source[] = [];
+  readonly #heap: InternalIterator[] = [];
   /** 1 going up, -1 going down. */
   #direction = 1;
   /** How often each source was asked for a key. */
   lookups = 0;
 
-  constructor(sources: readonly Source[]) {
+  constructor(sources: readonly InternalIterator[]) {
     this.#sources = sources;
   }
 
@@ -44,7 +44,7 @@ export class MergingCursor {
   }
 
   /** The source that holds the current entry; only while {@link MergingCursor.valid}. */
-  get top(): Source {
+  get top(): InternalIterator {
     return this.#heap[0]!;
   }
 
@@ -115,7 +115,7 @@ export class MergingCursor {
     this.#settleTop(top);
   }
 
-  #settleTop(top: Source): void {
+  #settleTop(top: InternalIterator): void {
     if (!top.valid) {
       const last = this.#heap.pop()!;
       if (this.#heap.length === 0) return;

@@ -10,22 +10,22 @@
 import type { Clock, TimerHandle } from 'nori-io';
 
 /** Handles are kept for no longer than this. */
-const YOUNG_MS = 500;
+const REGISTER_AFTER_MS = 500;
 
 /** One open snapshot or cursor; see the top of the file. Must not refer to its handle but for {@link Hold.handle}. */
-export abstract class Hold {
+export abstract class Pin {
   abstract readonly kind: 'snapshot' | 'cursor';
   readonly seq: number;
   readonly sinceMs: number;
   isOpen = true;
   /** While it is young. */
   handle: object | undefined;
-  isWatched = false;
-  before: Hold | undefined;
-  after: Hold | undefined;
-  readonly #list: HoldList;
+  isRegistered = false;
+  previous: Pin | undefined;
+  next: Pin | undefined;
+  readonly #list: PinList;
 
-  constructor(list: HoldList, seq: number) {
+  constructor(list: PinList, seq: number) {
     this.#list = list;
     this.seq = seq;
     this.sinceMs = list.nowMs();
@@ -36,31 +36,31 @@ export abstract class Hold {
     if (!this.isOpen) return;
     this.isOpen = false;
     this.#list.remove(this);
-    this.letGo();
+    this.releaseResources();
   }
 
   /** What closing it means. */
-  protected abstract letGo(): void;
+  protected abstract releaseResources(): void;
 }
 
 /** The holds of one database. */
-export class HoldList {
+export class PinList {
   readonly #clock: Clock;
-  readonly #registry: FinalizationRegistry<Hold>;
-  #first: Hold | undefined;
-  #last: Hold | undefined;
+  readonly #registry: FinalizationRegistry<Pin>;
+  #first: Pin | undefined;
+  #last: Pin | undefined;
   #timer: TimerHandle | undefined;
   #isStopped = false;
   #newestSeq = 0;
 
   /** @param leaked told of a hold whose handle was collected */
-  constructor(clock: Clock, leaked: (hold: Hold, openMs: number) => void) {
+  constructor(clock: Clock, leaked: (pin: Pin, openMs: number) => void) {
     this.#clock = clock;
-    this.#registry = new FinalizationRegistry((hold) => {
-      if (!hold.isOpen || this.#isStopped) return;
-      const openMs = this.ageMs(hold);
-      hold.close();
-      leaked(hold, openMs);
+    this.#registry = new FinalizationRegistry((pin) => {
+      if (!pin.isOpen || this.#isStopped) return;
+      const openMs = this.ageMs(pin);
+      pin.close();
+      leaked(pin, openMs);
     });
   }
 
@@ -73,55 +73,55 @@ export class HoldList {
     return this.#clock.monotonic();
   }
 
-  ageMs(hold: Hold): number {
-    return Math.max(0, this.nowMs() - hold.sinceMs);
+  ageMs(pin: Pin): number {
+    return Math.max(0, this.nowMs() - pin.sinceMs);
   }
 
   /** From the oldest on. */
-  *[Symbol.iterator](): Iterator<Hold> {
-    for (let hold = this.#first; hold !== undefined; ) {
-      const next: Hold | undefined = hold.after;
-      yield hold;
-      hold = next;
+  *[Symbol.iterator](): Iterator<Pin> {
+    for (let pin = this.#first; pin !== undefined; ) {
+      const next: Pin | undefined = pin.next;
+      yield pin;
+      pin = next;
     }
   }
 
   /** Takes a hold that was just opened for `handle`. */
-  add(hold: Hold, handle: object): void {
-    if (hold.seq > this.#newestSeq) this.#newestSeq = hold.seq;
-    hold.handle = handle;
-    hold.before = this.#last;
-    if (this.#last === undefined) this.#first = hold;
-    else this.#last.after = hold;
-    this.#last = hold;
-    this.#timer ??= this.#clock.setTimer(YOUNG_MS, () => this.#sweep(), { unref: true });
+  add(pin: Pin, handle: object): void {
+    if (pin.seq > this.#newestSeq) this.#newestSeq = pin.seq;
+    pin.handle = handle;
+    pin.previous = this.#last;
+    if (this.#last === undefined) this.#first = pin;
+    else this.#last.next = pin;
+    this.#last = pin;
+    this.#timer ??= this.#clock.setTimer(REGISTER_AFTER_MS, () => this.#sweep(), { unref: true });
   }
 
   /** Forgets a hold that is closed. */
-  remove(hold: Hold): void {
-    const { before, after } = hold;
-    if (before === undefined) this.#first = after;
-    else before.after = after;
-    if (after === undefined) this.#last = before;
-    else after.before = before;
+  remove(pin: Pin): void {
+    const { previous, next } = pin;
+    if (previous === undefined) this.#first = next;
+    else previous.next = next;
+    if (next === undefined) this.#last = previous;
+    else next.previous = previous;
     if (this.#first === undefined) this.#newestSeq = 0;
-    hold.before = hold.after = hold.handle = undefined;
-    if (hold.isWatched) this.#registry.unregister(hold);
+    pin.previous = pin.next = pin.handle = undefined;
+    if (pin.isRegistered) this.#registry.unregister(pin);
   }
 
   /** Ends watching: the database closes. */
   stop(): void {
     this.#isStopped = true;
     this.#timer?.cancel();
-    for (const hold of this) hold.handle = undefined;
+    for (const pin of this) pin.handle = undefined;
   }
 
   #sweep(): void {
     this.#timer = undefined;
-    for (let hold = this.#last; hold?.handle !== undefined; hold = hold.before) {
-      this.#registry.register(hold.handle, hold, hold);
-      hold.isWatched = true;
-      hold.handle = undefined;
+    for (let pin = this.#last; pin?.handle !== undefined; pin = pin.previous) {
+      this.#registry.register(pin.handle, pin, pin);
+      pin.isRegistered = true;
+      pin.handle = undefined;
     }
   }
 }

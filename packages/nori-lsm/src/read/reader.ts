@@ -1,25 +1,25 @@
 import { hashKey, KeyHash, type TableEntry } from 'nori-sstable';
 import { compareKeys } from '../base/bytes.js';
 import { callbackError, toLsmError } from '../base/errors.js';
-import type { Source } from '../base/internal-iterator.js';
-import { type KeyMap, keyMapOf, keyspaceOf } from '../base/key-codec.js';
+import type { InternalIterator } from '../base/internal-iterator.js';
+import { type KeyCodec, keyCodecOf, keyspaceOf } from '../base/key-codec.js';
 import type { KeyRange } from '../base/key-range.js';
 import { KIND_PUT, LEVELS } from '../base/limits.js';
 import type { CursorOptions, ExpirySource, Snapshot } from '../base/types.js';
 import type { Version } from '../manifest/version.js';
-import type { Tree } from '../manifest/version-set.js';
+import type { VersionSet } from '../manifest/version-set.js';
 import type { Memtable } from '../memtable/memtable.js';
-import { MemtableSource } from '../memtable/memtable-iterator.js';
+import { MemtableIterator } from '../memtable/memtable-iterator.js';
 import type { Table } from '../table/table.js';
-import { firstEndingAtOrAfter, type SourceTable, TableSource } from '../table/table-iterator.js';
-import { CursorHold, RangeCursor } from './db-cursor.js';
-import type { RangeBook } from './live-range-tombstones.js';
-import { MergingCursor } from './merging-iterator.js';
-import type { HoldList } from './pins.js';
+import { firstEndingAtOrAfter, type IterableTable, TableIterator } from '../table/table-iterator.js';
+import { CursorPin, DbCursor } from './db-cursor.js';
+import type { LiveRangeTombstones } from './live-range-tombstones.js';
+import { MergingIterator } from './merging-iterator.js';
+import type { PinList } from './pins.js';
 import type { SnapshotList } from './snapshots.js';
 
 /** What a reader sees of a key. */
-type SeenEntry = Pick<TableEntry, 'value' | 'expiresAtMs' | 'seq'>;
+type VisibleEntry = Pick<TableEntry, 'value' | 'expiresAtMs' | 'seq'>;
 
 /** The in-memory state that reads start from. The engine updates it; the reader only reads it. */
 export interface ReadState {
@@ -32,9 +32,9 @@ export interface ReadState {
 
 export interface ReaderDependencies {
   readonly state: Readonly<ReadState>;
-  readonly tree: Tree;
-  readonly ranges: RangeBook;
-  readonly holds: HoldList;
+  readonly versions: VersionSet;
+  readonly ranges: LiveRangeTombstones;
+  readonly pins: PinList;
   readonly snapshots: SnapshotList;
   readonly expiry: ExpirySource;
   /** Called when a cursor closes, with the L0 table seeks that it would have saved if L0 were one table. */
@@ -64,25 +64,25 @@ export interface ReaderDependencies {
  */
 export class Reader {
   readonly #state: Readonly<ReadState>;
-  readonly #tree: Tree;
-  readonly #ranges: RangeBook;
-  readonly #holds: HoldList;
+  readonly #versions: VersionSet;
+  readonly #ranges: LiveRangeTombstones;
+  readonly #pins: PinList;
   readonly #snapshots: SnapshotList;
   readonly #readNowMs: (key: Uint8Array) => number;
   readonly #onL0Seeks: (count: number) => void;
 
-  constructor({ state, tree, ranges, holds, snapshots, expiry, onL0Seeks }: ReaderDependencies) {
+  constructor({ state, versions, ranges, pins, snapshots, expiry, onL0Seeks }: ReaderDependencies) {
     this.#state = state;
-    this.#tree = tree;
+    this.#versions = versions;
     this.#ranges = ranges;
-    this.#holds = holds;
+    this.#pins = pins;
     this.#snapshots = snapshots;
-    this.#readNowMs = readNowOf(expiry, tree.manifest.state.mappedKeys);
+    this.#readNowMs = readNowOf(expiry, versions.manifest.state.mappedKeys);
     this.#onL0Seeks = onL0Seeks;
   }
 
   /** What a reader at `seq` sees of `key`; its version is the sequence number. */
-  get(key: Uint8Array, seq = this.#state.lastSeq): SeenEntry | undefined {
+  get(key: Uint8Array, seq = this.#state.lastSeq): VisibleEntry | undefined {
     let { entries } = this.#state.active;
     let entry = entries.find(key, seq);
     for (let i = 0; entry === 0 && i < this.#state.sealed.length; i++) {
@@ -109,8 +109,8 @@ export class Reader {
   }
 
   /** Opens a cursor over what there is now in a range of stored keys, which it shows as the keyspace's callers have them. */
-  cursor(options: CursorOptions, range: KeyRange, keys: KeyMap): RangeCursor {
-    const version = this.#tree.current;
+  cursor(options: CursorOptions, range: KeyRange, keys: KeyCodec): DbCursor {
+    const version = this.#versions.current;
     const memtables = [this.#state.active, ...this.#state.sealed].filter((memtable) => !memtable.isEmpty);
     const seq = this.seqOf(options.snapshot) ?? this.#state.lastSeq;
     version.retain();
@@ -118,19 +118,19 @@ export class Reader {
     const ranges = this.#ranges.set;
     const isHidden = (table: Table): boolean => ranges.hidesAllOf(table.meta, seq);
     const { sources, l0Count } = sourcesOf(memtables, version, range, isHidden);
-    const merge = new MergingCursor(sources);
+    const merge = new MergingIterator(sources);
     const counted = { release: () => void (l0Count > 1 && this.#onL0Seeks((l0Count - 1) * merge.lookups)) };
-    const hold = new CursorHold(this.#holds, seq, [version, ...memtables, counted]);
+    const pin = new CursorPin(this.#pins, seq, [version, ...memtables, counted]);
     const failed = (error: unknown): Error => toLsmError(error, 'Cannot read');
-    const cursor = new RangeCursor(merge, range, options.reverse ?? false, seq, {
+    const cursor = new DbCursor(merge, range, options.reverse ?? false, seq, {
       keys,
       ranges: ranges.isEmpty ? undefined : ranges,
       readNowMs: options.showExpired ? undefined : this.#readNowMs,
       failed,
-      hold,
+      pin,
       stepsMax: options.stepsMax,
     });
-    this.#holds.add(hold, cursor);
+    this.#pins.add(pin, cursor);
     if (options.unpositioned) return cursor;
     try {
       cursor.first();
@@ -151,10 +151,10 @@ export class Reader {
     return this.#snapshots.open(seq);
   }
 
-  #getFromTables(key: Uint8Array, seq: number): SeenEntry | undefined {
+  #getFromTables(key: Uint8Array, seq: number): VisibleEntry | undefined {
     let entry: TableEntry | undefined;
     try {
-      entry = findInTables(this.#tree.current, key, seq);
+      entry = findInTables(this.#versions.current, key, seq);
     } catch (error) {
       throw toLsmError(error, 'Cannot read');
     }
@@ -194,12 +194,12 @@ const sourcesOf = (
   version: Version,
   { lower, upper }: KeyRange,
   isHidden: (table: Table) => boolean,
-): { readonly sources: readonly Source[]; readonly l0Count: number } => {
-  const sources: Source[] = memtables.map((memtable) => new MemtableSource(memtable.entries));
-  const mayHold = ({ smallestKey, largestKey }: SourceTable): boolean =>
+): { readonly sources: readonly InternalIterator[]; readonly l0Count: number } => {
+  const sources: InternalIterator[] = memtables.map((memtable) => new MemtableIterator(memtable.entries));
+  const mayHold = ({ smallestKey, largestKey }: IterableTable): boolean =>
     compareKeys(largestKey, lower) >= 0 && (upper === undefined || compareKeys(smallestKey, upper) < 0);
   for (const table of version.tablesIn(0))
-    if (mayHold(table) && !isHidden(table)) sources.push(new TableSource([table]));
+    if (mayHold(table) && !isHidden(table)) sources.push(new TableIterator([table]));
   const l0Count = sources.length - memtables.length;
   for (let level = 1; level < LEVELS; level++) {
     const tables = version.tablesIn(level);
@@ -207,7 +207,7 @@ const sourcesOf = (
     let end = upper === undefined ? tables.length : firstEndingAtOrAfter(tables, upper);
     if (end < tables.length && mayHold(tables[end]!)) end++;
     const shown = tables.slice(first, end).filter((table) => !isHidden(table));
-    if (shown.length > 0) sources.push(new TableSource(shown));
+    if (shown.length > 0) sources.push(new TableIterator(shown));
   }
   return { sources, l0Count };
 };
@@ -224,6 +224,6 @@ const readNowOf = (expiry: ExpirySource, hasMappedKeys: boolean): ((stored: Uint
   if (!hasMappedKeys) return readNowMs;
   return (stored) => {
     if (stored[0] !== 0xff) return readNowMs(stored);
-    return readNowMs(keyMapOf(keyspaceOf(stored, 0, stored.length)).toKey(stored, stored.length));
+    return readNowMs(keyCodecOf(keyspaceOf(stored, 0, stored.length)).toKey(stored, stored.length));
   };
 };

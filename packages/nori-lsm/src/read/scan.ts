@@ -1,14 +1,14 @@
 // Scans: cursors as iterators. The asynchronous one works in slices and gives up the thread between them.
 import type { Clock } from 'nori-io';
 import { assertObject, closedError, LsmError } from '../base/errors.js';
-import { Slice } from '../base/time-slice.js';
+import { TimeSlice } from '../base/time-slice.js';
 import type { CursorOptions, ScanOptions } from '../base/types.js';
-import type { RangeCursor } from './db-cursor.js';
+import type { DbCursor } from './db-cursor.js';
 
 /** Entries that a cursor looks at between two looks at the slice: all of them may be deleted. */
 export const STEPS_MAX = 64;
 
-type OpenCursor = (options: CursorOptions) => RangeCursor;
+type OpenCursor = (options: CursorOptions) => DbCursor;
 
 type Entry = [key: Uint8Array, value: Uint8Array];
 
@@ -39,7 +39,7 @@ export async function* scanEntries(
   if (left === 0) return;
   const cursor = open({ ...options, unpositioned: true, stepsMax: STEPS_MAX });
   try {
-    const slice = new Slice(clock);
+    const slice = new TimeSlice(clock);
     cursor.first();
     for (;;) {
       const isThere = cursor.valid;
@@ -60,7 +60,7 @@ export async function* scanEntries(
 }
 
 /** A database that is closed closes its cursors: what is missing then must not look like the end. */
-const assertOpen = (cursor: RangeCursor): void => {
+const assertOpen = (cursor: DbCursor): void => {
   if (!cursor.isOpen) throw closedError();
 };
 

@@ -1,18 +1,18 @@
 // Open snapshots: sequence numbers whose visible versions flushes and compactions must keep.
 import { invalid } from '../base/errors.js';
 import type { Snapshot } from '../base/types.js';
-import { Hold, type HoldList } from './pins.js';
+import { Pin, type PinList } from './pins.js';
 
 /** The snapshots of one database. */
 export class SnapshotList {
-  readonly #holds: HoldList;
+  readonly #pins: PinList;
   readonly #counts = new Map<number, number>();
   #size = 0;
   /** Called when no snapshot of a sequence number is left. */
   closed: () => void = () => {};
 
-  constructor(holds: HoldList) {
-    this.#holds = holds;
+  constructor(pins: PinList) {
+    this.#pins = pins;
   }
 
   /** How many are open. */
@@ -24,9 +24,9 @@ export class SnapshotList {
   open(seq: number): Snapshot {
     this.#counts.set(seq, (this.#counts.get(seq) ?? 0) + 1);
     this.#size++;
-    const hold = new SnapshotHold(this.#holds, seq, this);
-    const handle = new SnapshotHandle(hold);
-    this.#holds.add(hold, handle);
+    const pin = new SnapshotPin(this.#pins, seq, this);
+    const handle = new SnapshotHandle(pin);
+    this.#pins.add(pin, handle);
     return handle;
   }
 
@@ -39,7 +39,7 @@ export class SnapshotList {
   /** How long the oldest has been open, in milliseconds; 0 if none is. */
   get oldestMs(): number {
     if (this.#size === 0) return 0;
-    for (const hold of this.#holds) if (hold.kind === 'snapshot') return this.#holds.ageMs(hold);
+    for (const pin of this.#pins) if (pin.kind === 'snapshot') return this.#pins.ageMs(pin);
     return 0;
   }
 
@@ -68,16 +68,16 @@ export class SnapshotList {
   }
 }
 
-class SnapshotHold extends Hold {
+class SnapshotPin extends Pin {
   readonly kind = 'snapshot';
   readonly snapshots: SnapshotList;
 
-  constructor(list: HoldList, seq: number, snapshots: SnapshotList) {
+  constructor(list: PinList, seq: number, snapshots: SnapshotList) {
     super(list, seq);
     this.snapshots = snapshots;
   }
 
-  protected letGo(): void {
+  protected releaseResources(): void {
     this.snapshots.release(this.seq);
   }
 }
@@ -85,22 +85,22 @@ class SnapshotHold extends Hold {
 /** What the caller has. */
 class SnapshotHandle implements Snapshot {
   readonly seq: number;
-  readonly #hold: SnapshotHold;
+  readonly #pin: SnapshotPin;
 
-  constructor(hold: SnapshotHold) {
-    this.seq = hold.seq;
-    this.#hold = hold;
+  constructor(pin: SnapshotPin) {
+    this.seq = pin.seq;
+    this.#pin = pin;
   }
 
   isOpenIn(snapshots: SnapshotList): boolean {
-    return this.#hold.isOpen && this.#hold.snapshots === snapshots;
+    return this.#pin.isOpen && this.#pin.snapshots === snapshots;
   }
 
   close(): void {
-    this.#hold.close();
+    this.#pin.close();
   }
 
   [Symbol.dispose](): void {
-    this.#hold.close();
+    this.#pin.close();
   }
 }

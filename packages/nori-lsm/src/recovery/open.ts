@@ -2,7 +2,7 @@
 import type { DirectoryLock } from 'nori-io';
 import { BlockCache } from 'nori-sstable';
 import { Wal } from 'nori-wal';
-import { codeOf, LsmError, tableGone, toLsmError } from '../base/errors.js';
+import { codeOf, LsmError, missingTableError, toLsmError } from '../base/errors.js';
 import { LOG_RECORD_BYTES_MAX } from '../base/limits.js';
 import type { TaskExecutor } from '../base/task.js';
 import type { LsmOptions } from '../base/types.js';
@@ -12,10 +12,10 @@ import { Database } from '../db/database.js';
 import { Engine } from '../db/engine.js';
 import { inspectDirectory, LOG_DIR, manifestName } from '../manifest/directory.js';
 import type { Manifest } from '../manifest/manifest.js';
-import { Tree } from '../manifest/version-set.js';
+import { VersionSet } from '../manifest/version-set.js';
 import { NO_LOCK, openDirectory, removeOrphans } from './open-directory.js';
-import { openView } from './read-only.js';
-import { checkLogMeetsTables, checkManifestIsNewEnough, LogReplay } from './replay.js';
+import { openReadOnlyView } from './read-only.js';
+import { checkLogContinuity, checkManifestNotStale, LogReplay } from './replay.js';
 
 /** See `Lsm.open`. */
 export const openDatabase = async (options: LsmOptions, workerExecutor: () => TaskExecutor): Promise<Database> => {
@@ -25,7 +25,7 @@ export const openDatabase = async (options: LsmOptions, workerExecutor: () => Ta
     const { manifest, lock } = await openDirectory(resolved);
     resolved.executor.acquire();
     try {
-      return await openParts(resolved, manifest, lock);
+      return await recover(resolved, manifest, lock);
     } catch (error) {
       resolved.executor.release();
       await manifest.close();
@@ -53,28 +53,34 @@ const withAdvice = ({ code, message, file, offset, cause }: LsmError): LsmError 
   });
 
 const openReadOnly = async (options: ResolvedOptions, wal: boolean | undefined): Promise<Database> => {
-  const { engine, tree } = await openView(options, wal);
+  const { engine, versions } = await openReadOnlyView(options, wal);
   options.executor.acquire();
-  return new Database({ options, engine, tree, wal: undefined, lock: NO_LOCK });
+  return new Database({ options, engine, versions, wal: undefined, lock: NO_LOCK });
 };
 
-const openParts = async (options: ResolvedOptions, manifest: Manifest, lock: DirectoryLock): Promise<Database> => {
+const recover = async (options: ResolvedOptions, manifest: Manifest, lock: DirectoryLock): Promise<Database> => {
   const { fs, dir, clock, meter, blockCacheBytes, walSegmentBytesMax, autoCompact, openFiles } = options;
   const cache = new BlockCache({ bytesMax: blockCacheBytes });
-  const damaged = (error: LsmError): void => {
+  const onCorruptTable = (error: LsmError): void => {
     if (meter.wantsEvents) meter.event({ type: 'lsm.background_error', atMs: clock.now(), message: error.message });
   };
   let wal: Wal | undefined;
-  let tree: Tree | undefined;
+  let versions: VersionSet | undefined;
   let engine: Engine | undefined;
   try {
-    tree = await Tree.open(manifest, { fs: openFiles.bounded(fs, tableGone), dir, cache, meter, damaged });
-    engine = new Engine({ options, tree, cache, metrics: new LsmMetrics(meter) });
+    versions = await VersionSet.open(manifest, {
+      fs: openFiles.bounded(fs, missingTableError),
+      dir,
+      cache,
+      meter,
+      onCorruptTable,
+    });
+    engine = new Engine({ options, versions, cache, metrics: new LsmMetrics(meter) });
     if (options.wal) {
       const replay = new LogReplay(manifest.state, engine, clock);
       wal = await Wal.open({
         dir: `${dir}/${LOG_DIR}`,
-        fs: openFiles.withRoom(fs),
+        fs: openFiles.withEviction(fs),
         clock,
         meter,
         lock: false,
@@ -85,22 +91,22 @@ const openParts = async (options: ResolvedOptions, manifest: Manifest, lock: Dir
       });
       await lock.watch?.add(`${dir}/${LOG_DIR}`);
       // A manifest and a log that do not meet have lost something: what is unlisted may be what is missing.
-      checkLogMeetsTables(wal.recovery, manifest.state, replay);
-      checkManifestIsNewEnough(replay, manifest.state, `${dir}/${manifestName(manifest.number)}`);
+      checkLogContinuity(wal.recovery, manifest.state, replay);
+      checkManifestNotStale(replay, manifest.state, `${dir}/${manifestName(manifest.number)}`);
     }
     engine.replayed();
     await removeOrphans(options, manifest);
     // Nothing was flushed before: a log that is refused must leave the directory as it is.
     engine.flusher.begin(wal);
-    if (autoCompact) engine.compactor.poke();
-    engine.stall.update();
-    const database = new Database({ options, engine, tree, wal, lock });
-    database.beginUpkeep();
+    if (autoCompact) engine.compactor.maybeSchedule();
+    engine.writeController.update();
+    const database = new Database({ options, engine, versions, wal, lock });
+    database.startMaintenance();
     return database;
   } catch (error) {
     await engine?.stop();
     await wal?.close().catch(() => {});
-    await tree?.close();
+    await versions?.close();
     throw error;
   }
 };

@@ -9,10 +9,10 @@ import { withOpening } from '../fs/with-opening.js';
 const OPEN_AT_ONCE = 64;
 
 /** See the top of the file. */
-export class HeldTables {
+export class PreopenedTables {
   readonly #fs: FileSystem;
   readonly #dir: string;
-  readonly #held = new Map<string, File>();
+  readonly #files = new Map<string, File>();
 
   constructor(fs: FileSystem, dir: string) {
     this.#fs = fs;
@@ -23,10 +23,10 @@ export class HeldTables {
    * Opens these tables, all that can be, and closes others.
    * @throws LsmError `LSM_MISSING_TABLE`, or what opening one threw
    */
-  async hold(numbers: readonly number[]): Promise<void> {
+  async open(numbers: readonly number[]): Promise<void> {
     const paths = new Set(numbers.map((number) => `${this.#dir}/${tableName(number)}`));
-    for (const [path, file] of this.#held) if (!paths.has(path) && this.#held.delete(path)) await file.close();
-    const missing = [...paths].filter((path) => !this.#held.has(path));
+    for (const [path, file] of this.#files) if (!paths.has(path) && this.#files.delete(path)) await file.close();
+    const missing = [...paths].filter((path) => !this.#files.has(path));
     const failures: unknown[] = [];
     for (let i = 0; i < missing.length; i += OPEN_AT_ONCE) {
       await Promise.all(missing.slice(i, i + OPEN_AT_ONCE).map((path) => this.#open(path, failures)));
@@ -42,19 +42,19 @@ export class HeldTables {
 
   /** Closes what nobody took. */
   async close(): Promise<void> {
-    const files = [...this.#held.values()];
-    this.#held.clear();
+    const files = [...this.#files.values()];
+    this.#files.clear();
     for (const file of files) await file.close();
   }
 
   #take(path: string): Promise<File> | undefined {
-    const file = this.#held.get(path);
-    return file !== undefined && this.#held.delete(path) ? Promise.resolve(file) : undefined;
+    const file = this.#files.get(path);
+    return file !== undefined && this.#files.delete(path) ? Promise.resolve(file) : undefined;
   }
 
   async #open(path: string, failures: unknown[]): Promise<void> {
     try {
-      this.#held.set(path, await this.#fs.open(path, 'read'));
+      this.#files.set(path, await this.#fs.open(path, 'read'));
     } catch (cause) {
       const isMissing = codeOf(cause) === 'IO_NOT_FOUND';
       const what = `${path} is missing. Restore it from a backup.`;

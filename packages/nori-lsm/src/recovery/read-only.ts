@@ -35,14 +35,14 @@ import type { ResolvedOptions } from '../context/options.js';
 import { Engine } from '../db/engine.js';
 import { inspectDirectory, LOG_DIR, manifestName } from '../manifest/directory.js';
 import { Manifest } from '../manifest/manifest.js';
-import { Tree } from '../manifest/version-set.js';
-import { HeldTables } from './preopened-tables.js';
-import { checkLogMeetsTables, checkManifestIsNewEnough, LogReplay } from './replay.js';
+import { VersionSet } from '../manifest/version-set.js';
+import { PreopenedTables } from './preopened-tables.js';
+import { checkLogContinuity, checkManifestNotStale, LogReplay } from './replay.js';
 
-const TRIES_MAX = 10;
+const ATTEMPTS_MAX = 10;
 
 /** What a writer can make a reader believe for a moment. */
-const DOUBTFUL: readonly LsmErrorCode[] = [
+const RETRYABLE: readonly LsmErrorCode[] = [
   'LSM_CHANGED',
   'LSM_CORRUPT_MANIFEST',
   'LSM_CORRUPT_LOG',
@@ -52,7 +52,7 @@ const DOUBTFUL: readonly LsmErrorCode[] = [
 
 /** A database as it was at one moment. */
 export interface View {
-  readonly tree: Tree;
+  readonly versions: VersionSet;
   readonly engine: Engine;
 }
 
@@ -61,19 +61,19 @@ export interface View {
  * @param wal the log mode that the caller expects; undefined: whichever it has
  * @throws LsmError `LSM_NOT_FOUND`, `LSM_CHANGED` and whatever opening throws
  */
-export const openView = async (options: ResolvedOptions, wal: boolean | undefined): Promise<View> => {
-  const opening = new ViewOpening(options, wal);
+export const openReadOnlyView = async (options: ResolvedOptions, wal: boolean | undefined): Promise<View> => {
+  const opening = new ViewOpener(options, wal);
   let before = '';
   try {
     for (let attempt = 1; ; attempt++) {
       try {
         return await opening.attempt();
       } catch (thrown) {
-        const error = doubted(thrown, options.dir);
+        const error = asRetryable(thrown, options.dir);
         if (error === undefined) throw thrown;
         const what = `${error.code} ${error.message}`;
         if (error.code !== 'LSM_CHANGED' && what === before) throw error;
-        if (attempt === TRIES_MAX) throw changing(options.dir, error);
+        if (attempt === ATTEMPTS_MAX) throw changing(options.dir, error);
         before = what;
         await new Promise<void>((resolve) => options.clock.nextTurn(resolve));
       }
@@ -84,10 +84,10 @@ export const openView = async (options: ResolvedOptions, wal: boolean | undefine
 };
 
 /** The error, if another try may show that it was none. */
-const doubted = (thrown: unknown, dir: string): LsmError | undefined => {
+const asRetryable = (thrown: unknown, dir: string): LsmError | undefined => {
   const error = toLsmError(thrown, `Cannot open ${dir}`);
   const isGone = codeOf(thrown) === 'IO_NOT_FOUND' || codeOf(error.cause) === 'IO_NOT_FOUND';
-  return isGone || DOUBTFUL.includes(error.code) ? error : undefined;
+  return isGone || RETRYABLE.includes(error.code) ? error : undefined;
 };
 
 /** For a table of which the file was closed, as many others were open. */
@@ -97,21 +97,25 @@ const removedSince = (file: string, cause: unknown): LsmError => {
 };
 
 const changing = (dir: string, cause: LsmError): LsmError =>
-  new LsmError('LSM_CHANGED', `${dir} was changed by its writer each of ${TRIES_MAX} times it was read. Try again.`, {
-    cause,
-  });
+  new LsmError(
+    'LSM_CHANGED',
+    `${dir} was changed by its writer each of ${ATTEMPTS_MAX} times it was read. Try again.`,
+    {
+      cause,
+    },
+  );
 
 /** The tries to open one view, and what of a try is of use to the next. */
-class ViewOpening {
+class ViewOpener {
   readonly #options: ResolvedOptions;
   readonly #wal: boolean | undefined;
-  readonly #held: HeldTables;
+  readonly #preopened: PreopenedTables;
   #manifest: Manifest | undefined;
 
   constructor(options: ResolvedOptions, wal: boolean | undefined) {
     this.#options = options;
     this.#wal = wal;
-    this.#held = new HeldTables(options.openFiles.bounded(options.fs, removedSince), options.dir);
+    this.#preopened = new PreopenedTables(options.openFiles.bounded(options.fs, removedSince), options.dir);
   }
 
   async attempt(): Promise<View> {
@@ -122,27 +126,27 @@ class ViewOpening {
       const what = `${dir} was created with wal: ${ownLog}; open it with wal: ${ownLog}.`;
       throw new LsmError('LSM_INVALID_OPTIONS', what);
     }
-    await this.#held.hold(levels.flatMap((tables) => [...tables.keys()]));
+    await this.#preopened.open(levels.flatMap((tables) => [...tables.keys()]));
     const cache = new BlockCache({ bytesMax: blockCacheBytes });
-    const damaged = (error: LsmError): void => {
+    const onCorruptTable = (error: LsmError): void => {
       if (meter.wantsEvents) meter.event({ type: 'lsm.background_error', atMs: clock.now(), message: error.message });
     };
-    const tree = await Tree.open(manifest, { fs: this.#held.fs, dir, cache, meter, damaged });
-    const engine = new Engine({ options: this.#options, tree, cache, metrics: new LsmMetrics(meter) });
+    const versions = await VersionSet.open(manifest, { fs: this.#preopened.fs, dir, cache, meter, onCorruptTable });
+    const engine = new Engine({ options: this.#options, versions, cache, metrics: new LsmMetrics(meter) });
     try {
-      if (ownLog) await this.#takeLog(manifest, engine);
+      if (ownLog) await this.#replayLog(manifest, engine);
       engine.replayed();
-      return { tree, engine };
+      return { versions, engine };
     } catch (error) {
       await engine.stop();
-      await tree.close();
+      await versions.close();
       throw error;
     }
   }
 
   /** Lets go of what the view did not take. */
   end(): Promise<void> {
-    return this.#held.close();
+    return this.#preopened.close();
   }
 
   async #readManifest(): Promise<Manifest> {
@@ -161,7 +165,7 @@ class ViewOpening {
   }
 
   /** Reads what the log has beyond the tables into memtables. */
-  async #takeLog({ state }: Manifest, engine: Engine): Promise<void> {
+  async #replayLog({ state }: Manifest, engine: Engine): Promise<void> {
     const { fs, dir, clock } = this.#options;
     const replay = new LogReplay(state, engine, clock);
     const log = await readLog({
@@ -171,10 +175,10 @@ class ViewOpening {
       from: state.logPosition ?? 0,
       onRecords: (records) => replay.take(records),
     });
-    checkLogMeetsTables(log, state, replay);
+    checkLogContinuity(log, state, replay);
     const newer = await Manifest.read(fs, dir, await this.#currentManifest());
     const isKnown = newer.state.lastKeyspace === state.lastKeyspace;
-    if (isKnown) checkManifestIsNewEnough(replay, state, `${dir}/${manifestName(newer.number)}`);
+    if (isKnown) checkManifestNotStale(replay, state, `${dir}/${manifestName(newer.number)}`);
     const { firstMissing = Number.POSITIVE_INFINITY } = replay;
     if (isKnown && Math.max(newer.state.flushedSeq, newer.state.usedSeq) < firstMissing) return;
     throw new LsmError('LSM_CHANGED', `${dir} was flushed by its writer while it was read. Open it again.`);

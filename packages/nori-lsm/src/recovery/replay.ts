@@ -2,7 +2,7 @@
 import type { Clock } from 'nori-io';
 import type { WalRecord } from 'nori-wal';
 import { LsmError } from '../base/errors.js';
-import { Slice } from '../base/time-slice.js';
+import { TimeSlice } from '../base/time-slice.js';
 import type { Engine } from '../db/engine.js';
 import type { ManifestState } from '../manifest/version-edit.js';
 import { largestKeyspaceOf, readLogHeader } from '../write/log-record.js';
@@ -15,7 +15,7 @@ export interface LogExtent {
 }
 
 /** @throws LsmError `LSM_CORRUPT_LOG` if the log does not go on where the tables end */
-export const checkLogMeetsTables = (
+export const checkLogContinuity = (
   log: LogExtent,
   { logPosition, flushedSeq }: ManifestState,
   { firstMissing }: LogReplay,
@@ -42,7 +42,7 @@ const lostBefore = ({ start }: LogExtent): string =>
  * log tells, if it speaks of keyspaces that were made since.
  * @throws LsmError `LSM_CORRUPT_MANIFEST`
  */
-export const checkManifestIsNewEnough = (
+export const checkManifestNotStale = (
   { largestKeyspace }: LogReplay,
   { lastKeyspace }: ManifestState,
   file: string,
@@ -58,7 +58,7 @@ export class LogReplay {
   /** Up to here gaps are known: ingested tables have sequence numbers too. */
   readonly #usedSeq: number;
   readonly #engine: Engine;
-  readonly #slice: Slice;
+  readonly #slice: TimeSlice;
   readonly #hasMappedKeys: boolean;
   /** The first sequence number that neither the tables nor the log have, though the log goes on behind it. */
   firstMissing: number | undefined;
@@ -70,7 +70,7 @@ export class LogReplay {
     this.#flushedSeq = flushedSeq;
     this.#usedSeq = usedSeq;
     this.#engine = engine;
-    this.#slice = new Slice(clock);
+    this.#slice = new TimeSlice(clock);
   }
 
   /** @throws LsmError `LSM_CORRUPT_LOG` if the records are not in order */

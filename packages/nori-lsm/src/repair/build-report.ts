@@ -17,7 +17,7 @@ const OLDER_MANIFEST =
  * @param lost the folder with all that was replaced; undefined if nothing was damaged
  * @param keyspaces those that were made because their names are lost
  */
-export const reportOf = (
+export const buildReport = (
   found: Examination,
   lost: LostFolder | undefined,
   keyspaces: readonly RecoveredKeyspace[],

@@ -19,7 +19,11 @@ export interface KeyFinding {
 }
 
 /** @param tables sound ones of the database, in key order */
-export const lookAtKeys = async (fs: FileSystem, dir: string, tables: readonly TableMeta[]): Promise<KeyFinding> => {
+export const detectKeyspaces = async (
+  fs: FileSystem,
+  dir: string,
+  tables: readonly TableMeta[],
+): Promise<KeyFinding> => {
   const found = new Set<number>();
   for (const { number, largestKey } of tables) {
     if (largestKey[0] !== 0xff) continue;

@@ -5,7 +5,7 @@ import { codeOf, LsmError, toLsmError } from '../base/errors.js';
 import { LOG_RECORD_BYTES_MAX } from '../base/limits.js';
 import { LOG_DIR } from '../manifest/directory.js';
 import { gapBeforeLog } from '../recovery/replay.js';
-import { LogWalk } from './log-scan.js';
+import { LogScan } from './log-scan.js';
 
 /** The log, as it was found. */
 export interface LogFinding {
@@ -56,8 +56,8 @@ export const NO_LOG: LogFinding = {
  */
 export const examineLog = async (fs: FileSystem, dir: string, tables: TablesKnown | undefined): Promise<LogFinding> => {
   const log = `${dir}/${LOG_DIR}`;
-  const newWalk = (): LogWalk => new LogWalk(log, tables?.flushedSeq);
-  const options = (walk: LogWalk) => ({
+  const newWalk = (): LogScan => new LogScan(log, tables?.flushedSeq);
+  const options = (walk: LogScan) => ({
     dir: log,
     fs,
     recordBytesMax: LOG_RECORD_BYTES_MAX,
@@ -86,7 +86,7 @@ export const examineLog = async (fs: FileSystem, dir: string, tables: TablesKnow
   }
 };
 
-const countsOf = ({ operations, missing, endSeq, largestKeyspace }: LogWalk) => ({
+const countsOf = ({ operations, missing, endSeq, largestKeyspace }: LogScan) => ({
   operations,
   missing,
   endSeq,
@@ -98,7 +98,7 @@ const countsOf = ({ operations, missing, endSeq, largestKeyspace }: LogWalk) => 
  * a change that came into them by another way (as tables that were ingested do) would be hidden by an older one, or undone.
  */
 const wholeOf = (
-  { runSeq, endSeq, runOperations }: LogWalk,
+  { runSeq, endSeq, runOperations }: LogScan,
   { flushedSeq, usedSeq }: TablesKnown,
 ): LogFinding['wholeLog'] => {
   const isOverlapping = runSeq > 0 && runSeq <= flushedSeq && endSeq >= Math.max(flushedSeq, usedSeq);

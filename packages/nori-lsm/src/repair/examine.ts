@@ -12,7 +12,7 @@ import type { ManifestState } from '../manifest/version-edit.js';
 import { examineLog, type LogFinding, NO_LOG } from './examine-log.js';
 import { examineTable, type TableFinding, type TableToExamine } from './examine-tables.js';
 import { findManifest, type ManifestFinding } from './find-manifest.js';
-import { areLeftovers } from './orphans.js';
+import { areCrashOrphans } from './orphans.js';
 import type { RepairProgress } from './report.js';
 
 const OURS = ['NORILSMM', 'nori-lsm'];
@@ -56,7 +56,7 @@ export const examine = async (
   const known = old && { flushedSeq: old.flushedSeq, usedSeq: old.usedSeq, logPosition: undefined };
   const hasLog = old?.ownLog !== false && (await fs.stat(`${dir}/${LOG_DIR}`))?.kind === 'directory';
   const log = hasLog ? await examineLog(fs, dir, known) : NO_LOG;
-  if (manifest.found === undefined) await refuseForeign(fs, dir, names, all, log);
+  if (manifest.found === undefined) await rejectForeign(fs, dir, names, all, log);
   const listed = listedIn(manifest).map(({ number }) => tableName(number));
   const absent = listed.filter((name) => !names.includes(name));
   return complete(dir, { names, manifest, mustRebuild: true, absent, tables: all, unlisted: [], log });
@@ -105,7 +105,7 @@ const examineListed = async (
   const newer = others.filter(({ largestSeq }) => largestSeq > flushedSeq);
   if (newer.length === 0) return seen;
   // Writes that failed and tables that were ingested leave gaps in a log too, and a crash leaves tables of an unfinished flush.
-  return state.ownLog && (await areLeftovers(fs, dir, newer, state)) ? seen : undefined;
+  return state.ownLog && (await areCrashOrphans(fs, dir, newer, state)) ? seen : undefined;
 };
 
 /** True if the table can have been written in the place of one that is missing: it holds keys of the same range. */
@@ -143,7 +143,7 @@ const complete = (dir: string, found: Omit<Examination, 'problems'>): Examinatio
 };
 
 /** Another program's files are not to be taken for damaged ones of ours: one of them at least must be ours beyond doubt. */
-const refuseForeign = async (
+const rejectForeign = async (
   fs: FileSystem,
   dir: string,
   names: readonly string[],

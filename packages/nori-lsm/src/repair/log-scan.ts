@@ -4,7 +4,7 @@ import { LsmError } from '../base/errors.js';
 import { checkLogRecord, type LogRecordHeader, largestKeyspaceOf, readLogHeader } from '../write/log-record.js';
 
 /** See the top of the file. Records come in the order of the log. */
-export class LogWalk {
+export class LogScan {
   readonly problems: LsmError[] = [];
   /** Operations of the records to be kept. */
   operations = 0;

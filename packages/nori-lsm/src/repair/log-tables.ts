@@ -9,7 +9,7 @@ import { ArenaPool } from '../memtable/arena-pool.js';
 import { Memtable } from '../memtable/memtable.js';
 import { runTask } from '../task/run-task.js';
 import { applyLogRecord, rangesOf } from '../write/log-record.js';
-import { LogWalk } from './log-scan.js';
+import { LogScan } from './log-scan.js';
 import type { LostFolder } from './lost-folder.js';
 import type { RepairProgress } from './report.js';
 import { taskSettings, writerSettings } from './rewrite-table.js';
@@ -37,7 +37,7 @@ export const writeLogTables = async (
   onProgress: ((progress: RepairProgress) => void) | undefined,
 ): Promise<LogTables> => {
   const log = `${dir}/${LOG_DIR}`;
-  const walk = new LogWalk(log, flushedSeq);
+  const walk = new LogScan(log, flushedSeq);
   const tables: TableMeta[] = [];
   const ranges: RangeTombstone[] = [];
   const pool = new ArenaPool(MEMTABLE_BYTES, 1);

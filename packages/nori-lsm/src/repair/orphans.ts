@@ -9,10 +9,10 @@ import { LOG_DIR } from '../manifest/directory.js';
 import type { ManifestState } from '../manifest/version-edit.js';
 import { visitEntries } from '../write/log-record.js';
 import type { TableFinding } from './examine-tables.js';
-import { LogWalk } from './log-scan.js';
+import { LogScan } from './log-scan.js';
 
 /** True if all that these tables, which the manifest does not list, have beyond `flushedSeq` is elsewhere as well. */
-export const areLeftovers = async (
+export const areCrashOrphans = async (
   fs: FileSystem,
   dir: string,
   tables: readonly TableFinding[],
@@ -38,7 +38,7 @@ export const areLeftovers = async (
     }
   }
   const log = `${dir}/${LOG_DIR}`;
-  const walk = new LogWalk(log, flushedSeq);
+  const walk = new LogScan(log, flushedSeq);
   await salvageLog({
     dir: log,
     fs,

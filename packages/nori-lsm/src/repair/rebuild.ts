@@ -15,7 +15,7 @@ import { manifestNumber } from '../manifest/directory.js';
 import { type KeyspaceMeta, keyspaceTables } from '../manifest/keyspace-meta.js';
 import { Manifest } from '../manifest/manifest.js';
 import { runTask } from '../task/run-task.js';
-import { lookAtKeys } from './detect-keyspaces.js';
+import { detectKeyspaces } from './detect-keyspaces.js';
 import type { Examination } from './examine.js';
 import { type LogTables, writeLogTables } from './log-tables.js';
 import type { LostFolder } from './lost-folder.js';
@@ -50,7 +50,7 @@ export const rebuild = async (
   for (const { number } of merged) await lost.finishTable(tableName(number));
   await lost.sync();
 
-  const keys = await lookAtKeys(fs, dir, merged);
+  const keys = await detectKeyspaces(fs, dir, merged);
   const { edit, keyspaces } = recoveredState(found, { keys, log });
   const nextNumber = firstNumber + temporary.length + merged.length;
   const added = merged.map((meta) => ({ level: LAST_LEVEL, meta }));

@@ -8,7 +8,7 @@
 //   none, becomes a keyspace named `recovered-N`.
 import { LOG_DIR } from '../manifest/directory.js';
 import type { KeyspaceMeta } from '../manifest/keyspace-meta.js';
-import type { ManifestEdit, ManifestState } from '../manifest/version-edit.js';
+import type { ManifestState, VersionEdit } from '../manifest/version-edit.js';
 import type { KeyFinding } from './detect-keyspaces.js';
 import type { Examination } from './examine.js';
 import type { LogTables } from './log-tables.js';
@@ -23,7 +23,7 @@ export interface Recovered {
 export const recoveredState = (
   found: Examination,
   { keys, log }: Recovered,
-): { readonly edit: ManifestEdit; readonly keyspaces: readonly KeyspaceMeta[] } => {
+): { readonly edit: VersionEdit; readonly keyspaces: readonly KeyspaceMeta[] } => {
   const old = found.manifest.found?.state;
   const ranges = [...(old?.ranges.values() ?? []), ...(log?.ranges ?? [])];
   const newest = Math.max(
@@ -51,7 +51,7 @@ export const recoveredState = (
   };
 };
 
-const withoutTables = (state: ManifestState): ManifestEdit => {
+const withoutTables = (state: ManifestState): VersionEdit => {
   const { added: _, logPosition: __, ...rest } = state.snapshot();
   return rest;
 };

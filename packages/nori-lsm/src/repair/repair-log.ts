@@ -13,7 +13,7 @@ import { nextTableNumber } from './repair-tables.js';
 import type { RepairProgress } from './report.js';
 
 /** @param number of the manifest in force, of which all tables are sound */
-export const mendLog = async (
+export const repairLog = async (
   fs: FileSystem,
   dir: string,
   number: number,

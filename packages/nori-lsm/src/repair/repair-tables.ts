@@ -8,14 +8,14 @@ import { LsmError } from '../base/errors.js';
 import { tableNumber } from '../base/table-meta.js';
 import { manifestName, manifestNumber, prepareCurrent, switchCurrent } from '../manifest/directory.js';
 import { Manifest } from '../manifest/manifest.js';
-import { type AddedTable, type ManifestEdit, ManifestState, type RemovedTable } from '../manifest/version-edit.js';
+import { type AddedTable, ManifestState, type RemovedTable, type VersionEdit } from '../manifest/version-edit.js';
 import { type Examination, hasLostEntries } from './examine.js';
 import type { LostFolder } from './lost-folder.js';
 import type { RepairProgress } from './report.js';
 import { rewriteTable } from './rewrite-table.js';
 
 /** Leaves a manifest, closed, that lists sound tables only; returns its number. */
-export const mendTables = async (
+export const repairTables = async (
   fs: FileSystem,
   dir: string,
   found: Examination,
@@ -45,7 +45,7 @@ export const mendTables = async (
       const edit = { nextNumber: firstNumber + added.length, removed, added };
       const { wholeLog } = found.log;
       if (wholeLog !== undefined && hasLostEntries(found)) {
-        manifest = await takingLogAgain(fs, dir, manifest, edit, wholeLog.flushedSeq);
+        manifest = await rewindLogPosition(fs, dir, manifest, edit, wholeLog.flushedSeq);
       } else await manifest.append(edit);
     }
     await lost.dropReplaced();
@@ -59,11 +59,11 @@ export const mendTables = async (
  * Makes a change in a new manifest that has the log taken again from an earlier place when the database is opened: the log may hold
  * what tables have lost. Range tombstones of that part come from there as well, each in its turn. Numbers that were used stay used.
  */
-const takingLogAgain = async (
+const rewindLogPosition = async (
   fs: FileSystem,
   dir: string,
   manifest: Manifest,
-  edit: ManifestEdit,
+  edit: VersionEdit,
   flushedSeq: number,
 ): Promise<Manifest> => {
   const state = new ManifestState();

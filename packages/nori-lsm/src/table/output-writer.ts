@@ -8,7 +8,7 @@ import type { FileSystem } from 'nori-io';
 import { SSTableWriter } from 'nori-sstable';
 import { compareRange, prefixHigh } from '../base/bytes.js';
 import { LsmError } from '../base/errors.js';
-import type { Source } from '../base/internal-iterator.js';
+import type { InternalIterator } from '../base/internal-iterator.js';
 import { keyspaceOf } from '../base/key-codec.js';
 import { KIND_PUT, KIND_TOMBSTONE } from '../base/limits.js';
 import { metaOf, type TableMeta, tableName } from '../base/table-meta.js';
@@ -37,7 +37,7 @@ export interface OutputSettings {
 }
 
 /** See the top of the file. Synchronous but for {@link TableOutput.abandon}. */
-export class TableOutput {
+export class OutputWriter {
   readonly #fs: FileSystem;
   readonly #settings: OutputSettings;
   readonly #done: TableMeta[] = [];
@@ -59,7 +59,7 @@ export class TableOutput {
     this.#settings = settings;
     this.#cuts = settings.cuts ?? [];
     this.#keyspaces = new Map(settings.keyspaces);
-    this.#showCut();
+    this.#loadCut();
   }
 
   /** Bytes written so far, about. */
@@ -78,7 +78,7 @@ export class TableOutput {
     let isCut = false;
     while (high >= this.#cutHigh && this.#isPast(high, keyBytes, keyStart, keyLength)) {
       this.#nextCut++;
-      this.#showCut();
+      this.#loadCut();
       this.#cutsPassed++;
       isCut = true;
     }
@@ -97,7 +97,7 @@ export class TableOutput {
   }
 
   /** Adds the entry that `source` stands on, whose key is `key`, behind all before. */
-  addPut(key: Uint8Array, source: Source, expiresAtMs: number): void {
+  addPut(key: Uint8Array, source: InternalIterator, expiresAtMs: number): void {
     const writer = this.#writer ?? this.#begin();
     writer.addFrom(key, source.seq, KIND_PUT, expiresAtMs, source.valueMemory, source.valueStart, source.valueLength);
   }
@@ -134,7 +134,7 @@ export class TableOutput {
     this.#keyspace = keyspace;
   }
 
-  #showCut(): void {
+  #loadCut(): void {
     const cut = this.#cuts[this.#nextCut];
     this.#cutHigh = cut === undefined ? Number.POSITIVE_INFINITY : prefixHigh(cut, 0, cut.length);
   }

@@ -1,12 +1,12 @@
 // Tables as sources of a merge: one table, or a run of disjoint tables in key order (a level) of which one is open at a time.
 import type { TableCursor } from 'nori-sstable';
 import { compareKeys, prefixHigh, prefixLow } from '../base/bytes.js';
-import type { Source } from '../base/internal-iterator.js';
+import type { InternalIterator } from '../base/internal-iterator.js';
 
 const NO_BYTES = new Uint8Array(0);
 
 /** What a source needs of a table. */
-export interface SourceTable {
+export interface IterableTable {
   readonly smallestKey: Uint8Array;
   readonly largestKey: Uint8Array;
   /** The sequence number that all of its entries have, whatever the file says; 0: each has its own. */
@@ -18,7 +18,7 @@ export interface SourceTable {
 }
 
 /** {@link Source} over tables that are disjoint and in key order; opens a table when it comes to it. */
-export class TableSource implements Source {
+export class TableIterator implements InternalIterator {
   valid = false;
   high = 0;
   low = 0;
@@ -27,14 +27,14 @@ export class TableSource implements Source {
   keyLength = 0;
   seq = 0;
   kind = 0;
-  readonly #tables: readonly SourceTable[];
+  readonly #tables: readonly IterableTable[];
   #newestSeq = -1;
   #index = -1;
   #cursor: TableCursor | undefined;
   /** That of the open table, see {@link SourceTable}. */
   #sequence = 0;
 
-  constructor(tables: readonly SourceTable[]) {
+  constructor(tables: readonly IterableTable[]) {
     this.#tables = tables;
   }
 
@@ -121,7 +121,7 @@ export class TableSource implements Source {
       if (this.#index + 1 >= this.#tables.length) return;
       this.#open(this.#index + 1).first();
     }
-    this.#stand();
+    this.#load();
   }
 
   #skipBackward(): void {
@@ -129,10 +129,10 @@ export class TableSource implements Source {
       if (this.#index === 0) return;
       this.#open(this.#index - 1).last();
     }
-    this.#stand();
+    this.#load();
   }
 
-  #stand(): void {
+  #load(): void {
     const cursor = this.#cursor!;
     const key = cursor.key;
     this.valid = true;
@@ -146,7 +146,7 @@ export class TableSource implements Source {
 }
 
 /** Index of the first of these disjoint, ordered tables whose largest key is at or after `key`; their number if none. */
-export const firstEndingAtOrAfter = (tables: readonly SourceTable[], key: Uint8Array): number => {
+export const firstEndingAtOrAfter = (tables: readonly IterableTable[], key: Uint8Array): number => {
   let low = 0;
   let high = tables.length;
   while (low < high) {

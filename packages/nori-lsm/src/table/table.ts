@@ -5,12 +5,12 @@ import type { KeyHash, SSTableReader, TableCursor, TableCursorOptions, TableEntr
 import type { LsmError } from '../base/errors.js';
 import type { TableMeta } from '../base/table-meta.js';
 import type { ExpirySample } from './expiry-sample.js';
-import type { SourceTable } from './table-iterator.js';
+import type { IterableTable } from './table-iterator.js';
 
 const NEWEST = Number.MAX_SAFE_INTEGER;
 
 /** One table; see the top of the file. */
-export class Table implements SourceTable {
+export class Table implements IterableTable {
   readonly meta: TableMeta;
   readonly #reader: SSTableReader | LsmError;
   readonly #unused: (table: Table) => void;

@@ -6,15 +6,15 @@
 // what lies in older tables: where there is none, it goes, and with it everything it hid.
 
 import { compareKeys } from '../base/bytes.js';
-import type { Source } from '../base/internal-iterator.js';
-import { RangeProbe, type RangeTombstone, RangeTombstones } from '../base/range-tombstones.js';
+import type { InternalIterator } from '../base/internal-iterator.js';
+import { FragmentedRangeTombstones, type RangeTombstone, RangeTombstoneCursor } from '../base/range-tombstones.js';
 import { stripeOf } from '../base/snapshot-stripes.js';
 
 /** What to do with an entry. */
-export const VERDICT = { keep: 0, drop: 1, makeTombstone: 2 } as const;
+export const DECISION = { keep: 0, drop: 1, makeTombstone: 2 } as const;
 
 /** See the top of the file. */
-export class VersionFilter {
+export class SnapshotStripeFilter {
   readonly #snapshots: readonly number[];
   /** Stripe of the entry of the current key that was last kept or dropped as its stripe's newest; -1: none yet. */
   #stripe = -1;
@@ -30,7 +30,7 @@ export class VersionFilter {
   }
 
   /** True if the next entry is the newest of its key here, and no snapshot sees it. */
-  isPresent(seq: number): boolean {
+  isNewestUnpinned(seq: number): boolean {
     return this.#stripe === -1 && stripeOf(this.#snapshots, seq) === this.#snapshots.length;
   }
 
@@ -39,20 +39,20 @@ export class VersionFilter {
    * @param isExpired the entry is a put that expired for good
    * @param isBottom nothing older than these entries can hold this key
    */
-  judge(seq: number, isTombstone: boolean, isExpired: boolean, isBottom: boolean): number {
+  decide(seq: number, isTombstone: boolean, isExpired: boolean, isBottommost: boolean): number {
     const stripe = stripeOf(this.#snapshots, seq);
-    if (stripe === this.#stripe) return VERDICT.drop;
+    if (stripe === this.#stripe) return DECISION.drop;
     this.#stripe = stripe;
-    if (!isTombstone && !isExpired) return VERDICT.keep;
-    if (isBottom && stripe === 0) return VERDICT.drop;
-    return isTombstone ? VERDICT.keep : VERDICT.makeTombstone;
+    if (!isTombstone && !isExpired) return DECISION.keep;
+    if (isBottommost && stripe === 0) return DECISION.drop;
+    return isTombstone ? DECISION.keep : DECISION.makeTombstone;
   }
 }
 
 /** Fed with entries in key order; see the top of the file. */
-export class RangeSweeper {
-  readonly #set: RangeTombstones;
-  readonly #probe: RangeProbe;
+export class RangeTombstoneFilter {
+  readonly #set: FragmentedRangeTombstones;
+  readonly #probe: RangeTombstoneCursor;
   readonly #snapshots: readonly number[];
   #cleanSeq: number;
 
@@ -61,8 +61,8 @@ export class RangeSweeper {
    * @param snapshots sequence numbers of open snapshots, ascending
    */
   constructor(ranges: readonly RangeTombstone[], rangesSeq: number, snapshots: readonly number[]) {
-    this.#set = RangeTombstones.of(ranges, snapshots);
-    this.#probe = new RangeProbe(this.#set);
+    this.#set = FragmentedRangeTombstones.of(ranges, snapshots);
+    this.#probe = new RangeTombstoneCursor(this.#set);
     this.#snapshots = snapshots;
     this.#cleanSeq = rangesSeq;
   }
@@ -73,7 +73,7 @@ export class RangeSweeper {
   }
 
   /** True if nobody can see the current entry. */
-  drops({ keyBytes, keyStart, keyLength, seq }: Source): boolean {
+  drops({ keyBytes, keyStart, keyLength, seq }: InternalIterator): boolean {
     if (seq >= this.#set.newestSeq) return false;
     const hiddenFrom = this.#set.oldestAbove(this.#probe.moveTo(keyBytes, keyStart, keyLength), seq);
     if (hiddenFrom === 0) return false;

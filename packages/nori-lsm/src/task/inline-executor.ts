@@ -2,7 +2,7 @@
 // live in this thread only (tests, simulation), and for places without worker threads.
 import type { Clock, FileSystem } from 'nori-io';
 import type { Task, TaskExecutor, TaskResult } from '../base/task.js';
-import { timerPacer } from './pacing.js';
+import { taskClock } from './pacing.js';
 import { runTask } from './run-task.js';
 
 /** Options of {@link inlineExecutor}. */
@@ -17,7 +17,7 @@ export const inlineExecutor = (fs: FileSystem, options: InlineExecutorOptions = 
   const pause = (): Promise<void> =>
     clock === undefined ? Promise.resolve() : new Promise((resolve) => clock.nextTurn(resolve));
   return {
-    run: (task: Task): Promise<TaskResult> => runTask(fs, task, { pause, pacer: clock && timerPacer(clock) }),
+    run: (task: Task): Promise<TaskResult> => runTask(fs, task, { pause, clock: clock && taskClock(clock) }),
     acquire: () => {},
     release: () => {},
   };

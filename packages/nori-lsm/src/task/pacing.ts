@@ -26,7 +26,7 @@ export interface Pressure {
 }
 
 /** The shares, in percent, by {@link PACED}. */
-export class Pace {
+export class PaceController {
   readonly shares = new Int32Array(new SharedArrayBuffer(8)).fill(100);
 
   set(pressure: Pressure): void {
@@ -50,30 +50,30 @@ const CREDIT_MS = 250;
 const WAIT_MS_MAX = 50;
 
 /** Time as a throttle needs it: how late it is, and how to let time pass (undefined: it has passed on the spot). */
-export interface Pacer {
+export interface TaskClock {
   monotonic(): number;
   wait(ms: number): Promise<void> | undefined;
 }
 
 /** See the top of the file. */
-export class Throttle {
+export class RateLimiter {
   readonly #bytesPerMs: number;
   readonly #hurry: Int32Array | undefined;
-  readonly #pacer: Pacer;
+  readonly #clock: TaskClock;
   /** The time at which what was written so far should have been written. */
   #paidUntilMs: number;
   #bytes = 0;
 
-  constructor(bytesPerSecond: number, hurry: Int32Array | undefined, pacer: Pacer) {
+  constructor(bytesPerSecond: number, hurry: Int32Array | undefined, clock: TaskClock) {
     this.#bytesPerMs = bytesPerSecond / 1000;
     this.#hurry = hurry;
-    this.#pacer = pacer;
-    this.#paidUntilMs = pacer.monotonic();
+    this.#clock = clock;
+    this.#paidUntilMs = clock.monotonic();
   }
 
   /** How long to wait now, 0 for not at all, when `bytes` have been written since the beginning. */
   dueMs(bytes: number): number {
-    const nowMs = this.#pacer.monotonic();
+    const nowMs = this.#clock.monotonic();
     const paid = this.#paidUntilMs + (bytes - this.#bytes) / this.#bytesPerMs;
     this.#bytes = bytes;
     const isUrgent = this.#hurry !== undefined && Atomics.load(this.#hurry, 0) !== 0;
@@ -87,40 +87,40 @@ const WORK_MS_MIN = 4;
 const WORK_MS_MAX = 16;
 
 /** Rests of a task that may work for a share of the time (see pace.ts). */
-export class Rests {
+export class DutyCycle {
   readonly #shares: Int32Array;
   readonly #at: number;
-  readonly #pacer: Pacer;
+  readonly #clock: TaskClock;
   #workingSinceMs: number;
-  #restingSinceMs: number | undefined;
+  #pausedSinceMs: number | undefined;
 
   /** @param at which of `shares`, in percent, counts */
-  constructor(shares: Int32Array, at: number, pacer: Pacer) {
+  constructor(shares: Int32Array, at: number, clock: TaskClock) {
     this.#shares = shares;
     this.#at = at;
-    this.#pacer = pacer;
-    this.#workingSinceMs = pacer.monotonic();
+    this.#clock = clock;
+    this.#workingSinceMs = clock.monotonic();
   }
 
   /** How long to rest now, 0 for not at all. */
   dueMs(): number {
-    const nowMs = this.#pacer.monotonic();
-    const restingSinceMs = this.#restingSinceMs ?? nowMs;
-    const workedMs = Math.min(restingSinceMs - this.#workingSinceMs, WORK_MS_MAX);
+    const nowMs = this.#clock.monotonic();
+    const pausedSinceMs = this.#pausedSinceMs ?? nowMs;
+    const workedMs = Math.min(pausedSinceMs - this.#workingSinceMs, WORK_MS_MAX);
     if (workedMs < WORK_MS_MIN) return 0;
-    const leftMs = workedMs * (100 / Atomics.load(this.#shares, this.#at) - 1) - (nowMs - restingSinceMs);
+    const leftMs = workedMs * (100 / Atomics.load(this.#shares, this.#at) - 1) - (nowMs - pausedSinceMs);
     if (leftMs > 0) {
-      this.#restingSinceMs = restingSinceMs;
+      this.#pausedSinceMs = pausedSinceMs;
       return Math.min(leftMs, WAIT_MS_MAX);
     }
-    this.#restingSinceMs = undefined;
+    this.#pausedSinceMs = undefined;
     this.#workingSinceMs = nowMs;
     return 0;
   }
 }
 
 /** Waits by timers: others get their turn meanwhile. */
-export const timerPacer = (clock: Clock): Pacer => ({
+export const taskClock = (clock: Clock): TaskClock => ({
   monotonic: () => clock.monotonic(),
   wait: (ms) => new Promise((resolve) => clock.setTimer(ms, resolve)),
 });

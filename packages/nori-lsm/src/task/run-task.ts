@@ -3,22 +3,22 @@ import type { FileSystem } from 'nori-io';
 import { SSTableReader } from 'nori-sstable';
 import { compareRange, prefixHigh } from '../base/bytes.js';
 import { type CompactionFilterDecision, loadFilter } from '../base/compaction-filter.js';
-import { LsmError, tableGone } from '../base/errors.js';
-import type { Source } from '../base/internal-iterator.js';
-import { keyMapOf, keyspaceOf } from '../base/key-codec.js';
+import { LsmError, missingTableError } from '../base/errors.js';
+import type { InternalIterator } from '../base/internal-iterator.js';
+import { keyCodecOf, keyspaceOf } from '../base/key-codec.js';
 import { checkEntrySize, KIND_TOMBSTONE } from '../base/limits.js';
-import { RangeProbe, RangeTombstones } from '../base/range-tombstones.js';
+import { FragmentedRangeTombstones, RangeTombstoneCursor } from '../base/range-tombstones.js';
 import { type TableMeta, tableName } from '../base/table-meta.js';
 import type { CompactTask, ExpiryHorizon, ExportTask, FlushTask, Task, TaskResult } from '../base/task.js';
-import { OpenFiles } from '../fs/file-cache.js';
-import { withSyncSteps } from '../fs/incremental-sync.js';
-import { MemtableTree } from '../memtable/btree.js';
-import { MemtableSource } from '../memtable/memtable-iterator.js';
-import { MergingCursor } from '../read/merging-iterator.js';
-import { type OutputSettings, TableOutput } from '../table/output-writer.js';
-import { type SourceTable, TableSource } from '../table/table-iterator.js';
-import { KeyRanges, RangeSweeper, VERDICT, VersionFilter } from './entry-filters.js';
-import { PACED, type Pacer, Rests, Throttle } from './pacing.js';
+import { FileCache } from '../fs/file-cache.js';
+import { withIncrementalSync } from '../fs/incremental-sync.js';
+import { BTree } from '../memtable/btree.js';
+import { MemtableIterator } from '../memtable/memtable-iterator.js';
+import { MergingIterator } from '../read/merging-iterator.js';
+import { type OutputSettings, OutputWriter } from '../table/output-writer.js';
+import { type IterableTable, TableIterator } from '../table/table-iterator.js';
+import { DECISION, KeyRanges, RangeTombstoneFilter, SnapshotStripeFilter } from './entry-filters.js';
+import { DutyCycle, PACED, RateLimiter, type TaskClock } from './pacing.js';
 
 /** Of each table. What a merge of a dozen works on fits the processor's cache then, and slows down others less. */
 const READ_AHEAD_BYTES = 64 * 1024;
@@ -32,13 +32,13 @@ export interface TaskHost {
   /** Called now and then: a promise makes the task wait. Absent: it holds the thread. */
   readonly pause?: (() => Promise<void> | undefined) | undefined;
   /** For tasks with a budget; absent: budgets do not hold. */
-  readonly pacer?: Pacer | undefined;
+  readonly clock?: TaskClock | undefined;
 }
 
 /** Runs a task to its end; what it began is removed if it fails. */
 export const runTask = async (fs: FileSystem, task: Task, host: TaskHost = {}): Promise<TaskResult> => {
-  const files = new OpenFiles(task.openFilesMax ?? Number.POSITIVE_INFINITY).bounded(fs, tableGone);
-  const target = task.syncStepBytes === undefined ? files : withSyncSteps(files, task.syncStepBytes);
+  const files = new FileCache(task.openFilesMax ?? Number.POSITIVE_INFINITY).bounded(fs, missingTableError);
+  const target = task.syncStepBytes === undefined ? files : withIncrementalSync(files, task.syncStepBytes);
   if (task.kind === 'flush') return runFlush(target, task, host);
   return withInputs(target, task, (merge, bytesRead) =>
     task.kind === 'compact'
@@ -48,11 +48,11 @@ export const runTask = async (fs: FileSystem, task: Task, host: TaskHost = {}): 
 };
 
 const runFlush = async (fs: FileSystem, task: FlushTask, host: TaskHost): Promise<TaskResult> => {
-  const source = new MemtableSource(MemtableTree.attach(task.arena), true);
-  const merge = new MergingCursor([source]);
+  const source = new MemtableIterator(BTree.attach(task.arena), true);
+  const merge = new MergingIterator([source]);
   const settings = { ...outputSettings(task), level: 0, firstNumber: task.number, numbers: 1, tableBytes: Infinity };
   // Older tables may hold any key: nothing that hides may go.
-  const tables = await writeMerged(new TableOutput(fs, settings), merge, task, () => false, host);
+  const tables = await writeMerged(new OutputWriter(fs, settings), merge, task, () => false, host);
   return { tables, bytesRead: 0, bytesWritten: sumBytes(tables) };
 };
 
@@ -60,23 +60,23 @@ const runFlush = async (fs: FileSystem, task: FlushTask, host: TaskHost): Promis
 const withInputs = async (
   fs: FileSystem,
   task: CompactTask | ExportTask,
-  work: (merge: MergingCursor, bytesRead: number) => Promise<TaskResult>,
+  work: (merge: MergingIterator, bytesRead: number) => Promise<TaskResult>,
 ): Promise<TaskResult> => {
   const readers: SSTableReader[] = [];
   try {
-    const runs = new Map<number, SourceTable[]>();
+    const runs = new Map<number, IterableTable[]>();
     let bytesRead = 0;
     for (const { number, run, sequence } of task.inputs) {
       const reader = SSTableReader.openSync({ fs, path: `${task.dir}/${tableName(number)}` });
       readers.push(reader);
       bytesRead += reader.properties.fileBytes;
-      const table = asSourceTable(reader, sequence);
+      const table = asIterableTable(reader, sequence);
       const key = run < 0 ? -number : run;
       const together = runs.get(key);
       if (together === undefined) runs.set(key, [table]);
       else together.push(table);
     }
-    return await work(new MergingCursor([...runs.values()].map((tables) => new TableSource(tables))), bytesRead);
+    return await work(new MergingIterator([...runs.values()].map((tables) => new TableIterator(tables))), bytesRead);
   } finally {
     for (const reader of readers) reader.closeSync();
   }
@@ -86,11 +86,11 @@ const runCompaction = async (
   fs: FileSystem,
   task: CompactTask,
   host: TaskHost,
-  merge: MergingCursor,
+  merge: MergingIterator,
   bytesRead: number,
 ): Promise<TaskResult> => {
   const deeper = new KeyRanges(task.deeper);
-  const output = new TableOutput(fs, { ...outputSettings(task), ...task, level: task.outputLevel });
+  const output = new OutputWriter(fs, { ...outputSettings(task), ...task, level: task.outputLevel });
   const tables = await writeMerged(output, merge, task, (source) => !deeper.mayHold(keyOf(source)), host);
   return { tables, bytesRead, bytesWritten: sumBytes(tables) };
 };
@@ -99,7 +99,7 @@ const runExport = async (
   fs: FileSystem,
   task: ExportTask,
   host: TaskHost,
-  merge: MergingCursor,
+  merge: MergingIterator,
   bytesRead: number,
 ): Promise<TaskResult> => {
   const {
@@ -113,8 +113,8 @@ const runExport = async (
     horizon,
     withTombstones,
   } = task;
-  const [from, to] = [keyMapOf(task.fromKeys), keyMapOf(task.toKeys)];
-  const output = new TableOutput(fs, {
+  const [from, to] = [keyCodecOf(task.fromKeys), keyCodecOf(task.toKeys)];
+  const output = new OutputWriter(fs, {
     ...outputSettings(task),
     dir,
     tableBytes,
@@ -123,20 +123,20 @@ const runExport = async (
     numbers: Infinity,
   });
   try {
-    const ranges = new RangeProbe(
-      RangeTombstones.of(
+    const ranges = new RangeTombstoneCursor(
+      FragmentedRangeTombstones.of(
         task.ranges.filter((range) => range.seq <= task.seq),
         [],
       ),
     );
     const previous = new PreviousKey();
-    const breather = new Breather(output, task, host);
-    let untilLook = STRIDE;
+    const yieldPoint = new YieldPoint(output, task, host);
+    let untilCheck = STRIDE;
     let next: Uint8Array | undefined;
     for (merge.seek(lower, Number.MAX_SAFE_INTEGER); merge.valid; merge.advance()) {
-      if (--untilLook === 0) {
-        untilLook = STRIDE;
-        const wait = breather.breathe();
+      if (--untilCheck === 0) {
+        untilCheck = STRIDE;
+        const wait = yieldPoint.check();
         if (wait !== undefined) await wait;
       }
       const source = merge.top;
@@ -169,28 +169,28 @@ const runExport = async (
 };
 
 const writeMerged = async (
-  output: TableOutput,
-  merge: MergingCursor,
+  output: OutputWriter,
+  merge: MergingIterator,
   task: Task,
-  isBottom: (source: Source) => boolean,
+  isBottommost: (source: InternalIterator) => boolean,
   host: TaskHost,
 ): Promise<readonly TableMeta[]> => {
   try {
     const decide = await deciderOf(task);
-    const sweeper = new RangeSweeper(task.ranges, task.rangesSeq, task.snapshots);
-    const filter = new VersionFilter(task.snapshots);
+    const rangeFilter = new RangeTombstoneFilter(task.ranges, task.rangesSeq, task.snapshots);
+    const filter = new SnapshotStripeFilter(task.snapshots);
     const previous = new PreviousKey();
-    const breather = new Breather(output, task, host);
+    const yieldPoint = new YieldPoint(output, task, host);
     const { horizon } = task;
-    let untilLook = STRIDE;
+    let untilCheck = STRIDE;
     for (merge.first(); merge.valid; merge.advance()) {
-      if (--untilLook === 0) {
-        untilLook = STRIDE;
-        const wait = breather.breathe();
+      if (--untilCheck === 0) {
+        untilCheck = STRIDE;
+        const wait = yieldPoint.check();
         if (wait !== undefined) await wait;
       }
       const source = merge.top;
-      if (sweeper.drops(source)) continue;
+      if (rangeFilter.drops(source)) continue;
       if (!previous.equals(source)) {
         previous.set(source);
         filter.nextKey();
@@ -200,16 +200,16 @@ const writeMerged = async (
       const isTombstone = source.kind === KIND_TOMBSTONE;
       const expiresAtMs = isTombstone ? 0 : source.expiresAtMs;
       const isExpired = expiresAtMs !== 0 && hasExpired(source, expiresAtMs, horizon, task.hasMappedKeys);
-      const isAsked = decide !== undefined && !isTombstone && !isExpired && filter.isPresent(seq);
-      const decision = isAsked ? decide(source) : 'keep';
+      const isFiltered = decide !== undefined && !isTombstone && !isExpired && filter.isNewestUnpinned(seq);
+      const decision = isFiltered ? decide(source) : 'keep';
       const isGone = isExpired || decision === 'drop';
-      const verdict = filter.judge(seq, isTombstone, isGone, (isTombstone || isGone) && isBottom(source));
-      if (verdict === VERDICT.drop) continue;
-      if (verdict !== VERDICT.keep || isTombstone) output.addTombstone(previous.key, seq);
+      const action = filter.decide(seq, isTombstone, isGone, (isTombstone || isGone) && isBottommost(source));
+      if (action === DECISION.drop) continue;
+      if (action !== DECISION.keep || isTombstone) output.addTombstone(previous.key, seq);
       else if (typeof decision === 'string') output.addPut(previous.key, source, expiresAtMs);
       else output.addValue(previous.key, seq, expiresAtMs, checkedValue(decision));
     }
-    const { cleanSeq } = sweeper;
+    const { cleanSeq } = rangeFilter;
     return output.finish().map((meta) => ({ ...meta, cleanSeq }));
   } catch (error) {
     await output.abandon();
@@ -218,7 +218,7 @@ const writeMerged = async (
 };
 
 /** Asks the caller's filter about an entry; undefined: there is none. */
-const deciderOf = async (task: Task): Promise<((source: Source) => CompactionFilterDecision) | undefined> => {
+const deciderOf = async (task: Task): Promise<((source: InternalIterator) => CompactionFilterDecision) | undefined> => {
   if (task.kind !== 'compact' || task.filter === undefined) return undefined;
   const filter = await loadFilter(task.filter, task.outputLevel);
   const { hasMappedKeys } = task;
@@ -229,7 +229,7 @@ const deciderOf = async (task: Task): Promise<((source: Source) => CompactionFil
     const keyspace = id === 0 ? '' : keyspaces.get(id);
     // Left from a keyspace that was dropped.
     if (keyspace === undefined) return 'drop';
-    const key = keyMapOf(hasMappedKeys ? id : -1).toKey(stored, stored.length);
+    const key = keyCodecOf(hasMappedKeys ? id : -1).toKey(stored, stored.length);
     return filter({ key, value: source.value(), expiresAtMs: source.expiresAtMs, keyspace });
   };
 };
@@ -240,40 +240,40 @@ const checkedValue = (value: Uint8Array): Uint8Array => {
 };
 
 /** What a running task does every few hundred entries: looks whether to stop, to give others their turn, or to wait. */
-class Breather {
-  readonly #output: TableOutput;
+class YieldPoint {
+  readonly #output: OutputWriter;
   readonly #task: Task;
   readonly #host: TaskHost;
-  readonly #throttle: Throttle | undefined;
-  readonly #rests: Rests | undefined;
+  readonly #rateLimiter: RateLimiter | undefined;
+  readonly #dutyCycle: DutyCycle | undefined;
 
-  constructor(output: TableOutput, task: Task, host: TaskHost) {
+  constructor(output: OutputWriter, task: Task, host: TaskHost) {
     this.#output = output;
     this.#task = task;
     this.#host = host;
-    if (task.kind === 'compact' && task.bytesPerSecond !== undefined && host.pacer !== undefined) {
-      this.#throttle = new Throttle(task.bytesPerSecond, task.hurry, host.pacer);
+    if (task.kind === 'compact' && task.bytesPerSecond !== undefined && host.clock !== undefined) {
+      this.#rateLimiter = new RateLimiter(task.bytesPerSecond, task.hurry, host.clock);
     }
-    if (task.kind !== 'export' && task.shares !== undefined && host.pacer !== undefined) {
-      this.#rests = new Rests(task.shares, PACED[task.kind], host.pacer);
+    if (task.kind !== 'export' && task.shares !== undefined && host.clock !== undefined) {
+      this.#dutyCycle = new DutyCycle(task.shares, PACED[task.kind], host.clock);
     }
   }
 
   /** @throws LsmError `LSM_CANCELLED` */
-  breathe(): Promise<void> | undefined {
+  check(): Promise<void> | undefined {
     this.#checkCancelled();
     const dueMs = this.#dueMs();
     return dueMs === 0 ? this.#host.pause?.() : this.#wait(dueMs);
   }
 
   #dueMs(): number {
-    const budgetMs = this.#throttle?.dueMs(this.#output.bytes) ?? 0;
-    return Math.max(budgetMs, this.#rests?.dueMs() ?? 0);
+    const budgetMs = this.#rateLimiter?.dueMs(this.#output.bytes) ?? 0;
+    return Math.max(budgetMs, this.#dutyCycle?.dueMs() ?? 0);
   }
 
   async #wait(firstMs: number): Promise<void> {
     for (let dueMs = firstMs; dueMs > 0; dueMs = this.#dueMs()) {
-      await this.#host.pacer!.wait(dueMs);
+      await this.#host.clock!.wait(dueMs);
       this.#checkCancelled();
     }
   }
@@ -284,14 +284,19 @@ class Breather {
 }
 
 /** True if the entry expired at or before the horizon of its key. */
-const hasExpired = (source: Source, expiresAtMs: number, horizon: ExpiryHorizon, hasMappedKeys: boolean): boolean => {
+const hasExpired = (
+  source: InternalIterator,
+  expiresAtMs: number,
+  horizon: ExpiryHorizon,
+  hasMappedKeys: boolean,
+): boolean => {
   if (typeof horizon === 'number') return expiresAtMs <= horizon;
   let key = source.keyBytes;
   let start = source.keyStart;
   let length = source.keyLength;
   if (hasMappedKeys && key[start] === 0xff && length > 1) {
     // The prefix is one of the key as the caller has it.
-    key = keyMapOf(keyspaceOf(key, start, length)).toKey(keyOf(source), length);
+    key = keyCodecOf(keyspaceOf(key, start, length)).toKey(keyOf(source), length);
     start = 0;
     length = key.length;
   }
@@ -300,10 +305,10 @@ const hasExpired = (source: Source, expiresAtMs: number, horizon: ExpiryHorizon,
   return prefix < horizon.length && expiresAtMs <= horizon[prefix]!;
 };
 
-const keyOf = ({ keyBytes, keyStart, keyLength }: Source): Uint8Array =>
+const keyOf = ({ keyBytes, keyStart, keyLength }: InternalIterator): Uint8Array =>
   keyStart === 0 && keyLength === keyBytes.length ? keyBytes : keyBytes.subarray(keyStart, keyStart + keyLength);
 
-const asSourceTable = (reader: SSTableReader, sequence: number): SourceTable => ({
+const asIterableTable = (reader: SSTableReader, sequence: number): IterableTable => ({
   sequence,
   largestSeq: sequence === 0 ? reader.properties.largestSeq : sequence,
   smallestKey: reader.properties.smallestKey,
@@ -325,7 +330,7 @@ class PreviousKey {
   #high = 0;
   #low = 0;
 
-  equals(source: Source): boolean {
+  equals(source: InternalIterator): boolean {
     if (source.high !== this.#high || source.low !== this.#low || source.keyLength !== this.#length) return false;
     const { keyBytes, keyStart, keyLength } = source;
     const bytes = this.#bytes;
@@ -334,7 +339,7 @@ class PreviousKey {
     return true;
   }
 
-  set(source: Source): void {
+  set(source: InternalIterator): void {
     const { keyBytes, keyStart, keyLength } = source;
     if (keyLength > this.#bytes.length) this.#bytes = new Uint8Array(keyLength * 2);
     const bytes = this.#bytes;

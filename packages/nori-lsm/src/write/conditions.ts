@@ -2,7 +2,7 @@
 // calls, at the moment at which a call's operations would be applied, against all that was written before.
 import { copyOf } from '../base/bytes.js';
 import { assertObject, invalid, LsmError } from '../base/errors.js';
-import type { KeyMap } from '../base/key-codec.js';
+import type { KeyCodec } from '../base/key-codec.js';
 import { KIND_PUT } from '../base/limits.js';
 import type { WriteConditions } from '../base/types.js';
 import type { LogRecord } from './log-record.js';
@@ -13,11 +13,11 @@ export interface Condition {
   readonly key: Uint8Array;
   readonly version: number;
   /** Of its keyspace: what the caller calls the key. */
-  readonly keys: KeyMap;
+  readonly keys: KeyCodec;
 }
 
 /** What judging needs of the engine. */
-export interface JudgedState {
+export interface ConditionSource {
   /** Version of what a reader of `key` finds now; 0 if that is nothing. */
   versionOf(key: Uint8Array): number;
   /** Whether an entry of `key` with this expiry (0: never) is expired for a reader. */
@@ -28,7 +28,7 @@ const latin1 = new TextDecoder('latin1');
 const SHOWN_BYTES_MAX = 40;
 
 /** The condition that a write to `key` (as stored) states; undefined if it states none. @throws LsmError `LSM_INVALID_ARGUMENT` */
-export const conditionOf = (key: Uint8Array, conditions: WriteConditions, keys: KeyMap): Condition | undefined => {
+export const conditionOf = (key: Uint8Array, conditions: WriteConditions, keys: KeyCodec): Condition | undefined => {
   assertObject(conditions, 'options');
   const { ifAbsent, ifVersion } = conditions;
   if (ifAbsent !== undefined && typeof ifAbsent !== 'boolean')
@@ -46,14 +46,14 @@ export const conditionOf = (key: Uint8Array, conditions: WriteConditions, keys: 
 };
 
 /** Judges calls one after the other, of which some may write to what others ask for before anything is applied. */
-export class Judge {
-  readonly #state: JudgedState;
+export class ConditionEvaluator {
+  readonly #state: ConditionSource;
   /** What the calls so far that may go on are going to write. */
   readonly #pending = new Map<string, { readonly version: number; readonly expiresAtMs: number }>();
   /** Whether the last condition was judged by such a write. */
   foundPending = false;
 
-  constructor(state: JudgedState) {
+  constructor(state: ConditionSource) {
     this.#state = state;
   }
 

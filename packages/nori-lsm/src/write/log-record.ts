@@ -242,7 +242,7 @@ export const visitEntries = (
 };
 
 /** Takes all operations of a record out of a memtable again. */
-export const takeBackLogRecord = (record: Uint8Array, header: LogRecordHeader, memtable: Memtable): void => {
+export const rollBackLogRecord = (record: Uint8Array, header: LogRecordHeader, memtable: Memtable): void => {
   let at = LOG_HEADER_BYTES;
   for (let i = 0; i < header.count; i++) {
     const { kind, keyStart, keyLength, end } = operationAt(record, at, i);

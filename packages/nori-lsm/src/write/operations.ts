@@ -1,18 +1,18 @@
 // Turns what callers give to `put`, `delete` and `batch` into checked bytes, operations and conditions.
 import { checkBytes, toBytes, valueToBytes } from '../base/bytes.js';
 import { assertObject, invalid } from '../base/errors.js';
-import type { KeyMap } from '../base/key-codec.js';
+import type { KeyCodec } from '../base/key-codec.js';
 import { rangeOf } from '../base/key-range.js';
 import {
   checkBatchSize,
   checkEntrySize,
-  fittedRange,
+  clampRange,
   KIND_PUT,
   KIND_RANGE_TOMBSTONE,
   KIND_TOMBSTONE,
 } from '../base/limits.js';
 import type { BatchOperation, Bytes, KeyBounds, KeyspaceSettings } from '../base/types.js';
-import type { Scope } from '../manifest/keyspace-registry.js';
+import type { KeyspaceState } from '../manifest/keyspace-registry.js';
 import { type Condition, conditionOf } from './conditions.js';
 import { WriteBatch } from './write-batch.js';
 
@@ -20,7 +20,7 @@ import { WriteBatch } from './write-batch.js';
 export const NO_VALUE = new Uint8Array(0);
 
 /** What the operations of a batch are gathered in. */
-export interface Gatherer {
+export interface OperationSink {
   readonly count: number;
   /** Sum of the lengths of keys and values. */
   readonly dataBytes: number;
@@ -28,21 +28,21 @@ export interface Gatherer {
 }
 
 /** What gathering needs of the database. */
-export interface GatherContext {
+export interface BatchContext {
   /** The absolute expiry of a put with this `ttlMs`, in a keyspace with these settings. */
   expiryOf(ttlMs: number | undefined, settings: KeyspaceSettings): number;
   /** The keyspace that an operation names; undefined: that of the batch. @throws LsmError `LSM_UNKNOWN_KEYSPACE` */
-  scopeOf(keyspace: BatchOperation['keyspace']): Scope;
+  scopeOf(keyspace: BatchOperation['keyspace']): KeyspaceState;
 }
 
 /**
  * Adds operations to what is going to be applied together.
  * @returns what is asked for before any of them is applied; undefined if nothing is
  */
-export const gatherOperations = (
+export const addOperations = (
   operations: readonly BatchOperation[],
-  target: Gatherer,
-  context: GatherContext,
+  target: OperationSink,
+  context: BatchContext,
 ): Condition[] | undefined => {
   let conditions: Condition[] | undefined;
   for (const operation of operations) {
@@ -50,10 +50,10 @@ export const gatherOperations = (
     const { keyspace } = operation;
     const { keys, settings } = context.scopeOf(keyspace);
     if (operation.type === 'deleteRange') refuseConditions(operation, 'A delete of a range');
-    if (operation.type === 'deleteRange') gatherRange(operation, keys, target);
+    if (operation.type === 'deleteRange') addRangeDelete(operation, keys, target);
     else {
       const key = keys.toStored(checkedKey(operation.key));
-      gatherOne(operation, key, target, (ttlMs) => context.expiryOf(ttlMs, settings));
+      addKeyOperation(operation, key, target, (ttlMs) => context.expiryOf(ttlMs, settings));
       const condition = conditionIn(key, operation, keys);
       if (condition !== undefined) (conditions ??= []).push(condition);
     }
@@ -64,10 +64,10 @@ export const gatherOperations = (
 
 type KeyOperation = Exclude<BatchOperation, { readonly type: 'deleteRange' }>;
 
-const gatherOne = (
+const addKeyOperation = (
   operation: KeyOperation,
   key: Uint8Array,
-  target: Gatherer,
+  target: OperationSink,
   expiryOf: (ttlMs: number | undefined) => number,
 ): void => {
   if (operation.type === 'put') {
@@ -84,7 +84,7 @@ const gatherOne = (
   }
 };
 
-const conditionIn = (key: Uint8Array, operation: KeyOperation, keys: KeyMap): Condition | undefined => {
+const conditionIn = (key: Uint8Array, operation: KeyOperation, keys: KeyCodec): Condition | undefined => {
   if (operation.ifAbsent !== undefined || 'ifVersion' in operation) return conditionOf(key, operation, keys);
   if (operation.type === 'check') throw invalid('A check must have ifAbsent or ifVersion');
   return undefined;
@@ -98,7 +98,7 @@ export const refuseConditions = (from: object, what: string): void => {
 };
 
 /** Adds a delete of a range; an empty range adds nothing. */
-const gatherRange = (bounds: KeyBounds, keys: KeyMap, target: Gatherer): void => {
+const addRangeDelete = (bounds: KeyBounds, keys: KeyCodec, target: OperationSink): void => {
   const range = deletedRange(bounds, keys);
   if (range !== undefined) target.add(KIND_RANGE_TOMBSTONE, ...range, 0);
 };
@@ -109,7 +109,7 @@ const gatherRange = (bounds: KeyBounds, keys: KeyMap, target: Gatherer): void =>
  */
 export const deletedRange = (
   bounds: KeyBounds,
-  keys: KeyMap,
+  keys: KeyCodec,
 ): readonly [start: Uint8Array, end: Uint8Array] | undefined => {
   const { gte, gt, lte, lt, prefix } = bounds;
   if ((gte ?? gt ?? lte ?? lt ?? prefix) === undefined) {
@@ -119,14 +119,14 @@ export const deletedRange = (
   // Nothing comes before the empty key; behind the last one, an empty end stands for "none".
   if (range.upper?.length === 0) return undefined;
   const { lower, upper = NO_VALUE } = keys.toStoredRange(range);
-  return fittedRange(lower, upper);
+  return clampRange(lower, upper);
 };
 
 /**
  * The batch with its keys as they are stored: itself if they are stored as they are.
  * @throws LsmError `LSM_INVALID_ARGUMENT` if bytes of it have gone since they were added
  */
-export const storedBatch = (batch: WriteBatch, keys: KeyMap): WriteBatch => {
+export const storedBatch = (batch: WriteBatch, keys: KeyCodec): WriteBatch => {
   assertWhole(batch);
   let row = 0;
   while (row < batch.count && isStored(batch, row, keys)) row++;
@@ -150,11 +150,11 @@ const assertWhole = ({ keys, values, count, bytes }: WriteBatch): void => {
   if (found !== bytes) throw invalid('Keys or values of the batch were transferred or resized since they were added');
 };
 
-const isStored = ({ keys, kinds }: WriteBatch, row: number, map: KeyMap): boolean =>
+const isStored = ({ keys, kinds }: WriteBatch, row: number, map: KeyCodec): boolean =>
   kinds[row] !== KIND_RANGE_TOMBSTONE && map.toStored(keys[row]!) === keys[row];
 
 /** Gathers in a batch. */
-export const gathererOf = (batch: WriteBatch): Gatherer => ({
+export const sinkOf = (batch: WriteBatch): OperationSink => ({
   get count() {
     return batch.count;
   },

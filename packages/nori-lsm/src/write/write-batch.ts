@@ -2,7 +2,7 @@
 // allocates nothing per operation. The owner must not change keys and values before the batch has been applied.
 import { checkBytes } from '../base/bytes.js';
 import { LsmError } from '../base/errors.js';
-import { checkEntrySize, fittedRange, KIND_PUT, KIND_RANGE_TOMBSTONE, KIND_TOMBSTONE } from '../base/limits.js';
+import { checkEntrySize, clampRange, KIND_PUT, KIND_RANGE_TOMBSTONE, KIND_TOMBSTONE } from '../base/limits.js';
 
 const NO_VALUE = new Uint8Array(0);
 /** Text, which other methods take, would be stored as zeros. */
@@ -60,7 +60,7 @@ export class WriteBatch {
   deleteRange(start: Uint8Array, end: Uint8Array): this {
     checkBytes(start, 'The start of a range', BYTES);
     checkBytes(end, 'The end of a range', BYTES);
-    const fitting = fittedRange(start, end);
+    const fitting = clampRange(start, end);
     if (fitting !== undefined) this.#push(...fitting, KIND_RANGE_TOMBSTONE, 0);
     return this;
   }

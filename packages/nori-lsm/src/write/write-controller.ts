@@ -3,7 +3,7 @@
 
 import { LsmError } from '../base/errors.js';
 import type { LsmStats } from '../base/types.js';
-import type { Background } from '../context/background.js';
+import type { BackgroundContext } from '../context/background.js';
 
 interface Waiter {
   readonly resolve: () => void;
@@ -11,8 +11,8 @@ interface Waiter {
 }
 
 /** See the top of the file. */
-export class Stall {
-  readonly #background: Background;
+export class WriteController {
+  readonly #background: BackgroundContext;
   readonly #sealedCount: () => number;
   #reason: LsmStats['stalled'];
   /** True while nothing may be written for another reason than a lack of room. */
@@ -20,7 +20,7 @@ export class Stall {
   #sinceMs = 0;
   #waiters: Waiter[] = [];
 
-  constructor(background: Background, sealedCount: () => number) {
+  constructor(background: BackgroundContext, sealedCount: () => number) {
     this.#background = background;
     this.#sealedCount = sealedCount;
   }
@@ -53,20 +53,20 @@ export class Stall {
     Atomics.store(this.#background.hurry, 0, this.#reason === undefined ? 0 : 1);
     if (before === undefined && this.#reason !== undefined) this.#begin(this.#reason);
     if (before !== undefined && this.#reason === undefined) this.#end();
-    const error = this.#hopeless();
+    const error = this.#blockingError();
     if (error !== undefined) this.fail(error);
   }
 
   /** Resolves when writes may go on; fails if they cannot for now. */
   wait(): Promise<void> {
-    const error = this.#hopeless();
+    const error = this.#blockingError();
     if (error !== undefined) return Promise.reject(error);
     if (this.#reason === undefined) return Promise.resolve();
     return new Promise((resolve, reject) => this.#waiters.push({ resolve, reject }));
   }
 
   /** Why writes cannot go on, if waiting does not help. */
-  #hopeless(): LsmError | undefined {
+  #blockingError(): LsmError | undefined {
     const { flushError, compactionError, isCompactionStuck } = this.#background;
     if (this.#reason === undefined || this.#reason === 'ingest') return undefined;
     // While L0 is compacted a flush that fails keeps nobody from writing: there is still room in memory.
@@ -95,10 +95,10 @@ export class Stall {
 
   #find(): LsmStats['stalled'] {
     if (this.#isHeld) return 'ingest';
-    const { options, tree } = this.#background;
+    const { options, versions } = this.#background;
     if (options.readOnly) return undefined;
     if (this.#sealedCount() >= options.memtablesMax - 1) return 'memtables';
-    if (options.autoCompact && tree.current.tablesIn(0).length >= options.l0Stop) return 'l0';
+    if (options.autoCompact && versions.current.tablesIn(0).length >= options.l0Stop) return 'l0';
     return undefined;
   }
 

@@ -22,7 +22,7 @@
 import { copyOf } from '../base/bytes.js';
 import { closedError, type LsmError, toLsmError } from '../base/errors.js';
 import type { Durability } from '../base/types.js';
-import { type Condition, Judge, type JudgedState } from './conditions.js';
+import { type Condition, ConditionEvaluator, type ConditionSource } from './conditions.js';
 import { LogRecord, operationBytes } from './log-record.js';
 
 const GROUP_BYTES_FIRST = 512;
@@ -38,7 +38,7 @@ export interface RecordLog {
 }
 
 /** What the queue needs of the engine. */
-export interface WriteTarget extends JudgedState {
+export interface WriteTarget extends ConditionSource {
   /** The sequence number that is taken next. */
   readonly nextSequence: number;
   /** Takes the next `count` sequence numbers and tells the first. */
@@ -48,7 +48,7 @@ export interface WriteTarget extends JudgedState {
   /** Puts a record into the memtable, if that can be now, where nobody sees it until it is applied. */
   insertAhead(record: Uint8Array): void;
   /** Takes such a record out again. */
-  takeBack(record: Uint8Array): void;
+  rollBack(record: Uint8Array): void;
   /** Makes a record visible, and puts it into the memtable if need be. `position` in the log; undefined if not yet known. */
   applyRecord(record: Uint8Array, position: number | undefined): void;
   /** Undefined if writes may go on, else resolves when they may, and fails with why they cannot. */
@@ -67,7 +67,7 @@ interface ConditionalCall {
 }
 
 /** One group of operations. */
-class Group {
+class WriteGroup {
   readonly durability: Durability;
   record: LogRecord;
   readonly done: Promise<void>;
@@ -95,21 +95,21 @@ class Group {
 }
 
 /** See the top of the file. */
-export class WriteQueue {
+export class WritePipeline {
   readonly #log: RecordLog;
   readonly #groupBytesMax: number;
   readonly #target: WriteTarget;
   /** Not yet handed to the log; the last one may be open. */
-  readonly #unsent: Group[] = [];
+  readonly #unsent: WriteGroup[] = [];
   /** Handed to the log, in its order, not yet finished. */
-  readonly #inFlight: Group[] = [];
+  readonly #inFlight: WriteGroup[] = [];
   readonly #spares: LogRecord[] = [];
   #isScheduled = false;
   #isInsertScheduled = false;
   /** What sending waits for. */
   #blocks = 0;
   /** The next group to be sent waits until nothing is in flight. */
-  #awaitsQuiet = false;
+  #awaitsDrain = false;
   /** Groups applied that the log refused, and how many of them have been flushed since. */
   #unlogged = 0;
   #unloggedFlushed = 0;
@@ -129,7 +129,7 @@ export class WriteQueue {
   add(durability: Durability, kind: number, key: Uint8Array, value: Uint8Array, expiresAtMs: number): Promise<void> {
     const bytes = operationBytes(key.length, value.length);
     const last = this.#unsent.at(-1);
-    if (last?.calls !== undefined && this.#takesCall(last, durability, bytes)) {
+    if (last?.calls !== undefined && this.#acceptsCall(last, durability, bytes)) {
       const record = this.takeRecord();
       record.add(kind, key, value, expiresAtMs);
       return this.#addCall(last, record, NO_CONDITIONS);
@@ -147,7 +147,7 @@ export class WriteQueue {
   /** As {@link add}, for all operations of a record that was taken in this turn. */
   addRecord(durability: Durability, record: LogRecord): Promise<void> {
     const open = this.#unsent.at(-1);
-    if (open?.calls !== undefined && this.#takesCall(open, durability, record.size)) {
+    if (open?.calls !== undefined && this.#acceptsCall(open, durability, record.size)) {
       return this.#addCall(open, record, NO_CONDITIONS);
     }
     const last = this.#joinable(durability, record.size);
@@ -166,7 +166,7 @@ export class WriteQueue {
     return this.#addCall(this.#conditionalGroupFor(durability, record.size), record, copies);
   }
 
-  #addCall(group: Group, record: LogRecord, conditions: readonly Condition[]): Promise<void> {
+  #addCall(group: WriteGroup, record: LogRecord, conditions: readonly Condition[]): Promise<void> {
     group.callBytes += record.size;
     // What comes after a deleted range is judged once that has been applied.
     if (record.hasRanges) group.isOpen = false;
@@ -190,7 +190,7 @@ export class WriteQueue {
   }
 
   /** Runs `work` once everything handed to the log so far is settled; what is added meanwhile waits. */
-  async alone(work: () => Promise<void>): Promise<void> {
+  async exclusive(work: () => Promise<void>): Promise<void> {
     this.#blocks++;
     try {
       if (this.#inFlight.length > 0) await new Promise<void>((resolve) => this.#drained.push(resolve));
@@ -215,35 +215,39 @@ export class WriteQueue {
     if (this.#mustFlush) await this.#flushUnlogged().catch(() => {});
   }
 
-  #groupFor(durability: Durability, bytes: number): Group {
+  #groupFor(durability: Durability, bytes: number): WriteGroup {
     return this.#joinable(durability, bytes) ?? this.#begin(durability, this.takeRecord());
   }
 
   /** The last group, if `bytes` more may join it. */
-  #joinable(durability: Durability, bytes: number): Group | undefined {
+  #joinable(durability: Durability, bytes: number): WriteGroup | undefined {
     const last = this.#unsent.at(-1);
     const isFitting = last?.isOpen && last.durability === durability && last.record.size + bytes <= this.#groupBytesMax;
     return isFitting && last.calls === undefined ? last : undefined;
   }
 
-  #conditionalGroupFor(durability: Durability, bytes: number): Group {
+  #conditionalGroupFor(durability: Durability, bytes: number): WriteGroup {
     const last = this.#unsent.at(-1);
-    if (last !== undefined && this.#takesCall(last, durability, bytes)) return last;
+    if (last !== undefined && this.#acceptsCall(last, durability, bytes)) return last;
     const group = this.#begin(durability, this.takeRecord());
     group.calls = [];
     return group;
   }
 
   /** True if a call may join this group of calls that are judged one by one. */
-  #takesCall({ isOpen, calls, callBytes, durability: of }: Group, durability: Durability, bytes: number): boolean {
+  #acceptsCall(
+    { isOpen, calls, callBytes, durability: of }: WriteGroup,
+    durability: Durability,
+    bytes: number,
+  ): boolean {
     const hasRoom = calls !== undefined && calls.length < CONDITIONAL_CALLS_MAX;
     return hasRoom && isOpen && of === durability && callBytes + bytes <= this.#groupBytesMax;
   }
 
-  #begin(durability: Durability, record: LogRecord): Group {
+  #begin(durability: Durability, record: LogRecord): WriteGroup {
     const last = this.#unsent.at(-1);
     if (last !== undefined) last.isOpen = false;
-    const group = new Group(durability, record);
+    const group = new WriteGroup(durability, record);
     this.#unsent.push(group);
     this.#schedule();
     return group;
@@ -266,31 +270,31 @@ export class WriteQueue {
       else if (this.#unsent[0]!.calls === undefined) this.#append(this.#unsent.shift()!);
       else if (this.#inFlight.length === 0) this.#appendPassed(this.#unsent.shift()!);
       else {
-        this.#awaitsQuiet = true;
+        this.#awaitsDrain = true;
         return;
       }
     }
   }
 
   /** Judges the calls of a group, and appends what those that passed write. */
-  #appendPassed(group: Group): void {
+  #appendPassed(group: WriteGroup): void {
     const target = this.#target;
-    const judge = new Judge(target);
+    const evaluator = new ConditionEvaluator(target);
     const calls = group.calls!;
     const { record } = group;
     for (const call of calls) {
       try {
-        judge.check(call.conditions);
+        evaluator.check(call.conditions);
         // A call that is alone keeps its record: it may be large.
         if (calls.length === 1) group.record = call.record;
         else {
-          judge.count(call.record, target.nextSequence + record.count);
+          evaluator.count(call.record, target.nextSequence + record.count);
           record.addAll(call.record);
         }
       } catch (thrown) {
         const error = toLsmError(thrown, 'Cannot write');
         // If the log refuses the group, what was found there never was.
-        if (judge.foundPending) call.error = error;
+        if (evaluator.foundPending) call.error = error;
         else call.reject(error);
       }
       if (group.record !== call.record) this.dropRecord(call.record);
@@ -304,10 +308,10 @@ export class WriteQueue {
     group.isOpen = false;
     group.resolve();
     this.dropRecord(group.record);
-    this.#tellIdle();
+    this.#notifyIdle();
   }
 
-  #tellIdle(): void {
+  #notifyIdle(): void {
     if (this.#unsent.length + this.#inFlight.length === 0) this.#idle?.();
   }
 
@@ -341,10 +345,10 @@ export class WriteQueue {
       group.isOpen = false;
       group.reject(error);
     }
-    this.#tellIdle();
+    this.#notifyIdle();
   }
 
-  #append(group: Group): void {
+  #append(group: WriteGroup): void {
     group.isOpen = false;
     const { record, durability } = group;
     group.bytes = record.seal(this.#target.takeSequence(record.count));
@@ -364,7 +368,7 @@ export class WriteQueue {
       (thrown: unknown) => {
         group.state = 'failed';
         group.error = toLsmError(thrown, 'Cannot write to the log');
-        if (!group.isApplied) this.#target.takeBack(group.bytes!);
+        if (!group.isApplied) this.#target.rollBack(group.bytes!);
         this.#advance();
       },
     );
@@ -389,7 +393,7 @@ export class WriteQueue {
       this.#target.insertAhead(record);
     } catch {
       // Applying it is going to fail as well, and tells the caller.
-      this.#target.takeBack(record);
+      this.#target.rollBack(record);
     }
   }
 
@@ -403,14 +407,14 @@ export class WriteQueue {
     }
     while (this.#inFlight.length > 0 && this.#inFlight[0]!.state !== 'waiting') this.#settle(this.#inFlight.shift()!);
     if (this.#inFlight.length === 0) for (const resolve of this.#drained.splice(0)) resolve();
-    if (this.#awaitsQuiet && this.#inFlight.length === 0) {
-      this.#awaitsQuiet = false;
+    if (this.#awaitsDrain && this.#inFlight.length === 0) {
+      this.#awaitsDrain = false;
       this.#send();
     }
-    this.#tellIdle();
+    this.#notifyIdle();
   }
 
-  #apply(group: Group): void {
+  #apply(group: WriteGroup): void {
     group.isApplied = true;
     try {
       this.#target.applyRecord(group.bytes!, group.position);
@@ -421,7 +425,7 @@ export class WriteQueue {
     else group.reject(group.error);
   }
 
-  #settle(group: Group): void {
+  #settle(group: WriteGroup): void {
     if (group.state === 'failed') {
       if (!group.isApplied) group.reject(group.error!);
       else {

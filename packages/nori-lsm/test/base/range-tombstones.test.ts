@@ -2,7 +2,12 @@
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { compareKeys } from '../../src/base/bytes.js';
-import { neededBeside, RangeProbe, type RangeTombstone, RangeTombstones } from '../../src/base/range-tombstones.js';
+import {
+  FragmentedRangeTombstones,
+  notSupersededBy,
+  type RangeTombstone,
+  RangeTombstoneCursor,
+} from '../../src/base/range-tombstones.js';
 import { hardKeys, withSeed } from '../support.js';
 
 const ROUNDS = Number(process.env.NORI_ROUNDS ?? 100);
@@ -32,8 +37,13 @@ interface Case {
   readonly newest: number;
 }
 
-const check = (name: string, set: RangeTombstones, { list, snapshots, keys, newest }: Case, rng: Rng): void => {
-  const probe = new RangeProbe(set);
+const check = (
+  name: string,
+  set: FragmentedRangeTombstones,
+  { list, snapshots, keys, newest }: Case,
+  rng: Rng,
+): void => {
+  const probe = new RangeTombstoneCursor(set);
   const wrong: unknown[] = [];
   const sorted = Array.from({ length: 60 }, () => (rng.chance(0.2) ? rng.bytes(rng.int(6)) : rng.pick(keys)));
   sorted.sort(rng.chance(0.5) ? compareKeys : (a, b) => compareKeys(b, a));
@@ -67,15 +77,18 @@ test(`${ROUNDS} random sets answer as a plain list does, to all readers there ca
       const newest = list.at(-1)?.seq ?? 0;
       const snapshots = Array.from({ length: rng.int(4) }, () => rng.range(0, newest + 1)).sort((a, b) => a - b);
       const known = { list, snapshots, keys, newest };
-      const whole = RangeTombstones.of(list, snapshots);
+      const whole = FragmentedRangeTombstones.of(list, snapshots);
       check('made at once', whole, known, rng);
-      check('without what is needless', RangeTombstones.of(whole.prunedList, snapshots), known, rng);
+      check('without what is needless', FragmentedRangeTombstones.of(whole.prunedList, snapshots), known, rng);
       // One after the other, while snapshots are opened.
       const then = (seq: number): number[] => snapshots.filter((at) => at < seq);
-      const grown = list.reduce((set, one) => set.with(one, then(one.seq)), RangeTombstones.EMPTY);
+      const grown = list.reduce((set, one) => set.with(one, then(one.seq)), FragmentedRangeTombstones.EMPTY);
       check('grown', grown, known, rng);
-      const kept = list.reduce<RangeTombstone[]>((sofar, one) => [...neededBeside(one, sofar, then(one.seq)), one], []);
-      check('of what was kept', RangeTombstones.of(kept, snapshots), known, rng);
+      const kept = list.reduce<RangeTombstone[]>(
+        (sofar, one) => [...notSupersededBy(one, sofar, then(one.seq)), one],
+        [],
+      );
+      check('of what was kept', FragmentedRangeTombstones.of(kept, snapshots), known, rng);
     });
   }
 });
@@ -84,10 +97,10 @@ test(`${ROUNDS} random sets answer as a plain list does, to all readers there ca
 test('ranges that overlap in every way take linear room', { timeout: 180_000 }, () => {
   const key = (n: number): Uint8Array => Uint8Array.of(n >> 8, n & 255);
   const nested = Array.from({ length: 5_000 }, (_, i) => ({ seq: i + 1, start: key(0), end: key(i + 1) }));
-  const grown = nested.slice(0, 1000).reduce((set, one) => set.with(one, []), RangeTombstones.EMPTY);
+  const grown = nested.slice(0, 1000).reduce((set, one) => set.with(one, []), FragmentedRangeTombstones.EMPTY);
   expect(grown.list.length).toBe(1);
-  expect(RangeTombstones.of(nested, []).prunedList.length).toBe(1);
+  expect(FragmentedRangeTombstones.of(nested, []).prunedList.length).toBe(1);
   const stairs = nested.map(({ seq }, i) => ({ seq, start: key(i), end: key(i + 2_500) }));
-  expect(RangeTombstones.of(stairs, []).prunedList.length).toBe(5_000);
-  expect(RangeTombstones.of(stairs, [5, 1250, 3750]).hides(key(2250), 1, 7_500)).toBe(true);
+  expect(FragmentedRangeTombstones.of(stairs, []).prunedList.length).toBe(5_000);
+  expect(FragmentedRangeTombstones.of(stairs, [5, 1250, 3750]).hides(key(2250), 1, 7_500)).toBe(true);
 });

@@ -11,7 +11,7 @@ import { MemoryFileSystem } from 'nori-io/memory';
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { NoriLevel } from '../../src/abstract-level.js';
-import { tablesFor } from '../../src/fs/file-cache.js';
+import { tableFileLimit } from '../../src/fs/file-cache.js';
 import { withOpening } from '../../src/fs/with-opening.js';
 import { type Cursor, inlineExecutor, Lsm, type LsmOptions, type Snapshot } from '../../src/index.js';
 import { DIR, entriesOf, namesOf } from '../faults-support.js';
@@ -230,11 +230,11 @@ test('a process that may open few files has a database of many tables, without a
 test('by default tables have half of what the process may open beside its own files', () => {
   const limits = (soft: string): string =>
     `Limit                     Soft Limit           Hard Limit           Units     \nMax processes             7823                 7823                 processes \nMax open files            ${soft.padEnd(20)} 1048576              files     \n`;
-  expect(tablesFor(limits('1024'))).toBe(480);
-  expect(tablesFor(limits('1048576'))).toBeGreaterThan(500_000);
-  expect(tablesFor(limits('unlimited'))).toBe(Number.POSITIVE_INFINITY);
-  expect(tablesFor(limits('64'))).toBe(8);
-  expect(tablesFor(undefined)).toBeGreaterThan(1024);
+  expect(tableFileLimit(limits('1024'))).toBe(480);
+  expect(tableFileLimit(limits('1048576'))).toBeGreaterThan(500_000);
+  expect(tableFileLimit(limits('unlimited'))).toBe(Number.POSITIVE_INFINITY);
+  expect(tableFileLimit(limits('64'))).toBe(8);
+  expect(tableFileLimit(undefined)).toBeGreaterThan(1024);
 });
 
 test('a bound that is no number of files is refused; with the interface of classic-level it is taken as there', async () => {

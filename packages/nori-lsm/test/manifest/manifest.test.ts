@@ -7,13 +7,13 @@ import { LsmError } from '../../src/index.js';
 import { inspectDirectory, manifestName, readWhole } from '../../src/manifest/directory.js';
 import { Manifest } from '../../src/manifest/manifest.js';
 import { FILE_HEADER_BYTES, RECORD_HEADER_BYTES } from '../../src/manifest/manifest-records.js';
-import type { ManifestEdit, ManifestState } from '../../src/manifest/version-edit.js';
+import type { ManifestState, VersionEdit } from '../../src/manifest/version-edit.js';
 import { decodeEdit, encodeEdit } from '../../src/manifest/version-edit-codec.js';
 import { utf8, withSeed } from '../support.js';
 
 const DIR = '/db';
 
-const edit = (number: number): ManifestEdit => ({
+const edit = (number: number): VersionEdit => ({
   nextNumber: number + 1,
   flushedSeq: number * 10,
   logPosition: number * 100,

@@ -1,6 +1,6 @@
 // What the tests of the memtable's tree share: entries as plain objects, and what a tree holds as such.
 import { compareKeys } from '../../src/base/bytes.js';
-import { EMPTY_BYTES, MemtableTree, TreePosition } from '../../src/memtable/btree.js';
+import { BTree, BTreePosition, EMPTY_BYTES } from '../../src/memtable/btree.js';
 import { hex } from '../support.js';
 
 export interface Entry {
@@ -12,10 +12,10 @@ export interface Entry {
 }
 
 /** A tree that doubles its memory when it needs more. */
-export const growingTree = (): MemtableTree =>
-  MemtableTree.create(new SharedArrayBuffer(EMPTY_BYTES), (needBytes) => new SharedArrayBuffer(needBytes * 2));
+export const growingTree = (): BTree =>
+  BTree.create(new SharedArrayBuffer(EMPTY_BYTES), (needBytes) => new SharedArrayBuffer(needBytes * 2));
 
-export const describeAt = (tree: MemtableTree, entry: number): unknown[] => {
+export const describeAt = (tree: BTree, entry: number): unknown[] => {
   const start = tree.keyStartOf(entry);
   const key = tree.bytes.slice(start, start + tree.keyLengthOf(entry));
   return [hex(key), tree.seqOf(entry), tree.kindOf(entry), tree.expiresAtOf(entry), hex(tree.copyValue(entry))];
@@ -31,9 +31,9 @@ export const describeEntry = ({ key, seq, kind, expiresAtMs, value }: Entry): un
 
 export const order = (a: Entry, b: Entry): number => compareKeys(a.key, b.key) || b.seq - a.seq;
 
-export const upwards = (tree: MemtableTree): unknown[] => {
+export const upwards = (tree: BTree): unknown[] => {
   const found: unknown[] = [];
-  const position = new TreePosition();
+  const position = new BTreePosition();
   for (tree.first(position); position.entry !== 0; tree.next(position)) found.push(describeAt(tree, position.entry));
   return found;
 };

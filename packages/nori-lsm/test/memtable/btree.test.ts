@@ -1,34 +1,34 @@
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { expect, test, vi } from 'vitest';
 import { compareKeys } from '../../src/base/bytes.js';
-import { EntryMemory } from '../../src/memtable/arena.js';
-import { MemtableTree, TreePosition } from '../../src/memtable/btree.js';
-import { MemtableSource } from '../../src/memtable/memtable-iterator.js';
+import { Arena } from '../../src/memtable/arena.js';
+import { BTree, BTreePosition } from '../../src/memtable/btree.js';
+import { MemtableIterator } from '../../src/memtable/memtable-iterator.js';
 import { hardKeys, hex, utf8, withSeed } from '../support.js';
 import { describeAt, describeEntry, type Entry, growingTree, order, upwards } from './btree-support.js';
 
 const NEWEST = Number.MAX_SAFE_INTEGER;
 
-const insert = (tree: MemtableTree, { key, seq, kind, expiresAtMs, value }: Entry): void =>
+const insert = (tree: BTree, { key, seq, kind, expiresAtMs, value }: Entry): void =>
   tree.put(key, seq, kind, expiresAtMs, value, Number.POSITIVE_INFINITY);
 
 const put = (key: Uint8Array, seq: number, value = utf8('v')): Entry => ({ key, seq, kind: 1, expiresAtMs: 0, value });
 
-const downwards = (tree: MemtableTree): unknown[] => {
+const downwards = (tree: BTree): unknown[] => {
   const found: unknown[] = [];
-  const position = new TreePosition();
+  const position = new BTreePosition();
   for (tree.last(position); position.entry !== 0; tree.previous(position)) found.push(describeAt(tree, position.entry));
   return found;
 };
 
 /** Checks a tree against the entries it should have: both walks, and seeks of some keys at some sequence numbers. */
-const check = (tree: MemtableTree, entries: Entry[], rng: Rng, keys: readonly Uint8Array[], seeks: number): void => {
+const check = (tree: BTree, entries: Entry[], rng: Rng, keys: readonly Uint8Array[], seeks: number): void => {
   entries.sort(order);
   const expected = entries.map(describeEntry);
   expect(tree.count).toBe(entries.length);
   expect(upwards(tree)).toEqual(expected);
   expect(downwards(tree).reverse()).toEqual(expected);
-  const position = new TreePosition();
+  const position = new BTreePosition();
   for (let i = 0; i < seeks; i++) {
     const key = rng.pick(keys);
     const seq = rng.chance(0.3) ? NEWEST : rng.pick(entries).seq + rng.range(-1, 1);
@@ -119,7 +119,7 @@ test('a search compares few entries where the keys of many groups begin alike', 
   const keys = Array.from({ length: 100_000 }, (_, i) => keyOf(rng.int(1024), i));
   const tree = growingTree();
   for (const [at, key] of rng.shuffle(keys).entries()) insert(tree, put(key, at + 1));
-  const compared = vi.spyOn(EntryMemory.prototype as unknown as { compareEntry(): number }, 'compareEntry');
+  const compared = vi.spyOn(Arena.prototype as unknown as { compareEntry(): number }, 'compareEntry');
   const comparisons = (choose: () => Uint8Array): number => {
     compared.mockClear();
     for (let i = 0; i < 5000; i++) tree.find(choose(), NEWEST);
@@ -213,7 +213,7 @@ test('another thread finds the same: all there is lies in the memory', () => {
   const entries = Array.from({ length: 3000 }, (_, i) => put(rng.bytes(9), i + 1));
   for (const entry of entries) insert(tree, entry);
   check(
-    MemtableTree.attach(tree.memory),
+    BTree.attach(tree.memory),
     entries,
     rng,
     entries.map(({ key }) => key),
@@ -245,7 +245,7 @@ test('a source keeps its place while entries come and go around it', async () =>
     const tree = growingTree();
     let entries: Entry[] = [];
     let seq = 0;
-    const source = new MemtableSource(tree);
+    const source = new MemtableIterator(tree);
     const stand = (): Entry | undefined =>
       source.valid
         ? put(source.keyBytes.slice(source.keyStart, source.keyStart + source.keyLength), source.seq)

@@ -4,7 +4,7 @@ import { Rng, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { compareKeys } from '../../src/base/bytes.js';
 import { type Cursor, inlineExecutor, Lsm, type Snapshot, WriteBatch } from '../../src/index.js';
-import { MemtableSource } from '../../src/memtable/memtable-iterator.js';
+import { MemtableIterator } from '../../src/memtable/memtable-iterator.js';
 import { hardKeys, hex, listCursor, Model, TestClock, text, utf8, withSeed } from '../support.js';
 import { describeEntry, type Entry, growingTree, order, upwards } from './btree-support.js';
 
@@ -51,7 +51,7 @@ test('a source that stands on a version finds its place again when that is repla
     ['next', 'c'],
     ['previous', 'a'],
   ] as const) {
-    const source = new MemtableSource(tree);
+    const source = new MemtableIterator(tree);
     source.seek(utf8('b'), NEWEST);
     put('b', tree.seqOf(tree.find(utf8('b'), NEWEST)) + 10);
     // Void positions: they are looked for again.

@@ -26,7 +26,7 @@ const MUTATIONS = [
   ...(['link', 'mkdir', 'sync-dir', 'lock', 'unlock'] as const),
 ];
 
-const openView = (fs: FileSystem, options: Partial<LsmOptions> = {}): Promise<Lsm> =>
+const openReadOnlyView = (fs: FileSystem, options: Partial<LsmOptions> = {}): Promise<Lsm> =>
   Lsm.open({ dir: DIR, fs, readOnly: true, ...options });
 
 const entriesOf = (db: Lsm): Record<string, string> =>
@@ -81,7 +81,7 @@ test('after a crash at any moment a view changes nothing and sees what opening f
       for (const fs of crashed) {
         const forbidden = fs.inject({ on: MUTATIONS, times: Number.POSITIVE_INFINITY });
         const before = fs.stats();
-        const view = await openView(fs, { memtableBytes: rng.pick([1024, 1 << 20]) });
+        const view = await openReadOnlyView(fs, { memtableBytes: rng.pick([1024, 1 << 20]) });
         const seen = await readAll(view);
         await view.close();
         expect(forbidden.hits).toBe(0);
@@ -171,15 +171,15 @@ test('every method that writes is refused, and so are options that need writing'
   }
   const senseless = [{ errorIfExists: true }, { onDurable: () => {} }, { wal: false, collectMarks: () => [] }];
   for (const options of senseless) {
-    await expect(openView(fs, options)).rejects.toMatchObject({ code: 'LSM_INVALID_OPTIONS' });
+    await expect(openReadOnlyView(fs, options)).rejects.toMatchObject({ code: 'LSM_INVALID_OPTIONS' });
   }
 });
 
 test('what is not there, is no database, or is damaged, is refused as ever', async () => {
   const fs = new MemoryFileSystem();
-  await expect(openView(fs)).rejects.toMatchObject({ code: 'LSM_NOT_FOUND' });
+  await expect(openReadOnlyView(fs)).rejects.toMatchObject({ code: 'LSM_NOT_FOUND' });
   await fs.mkdir(DIR);
-  await expect(openView(fs)).rejects.toMatchObject({ code: 'LSM_NOT_FOUND' });
+  await expect(openReadOnlyView(fs)).rejects.toMatchObject({ code: 'LSM_NOT_FOUND' });
   const db = await Lsm.open({ ...small, dir: DIR, fs });
   for (let i = 0; i < 100; i++) await db.put(`key ${i}`, 'v'.repeat(100));
   await db.flush();
@@ -188,14 +188,17 @@ test('what is not there, is no database, or is damaged, is refused as ever', asy
   const [table] = (await fs.readdir(DIR)).filter((name) => name.endsWith('.sst'));
   const withoutTable = fs.kill();
   await withoutTable.unlink(`${DIR}/${table}`);
-  await expect(openView(withoutTable)).rejects.toMatchObject({ code: 'LSM_MISSING_TABLE', file: `${DIR}/${table}` });
+  await expect(openReadOnlyView(withoutTable)).rejects.toMatchObject({
+    code: 'LSM_MISSING_TABLE',
+    file: `${DIR}/${table}`,
+  });
   const withoutLog = fs.kill();
   for (const name of await fs.readdir(`${DIR}/wal`)) await withoutLog.unlink(`${DIR}/wal/${name}`);
-  await expect(openView(withoutLog)).rejects.toMatchObject({ code: 'LSM_CORRUPT_LOG' });
+  await expect(openReadOnlyView(withoutLog)).rejects.toMatchObject({ code: 'LSM_CORRUPT_LOG' });
   const foreign = new MemoryFileSystem();
   await foreign.mkdir(DIR);
   await (await foreign.open(`${DIR}/holiday.jpg`, 'create')).close();
-  await expect(openView(foreign)).rejects.toMatchObject({ code: 'LSM_NOT_A_DATABASE' });
+  await expect(openReadOnlyView(foreign)).rejects.toMatchObject({ code: 'LSM_NOT_A_DATABASE' });
 });
 
 test('nothing goes on in the background, however full memtables and L0 are and whatever expires', async () => {
@@ -215,7 +218,7 @@ test('nothing goes on in the background, however full memtables and L0 are and w
     return { cancel: () => {} };
   };
   const meter = new RecordingMeter();
-  const view = await openView(killed, { clock, meter, memtableBytes: 1024, memtablesMax: 2 });
+  const view = await openReadOnlyView(killed, { clock, meter, memtableBytes: 1024, memtablesMax: 2 });
   expect(view.stats().sealedMemtables).toBeGreaterThan(10);
   expect(text(view.getSync('key'))).toBe('19');
   clock.nowMs += 5000;
@@ -257,7 +260,7 @@ test('tables, manifests and segments that vanish while it opens make it begin an
     };
     await write();
     let times = 3;
-    const view = await openView(disturbed(fs, kind, async () => void (times-- > 0 && (await write()))));
+    const view = await openReadOnlyView(disturbed(fs, kind, async () => void (times-- > 0 && (await write()))));
     expect([times, states.includes(JSON.stringify(entriesOf(view)))], kind).toEqual([times, true]);
     expect(times).toBeLessThan(3);
     // What has vanished since stays readable.
@@ -282,7 +285,7 @@ test('a database that never stands still for long enough is told, after a bounde
     times++;
     await write();
   });
-  await expect(openView(restless)).rejects.toMatchObject({ code: 'LSM_CHANGED' });
+  await expect(openReadOnlyView(restless)).rejects.toMatchObject({ code: 'LSM_CHANGED' });
   expect(times).toBeGreaterThanOrEqual(10);
   await db.close();
 });
@@ -306,7 +309,7 @@ test('what reached tables without the log is not left out of a view of a later l
   let times = 0;
   // The manifest that is read first is that of the moment before.
   const stale = disturbed(fs, 'MANIFEST', (path) => (times++ === 0 ? before.open(path, 'read') : Promise.resolve()));
-  const view = await openView(stale);
+  const view = await openReadOnlyView(stale);
   expect(times).toBeGreaterThan(2);
   expect(entriesOf(view)).toEqual({ a: '1', b: '2', c: '3' });
   await view.close();
@@ -314,7 +317,7 @@ test('what reached tables without the log is not left out of a view of a later l
   fs.inject({ on: 'write', path: '.wal', code: 'IO_NO_SPACE' });
   await expect(db.put('d', '4')).rejects.toMatchObject({ code: 'LSM_NO_SPACE' });
   await db.put('e', '5');
-  const later = await openView(fs);
+  const later = await openReadOnlyView(fs);
   expect(Object.keys(entriesOf(later))).toEqual(['a', 'b', 'c', 'e']);
   await later.close();
   await db.close();

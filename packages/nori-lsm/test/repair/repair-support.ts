@@ -4,7 +4,7 @@ import { MemoryFileSystem } from 'nori-io/memory';
 import { SSTableReader, SSTableWriter } from 'nori-sstable';
 import type { Rng } from 'nori-testkit';
 import { expect } from 'vitest';
-import { keyMapOf, keyspaceOf } from '../../src/base/key-codec.js';
+import { keyCodecOf, keyspaceOf } from '../../src/base/key-codec.js';
 import { tableName } from '../../src/base/table-meta.js';
 import { type BatchOperation, Lsm } from '../../src/index.js';
 import type { KeyedStore } from '../../src/keyed-store.js';
@@ -197,7 +197,7 @@ const nameOf = (space: number, key: string): string => `${space}/${key}`;
 /** The key of a stored one, and the number of its keyspace. */
 const keyOf = (stored: Uint8Array): string => {
   const space = keyspaceOf(stored, 0, stored.length);
-  return nameOf(space, text(keyMapOf(space).toKey(stored, stored.length))!);
+  return nameOf(space, text(keyCodecOf(space).toKey(stored, stored.length))!);
 };
 
 /**

@@ -1,39 +1,39 @@
 import { expect, test } from 'vitest';
-import { KeyRanges, VERDICT, VersionFilter } from '../../src/task/entry-filters.js';
+import { DECISION, KeyRanges, SnapshotStripeFilter } from '../../src/task/entry-filters.js';
 import { utf8 } from '../support.js';
 
-const { keep, drop, makeTombstone } = VERDICT;
+const { keep, drop, makeTombstone } = DECISION;
 
 test('keeps the newest version, and one for each snapshot that sees another', () => {
-  const filter = new VersionFilter([10, 20]);
+  const filter = new SnapshotStripeFilter([10, 20]);
   filter.nextKey();
   const seqs = [30, 25, 20, 15, 10, 5];
-  expect(seqs.map((seq) => filter.judge(seq, false, false, false))).toEqual([keep, drop, keep, drop, keep, drop]);
+  expect(seqs.map((seq) => filter.decide(seq, false, false, false))).toEqual([keep, drop, keep, drop, keep, drop]);
 });
 
 test('a tombstone goes at the bottom only, with everything older', () => {
-  const filter = new VersionFilter([]);
+  const filter = new SnapshotStripeFilter([]);
   filter.nextKey();
-  expect(filter.judge(9, true, false, false)).toBe(keep);
-  expect(filter.judge(8, false, false, false)).toBe(drop);
+  expect(filter.decide(9, true, false, false)).toBe(keep);
+  expect(filter.decide(8, false, false, false)).toBe(drop);
   filter.nextKey();
-  expect(filter.judge(9, true, false, true)).toBe(drop);
-  expect(filter.judge(8, false, false, true)).toBe(drop);
+  expect(filter.decide(9, true, false, true)).toBe(drop);
+  expect(filter.decide(8, false, false, true)).toBe(drop);
 });
 
 test('a tombstone above a version that a snapshot sees stays, even at the bottom', () => {
-  const filter = new VersionFilter([5]);
+  const filter = new SnapshotStripeFilter([5]);
   filter.nextKey();
-  expect(filter.judge(9, true, false, true)).toBe(keep);
-  expect(filter.judge(4, false, false, true)).toBe(keep);
+  expect(filter.decide(9, true, false, true)).toBe(keep);
+  expect(filter.decide(4, false, false, true)).toBe(keep);
 });
 
 test('an expired put that may hide something becomes a tombstone', () => {
-  const filter = new VersionFilter([]);
+  const filter = new SnapshotStripeFilter([]);
   filter.nextKey();
-  expect(filter.judge(9, false, true, false)).toBe(makeTombstone);
+  expect(filter.decide(9, false, true, false)).toBe(makeTombstone);
   filter.nextKey();
-  expect(filter.judge(9, false, true, true)).toBe(drop);
+  expect(filter.decide(9, false, true, true)).toBe(drop);
 });
 
 test('ranges answer for keys in ascending order', () => {

@@ -5,12 +5,12 @@ import { join } from 'node:path';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { expect, test } from 'vitest';
 import { inlineExecutor, Lsm, type Task, type TaskExecutor, workerExecutor } from '../../src/index.js';
-import { PACED, Pace, type Pressure, Rests } from '../../src/task/pacing.js';
+import { DutyCycle, PACED, PaceController, type Pressure } from '../../src/task/pacing.js';
 
 const calm: Pressure = { filled: 0, sealed: 1, l0Tables: 0, l0Trigger: 8, l0Stop: 12, isAwaited: false };
 
 const sharesAt = (pressure: Partial<Pressure>): { flush: number; compact: number } => {
-  const pace = new Pace();
+  const pace = new PaceController();
   pace.set({ ...calm, ...pressure });
   return { flush: pace.shares[PACED.flush]!, compact: pace.shares[PACED.compact]! };
 };
@@ -38,7 +38,7 @@ test('the share of compactions grows with the tables in L0, and is all before wr
 /** Works in steps of `stepMs` for `stepCount` steps; how much of the time was work. */
 const workedShare = (shares: Int32Array, stepMs: number, stepCount: number): number => {
   let nowMs = 0;
-  const rests = new Rests(shares, 0, { monotonic: () => nowMs, wait: () => undefined });
+  const rests = new DutyCycle(shares, 0, { monotonic: () => nowMs, wait: () => undefined });
   for (let step = 0; step < stepCount; step++) {
     nowMs += stepMs;
     for (let dueMs = rests.dueMs(); dueMs > 0; dueMs = rests.dueMs()) nowMs += dueMs;
@@ -54,7 +54,7 @@ test.each([10, 25, 50, 80, 100])('a task with a share of %i percent works for so
 test('a rest ends when the share grows, and a thread that was kept from working is not made to rest for it', () => {
   let nowMs = 0;
   const shares = new Int32Array([10]);
-  const rests = new Rests(shares, 0, { monotonic: () => nowMs, wait: () => undefined });
+  const rests = new DutyCycle(shares, 0, { monotonic: () => nowMs, wait: () => undefined });
   nowMs += 10;
   expect(rests.dueMs()).toBe(50);
   nowMs += 20;

@@ -3,9 +3,9 @@ import zlib from 'node:zlib';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { SSTableReader } from 'nori-sstable';
 import { expect, test } from 'vitest';
-import { withSyncSteps } from '../../src/fs/incremental-sync.js';
+import { withIncrementalSync } from '../../src/fs/incremental-sync.js';
 import { inlineExecutor, Lsm, type LsmOptions, type Task, type TaskExecutor } from '../../src/index.js';
-import { Throttle } from '../../src/task/pacing.js';
+import { RateLimiter } from '../../src/task/pacing.js';
 import { JumpingClock, text } from '../support.js';
 
 const DIR = '/db';
@@ -65,7 +65,7 @@ test('a compression that is unknown, or that the runtime has not, is refused at 
 test('a budget spreads what is written over time, and does not hold while writers wait', () => {
   let nowMs = 0;
   const hurry = new Int32Array(new SharedArrayBuffer(4));
-  const throttle = new Throttle(1_000_000, hurry, { monotonic: () => nowMs, wait: () => undefined });
+  const throttle = new RateLimiter(1_000_000, hurry, { monotonic: () => nowMs, wait: () => undefined });
   let waitedMs = 0;
   for (let bytes = 0; bytes <= 2_000_000; bytes += 10_000) {
     for (let dueMs = throttle.dueMs(bytes); dueMs > 0; dueMs = throttle.dueMs(bytes)) {
@@ -126,7 +126,7 @@ test('compactions keep to their budget, flushes have none', async () => {
 
 test('files are synced in steps, and a failed step fails the write', () => {
   const fs = new MemoryFileSystem();
-  const stepped = withSyncSteps(fs, 1000);
+  const stepped = withIncrementalSync(fs, 1000);
   const file = stepped.openSync('/file', 'create');
   const syncs = (): number => fs.stats().operations.datasync;
   for (let i = 0; i < 10; i++) file.writeSync(new Uint8Array(300), i * 300);

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { PLAIN_KEYS } from '../../src/base/key-codec.js';
 import { LsmError } from '../../src/index.js';
 import { type LogRecord, readLogHeader } from '../../src/write/log-record.js';
-import { WriteQueue } from '../../src/write/write-pipeline.js';
+import { WritePipeline } from '../../src/write/write-pipeline.js';
 import { text, utf8 } from '../support.js';
 
 interface Call {
@@ -21,7 +21,7 @@ const setup = () => {
   let flushes = 0;
   let writable: Promise<void> | undefined;
   let isFull = false;
-  const queue = new WriteQueue(
+  const queue = new WritePipeline(
     {
       append: (record) => new Promise((resolve, reject) => calls.push({ record: record.slice(), resolve, reject })),
     },
@@ -37,7 +37,7 @@ const setup = () => {
         const { firstSeq } = readLogHeader(record);
         if (!ahead.includes(firstSeq)) ahead.push(firstSeq);
       },
-      takeBack: (record) => {
+      rollBack: (record) => {
         const index = ahead.indexOf(readLogHeader(record).firstSeq);
         if (index >= 0) ahead.splice(index, 1);
       },
@@ -176,17 +176,17 @@ test('what the log refused must be flushed before anything is logged: while that
 
 test('while writes stall, groups wait; they go on, or fail with the reason', async () => {
   const { calls, put, stall } = setup();
-  let letGo = (): void => {};
+  let releaseResources = (): void => {};
   stall(
     new Promise<void>((resolve) => {
-      letGo = resolve;
+      releaseResources = resolve;
     }),
   );
   const first = put('batch');
   await turn();
   expect(calls.length).toBe(0);
   stall(undefined);
-  letGo();
+  releaseResources();
   await turn();
   calls[0]!.resolve(1);
   await first;

@@ -1,17 +1,17 @@
-// One listener for each AbortSignal, however many operations share it: a signal given to a thousand calls would otherwise
-// carry a thousand listeners, and Node would warn of a leak.
-
-/** Tells entries when their signal is aborted. */
+/**
+ * Notifies entries when their signal is aborted. It adds one listener per signal, however many operations share it: a
+ * listener per operation would trigger Node's leak warning.
+ */
 export class AbortRegistry<Entry> {
   readonly #onAbort: (entry: Entry, reason: unknown) => void;
   readonly #waiting = new Map<AbortSignal, { readonly entries: Set<Entry>; readonly listener: () => void }>();
 
-  /** @param onAbort called once for each entry of a signal that is aborted; the entry is forgotten before */
+  /** @param onAbort called once for each entry of an aborted signal, after the entry has been removed */
   constructor(onAbort: (entry: Entry, reason: unknown) => void) {
     this.#onAbort = onAbort;
   }
 
-  /** Watches a signal that is not aborted yet for an entry. */
+  /** Registers an entry. The signal must not be aborted yet. */
   add(signal: AbortSignal, entry: Entry): void {
     const known = this.#waiting.get(signal);
     if (known !== undefined) {
@@ -27,7 +27,7 @@ export class AbortRegistry<Entry> {
     signal.addEventListener('abort', listener, { once: true });
   }
 
-  /** Forgets an entry that is done. */
+  /** Unregisters an entry. */
   remove(signal: AbortSignal, entry: Entry): void {
     const known = this.#waiting.get(signal);
     if (known === undefined || !known.entries.delete(entry) || known.entries.size > 0) return;

@@ -1,17 +1,17 @@
-// What all clients take as endpoints: texts and URLs, alone or many. Runs wherever JavaScript does.
+// Endpoint parsing shared by the Node and web clients.
 import { PORTS } from 'norikv-protocol';
 import { invalidArgument, valueText } from './errors.js';
 
-/** Where a node is, as text or as a `URL`: what it may be, the option `endpoints` says. */
+/** The address of a node, as a string or a `URL`. The `endpoints` option describes the accepted forms. */
 export type Endpoint = string | { readonly href: string };
 
-/** As text; undefined: it is none, and no URL. */
+/** Returns undefined if the endpoint is neither a string nor a URL. */
 const textOf = (endpoint: unknown): string | undefined => {
   const text = typeof endpoint === 'string' ? endpoint : (endpoint as { href?: unknown } | null | undefined)?.href;
   return typeof text === 'string' ? text : undefined;
 };
 
-/** `host:port`; undefined: it is neither that nor a host. */
+/** Normalizes `host` or `host:port` to `host:port`. Returns undefined for anything else. */
 export const addressOf = (text: string): string | undefined => {
   const match = /^(\[[0-9a-f:.%]+\]|[^\s:;[\]/@?#]+)(?::(\d{1,5}))?$/i.exec(text);
   const port = Number(match?.[2] ?? PORTS.client);
@@ -19,8 +19,9 @@ export const addressOf = (text: string): string | undefined => {
 };
 
 /**
- * Makes what is given as endpoints into addresses, each once.
- * @throws NoriError `INVALID_ARGUMENT`, with `example`
+ * Parses the `endpoints` option into a list of distinct addresses.
+ *
+ * @throws NoriError `INVALID_ARGUMENT`, with `example` in the message
  */
 export const eachEndpoint = (
   endpoints: unknown,

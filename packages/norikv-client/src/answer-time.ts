@@ -1,19 +1,17 @@
-// How long a node takes to answer reads, and from when on it takes longer than that: by the mean and the mean deviation, as TCP does it for
-// its retransmissions (RFC 6298).
-
 const MEAN_SHARE = 1 / 8;
 const DEVIATION_SHARE = 1 / 4;
 const DEVIATIONS = 4;
-/** Pauses of garbage collections, and of a scheduler with too few processors, are no reason to ask another node: that would only add to the load. */
+/** Hedging during a GC pause or on an overloaded host would only add load, so shorter delays are ignored. */
 const PATIENCE_MIN_MS = 50;
-/** Before there was any answer. */
+/** Used until the first sample. */
 const PATIENCE_FIRST_MS = 100;
 
+/** Estimates a node's read latency from the smoothed mean and mean deviation, as TCP does (RFC 6298). */
 export class AnswerTime {
   #meanMs = -1;
   #deviationMs = 0;
 
-  /** An answer took so long. */
+  /** Records the latency of one read. */
   observe(ms: number): void {
     if (this.#meanMs < 0) {
       this.#meanMs = ms;
@@ -25,7 +23,7 @@ export class AnswerTime {
     this.#meanMs += MEAN_SHARE * error;
   }
 
-  /** Whoever waits for longer may think that something is wrong. */
+  /** A read that has been in flight for longer than this is unusually slow. */
   get patienceMs(): number {
     if (this.#meanMs < 0) return PATIENCE_FIRST_MS;
     return Math.max(PATIENCE_MIN_MS, this.#meanMs + DEVIATIONS * this.#deviationMs);

@@ -1,13 +1,3 @@
-// The way to one store: a queue, and a connection with a pipeline that is made again whenever it ends.
-//
-//   connecting ──> ready ──> connecting (at once)
-//       │  ^         │
-//       v  │         v
-//     waiting     closed                (backoff with jitter between failures)
-//
-// Operations gathered in one tick leave in one frame. The first of a turn of the event loop leave at the end of the running callback, which
-// keeps them fast; those that follow, and those of callers that were waiting for answers, at the end of the turn, which makes frames full. The
-// first of many gets leave earlier: some dozen callers whose answers came in one frame would all wait for the next, client and node in turn.
 import { clearTimeout, nextTick, setImmediate, setTimeout } from 'nori-observe/time';
 import { OPERATION_KIND, type ClusterView as ViewMessage } from 'norikv-protocol';
 import { AnswerTime } from './answer-time.js';
@@ -22,50 +12,65 @@ import type { ChannelStats } from './types.js';
 import type { WriteIdentity } from './write-identity.js';
 
 /**
- * Gets that are sent at once when nothing is under way, so that the node works while the callers go on asking: as many as
- * are worth a frame of their own. (Puts are not: the node syncs them together, and would have to do it twice.)
+ * When nothing is in flight, this many queued gets are flushed immediately, so that the node works while callers issue
+ * more. Puts are not flushed early, because a second frame would cost the node a second fsync.
  */
 const EAGER_GETS = 32;
 
-/** Operations wait no longer for a first connection if there is another way: addresses from which nothing comes back take much longer to fail. */
+/**
+ * How long operations wait for the first connection before they take another route. An address that drops packets takes
+ * much longer to fail.
+ */
 const LATE_MS = 500;
 
-/** gRPC status of a stream that a draining node ends. Any other means that the node did not like what it got. */
+/** The gRPC status with which a draining node ends a stream. Any other status means that it rejected a frame. */
 const GRPC_UNAVAILABLE = 14;
 
-/** What a channel needs of the client. */
+/** The dispatcher, as seen by a channel. */
 export interface ChannelHost {
   readonly options: ResolvedOptions;
   readonly identity: WriteIdentity;
-  /** What is sent in this turn of the event loop is worth gathering until its end. */
+  /** True if flushes are deferred to the end of this event loop iteration. */
   readonly gathers: boolean;
-  /** From now on it is. */
+  /** Defers further flushes to the end of this event loop iteration. */
   gather(): void;
   now(): number;
-  /** @throws NoriError to refuse the node */
+  /** @throws NoriError to reject the node */
   onView(channel: Channel, view: ViewMessage): void;
   onReady(channel: Channel): void;
-  /** Whether the cluster calls the node by this address. */
+  /** Whether the cluster view lists this address. */
   isNamed(address: string): boolean;
-  /** A node that is connected to by an address that the cluster does not name has said who it is. */
+  /** A node at an address that is not in the view has reported its node ID. */
   onIdentified(channel: Channel): void;
-  /** The first connection takes longer than anybody should wait for. */
+  /** The first connection was not ready within the grace period. */
   onLate(): void;
-  /** The connection has ended or could not be made; the channel will try again. */
+  /** The connection failed or was lost. The channel will reconnect. */
   onDown(channel: Channel): void;
   succeeded(operation: Operation, result: unknown, nowMs: number): void;
   failed(operation: Operation, failure: AttemptFailure): void;
   /**
-   * The stream ended after the operation was sent and before it was answered: what became of it is not known, whatever
-   * status the stream ended with, since that speaks of the stream or of one frame in it.
+   * The stream ended while the operation was in flight. Its outcome is unknown whatever the stream's status, because
+   * that status describes the stream or one frame.
    *
-   * @param refused the node ended the stream for what was sent on it, perhaps another operation
+   * @param refused the node ended the stream because of something sent on it, possibly another operation
    */
   lost(operation: Operation, message: string, refused: boolean): void;
   framesSent(rows: number): void;
 }
 
-/** A connection that comes back. */
+/**
+ * The send queue for one address, and a connection with a pipeline that is reopened whenever it ends.
+ *
+ *     connecting ──> ready ──> connecting (immediately)
+ *         │  ^         │
+ *         v  │         v
+ *       waiting     closed     (waiting: backoff with jitter)
+ *
+ * Operations enqueued in one tick share a frame. The first frame of an event loop iteration is flushed when the current
+ * callback returns, for latency. Later operations, including those of callers woken by a response, are flushed at the
+ * end of the iteration, which fills frames. A burst of gets is flushed earlier still ({@link EAGER_GETS}). Otherwise
+ * callers woken by the same frame would move in lockstep, and client and node would take turns being idle.
+ */
 export class Channel implements OperationHolder, PipelineHost {
   readonly address: string;
   readonly passesOn: boolean;
@@ -76,20 +81,20 @@ export class Channel implements OperationHolder, PipelineHost {
   #connection: Connection | undefined;
   #pipeline: Pipeline | undefined;
   #timer: NodeJS.Timeout | undefined;
-  /** Until the first connection is late. */
+  /** Set during the grace period of the first connection. */
   #patience: NodeJS.Timeout | undefined;
   #scheduled = false;
-  /** Connections in a row that brought no result. */
+  /** Consecutive connections that delivered no result. */
   #failures = 0;
   #connects = 0;
   readonly #answerTime = new AnswerTime();
-  /** When the node was last heard. */
+  /** When the last result frame arrived. */
   #heardMs = 0;
   #isSilent = false;
   #lastError: Error | undefined;
   #nodeId = '';
 
-  /** @param passesOn the node is to pass on what another one leads */
+  /** @param isProxy the node is asked to forward operations to their leaders */
   constructor(address: string, host: ChannelHost, passesOn = false) {
     this.address = address;
     this.passesOn = passesOn;
@@ -106,42 +111,42 @@ export class Channel implements OperationHolder, PipelineHost {
     return this.#state;
   }
 
-  /** The node is going away: what is queued waits for the next connection. */
+  /** The node is shutting down. Queued operations wait for the next connection. */
   get isDraining(): boolean {
     return this.#draining;
   }
 
-  /** Attempts in a row that failed; 0: none, or none yet. */
+  /** Consecutive failed connections. */
   get failures(): number {
     return this.#failures;
   }
 
-  /** There is no connection yet, and it is too early to look for another way. */
+  /** The first connection is still being opened, and it is too early to try another route. */
   get isAwaited(): boolean {
     return this.#state !== 'ready' && this.#failures === 0 && this.#patience !== undefined;
   }
 
-  /** There has been a connection. */
+  /** Whether any connection has been ready. */
   get hasConnected(): boolean {
     return this.#connects > 0;
   }
 
-  /** Why the last connection ended or could not be made. */
+  /** Why the last connection failed or ended. */
   get lastError(): Error | undefined {
     return this.#lastError;
   }
 
-  /** Who is connected to by an address that the cluster does not name; empty: nobody, or not known. */
+  /** The ID of the connected node if its address is not in the view. Otherwise, or while unknown, it is empty. */
   get nodeId(): string {
     return this.#nodeId;
   }
 
-  /** How many operations wait to be sent, or for their answer. */
+  /** Queued operations plus rows in flight. */
   get pending(): number {
     return this.#queue.size + (this.#pipeline?.inFlight.rows ?? 0);
   }
 
-  /** The node has left reads unanswered for longer than usual, and nothing was heard of it since. */
+  /** A read has exceeded the hedge delay, and no result has arrived since. */
   get isSilent(): boolean {
     return this.#isSilent;
   }
@@ -154,7 +159,7 @@ export class Channel implements OperationHolder, PipelineHost {
     return this.#host.options.inFlightBytesMax;
   }
 
-  /** Takes an operation, to be sent with the others of this tick, or when there is a connection. */
+  /** Queues an operation for the next flush, or for the next connection. */
   enqueue(operation: Operation): void {
     operation.state = STATE.queued;
     operation.channel = this;
@@ -165,7 +170,7 @@ export class Channel implements OperationHolder, PipelineHost {
   }
 
   release(operation: Operation, cancel: boolean): void {
-    // The state is not set to done yet: it says where the operation is.
+    // The caller has not marked the operation as done yet, so its state still shows where it is.
     if (operation.state === STATE.sent) {
       this.#pipeline?.release(operation, cancel);
       if (cancel) this.#schedule();
@@ -176,7 +181,7 @@ export class Channel implements OperationHolder, PipelineHost {
     operation.channel = undefined;
   }
 
-  /** Takes back, of what waits and of what was sent, all that `isMoved` says. */
+  /** Removes and returns the queued and in-flight operations that match. Those in flight are cancelled. */
   takeMoved(isMoved: (operation: Operation) => boolean): Operation[] {
     const moved: Operation[] = [];
     for (const operation of this.#queue.takeAll()) {
@@ -186,7 +191,7 @@ export class Channel implements OperationHolder, PipelineHost {
     const pipeline = this.#pipeline;
     if (pipeline === undefined) return moved;
     for (const operation of pipeline.inFlight.operations()) {
-      // Taking one back may have ended the connection, and with it given back the others.
+      // Releasing one operation may have ended the connection, which returns all the others to the dispatcher.
       if (operation.state !== STATE.sent || operation.channel !== this || !isMoved(operation)) continue;
       pipeline.release(operation, true);
       moved.push(operation);
@@ -195,12 +200,15 @@ export class Channel implements OperationHolder, PipelineHost {
     return moved;
   }
 
-  /** Whether something is under way, and nothing was heard for as long as answers to reads take. */
+  /** Whether operations are in flight and no result has arrived within the hedge delay. */
   isQuiet(nowMs: number): boolean {
     return (this.#pipeline?.inFlight.rows ?? 0) > 0 && nowMs - this.#heardMs >= this.#answerTime.patienceMs;
   }
 
-  /** If reads that may be stale wait for longer than answers take, the node is silent: takes back all of them that `mayLeave` lets go. */
+  /**
+   * If a stale read has exceeded the hedge delay, marks the node as unresponsive. From then on, removes and returns the
+   * stale reads that `mayLeave` accepts.
+   */
   takeLate(nowMs: number, mayLeave: (operation: Operation) => boolean): Operation[] {
     const sentMs = nowMs - this.#answerTime.patienceMs;
     const isLate = ({ mayBeStale, attemptMs }: Operation) => mayBeStale && attemptMs <= sentMs;
@@ -209,7 +217,7 @@ export class Channel implements OperationHolder, PipelineHost {
     return this.takeMoved((operation) => operation.mayBeStale && mayLeave(operation));
   }
 
-  /** Takes back what has not been sent. */
+  /** Removes and returns the operations that have not been sent. */
   takeQueued(): Operation[] {
     return this.#queue.takeAll();
   }
@@ -226,7 +234,7 @@ export class Channel implements OperationHolder, PipelineHost {
     };
   }
 
-  /** Ends the connection for good. What is queued or in flight stays the owner's to settle. */
+  /** Closes the channel permanently. The dispatcher must settle queued and in-flight operations. */
   close(): void {
     this.#state = 'closed';
     clearTimeout(this.#timer);
@@ -237,7 +245,7 @@ export class Channel implements OperationHolder, PipelineHost {
     this.#connection = undefined;
   }
 
-  // What the pipeline calls.
+  // PipelineHost.
 
   now(): number {
     return this.#host.now();
@@ -329,7 +337,7 @@ export class Channel implements OperationHolder, PipelineHost {
 
   #reconnectLater(wasReady: boolean): void {
     const { reconnectDelayMinMs, reconnectDelayMaxMs } = this.#host.options;
-    // A connection that worked is made again at once; one that never brought a result counts as a failure.
+    // Reconnect immediately after a working connection. One that never delivered a result counts as a failure.
     const atOnce = wasReady && this.#failures === 0;
     this.#failures++;
     const delayMs = atOnce ? 0 : backoffMs(this.#failures, reconnectDelayMinMs, reconnectDelayMaxMs, Math.random);
@@ -339,7 +347,8 @@ export class Channel implements OperationHolder, PipelineHost {
   #schedule(): void {
     if (this.#scheduled || this.#pipeline === undefined) return;
     this.#scheduled = true;
-    // A nextTick from within a microtask runs when all microtasks have: it gathers the callers one answer has woken.
+    // A nextTick scheduled from a microtask runs after all microtasks, so it batches every caller that one response has
+    // woken.
     if (this.#pipeline.inFlight.rows === 0 || !this.#host.gathers) nextTick(this.#flushFirst);
     else setImmediate(this.#flushScheduled);
   }
@@ -359,6 +368,6 @@ export class Channel implements OperationHolder, PipelineHost {
   }
 }
 
-/** Whether a channel's error says that its node may not be used at all. */
+/** Whether a channel failed because its node is incompatible or belongs to another cluster. */
 export const isMismatch = (error: Error | undefined): error is NoriError =>
   error instanceof NoriError && error.code === 'CLUSTER_MISMATCH';

@@ -1,9 +1,9 @@
-// What callers give beside keys and values, checked; names made numbers. Runs wherever JavaScript does.
+// Validates call options and converts them to their wire values.
 import { Consistency as ConsistencyNumber, LIMITS } from 'norikv-protocol';
 import { invalidArgument, valueText } from './errors.js';
 import type { Consistency, FreshnessOptions, Version } from './types.js';
 
-/** Longest time that timers can hold. */
+/** The longest delay that `setTimeout` accepts. */
 export const TIMEOUT_MAX_MS = 2 ** 31 - 1;
 
 /** Throws `INVALID_ARGUMENT` unless `value` is an integer from `min` to `max`. */
@@ -12,39 +12,36 @@ export const checkInteger = (name: string, value: unknown, min: number, max: num
   throw invalidArgument(`${name} is ${valueText(value)}: it must be an integer from ${min} to ${max}`);
 };
 
-/** Checks the time an operation may take. */
 export const checkTimeout = (timeoutMs: number): number => checkInteger('timeoutMs', timeoutMs, 1, TIMEOUT_MAX_MS);
 
-/** Checks what is given as the options of a call. */
 export const checkOptions = <Options>(options: Options): Options => {
   if (typeof options === 'object' && options !== null) return options;
   throw invalidArgument(`The options must be an object, not ${options === null ? 'null' : typeof options}`);
 };
 
-/** Those of other realms and of polyfills, too. */
+/** Duck-typed, to accept signals from other realms and from polyfills. */
 const isSignal = (signal: AbortSignal | null): boolean =>
   typeof signal?.aborted === 'boolean' &&
   typeof signal.addEventListener === 'function' &&
   typeof signal.removeEventListener === 'function';
 
-/** Checks what is given as a signal. */
 export const checkSignal = (signal: AbortSignal | undefined): AbortSignal | undefined => {
   if (signal === undefined || isSignal(signal)) return signal;
   throw invalidArgument('signal must be an AbortSignal');
 };
 
 const CONSISTENCIES: Readonly<Record<Consistency, number>> = {
-  // The default of the wire, so that the column can stay empty.
+  // Lease is the wire default, so the column can be omitted.
   lease: ConsistencyNumber.UNSPECIFIED,
   linearizable: ConsistencyNumber.LINEARIZABLE,
   stale: ConsistencyNumber.STALE_OK,
   stale_ok: ConsistencyNumber.STALE_OK,
 };
 
-/** As much as its field on the wire can hold. */
+/** The wire field is a uint32. */
 const STALENESS_MAX_MS = 0xffff_ffff;
 
-/** Number of a consistency. */
+/** Converts a consistency level to its protobuf enum value. */
 export const toConsistency = (consistency: Consistency | undefined): number => {
   if (consistency === undefined) return CONSISTENCIES.lease;
   if (Object.hasOwn(CONSISTENCIES, consistency)) return CONSISTENCIES[consistency];
@@ -52,7 +49,7 @@ export const toConsistency = (consistency: Consistency | undefined): number => {
   throw invalidArgument(`consistency is ${valueText(consistency)}; allowed are ${allowed}`);
 };
 
-/** The bound on how stale an answer may be; 0: none. */
+/** Returns the staleness bound, or 0 for none. */
 export const toMaxStaleness = ({ consistency, maxStalenessMs }: FreshnessOptions): number => {
   if (maxStalenessMs === undefined) return 0;
   if (toConsistency(consistency) !== ConsistencyNumber.STALE_OK) {
@@ -61,7 +58,7 @@ export const toMaxStaleness = ({ consistency, maxStalenessMs }: FreshnessOptions
   return checkInteger('maxStalenessMs', maxStalenessMs, 1, STALENESS_MAX_MS);
 };
 
-/** A copy of a version. */
+/** Validates and copies a version. */
 export const toVersion = (version: Version | undefined): Version | undefined => {
   if (version === undefined) return undefined;
   if (typeof version !== 'object' || version === null) throw invalidArgument('ifVersion must be { term, index }');

@@ -1,4 +1,4 @@
-// The client as applications use it. Methods check and translate; the dispatcher does the rest.
+// The public API. Methods validate their arguments and submit operations to the dispatcher.
 import { type KeyHasher, loadKeyHasher } from 'norikv-protocol';
 import { checkOptions, checkSignal, checkTimeout, toConsistency, toMaxStaleness } from './checks.js';
 import { Dispatcher } from './dispatcher.js';
@@ -30,27 +30,27 @@ import { ClusterWatch } from './watch.js';
 const NO_OPTIONS = Object.freeze({});
 
 /**
- * A client of one NoriKV cluster. One instance serves a whole process: operations of many callers travel together.
+ * A client for one NoriKV cluster. Share one instance per process: it batches concurrent operations.
  *
- * Every operation settles by its deadline (`timeoutMs`), queued or not, connected or not; every failure is a
- * {@link NoriError}. Writes are retried safely: the node applies each at most once.
+ * Every operation settles by its deadline (`timeoutMs`), even while queued or disconnected. Every failure is a
+ * {@link NoriError}. Retries are idempotent: a write is applied at most once.
  */
 export class NoriClient implements AsyncDisposable {
   readonly #dispatcher: Dispatcher;
   readonly #hasher: KeyHasher;
 
   private constructor(dispatcher: Dispatcher, hasher: KeyHasher) {
-    // JavaScript does not know what is private.
+    // `private` is not enforced for JavaScript callers.
     if (!(dispatcher instanceof Dispatcher)) throw invalidArgument('Write await NoriClient.connect(…), without new');
     this.#dispatcher = dispatcher;
     this.#hasher = hasher;
   }
 
   /**
-   * Connects to a cluster. Resolves with the first endpoint that answers; those that do not are tried again later.
+   * Connects to a cluster. Resolves when the first endpoint responds; the others are retried in the background.
    *
-   * @throws NoriError `UNAVAILABLE` if no endpoint can be reached, `CLUSTER_MISMATCH` if one belongs to another cluster
-   * or maps keys to shards in a way this client does not know, `INVALID_ARGUMENT` for bad options
+   * @throws NoriError `UNAVAILABLE` if no endpoint is reachable, `CLUSTER_MISMATCH` if a node belongs to another
+   *   cluster or uses an unsupported key hash, `INVALID_ARGUMENT` for invalid options
    */
   static async connect(options: NoriClientOptions): Promise<NoriClient> {
     const resolved = resolveOptions(options);
@@ -66,16 +66,16 @@ export class NoriClient implements AsyncDisposable {
   }
 
   /**
-   * Writes a value.
+   * Writes a value and resolves to its version.
    *
-   * @throws NoriError `ALREADY_EXISTS` or `VERSION_MISMATCH` if its condition does not hold, `OUTCOME_UNKNOWN` if it may
-   * or may not have been applied by its deadline
+   * @throws NoriError `ALREADY_EXISTS` or `VERSION_MISMATCH` if the condition fails, `OUTCOME_UNKNOWN` if the write may
+   *   or may not have been applied
    */
   put(key: Bytes, value: Bytes, options: PutOptions = NO_OPTIONS): Promise<PutResult> {
     return this.#write(() => putRow(key, value, options), options) as Promise<PutResult>;
   }
 
-  /** Reads a value; undefined if there is no such key. Every call asks the node: nothing is cached. */
+  /** Reads a value, or undefined if the key does not exist. The client caches nothing. */
   get(key: Bytes, options: GetOptions = NO_OPTIONS): Promise<GetResult | undefined> {
     if (this.#dispatcher.isFull) return this.#dispatcher.refuse();
     try {
@@ -87,33 +87,47 @@ export class NoriClient implements AsyncDisposable {
     }
   }
 
-  /** Reads a value as text; undefined if there is no such key. @throws NoriError `INVALID_ARGUMENT` if it is no UTF-8 */
+  /**
+   * Reads a value as a string, or undefined if the key does not exist.
+   *
+   * @throws NoriError `INVALID_ARGUMENT` if the value is not valid UTF-8
+   */
   async getString(key: Bytes, options: GetOptions = NO_OPTIONS): Promise<string | undefined> {
     const found = await this.get(key, options);
     return found === undefined ? undefined : toText(found.value);
   }
 
-  /** Reads a value that was written as JSON; undefined if there is no such key. @throws NoriError `INVALID_ARGUMENT` if it is no JSON */
+  /**
+   * Reads a value and parses it as JSON, or undefined if the key does not exist.
+   *
+   * @throws NoriError `INVALID_ARGUMENT` if the value is not valid JSON
+   */
   async getJson<T = unknown>(key: Bytes, options: GetOptions = NO_OPTIONS): Promise<T | undefined> {
     const found = await this.get(key, options);
     return found === undefined ? undefined : (toJson(found.value) as T);
   }
 
-  /** Reads many values, in the order of `keys`. Each is read for itself; the first that fails fails the call. */
+  /** Reads many values, in the order of `keys`. The reads are independent, and the first failure rejects the call. */
   getMany(keys: readonly Bytes[], options: GetOptions = NO_OPTIONS): Promise<(GetResult | undefined)[]> {
     if (!Array.isArray(keys)) return Promise.reject(invalidArgument('getMany takes an array of keys'));
     return Promise.all(Array.from(keys, (key: Bytes) => this.get(key, options)));
   }
 
-  /** Deletes a key. @throws NoriError `VERSION_MISMATCH`, `OUTCOME_UNKNOWN` as for {@link put} */
+  /**
+   * Deletes a key. A missing key is not an error: `deleted` is false.
+   *
+   * @throws NoriError `VERSION_MISMATCH` or `OUTCOME_UNKNOWN`, as for {@link put}
+   */
   delete(key: Bytes, options: DeleteOptions = NO_OPTIONS): Promise<DeleteResult> {
     return this.#write(() => deleteRow(key, options.ifVersion), options) as Promise<DeleteResult>;
   }
 
   /**
-   * Writes several keys; results in the order of `operations`. By default all happen together or none does, which needs
-   * keys of one shard (`CROSS_SHARD` otherwise). With `atomic: false` each stands for itself; if one fails, the call
-   * fails with that error, and `details.results` says what became of each.
+   * Writes several keys and resolves to their results, in the order of `operations`.
+   *
+   * By default the batch is atomic, and its keys must be in one shard (`CROSS_SHARD` otherwise). With `atomic: false`
+   * the operations are independent. If any fails, the call rejects with the code of the first failure, and
+   * `details.results` has the outcome of each.
    */
   async batch(operations: readonly BatchOperation[], options: BatchOptions = NO_OPTIONS): Promise<BatchResult[]> {
     const { atomic } = checkOptions(options);
@@ -139,28 +153,28 @@ export class NoriClient implements AsyncDisposable {
   }
 
   /**
-   * Iterates over keys in byte order. Each key is linearizable within its page; there is no snapshot across pages.
-   * Leaving the loop ends the scan. Use the iterator for one loop only.
+   * Iterates over keys in byte order. By default each key is read linearizably with its page, but a scan is not a
+   * snapshot. Leaving the loop ends the scan. The iterator can be consumed once.
    */
   scan(options: ScanOptions = NO_OPTIONS): AsyncGenerator<ScanEntry, void, undefined> {
     return scan(this.#dispatcher, options, (key) => this.#shardOf(key));
   }
 
-  /** Iterates over the views of the cluster: the one of now, then each newer one. Ends when the client closes. */
+  /** Yields the current cluster view and then each newer one. Ends when the client closes. */
   watchCluster(
     options: { readonly signal?: AbortSignal | undefined } = NO_OPTIONS,
   ): AsyncIterableIterator<ClusterView> {
     return new ClusterWatch(this.#dispatcher, checkSignal(checkOptions(options).signal));
   }
 
-  /** Counts since the client was made, levels and connections of now. */
+  /** Returns counters since `connect`, and the current state of queues and connections. */
   stats(): ClientStats {
     return this.#dispatcher.stats();
   }
 
   /**
-   * Rejects what is pending (`CLIENT_CLOSED`; writes that were sent: `OUTCOME_UNKNOWN`), then ends all connections, after
-   * which the client keeps no timer or socket alive. Idempotent. Await your operations first if you want their results.
+   * Rejects pending operations with `CLIENT_CLOSED` (`OUTCOME_UNKNOWN` for writes that were sent) and closes all
+   * connections and timers. Idempotent. Await your operations first if you need their results.
    */
   async close(): Promise<void> {
     this.#dispatcher.close();

@@ -1,8 +1,3 @@
-// What the client knows of the cluster: key → shard → address of the store that leads it. Views come from the watch of
-// every connection; a newer epoch replaces an older one. Leaders change within an epoch too, and not every node hears
-// of it at once: of what views and hints say of a shard the greater Raft term counts, so that nothing goes back to an
-// older leader. The first view fixes cluster id and shard count, and a node that says otherwise later is not of this
-// cluster: nothing may be sent to it.
 import { KEY_HASH_NAME, LIMITS, NodeState, type ClusterView as ViewMessage } from 'norikv-protocol';
 import { NoriError } from './errors.js';
 import type { ClusterView, NodeView } from './types.js';
@@ -34,47 +29,55 @@ const readView = (message: ViewMessage): ClusterView => ({
   shardLeaders: [],
 });
 
-/** The leader of a shard. */
+/** The presumed leader of a shard's Raft group. */
 interface Leader {
   readonly address: string;
-  /** The term in which it leads; 0: it is only the one that is to lead. */
+  /** The term in which it leads, or 0 if it is only the preferred leader. */
   readonly term: number;
-  /** Another one has led in that term and is gone: only a later term is news. */
+  /** The leader of `term` is reported dead, and this node is a guess. Only a later term overrides the guess. */
   readonly isSuccessor: boolean;
-  /** Who that was; undefined: nobody. */
+  /** The address of that dead leader. */
   readonly instead?: string;
 }
 
-/** The newest view, and who leads each shard by it. */
+/**
+ * The client's routing table: the newest cluster view, and the leader and replicas for each shard.
+ *
+ * Every connection watches the view, and a higher epoch replaces a lower one. Leaders also change within an epoch, and
+ * nodes learn of that at different times. So views and `NOT_LEADER` hints are merged per shard by Raft term, which
+ * keeps a lagging node from reinstating an old leader.
+ *
+ * The first view fixes the cluster ID and shard count. Nothing may be sent to a node that later reports others.
+ */
 export class ClusterMap {
   readonly #expectedId: string | undefined;
   readonly #listeners = new Set<() => void>();
   #view: ClusterView | undefined;
   #revision = 0;
-  /** By shard; undefined: unknown. */
+  /** Indexed by shard. Undefined if the leader is unknown. */
   #leaders: (Leader | undefined)[] = [];
-  /** Addresses of those that have a replica, by shard. */
+  /** Replica addresses, indexed by shard. */
   #replicas: (readonly string[])[] = [];
   #nodeOf = new Map<string, string>();
-  /** Address that answers for the only store there is, however it is called in the view. */
+  /** In a single-store cluster, the address that works, whatever the view advertises. */
   #single: string | undefined;
 
-  /** @param expectedId the cluster that is to be connected to, as hex digits; undefined: any */
+  /** @param expectedId the required cluster ID in hex, or undefined to accept any */
   constructor(expectedId: string | undefined) {
     this.#expectedId = expectedId;
   }
 
-  /** The newest view; undefined before the first. */
+  /** The newest view, or undefined before the first. */
   get view(): ClusterView | undefined {
     return this.#view;
   }
 
-  /** Counts the changes of the view. */
+  /** Increments whenever the view changes. */
   get revision(): number {
     return this.#revision;
   }
 
-  /** Epoch of the newest view; 0 before the first. */
+  /** The epoch of the newest view, or 0 before the first. */
   get epoch(): number {
     return this.#view?.epoch ?? 0;
   }
@@ -83,40 +86,40 @@ export class ClusterMap {
     return this.#view?.shardCount ?? 0;
   }
 
-  /** Address of the store that leads `shard`, if known. */
+  /** The address of the leader for `shard`, if known. */
   leaderOf(shard: number): string | undefined {
     return this.#single ?? this.#leaders[shard]?.address;
   }
 
-  /** Addresses of the stores that have a replica of `shard`, as far as is known. */
+  /** The known replica addresses for `shard`. */
   replicasOf(shard: number): readonly string[] {
     return this.#replicas[shard] ?? [];
   }
 
-  /** Id of the node that has a store at `address`; empty if unknown. */
+  /** The ID of the node at `address`, or an empty string if unknown. */
   nodeAt(address: string): string {
     return this.#nodeOf.get(address) ?? '';
   }
 
-  /** Where the view has the only store of a node; undefined if there is none, or several. */
+  /** The advertised address of a node. Undefined unless the node has exactly one store. */
   addressOf(nodeId: string): string | undefined {
     const stores = this.#view?.stores.filter((store) => store.nodeId === nodeId) ?? [];
     return stores.length === 1 ? stores[0]!.address : undefined;
   }
 
-  /** Where the stores of the view are. */
+  /** The addresses of all stores in the view. */
   addresses(): IterableIterator<string> {
     return this.#nodeOf.keys();
   }
 
-  /** Whether the view has a store at `address`, or `address` stands for the only store. */
+  /** Whether `address` is in the view, or is the working address of the only store. */
   has(address: string): boolean {
     return this.#single === undefined ? this.#nodeOf.has(address) : this.#single === address;
   }
 
   /**
-   * The node at `from` has said that not it but `address` leads `shard`, in `term` (0: that it is to lead). Holds unless a later leader is
-   * known already, which is not the one that said so.
+   * Applies a `NOT_LEADER` hint: the node at `from` reports that `address` leads in `term` (0 for the preferred
+   * leader). The hint is ignored if a leader of a later term is known, unless that leader sent it.
    */
   hint(shard: number, from: string, address: string, term: number): void {
     if (this.#single !== undefined || shard < 0) return;
@@ -126,8 +129,8 @@ export class ClusterMap {
   }
 
   /**
-   * The node at `from` cannot serve `shard`, since it reaches no majority. If it was asked only because the leader is said to be gone, it
-   * may be the one that is cut off, and may have said so: the leader is asked again.
+   * Handles `QUORUM_UNAVAILABLE` from the node at `from`. If that node was chosen only because the leader was reported
+   * dead, it may itself be partitioned and be the source of that report, so routing reverts to the leader.
    */
   doubt(shard: number, from: string): void {
     const known = this.#leaders[shard];
@@ -135,14 +138,14 @@ export class ClusterMap {
     this.#leaders[shard] = { address: known.instead, term: known.term, isSuccessor: false };
   }
 
-  /** Calls `listener` after each change of the view; returns the way to stop. */
+  /** Calls `listener` after each change of the view. Returns a function that unsubscribes. */
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
 
   /**
-   * Takes a view that came from `address`. Returns whether routes may have changed.
+   * Merges a view received from `address`. Returns whether routes may have changed.
    *
    * @throws NoriError `CLUSTER_MISMATCH`
    */
@@ -166,7 +169,7 @@ export class ClusterMap {
     return true;
   }
 
-  /** @param base the view that says which stores there are */
+  /** @param base the view with the highest epoch, which defines the set of stores */
   #mergeLeaders(message: ViewMessage, base: ClusterView, isOlder: boolean): void {
     const gone = new Set(
       base.nodes.filter(({ state }) => state === 'dead' || state === 'left').map((node) => node.nodeId),
@@ -185,13 +188,13 @@ export class ClusterMap {
         const candidate = addressAt(message.shardReplicas[i] ?? 0);
         if (candidate === undefined || !there.has(candidate)) continue;
         those.push(candidate);
-        // Whoever has a replica knows more.
+        // Without a known leader, try a replica: it is the most likely to know.
         address ??= candidate;
       }
       replica += replicaCount;
       const isMinority = this.#leaders[shard] !== undefined && replicaCount > 0 && 2 * those.length <= replicaCount;
-      // Who is to lead is of no interest where that was decided anew; nor what a node thinks of it that is cut off from most replicas,
-      // so that nobody it knows could lead.
+      // Ignore the preferred leader if the view is outdated, or if its sender is partitioned from most replicas and so
+      // cannot name a node that could win an election.
       if (term === 0 && (isOlder || isMinority)) address = undefined;
       leaders.push(newerLeader(this.#leaders[shard], address, term, there));
       replicas.push(those);
@@ -234,7 +237,11 @@ export class ClusterMap {
   }
 }
 
-/** What is known of a shard's leader after a view has named `address`, in `term`. @param there addresses of nodes that are not gone */
+/**
+ * Chooses between the known leader and the one that a view reports.
+ *
+ * @param there addresses of the nodes that are neither dead nor removed
+ */
 const newerLeader = (
   known: Leader | undefined,
   address: string | undefined,
@@ -243,9 +250,9 @@ const newerLeader = (
 ): Leader | undefined => {
   if (address === undefined) return known;
   if (known === undefined) return { address, term, isSuccessor: false };
-  // There is one leader in a term.
+  // A term has at most one leader.
   if (term > known.term || (term === known.term && !known.isSuccessor)) return { address, term, isSuccessor: false };
-  // Whoever was known to lead is gone, and nobody else is known to lead yet.
+  // The known leader is dead, and no new leader is known yet.
   if (!there.has(known.address) && there.has(address)) {
     return { address, term: known.term, isSuccessor: true, instead: known.instead ?? known.address };
   }

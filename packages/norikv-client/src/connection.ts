@@ -1,5 +1,3 @@
-// One HTTP/2 session with one node: made, verified by the first view of its cluster watch, kept alive by pings, ended once.
-// Nothing else is sent on it before that view has been accepted, since the address may belong to another cluster by now.
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants } from 'node:http2';
 import { createClient, type Transport } from '@connectrpc/connect';
 import { createGrpcTransport } from '@connectrpc/connect-node';
@@ -13,33 +11,36 @@ const STREAM_WINDOW_BYTES = 4 * 1024 * 1024;
 const SESSION_MEMORY_MB = 64;
 const WATCH_RETRY_MS = 200;
 
-/** What happens to a connection. */
+/** Callbacks of a {@link Connection}. */
 export interface ConnectionEvents {
-  /** A view has arrived. Throwing refuses the node and ends the connection. */
+  /** A view arrived. Throwing rejects the node and closes the connection. */
   onView(view: ClusterView): void;
   /** The first view was accepted. */
   onReady(session: ClientHttp2Session): void;
-  /** The node is going away: nothing new may be sent. */
+  /** The node sent GOAWAY. No new operations may be sent. */
   onDraining(): void;
   /** Called once, unless {@link Connection.close} was called before. */
   onEnd(error: Error): void;
 }
 
-/** A session from the dial to its end. */
+/**
+ * One HTTP/2 session with one node, kept alive by pings. Nothing but the cluster watch is sent until the first view has
+ * been accepted, because the address may now belong to another cluster.
+ */
 export class Connection {
-  /** For the watch of the cluster, which travels on the same session as the pipeline. */
+  /** For the cluster watch and the status call, which share the session with the pipeline. */
   readonly #transport: Transport;
   readonly #options: ResolvedOptions;
   readonly #events: ConnectionEvents;
   readonly #session: ClientHttp2Session;
   readonly #aborted = new AbortController();
-  /** Streams of calls beside the pipeline. */
+  /** Open streams other than the pipeline. */
   readonly #calls = new Set<ClientHttp2Stream>();
   #timer: NodeJS.Timeout | undefined;
   #receivedMs = monotonic();
   readonly #address: string;
   #ready = false;
-  /** True while a view is being handed on: if that throws, it ends the connection, not only the watch. */
+  /** True while the view callbacks run. If they throw, the connection ends instead of only the watch. */
   #refused = false;
   #ended = false;
   #isDraining = false;
@@ -48,7 +49,7 @@ export class Connection {
     this.#address = address;
     this.#options = options;
     this.#events = events;
-    // As URLs are written, which the address need not be: in small letters, without port 80.
+    // URL normalizes the address: it lowercases the host and drops port 80.
     const { origin, hostname, port } = new URL(`http://${address}`);
     this.#session = connect(origin, {
       settings: { initialWindowSize: STREAM_WINDOW_BYTES, enablePush: false },
@@ -65,7 +66,7 @@ export class Connection {
       this.#end(new Error(`No answer within ${options.connectTimeoutMs} ms`));
     }, options.connectTimeoutMs);
     this.#session.on('connect', () => {
-      // Said a tick after the fact: the session may have been ended meanwhile.
+      // The event is emitted a tick late, so the session may already be destroyed.
       if (!this.#session.destroyed) this.#session.setLocalWindowSize(WINDOW_BYTES);
     });
     this.#session.on('error', (error) => this.#end(error));
@@ -85,12 +86,12 @@ export class Connection {
     void this.#watch();
   }
 
-  /** Says that something was received: the node lives. */
+  /** Records incoming traffic, which postpones the next ping. */
   noteReceived(): void {
     this.#receivedMs = monotonic();
   }
 
-  /** Asks the node for its id; empty if it does not say. */
+  /** Fetches the node's ID. Resolves to an empty string on failure. */
   async askNodeId(): Promise<string> {
     try {
       return (await createClient(Admin, this.#transport).status({}, { signal: this.#aborted.signal })).nodeId;
@@ -99,17 +100,18 @@ export class Connection {
     }
   }
 
-  /** Ends the connection without telling the owner. Idempotent. */
+  /** Closes the connection without calling `onEnd`. Idempotent. */
   close(): void {
     this.#ended = true;
     clearTimeout(this.#timer);
-    // Later: this may be called from within what HTTP/2 has just received, and Node.js 20 damages its heap, or never returns, when streams are
-    // reset there.
+    // Deferred because this may run inside an HTTP/2 receive callback. Node.js 20 corrupts its heap or hangs when
+    // streams are reset there.
     setImmediate(() => {
       this.#aborted.abort();
-      // Before the session is destroyed, for two reasons. Streams that go with it end without an error, and their callers
-      // would wait for the deadline. And Node.js 20 resets each of them while others are gone already: if one of those
-      // still had to say that it ends (a pipeline that the node has reset), HTTP/2 goes round in circles for ever.
+      // Close the streams before destroying the session, for two reasons. Streams destroyed with the session end
+      // without an error, so their callers would wait until the deadline. And Node.js 20 resets them while others are
+      // already gone: if one of those still had to send its end (a pipeline that the node has reset), HTTP/2 loops
+      // forever.
       for (const call of this.#calls) call.close(constants.NGHTTP2_CANCEL);
       this.#session.destroy();
     });
@@ -126,12 +128,12 @@ export class Connection {
         ...headers,
         [constants.HTTP2_HEADER_METHOD]: method,
         [constants.HTTP2_HEADER_PATH]: path,
-        // Node.js would leave out the brackets of an IPv6 address.
+        // Node.js would omit the brackets of an IPv6 address.
         [constants.HTTP2_HEADER_AUTHORITY]: this.#address,
       },
       options,
     );
-    // The caller listens too, but only after a promise has settled.
+    // The caller attaches its own listener only after a promise has settled.
     stream.on('error', () => {});
     this.#calls.add(stream);
     stream.on('close', () => this.#calls.delete(stream));
@@ -142,7 +144,7 @@ export class Connection {
     const meta = createClient(Meta, this.#transport);
     while (!this.#ended) {
       try {
-        // Epoch 0, since leaders may have changed within the epoch that is known.
+        // Epoch 0 requests the current view even if its epoch is known, because leaders change within an epoch.
         const views = meta.watchCluster({ knownEpoch: 0n }, { signal: this.#aborted.signal });
         for await (const { view } of views) {
           this.noteReceived();
@@ -155,7 +157,7 @@ export class Connection {
           return;
         }
       }
-      // The watch alone has ended; the session tells by itself if it has too.
+      // Only the watch has ended. A session failure is reported by the session's own events.
       if (!this.#ended) await new Promise((resolve) => setTimeout(resolve, WATCH_RETRY_MS).unref());
     }
   }
@@ -164,7 +166,7 @@ export class Connection {
     if (this.#ended) return;
     this.#refused = true;
     this.#events.onView(view);
-    // The view may say that the node is not of the cluster any more.
+    // The view may have removed this node from the cluster, which closes the connection.
     if (this.#ended) return;
     if (!this.#ready) {
       this.#ready = true;
@@ -187,14 +189,14 @@ export class Connection {
   #ping(): void {
     const sentMs = monotonic();
     const answered = (error: Error | null): void => {
-      // A node that goes away has its own time to end.
+      // A draining connection has its own timeout.
       if (this.#ended || this.#isDraining || error !== null) return;
       clearTimeout(this.#timer);
       this.noteReceived();
       this.#schedulePing(this.#options.pingIntervalMs);
     };
     this.#timer = setTimeout(() => {
-      // After a standstill of this process the answer may lie in the socket: look there first.
+      // If this process was paused, the reply may be waiting in the socket. Let I/O run first.
       setImmediate(() => {
         if (this.#ended) return;
         if (this.#receivedMs >= sentMs) this.#schedulePing(this.#options.pingIntervalMs);
@@ -227,6 +229,6 @@ export class Connection {
   }
 }
 
-/** Most often it is the node's other port. */
+/** The usual cause of an HTTP/2 protocol error on connect is the wrong port. */
 const notForClients = (cause: Error): Error =>
   new Error(`Something else answers there, such as a node's HTTP port (${PORTS.http} by default)`, { cause });

@@ -1,23 +1,24 @@
-// All deadlines of a client with one timer: a hashed wheel of 10 ms slots, each a doubly linked list through the entries
-// themselves, so that adding and removing cost neither an allocation nor a search. Entries fire at most one slot late.
 import { clearTimeout, setImmediate, setTimeout } from 'nori-observe/time';
 
-/** What can be put on the wheel. The fields belong to the wheel. */
+/** An entry of the timer wheel. The wheel owns the `wheel*` fields. */
 export interface DeadlineEntry {
   /** When to fire, in whole milliseconds of the clock given to the wheel. */
   dueMs: number;
   wheelPrevious: DeadlineEntry | undefined;
   wheelNext: DeadlineEntry | undefined;
-  /** -1: not on the wheel. */
+  /** -1 if the entry is not on the wheel. */
   wheelSlot: number;
 }
 
 const SLOT_MS = 10;
 const SLOTS = 2048;
-/** A sweep this late means that the event loop stood still: answers may lie in the socket, and are read first. */
+/** A tick this late means that the event loop was blocked. Responses waiting in sockets are then read first. */
 const LATE_MS = 100;
 
-/** A timer wheel for entries of one kind. */
+/**
+ * A hashed timer wheel that serves all deadlines of a client with one timer. Each 10 ms slot is an intrusive doubly
+ * linked list, so adding and removing need no allocation or search. Entries fire at most one slot late.
+ */
 export class Deadlines<Entry extends DeadlineEntry> {
   readonly #heads: (DeadlineEntry | undefined)[] = new Array(SLOTS).fill(undefined);
   readonly #now: () => number;
@@ -30,7 +31,7 @@ export class Deadlines<Entry extends DeadlineEntry> {
 
   /**
    * @param now monotonic milliseconds
-   * @param onDue called with each entry when its time has come, after it was taken off the wheel
+   * @param onDue called with each due entry, after it has been removed
    */
   constructor(now: () => number, onDue: (entry: Entry) => void) {
     this.#now = now;
@@ -41,7 +42,7 @@ export class Deadlines<Entry extends DeadlineEntry> {
     return this.#size;
   }
 
-  /** Puts an entry on the wheel by its `dueMs`. */
+  /** Schedules an entry for its `dueMs`. */
   add(entry: Entry): void {
     const slot = Math.floor(Math.max(entry.dueMs, this.#sweptMs) / SLOT_MS) % SLOTS;
     const head = this.#heads[slot];
@@ -57,7 +58,7 @@ export class Deadlines<Entry extends DeadlineEntry> {
     }
   }
 
-  /** Takes an entry off the wheel; does nothing if it is not on it. */
+  /** Removes an entry if it is scheduled. */
   remove(entry: Entry): void {
     if (entry.wheelSlot < 0) return;
     const { wheelPrevious: previous, wheelNext: next } = entry;
@@ -69,7 +70,7 @@ export class Deadlines<Entry extends DeadlineEntry> {
     this.#size--;
   }
 
-  /** All entries on the wheel, in no order. */
+  /** All scheduled entries, in no particular order. */
   entries(): Entry[] {
     const all: Entry[] = [];
     for (const head of this.#heads) {
@@ -78,7 +79,7 @@ export class Deadlines<Entry extends DeadlineEntry> {
     return all;
   }
 
-  /** Stops the timer and forgets all entries. */
+  /** Stops the timer and drops all entries. */
   clear(): void {
     clearTimeout(this.#timer);
     this.#timer = undefined;

@@ -1,33 +1,35 @@
-// Reads that any replica may answer (`stale_ok`) go to the leader, which is the freshest. When that is silent for longer than its answers
-// usually take (it is paused, collects garbage, is cut off, is gone), they go on to another replica, and new ones go there at once, until it is
-// heard again. This is what is called hedging, but that the first node is told to forget it.
 import { clearTimeout, setTimeout } from 'nori-observe/time';
 import type { Channel } from './channel.js';
 import type { Operation } from './operation.js';
 
-/** So many other replicas are tried, then it is the leader's, however long that takes. */
+/** After this many other replicas, a read waits for the leader however long that takes. */
 const DETOURS_MAX = 2;
 const CHECK_EVERY_MS = 10;
 
-/** What detours need of the client. */
+/** The dispatcher, as seen by {@link HedgedReads}. */
 export interface DetourHost {
   now(): number;
   channels(): Iterable<Channel>;
-  /** The connection to a node, if there is one. */
+  /** The existing channel to an address, if any. */
   channelAt(address: string): Channel | undefined;
-  /** Addresses of the nodes that have a replica of a shard, as far as is known. */
+  /** The known replica addresses for a shard. */
   replicasOf(shard: number): readonly string[];
-  /** Whether one more operation may be sent again. */
+  /** Takes a token from the retry budget. False if the budget is exhausted. */
   takeRetry(): boolean;
-  /** Sends an operation again that `from` has not answered; it was taken back from there. */
+  /** Dispatches an operation again after it was removed from the channel `from`. */
   resend(operation: Operation, from: Channel): void;
 }
 
 const isResponsive = (channel: Channel): boolean => channel.state === 'ready' && !channel.isSilent;
 
+/**
+ * Hedges `stale_ok` reads. They normally go to the leader, which has the freshest data. If it exceeds its usual latency
+ * (it is paused, partitioned or down), pending reads move to another replica, and new reads go there directly until the
+ * leader responds again. Unlike classic hedging, the first request is cancelled.
+ */
 export class Detours {
   readonly #host: DetourHost;
-  /** Reads that may take one. */
+  /** Unsettled stale reads. The timer runs only while there are any. */
   #underWay = 0;
   #timer: NodeJS.Timeout | undefined;
   #dueMs = 0;
@@ -36,20 +38,24 @@ export class Detours {
     this.#host = host;
   }
 
-  /** A read that may take a detour was accepted. */
+  /** Counts a newly accepted stale read. */
   begin(): void {
     this.#underWay++;
     if (this.#timer === undefined) this.#schedule();
   }
 
-  /** Such a read is done. */
+  /** Counts a settled stale read. */
   end(): void {
     this.#underWay--;
   }
 
-  /** Where such a read goes. @param leader where other reads of the shard go */
+  /**
+   * Chooses the channel for a stale read.
+   *
+   * @param leader the channel that other reads of the shard would use
+   */
   route(operation: Operation, leader: Channel): Channel {
-    // Without a connection to the leader, others go to any node, which may have no replica.
+    // If the leader is unreachable, `leader` is an arbitrary node that may have no replica.
     if (isResponsive(leader) && this.#host.replicasOf(operation.shard).includes(leader.address)) return leader;
     const other = this.#otherThan(leader, operation);
     if (other === undefined) return leader;
@@ -68,7 +74,7 @@ export class Detours {
       const other = this.#host.channelAt(address);
       if (other !== undefined && other !== channel && isResponsive(other)) others.push(other);
     }
-    // Not the same one twice, and not the same one for all shards.
+    // Use a different replica for each hedge, and spread shards over the replicas.
     return others[(shard + detours) % others.length];
   }
 
@@ -81,7 +87,7 @@ export class Detours {
   readonly #check = (): void => {
     this.#timer = undefined;
     if (this.#underWay === 0) return;
-    // If this process was held up, answers may have come meanwhile that it has not read yet: that time does not count.
+    // Do not count time during which this process was blocked: responses may be waiting unread.
     const nowMs = Math.min(this.#host.now(), this.#dueMs + 1);
     this.#schedule();
     for (const channel of this.#host.channels()) {

@@ -1,5 +1,3 @@
-// Takes operations in, brings each to the node that leads its shard, tries again what may be tried again, and tells the
-// caller: exactly once, and never later than the deadline, wherever the operation is by then.
 import type { Meter } from 'nori-observe';
 import { clearTimeout, monotonic, now, setImmediate, setTimeout } from 'nori-observe/time';
 import type { ClusterView as ViewMessage } from 'norikv-protocol';
@@ -17,20 +15,39 @@ import { Routes } from './routes.js';
 import type { ClientStats } from './types.js';
 import { WriteIdentity } from './write-identity.js';
 
-/** Failed attempts after which `connect` believes that an endpoint is not there, if its patience has ended. */
+/** Failed attempts per endpoint after which `connect` gives up, once `connectRetryMs` has passed. */
 const CONNECT_FAILURES_MAX = 3;
-/** How long a retry waits at least while the budget is used up. */
+/** The minimum retry delay while the retry budget is exhausted. */
 const EXHAUSTED_DELAY_MS = 1_000;
 
 const NO_TIME_LEFT = '(no time left to try again)';
 
-/** How long a node that does not lead any more has to say so itself. */
+/** How long a deposed leader has to return `NOT_LEADER` before its operations fail over. */
 const MOVE_AFTER_MS = 100;
 
-/** Why an operation cannot be done. */
+/** The error to report for an operation. */
 type Obstacle = Pick<AttemptFailure, 'code' | 'message'>;
 
-/** The heart of a client. */
+/**
+ * Drives every operation of a client from submission to its result.
+ *
+ * 1. Admit. {@link submit} enforces the pending limits, gives a write its sequence number and starts the deadline.
+ * 2. Route. {@link Routes} picks the channel to the leader of the key's Raft group, or a proxy connection if the leader
+ *    is unreachable. {@link HedgedReads} may send a stale read to another replica.
+ * 3. Batch. The {@link Channel} queues the operation. Its pipeline encodes the queue into frames on one gRPC stream and
+ *    matches results to operations by ID.
+ * 4. Retry. After a retryable error or a lost connection the operation returns to step 2, following
+ *    {@link retryDelayMs}. When a view shows a new leader, operations still in flight to the old one are resent.
+ * 5. Settle. A result, a permanent error, the deadline, an abort or `close` ends the operation.
+ *
+ * Invariants:
+ *
+ * - An operation settles exactly once and by its deadline, whether it is queued, in flight or backing off.
+ * - An admitted operation is on the deadline wheel until it settles, and is held by at most one channel.
+ * - Every attempt of a write carries the same client ID and sequence, so nodes apply it at most once. The floor passes
+ *   the sequence only when the write has settled and will never be sent again.
+ * - A write that may have been applied fails with `OUTCOME_UNKNOWN`, unless a node returns its definitive outcome.
+ */
 export class Dispatcher implements ChannelHost {
   readonly options: ResolvedOptions;
   readonly identity = new WriteIdentity();
@@ -41,21 +58,21 @@ export class Dispatcher implements ChannelHost {
     (operation) => this.#due(operation),
   );
   readonly #aborts = new AbortRegistry<Operation>((operation, reason) => this.#abort(operation, reason));
-  /** What scans and watches do when their signal is aborted. */
+  /** Abort callbacks of scans and watches. */
   readonly #abortListeners = new AbortRegistry<() => void>((listener) => listener());
   readonly #detours = new Detours(this.#detourHost());
   readonly #budget: RetryBudget;
   readonly #latency = new LatencyHistogram();
   readonly #metrics: ReturnType<typeof bindMetrics>;
   readonly #originMs = monotonic();
-  /** The same moment in milliseconds since 1970. */
+  /** The wall-clock time of `#originMs`. */
   readonly #originEpochMs = now();
-  /** Told when a channel becomes ready, goes down, or the client closes. */
+  /** Called when a channel becomes ready or goes down, and when the client closes. */
   readonly #watchers = new Set<() => void>();
   readonly #closeListeners = new Set<() => void>();
   #closed = false;
   #gathers = false;
-  /** Until {@link Dispatcher.#moveSent}. */
+  /** The timer of the next failover check. */
   #moving: NodeJS.Timeout | undefined;
   #pending = 0;
   #pendingBytes = 0;
@@ -95,7 +112,7 @@ export class Dispatcher implements ChannelHost {
     this.#gathers = false;
   };
 
-  /** Connects to the endpoints; resolves when one has given a view. */
+  /** Connects to the endpoints. Resolves when one of them has sent a view. */
   start(): Promise<void> {
     this.#routes.openEndpoints();
     return new Promise((resolve, reject) => {
@@ -142,14 +159,14 @@ export class Dispatcher implements ChannelHost {
       .join('; ');
   }
 
-  /** No operation is accepted until one of those that are pending is done. */
+  /** The limit of pending operations is reached. */
   get isFull(): boolean {
     return this.#pending >= this.options.pendingOperationsMax;
   }
 
   /**
-   * What becomes of an operation for which there is no room. Callers look at {@link Dispatcher.isFull} before they make one: an overloaded
-   * client refuses more than it sends, and must not spend its time on that.
+   * Rejects an operation because a pending limit is reached. Callers check {@link Dispatcher.isFull} before they build
+   * an operation: an overloaded client rejects more than it sends, so rejecting must be cheap.
    */
   async refuse(): Promise<never> {
     const { pendingOperationsMax, pendingBytesMax } = this.options;
@@ -157,12 +174,12 @@ export class Dispatcher implements ChannelHost {
       `Client queue full: ${this.#pending} operations of ${this.#pendingBytes} bytes are pending; ` +
       `the limits are ${pendingOperationsMax} (pendingOperationsMax) and ${pendingBytesMax} (pendingBytesMax)`;
     this.#countFailure('RESOURCE_EXHAUSTED');
-    // Not before the caller has the promise: Node keeps book of those that are rejected while nobody listens.
+    // Reject only after the caller has the promise. Node tracks rejections that have no handler yet, which is slow.
     await undefined;
     throw withoutFrames('RESOURCE_EXHAUSTED', message);
   }
 
-  /** Accepts an operation. Its promise settles by its deadline at the latest. */
+  /** Admits an operation. Its promise settles by the deadline. */
   submit(operation: Operation, timeoutMs: number, signal: AbortSignal | undefined): Promise<unknown> {
     if (this.#closed) {
       operation.reject(new NoriError('CLIENT_CLOSED', 'The client is closed'));
@@ -206,19 +223,19 @@ export class Dispatcher implements ChannelHost {
     };
   }
 
-  /** Calls `listener` when the client closes; returns the way to forget it. */
+  /** Calls `listener` when the client closes. Returns a function that unsubscribes. */
   onClose(listener: () => void): () => void {
     this.#closeListeners.add(listener);
     return () => this.#closeListeners.delete(listener);
   }
 
-  /** Calls `listener` when `signal` is aborted; returns the way to forget it. */
+  /** Calls `listener` when `signal` is aborted. Returns a function that unsubscribes. */
   onAbort(signal: AbortSignal, listener: () => void): () => void {
     this.#abortListeners.add(signal, listener);
     return () => this.#abortListeners.remove(signal, listener);
   }
 
-  /** Rejects all that is pending, then ends all connections. */
+  /** Rejects all pending operations, then closes all connections. */
   close(): void {
     if (this.#closed) return;
     this.#closed = true;
@@ -233,7 +250,7 @@ export class Dispatcher implements ChannelHost {
     this.#tellWatchers();
   }
 
-  // What channels call.
+  // ChannelHost.
 
   onView(channel: Channel, view: ViewMessage): void {
     if (!this.map.adopt(view, channel.address)) return;
@@ -243,7 +260,7 @@ export class Dispatcher implements ChannelHost {
   }
 
   onReady({ passesOn }: Channel): void {
-    // This connection may lead to another node than the last.
+    // Behind a load balancer, the new connection may reach a different node than the previous one.
     if (!passesOn) this.#routes.misled.clear();
     this.#routes.prune();
     this.#reroute();
@@ -296,7 +313,7 @@ export class Dispatcher implements ChannelHost {
     operation.channel = undefined;
     operation.state = STATE.fresh;
     this.#recordAttempt(operation, asked, failure.code, failure.message);
-    // Logged, but perhaps not committed: only a retry with the same sequence can tell.
+    // The write is in the log and may still commit. Only a retry with the same sequence reveals the outcome.
     if (failure.code === 'COMMIT_TIMEOUT') operation.ambiguous = operation.write;
     if (failure.code === 'QUORUM_UNAVAILABLE') {
       this.map.doubt(operation.shard, address);
@@ -308,8 +325,8 @@ export class Dispatcher implements ChannelHost {
   }
 
   /**
-   * What keeps an operation from the leader of its shard, if that is known and cannot be reached: noted as an attempt, since others who are
-   * asked instead can only say that they do not lead.
+   * Returns the reason if the leader is known but unreachable. It is more useful than the `NOT_LEADER` that other nodes
+   * return, so a connection failure is also recorded as an attempt.
    */
   #obstacle(operation: Operation): Obstacle | undefined {
     const { shard } = operation;
@@ -329,7 +346,7 @@ export class Dispatcher implements ChannelHost {
     return { code: 'UNAVAILABLE', message };
   }
 
-  /** Takes a hint. Returns the address of another node to ask at once; empty if there is none. */
+  /** Applies a `NOT_LEADER` hint. Returns the address to retry immediately, or an empty string. */
   #noteNotLeader(shard: number, from: string, failure: AttemptFailure): string {
     if (failure.code !== 'NOT_LEADER') return '';
     const { leaderAddress, leaderTerm } = failure;
@@ -356,8 +373,8 @@ export class Dispatcher implements ChannelHost {
       leaderTerm: 0,
       retryAfterMs: 0,
     } as const;
-    // Not counted if the connection was merely lost: what follows waits for a connection, which is made with a backoff of
-    // its own. What a node refuses would be sent again and again over connections that work.
+    // A lost connection does not use the retry budget, because reconnecting has its own backoff. A rejected stream
+    // does, or it would be retried endlessly over working connections.
     this.#retry(operation, failure, refused);
   }
 
@@ -366,7 +383,7 @@ export class Dispatcher implements ChannelHost {
     this.#rows += rows;
   }
 
-  // Routes.
+  // Routing.
 
   #dispatch(operation: Operation): void {
     const leader = this.#routes.to(operation.shard);
@@ -378,13 +395,13 @@ export class Dispatcher implements ChannelHost {
     channel.enqueue(operation);
   }
 
-  /** Sends what waits for a node that cannot be reached by another way, if there is one. */
+  /** Reroutes the operations queued on disconnected channels, if any channel is ready. */
   #reroute(): void {
     const channels = this.#routes.all();
     if (this.#closed || !channels.some(({ state }) => state === 'ready')) return;
     for (const channel of channels) {
       if (channel.state === 'ready') continue;
-      // What any node can answer waits for none.
+      // An operation that any node can serve does not wait out the grace period.
       const waiting = channel.isAwaited ? channel.takeMoved(({ shard }) => shard === ANY_SHARD) : channel.takeQueued();
       for (const operation of waiting) this.#dispatch(operation);
     }
@@ -400,9 +417,9 @@ export class Dispatcher implements ChannelHost {
   }
 
   /**
-   * Sends again, to whoever leads now, what was sent to a node that does not lead any more and has not answered: it may be paused or cut
-   * off, which a ping finds much later. Reads may be read twice, and writes keep their sequence, so that they happen once. What is passed on
-   * stays where it is: the node follows the leader itself.
+   * Resends to the new leader the operations that are pending at a deposed one. The old leader may be paused or
+   * partitioned, and a ping would detect that much later. This is safe because reads have no effect and writes keep
+   * their sequence. Operations on proxy connections stay there: the forwarding node follows the leader itself.
    */
   #moveSent(): void {
     if (this.#closed) return;
@@ -451,7 +468,7 @@ export class Dispatcher implements ChannelHost {
     for (const watcher of [...this.#watchers]) watcher();
   }
 
-  // Attempts and ends.
+  // Retries and completion.
 
   #recordAttempt(operation: Operation, address: string, code: NoriErrorCode, message: string): void {
     operation.failures++;
@@ -467,7 +484,7 @@ export class Dispatcher implements ChannelHost {
     });
   }
 
-  /** @param obstacle what the caller is told instead of the failure */
+  /** @param reported the error for the caller if there is no retry */
   #retry(operation: Operation, failure: AttemptFailure, counted: boolean, obstacle: Obstacle = failure): void {
     let delayMs = retryDelayMs(failure, operation.failures, Math.random);
     const details = {
@@ -532,7 +549,7 @@ export class Dispatcher implements ChannelHost {
     return `not connected to ${channel.address}${error}${before}`;
   }
 
-  /** Ends an operation that is not done, wherever it is. A write that may have been applied gets `OUTCOME_UNKNOWN`. */
+  /** Fails an operation in any state. A write that may have been applied gets `OUTCOME_UNKNOWN`. */
   #giveUp(
     operation: Operation,
     code: NoriErrorCode,
@@ -541,7 +558,7 @@ export class Dispatcher implements ChannelHost {
     cause: unknown,
     cancel = true,
   ): void {
-    // Letting go of another one may have ended the connection, and this one with it.
+    // Releasing another operation may have ended the connection and already failed this one.
     if (operation.state === STATE.done) return;
     const { channel } = operation;
     const sent = operation.state === STATE.sent;

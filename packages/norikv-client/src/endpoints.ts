@@ -1,4 +1,3 @@
-// Addresses of nodes as people write them, made host:port. What cannot be meant is refused with what to write instead.
 import { isIPv6 } from 'node:net';
 import { PORTS } from 'norikv-protocol';
 import { addressOf, eachEndpoint } from './address.js';
@@ -6,7 +5,7 @@ import { invalidArgument, valueText } from './errors.js';
 
 const EXAMPLE = `127.0.0.1:${PORTS.client}`;
 
-/** What somebody means who has written more than host and port, or an IPv6 address without brackets. */
+/** Suggests a valid endpoint for a URL with extra parts, or for an IPv6 address without brackets. */
 const meantBy = (text: string): string => {
   const host = text
     .replace(/^[a-z][a-z0-9+.-]*:?\/\//i, '')
@@ -22,6 +21,5 @@ const parseEndpoint = (text: string): string => {
   throw invalidArgument(`endpoints: ${valueText(text)} ${wrong}; write ${meantBy(text)}`);
 };
 
-/** @throws NoriError `INVALID_ARGUMENT` */
 export const parseEndpoints = (endpoints: unknown): readonly string[] =>
   eachEndpoint(endpoints, parseEndpoint, EXAMPLE);

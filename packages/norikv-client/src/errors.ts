@@ -1,45 +1,44 @@
-// The one error of the client: a stable code, what happened and what to do, and the history of its attempts.
 import type { ErrorCodeName } from 'norikv-protocol';
 import type { BatchResult, Version } from './types.js';
 
-/** Codes of the protocol, and two of the client itself. */
+/** The error codes of the protocol, plus two that only the client produces. */
 export type NoriErrorCode =
   | ErrorCodeName
-  /** The client was closed before the operation was done. */
+  /** The client was closed before the operation completed. */
   | 'CLIENT_CLOSED'
-  /** A node belongs to another cluster, or spreads keys in a way this client does not know. */
+  /** A node belongs to another cluster, or uses a key hash that this client does not support. */
   | 'CLUSTER_MISMATCH';
 
-/** One try to carry out an operation that did not succeed. */
+/** One failed attempt of an operation. */
 export interface Attempt {
-  /** Id of the node; empty if it is not known. */
+  /** The node's ID, or an empty string if unknown. */
   readonly node: string;
-  /** `host:port`; empty if there was none to ask. */
+  /** `host:port`, or an empty string if no node was chosen. */
   readonly address: string;
-  /** -1: the operation has no single shard. */
+  /** -1 if the operation is not limited to one shard. */
   readonly shard: number;
-  /** Epoch of the cluster view by which the attempt was routed. */
+  /** The epoch of the cluster view that routed the attempt. */
   readonly epoch: number;
-  /** Wall-clock time in milliseconds since 1970. */
+  /** Unix time in milliseconds. */
   readonly startedMs: number;
   readonly durationMs: number;
   readonly code: NoriErrorCode;
   readonly message: string;
 }
 
-/** What a {@link NoriError} carries besides code and message. */
+/** Structured details of a {@link NoriError}. */
 export interface NoriErrorDetails {
-  /** For `VERSION_MISMATCH` and `ALREADY_EXISTS`: the key's version; absent if there is no such key. */
+  /** For `VERSION_MISMATCH` and `ALREADY_EXISTS`: the key's current version. Absent if the key does not exist. */
   readonly current?: Version | undefined;
-  /** The attempts that were made, oldest first; of more than 32, the first and the last 31. */
+  /** Failed attempts, oldest first. Beyond 32, only the first and the last 31 are kept. */
   readonly attempts: readonly Attempt[];
-  /** How long the node asked to wait before trying again. */
+  /** The retry delay that the node requested. */
   readonly retryAfterMs?: number | undefined;
-  /** For `batch` with `atomic: false`: what became of each operation. */
+  /** For `batch` with `atomic: false`: the result or error of each operation. */
   readonly results?: readonly (BatchResult | NoriError)[] | undefined;
 }
 
-/** Every error of this package. */
+/** The error type of this package. Match on `code`, which is stable, rather than on `message`. */
 export class NoriError extends Error {
   override readonly name = 'NoriError';
   readonly code: NoriErrorCode;
@@ -58,8 +57,8 @@ export class NoriError extends Error {
 }
 
 /**
- * An error without stack frames, for what fails in masses: with them it takes 8 microseconds instead of one, and an
- * overloaded client refuses tens of thousands of operations a second. Most would name this package's own callbacks.
+ * Creates an error without a stack trace, which takes 1 microsecond instead of 8. An overloaded client rejects tens of
+ * thousands of operations per second, and most traces would show only this package's callbacks.
  */
 export const withoutFrames = (...args: ConstructorParameters<typeof NoriError>): NoriError => {
   const { stackTraceLimit } = Error;
@@ -73,19 +72,18 @@ export const withoutFrames = (...args: ConstructorParameters<typeof NoriError>):
 
 const ATTEMPTS_KEPT = 32;
 
-/** Adds an attempt to those that a {@link NoriError} will tell of. */
+/** Appends to the bounded attempt history of a {@link NoriError}. */
 export const keepAttempt = (attempts: Attempt[], attempt: Attempt): void => {
   attempts.push(attempt);
   if (attempts.length > ATTEMPTS_KEPT) attempts.splice(1, 1);
 };
 
-/** `INVALID_ARGUMENT` naming what is wrong. */
 export const invalidArgument = (message: string): NoriError => new NoriError('INVALID_ARGUMENT', message);
 
-/** Longer values would hide what is said about them. */
+/** Longer values are truncated so that they do not bury the message. */
 const TEXT_LENGTH_MAX = 200;
 
-/** Anything that callers may give, as text: a bigint has no JSON, and some objects have no string. */
+/** Formats any value for a message, including a bigint or an object without `toString`. */
 export const valueText = (value: unknown): string => {
   if (typeof value === 'bigint') return `${value}n`;
   if (typeof value === 'number' || typeof value === 'symbol' || value === undefined) return String(value);
@@ -93,13 +91,13 @@ export const valueText = (value: unknown): string => {
   try {
     text = JSON.stringify(value);
   } catch {
-    // It holds a bigint, or itself.
+    // It contains a bigint or a cycle.
   }
   text ??= Object.prototype.toString.call(value);
   return text.length <= TEXT_LENGTH_MAX ? text : `${text.slice(0, TEXT_LENGTH_MAX)}…`;
 };
 
-/** Text of anything thrown, with the causes it hides. */
+/** The message of a thrown value, including its cause. */
 export const errorText = (error: unknown): string => {
   if (!(error instanceof Error)) return String(error);
   const inner = error instanceof AggregateError ? error.errors[0] : error.cause;

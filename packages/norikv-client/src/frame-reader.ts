@@ -1,4 +1,3 @@
-// Takes result frames apart and hands each result to its operation.
 import { fromBinary } from '@bufbuild/protobuf';
 import {
   type ErrorDetail,
@@ -17,7 +16,7 @@ import type { InFlight } from './in-flight.js';
 import { type AttemptFailure, type Operation, STATE } from './operation.js';
 import type { BatchResult, Version } from './types.js';
 
-/** Who is told what came of the operations that were sent. */
+/** Receives the outcome of each attempt. */
 export interface ResultListener {
   succeeded(operation: Operation, result: unknown, nowMs: number): void;
   failed(operation: Operation, failure: AttemptFailure): void;
@@ -33,7 +32,7 @@ const readFailure = (error: ErrorDetail): AttemptFailure => ({
   retryAfterMs: error.retryAfterMs,
 });
 
-/** Reads the result frames of one stream. */
+/** Decodes the result frames of one stream and delivers each result to its operation. */
 export class FrameReader {
   readonly #inFlight: InFlight;
   readonly #listener: ResultListener;
@@ -46,8 +45,9 @@ export class FrameReader {
   }
 
   /**
-   * Keeps nothing of the message.
-   * @throws ProtocolError `PROTOCOL_MALFORMED` if it is no result frame, or answers what was not asked
+   * Retains no reference to `message`.
+   *
+   * @throws ProtocolError `PROTOCOL_MALFORMED` if the frame is invalid or has a result for an unknown ID
    */
   read(message: Uint8Array, nowMs: number): void {
     const frame = this.#decoder.decode(message);
@@ -71,7 +71,7 @@ export class FrameReader {
   #readFailed(operation: Operation): void {
     const error = this.#rows.takeError();
     if (operation.state !== STATE.sent) return;
-    // The other rows of a batch fail with it.
+    // The other rows of an atomic batch fail with the same error.
     if (operation.rows !== undefined) this.#inFlight.forget(operation);
     this.#listener.failed(operation, readFailure(error));
   }
@@ -84,7 +84,7 @@ export class FrameReader {
     }
     const value = this.#takeValue();
     if (operation.state !== STATE.sent) return;
-    // In memory of its own: a caller may give that away, to a stream of bytes for one, and must not take other answers along.
+    // Copy into its own buffer: the caller may transfer it, which would detach the other results too.
     this.#listener.succeeded(operation, { value: new Uint8Array(value), version: this.#version() }, nowMs);
   }
 
@@ -93,7 +93,7 @@ export class FrameReader {
     if (operation.state !== STATE.sent) return;
     let page: ScanResponse;
     try {
-      // Its entries are views of what they are read from, and that is used again.
+      // Copy first: decoded entries are views of their input, and the frame buffer is reused.
       page = fromBinary(ScanResponseSchema, new Uint8Array(value));
     } catch (error) {
       throw new ProtocolError('PROTOCOL_MALFORMED', `The page of a scan does not decode: ${errorText(error)}`);

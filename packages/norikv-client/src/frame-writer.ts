@@ -1,4 +1,3 @@
-// Puts operations into one columnar frame. The columns are reused from frame to frame: encoding copies what is in them.
 import { encodeOperationFrame, OPERATION_KIND, type OperationColumns } from 'norikv-protocol';
 import type { Operation, OperationRow } from './operation.js';
 import type { WriteIdentity } from './write-identity.js';
@@ -7,10 +6,10 @@ const { get: GET, put: PUT, scan: SCAN } = OPERATION_KIND;
 const ROWS_AT_FIRST = 1024;
 const NO_BYTES = new Uint8Array(0);
 const NO_IDS: number[] = [];
-/** What the column holds. */
+/** The column is a uint32. */
 const AGE_MS_MAX = 0xffff_ffff;
 
-/** Builds the frames of one stream. */
+/** Encodes operations into columnar frames. The columns are reused across frames, since encoding copies them. */
 export class FrameWriter {
   readonly #identity: WriteIdentity;
   #kinds = new Uint8Array(ROWS_AT_FIRST);
@@ -57,12 +56,12 @@ export class FrameWriter {
     return this.#rows;
   }
 
-  /** Sets the ids that the frame cancels. */
+  /** Sets the IDs that the frame cancels. */
   cancel(ids: number[]): void {
     this.#columns.cancels = ids;
   }
 
-  /** Adds an operation that is sent at `nowMs`, which is `wallMs` by the wall clock. */
+  /** Adds an operation. `nowMs` is the client's monotonic time and `wallMs` the wall-clock time. */
   add(operation: Operation, nowMs: number, wallMs: number): void {
     const timeoutMs = Math.max(1, operation.deadlineMs - nowMs);
     const ageMs = operation.firstSentMs < 0 ? 0 : ageOf(operation, nowMs, wallMs);
@@ -125,13 +124,13 @@ export class FrameWriter {
     this.#consistencies = consistencies;
   }
 
-  /** The frame as a gRPC message, its rows numbered from `firstId`; starts over. */
+  /** Encodes the frame as a gRPC message with row IDs from `firstId`, and resets the writer. */
   take(firstId: number): Uint8Array {
     const columns = this.#columns;
     columns.firstId = firstId;
     columns.kinds = this.#kinds.subarray(0, this.#rows);
     columns.consistencies = this.#consistencyNamed ? this.#consistencies.subarray(0, this.#gets) : NO_BYTES;
-    // Rows of one tick have nearly the same time left: the shortest, once, says it for all.
+    // Rows of one tick have nearly equal timeouts, so send only the shortest.
     if (this.#timeoutMax - this.#timeoutMin <= this.#timeoutMin >> 5) {
       columns.timeoutsMs.length = Math.min(1, this.#rows);
       if (this.#rows > 0) columns.timeoutsMs[0] = this.#timeoutMin;
@@ -165,8 +164,8 @@ export class FrameWriter {
 }
 
 /**
- * How long ago an operation was first sent: the longer of what the two clocks say. A node may have forgotten what it did with the first copy, and
- * must know that. 0 would say that there was none; a repetition within the same millisecond must not.
+ * The time since the first attempt, by whichever clock has advanced more. A node needs it to decide whether it may have
+ * evicted the first attempt's outcome. 0 means a first attempt, so a retry reports at least 1.
  */
 const ageOf = ({ firstSentMs, firstSentAtMs }: Operation, nowMs: number, wallMs: number): number =>
   Math.min(AGE_MS_MAX, Math.max(1, nowMs - firstSentMs, wallMs - firstSentAtMs));

@@ -1,10 +1,3 @@
-// The operations of one stream that were sent and are not answered, by id. An operation that is given up leaves a marker
-// under its ids: its answer still comes, and must be told from one that nobody asked for.
-//
-// Ids are counted up, so an operation stands at its id modulo the length of an array. One that is still unanswered when the
-// ids have gone all the way round moves to a Map. A Map alone would do, but not for long: whenever it is full of what was
-// deleted, V8 makes it a new table, to which the old one refers. Once one table has grown old it keeps all that follow, and
-// what was under way with them, until the next collection of the whole heap.
 import { OPERATION_KIND } from 'norikv-protocol';
 import { Operation, STATE } from './operation.js';
 
@@ -18,36 +11,44 @@ const marker = (kind: number): Operation => {
   return operation;
 };
 
-/** A table of ids. */
+/**
+ * The in-flight operations of one stream, by row ID. An abandoned operation leaves a marker under its IDs, because its
+ * result still arrives and must be distinguished from an unsolicited one.
+ *
+ * IDs are sequential, so the table is a ring indexed by ID. An operation still in flight when the ring wraps moves to a
+ * Map. A Map alone would retain too much: V8 rebuilds its table when it fills with deleted entries, and the old table
+ * points to the new one. Once one table is in the old generation, it keeps all later tables and their operations alive
+ * until the next major GC.
+ */
 export class InFlight {
   static readonly #forgottenGet = marker(OPERATION_KIND.get);
   static readonly #forgottenWrite = marker(OPERATION_KIND.put);
-  /** Its length is a power of two, and at least twice the number of ids. */
+  /** The length is a power of two, and at least twice the number of IDs. */
   #slots: (Operation | undefined)[] = new Array(SLOTS_AT_FIRST).fill(undefined);
-  /** The id of each slot; 0: none. */
+  /** The ID in each slot, or 0 if it is empty. */
   #ids = new Uint32Array(SLOTS_AT_FIRST);
-  /** Operations whose slot a later one has taken. */
+  /** Operations displaced from their slot by a later ID. */
   readonly #late = new Map<number, Operation>();
   #size = 0;
   #forgotten = 0;
   #bytes = 0;
 
-  /** Rows whose answer someone waits for. */
+  /** Rows that a caller is waiting for. */
   get rows(): number {
     return this.#size - this.#forgotten;
   }
 
-  /** Rows whose answer nobody waits for any more. */
+  /** Rows that no caller is waiting for any more. */
   get forgotten(): number {
     return this.#forgotten;
   }
 
-  /** Bytes of keys and values that were sent and are not answered. */
+  /** Key and value bytes in flight. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** Enters an operation under its ids, which are greater than 0. */
+  /** Adds an operation under its row IDs, which must be positive. */
   add(operation: Operation): void {
     this.#bytes += operation.bytes;
     const { id, rowCount } = operation;
@@ -56,7 +57,7 @@ export class InFlight {
     for (let row = 0; row < rowCount; row++) this.#place(id + row, operation);
   }
 
-  /** Takes out what was asked under `id`: an operation, a marker in state done, or undefined. */
+  /** Removes and returns the entry for `id`: an operation, a marker in state `done`, or undefined. */
   take(id: number): Operation | undefined {
     const operation = this.#get(id);
     if (operation === undefined) return undefined;
@@ -69,7 +70,7 @@ export class InFlight {
     return operation;
   }
 
-  /** Puts markers in the place of an operation, under those of its ids that are not answered. */
+  /** Replaces an operation with markers under its remaining IDs. */
   forget(operation: Operation): void {
     const mark = operation.write ? InFlight.#forgottenWrite : InFlight.#forgottenGet;
     const { id, rowCount } = operation;
@@ -81,7 +82,7 @@ export class InFlight {
     }
   }
 
-  /** Operations that someone waits for, in the order of their ids. */
+  /** The operations that callers are waiting for, in ID order. */
   operations(): Operation[] {
     const all = new Set<Operation>();
     for (const operation of this.#late.values()) if (operation.state === STATE.sent) all.add(operation);
@@ -89,7 +90,7 @@ export class InFlight {
     return [...all].sort((a, b) => a.id - b.id);
   }
 
-  /** Empties the table and returns the operations that someone waits for. */
+  /** Empties the table and returns the operations that callers are waiting for. */
   takeAll(): Operation[] {
     const all = this.operations();
     this.#slots.fill(undefined);

@@ -1,11 +1,12 @@
-// Latencies in logarithmic buckets: 2^(1/16) apart, from one microsecond to about an hour, so that a quantile is within
-// 4.5 % of the truth, in 4 KiB whatever the number of observations.
 import type { LatencySummary } from './types.js';
 
 const PER_OCTAVE = 16;
 const BUCKETS = PER_OCTAVE * 32;
 
-/** Counts latencies; never forgets. */
+/**
+ * A cumulative latency histogram of 4 KiB. Buckets are a factor of 2^(1/16) apart, from one microsecond to about an
+ * hour, so quantiles are accurate to 4.5%.
+ */
 export class LatencyHistogram {
   readonly #counts = new Float64Array(BUCKETS);
   #count = 0;

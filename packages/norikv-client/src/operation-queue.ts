@@ -1,16 +1,17 @@
-// Operations waiting to be sent, first in, first out. One that is done before it was sent stays as a dead entry until it
-// reaches the head, or until dead entries are the larger half: then all are swept out.
 import { type Operation, STATE } from './operation.js';
 
 const DEAD_MIN = 64;
 
-/** A queue from which entries can vanish. */
+/**
+ * A FIFO queue of unsent operations with lazy removal. An operation that settles while queued stays as a dead entry
+ * until it reaches the head, or until dead entries make up half the queue and are swept.
+ */
 export class OperationQueue {
   #entries: Operation[] = [];
   #head = 0;
   #dead = 0;
 
-  /** Operations that are still waiting. */
+  /** The number of live entries. */
   get size(): number {
     return this.#entries.length - this.#head - this.#dead;
   }
@@ -19,7 +20,7 @@ export class OperationQueue {
     this.#entries.push(operation);
   }
 
-  /** The first operation that still waits, left in place. */
+  /** Returns the first live entry without removing it. */
   peek(): Operation | undefined {
     for (; this.#head < this.#entries.length; this.#head++) {
       const operation = this.#entries[this.#head]!;
@@ -40,7 +41,7 @@ export class OperationQueue {
     }
   }
 
-  /** Says that an entry, no longer in state queued, is dead. */
+  /** Counts an entry that has left the state `queued`. */
   noteDead(): void {
     this.#dead++;
     if (this.#dead < DEAD_MIN || this.#dead * 2 < this.#entries.length - this.#head) return;
@@ -49,7 +50,7 @@ export class OperationQueue {
     this.#dead = 0;
   }
 
-  /** Removes and returns all that wait. */
+  /** Removes and returns all live entries. */
   takeAll(): Operation[] {
     const all = this.#entries.filter((operation, at) => at >= this.#head && operation.state === STATE.queued);
     this.#reset();

@@ -1,45 +1,38 @@
-// One operation on its way: what is asked, where it is, and how to tell its caller. An operation is one row of a frame, or,
-// for an atomic batch, several rows that stand together. Written for the hot path: one object an operation and one promise.
-//
-//   new ──> queued ──> sent ──> done
-//             ^  │       │
-//             │  v       v
-//             └─ parked <┘        waits for its next attempt
 import { Consistency, type ErrorCodeName } from 'norikv-protocol';
 import type { DeadlineEntry } from './deadlines.js';
 import { type Attempt, keepAttempt, type NoriError } from './errors.js';
 import type { BatchResult, Version } from './types.js';
 
-/** Where an operation is. */
+/** The states of an {@link Operation}. */
 export const STATE = { fresh: 0, queued: 1, sent: 2, parked: 3, done: 4 } as const;
 
 /** One of {@link STATE}. */
 export type OperationState = (typeof STATE)[keyof typeof STATE];
 
-/** The `shard` of an operation that any node can answer. */
+/** The `shard` of an operation that any node can serve. */
 export const ANY_SHARD = -1;
 
-/** Who has an operation that is queued or sent. */
+/** The channel that holds a queued or in-flight operation. */
 export interface OperationHolder {
   readonly address: string;
-  /** Lets go of an operation that is done; `cancel`: and tells the node not to start it. */
+  /** Releases a settled operation. With `cancel`, also asks the node not to start it. */
   release(operation: Operation, cancel: boolean): void;
 }
 
-/** One row: what is asked of one key. */
+/** One row of a frame: a request for one key. */
 export interface OperationRow {
   /** One of the protocol's `OPERATION_KIND`. */
   readonly kind: number;
   readonly key: Uint8Array;
-  /** Of a put; of a scan its encoded `ScanRequest`; else empty. */
+  /** The value of a put, the encoded `ScanRequest` of a scan, and otherwise empty. */
   readonly value: Uint8Array;
-  /** 0: for ever. */
+  /** 0 means no expiry. */
   readonly ttlMs: number;
   readonly ifAbsent: boolean;
   readonly ifVersion: Version | undefined;
 }
 
-/** What a row costs in a frame besides key and value, about. */
+/** The approximate size of a row in a frame, excluding key and value. */
 const ROW_BYTES = 32;
 
 type Resolve = (value: never) => void;
@@ -47,21 +40,28 @@ type Reject = (error: NoriError) => void;
 
 let resolveOfLast: Resolve;
 let rejectOfLast: Reject;
-/** Shared by all promises, so that an operation costs no closure of ours. */
+/** A promise executor shared by all operations, which avoids one closure per operation. */
 const capture = (resolve: Resolve, reject: Reject): void => {
   resolveOfLast = resolve;
   rejectOfLast = reject;
 };
 
-/** An operation that was accepted and has not told its caller yet. */
+/**
+ * One row of a frame, or the consecutive rows of an atomic batch, with its progress and the caller's promise. This is
+ * on the hot path: an operation allocates one object and one promise.
+ *
+ *     fresh ──> queued ──> sent ──> done
+ *                 ^  │       │
+ *                 │  v       v
+ *                 └─ parked <┘      (parked: backing off before a retry)
+ */
 export class Operation implements DeadlineEntry, OperationRow {
-  // The wheel's.
+  // DeadlineEntry.
   dueMs = 0;
   wheelPrevious: DeadlineEntry | undefined = undefined;
   wheelNext: DeadlineEntry | undefined = undefined;
   wheelSlot = -1;
 
-  /** What the caller waits for. */
   readonly promise: Promise<unknown>;
   readonly #resolve: Resolve;
   readonly #reject: Reject;
@@ -72,43 +72,43 @@ export class Operation implements DeadlineEntry, OperationRow {
   readonly ttlMs: number;
   readonly ifAbsent: boolean;
   readonly ifVersion: Version | undefined;
-  /** A `Consistency` of the protocol; for gets. */
+  /** For gets: the protocol's `Consistency` value. */
   readonly consistency: number;
-  /** The rows of an atomic batch; undefined: the operation is its own row. */
+  /** The rows of an atomic batch. Undefined if the operation is its own single row. */
   readonly rows: readonly OperationRow[] | undefined;
   readonly write: boolean;
-  /** About what it takes in a frame. */
+  /** The approximate size in a frame. */
   readonly bytes: number;
-  /** For gets with `stale_ok`; 0: no bound. */
+  /** For `stale_ok` gets. 0 means no bound. */
   maxStalenessMs = 0;
-  /** Where it is in a trace; empty: in none. */
+  /** The W3C trace context, or an empty string. */
   traceparent = '';
-  /** How often it was sent to another replica than the leader. */
+  /** How often the read was routed to a replica other than the leader. */
   detours = 0;
-  /** Or {@link ANY_SHARD}. */
+  /** The key's shard, or {@link ANY_SHARD}. */
   shard = 0;
   signal: AbortSignal | undefined = undefined;
-  /** When the caller handed it in, and when it fails: whole milliseconds of the client's clock. */
+  /** The submission time and the deadline, in milliseconds of the client's clock. */
   startedMs = 0;
   deadlineMs = 0;
-  /** 0: the operation is no write. */
+  /** 0 for reads. */
   sequence = 0;
-  /** -1: never sent. */
+  /** -1 until the first attempt is sent. */
   firstSentMs = -1;
-  /** The same moment by the wall clock, which goes on while the machine sleeps. */
+  /** The same moment by the wall clock, which keeps running while the machine is suspended. */
   firstSentAtMs = 0;
-  /** Where it is queued or was sent; undefined while it is with no one. */
+  /** The channel on which it is queued or in flight. */
   channel: OperationHolder | undefined = undefined;
-  /** When the present attempt began. */
+  /** When the current attempt started. */
   attemptMs = 0;
-  /** Id of its first row on the stream it was last sent on. */
+  /** The ID of its first row on the stream of the latest attempt. */
   id = 0;
   /** An earlier attempt of the write may have been applied. */
   ambiguous = false;
-  /** Attempts that failed. */
+  /** The number of failed attempts. */
   failures = 0;
   attempts: Attempt[] | undefined = undefined;
-  /** Results of a batch's rows, as they come. */
+  /** The results of a batch's rows, filled in as they arrive. */
   results: BatchResult[] | undefined = undefined;
   #rowsLeft = 0;
 
@@ -128,31 +128,30 @@ export class Operation implements DeadlineEntry, OperationRow {
     this.bytes = rows === undefined ? row.key.length + row.value.length + ROW_BYTES : bytesOf(rows);
   }
 
-  /** Any replica may answer it. */
+  /** Whether any replica may serve it. */
   get mayBeStale(): boolean {
     return this.consistency === Consistency.STALE_OK;
   }
 
-  /** Rows it takes in a frame. */
   get rowCount(): number {
     return this.rows === undefined ? 1 : this.rows.length;
   }
 
-  /** Gets ready to take the results of a batch, those of earlier attempts forgotten. */
+  /** Resets the row results of a batch for a new attempt. */
   expectRows(): void {
     if (this.rows === undefined) return;
     this.results = new Array(this.rows.length);
     this.#rowsLeft = this.rows.length;
   }
 
-  /** Takes the result of one row of a batch; true when it was the last. */
+  /** Records the result of one row of a batch. Returns true if it was the last. */
   takeRow(row: number, result: BatchResult): boolean {
     if (this.results![row] === undefined) this.#rowsLeft--;
     this.results![row] = result;
     return this.#rowsLeft === 0;
   }
 
-  /** Keeps one failed attempt for the error's history. */
+  /** Adds a failed attempt to the history reported in errors. */
   record(attempt: Attempt): void {
     keepAttempt((this.attempts ??= []), attempt);
   }
@@ -172,13 +171,13 @@ const bytesOf = (rows: readonly OperationRow[]): number => {
   return bytes;
 };
 
-/** Why an attempt failed, as a node or the connection said it. */
+/** Why an attempt failed, as reported by the node or the connection. */
 export interface AttemptFailure {
   readonly code: ErrorCodeName;
   readonly message: string;
   readonly current: Version | undefined;
   readonly leaderAddress: string;
-  /** In which that node leads; 0: it is only the one that is to lead. */
+  /** The term in which that node leads, or 0 if it is only the preferred leader. */
   readonly leaderTerm: number;
   readonly retryAfterMs: number;
 }

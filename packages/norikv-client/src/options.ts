@@ -1,4 +1,3 @@
-// The client's options: checked once, completed with defaults, frozen.
 import { connect } from 'node:net';
 import { type Meter, noopMeter } from 'nori-observe';
 import type { Endpoint } from './address.js';
@@ -9,45 +8,48 @@ import { invalidArgument } from './errors.js';
 /** Options of `NoriClient.connect`. */
 export interface NoriClientOptions {
   /**
-   * Nodes to start from, as `host:port`, `host` (port 7447) or URL; in an array, or in one text with commas between them. The others are
-   * learnt from them.
+   * Seed nodes as `host:port`, `host` (port 7447) or URL, in an array or a comma-separated string. The client discovers
+   * the other nodes from them.
    */
   readonly endpoints: Endpoint | readonly Endpoint[];
   /**
-   * Milliseconds an operation may take unless it says otherwise, waiting and retries included. Default: 10,000. If given, `connect` also
-   * waits so long for nodes that do not listen yet; else as long as `connectTimeoutMs`.
+   * The default deadline of an operation in milliseconds, including queueing and retries. Default: 10,000. If set,
+   * `connect` also waits this long for nodes that are starting; otherwise it waits `connectTimeoutMs`.
    */
   readonly timeoutMs?: number | undefined;
-  /** Milliseconds after which a connection attempt counts as failed. Default: 3,000. */
+  /** The timeout of one connection attempt in milliseconds. Default: 3,000. */
   readonly connectTimeoutMs?: number | undefined;
-  /** Connect to this cluster only: its id, 32 hex digits. Default: whichever the endpoints belong to. */
+  /** The required cluster ID, as 32 hex digits. Default: the cluster that the endpoints belong to. */
   readonly clusterId?: string | undefined;
-  /** Operations not settled at a time; one more fails with `RESOURCE_EXHAUSTED`. Default: 65,536. */
+  /** The limit on unsettled operations. Further ones fail with `RESOURCE_EXHAUSTED`. Default: 65,536. */
   readonly pendingOperationsMax?: number | undefined;
-  /** Bytes of the keys and values of operations not settled; more fails with `RESOURCE_EXHAUSTED`. Default: 64 MiB. */
+  /** The limit on key and value bytes of unsettled operations, enforced in the same way. Default: 64 MiB. */
   readonly pendingBytesMax?: number | undefined;
-  /** Bytes sent to one node and not answered; more waits in the queue. Default: 16 MiB. */
+  /** The limit on bytes in flight to one node. Further operations are queued. Default: 16 MiB. */
   readonly inFlightBytesMax?: number | undefined;
-  /** A connection that was silent for so many milliseconds is pinged. Default: 5,000. */
+  /** Milliseconds without incoming traffic after which a connection is pinged. Default: 5,000. */
   readonly pingIntervalMs?: number | undefined;
-  /** Milliseconds within which a ping must be answered, or the connection counts as dead. Default: 3,000. */
+  /** Milliseconds to wait for a ping reply before the connection is considered dead. Default: 3,000. */
   readonly pingTimeoutMs?: number | undefined;
-  /** Wait before the second attempt to reconnect; doubles with each failure, varies by half. Default: 50. */
+  /** The initial reconnect backoff. It doubles with each failure, and jitter removes up to half. Default: 50. */
   readonly reconnectDelayMinMs?: number | undefined;
-  /** Longest wait between attempts to reconnect. Default: 1,000. */
+  /** The maximum reconnect backoff. Default: 1,000. */
   readonly reconnectDelayMaxMs?: number | undefined;
-  /** Retries that may be made in a burst; ten successes earn one back. Beyond it each waits 1 s. Default: 1,000. */
+  /**
+   * The size of the retry token bucket. Ten successes refill one token. While it is empty, each retry waits at least 1
+   * s. Default: 1,000.
+   */
   readonly retryBudget?: number | undefined;
-  /** Where the client measures. Default: nowhere. */
+  /** Receives the client's metrics. Default: none. */
   readonly meter?: Meter | undefined;
   /**
-   * Tells which trace the caller is in, as the W3C's `traceparent`; undefined: in none. Called for each operation. What nodes do for it then belongs
-   * to that trace.
+   * Returns the caller's W3C `traceparent`, or undefined outside a trace. It is called for each operation, and the
+   * nodes' spans for that operation join the trace.
    */
   readonly traceparent?: (() => string | undefined) | undefined;
 }
 
-/** Options with nothing left open. */
+/** Validated options with all defaults applied. */
 export type ResolvedOptions = Readonly<
   {
     [K in keyof Omit<NoriClientOptions, 'clusterId' | 'endpoints' | 'traceparent'>]-?: NonNullable<
@@ -57,16 +59,16 @@ export type ResolvedOptions = Readonly<
     endpoints: readonly string[];
     clusterId: string | undefined;
     traceparent: (() => string | undefined) | undefined;
-    /** How long `connect` tries endpoints that fail. */
+    /** How long `connect` retries failing endpoints. */
     patienceMs: number;
-    /** What makes connections: that of `node:net`, but in simulations. */
+    /** Opens a socket. Simulations replace it. */
     dial: typeof connect;
   }
 >;
 
 const COUNT_MAX = 2 ** 40;
 
-/** Default, lowest and highest value of each number. */
+/** The default, minimum and maximum of each numeric option. */
 const NUMBERS = {
   timeoutMs: [10_000, 1, TIMEOUT_MAX_MS],
   connectTimeoutMs: [3_000, 1, TIMEOUT_MAX_MS],
@@ -80,7 +82,7 @@ const NUMBERS = {
   retryBudget: [1_000, 0, COUNT_MAX],
 } as const;
 
-/** The options that are no numbers. */
+/** The non-numeric options. */
 const OTHERS = ['endpoints', 'clusterId', 'meter', 'traceparent'];
 
 /** @throws NoriError `INVALID_ARGUMENT` naming the option */

@@ -1,6 +1,3 @@
-// Connections to nodes that pass operations on. The client asks leaders itself; where it cannot reach one (behind published ports, NAT, a
-// tunnel, a load balancer), a node that it does reach asks it instead. They are connections of their own, made when the first operation needs
-// one: all others go on as if there were none.
 import type { Channel } from './channel.js';
 
 /** What passers need of the client. */

@@ -1,7 +1,3 @@
-// One `Kv.Pipeline` stream in gRPC's wire format on a node:http2 core stream: operation frames out, result frames in.
-// Generic RPC layers cost about ten times what HTTP/2 itself costs (a promise and several objects a message), and this is
-// the path of every get and put.
-
 import { type ClientHttp2Session, type ClientHttp2Stream, constants } from 'node:http2';
 import { now as wallNow } from 'nori-observe/time';
 import { LIMITS, MessageSplitter, ProtocolError } from 'norikv-protocol';
@@ -12,48 +8,51 @@ import { type Operation, STATE } from './operation.js';
 import type { OperationQueue } from './operation-queue.js';
 import type { WriteIdentity } from './write-identity.js';
 
-/** Frames are cut at about so many bytes: larger ones gain nothing and delay what is behind them. */
+/** The target frame size. Larger frames add no throughput and delay the operations behind them. */
 const FRAME_BYTES = 128 * 1024;
 const FRAME_ROWS = 512;
-/** What may wait in the stream's own buffer, unsent. */
+/** The limit on bytes buffered in the HTTP/2 stream. */
 const UNSENT_BYTES_MAX = 1024 * 1024;
-/** Rows sent and not answered. */
 const IN_FLIGHT_ROWS_MAX = 16_384;
-/** So many unanswered rows that nobody waits for any more: the node answers pings, but does not work. */
+/** This many abandoned rows without results mean that the node replies to pings but processes nothing. */
 const FORGOTTEN_MAX = 65_536;
 const ID_WRAP = 0xfff0_0000;
 /**
- * Memory for the frame that arrives, used again for the next. A client that gets 100,000 values a second takes in 100 MB: V8 collects its
- * whole heap each time that 64 MB of new memory have lived for a moment.
+ * The size limit of the reused receive buffer. At 100,000 values per second a client receives 100 MB/s, and V8 runs a
+ * major GC for every 64 MB of new buffers that survive briefly.
  */
 const FRAME_MEMORY_BYTES = 1024 * 1024;
 
-/** Why a stream ended. `status`: the gRPC status, if the node gave one other than OK. */
+/** Why a stream ended. `status` is the gRPC status, if the node sent one other than OK. */
 export interface StreamEnd {
   readonly message: string;
   readonly status: number | undefined;
 }
 
-/** What a pipeline needs of its channel. */
+/** The channel, as seen by its pipeline. */
 export interface PipelineHost extends ResultListener {
   readonly identity: WriteIdentity;
-  /** Of the node. */
+  /** The node's address. */
   readonly address: string;
   readonly inFlightBytesMax: number;
-  /** The node is to pass on what another one leads, instead of saying who that is. */
+  /** The node should forward operations to the leader instead of returning `NOT_LEADER`. */
   readonly passesOn: boolean;
   /** Milliseconds of the client's clock. */
   now(): number;
   /** A valid result frame has arrived. */
   onProgress(): void;
-  /** There is room again for what waits in the queue. */
+  /** Backpressure has ended, so the queue can be flushed. */
   onRoom(): void;
-  /** The stream is of no more use. Called once; not after {@link Pipeline.close}. */
+  /** The stream has ended. Called at most once, and not after {@link Pipeline.close}. */
   onEnd(end: StreamEnd): void;
   framesSent(rows: number): void;
 }
 
-/** A stream of frames. */
+/**
+ * One `Kv.Pipeline` stream: operation frames out, result frames in. It implements the gRPC wire format directly on
+ * node:http2, because every get and put passes through here. A generic RPC layer allocates a promise and several
+ * objects per message, which costs about ten times as much as HTTP/2 itself.
+ */
 export class Pipeline {
   readonly #host: PipelineHost;
   readonly #stream: ClientHttp2Stream;
@@ -62,7 +61,7 @@ export class Pipeline {
   #nextId = 1;
   #ended = false;
   #blocked = false;
-  /** Ids to be cancelled with the next frame that is not large. */
+  /** IDs to cancel with the next frame that has room for them. */
   readonly #cancels: number[] = [];
   #status: number | undefined;
   #statusMessage = '';
@@ -113,7 +112,7 @@ export class Pipeline {
     this.#stream.on('close', () => this.#end('The stream was closed'));
   }
 
-  /** Sends as much of the queue as there is room for. */
+  /** Sends queued operations until the queue is empty or an in-flight limit is reached. */
   flush(queue: OperationQueue): void {
     if (this.#ended) return;
     const writer = this.#writer;
@@ -140,7 +139,7 @@ export class Pipeline {
     while (this.#cancels.length > 0) this.#write(this.#nextId, true);
   }
 
-  /** Lets go of an operation that was sent; `cancel`: and says so to the node with the next flush. */
+  /** Abandons an in-flight operation. With `cancel`, the next flush also cancels it on the node. */
   release(operation: Operation, cancel: boolean): void {
     this.inFlight.forget(operation);
     if (cancel && !this.#ended) {
@@ -149,12 +148,12 @@ export class Pipeline {
     if (this.inFlight.forgotten > FORGOTTEN_MAX) this.#end('The node takes operations but does not answer them');
   }
 
-  /** Sends no more; the node answers what it has and ends the stream. */
+  /** Half-closes the stream. The node finishes the operations in flight and then ends it. */
   drain(): void {
     this.#stream.end();
   }
 
-  /** Ends the stream without telling the host. */
+  /** Resets the stream without calling `onEnd`. */
   close(): void {
     this.#ended = true;
     this.#stream.close(constants.NGHTTP2_CANCEL);
@@ -187,7 +186,7 @@ export class Pipeline {
     this.inFlight.add(operation);
   }
 
-  /** @param cancels attach ids to be cancelled: not to a frame that may be near the limit of a request already */
+  /** @param cancels attach pending cancellations; false for a frame that may be near the request size limit */
   #write(firstId: number, cancels: boolean): void {
     const rows = this.#writer.rows;
     if (cancels && this.#cancels.length > 0) this.#writer.cancel(this.#cancels.splice(0, LIMITS.frameRowsMax));

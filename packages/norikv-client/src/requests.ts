@@ -1,4 +1,4 @@
-// What callers of the Node client ask for, as rows of frames; the bytes of small ones share slabs. Batches, and what only they can have wrong.
+// Builds the rows of the Node client and validates batches. Small keys and values are copied into shared slabs.
 import { LIMITS } from 'norikv-protocol';
 import { invalidArgument, NoriError } from './errors.js';
 import type { OperationRow } from './operation.js';
@@ -8,10 +8,9 @@ import type { BatchOperation } from './types.js';
 
 export const { toBytes, getRow, putRow, deleteRow } = rowsIn(new Slab());
 
-/** Rows of a batch. */
 export const batchRows = (operations: readonly BatchOperation[]): OperationRow[] => {
   if (!Array.isArray(operations)) throw invalidArgument('batch takes an array of operations');
-  // Not `map`, which passes by what was never set.
+  // `Array.from` visits the holes of a sparse array, which `map` would skip.
   return Array.from(operations, (operation: BatchOperation, at) => {
     if (operation?.type === 'put') return putRow(operation.key, operation.value, operation);
     if (operation?.type === 'delete') return deleteRow(operation.key, operation.ifVersion);
@@ -19,7 +18,7 @@ export const batchRows = (operations: readonly BatchOperation[]): OperationRow[]
   });
 };
 
-/** Checks that rows can be one atomic request; returns the shard of all. */
+/** Checks that the rows fit in one atomic request. Returns their common shard. */
 export const checkAtomic = (rows: readonly OperationRow[], shardOf: (key: Uint8Array) => number): number => {
   if (rows.length > LIMITS.frameRowsMax) {
     throw invalidArgument(
@@ -46,6 +45,6 @@ export const checkAtomic = (rows: readonly OperationRow[], shardOf: (key: Uint8A
   return shard;
 };
 
-/** What a row takes in a frame besides its bytes, and a frame besides its rows, at most. */
+/** Upper bounds on the encoding overhead of a row and of a frame. */
 const ROW_OVERHEAD_BYTES = 64;
 const FRAME_OVERHEAD_BYTES = 256;

@@ -1,15 +1,15 @@
-// When an operation is tried again, and when its caller hears of the failure.
+// The retry policy.
 //
-//   NOT_LEADER           follow the hint at once, a few times; without one wait for a newer view, 10 to 100 ms
-//   UNAVAILABLE          nothing was done: wait, longer each time, or as long as the node says
-//   COMMIT_TIMEOUT       the same; the write keeps its sequence, so that it cannot be applied twice
-//   RESOURCE_EXHAUSTED   only if the node says how long to wait, and the deadline allows it
-//   connection lost      the same as UNAVAILABLE; a write that had been sent keeps its sequence
-//   stream refused       the same: its status may be due to another operation's frame, and says nothing of this one
-//   everything else      the caller's to handle
+//   NOT_LEADER           follow the hint immediately, up to three times; otherwise wait 10 to 100 ms for a newer view
+//   UNAVAILABLE          not applied; exponential backoff, or the delay that the node requests
+//   COMMIT_TIMEOUT       the same backoff; the write keeps its sequence, so it cannot be applied twice
+//   RESOURCE_EXHAUSTED   only if the node requests a delay and the deadline allows it
+//   connection lost      like UNAVAILABLE; a write that was sent keeps its sequence
+//   stream rejected      the same, because another operation's frame may have caused the status
+//   anything else        returned to the caller
 //
-// Retries that a node's answer caused take tokens from a budget that successes refill. With none left each waits a second
-// at least, so that a sick cluster is not hammered.
+// Delayed retries caused by a node's response take tokens from a budget that successes refill. While it is empty, each
+// retry waits at least a second, which protects a struggling cluster from a retry storm.
 import type { ErrorCodeName } from 'norikv-protocol';
 
 const HINTS_FOLLOWED_MAX = 3;
@@ -17,16 +17,16 @@ const DELAY_MIN_MS = 10;
 const DELAY_MAX_MS = 1_000;
 const TOKENS_PER_SUCCESS = 0.1;
 
-/** What came of one attempt. */
+/** The error of one attempt. */
 export interface Failure {
   readonly code: ErrorCodeName;
-  /** 0: the node did not say. */
+  /** 0 if the node requested no delay. */
   readonly retryAfterMs: number;
-  /** Address of another node that leads the shard, if the answer named one. */
+  /** The leader's address, if the response named one. */
   readonly leaderAddress: string;
 }
 
-/** Milliseconds to wait before the next attempt; 0: none; undefined: no further attempt. */
+/** Returns the delay before the next attempt in milliseconds, or undefined if the error is not retryable. */
 export const retryDelayMs = (failure: Failure, failures: number, random: () => number): number | undefined => {
   switch (failure.code) {
     case 'NOT_LEADER':
@@ -42,14 +42,11 @@ export const retryDelayMs = (failure: Failure, failures: number, random: () => n
   }
 };
 
-/** Exponential backoff: doubles with each failure from `minMs` up to `maxMs`, less a random half. */
+/** Exponential backoff from `minMs` to `maxMs`. Jitter removes up to half of the delay. */
 export const backoffMs = (failures: number, minMs: number, maxMs: number, random: () => number): number =>
   Math.min(maxMs, minMs * 2 ** Math.min(failures - 1, 30)) * (0.5 + random() * 0.5);
 
-/**
- * Codes of a node's answer to the operation itself that say for certain that a write, sent before with the same sequence,
- * was not applied.
- */
+/** Errors that are the final outcome of a write, even if an earlier attempt with the same sequence was lost. */
 const NOT_APPLIED: ReadonlySet<string> = new Set([
   'INVALID_ARGUMENT',
   'VERSION_MISMATCH',
@@ -58,7 +55,7 @@ const NOT_APPLIED: ReadonlySet<string> = new Set([
   'OUTCOME_UNKNOWN',
 ]);
 
-/** Whether a failure settles what became of a write whose earlier attempt may have been applied. */
+/** Whether an error determines the outcome of a write whose earlier attempt may have been applied. */
 export const isDefinitive = (code: string): boolean => NOT_APPLIED.has(code);
 
 /** A token bucket of retries. */
@@ -71,14 +68,14 @@ export class RetryBudget {
     this.#tokens = max;
   }
 
-  /** Takes a token; false if there is none. */
+  /** Takes a token. Returns false if the bucket is empty. */
   take(): boolean {
     if (this.#tokens < 1) return false;
     this.#tokens--;
     return true;
   }
 
-  /** An operation has succeeded. */
+  /** Refills the bucket for one successful operation. */
   earn(): void {
     if (this.#tokens < this.#max) this.#tokens = Math.min(this.#max, this.#tokens + TOKENS_PER_SUCCESS);
   }

@@ -1,10 +1,17 @@
-// Which connections there are, and which of them leads to the node that an operation is for: its leader, whichever address works from here, or
-// another node that passes it on.
 import { Channel, type ChannelHost, isMismatch } from './channel.js';
 import type { ClusterMap } from './cluster-map.js';
 import { ANY_SHARD } from './operation.js';
 import { Passers } from './passers.js';
 
+/**
+ * Owns the channels and chooses one for each operation. In order of preference:
+ *
+ * 1. The leader's advertised address.
+ * 2. An endpoint that turned out to be the same node.
+ * 3. A proxy connection: a separate channel to a reachable node, which forwards operations to the leader. It is opened
+ *    on demand when the leader is unreachable, as behind published ports, NAT, a tunnel or a load balancer.
+ * 4. Any connected node, which can at least name the leader.
+ */
 export class Routes {
   readonly #host: ChannelHost;
   readonly #map: ClusterMap;
@@ -14,7 +21,7 @@ export class Routes {
     channels: () => this.#channels.values(),
     open: (address) => new Channel(address, this.#host, true),
   });
-  /** By shard the address that its leader gives, but where another node answers, as behind a load balancer. */
+  /** By shard, a leader's advertised address at which a different node responded, as behind a load balancer. */
   readonly misled = new Map<number, string>();
 
   constructor(host: ChannelHost, map: ClusterMap, endpoints: readonly string[]) {
@@ -23,17 +30,17 @@ export class Routes {
     this.#endpoints = endpoints;
   }
 
-  /** Without those for operations that are passed on. */
+  /** The direct channels, without proxy connections. */
   get channels(): Iterable<Channel> {
     return this.#channels.values();
   }
 
-  /** The connection to an address, if there is one. */
+  /** The existing direct channel to an address, if any. */
   known(address: string): Channel | undefined {
     return this.#channels.get(address);
   }
 
-  /** Connects to the endpoints that the client was given, as far as it is not. */
+  /** Opens a channel to each configured endpoint that has none. */
   openEndpoints(): void {
     for (const address of this.#endpoints) this.at(address);
   }
@@ -44,12 +51,12 @@ export class Routes {
     this.#channels.clear();
   }
 
-  /** All that there are, those for operations that are passed on included. */
+  /** All channels, including proxy connections. */
   all(): Channel[] {
     return [...this.#channels.values(), ...this.passers.all()];
   }
 
-  /** The connection to an address; made if there is none. */
+  /** Returns the direct channel to an address, opening it if necessary. */
   at(address: string): Channel {
     let channel = this.#channels.get(address);
     if (channel === undefined) {
@@ -60,8 +67,8 @@ export class Routes {
   }
 
   /**
-   * The connection to the node that the cluster has at `address`; undefined if that cannot be reached. Where nodes give addresses that only
-   * they themselves can use (behind published ports, say), the one to an endpoint that turned out to be the same node.
+   * Returns a usable channel to the node that advertises `address`, or undefined. If the advertised address is
+   * unreachable, falls back to an endpoint that reported the same node ID.
    */
   wayTo(address: string): Channel | undefined {
     const channel = this.at(address);
@@ -72,20 +79,20 @@ export class Routes {
     return undefined;
   }
 
-  /** The connection to the node that leads a shard; undefined if that is not known, or cannot be reached. */
+  /** Returns a channel to the leader for a shard, or undefined if the leader is unknown or unreachable. */
   wayToLeader(shard: number): Channel | undefined {
     const leader = this.#map.leaderOf(shard);
     if (leader === undefined || (this.misled.size > 0 && this.misled.get(shard) === leader)) return undefined;
     return this.wayTo(leader);
   }
 
-  /** What the cluster calls the node that is connected to by `address`. */
+  /** The advertised address of the node that is connected at `address`. */
   nameOf(address: string): string {
     const nodeId = this.#channels.get(address)?.nodeId ?? '';
     return (nodeId === '' ? undefined : this.#map.addressOf(nodeId)) ?? address;
   }
 
-  /** A node gives an address that does not work from here: an endpoint may. */
+  /** Whether an advertised address keeps failing. A configured endpoint may still reach that node. */
   isCutOff({ address, state, failures }: Channel): boolean {
     return state !== 'ready' && failures > 1 && this.#map.has(address);
   }
@@ -96,8 +103,8 @@ export class Routes {
   }
 
   /**
-   * A node cannot reach a majority. It may be the one that is cut off, and all that is known may come from it: connects to one more
-   * node, whose view then counts as well.
+   * Connects to one more node to get its view. Used after `QUORUM_UNAVAILABLE`, because the reporting node may be the
+   * partitioned one and also the client's only source of views.
    */
   askAnother(): void {
     const unasked = [...this.#map.addresses()].filter((address) => !this.#channels.has(address));
@@ -105,7 +112,7 @@ export class Routes {
     if (address !== undefined) this.at(address);
   }
 
-  /** Where to ask for a shard: at its leader, if that can be reached. */
+  /** Chooses the channel for an operation on `shard`. */
   to(shard: number): Channel {
     if (shard === ANY_SHARD) return this.#anyChannel();
     const way = this.wayToLeader(shard);
@@ -113,7 +120,7 @@ export class Routes {
     const leader = this.#map.leaderOf(shard);
     const passer = leader === undefined ? undefined : this.passers.find();
     if (passer !== undefined) return passer;
-    // Another node can be asked who leads.
+    // Any node can name the leader.
     let any = leader === undefined ? undefined : this.at(leader);
     for (const channel of this.#channels.values()) {
       if (channel.state === 'ready') return channel;
@@ -123,9 +130,9 @@ export class Routes {
   }
 
   /**
-   * One of those that answer; else one that is connected; else whichever there is, of this cluster if possible. Of two at random the one with
-   * less to do: who is slow gets less, and no node is chosen by all clients at once (Mitzenmacher, The Power of Two Choices in Randomized Load
-   * Balancing).
+   * Prefers responsive channels, then connected ones, then any of this cluster. Picks the less loaded of two random
+   * candidates, so that slow nodes get less work and clients do not all choose the same node (Mitzenmacher, The Power
+   * of Two Choices in Randomized Load Balancing).
    */
   #anyChannel(): Channel {
     const all = [...this.#channels.values()];
@@ -139,7 +146,7 @@ export class Routes {
     return choice[choice[other]!.pending < choice[at]!.pending ? other : at]!;
   }
 
-  /** Some node cannot be reached at the address that it gives. */
+  /** Whether some node is unreachable at its advertised address. */
   get needsPassers(): boolean {
     if (this.misled.size > 0) return true;
     for (const { address, state } of this.#channels.values())
@@ -147,7 +154,7 @@ export class Routes {
     return false;
   }
 
-  /** Ends channels to addresses that the cluster does not name (any more). */
+  /** Closes idle channels to addresses that are not in the view, provided that the advertised addresses work. */
   prune(): void {
     const named = [...this.#channels.values()].filter(({ address }) => this.#map.has(address));
     if (!named.some((channel) => channel.state === 'ready') || named.some((channel) => this.isCutOff(channel))) return;

@@ -1,5 +1,5 @@
-// Keys, values and their conditions as operations have them: text becomes UTF-8, bytes are copied, sizes checked. What can be refused here is
-// refused here, with an error that names field, limit and value. Runs wherever JavaScript does.
+// Converts keys, values and conditions to rows: encodes strings, copies bytes and checks sizes. Invalid arguments fail
+// here, with an error that names the field, the limit and the value.
 import { LIMITS, OPERATION_KIND } from 'norikv-protocol';
 import { checkInteger, toVersion } from './checks.js';
 import { invalidArgument, NoriError } from './errors.js';
@@ -9,10 +9,10 @@ import type { Bytes, Version } from './types.js';
 const NO_BYTES = new Uint8Array(0);
 const LONE_SURROGATE = /\p{Surrogate}/u;
 
-/** Where copies are made. */
+/** Allocates the copies of keys and values. */
 export interface Memory {
   copy(source: Uint8Array): Uint8Array;
-  /** `text` in UTF-8. */
+  /** Encodes `text` as UTF-8. */
   encode(text: string): Uint8Array;
 }
 
@@ -23,11 +23,11 @@ export interface PutConditions {
   readonly ifVersion?: Version | undefined;
 }
 
-/** Also one of another realm, as in jest. */
+/** Also accepts arrays from another realm, as in jest. */
 const isUint8Array = (bytes: unknown): boolean =>
   ArrayBuffer.isView(bytes) && (bytes as Uint8Array)[Symbol.toStringTag] === 'Uint8Array';
 
-/** Says what is given, but not its content, and how it can be kept. */
+/** Reports the type of an invalid argument, never its content, and suggests a conversion. */
 const notBytes = (name: string, given: unknown): NoriError => {
   const kind = given === null ? 'null' : typeof given;
   let hint = '';
@@ -39,9 +39,9 @@ const notBytes = (name: string, given: unknown): NoriError => {
   return invalidArgument(`${name} must be a string or a Uint8Array, not ${kind}${hint}`);
 };
 
-/** What makes rows of arguments, with copies in `memory`. */
+/** Returns row builders that allocate from `memory`. */
 export const rowsIn = (memory: Memory) => {
-  /** A copy of what is given as bytes: callers may use their memory again, or give it away, before it is sent, or sent again. */
+  /** Copies, because the caller may reuse or transfer its buffer before the row is sent or retried. */
   const copyOf = (name: string, bytes: Uint8Array): Uint8Array => {
     if (!isUint8Array(bytes)) throw notBytes(name, bytes);
     try {
@@ -51,18 +51,17 @@ export const rowsIn = (memory: Memory) => {
     }
   };
 
-  /** Bytes of a key or bound. */
+  /** Converts a key or a scan bound. */
   const toBytes = (name: string, bytes: Bytes): Uint8Array => {
     if (typeof bytes !== 'string') return copyOf(name, bytes);
     const utf8 = memory.encode(bytes);
     if (utf8.length === bytes.length || !LONE_SURROGATE.test(bytes)) return utf8;
-    // UTF-8 has one replacement for all of them.
+    // UTF-8 encodes every lone surrogate as the same replacement character.
     throw invalidArgument(
       `${name} holds half a character (a lone surrogate, as in text that was cut within an emoji): different keys would become one`,
     );
   };
 
-  /** Bytes of a key, its size checked. */
   const toKey = (key: Bytes): Uint8Array => {
     const bytes = toBytes('key', key);
     if (bytes.length < LIMITS.keyBytesMin) throw invalidArgument('The key is empty; it must have 1 byte at least');
@@ -72,7 +71,7 @@ export const rowsIn = (memory: Memory) => {
     return bytes;
   };
 
-  /** Bytes of a value, its size checked. Half a character becomes U+FFFD, as wherever text is written as UTF-8. */
+  /** A lone surrogate in a value becomes U+FFFD, as in any UTF-8 encoder. */
   const toValue = (value: Bytes): Uint8Array => {
     const bytes = typeof value === 'string' ? memory.encode(value) : copyOf('value', value);
     if (bytes.length > LIMITS.valueBytesMax) {
@@ -81,7 +80,6 @@ export const rowsIn = (memory: Memory) => {
     return bytes;
   };
 
-  /** Row of a get. */
   const getRow = (key: Bytes): OperationRow => ({
     kind: OPERATION_KIND.get,
     key: toKey(key),
@@ -91,7 +89,6 @@ export const rowsIn = (memory: Memory) => {
     ifVersion: undefined,
   });
 
-  /** Row of a put. */
   const putRow = (key: Bytes, value: Bytes, { ttlMs, ifAbsent, ifVersion }: PutConditions): OperationRow => {
     if (ifAbsent !== undefined && typeof ifAbsent !== 'boolean')
       throw invalidArgument('ifAbsent must be true or false');
@@ -106,7 +103,6 @@ export const rowsIn = (memory: Memory) => {
     };
   };
 
-  /** Row of a delete. */
   const deleteRow = (key: Bytes, ifVersion: Version | undefined): OperationRow => ({
     kind: OPERATION_KIND.delete,
     key: toKey(key),

@@ -1,5 +1,5 @@
-// What a scan asks for, checked, and its pages one after the other, the next one on its way while the caller works through the last. Who fetches
-// them is each client's own. Runs wherever JavaScript does.
+// Validates scan options and iterates over pages, prefetching the next page while the caller consumes the current one.
+// Each client supplies its own way to fetch a page.
 import { LIMITS } from 'norikv-protocol';
 import { checkInteger, checkSignal, toConsistency, toMaxStaleness } from './checks.js';
 import { errorText, invalidArgument, NoriError } from './errors.js';
@@ -12,40 +12,40 @@ type ToBytes = (name: string, bytes: Bytes) => Uint8Array;
 /** The fields of a `ScanRequest` that all pages share. */
 export interface ScanRange {
   readonly prefix: Uint8Array;
-  /** Absent: no bound. */
+  /** Absent if unbounded. */
   readonly start?: Uint8Array;
   readonly startExclusive: boolean;
-  /** Absent: no bound. */
+  /** Absent if unbounded. */
   readonly end?: Uint8Array;
   readonly endInclusive: boolean;
   readonly reverse: boolean;
-  /** Number of a consistency. */
+  /** The protocol's `Consistency` value. */
   readonly consistency: number;
   readonly maxStalenessMs: number;
 }
 
-/** A page as it comes. */
+/** One decoded page. */
 export interface ScanPage {
   readonly entries: readonly {
     readonly key: Uint8Array;
     readonly value: Uint8Array;
     readonly version?: { readonly term: bigint | number; readonly index: bigint | number } | undefined;
   }[];
-  /** Empty: there is no more. */
+  /** Empty on the last page. */
   readonly nextToken: Uint8Array;
 }
 
-/** Where the pages of one scan come from. */
+/** Fetches the pages of one scan. */
 export interface ScanSource {
   /** Fetches the page that follows `token`. */
   page(token: Uint8Array, limit: number): Promise<ScanPage>;
-  /** Gives up the page under way. */
+  /** Cancels the page in flight. */
   stop(reason: unknown): void;
-  /** Does so when `signal` is aborted; returns the way to forget it. */
+  /** Calls {@link stop} when `signal` is aborted. Returns a function that unsubscribes. */
   stopWith(signal: AbortSignal): () => void;
 }
 
-/** Bytes of a prefix or bound, which are at most as long as keys can be. */
+/** Converts a prefix or bound, which has the same size limit as a key. */
 const toBound = (toBytes: ToBytes, name: string, bound: Bytes): Uint8Array => {
   const bytes = toBytes(name, bound);
   if (bytes.length <= LIMITS.keyBytesMax) return bytes;
@@ -72,7 +72,7 @@ export const scanRange = (options: ScanOptions, toBytes: ToBytes): ScanRange => 
   };
 };
 
-/** Runs a scan: the first page is asked for with the first `next()`. Bad options throw at once. */
+/** Starts a scan. Invalid options throw immediately; the first `next()` fetches the first page. */
 export const runScan = (source: ScanSource, options: ScanOptions): AsyncGenerator<ScanEntry, void, undefined> => {
   const { limit } = options;
   const total = limit === undefined ? Number.POSITIVE_INFINITY : checkInteger('limit', limit, 0, LIMITS.integerMax);
@@ -95,13 +95,13 @@ async function* run(
       next = undefined;
       if (page.nextToken.length > 0 && left > 0) {
         next = source.page(page.nextToken, Math.min(left, LIMITS.scanLimitDefault));
-        // Whoever stops before it is needed must not be told of its failure.
+        // Avoid an unhandled rejection if the caller stops before it needs this page.
         next.catch(() => {});
       }
       for (const { key, value, version } of page.entries) {
         if (signal?.aborted) throw new NoriError('CANCELLED', 'The scan was cancelled', {}, { cause: signal.reason });
         yield {
-          // Copies: views would keep the page in memory for as long as the caller keeps one entry.
+          // Copy, because a view would retain the whole page for as long as the caller keeps one entry.
           key: new Uint8Array(key),
           value: new Uint8Array(value),
           version: { term: Number(version?.term ?? 0), index: Number(version?.index ?? 0) },

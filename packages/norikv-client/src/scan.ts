@@ -1,5 +1,3 @@
-// Where the Node client has the pages of its scans from. A page is an operation like a get: it travels with the others of its tick, and is
-// asked for again if it fails for a reason that may pass.
 import { create, toBinary } from '@bufbuild/protobuf';
 import { hashTagOf, OPERATION_KIND, type ScanRequest, ScanRequestSchema, type ScanResponse } from 'norikv-protocol';
 import { checkOptions, checkTimeout } from './checks.js';
@@ -11,7 +9,7 @@ import type { ScanEntry, ScanOptions } from './types.js';
 
 const NO_BYTES = new Uint8Array(0);
 
-/** One scan from its first page to its last. */
+/** Fetches the pages of one scan. Each page is an operation, batched and retried like a get. */
 class Scanner implements ScanSource {
   readonly #dispatcher: Dispatcher;
   readonly #request: ScanRequest;
@@ -19,7 +17,7 @@ class Scanner implements ScanSource {
   readonly #shard: number;
   readonly #stopped = new AbortController();
 
-  /** @param shard that of all keys, or {@link ANY_SHARD} */
+  /** @param shard the shard of all keys in the range, or {@link ANY_SHARD} */
   constructor(dispatcher: Dispatcher, request: ScanRequest, timeoutMs: number, shard: number) {
     this.#dispatcher = dispatcher;
     this.#request = request;
@@ -45,14 +43,14 @@ class Scanner implements ScanSource {
   }
 }
 
-/** Runs a scan. Bad options throw at once; the first page is asked for with the first `next()`. */
+/** Starts a scan. Invalid options throw immediately; the first `next()` fetches the first page. */
 export const scan = (
   dispatcher: Dispatcher,
   options: ScanOptions,
   shardOf: (key: Uint8Array) => number,
 ): AsyncGenerator<ScanEntry, void, undefined> => {
   const request = create(ScanRequestSchema, scanRange(checkOptions(options), toBytes));
-  // Keys that share a whole hash tag are of one shard.
+  // A prefix that contains a complete hash tag selects one shard.
   const shard = hashTagOf(request.prefix) === request.prefix ? ANY_SHARD : shardOf(request.prefix);
   const timeoutMs = options.timeoutMs === undefined ? dispatcher.options.timeoutMs : checkTimeout(options.timeoutMs);
   return runScan(new Scanner(dispatcher, request, timeoutMs, shard), options);

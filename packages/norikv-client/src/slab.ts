@@ -1,18 +1,18 @@
-// Small byte arrays cut from larger ones. An array buffer of its own for every key and value is what costs most in a client
-// that handles 100,000 a second: a fifth of its time went into collecting them.
-
 import { markAsUntransferable } from 'node:worker_threads';
 
 const SLAB_BYTES = 16 * 1024;
-/** Above this a buffer of its own wastes less than it costs. */
+/** Larger arrays get their own buffer. */
 const SHARED_BYTES_MAX = 2 * 1024;
 
-/** Cuts arrays from slabs. What is cut stays valid for ever; a slab lives as long as anything cut from it. */
+/**
+ * Allocates small byte arrays from shared slabs. With an ArrayBuffer per key and value, a client at 100,000 operations
+ * per second spent a fifth of its time on garbage collection. Slabs are never reused: one lives as long as any array
+ * allocated from it.
+ */
 export class Slab {
   #bytes: Uint8Array = new Uint8Array(0);
   #used = 0;
 
-  /** A copy of `source`. */
   copy(source: Uint8Array): Uint8Array {
     const { length } = source;
     if (length > SHARED_BYTES_MAX) return new Uint8Array(source);
@@ -21,9 +21,9 @@ export class Slab {
     return copy;
   }
 
-  /** `text` in UTF-8. */
+  /** Encodes `text` as UTF-8. */
   encode(text: string): Uint8Array {
-    // UTF-16 to UTF-8 takes three bytes a unit at most.
+    // One UTF-16 code unit needs at most three bytes.
     const lengthMax = text.length * 3;
     if (lengthMax > SHARED_BYTES_MAX) return encoder.encode(text);
     if (this.#used + lengthMax > this.#bytes.length) this.#renew();
@@ -39,9 +39,9 @@ export class Slab {
   }
 
   #renew(): void {
-    // Not filled with zeros: every byte is written before it is handed out.
+    // Not zeroed: every byte is written before it is exposed.
     this.#bytes = new Uint8Array(Buffer.allocUnsafeSlow(SLAB_BYTES).buffer);
-    // Transferring one value would take all others away.
+    // Transferring one array would detach all others in the slab.
     markAsUntransferable(this.#bytes.buffer);
     this.#used = 0;
   }

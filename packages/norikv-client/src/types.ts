@@ -1,42 +1,50 @@
-// What goes into the client's methods and what comes out. Keys and values may be given as text, which is sent as UTF-8;
-// they come back as bytes, exactly as they were stored.
+// Arguments and results of the client's methods.
 
-/** A key or value as callers give it. Bytes are copied before the call returns. */
+/** A key or value. A string is sent as UTF-8, and bytes are copied before the call returns. */
 export type Bytes = string | Uint8Array;
 
-/** Position in its shard's log of the entry that wrote a key. Compared as a pair, term first. */
+/**
+ * The version of a key: the position of the entry that wrote it in its Raft group's log. Versions of one key compare by
+ * term, then by index.
+ */
 export interface Version {
   readonly term: number;
   readonly index: number;
 }
 
-/** How fresh a read must be: by the leader's lease (linearizable), confirmed by a quorum, or whatever the node has (`stale`, or `stale_ok`). */
+/**
+ * The consistency level of a read.
+ *
+ * - `lease`: linearizable, served under the leader's lease.
+ * - `linearizable`: confirmed by a quorum, without relying on clocks.
+ * - `stale` or `stale_ok`: served from any replica's applied state.
+ */
 export type Consistency = 'lease' | 'linearizable' | 'stale' | 'stale_ok';
 
-/** How fresh the answer to a read must be. */
+/** Consistency options of gets and scans. */
 export interface FreshnessOptions {
   /** Default: `lease`. */
   readonly consistency?: Consistency | undefined;
   /**
-   * With `stale`: the answer holds everything that was acknowledged so many milliseconds before it was asked for, or earlier. An integer
-   * from 1. Below about two heartbeats (600 ms) only leaders can vouch for that. Default: no bound.
+   * With `stale`: the result includes every write acknowledged at least this many milliseconds before the read. A
+   * positive integer. Only a leader can guarantee less than about two heartbeats (600 ms). Default: no bound.
    */
   readonly maxStalenessMs?: number | undefined;
 }
 
-/** What every operation takes. */
+/** Options common to all operations. */
 export interface OperationOptions {
-  /** Milliseconds until the operation fails, wherever it is then. Default: the client's `timeoutMs`. */
+  /** The deadline in milliseconds, including queueing and retries. Default: the client's `timeoutMs`. */
   readonly timeoutMs?: number | undefined;
-  /** Ends the operation at once, wherever it is. */
+  /** Aborts the operation immediately. A write that was already sent fails with `OUTCOME_UNKNOWN`. */
   readonly signal?: AbortSignal | undefined;
 }
 
 /** Options of `put`. */
 export interface PutOptions extends OperationOptions {
-  /** Milliseconds from now after which the key is gone; an integer from 1. Default: never. */
+  /** The time to live in milliseconds, a positive integer. Default: no expiry. */
   readonly ttlMs?: number | undefined;
-  /** Write only if there is no such key; otherwise `ALREADY_EXISTS`. */
+  /** Write only if the key does not exist; otherwise `ALREADY_EXISTS`. */
   readonly ifAbsent?: boolean | undefined;
   /** Write only if the key has this version; otherwise `VERSION_MISMATCH`. */
   readonly ifVersion?: Version | undefined;
@@ -54,8 +62,9 @@ export interface DeleteOptions extends OperationOptions {
 /** Options of `batch`. */
 export interface BatchOptions extends OperationOptions {
   /**
-   * True (default): all operations happen together or none does; their keys must share a shard, which a hash tag
-   * (`{user:42}:name`) gives them, and their conditions are about what was there before. False: each stands for itself, in any order.
+   * If true (the default), all operations are applied or none is. Their keys must share a shard, which a hash tag such
+   * as `{user:42}:name` ensures, and conditions are evaluated against the state before the batch. If false, the
+   * operations are independent and may be applied in any order.
    */
   readonly atomic?: boolean | undefined;
 }
@@ -72,43 +81,43 @@ export type BatchOperation =
     }
   | { readonly type: 'delete'; readonly key: Bytes; readonly ifVersion?: Version | undefined };
 
-/** Options of `scan`. Bounds compare bytes; `prefix` and bounds both apply. */
+/** Options of `scan`. Bounds compare bytewise. A key must match both `prefix` and the bounds. */
 export interface ScanOptions extends FreshnessOptions {
   readonly prefix?: Bytes | undefined;
   readonly gte?: Bytes | undefined;
   readonly gt?: Bytes | undefined;
   readonly lte?: Bytes | undefined;
   readonly lt?: Bytes | undefined;
-  /** Entries at most. Default: all. */
+  /** The maximum number of entries. Default: no limit. */
   readonly limit?: number | undefined;
   /** Descending order. */
   readonly reverse?: boolean | undefined;
-  /** Milliseconds for each page that is fetched. Default: the client's `timeoutMs`. */
+  /** The deadline for each page in milliseconds. Default: the client's `timeoutMs`. */
   readonly timeoutMs?: number | undefined;
-  /** Ends the scan. */
+  /** Aborts the scan. */
   readonly signal?: AbortSignal | undefined;
 }
 
-/** What `put` resolves to. */
+/** The result of `put`. */
 export interface PutResult {
   readonly version: Version;
 }
 
-/** What `get` resolves to when there is such a key. */
+/** The result of `get` for an existing key. */
 export interface GetResult {
   readonly value: Uint8Array;
   readonly version: Version;
 }
 
-/** What `delete` resolves to. */
+/** The result of `delete`. */
 export interface DeleteResult {
-  /** False if there was no such key. */
+  /** False if the key did not exist. */
   readonly deleted: boolean;
   /** Version of the deletion itself. */
   readonly version: Version;
 }
 
-/** What `batch` resolves to for each operation; `deleted` for deletes only. */
+/** The result of one operation of a `batch`. Only deletes have `deleted`. */
 export interface BatchResult {
   readonly version: Version;
   readonly deleted?: boolean;
@@ -126,13 +135,13 @@ export interface NodeView {
   readonly nodeId: string;
   readonly state: 'alive' | 'suspect' | 'dead' | 'left' | 'unknown';
   readonly version: string;
-  /** `host:port` of dashboard and metrics. */
+  /** The `host:port` of the dashboard, REST API and metrics. */
   readonly httpAddress: string;
-  /** It has been told to leave the cluster for good, and is giving its replicas away. */
+  /** The node is being decommissioned, and its replicas are moving to other nodes. */
   readonly leaving: boolean;
 }
 
-/** A store of a node: what clients connect to. */
+/** The client endpoint of a node. */
 export interface StoreView {
   readonly nodeId: string;
   readonly store: number;
@@ -144,17 +153,17 @@ export interface StoreView {
 export interface ClusterView {
   /** 32 hex digits. */
   readonly clusterId: string;
-  /** Grows with every change. */
+  /** Increases when membership or replica placement changes. Leaders also change within an epoch. */
   readonly epoch: number;
   readonly shardCount: number;
   readonly replicationFactor: number;
   readonly nodes: readonly NodeView[];
   readonly stores: readonly StoreView[];
-  /** One a shard: position in `stores` of its leader; -1: unknown. */
+  /** For each shard, the index in `stores` of its Raft group's leader, or -1 if unknown. */
   readonly shardLeaders: readonly number[];
 }
 
-/** Latencies of the operations that succeeded, in milliseconds, within 4 % of the truth. */
+/** Latencies of successful operations in milliseconds. Quantiles are accurate to 4.5%. */
 export interface LatencySummary {
   readonly count: number;
   readonly p50Ms: number;
@@ -163,23 +172,23 @@ export interface LatencySummary {
   readonly maxMs: number;
 }
 
-/** A connection as `stats` shows it. */
+/** The state of one connection. */
 export interface ChannelStats {
   readonly address: string;
-  /** The node passes on, to leaders that cannot be reached from here, what is sent on this connection. */
+  /** True for a proxy connection: the node forwards its operations to leaders that this client cannot reach. */
   readonly passesOn: boolean;
   readonly state: 'connecting' | 'ready' | 'waiting' | 'closed';
-  /** Operations that wait to be sent. */
+  /** Operations waiting to be sent. */
   readonly queued: number;
-  /** Operations that were sent and are not answered. */
+  /** Operations sent and awaiting a response. */
   readonly inFlight: number;
   /** Connections made after the first. */
   readonly reconnects: number;
-  /** Why the last connection ended or could not be made. */
+  /** Why the last connection failed or ended. */
   readonly lastError: string | undefined;
 }
 
-/** What `stats` returns: counts since the client was made, levels of now. */
+/** The result of `stats`: counters since `connect`, and current queue sizes. */
 export interface ClientStats {
   readonly succeeded: number;
   readonly failed: number;
@@ -188,7 +197,7 @@ export interface ClientStats {
   readonly retries: number;
   readonly framesSent: number;
   readonly rowsSent: number;
-  /** Operations not settled yet, and their keys' and values' bytes. */
+  /** Unsettled operations, and the bytes of their keys and values. */
   readonly pending: number;
   readonly pendingBytes: number;
   readonly latency: LatencySummary;

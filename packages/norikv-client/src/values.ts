@@ -1,4 +1,4 @@
-// Values as programs want them, of the bytes that nodes keep.
+// Decodes stored bytes for `getString` and `getJson`.
 import { errorText, NoriError } from './errors.js';
 
 const UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });

@@ -1,10 +1,13 @@
-// The cluster as it changes: the view of now, then each newer one. A slow reader misses views in between, never the newest.
 import type { Dispatcher } from './dispatcher.js';
 import { NoriError } from './errors.js';
 import type { ClusterView } from './types.js';
 
-// Not a generator: `return()` of one waits for a `next()` under way, which may be for ever here.
-/** Yields views until the caller stops, the signal is aborted (throws `CANCELLED`) or the client closes (ends). */
+/**
+ * Yields the current cluster view and each newer one. A slow consumer skips intermediate views, never the newest. It
+ * ends when the client closes, and throws `CANCELLED` when the signal is aborted.
+ *
+ * This is not a generator, because a generator's `return()` waits for a pending `next()`, which may never resolve.
+ */
 export class ClusterWatch implements AsyncIterableIterator<ClusterView, void, undefined> {
   readonly #dispatcher: Dispatcher;
   readonly #signal: AbortSignal | undefined;
@@ -60,7 +63,7 @@ export class ClusterWatch implements AsyncIterableIterator<ClusterView, void, un
     this.#awaken();
   }
 
-  /** Has all who wait look again. */
+  /** Wakes all pending `next()` calls. */
   #awaken(): void {
     const wake = this.#wake;
     this.#wake = undefined;

@@ -1,4 +1,5 @@
-// norikv-client/web: the NoriKV client for browsers, service workers and edge functions. Nothing that it imports may need Node.
+// norikv-client/web: the NoriKV client for browsers, service workers and edge functions. It may import only from web/
+// and shared/, which use no Node APIs, and types from elsewhere.
 
 export type { Endpoint } from './address.js';
 export { type Attempt, NoriError, type NoriErrorCode, type NoriErrorDetails } from './errors.js';

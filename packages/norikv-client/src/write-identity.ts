@@ -1,24 +1,25 @@
-// Who wrote what: a client id, a sequence for each write, and the floor below which all are resolved. A node keeps the
-// outcomes above the floor and answers a retry with the first outcome, so that no write is applied twice.
-//
-// A write is resolved once it will never be sent again: it was answered, or given up. Giving up moves the floor past it,
-// after which a copy still on its way is refused by the node instead of being applied late.
 import { LIMITS } from 'norikv-protocol';
 
-/** Issues the identities of one client's writes. */
+/**
+ * Issues the idempotency keys of one client's writes: a client ID, a sequence per write, and the floor, which is the
+ * lowest unresolved sequence. Nodes keep the outcomes from the floor upwards and return the first outcome to a retry.
+ *
+ * A write is resolved when it will never be sent again, because it completed or was abandoned. Once a node has seen the
+ * floor pass an abandoned write, it rejects a delayed copy instead of applying it late.
+ */
 export class WriteIdentity {
   /** 16 random bytes, new for each client. */
   readonly clientId: Uint8Array;
   #next = 1;
   #floor = 1;
-  /** A ring of one byte a sequence from the floor to the newest: 1 is resolved. Its length is a power of two. */
+  /** A ring with one byte per sequence from the floor upwards; 1 means resolved. The length is a power of two. */
   #resolved = new Uint8Array(1024);
 
   constructor(clientId: Uint8Array = crypto.getRandomValues(new Uint8Array(LIMITS.clientIdBytes))) {
     this.clientId = clientId;
   }
 
-  /** Lowest sequence that is not resolved, or the next one to be issued. */
+  /** The lowest unresolved sequence, or the next one to be issued. */
   get floor(): number {
     return this.#floor;
   }
@@ -29,11 +30,11 @@ export class WriteIdentity {
     return this.#next++;
   }
 
-  /** Says that `sequence` was answered or given up. Call it once for each sequence issued. */
+  /** Marks a write as completed or abandoned. Call it once per sequence. */
   resolve(sequence: number): void {
     const mask = this.#resolved.length - 1;
     this.#resolved[sequence & mask] = 1;
-    // `&` looks at the low 32 bits only, which is all a power of two below 2^31 needs.
+    // `&` uses only the low 32 bits, which is enough for a ring smaller than 2^31.
     while (this.#floor < this.#next && this.#resolved[this.#floor & mask] === 1) {
       this.#resolved[this.#floor & mask] = 0;
       this.#floor++;

@@ -1,30 +1,30 @@
-// What came back for a request: the message of the answer, or why there is none. Calls are Connect's unary ones: an answer is protobuf, a
-// refusal JSON with an `ErrorDetail`. Whatever else comes is not from a node, but from a proxy, or from a server that is something else.
+// Interprets HTTP responses to unary Connect calls. A node responds with protobuf, or with a JSON error that contains
+// an `ErrorDetail`. Anything else comes from a proxy or an unrelated server.
 import { type ErrorCodeName, errorCodeName, PORTS } from 'norikv-protocol';
 import { errorText } from '../errors.js';
 import type { Version } from '../types.js';
 import { answers } from './messages.js';
 import { pageUrl } from './options.js';
 
-/** Why an attempt did not succeed. */
+/** Why an attempt failed. */
 export interface Failure {
   readonly code: ErrorCodeName;
   readonly message: string;
   readonly current?: Version | undefined;
   readonly retryAfterMs?: number;
-  /** Said by a node; anybody else cannot know whether the request was carried out. */
+  /** The error comes from a node. Only a node knows whether the request was applied. */
   readonly isFromNode?: boolean;
-  /** Said for certain by somebody else, who would say it again. */
+  /** A permanent rejection by a proxy or another server. */
   readonly isRefusal?: boolean;
-  /** A proxy may have sent this refusal after it had forwarded the request to a node. */
+  /** A proxy may have forwarded the request to a node before it sent this rejection. */
   readonly mayBeForwarded?: boolean;
 }
 
-/** Statuses below 500 that may pass: timeout, too early, too many requests. */
+/** Retryable statuses below 500: Request Timeout, Too Early and Too Many Requests. */
 const PASSING = [408, 425, 429];
 const TEXT_LENGTH_MAX = 300;
 
-/** The `ErrorDetail` of a refusal; undefined: it has none, and is not from a node. */
+/** Extracts the `ErrorDetail` of an error body. Returns undefined if the body is not from a node. */
 const detailOf = (text: string): Failure | undefined => {
   try {
     const { details } = JSON.parse(text) as { details?: { type: string; value: string }[] };
@@ -37,7 +37,7 @@ const detailOf = (text: string): Failure | undefined => {
   }
 };
 
-/** @returns the message, or why there is none */
+/** @returns the response message, or the failure */
 export const readAnswer = async (url: string, response: Response): Promise<Uint8Array | Failure> => {
   const { status } = response;
   const type = response.headers.get('content-type') ?? '';
@@ -59,8 +59,9 @@ export const readAnswer = async (url: string, response: Response): Promise<Uint8
 const isLoopback = ({ hostname }: URL): boolean => /^(localhost|127\..*|\[::1\])$/.test(hostname);
 
 /**
- * What a request without any answer comes down to. A browser says the same of all of them, so the likely causes are named.
- * @param wasReached whether the endpoint has answered before
+ * Describes a request that got no response. Browsers report every cause alike, so the message names the likely ones.
+ *
+ * @param wasReached whether the endpoint has responded before
  */
 export const noAnswer = (url: string, error: unknown, wasReached: boolean): Failure => {
   const message = `No answer from ${url} (${errorText(error)})`;

@@ -1,7 +1,3 @@
-// One operation, from the call until its caller is told: attempts, one endpoint after the other, until one succeeds or the time is up.
-//
-// Time is what either clock has advanced since the call: the monotonic one may stand still while a page or its machine sleeps, and a write that is
-// repeated afterwards must say how old it is.
 import { LIMITS } from 'norikv-protocol';
 import { toConsistency } from '../checks.js';
 import {
@@ -20,14 +16,14 @@ import { getRequest, type Identity } from './messages.js';
 import type { ResolvedOptions } from './options.js';
 import { Turns } from './turns.js';
 
-/** What a client knows of its calls. */
+/** The part of a {@link Call} that the client uses. */
 export type PendingCall = Pick<Call<unknown>, 'fail' | 'isAbandoned' | 'letGo'>;
 
-/** What all calls of a client share. */
+/** State shared by all calls of a client. */
 export class CallContext {
   readonly options: ResolvedOptions;
   readonly endpoints: Endpoints;
-  /** In the order in which they were made. */
+  /** In creation order. */
   readonly pending = new Set<PendingCall>();
   #identity: WriteIdentity | undefined;
 
@@ -36,50 +32,69 @@ export class CallContext {
     this.endpoints = new Endpoints(options.endpoints);
   }
 
-  /** Adds a call. The oldest one may be long overdue: edge functions stop all that belongs to a request that was cancelled. */
+  /**
+   * Adds a call, and releases the oldest if it is long overdue. An edge runtime stops the timers of a cancelled
+   * request, and its write would otherwise hold back the floor forever.
+   */
   add(call: PendingCall): void {
     const [oldest] = this.pending;
     if (oldest?.isAbandoned) oldest.letGo();
     this.pending.add(call);
   }
 
-  /** Made with the first write: edge functions may not ask for random bytes while they are loaded. */
+  /** Created on the first write, because edge runtimes forbid random numbers while a module loads. */
   get identity(): WriteIdentity {
     this.#identity ??= new WriteIdentity();
     return this.#identity;
   }
 }
 
-/** What is asked for. */
+/** The RPC that a call performs. */
 export interface Question<Answer> {
   readonly method: 'Get' | 'Put' | 'Delete' | 'Scan';
-  /** The message of a read. */
+  /** For a read: the encoded request. */
   readonly read?: Uint8Array<ArrayBuffer>;
-  /** The message of a write. */
+  /** For a write: encodes the request of one attempt. */
   readonly write?: (identity: Identity) => Uint8Array<ArrayBuffer>;
   readonly decode: (answer: Uint8Array) => Answer;
 }
 
-/** Asks for nothing that matters: any answer will do. */
+/** A read without side effects that tests whether an endpoint is reachable. */
 const HARMLESS = getRequest(new Uint8Array(LIMITS.keyBytesMin), toConsistency('stale'), 0);
-/** After so long at most, a page that has slept finds out. */
+/** The longest timer, so that a page notices a missed deadline soon after it resumes. */
 const CHECK_INTERVAL_MS = 1_000;
-/** A timer this late means that the program stood still: an answer may be there, and is read first. */
+/** A timer this late means that the page was suspended. A waiting response is then read first. */
 const LATE_MS = 100;
 const ABANDONED_AFTER_MS = 10_000;
-/** Whether this attempt of a write has certainly changed nothing. With `COMMIT_TIMEOUT` only a retry with the same sequence can tell. */
+/** Whether this attempt of a write was definitely not applied. After `COMMIT_TIMEOUT` it may still commit. */
 const isNotApplied = ({ code, isFromNode, isRefusal, mayBeForwarded }: Failure): boolean =>
   isFromNode === true ? code !== 'COMMIT_TIMEOUT' : isRefusal === true && mayBeForwarded !== true;
 
 const NO_TIME_LEFT = '(no time is left for another attempt)';
 
-/** Milliseconds since it was made, sleep included. */
+/** Returns a function that gives the milliseconds elapsed since this call, including time spent suspended. */
 const stopwatch = (): (() => number) => {
   const [monotonicMs, wallMs] = [performance.now(), Date.now()];
   return () => Math.max(performance.now() - monotonicMs, Date.now() - wallMs);
 };
 
-/** Settles its promise by its deadline, whatever happens. */
+/**
+ * One operation of the web client, from submission to its result.
+ *
+ * 1. Route. Use the client's current endpoint. Any node forwards the request to the leader.
+ * 2. Probe. Before a write to an endpoint that is not known to be reachable, send a read. A failed `fetch` does not
+ *    reveal whether it was sent, so a blocked origin would otherwise look like an unknown outcome.
+ * 3. Send one unary request, with a share of the remaining time that leaves some for the untried endpoints. There is no
+ *    batching; {@link RequestLimiter} bounds the concurrency.
+ * 4. Retry. After a retryable failure, move to the next endpoint, and back off once all have been tried.
+ *
+ * Invariants:
+ *
+ * - The promise settles exactly once and by the deadline. Elapsed time is the larger of the monotonic and the wall
+ *   clock, because the monotonic clock may stop while the page or machine is suspended.
+ * - Every attempt of a write carries the same client ID and sequence, and its age, so it is applied at most once.
+ * - A write that may have been applied fails with `OUTCOME_UNKNOWN`, unless a node returns its definitive outcome.
+ */
 export class Call<Answer> {
   readonly promise: Promise<Answer>;
   #resolve!: (answer: Answer) => void;
@@ -95,13 +110,13 @@ export class Call<Answer> {
   #request: { readonly aborter: AbortController; readonly untilMs: number } | undefined;
   #isOver = false;
   #wasLate = false;
-  /** 0: the write was never sent. */
+  /** 0 until the write is first sent. */
   #sequence = 0;
   #firstSentMs = 0;
-  /** The write may have been carried out. */
+  /** The write may have been applied. */
   #isInDoubt = false;
 
-  /** @param timeoutMs if the caller gave one */
+  /** @param timeoutMs the caller's timeout for this operation, if any */
   constructor(context: CallContext, question: Question<Answer>, timeoutMs: number | undefined) {
     this.promise = new Promise((resolve, reject) => {
       this.#resolve = resolve;
@@ -116,7 +131,7 @@ export class Call<Answer> {
     void this.#run();
   }
 
-  /** Ends it, unless it is over. A write that may have been carried out gets `OUTCOME_UNKNOWN`. */
+  /** Fails the call unless it has settled. A write that may have been applied gets `OUTCOME_UNKNOWN`. */
   fail(code: NoriErrorCode, message: string, details: Partial<NoriErrorDetails> = {}, cause?: unknown): void {
     if (this.#isOver) return;
     const isUnknown = this.#isInDoubt && !isDefinitive(code);
@@ -131,12 +146,12 @@ export class Call<Answer> {
     );
   }
 
-  /** Its timer should have ended it long ago. */
+  /** The deadline passed long ago, so the call's timer no longer runs. */
   get isAbandoned(): boolean {
     return this.#elapsedMs() > this.#timeoutMs + ABANDONED_AFTER_MS;
   }
 
-  /** Nothing will be sent for it any more. */
+  /** Removes the call from the pending set and resolves its sequence. It must not be sent again. */
   letGo(): void {
     if (!this.#context.pending.delete(this)) return;
     if (this.#sequence > 0) this.#context.identity.resolve(this.#sequence);
@@ -155,7 +170,7 @@ export class Call<Answer> {
     this.fail('DEADLINE_EXCEEDED', `Timed out after ${this.#timeoutMs} ms${before}`);
   }
 
-  /** Ends what has taken too long, and looks again later. */
+  /** Enforces the deadlines of the call and of the current attempt, then schedules the next check. */
   #watch(): void {
     const elapsedMs = this.#elapsedMs();
     let dueMs = Math.min(this.#timeoutMs, this.#request?.untilMs ?? this.#timeoutMs);
@@ -197,7 +212,7 @@ export class Call<Answer> {
         this.fail(code, message, details);
         return;
       }
-      // No delay: another endpoint has not been asked yet.
+      // A delay of 0 means that another endpoint has not been tried yet.
       const limitMs = endpoints.hasAnswered || delayMs === 0 ? this.#timeoutMs : this.#patienceMs;
       if (this.#elapsedMs() + delayMs >= limitMs) {
         this.fail(code, `${message} ${NO_TIME_LEFT}`, details);
@@ -220,15 +235,15 @@ export class Call<Answer> {
     this.#resolve(decoded);
   }
 
-  /** How long to wait before the next attempt; undefined: there is none. */
+  /** Returns the delay before the next attempt, or undefined if there is none. */
   #delayMs(failure: Failure, endpoint: Endpoint, failures: number): number | undefined {
     const { endpoints } = this.#context;
     const { retryAfterMs = 0 } = failure;
-    // What had not enough time there may have it elsewhere, and who leads a key is for nodes to find out.
+    // Another endpoint may respond in time, and finding the leader is the nodes' job.
     const code = ['DEADLINE_EXCEEDED', 'NOT_LEADER'].includes(failure.code) ? 'UNAVAILABLE' : failure.code;
     const rounds = Math.ceil(failures / endpoints.count);
     const delayMs = retryDelayMs({ code, retryAfterMs, leaderAddress: '' }, rounds, Math.random);
-    // It may be cut off from the others.
+    // This node may be partitioned from the others.
     if (code === 'QUORUM_UNAVAILABLE') endpoints.leave(endpoint);
     if (delayMs === undefined || code === 'RESOURCE_EXHAUSTED') return delayMs;
     endpoints.leave(endpoint);
@@ -239,8 +254,6 @@ export class Call<Answer> {
   async #attempt(endpoint: Endpoint, failures: number): Promise<Uint8Array | Failure> {
     const { method, read, write } = this.#question;
     if (write === undefined) return this.#ask(endpoint, method, () => read!, failures);
-    // When a request fails, a browser does not say whether it was sent: it was not if this page may not ask the node at all, or nobody is there.
-    // So where nothing has been answered yet, or not lately, something harmless is asked first.
     if (!endpoint.isReached) {
       const answer = await this.#ask(endpoint, 'Get', () => HARMLESS, failures);
       if (!(answer instanceof Uint8Array) || this.#isOver) return answer;
@@ -251,7 +264,7 @@ export class Call<Answer> {
     return answer;
   }
 
-  /** Who sends the write, for this attempt. From now on it may be carried out. */
+  /** Returns the idempotency key for this attempt. From here on the write may be applied. */
   #identify(): Identity {
     const { identity } = this.#context;
     const nowMs = this.#elapsedMs();
@@ -265,7 +278,7 @@ export class Call<Answer> {
     return { clientId: identity.clientId, sequence: this.#sequence, floor: identity.floor, ageMs };
   }
 
-  /** Sends one request. An endpoint that does not answer leaves time for those not asked yet. */
+  /** Sends one request. Its timeout leaves time for the endpoints that have not been tried. */
   async #ask(
     endpoint: Endpoint,
     method: string,
@@ -291,7 +304,7 @@ export class Call<Answer> {
       return answer;
     } catch (error) {
       const failure = noAnswer(endpoint.url, aborter.signal.aborted ? 'it took too long' : error, endpoint.isReached);
-      // Whoever ends a call says nothing of the endpoint.
+      // An abort by the caller does not mean that the endpoint is unreachable.
       if (!this.#isOver) endpoint.isReached = false;
       return failure;
     } finally {

@@ -1,4 +1,4 @@
-// The client as pages and edge functions use it: each operation is one request to a node. Which node does not matter: it asks the one that leads the key.
+// The public API of the web client. Each operation is one request to any node, which forwards it to the leader.
 import { AbortRegistry } from '../abort-registry.js';
 import { checkOptions, checkSignal, checkTimeout, toConsistency, toMaxStaleness } from '../checks.js';
 import { invalidArgument, NoriError } from '../errors.js';
@@ -29,10 +29,11 @@ const { toBytes, getRow, putRow, deleteRow } = rowsIn({
 });
 
 /**
- * A client of one NoriKV cluster, over `fetch`. One instance serves a whole page, worker or isolate; it holds no connection.
+ * A client for one NoriKV cluster, over `fetch`. Share one instance per page, worker or isolate. It holds no
+ * connection.
  *
- * Every operation settles by its deadline (`timeoutMs`); every failure is a {@link NoriError}. Writes are retried safely: the node applies
- * each at most once.
+ * Every operation settles by its deadline (`timeoutMs`). Every failure is a {@link NoriError}. Retries are idempotent:
+ * a write is applied at most once.
  */
 export class NoriClient {
   readonly #context: CallContext;
@@ -42,25 +43,25 @@ export class NoriClient {
   #isClosed = false;
 
   private constructor(context: CallContext) {
-    // JavaScript does not know what is private.
+    // `private` is not enforced for JavaScript callers.
     if (!(context instanceof CallContext)) throw invalidArgument('Write await NoriClient.connect(…), without new');
     this.#context = context;
   }
 
   /**
-   * Makes a client. Nobody is asked yet: whether a node can be reached, the first operation tells.
+   * Creates a client without sending a request. An unreachable cluster is reported by the first operation.
    *
-   * @throws NoriError `INVALID_ARGUMENT` for bad options
+   * @throws NoriError `INVALID_ARGUMENT` for invalid options
    */
   static async connect(options: NoriClientOptions): Promise<NoriClient> {
     return new NoriClient(new CallContext(resolveOptions(options)));
   }
 
   /**
-   * Writes a value.
+   * Writes a value and resolves to its version.
    *
-   * @throws NoriError `ALREADY_EXISTS` or `VERSION_MISMATCH` if its condition does not hold, `OUTCOME_UNKNOWN` if it may
-   * or may not have been applied by its deadline
+   * @throws NoriError `ALREADY_EXISTS` or `VERSION_MISMATCH` if the condition fails, `OUTCOME_UNKNOWN` if the write may
+   *   or may not have been applied
    */
   async put(key: Bytes, value: Bytes, options: PutOptions = NO_OPTIONS): Promise<PutResult> {
     const row = putRow(key, value, checkOptions(options));
@@ -68,7 +69,7 @@ export class NoriClient {
     return this.#call({ method: 'Put', write: (identity) => putRequest(row, identity), decode }, options);
   }
 
-  /** Reads a value; undefined if there is no such key. Every call asks the node: nothing is cached. */
+  /** Reads a value, or undefined if the key does not exist. The client caches nothing. */
   async get(key: Bytes, options: GetOptions = NO_OPTIONS): Promise<GetResult | undefined> {
     const { consistency } = checkOptions(options);
     const read = getRequest(getRow(key).key, toConsistency(consistency), toMaxStaleness(options));
@@ -76,25 +77,37 @@ export class NoriClient {
     return found && { ...found, value: new Uint8Array(found.value) };
   }
 
-  /** Reads a value as text; undefined if there is no such key. @throws NoriError `INVALID_ARGUMENT` if it is no UTF-8 */
+  /**
+   * Reads a value as a string, or undefined if the key does not exist.
+   *
+   * @throws NoriError `INVALID_ARGUMENT` if the value is not valid UTF-8
+   */
   async getString(key: Bytes, options: GetOptions = NO_OPTIONS): Promise<string | undefined> {
     const found = await this.get(key, options);
     return found && toText(found.value);
   }
 
-  /** Reads a value that was written as JSON; undefined if there is no such key. @throws NoriError `INVALID_ARGUMENT` if it is no JSON */
+  /**
+   * Reads a value and parses it as JSON, or undefined if the key does not exist.
+   *
+   * @throws NoriError `INVALID_ARGUMENT` if the value is not valid JSON
+   */
   async getJson<T = unknown>(key: Bytes, options: GetOptions = NO_OPTIONS): Promise<T | undefined> {
     const found = await this.get(key, options);
     return found && (toJson(found.value) as T);
   }
 
-  /** Reads many values, in the order of `keys`, each with a request of its own. The first that fails fails the call. */
+  /** Reads many values, in the order of `keys`, with one request each. The first failure rejects the call. */
   async getMany(keys: readonly Bytes[], options: GetOptions = NO_OPTIONS): Promise<(GetResult | undefined)[]> {
     if (!Array.isArray(keys)) throw invalidArgument('getMany takes an array of keys');
     return Promise.all(Array.from(keys, (key: Bytes) => this.get(key, options)));
   }
 
-  /** Deletes a key. @throws NoriError `VERSION_MISMATCH`, `OUTCOME_UNKNOWN` as for {@link put} */
+  /**
+   * Deletes a key. A missing key is not an error: `deleted` is false.
+   *
+   * @throws NoriError `VERSION_MISMATCH` or `OUTCOME_UNKNOWN`, as for {@link put}
+   */
   async delete(key: Bytes, options: DeleteOptions = NO_OPTIONS): Promise<DeleteResult> {
     const row = deleteRow(key, checkOptions(options).ifVersion);
     const decode = (answer: Uint8Array) => answers.delete(answer);
@@ -102,8 +115,8 @@ export class NoriClient {
   }
 
   /**
-   * Iterates over keys in byte order. Each key is linearizable within its page; there is no snapshot across pages.
-   * Leaving the loop ends the scan. Use the iterator for one loop only.
+   * Iterates over keys in byte order. By default each key is read linearizably with its page, but a scan is not a
+   * snapshot. Leaving the loop ends the scan. The iterator can be consumed once.
    */
   scan(options: ScanOptions = NO_OPTIONS): AsyncGenerator<ScanEntry, void, undefined> {
     const range = scanRange(checkOptions(options), toBytes);
@@ -112,7 +125,10 @@ export class NoriClient {
     return runScan(this.#pages(range, timeoutMs), options);
   }
 
-  /** Rejects what is pending (`CLIENT_CLOSED`; writes that were sent: `OUTCOME_UNKNOWN`). Await your operations first if you want their results. */
+  /**
+   * Rejects pending operations with `CLIENT_CLOSED` (`OUTCOME_UNKNOWN` for writes that were sent). Await your
+   * operations first if you need their results.
+   */
   async close(): Promise<void> {
     this.#isClosed = true;
     for (const call of [...this.#context.pending]) call.fail('CLIENT_CLOSED', 'The client was closed');

@@ -1,18 +1,19 @@
-// Which endpoint is asked: one of them, chosen at random, until it fails; then the next. So clients spread over the nodes, and each needs one connection.
-
-/** One of those that the client was given. */
+/** A configured endpoint. */
 export interface Endpoint {
   readonly url: string;
-  /** It has answered, and no request has gone without an answer since. */
+  /** Its most recent request got a response. */
   isReached: boolean;
 }
 
-/** The endpoints of a client. */
+/**
+ * Selects the endpoint for requests: a random one until it fails, then the next. Clients thus spread over the nodes,
+ * and each needs only one connection.
+ */
 export class Endpoints {
   readonly #all: readonly Endpoint[];
-  /** Undefined until it is needed: edge functions may not ask for random numbers while they are loaded. */
+  /** Chosen on first use, because edge runtimes forbid random numbers while a module loads. */
   #at: number | undefined;
-  /** Whether any of them has ever answered. */
+  /** Whether any endpoint has ever responded. */
   hasAnswered = false;
 
   constructor(urls: readonly string[]) {
@@ -28,12 +29,12 @@ export class Endpoints {
     return this.#all[this.#at]!;
   }
 
-  /** It has answered, whatever it was. */
+  /** Records a response of any kind. */
   reached(endpoint: Endpoint): void {
     endpoint.isReached = this.hasAnswered = true;
   }
 
-  /** Goes on with the next, unless another operation has already done so. */
+  /** Fails over to the next endpoint, unless another operation already has. */
   leave(endpoint: Endpoint): void {
     if (this.current === endpoint) this.#at = (this.#at! + 1) % this.count;
   }

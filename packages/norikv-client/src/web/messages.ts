@@ -1,5 +1,5 @@
-// The messages of the calls, written and read by hand: with protobuf-es a page would load several times as much. They are those of
-// norikv/v1/kv.proto and norikv/v1/types.proto, to which a test holds them.
+// Hand-written codecs for the messages of norikv/v1/kv.proto and norikv/v1/types.proto. With protobuf-es the bundle
+// would be several times larger. A property test compares the two.
 import { FieldReader } from 'norikv-protocol';
 import type { OperationRow } from '../operation.js';
 import type { ScanPage, ScanRange } from '../scan-pages.js';
@@ -7,7 +7,7 @@ import type { DeleteResult, GetResult, Version } from '../types.js';
 
 const NO_BYTES = new Uint8Array(0);
 
-/** Who wrote what: see write-identity.ts. */
+/** The idempotency key of one attempt of a write. See write-identity.ts. */
 export interface Identity {
   readonly clientId: Uint8Array;
   readonly sequence: number;
@@ -37,11 +37,11 @@ const varint = (value: number): number[] => {
   return bytes;
 };
 
-/** A number or a boolean, which is left out if it is 0 or false. */
+/** Encodes a number or boolean field. 0 and false are omitted. */
 const scalar = (field: number, value: number | boolean): Piece[] =>
   Number(value) === 0 ? [] : [[field << 3, ...varint(Number(value))]];
 
-/** Bytes, or a message; undefined: none. */
+/** Encodes a bytes or message field. Undefined is omitted. */
 const bytes = (field: number, value: Uint8Array | undefined): Piece[] =>
   value === undefined ? [] : [[(field << 3) | 2, ...varint(value.length)], value];
 
@@ -85,7 +85,7 @@ export const scanRequest = (range: ScanRange, token: Uint8Array, limit: number) 
     ...scalar(10, range.maxStalenessMs),
   ]);
 
-/** The fields of an `ErrorDetail` that callers hear of. */
+/** The fields of an `ErrorDetail` that callers see. */
 export interface ErrorFields {
   readonly code: number;
   readonly message: string;
@@ -93,13 +93,13 @@ export interface ErrorFields {
   readonly retryAfterMs: number;
 }
 
-/** Reads answers; keeps nothing between them. Fields that it does not know are passed over. */
+/** Decodes responses and skips unknown fields. */
 class AnswerReader extends FieldReader {
   constructor() {
     super('answer', []);
   }
 
-  /** Gives `take` each field; what it returns false for is passed over. */
+  /** Calls `take` for each field, and skips the field if it returns false. */
   #each(message: Uint8Array, take: (field: number, wire: number) => boolean): void {
     this.begin(message);
     while (this.hasMore) {
@@ -118,7 +118,7 @@ class AnswerReader extends FieldReader {
     return { term, index };
   }
 
-  /** What `GetResponse`, `DeleteResponse` and `ScanEntry` are alike in: up to two fields, and a version. */
+  /** Decodes a message that has a version field, and returns the version. `take` reads the other fields. */
   #found(message: Uint8Array, versionField: number, take: (field: number, wire: number) => boolean): Version {
     let found = NO_BYTES as Uint8Array;
     this.#each(message, (field, wire) => {
@@ -193,5 +193,5 @@ class AnswerReader extends FieldReader {
   }
 }
 
-/** Bytes in what it returns are views of the message. @throws ProtocolError `PROTOCOL_MALFORMED` */
+/** Decoded bytes are views of the input. Methods throw `PROTOCOL_MALFORMED` for invalid input. */
 export const answers = new AnswerReader();

@@ -1,4 +1,3 @@
-// The options of the web client, checked and completed.
 import { addressOf, type Endpoint, eachEndpoint } from '../address.js';
 import { checkTimeout } from '../checks.js';
 import { invalidArgument, valueText } from '../errors.js';
@@ -6,22 +5,23 @@ import { invalidArgument, valueText } from '../errors.js';
 /** Options of `NoriClient.connect`. */
 export interface NoriClientOptions {
   /**
-   * URLs of nodes, or of a proxy before them: `https://app.example/kv`; in a page also `/kv`. `host:port` and `host` (port 7447) are nodes
-   * without TLS. In an array, or in one text with commas between them. If one fails, the next is asked.
+   * URLs of nodes or of a reverse proxy, such as `https://app.example/kv`, or a path such as `/kv` in a page.
+   * `host:port` and `host` (port 7447) mean plain HTTP. Pass an array or a comma-separated string. When an endpoint
+   * fails, the client fails over to the next.
    */
   readonly endpoints: Endpoint | readonly Endpoint[];
-  /** Milliseconds an operation may take unless it says otherwise, waiting and retries included. Default: 10,000. */
+  /** The default deadline of an operation in milliseconds, including queueing and retries. Default: 10,000. */
   readonly timeoutMs?: number | undefined;
-  /** Sends requests instead of the global `fetch`: to add headers that a proxy wants, for example. */
+  /** Replaces the global `fetch`, for example to add headers that a proxy requires. */
   readonly fetch?: ((url: string, init: RequestInit) => Promise<Response>) | undefined;
 }
 
-/** Options with nothing left open. */
+/** Validated options with all defaults applied. */
 export interface ResolvedOptions {
-  /** URLs without a slash at the end. */
+  /** URLs without a trailing slash. */
   readonly endpoints: readonly string[];
   readonly timeoutMs: number;
-  /** How long operations go on while no endpoint has ever answered. */
+  /** How long operations are retried while no endpoint has ever responded. */
   readonly patienceMs: number;
   readonly fetch: (url: string, init: RequestInit) => Promise<Response>;
 }
@@ -31,7 +31,7 @@ const PATIENCE_DEFAULT_MS = 3_000;
 const EXAMPLE = 'http://127.0.0.1:7447';
 const NAMES = ['endpoints', 'timeoutMs', 'fetch'];
 
-/** The page or worker this runs in; undefined in most other places. */
+/** The URL of the current page or worker. Undefined in most other runtimes. */
 export const pageUrl = (): URL | undefined => {
   const href = (globalThis as { location?: { href?: unknown } }).location?.href;
   return typeof href === 'string' && /^https?:/.test(href) ? new URL(href) : undefined;
@@ -45,7 +45,7 @@ const parseEndpoint = (text: string): string => {
     if (address !== undefined) url = new URL(`http://${address}`);
     else if (/^https?:\/\//i.test(text) || (text.startsWith('/') && page !== undefined)) url = new URL(text, page);
   } catch {
-    // Told below.
+    // Reported below.
   }
   if (url === undefined || `${url.username}${url.password}${url.search}${url.hash}` !== '') {
     throw invalidArgument(
@@ -69,7 +69,7 @@ export const resolveOptions = (options: NoriClientOptions): ResolvedOptions => {
     endpoints: eachEndpoint(options.endpoints, parseEndpoint, EXAMPLE),
     timeoutMs: timeoutMs === undefined ? TIMEOUT_DEFAULT_MS : checkTimeout(timeoutMs),
     patienceMs: timeoutMs ?? PATIENCE_DEFAULT_MS,
-    // The global one as it is then: some programs replace it.
+    // Look up the global on each call, because some applications replace it.
     fetch: send ?? ((url, init) => fetch(url, init)),
   };
 };

@@ -1,16 +1,16 @@
-// How many of the calls that are made at once run at the same time. Browsers fail some of thousands of requests, and other runtimes open a
-// connection for each.
-//
-// Only calls that are made without a break in between wait for each other. In Cloudflare Workers one client serves many requests, and what belongs
-// to one of them cannot be continued by another, nor after that has been cancelled.
-
 const REQUESTS_MAX = 64;
 
-/** Lets requests run in the order in which they ask. */
+/**
+ * A FIFO semaphore for concurrent requests. Browsers fail some requests when thousands are started at once, and other
+ * runtimes open a connection for each.
+ *
+ * Only calls made in the same synchronous run share a limiter. In Cloudflare Workers one client serves many incoming
+ * requests, and one request can neither resume another's work nor continue after it is cancelled.
+ */
 export class Turns {
   static #latest: Turns | undefined;
 
-  /** The same for all who ask without a break. */
+  /** Returns the limiter of the current synchronous run. */
   static shared(): Turns {
     if (Turns.#latest === undefined) {
       Turns.#latest = new Turns();
@@ -24,7 +24,7 @@ export class Turns {
   readonly #waiting: (() => void)[] = [];
   #free = REQUESTS_MAX;
 
-  /** Resolves when a request may run. {@link end} it. */
+  /** Resolves when a request may start. Call {@link release} when it has finished. */
   async begin(): Promise<void> {
     if (this.#free > 0) this.#free--;
     else await new Promise<void>((resolve) => this.#waiting.push(resolve));

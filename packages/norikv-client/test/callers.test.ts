@@ -1,4 +1,4 @@
-// What callers hand in, and where they call from: other realms (jest, node:vm), polyfills, faked timers, memory that they use again.
+// Unusual callers: other realms (jest, node:vm), polyfills, fake timers and reused buffers.
 import { runInNewContext } from 'node:vm';
 import { afterEach, expect, test, vi } from 'vitest';
 import { NoriClient } from '../src/index.js';
@@ -8,7 +8,7 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
-test('bytes and signals of another realm are taken', async () => {
+test('accepts byte arrays from another realm', async () => {
   const node = await startNode();
   const client = await connect(node);
   const bytes: Uint8Array = runInNewContext('new Uint8Array([107, 49])');
@@ -20,12 +20,12 @@ test('bytes and signals of another realm are taken', async () => {
   expect(entries).toEqual(['k1']);
 });
 
-test('a client that is made with new is told how to connect', () => {
+test('the constructor throws and points to connect', () => {
   const Client = NoriClient as unknown as new (options: object) => unknown;
   expect(() => new Client({ endpoints: 'a:1' })).toThrow('await NoriClient.connect');
 });
 
-test('what is neither text nor bytes is refused, with what to give instead', async () => {
+test('rejects a value that is neither a string nor bytes, and suggests a conversion', async () => {
   const client = await connect(await startNode());
   const messages = [];
   const values: unknown[] = [5, 5n, { a: 1 }, runInNewContext('[107]'), true, null, undefined, new ArrayBuffer(2)];
@@ -47,7 +47,7 @@ test('what is neither text nor bytes is refused, with what to give instead', asy
   expect(message).toBe('key must be a string or a Uint8Array, not number: give String(key)');
 });
 
-test('a signal of a polyfill, which knows no reason, ends what waits for it', async () => {
+test('a polyfilled signal without a reason aborts its operation', async () => {
   const node = await startNode();
   const client = await connect(node);
   await client.put('warm', 'up');
@@ -66,7 +66,7 @@ test('a signal of a polyfill, which knows no reason, ends what waits for it', as
   expect((await failure(client.get('a', { signal: signal as unknown as AbortSignal }))).code).toBe('CANCELLED');
 });
 
-test('memory is the caller’s again as soon as the call returns', async () => {
+test('the caller can reuse or transfer its buffers as soon as the call returns', async () => {
   const node = await startNode();
   const client = await connect(node);
   const [key, small, large] = [new Uint8Array([97]), new Uint8Array([49]), new Uint8Array(10_000).fill(49)];
@@ -82,7 +82,7 @@ test('memory is the caller’s again as soon as the call returns', async () => {
   expect([gone.code, gone.message]).toEqual(['INVALID_ARGUMENT', 'value has no memory any more: it was transferred']);
 });
 
-test('a value that is given to a stream of bytes takes no other along', async () => {
+test('enqueuing one result in a byte stream does not detach the others', async () => {
   const client = await connect(await startNode());
   const keys = ['a', 'b', 'c'];
   await Promise.all(keys.map((key) => client.put(key, key.repeat(100))));
@@ -99,14 +99,14 @@ test('a value that is given to a stream of bytes takes no other along', async ()
   expect(await new Response(stream).text()).toBe(keys.map((key) => key.repeat(100)).join('') + entries);
 });
 
-test('text that was cut within an emoji is stored with U+FFFD, and refused as a key', async () => {
+test('a lone surrogate is stored as U+FFFD in a value and rejected in a key', async () => {
   const client = await connect(await startNode());
   await client.put('k', 'smile 😀'.slice(0, -1));
   expect(text((await client.get('k'))?.value)).toBe('smile \ufffd');
   expect((await failure(client.put('😀'.slice(1), 'x'))).message).toMatch(/^key holds half a character/);
 });
 
-test('faked timers change nothing: operations settle, neither early nor late, and so do connect and close', async () => {
+test('fake timers do not affect operations, connect or close', async () => {
   const node = await startNode();
   const before = await connect(node);
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'setInterval', 'setImmediate', 'Date', 'performance'] });
@@ -123,7 +123,7 @@ test('faked timers change nothing: operations settle, neither early nor late, an
   }
 });
 
-test('connect waits for nodes that do not listen yet, as long as timeoutMs says', async () => {
+test('connect waits up to timeoutMs for nodes that are starting', async () => {
   const node = await startNode();
   await node.stop();
   const connecting = NoriClient.connect({

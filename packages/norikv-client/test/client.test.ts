@@ -4,7 +4,7 @@ import type { FakeNode } from './support/fake-node.js';
 import { connect, failure, startNode, text } from './support/harness.js';
 
 describe('reading and writing', () => {
-  test('a value comes back with its version', async () => {
+  test('get returns the value and its version', async () => {
     const client = await connect(await startNode());
     const { version } = await client.put('user:42', 'alice');
     expect(await client.get('user:42')).toEqual({ value: new TextEncoder().encode('alice'), version });
@@ -24,7 +24,7 @@ describe('reading and writing', () => {
     expect((await failure(client.getJson('text'))).message).toMatch(/^The value is no JSON/);
   });
 
-  test('a read may be stale, by either name', async () => {
+  test('accepts stale and stale_ok as consistency levels', async () => {
     const node = await startNode();
     const client = await connect(node);
     await client.put('a', '1');
@@ -35,7 +35,7 @@ describe('reading and writing', () => {
     expect(refused.message).toContain("consistency: 'stale'");
   });
 
-  test('empty values and binary keys come back as they went in', async () => {
+  test('empty values and binary keys round-trip', async () => {
     const client = await connect(await startNode());
     const key = Uint8Array.of(0, 255, 128, 0, 10, 13);
     const all = Uint8Array.from({ length: 256 }, (_, i) => i);
@@ -47,14 +47,14 @@ describe('reading and writing', () => {
     expect(zero?.value).toEqual(new Uint8Array(0));
   });
 
-  test('a delete says whether there was something to delete', async () => {
+  test('delete reports whether the key existed', async () => {
     const client = await connect(await startNode());
     await client.put('a', '1');
     expect(await client.delete('a')).toMatchObject({ deleted: true });
     expect(await client.delete('a')).toMatchObject({ deleted: false, version: { term: 1 } });
   });
 
-  test('conditions that do not hold fail with the version the key has', async () => {
+  test('a failed condition reports the current version', async () => {
     const client = await connect(await startNode());
     const { version } = await client.put('a', '1', { ifAbsent: true });
     const exists = await failure(client.put('a', '2', { ifAbsent: true }));
@@ -66,7 +66,7 @@ describe('reading and writing', () => {
     expect(text((await client.get('a'))?.value)).toBe('3');
   });
 
-  test('what a tick asks for travels in one frame', async () => {
+  test('operations of one tick share a frame', async () => {
     const node = await startNode();
     const client = await connect(node);
     await Promise.all(Array.from({ length: 30 }, (_, i) => client.put(`k${i}`, `v${i}`)));
@@ -101,7 +101,7 @@ describe('reading and writing', () => {
     expect(node.rows[4]?.timeoutMs).toBeGreaterThan(50_000);
   });
 
-  test('values of the largest size come back, many at once', async () => {
+  test('many values of the maximum size round-trip concurrently', async () => {
     const client = await connect(await startNode(), { pendingBytesMax: 2 ** 30 });
     const values = Array.from({ length: 24 }, (_, i) => new Uint8Array(1024 * 1024).fill(i));
     await Promise.all(values.map((value, i) => client.put(`big${i}`, value)));
@@ -111,7 +111,7 @@ describe('reading and writing', () => {
     });
   });
 
-  test('what can be refused is refused before it is sent, naming limit and size', async () => {
+  test('invalid arguments are rejected before sending, with the limit and the size', async () => {
     const node = await startNode();
     const client = await connect(node);
     const wrong: [Promise<unknown>, RegExp][] = [
@@ -154,7 +154,7 @@ describe('reading and writing', () => {
 });
 
 describe('batches', () => {
-  test('of one shard happen together, with results in order', async () => {
+  test('within one shard are atomic, with results in order', async () => {
     const node = await startNode();
     const client = await connect(node);
     await client.put('{u}:old', 'x');
@@ -168,7 +168,7 @@ describe('batches', () => {
     expect(new Set(node.rows.slice(1).map((row) => row.sequence)).size).toBe(1);
   });
 
-  test('of one shard fail together', async () => {
+  test('within one shard fail together', async () => {
     const client = await connect(await startNode());
     await client.put('{u}:b', 'x');
     const error = await failure(
@@ -182,7 +182,7 @@ describe('batches', () => {
     expect(client.stats().pending).toBe(0);
   });
 
-  test('across shards are refused, unless each operation may stand for itself', async () => {
+  test('across shards are rejected unless atomic is false', async () => {
     const node = await startNode();
     const client = await connect(node);
     const operations = Array.from({ length: 20 }, (_, i) => ({ type: 'put' as const, key: `k${i}`, value: '1' }));
@@ -222,7 +222,7 @@ describe('scans', () => {
     return keys;
   };
 
-  test('go through all pages in order, forwards and backwards, within bounds and limit', async () => {
+  test('return all pages in order, in both directions, within bounds and limit', async () => {
     const node = await startNode();
     const client = await connect(node);
     const name = await fill(client, 2500);
@@ -236,7 +236,7 @@ describe('scans', () => {
     expect(await collect(client.scan({ limit: 0 }))).toEqual([]);
   });
 
-  test('fetch the next page ahead, and stop when the caller does', async () => {
+  test('prefetch one page, and stop when the caller stops', async () => {
     const node = await startNode();
     const client = await connect(node);
     await fill(client, 3500);
@@ -244,7 +244,7 @@ describe('scans', () => {
     expect(node.scans).toBeLessThanOrEqual(2);
   });
 
-  test('fetch a page again that failed for a passing reason', async () => {
+  test('retry a page after a transient error', async () => {
     const node = await startNode();
     const client = await connect(node);
     await fill(client, 10);
@@ -257,13 +257,13 @@ describe('scans', () => {
     ['connection was lost', (node) => node.dropConnections()],
     ['node resets the pipeline', (node) => node.endPipelines((stream) => stream.close(8))],
     ['node ends the pipeline', (node) => node.endPipelines((stream) => stream.end())],
-  ])('fetch a page again when the %s', async (_what, misdeed) => {
+  ])('retry a page when the %s', async (_what, fault) => {
     const node = await startNode();
     const client = await connect(node);
     await fill(client, 10);
     node.onScan = (count) => {
       if (count > 1) return undefined;
-      setImmediate(() => misdeed(node));
+      setImmediate(() => fault(node));
       return 'silence';
     };
     expect(await collect(client.scan())).toHaveLength(10);
@@ -271,7 +271,7 @@ describe('scans', () => {
     await client.put('after', '1');
   });
 
-  test('end at their deadline, on abort, and at once for bad options', async () => {
+  test('fail at their deadline, on abort, and immediately for invalid options', async () => {
     const node = await startNode();
     const client = await connect(node);
     node.onScan = () => 'silence';
@@ -300,7 +300,9 @@ describe('scans', () => {
 describe('watching the cluster', () => {
   test('shows leaders that change within an epoch', async () => {
     const node = await startNode();
-    const stores = [node.address, 'other:1'].map((address, i) => ({ nodeId: `n${i + 1}`, store: 0, address }));
+    const other = await startNode();
+    await other.stop();
+    const stores = [node.address, other.address].map((address, i) => ({ nodeId: `n${i + 1}`, store: 0, address }));
     node.view = { ...node.view, stores, shardTerms: new Array(16).fill(1n) };
     const client = await connect(node);
     const watch = client.watchCluster();
@@ -311,7 +313,7 @@ describe('watching the cluster', () => {
     expect((await next).value).toMatchObject({ epoch: 1, shardLeaders: [1, ...new Array(15).fill(0)] });
   });
 
-  test('yields the view of now and each newer one, and ends when the client closes', async () => {
+  test('yields the current view and each newer one, and ends when the client closes', async () => {
     const node = await startNode();
     const client = await connect(node);
     const watch = client.watchCluster();
@@ -332,7 +334,7 @@ describe('watching the cluster', () => {
     expect(await last).toEqual({ done: true, value: undefined });
   });
 
-  test('ends for all who wait for a view', async () => {
+  test('resolves every pending next() when the client closes', async () => {
     const node = await startNode();
     const client = await connect(node);
     const watch = client.watchCluster();
@@ -344,7 +346,7 @@ describe('watching the cluster', () => {
     expect((await Promise.all(others)).map(({ done }) => done)).toEqual([true, true, true]);
   });
 
-  test('can be left while it waits, and goes on after a reconnect', async () => {
+  test('can be ended while it waits, and continues after a reconnect', async () => {
     const node = await startNode();
     const client = await connect(node);
     const left = client.watchCluster();

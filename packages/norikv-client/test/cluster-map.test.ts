@@ -1,4 +1,4 @@
-// Who leads a shard, as views and hints tell it: in any order, from nodes that know more and nodes that know less.
+// Merging of views and hints, which arrive in any order from nodes that lag by different amounts.
 import { create } from '@bufbuild/protobuf';
 import fc from 'fast-check';
 import { ClusterViewSchema, KEY_HASH_NAME, NodeState } from 'norikv-protocol';
@@ -7,17 +7,17 @@ import { ClusterMap } from '../src/cluster-map.js';
 
 const ADDRESSES = ['a:1', 'b:1', 'c:1'];
 
-interface Told {
+interface ViewInit {
   readonly epoch?: number;
-  /** By shard: position from 1 (0: unknown) and term. */
+  /** For each shard: the leader's 1-based position (0 if unknown) and its term. */
   readonly leaders: readonly (readonly [position: number, term: number])[];
-  /** Positions from 1 of nodes that are dead. */
+  /** The 1-based positions of dead nodes. */
   readonly dead?: readonly number[];
   readonly replicas?: readonly (readonly number[])[];
   readonly addresses?: readonly string[];
 }
 
-const view = ({ epoch = 1, leaders, dead = [], replicas = [], addresses = ADDRESSES }: Told) =>
+const view = ({ epoch = 1, leaders, dead = [], replicas = [], addresses = ADDRESSES }: ViewInit) =>
   create(ClusterViewSchema, {
     clusterId: new Uint8Array(16),
     epoch: BigInt(epoch),
@@ -35,21 +35,21 @@ const view = ({ epoch = 1, leaders, dead = [], replicas = [], addresses = ADDRES
     shardReplicas: replicas.flat(),
   });
 
-const mapOf = (...told: readonly Told[]): ClusterMap => {
+const mapOf = (...views: readonly ViewInit[]): ClusterMap => {
   const map = new ClusterMap(undefined);
-  for (const each of told) map.adopt(view(each), 'a:1');
+  for (const each of views) map.adopt(view(each), 'a:1');
   return map;
 };
 
-describe('of views of one epoch', () => {
-  test('the greater term counts, shard by shard, whichever comes last', () => {
-    const first: Told = {
+describe('among views of one epoch', () => {
+  test('the higher term wins for each shard, in either order', () => {
+    const first: ViewInit = {
       leaders: [
         [1, 5],
         [2, 3],
       ],
     };
-    const second: Told = {
+    const second: ViewInit = {
       leaders: [
         [2, 4],
         [3, 4],
@@ -61,13 +61,13 @@ describe('of views of one epoch', () => {
     }
   });
 
-  test('what is only meant to be does not replace what is known, but what is known replaces it', () => {
+  test('an elected leader replaces a preferred leader, but not the reverse', () => {
     expect(mapOf({ leaders: [[2, 5]] }, { leaders: [[1, 0]] }).leaderOf(0)).toBe('b:1');
     expect(mapOf({ leaders: [[1, 0]] }, { leaders: [[2, 5]] }).leaderOf(0)).toBe('b:1');
     expect(mapOf({ leaders: [[1, 0]] }, { leaders: [[2, 0]] }).leaderOf(0)).toBe('b:1');
   });
 
-  test('a leader that is dead is followed by whoever is meant to lead, and comes back only in a later term', () => {
+  test('a dead leader is replaced by the preferred leader, and returns only in a later term', () => {
     const map = mapOf({ leaders: [[1, 5]] }, { leaders: [[2, 0]], dead: [1] });
     expect(map.leaderOf(0)).toBe('b:1');
     map.adopt(view({ leaders: [[1, 5]] }), 'a:1');
@@ -76,23 +76,23 @@ describe('of views of one epoch', () => {
     expect(map.leaderOf(0)).toBe('a:1');
   });
 
-  test('a node that is cut off from most replicas has no say in who is to lead', () => {
+  test('the preferred leader of a node partitioned from most replicas is ignored', () => {
     const replicas = [[1, 2, 3]];
-    const all: Told = { leaders: [[1, 2]], replicas };
-    const others: Told = { leaders: [[3, 3]], replicas, dead: [1] };
-    const alone: Told = { leaders: [[1, 0]], replicas, dead: [2, 3] };
+    const all: ViewInit = { leaders: [[1, 2]], replicas };
+    const others: ViewInit = { leaders: [[3, 3]], replicas, dead: [1] };
+    const alone: ViewInit = { leaders: [[1, 0]], replicas, dead: [2, 3] };
     expect(mapOf(all, others, alone).leaderOf(0)).toBe('c:1');
     expect(mapOf(all, alone, others).leaderOf(0)).toBe('c:1');
-    // Nor where nobody has led yet.
+    // The same holds before any leader has been elected.
     expect(mapOf({ leaders: [[2, 0]], replicas }, alone).leaderOf(0)).toBe('b:1');
-    // It is the one to ask when nothing else is known.
+    // It is used if nothing else is known.
     expect(mapOf(alone).leaderOf(0)).toBe('a:1');
   });
 
-  test('a leader that is dead to a node that is cut off is asked again when that node reaches no majority', () => {
+  test('routing reverts to a leader reported dead when the reporting node has no quorum', () => {
     const replicas = [[1, 2, 3]];
     const map = mapOf({ leaders: [[1, 2]], replicas }, { leaders: [[2, 3]], replicas, dead: [1] });
-    // The first of two that the node loses sight of.
+    // The node loses contact with the first of its two peers.
     map.adopt(view({ leaders: [[1, 0]], replicas, dead: [2] }), 'a:1');
     expect(map.leaderOf(0)).toBe('a:1');
     map.doubt(0, 'c:1');
@@ -105,7 +105,7 @@ describe('of views of one epoch', () => {
     expect(map.leaderOf(0)).toBe('b:1');
   });
 
-  test('changes are told to those who watch, repetitions are not', () => {
+  test('listeners are notified of changes, not of repeated views', () => {
     const map = mapOf({ leaders: [[1, 5]] });
     let changes = 0;
     map.onChange(() => changes++);
@@ -116,7 +116,7 @@ describe('of views of one epoch', () => {
   });
 });
 
-test('a newer epoch brings its nodes, and keeps leaders that are known and still there', () => {
+test('a newer epoch replaces the nodes and keeps known leaders that remain members', () => {
   const map = mapOf({
     leaders: [
       [1, 5],
@@ -150,7 +150,7 @@ test('a newer epoch brings its nodes, and keeps leaders that are known and still
   expect([0, 1].map((shard) => map.leaderOf(shard))).toEqual(['a:1', 'c:1']);
 });
 
-test('without a leader a replica is asked that is there', () => {
+test('a live replica is used when no leader is known', () => {
   const map = mapOf({
     leaders: [
       [0, 0],
@@ -165,7 +165,7 @@ test('without a leader a replica is asked that is there', () => {
   expect([0, 1].map((shard) => map.leaderOf(shard))).toEqual(['b:1', 'c:1']);
 });
 
-test('a hint holds unless a later leader is known, or the one that is known gave it', () => {
+test('a hint applies unless a later leader is known and did not send it', () => {
   const map = mapOf({ leaders: [[1, 5]] });
   map.hint(0, 'c:1', 'b:1', 4);
   expect(map.leaderOf(0)).toBe('a:1');
@@ -177,11 +177,11 @@ test('a hint holds unless a later leader is known, or the one that is known gave
   expect(map.leaderOf(0)).toBe('c:1');
 });
 
-test('the leader of the greatest term is found, in whatever order views and hints come', () => {
-  const said = fc.record({ term: fc.integer({ min: 1, max: 9 }), isHint: fc.boolean() });
+test('the leader of the highest term wins in any order of views and hints', () => {
+  const report = fc.record({ term: fc.integer({ min: 1, max: 9 }), isHint: fc.boolean() });
   fc.assert(
-    fc.property(fc.array(said, { minLength: 1, maxLength: 12 }), (all) => {
-      // There is one leader in a term; nobody who asks is that leader.
+    fc.property(fc.array(report, { minLength: 1, maxLength: 12 }), (all) => {
+      // Each term has one leader, and no hint comes from a leader.
       const leaderIn = (term: number) => term % 3;
       const map = mapOf({ leaders: [[0, 0]] });
       for (const { term, isHint } of all) {

@@ -5,7 +5,7 @@ import { Connection } from '../src/connection.js';
 import { resolveOptions } from '../src/options.js';
 import { startNode } from './support/harness.js';
 
-/** Calls back when the next TCP connection of this process has been made, before anybody else is told. */
+/** Calls back when the next TCP connection of this process is established, before any other listener. */
 const onNextConnect = (callback: () => void): void => {
   const onSocket = (message: unknown) => {
     unsubscribe('net.client.socket', onSocket);
@@ -14,8 +14,8 @@ const onNextConnect = (callback: () => void): void => {
   subscribe('net.client.socket', onSocket);
 };
 
-// HTTP/2 says a tick later that it has connected, whatever has happened to the session since.
-test('a connection that is ended in the tick in which it was made throws nothing at the process', async () => {
+// HTTP/2 emits `connect` a tick later, even if the session has been destroyed since.
+test('closing a connection in the tick in which it is established throws no uncaught exception', async () => {
   const node = await startNode();
   const uncaught: unknown[] = [];
   const listeners = process.listeners('uncaughtException');

@@ -23,7 +23,7 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
-test('entries fire at their time, at most a slot late, near and far', () => {
+test('near and distant entries fire at most one slot late', () => {
   const origin = Date.now();
   const now = () => Date.now() - origin;
   const fired: [number, number][] = [];
@@ -37,7 +37,7 @@ test('entries fire at their time, at most a slot late, near and far', () => {
   expect(vi.getTimerCount()).toBe(0);
 });
 
-test('any mix of adding, removing and moving fires what is left, once', () => {
+test('after any mix of adds, removes and moves, each remaining entry fires once', () => {
   const seed = seedFromEnv();
   const rng = new Rng(seed);
   const origin = Date.now();
@@ -76,7 +76,7 @@ test('any mix of adding, removing and moving fires what is left, once', () => {
   expect(vi.getTimerCount()).toBe(0);
 });
 
-test('after a standstill of the process, answers are read before deadlines fire', () => {
+test('after the event loop was blocked, I/O runs before deadlines fire', () => {
   let now = 0;
   const fired: number[] = [];
   const wheel = new Deadlines<Entry>(

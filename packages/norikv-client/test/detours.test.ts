@@ -1,4 +1,4 @@
-// Reads that may be stale leave a node that does not answer, for another replica.
+// Stale reads are hedged to another replica when a node does not respond.
 import { expect, test } from 'vitest';
 import { errorDetail, type FakeNode } from './support/fake-node.js';
 import { connect, failure, startNode, text, until } from './support/harness.js';
@@ -6,7 +6,7 @@ import { connect, failure, startNode, text, until } from './support/harness.js';
 const SHARDS = 16;
 const STALE = { consistency: 'stale_ok' } as const;
 
-/** Three nodes with a replica of every shard each, of which the first leads all; `k` has the number of the node as its value. */
+/** Three nodes, of which the first leads every shard. On each node, the value of `k` is that node's number. */
 const cluster = async (replicas: readonly number[] = [1, 2, 3]) => {
   const nodes = await Promise.all([1, 2, 3].map(() => startNode()));
   const all = {
@@ -23,12 +23,12 @@ const cluster = async (replicas: readonly number[] = [1, 2, 3]) => {
   const client = await connect(nodes);
   await until(() => client.stats().channels.filter(({ state }) => state === 'ready').length === 3);
   const read = async (options = {}) => text((await client.get('k', options))?.value);
-  // How long answers take is known then.
+  // Warm up the latency estimate.
   for (let i = 0; i < 50; i++) await read(STALE);
   return { nodes: nodes as [FakeNode, FakeNode, FakeNode], client, read };
 };
 
-test('a read goes to another replica while the leader is silent, and so do those that follow, until it is heard again', async () => {
+test('stale reads go to another replica until an unresponsive leader responds again', async () => {
   const { nodes, client, read } = await cluster();
   const [leader] = nodes;
   const held: (() => void)[] = [];
@@ -38,7 +38,7 @@ test('a read goes to another replica while the leader is silent, and so do those
   expect(retries).toBeGreaterThan(0);
   const rows = leader.rows.length;
   for (let i = 0; i < 100; i++) expect(['2', '3']).toContain(await read(STALE));
-  // Some may be sent there while this process is so slow that the others seem to be silent as well.
+  // Some may reach the leader if this process is so slow that the other replicas also seem unresponsive.
   expect(leader.rows.length - rows).toBeLessThan(20);
   const fresh = read();
   leader.onRows = undefined;
@@ -58,7 +58,7 @@ test('other reads, and writes, wait for the leader', async () => {
   for (const node of nodes.slice(1)) expect(node.rows).toEqual([]);
 });
 
-test('only nodes with a replica are asked, also when the leader cannot be reached', async () => {
+test('hedges go only to replicas, also when the leader is unreachable', async () => {
   const { nodes, read } = await cluster([1, 3]);
   nodes[0].onRow = () => 'silence';
   for (let i = 0; i < 10; i++) expect(await read(STALE)).toBe('3');
@@ -67,7 +67,7 @@ test('only nodes with a replica are asked, also when the leader cannot be reache
   expect(nodes[1].rows).toEqual([]);
 });
 
-test('a replica that is too stale sends the read back, and then it is the leader’s', async () => {
+test('a read returns to the leader when the other replicas are too stale', async () => {
   const { nodes, read } = await cluster();
   const [leader, ...others] = nodes;
   const held: (() => void)[] = [];

@@ -14,7 +14,7 @@ describe('connecting', () => {
     expect(text((await client.get('a'))?.value)).toBe('1');
   });
 
-  test.each(['LOCALHOST', '127.1'])('takes %s, which URLs write in another way', async (host) => {
+  test.each(['LOCALHOST', '127.1'])('accepts the host %s, which URL normalizes', async (host) => {
     const node = await startNode();
     const client = await NoriClient.connect({ endpoints: [node.address.replace('127.0.0.1', host)] });
     afterwards(() => client.close());
@@ -22,7 +22,7 @@ describe('connecting', () => {
     expect(node.keys).toEqual(['a']);
   });
 
-  test('skips an endpoint that takes connections and is silent', async () => {
+  test('skips an endpoint that accepts connections but never responds', async () => {
     const silent = await startNode({ silent: true });
     const client = await connect([silent, await startNode()]);
     await client.put('a', '1');
@@ -43,7 +43,7 @@ describe('connecting', () => {
     expect(error.code).toBe('UNAVAILABLE');
   });
 
-  test('fails if the endpoint speaks something else', async () => {
+  test('fails if the endpoint speaks another protocol', async () => {
     const server = createServer((socket) => socket.on('error', () => {}).end('HTTP/1.1 400 Bad Request\r\n\r\n'));
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
     afterwards(async () => server.close());
@@ -57,7 +57,7 @@ describe('connecting', () => {
     ]);
   });
 
-  test('refuses a node that maps keys in another way, or of another cluster than asked for', async () => {
+  test('rejects a node with another key hash or cluster ID', async () => {
     const node = await startNode();
     const wrong = await failure(NoriClient.connect({ endpoints: [node.address], clusterId: 'ab'.repeat(16) }));
     expect([wrong.code, wrong.message]).toEqual(['CLUSTER_MISMATCH', expect.stringMatching(/0909.*not to abab/)]);
@@ -72,7 +72,7 @@ describe('connecting', () => {
     }
   });
 
-  test('waits for its own node while another endpoint has become one of another cluster', async () => {
+  test('waits for its own node while another endpoint belongs to a different cluster', async () => {
     const node = await startNode();
     const other = await startNode();
     await other.stop();
@@ -91,7 +91,7 @@ describe('connecting', () => {
     for (const { value } of await Promise.all([...early, ...late])) expect(text(value?.key)).toBe('a');
   });
 
-  test('sends nothing to a node that has become one of another cluster', async () => {
+  test('sends nothing to a node that now belongs to another cluster', async () => {
     const node = await startNode();
     const client = await connect(node);
     await client.put('a', '1');
@@ -105,8 +105,8 @@ describe('connecting', () => {
   });
 });
 
-describe('deadlines and cancels', () => {
-  test('a silent node costs an operation its deadline, not more: reads know that nothing was done', async () => {
+describe('deadlines and cancellation', () => {
+  test('without a response, a read fails with DEADLINE_EXCEEDED and a write with OUTCOME_UNKNOWN', async () => {
     const node = await startNode({ onRow: () => 'silence' });
     const client = await connect(node);
     const [read, write] = await Promise.all([
@@ -119,7 +119,7 @@ describe('deadlines and cancels', () => {
     expect(client.stats()).toMatchObject({ pending: 0, pendingBytes: 0 });
   });
 
-  test('hold for what is queued while there is no connection, and such writes are known not to be done', async () => {
+  test('operations queued without a connection time out and are never sent', async () => {
     const node = await startNode();
     const client = await connect(node);
     await node.stop();
@@ -139,14 +139,14 @@ describe('deadlines and cancels', () => {
     expect(node.keys).toEqual(['b']);
   });
 
-  test('hold while an operation waits for its next attempt, and the error tells what went before', async () => {
+  test('an operation times out during backoff, and the error lists its attempts', async () => {
     const node = await startNode({ onRow: () => errorDetail('UNAVAILABLE', { message: 'Draining' }) });
     const client = await connect(node);
     const error = await failure(client.get('a', { timeoutMs: 100 }));
     expect(['DEADLINE_EXCEEDED', 'UNAVAILABLE']).toContain(error.code);
     expect(error.message).toMatch(/Draining/);
     expect(error.details.attempts.length).toBeGreaterThan(1);
-    // The last attempt may have been under way at the deadline.
+    // The last attempt may have been in flight at the deadline.
     for (const { code } of error.details.attempts.slice(0, -1)) expect(code).toBe('UNAVAILABLE');
     for (const attempt of error.details.attempts) {
       expect(attempt).toMatchObject({ node: 'n1', address: node.address, epoch: 1 });
@@ -155,7 +155,7 @@ describe('deadlines and cancels', () => {
     }
   });
 
-  test('an abort ends what is queued, and what is in flight, which is cancelled in band', async () => {
+  test('an abort fails queued and in-flight operations, and cancels the latter on the node', async () => {
     const node = await startNode();
     const client = await connect(node);
     await client.put('warm', 'up');
@@ -181,7 +181,7 @@ describe('deadlines and cancels', () => {
     expect(node.keys).toEqual(['warm']);
   });
 
-  test('an abort ends what is queued without a connection', async () => {
+  test('an abort fails operations queued without a connection', async () => {
     const node = await startNode();
     const client = await connect(node);
     await node.stop();
@@ -197,7 +197,7 @@ describe('deadlines and cancels', () => {
     expect(node.keys).toEqual(['b']);
   });
 
-  test('late answers to operations that were given up do no harm', async () => {
+  test('late responses to abandoned operations are ignored', async () => {
     const node = await startNode();
     const client = await connect(node);
     await client.put('a', 'one');
@@ -225,7 +225,7 @@ describe('retries', () => {
     node.onRows = (rows, call) => {
       if (!first) return call.answer(rows);
       first = false;
-      // Applied, but the answer is lost with the connection.
+      // The write is applied, but the response is lost with the connection.
       const { stream } = call;
       stream.cork();
       call.answer(rows);
@@ -267,7 +267,7 @@ describe('retries', () => {
     expect((await failure(client.put('a', '1', { ifVersion: { term: 1, index: 1 } }))).code).toBe('VERSION_MISMATCH');
   });
 
-  test('do not stay with a node that is cut off, when it was the only one that was known to answer', async () => {
+  test('leave a partitioned node even if it was the only one connected', async () => {
     const [cutOff, leader] = [await startNode(), await startNode()];
     const stores = [cutOff, leader].map(({ address }, i) => ({ nodeId: `n${i + 1}`, store: 0, address }));
     const nodes = stores.map(({ nodeId }) => ({ nodeId, state: 1 }));
@@ -291,7 +291,7 @@ describe('retries', () => {
     expect(leader.keys).toEqual(['a']);
   });
 
-  test('are not made of what cannot succeed', async () => {
+  test('are not made after permanent errors', async () => {
     const node = await startNode();
     const client = await connect(node);
     const codes = [
@@ -312,7 +312,7 @@ describe('retries', () => {
     expect(client.stats().failures).toEqual(Object.fromEntries(codes.map((code) => [code, 1])));
   });
 
-  test('wait as long as a node asks for, if the deadline allows it', async () => {
+  test('wait for the delay that a node requests, if the deadline allows it', async () => {
     const node = await startNode();
     let count = 0;
     node.onRow = () => (++count === 1 ? errorDetail('RESOURCE_EXHAUSTED', { retryAfterMs: 20 }) : undefined);
@@ -324,7 +324,7 @@ describe('retries', () => {
     expect([error.code, error.details.retryAfterMs]).toEqual(['RESOURCE_EXHAUSTED', 60_000]);
   });
 
-  test('follow the hint to the leader at once, and remember it', async () => {
+  test('follow a leader hint immediately and cache it', async () => {
     const leader = await startNode();
     const follower = await startNode();
     const stores = [follower, leader].map((node, i) => ({ nodeId: `n${i}`, store: 0, address: node.address }));
@@ -347,7 +347,7 @@ describe('retries', () => {
     expect(node.rows).toHaveLength(4);
   });
 
-  test('go to the new leader when the view says so, though the old one is still being dialled', async () => {
+  test('go to the leader of a new view while the old one is still being dialled', async () => {
     const [a, b] = [await startNode(), await startNode()];
     const stores = [a, b].map((node, i) => ({ nodeId: `n${i}`, store: 0, address: node.address }));
     for (const node of [a, b]) node.view = { ...node.view, stores };
@@ -365,7 +365,7 @@ describe('retries', () => {
     expect(b.keys).toEqual(['k']);
   });
 
-  test('are sent to the new leader, reads and writes alike, while the old one does not answer', async () => {
+  test('resend reads and writes to the new leader while the old one does not respond', async () => {
     const [a, b] = [await startNode(), await startNode()];
     const stores = [a, b].map((node, i) => ({ nodeId: `n${i}`, store: 0, address: node.address }));
     const terms = (term: bigint) => new Array(16).fill(term);
@@ -376,7 +376,7 @@ describe('retries', () => {
     a.onRow = () => 'silence';
     const [write, read] = [client.put('k', '2'), client.get('other')];
     await until(() => a.rows.length === 3);
-    // Of the same epoch: leaders change within one.
+    // Leaders change within an epoch.
     b.publish({ epoch: b.view.epoch, shardLeaders: new Array(16).fill(2), shardTerms: terms(2n) });
     await write;
     expect(await read).toBeUndefined();
@@ -386,7 +386,7 @@ describe('retries', () => {
     );
     expect(again).toMatchObject({ sequence: first!.sequence, client: first!.client });
     expect(again!.ageMs).toBeGreaterThan(0);
-    // What the old leader says of the old term does not bring it back.
+    // The old leader's view of the old term must not reinstate it.
     a.publish({ epoch: a.view.epoch });
     await client.put('k', '3');
     expect(client.stats()).toMatchObject({ pending: 0, failed: 0 });
@@ -395,7 +395,7 @@ describe('retries', () => {
 });
 
 describe('connections', () => {
-  test('are made again when the node comes back, under load, without losing an operation', async () => {
+  test('reconnect after a node restart under load without losing an operation', async () => {
     const node = await startNode();
     const client = await connect(node);
     let done = 0;
@@ -420,11 +420,11 @@ describe('connections', () => {
     expect(client.stats().channels[0]!.reconnects).toBeGreaterThanOrEqual(5);
   });
 
-  test('end when a node sends garbage, half a frame or answers to nothing, and are made again', async () => {
+  test('reconnect after garbage, a partial frame or an unsolicited result', async () => {
     const node = await startNode();
     const client = await connect(node);
     await client.put('a', 'one');
-    const misdeeds: ((send: (raw: Uint8Array) => void, end: () => void) => void)[] = [
+    const faults: ((send: (raw: Uint8Array) => void, end: () => void) => void)[] = [
       (send) => send(new TextEncoder().encode('HTTP/1.1 500 Oops\r\n\r\n')),
       (send) => send(Uint8Array.of(0, 0, 0, 0, 3, 255, 255, 255)),
       (send) => send(Uint8Array.of(0, 255, 255, 255, 255)),
@@ -436,20 +436,20 @@ describe('connections', () => {
       },
       (_, end) => end(),
     ];
-    for (const misdeed of misdeeds) {
+    for (const fault of faults) {
       node.onRows = (_rows, call) => {
         node.onRows = undefined;
-        misdeed(
+        fault(
           (raw) => call.stream.write(raw),
           () => call.stream.end(),
         );
       };
       expect(text((await client.get('a'))?.value)).toBe('one');
     }
-    expect(client.stats().channels[0]!.reconnects).toBe(misdeeds.length);
+    expect(client.stats().channels[0]!.reconnects).toBe(faults.length);
   });
 
-  test('end when the node does not answer pings', async () => {
+  test('end when the node does not reply to pings', async () => {
     const node = await startNode();
     const client = await connect(node, { pingIntervalMs: 20, pingTimeoutMs: 30, connectTimeoutMs: 30 });
     await client.put('a', '1');
@@ -471,7 +471,7 @@ describe('connections', () => {
     expect(text((await through.get('b'))?.value)).toBe('1');
   });
 
-  test('let a node that goes away finish, and come back', async () => {
+  test('let a draining node finish its operations, then reconnect', async () => {
     const node = await startNode();
     const client = await connect(node);
     await client.put('a', '1');
@@ -492,7 +492,7 @@ describe('connections', () => {
 });
 
 describe('bounds', () => {
-  test('more operations or bytes than allowed fail at once, and there is room again when others are done', async () => {
+  test('operations beyond the pending limits fail immediately until others settle', async () => {
     const node = await startNode({ onRows: () => {} });
     const client = await connect(node, { pendingOperationsMax: 10, pendingBytesMax: 10_000 });
     const pending = Array.from({ length: 10 }, () => client.get('a', { timeoutMs: 50 }).catch((error) => error.code));
@@ -506,7 +506,7 @@ describe('bounds', () => {
     await client.put('b', 'x'.repeat(1000));
   });
 
-  test('no more is in flight to a node than allowed; the rest waits its turn', async () => {
+  test('operations beyond the in-flight limit are queued', async () => {
     const node = await startNode();
     let most = 0;
     let held: (() => void)[] = [];
@@ -532,7 +532,7 @@ describe('bounds', () => {
 });
 
 describe('closing', () => {
-  test('rejects what is pending, and what comes afterwards', async () => {
+  test('rejects pending and later operations', async () => {
     const node = await startNode({ onRow: (row) => (row.key[0] === 0x61 ? undefined : 'silence') });
     const client = await connect(node);
     await client.put('a', '1');
@@ -549,7 +549,7 @@ describe('closing', () => {
     expect(client.stats()).toMatchObject({ pending: 0, pendingBytes: 0, channels: [] });
   });
 
-  test('happens by itself at the end of a scope', async () => {
+  test('happens at the end of an await using scope', async () => {
     const node = await startNode();
     let outside: NoriClient;
     {
@@ -561,7 +561,7 @@ describe('closing', () => {
   });
 });
 
-/** A proxy that can go silent without closing anything, as a hung machine does. */
+/** A proxy that can drop all traffic without closing connections, like a hung machine. */
 const freeze = async (target: string) => {
   const { connect: dial } = await import('node:net');
   const [host, port] = target.split(':') as [string, string];

@@ -7,8 +7,8 @@ import { WriteIdentity } from '../src/write-identity.js';
 
 const PREFIX_BYTES = 5;
 
-/** The age that is told of a write that was first sent at 1000 ms of the client's clock. */
-const ageTold = (nowMs: number, wallAdvancedMs: number): readonly number[] => {
+/** The encoded age of a write that was first sent at 1000 ms of the client's clock. */
+const encodedAges = (nowMs: number, wallAdvancedMs: number): readonly number[] => {
   const row = { kind: OPERATION_KIND.put, key: Uint8Array.of(1), value: Uint8Array.of(2), ttlMs: 0, ifAbsent: false };
   const operation = new Operation({ ...row, ifVersion: undefined }, true, Consistency.UNSPECIFIED);
   operation.sequence = 1;
@@ -25,6 +25,6 @@ test.each([
   ['by the clock that is never set back', 1500, -60_000, 500],
   ['in whole milliseconds from 1 on', 1000, 0, 1],
   ['as far as there is room for it', 1500, 2 ** 40, 2 ** 32 - 1],
-])('a repeated write tells its age %s', (_, nowMs, wallAdvancedMs, ageMs) => {
-  expect(ageTold(nowMs, wallAdvancedMs)).toEqual([ageMs]);
+])('a retried write reports its age %s', (_, nowMs, wallAdvancedMs, ageMs) => {
+  expect(encodedAges(nowMs, wallAdvancedMs)).toEqual([ageMs]);
 });

@@ -1,17 +1,17 @@
-// What is given up is given up once, and nothing of it is left.
+// An abandoned operation settles once and leaves nothing behind.
 import { freePort } from 'nori-testkit';
 import { expect, test, vi } from 'vitest';
 import { connect, failure, startNode, text, until } from './support/harness.js';
 
-/** A listener was opened there and closed again. */
+/** The address of a listener that has been closed. */
 const DEAD = `127.0.0.1:${await freePort()}`;
 
 vi.mock('nori-observe/time', () => import('./support/faked-time.js'));
 
-/** As many operations that were sent and given up end a connection. */
+/** This many abandoned in-flight operations end a connection. */
 const FORGOTTEN_MAX = 65_536;
 
-test('closing a client ends each operation once, also when that ends a connection on the way', async () => {
+test('close settles each operation once, even if that ends a connection midway', async () => {
   const node = await startNode({ onRows: () => {} });
   const client = await connect(node, { timeoutMs: 60_000 });
   for (let left = FORGOTTEN_MAX - 10; left > 0; left -= 8192) {
@@ -55,7 +55,7 @@ test('one signal serves any number of scans and watches', async () => {
   expect(warned).not.toHaveBeenCalled();
 });
 
-test('scans do not wait for a node that goes away', async () => {
+test('scans do not wait for a draining node', async () => {
   const nodes = [await startNode(), await startNode()];
   const stores = nodes.map(({ address }, i) => ({ nodeId: `n${i + 1}`, store: 0, address }));
   for (const node of nodes) {
@@ -65,7 +65,7 @@ test('scans do not wait for a node that goes away', async () => {
   const client = await connect(nodes);
   await until(() => client.stats().channels.filter(({ state }) => state === 'ready').length === 2);
   const [leaving] = nodes as [(typeof nodes)[0]];
-  // An operation that takes long holds up the end of the connection.
+  // A slow operation keeps the draining connection open.
   leaving.onRows = (_, { stream }) => {
     const end = stream.end.bind(stream);
     stream.end = (() => void setTimeout(end, 2500)) as never;
@@ -83,7 +83,7 @@ test('scans do not wait for a node that goes away', async () => {
   await slow;
 });
 
-test('a connection that its first view has ended leaves no timer behind', async () => {
+test('a connection closed by its first view leaves no timer behind', async () => {
   const [named, other] = [await startNode(), await startNode()];
   const stores = [named, other].map(({ address }, i) => ({ nodeId: `n${i + 1}`, store: 0, address }));
   for (const node of [named, other]) node.view = { ...node.view, stores };
@@ -99,7 +99,7 @@ test('a connection that its first view has ended leaves no timer behind', async 
   try {
     const client = await connect([named, other], { pingIntervalMs });
     await until(() => client.stats().channels.filter(({ state }) => state === 'ready').length === 2);
-    // It comes back, has left the cluster, and is the first to say so.
+    // The node restarts, and its own view is the first to show that it has left the cluster.
     await other.stop();
     const gone = { nodeId: 'n3', store: 0, address: DEAD };
     other.view = { ...other.view, epoch: 5n, stores: [stores[0]!, gone] };
@@ -114,13 +114,13 @@ test('a connection that its first view has ended leaves no timer behind', async 
   }
 });
 
-test('a value that is handed to a worker leaves the others as they are', async () => {
+test('transferring one value to a worker leaves the others intact', async () => {
   const client = await connect(await startNode());
   await client.put('a', 'first');
   await client.put('b', 'second');
   const [a, b] = [(await client.get('a'))!.value, (await client.get('b'))!.value];
   try {
-    // As `postMessage(a, [a.buffer])` does. Later versions of Node.js refuse it.
+    // Equivalent to `postMessage(a, [a.buffer])`. Later Node.js versions throw.
     structuredClone(a, { transfer: [a.buffer as ArrayBuffer] });
   } catch {}
   expect(text(b)).toBe('second');

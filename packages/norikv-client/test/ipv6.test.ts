@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { expect, test } from 'vitest';
 import { NoriClient } from '../src/index.js';
 
-test('the address of a node keeps its brackets in what is asked of it', async () => {
+test('the :authority header keeps the brackets of an IPv6 address', async () => {
   const authorities: string[] = [];
   const sessions = new Set<ServerHttp2Session>();
   const server = createServer();

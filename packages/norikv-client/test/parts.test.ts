@@ -34,7 +34,7 @@ describe('options', () => {
     expect(Object.isFrozen(options)).toBe(true);
   });
 
-  test('name nodes as people write them', () => {
+  test('accept hosts, URLs and comma-separated lists as endpoints', () => {
     const { endpoints } = resolveOptions({
       endpoints: [new URL('http://a:1'), ' HTTP://B.example/ ', 'c:1, http://[::1]:2/,\n', new URL('http://[::1]')],
     });
@@ -42,7 +42,7 @@ describe('options', () => {
     expect(resolveOptions({ endpoints: new URL('http://a:1/') }).endpoints).toEqual(['a:1']);
   });
 
-  test('say what to write for a node that cannot be meant', () => {
+  test('suggest a replacement for an invalid endpoint', () => {
     for (const [text, meant] of [
       ['https://a:1/', 'a:1'],
       ['http://a:1/kv/x?y', 'a:1'],
@@ -56,7 +56,7 @@ describe('options', () => {
     }
   });
 
-  test('that are wrong are named', () => {
+  test('that are invalid are named in the error', () => {
     const endpoints = ['a:1'];
     for (const bad of [undefined, [], ['']]) expect(wrong({ endpoints: bad }).message).toMatch(/^endpoints/);
     for (const bad of ['http://a:1/kv', 'a:0', 'a:70000', 'a:b', 'a:1:2', 'a b']) {
@@ -89,7 +89,7 @@ describe('retries', () => {
     );
   });
 
-  test('follow a hint three times at once, then wait', () => {
+  test('follow a hint three times immediately, then wait', () => {
     const hinted = { ...failure, code: 'NOT_LEADER' as const, leaderAddress: 'a:1' };
     expect([1, 2, 3].map((n) => retryDelayMs(hinted, n, Math.random))).toEqual([0, 0, 0]);
     expect(retryDelayMs(hinted, 4, () => 0.5)).toBe(55);
@@ -103,7 +103,7 @@ describe('retries', () => {
   });
 });
 
-describe('what is in flight', () => {
+describe('the in-flight table', () => {
   /** `rows` > 1: an atomic batch. */
   const sent = (id: number, rows: number): Operation => {
     const row = { kind: 1, key: new Uint8Array(1), value: new Uint8Array(0), ttlMs: 0, ifAbsent: false };
@@ -115,8 +115,8 @@ describe('what is in flight', () => {
     return made;
   };
 
-  test('is found by id, however late its answer, and counted', () => {
-    // The model is a Map. `pass`: so many operations come and go that ids take the places of those that wait.
+  test('finds and counts operations by ID, however late their results', () => {
+    // The model is a Map. A `pass` step runs enough operations that new IDs displace waiting ones.
     const step = fc.record({
       what: fc.constantFrom('add', 'add', 'add', 'take', 'forget', 'pass'),
       pick: fc.nat(),
@@ -163,7 +163,7 @@ describe('what is in flight', () => {
     );
   });
 
-  test('is given back whole, in order, and its bytes are free again', () => {
+  test('returns all operations in order and resets its byte count', () => {
     const inFlight = new InFlight();
     const operations = Array.from({ length: 1000 }, (_, i) => sent(i + 1, 1));
     for (const operation of operations) inFlight.add(operation);
@@ -175,7 +175,7 @@ describe('what is in flight', () => {
 });
 
 describe('the queue', () => {
-  test('is first in first out and forgets the dead, however they die', () => {
+  test('is FIFO and skips dead entries', () => {
     const step = fc.oneof(fc.constant('push'), fc.constant('shift'), fc.nat({ max: 200 }));
     fc.assert(
       fc.property(fc.array(step, { maxLength: 600 }), (steps) => {
@@ -207,7 +207,7 @@ describe('the queue', () => {
 });
 
 describe('slabs', () => {
-  test('hold what was put in, text and bytes, without overlap', () => {
+  test('hold strings and bytes without overlap', () => {
     fc.assert(
       fc.property(
         fc.array(
@@ -230,7 +230,7 @@ describe('slabs', () => {
     );
   });
 
-  test('take text of any size', () => {
+  test('encode strings of any size', () => {
     const slab = new Slab();
     for (const length of [0, 1, 682, 683, 700, LIMITS.valueBytesMax]) {
       expect(slab.encode('é'.repeat(length))).toHaveLength(length * 2);
@@ -240,7 +240,7 @@ describe('slabs', () => {
 });
 
 describe('latencies', () => {
-  test('are summed up within a few percent', () => {
+  test('have quantiles within a few percent', () => {
     const histogram = new LatencyHistogram();
     expect(histogram.summary()).toEqual({ count: 0, p50Ms: 0, p95Ms: 0, p99Ms: 0, maxMs: 0 });
     for (let i = 1; i <= 1000; i++) histogram.observe(i / 10);
@@ -252,9 +252,9 @@ describe('latencies', () => {
 });
 
 describe('the abort registry', () => {
-  test('puts one listener on a signal, and none when no one is left', () => {
-    const told: number[] = [];
-    const registry = new AbortRegistry<number>((entry) => told.push(entry));
+  test('adds one listener per signal and removes it with the last entry', () => {
+    const aborted: number[] = [];
+    const registry = new AbortRegistry<number>((entry) => aborted.push(entry));
     const { signal, abort } = (() => {
       const controller = new AbortController();
       return { signal: controller.signal, abort: () => controller.abort() };
@@ -276,6 +276,6 @@ describe('the abort registry', () => {
     for (let i = 0; i < 5; i++) registry.add(signal, i);
     registry.remove(signal, 3);
     abort();
-    expect(told).toEqual([0, 1, 2, 4]);
+    expect(aborted).toEqual([0, 1, 2, 4]);
   });
 });

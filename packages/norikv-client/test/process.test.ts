@@ -7,13 +7,13 @@ import { freePort } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { startNode } from './support/harness.js';
 
-/** A listener was opened there and closed again. */
+/** The address of a listener that has been closed. */
 const DEAD = `127.0.0.1:${await freePort()}`;
 
 const run = promisify(execFile);
 const dist = fileURLToPath(new URL('../dist/index.js', import.meta.url));
 
-test('a process that closes its client exits by itself; so does one that failed to connect', async () => {
+test('a process exits after closing its client, and after failing to connect', async () => {
   const node = await startNode({ onRow: (row) => (row.key[0] === 0x61 ? undefined : 'silence') });
   const script = `
     import { NoriClient } from ${JSON.stringify(dist)};

@@ -1,17 +1,17 @@
-// A node that ends a stream with a status says something of the stream, or of one frame in it: never what became of an
-// operation. Writes under way then are repeated with their identity, or end as OUTCOME_UNKNOWN.
+// The status with which a node ends a stream describes the stream or one frame, never the outcome of an operation.
+// Writes in flight are retried with their idempotency key, or fail with OUTCOME_UNKNOWN.
 import { expect, test } from 'vitest';
 import type { PipelineCall, ReceivedRow } from './support/fake-node.js';
 import { connect, failure, startNode, text } from './support/harness.js';
 
-/** Ends a stream as a node does that does not take a frame. */
+/** Ends a stream as a node does when it rejects a frame. */
 const refuse = ({ stream }: PipelineCall, status: number, message = 'no%20way'): void => {
   stream.removeAllListeners('wantTrailers');
   stream.once('wantTrailers', () => stream.sendTrailers({ 'grpc-status': String(status), 'grpc-message': message }));
   stream.end();
 };
 
-test.each([3, 4, 8, 12, 13])('a write is not said to be refused when its stream is, with status %i', async (status) => {
+test.each([3, 4, 8, 12, 13])('a write has an unknown outcome when its stream ends with status %i', async (status) => {
   const node = await startNode({ onRows: (_, call) => refuse(call, status) });
   // With no budget a retry waits for a second, which the deadline does not allow.
   const client = await connect(node, { retryBudget: 0 });
@@ -31,7 +31,7 @@ test.each([3, 4, 8, 12, 13])('a write is not said to be refused when its stream 
   expect(client.stats()).toMatchObject({ pending: 0, pendingBytes: 0 });
 });
 
-test('a read that is refused with its stream again and again ends at its deadline, with what the node said', async () => {
+test('a read whose stream is always rejected fails at its deadline with the message of the node', async () => {
   const node = await startNode({ onRows: (_, call) => refuse(call, 12) });
   const client = await connect(node);
   const error = await failure(client.get('a', { timeoutMs: 1_000 }));
@@ -40,7 +40,7 @@ test('a read that is refused with its stream again and again ends at its deadlin
   expect(error.details.attempts.length).toBeGreaterThan(1);
 });
 
-test('what was under way when a stream was refused is repeated, and writes are applied once', async () => {
+test('operations on a rejected stream are retried, and writes are applied once', async () => {
   const node = await startNode();
   const client = await connect(node);
   await client.put('read', 'r');
@@ -49,7 +49,7 @@ test('what was under way when a stream was refused is repeated, and writes are a
   node.onRows = (rows, call) => {
     if (first !== undefined) return call.answer(rows);
     first = rows;
-    // All is applied, and none of it answered.
+    // Apply everything and respond to nothing.
     call.apply(rows);
     refuse(call, 3);
   };
@@ -71,7 +71,7 @@ test('what was under way when a stream was refused is repeated, and writes are a
   expect(client.stats()).toMatchObject({ failed: 0, pending: 0 });
 });
 
-test('repeating what was refused takes from the retry budget, unlike what was merely lost', async () => {
+test('retries after a rejected stream use the retry budget', async () => {
   const node = await startNode();
   const client = await connect(node, { retryBudget: 1 });
   let refused = 0;
@@ -85,7 +85,7 @@ test('repeating what was refused takes from the retry budget, unlike what was me
   expect(error.message).toMatch(/no time left to try again/);
 });
 
-test('a node that drains ends its streams without touching the budget', async () => {
+test('retries after a draining node ends its stream do not use the budget', async () => {
   const node = await startNode();
   const client = await connect(node, { retryBudget: 0 });
   let refused = 0;
@@ -95,7 +95,7 @@ test('a node that drains ends its streams without touching the budget', async ()
   expect(client.stats()).toMatchObject({ retries: 3, failed: 0 });
 });
 
-test('ids that are cancelled do not travel with a frame that is large already', async () => {
+test('cancellations are not attached to a large frame', async () => {
   const node = await startNode({ onRow: (row) => (row.timeoutMs > 5_000 ? 'silence' : undefined) });
   const client = await connect(node);
   await client.put('warm', 'up', { timeoutMs: 1_000 });

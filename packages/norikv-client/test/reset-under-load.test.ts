@@ -1,5 +1,5 @@
-// Node.js 20 goes round in circles for ever, or damages its heap, when a connection is ended from within what HTTP/2 says of a stream that was
-// reset. The client is a process of its own here, since nothing else could end it then.
+// Node.js 20 loops forever or corrupts its heap when a connection is closed inside the HTTP/2 callback for a reset
+// stream. The client runs in a child process, so that the test can kill it if that happens.
 import { spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
@@ -17,7 +17,7 @@ const WRITER = `
   console.log(done > 0 ? 'done' : 'nothing was done');
 `;
 
-test('a client survives that its streams are reset under load', async () => {
+test('a client survives stream resets under load', async () => {
   const node = await startNode();
   const resets = setInterval(() => node.endPipelines((stream) => stream.close(2)), 25);
   const client = spawn(process.execPath, ['--input-type=module', '-e', WRITER, node.address]);

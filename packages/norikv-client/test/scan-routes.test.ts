@@ -1,12 +1,12 @@
-// A page that any node can give does not wait for one that cannot be reached, or that has enough to do.
+// A scan page that any node can serve does not wait for an unreachable or busy node.
 import { expect, test } from 'vitest';
 import type { FakeNode } from './support/fake-node.js';
 import { connect, startNode, until } from './support/harness.js';
 
-test('pages asked for without a connection go to the first node that is there again', async () => {
+test('pages requested without a connection go to the first node that reconnects', async () => {
   const [node, silent] = [await startNode(), await startNode({ silent: true })];
   const stores = [node, silent].map(({ address }, i) => ({ nodeId: `n${i + 1}`, store: 0, address }));
-  // Half of the shards are led by a node that takes connections, and never says anything.
+  // Half of the shards are led by a node that accepts connections but never responds.
   node.view = { ...node.view, stores, shardLeaders: Array.from({ length: 16 }, (_, i) => 1 + (i % 2)) };
   node.preset('k', 'v');
   const client = await connect([node, silent], { connectTimeoutMs: 20_000 });
@@ -18,7 +18,7 @@ test('pages asked for without a connection go to the first node that is there ag
   for (const entry of await Promise.all(pages)) expect(entry).toMatchObject({ key: new Uint8Array([107]) });
 });
 
-test('pages are asked for where fewer operations wait', async () => {
+test('pages go to the node with fewer pending operations', async () => {
   const nodes = [await startNode(), await startNode()];
   const stores = nodes.map(({ address }, i) => ({ nodeId: `n${i + 1}`, store: 0, address }));
   for (const node of nodes) {

@@ -1,10 +1,10 @@
-// Nodes that give each other, and clients, addresses which work only where they are: containers behind published ports.
+// Nodes that advertise addresses which the client cannot reach, as containers behind published ports do.
 import { createServer, type Server, type Socket } from 'node:net';
 import { expect, test } from 'vitest';
 import { errorDetail, type FakeNode, type ViewInit } from './support/fake-node.js';
 import { afterwards, connect, failure, startNode, text, until } from './support/harness.js';
 
-/** An address on which nobody listens until it is told to, and then passes connections on. */
+/** An address that refuses connections until `open` is called, and then proxies them to `target`. */
 const forwarding = async (target: FakeNode) => {
   const sockets = new Set<Socket>();
   const server: Server = createServer((socket) => {
@@ -29,98 +29,98 @@ const forwarding = async (target: FakeNode) => {
   return { address: `127.0.0.1:${port}`, open: () => listen(port) };
 };
 
-/** Two nodes; the second leads, and the cluster knows it by an address that does not work. */
+/** Two nodes. The second is the leader, and its advertised address is unreachable. */
 const cluster = async () => {
   const follower = await startNode();
   const leader = await startNode({ nodeId: 'n2' });
-  const told = await forwarding(leader);
+  const advertised = await forwarding(leader);
   const view: ViewInit = {
     ...follower.view,
     nodes: ['n1', 'n2'].map((nodeId) => ({ nodeId, state: 1 })),
     stores: [
       { nodeId: 'n1', store: 0, address: follower.address },
-      { nodeId: 'n2', store: 0, address: told.address },
+      { nodeId: 'n2', store: 0, address: advertised.address },
     ],
     shardLeaders: new Array(follower.view.shardCount).fill(2),
     shardTerms: new Array(follower.view.shardCount).fill(3n),
   };
   follower.view = leader.view = view;
   follower.onRow = () =>
-    errorDetail('NOT_LEADER', { message: 'n2 leads', leaderAddress: told.address, leaderTerm: 3n });
-  return { follower, leader, told };
+    errorDetail('NOT_LEADER', { message: 'n2 leads', leaderAddress: advertised.address, leaderTerm: 3n });
+  return { follower, leader, advertised };
 };
 
-test('the leader is reached by its endpoint, and by the address it gives once that works', async () => {
-  const { follower, leader, told } = await cluster();
+test('the leader is reached through its endpoint, then at its advertised address once that works', async () => {
+  const { follower, leader, advertised } = await cluster();
   const client = await connect([follower, leader]);
   await client.put('a', '1');
   await client.batch([{ type: 'put', key: 'b', value: '2' }]);
   expect(text((await client.getMany(['a']))[0]?.value)).toBe('1');
   expect(leader.keys).toEqual(['a', 'b']);
 
-  await told.open();
+  await advertised.open();
   await until(() =>
-    client.stats().channels.some(({ address, state }) => address === told.address && state === 'ready'),
+    client.stats().channels.some(({ address, state }) => address === advertised.address && state === 'ready'),
   );
   await until(() => !client.stats().channels.some(({ address }) => address === leader.address));
   await client.put('c', '3');
   expect(leader.keys).toEqual(['a', 'b', 'c']);
 });
 
-/** Has a node take what it is to pass on; else it says who leads. */
-const passOn = (node: FakeNode, leaderAddress: string): void => {
+/** Makes a node serve proxy connections and return `NOT_LEADER` on direct ones. */
+const acceptForwarded = (node: FakeNode, leaderAddress: string): void => {
   node.onRow = ({ passesOn }) =>
     passesOn ? undefined : errorDetail('NOT_LEADER', { message: 'n2 leads', leaderAddress, leaderTerm: 3n });
 };
 
-test('without such an endpoint a node that is reached passes everything on, until the leader is reached', async () => {
-  const { follower, leader, told } = await cluster();
-  passOn(follower, told.address);
+test('without such an endpoint, a reachable node forwards operations until the leader is reachable', async () => {
+  const { follower, leader, advertised } = await cluster();
+  acceptForwarded(follower, advertised.address);
   const client = await connect(follower);
   await client.put('a', '1');
   await client.batch([{ type: 'put', key: 'b', value: '2' }]);
   expect(text((await client.get('a'))?.value)).toBe('1');
   expect(follower.keys).toEqual(['a', 'b']);
 
-  await told.open();
+  await advertised.open();
   await until(() => client.stats().channels.every(({ state, passesOn }) => state === 'ready' && !passesOn));
   await client.put('c', '3');
   expect(leader.keys).toEqual(['c']);
 });
 
-test('nobody waits for an address from which nothing comes back', async () => {
+test('operations do not wait for an address that never responds', async () => {
   const { follower, leader } = await cluster();
   const mute = await startNode({ silent: true });
   follower.view = {
     ...follower.view,
     stores: [follower, mute].map(({ address }, i) => ({ nodeId: `n${i + 1}`, store: 0, address })),
   };
-  passOn(follower, mute.address);
+  acceptForwarded(follower, mute.address);
   const client = await connect(follower, { connectTimeoutMs: 60_000, timeoutMs: 20_000 });
   await Promise.all([client.put('a', '1'), client.getMany(['a', 'b'])]);
   expect([follower.keys, leader.keys]).toEqual([['a'], []]);
 });
 
-test('an address that leads to another node is not asked again and again', async () => {
+test('an address that reaches the wrong node is not retried repeatedly', async () => {
   const node = await startNode();
   const { address } = node;
-  // Published ports on one host: each node calls itself by the address that it has in its container.
+  // Published ports on one host: each node advertises its address inside its container.
   const stores = ['n1', 'n2'].map((nodeId) => ({ nodeId, store: 0, address }));
   node.view = { ...node.view, stores, shardLeaders: new Array(node.view.shardCount).fill(2) };
-  passOn(node, address);
+  acceptForwarded(node, address);
   const client = await connect(node);
   for (let i = 0; i < 50; i++) await client.put('a', String(i));
   expect(node.rows.filter(({ passesOn }) => passesOn)).toHaveLength(50);
-  // Each new connection may lead elsewhere: one to ask, one to have passed on.
+  // Each new connection may reach another node: one direct connection and one proxy connection.
   expect(node.rows.length).toBeLessThanOrEqual(52);
 });
 
-test('what is passed on is left alone, however long it takes', async () => {
+test('a slow forwarded operation is not resent', async () => {
   const node = await startNode();
   const { address } = node;
   const stores = ['n1', 'n2'].map((nodeId) => ({ nodeId, store: 0, address }));
   node.view = { ...node.view, stores, shardLeaders: new Array(node.view.shardCount).fill(2) };
-  passOn(node, address);
+  acceptForwarded(node, address);
   const client = await connect(node);
   node.onRows = (rows, call) => {
     if (rows[0]!.passesOn) setTimeout(() => call.answer(rows), 500);
@@ -130,9 +130,9 @@ test('what is passed on is left alone, however long it takes', async () => {
   expect(node.rows.map(({ passesOn }) => passesOn)).toEqual([false, true]);
 });
 
-test('a write whose answer is lost on the way is passed on again with its identity', async () => {
-  const { follower, told } = await cluster();
-  passOn(follower, told.address);
+test('a forwarded write whose response is lost is retried with the same idempotency key', async () => {
+  const { follower, advertised } = await cluster();
+  acceptForwarded(follower, advertised.address);
   const client = await connect(follower);
   follower.onRows = (rows, call) => {
     if (!rows[0]!.passesOn) return call.answer(rows);
@@ -146,7 +146,7 @@ test('a write whose answer is lost on the way is passed on again with its identi
   expect(new Set(sent.map(({ client: id, sequence }) => `${id}:${sequence}`)).size).toBe(1);
 });
 
-/** How an operation fails whose time ends between two attempts, not within one. */
+/** Returns the error of an operation that timed out between attempts rather than during one. */
 const failureBetween = async (operation: () => Promise<unknown>) => {
   for (;;) {
     const error = await failure(operation());
@@ -154,11 +154,11 @@ const failureBetween = async (operation: () => Promise<unknown>) => {
   }
 };
 
-test('if nodes pass nothing on, as older ones, the error tells the address that cannot be reached, and why', async () => {
-  const { follower, told } = await cluster();
+test('if nodes do not forward, as older ones do not, the error names the unreachable address and the cause', async () => {
+  const { follower, advertised } = await cluster();
   const client = await connect(follower);
   const what = new RegExp(
-    `^n2 leads the shard; ${told.address}, the address it gives to clients, cannot be reached from here \\(.*ECONNREFUSED.*\\): see rpc-advertise`,
+    `^n2 leads the shard; ${advertised.address}, the address it gives to clients, cannot be reached from here \\(.*ECONNREFUSED.*\\): see rpc-advertise`,
   );
   for (const operation of [
     () => client.put('a', '1', { timeoutMs: 400 }),
@@ -170,11 +170,11 @@ test('if nodes pass nothing on, as older ones, the error tells the address that 
     const error = await failureBetween(operation);
     expect([error.code, error.message]).toEqual(['UNAVAILABLE', expect.stringMatching(what)]);
     expect(error.details.attempts).toContainEqual(
-      expect.objectContaining({ node: 'n2', address: told.address, code: 'UNAVAILABLE' }),
+      expect.objectContaining({ node: 'n2', address: advertised.address, code: 'UNAVAILABLE' }),
     );
   }
 
-  await told.open();
+  await advertised.open();
   await client.put('a', '1');
   expect(follower.keys).toEqual([]);
 });

@@ -2,13 +2,13 @@ import { Rng, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { WriteIdentity } from '../src/write-identity.js';
 
-test('clients have ids of 16 bytes of their own', () => {
+test('each client has its own 16-byte ID', () => {
   const [a, b] = [new WriteIdentity(), new WriteIdentity()];
   expect(a.clientId).toHaveLength(16);
   expect(a.clientId).not.toEqual(b.clientId);
 });
 
-test('the floor is the lowest sequence that is not resolved, in whatever order they are', () => {
+test('the floor is the lowest unresolved sequence, in any order of resolution', () => {
   const seed = seedFromEnv();
   const rng = new Rng(seed);
   const identity = new WriteIdentity();

@@ -1,5 +1,5 @@
-// A node for tests of the client: speaks gRPC on node:http2 core streams, keeps values in a map, applies each write once,
-// and misbehaves on demand.
+// A fake node for client tests. It serves gRPC on node:http2 streams, stores values in a map, deduplicates writes, and
+// injects faults on demand.
 import { createServer, type Http2Server, type ServerHttp2Session, type ServerHttp2Stream } from 'node:http2';
 import type { AddressInfo } from 'node:net';
 import { create, fromBinary, type MessageInitShape, toBinary } from '@bufbuild/protobuf';
@@ -24,7 +24,7 @@ import {
   WatchClusterResponseSchema,
 } from 'norikv-protocol';
 
-/** A row as the node got it. */
+/** A row as the node received it. */
 export interface ReceivedRow {
   readonly id: number;
   readonly kind: number;
@@ -41,7 +41,7 @@ export interface ReceivedRow {
   readonly atomicCount: number;
   readonly client: string;
   readonly floor: number;
-  /** It is to be passed on if another node leads. */
+  /** It arrived on a proxy connection. */
   readonly passesOn: boolean;
 }
 
@@ -49,9 +49,9 @@ export interface ReceivedRow {
 export interface PipelineCall {
   readonly node: FakeNode;
   readonly stream: ServerHttp2Stream;
-  /** Answers rows as the node would have without a hook. */
+  /** Applies rows and responds, as the node does without a hook. */
   answer(rows: readonly ReceivedRow[]): void;
-  /** Carries rows out without answering them. */
+  /** Applies rows without responding. */
   apply(rows: readonly ReceivedRow[]): void;
   /** Sends a message. */
   send(message: Uint8Array): void;
@@ -99,15 +99,15 @@ export class FakeNode {
   readonly cancels: number[] = [];
   scans = 0;
   connections = 0;
-  /** Replaces the answer to a frame. */
+  /** Replaces the handling of a frame. */
   onRows: ((rows: readonly ReceivedRow[], call: PipelineCall) => void) | undefined;
-  /** Replaces the answer to a row, unless it returns undefined. */
+  /** Replaces the result of a row, unless it returns undefined. */
   onRow: ((row: ReceivedRow) => ErrorDetail | 'silence' | undefined) | undefined;
-  /** Called with each scan before it is answered: may have it fail, or not answered. */
+  /** Called before each scan is served. It can fail the scan or suppress the response. */
   onScan: ((count: number) => keyof typeof ErrorCode | 'silence' | undefined) | undefined;
-  /** What it says that it is. */
+  /** The node ID that `Admin.Status` reports. */
   nodeId = 'n1';
-  /** Takes connections but never answers on them. */
+  /** Accepts connections but never responds. */
   silent = false;
   view: ViewInit = {
     clusterId: new Uint8Array(16).fill(9),
@@ -155,7 +155,7 @@ export class FakeNode {
     this.#server = server;
   }
 
-  /** Has a key from before anybody asked. */
+  /** Stores a key directly. */
   preset(key: string, value: string): void {
     this.#data.set(hex(Buffer.from(key)), { value: Buffer.from(value), term: 1, index: ++this.#index });
   }
@@ -174,18 +174,18 @@ export class FakeNode {
     for (const session of this.#sessions) session.destroy();
   }
 
-  /** Does something bad to all pipelines. */
-  endPipelines(misdeed: (stream: ServerHttp2Stream) => void): void {
-    for (const pipeline of this.#pipelines) misdeed(pipeline);
+  /** Injects a fault into every pipeline stream. */
+  endPipelines(fault: (stream: ServerHttp2Stream) => void): void {
+    for (const pipeline of this.#pipelines) fault(pipeline);
   }
 
-  /** Says that it goes away, as a draining node does. */
+  /** Sends GOAWAY, as a draining node does. */
   goAway(): void {
     for (const session of this.#sessions) session.close();
     for (const watch of this.#watches) watch.end();
   }
 
-  /** Changes the view and sends it to all who watch. */
+  /** Changes the view and sends it to all watchers. */
   publish(change: Partial<ViewInit>): void {
     this.view = { ...this.view, epoch: this.view.epoch + 1n, ...change };
     for (const watch of this.#watches) this.#sendView(watch);
@@ -244,7 +244,7 @@ export class FakeNode {
       node: this,
       stream,
       answer: (rows) => this.#answer(rows, stream),
-      apply: (rows) => this.#carryOut(rows, new ResultFrameBuilder(), () => {}),
+      apply: (rows) => this.#execute(rows, new ResultFrameBuilder(), () => {}),
       send: (message) => {
         if (!stream.destroyed && !stream.writableEnded) stream.write(frameMessage(message));
       },
@@ -261,9 +261,9 @@ export class FakeNode {
         const { id, kind, key, value, scan, consistency, timeoutMs } = reader;
         const { sequence, ageMs, ttlMs, ifAbsent, atomicCount } = reader;
         const ifVersion = reader.ifVersion ? { term: reader.ifVersionTerm, index: reader.ifVersionIndex } : undefined;
-        const who = { client: hex(frame.clientId), floor: frame.floor, passesOn };
+        const origin = { client: hex(frame.clientId), floor: frame.floor, passesOn };
         const what = { id, kind, key, value, scan, consistency, timeoutMs };
-        rows.push({ ...what, sequence, ageMs, ttlMs, ifAbsent, ifVersion, atomicCount, ...who });
+        rows.push({ ...what, sequence, ageMs, ttlMs, ifAbsent, ifVersion, atomicCount, ...origin });
       }
       this.rows.push(...rows);
       if (rows.length === 0) return;
@@ -276,13 +276,13 @@ export class FakeNode {
 
   #answer(rows: readonly ReceivedRow[], stream: ServerHttp2Stream): void {
     const builder = new ResultFrameBuilder();
-    this.#carryOut(rows, builder, () => {
+    this.#execute(rows, builder, () => {
       if (builder.bytes > 1024 * 1024) stream.write(builder.take());
     });
     if (builder.rows > 0 && !stream.destroyed && !stream.writableEnded) stream.write(builder.take());
   }
 
-  #carryOut(rows: readonly ReceivedRow[], builder: ResultFrameBuilder, onGroup: () => void): void {
+  #execute(rows: readonly ReceivedRow[], builder: ResultFrameBuilder, onGroup: () => void): void {
     for (let at = 0; at < rows.length; ) {
       const group = rows.slice(at, at + Math.max(1, rows[at]!.atomicCount));
       at += group.length;

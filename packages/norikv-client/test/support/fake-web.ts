@@ -1,4 +1,5 @@
-// A cluster behind a `fetch`: speaks Connect with protobuf-es, keeps values in a map, applies each write once, and misbehaves on demand.
+// A fake cluster behind `fetch`. It serves Connect with protobuf-es, stores values in a map, deduplicates writes, and
+// injects faults on demand.
 import { create, type DescMessage, fromBinary, type MessageShape, toBinary } from '@bufbuild/protobuf';
 import {
   DeleteRequestSchema,
@@ -16,9 +17,9 @@ import {
   type WriteIdentity,
 } from 'norikv-protocol';
 
-/** A request as it came. */
+/** A received request. */
 export interface WebRequest {
-  /** That of the endpoint. */
+  /** The endpoint's URL. */
   readonly url: string;
   readonly method: string;
   readonly headers: Readonly<Record<string, string>>;
@@ -29,7 +30,7 @@ export interface WebRequest {
 const answer = <Desc extends DescMessage>(schema: Desc, message: MessageShape<Desc>): Response =>
   new Response(toBinary(schema, message), { headers: { 'content-type': 'application/proto' } });
 
-/** An error as a node answers with it. */
+/** An error response from a node. */
 export const refusal = (code: ErrorCodeName, current?: { term: bigint; index: bigint }, retryAfterMs = 0): Response => {
   const { number, connectCode, httpStatus } = ERROR_TABLE[code];
   const detail = { code: number as ErrorCode, message: `scripted ${code}`, retryAfterMs, ...(current && { current }) };
@@ -38,12 +39,12 @@ export const refusal = (code: ErrorCodeName, current?: { term: bigint; index: bi
   return Response.json({ code: connectCode, message: detail.message, details }, { status: httpStatus });
 };
 
-/** What browsers say, whatever the reason. */
+/** The error that browsers throw for every network failure. */
 export const noAnswer = (): never => {
   throw new TypeError('Failed to fetch');
 };
 
-/** Never answers, as a host that is gone; ends when it is told to. */
+/** Never responds, like a host that is down. Rejects when the request is aborted. */
 export const silence = ({ signal }: WebRequest): Promise<Response> =>
   new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)));
 
@@ -52,7 +53,7 @@ export class FakeWeb {
   readonly #data = new Map<string, { value: Uint8Array; index: number }>();
   readonly #outcomes = new Map<string, () => Response>();
   #index = 0;
-  /** Replaces an answer, unless it returns undefined. `serve` carries the request out. */
+  /** Replaces the response, unless it returns undefined. `serve` applies the request. */
   on: ((request: WebRequest, serve: () => Response) => Response | Promise<Response> | undefined) | undefined;
   running = 0;
   runningMax = 0;

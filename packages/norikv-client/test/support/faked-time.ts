@@ -1,4 +1,4 @@
-// In the place of `nori-observe/time`, for tests that fake or watch the timers of the process:
+// Replaces `nori-observe/time` in tests that fake or spy on the global timers:
 // vi.mock('nori-observe/time', () => import('./support/faked-time.js')).
 export const setTimeout = (run: () => void, ms: number) => globalThis.setTimeout(run, ms);
 export const clearTimeout = (timer: NodeJS.Timeout | undefined) => globalThis.clearTimeout(timer);

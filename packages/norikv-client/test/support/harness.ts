@@ -1,4 +1,4 @@
-// What the tests of the client share.
+// Shared helpers of the client tests.
 import { afterEach, expect } from 'vitest';
 import { NoriClient, type NoriClientOptions, type NoriError } from '../../src/index.js';
 import { FakeNode } from './fake-node.js';
@@ -9,7 +9,7 @@ afterEach(async () => {
   for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
 });
 
-/** Does something after the test. */
+/** Registers a cleanup to run after the test. */
 export const afterwards = (cleanup: () => Promise<unknown>): void => {
   cleanups.push(cleanup);
 };
@@ -39,7 +39,7 @@ export const failure = async (promise: Promise<unknown>): Promise<NoriError> =>
     (error: NoriError) => error,
   );
 
-/** Waits until something holds, by turns of the event loop. */
+/** Polls until the condition holds. */
 export const until = async (condition: () => boolean): Promise<void> => {
   while (!condition()) await new Promise((resolve) => setTimeout(resolve, 1));
 };

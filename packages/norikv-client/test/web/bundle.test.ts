@@ -1,4 +1,4 @@
-// What a bundler makes of the web client for a page: small, and running where there is nothing of Node.
+// The browser bundle of the web client is small and needs no Node APIs.
 import { join } from 'node:path';
 import { createContext, runInContext } from 'node:vm';
 import { gzipSync } from 'node:zlib';
@@ -21,15 +21,15 @@ beforeAll(async () => {
     globalName: 'norikv',
     write: false,
   } as const satisfies BuildOptions;
-  // Fails if anything asks for a module of Node.
+  // Fails if anything imports a Node module.
   code = (await build(options)).outputFiles[0]!.text;
 });
 
-test('it is small', () => {
+test('the bundle is small', () => {
   expect(gzipSync(code).length).toBeLessThan(GZIP_BYTES_MAX);
 });
 
-test('it runs with what browsers, Deno and edge functions have in common, and asks for nothing random before it is used', async () => {
+test('the bundle needs only standard web APIs, and no randomness at load time', async () => {
   const web = new FakeWeb();
   let isLoaded = false;
   const random = (bytes: Uint8Array) => {

@@ -1,4 +1,4 @@
-// The web client, against a cluster behind a `fetch` that misbehaves.
+// The web client against a fake cluster with injected faults.
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import type { NoriError } from '../../src/errors.js';
 import { NoriClient, type NoriClientOptions } from '../../src/web.js';
@@ -18,7 +18,7 @@ const failure = async (promise: Promise<unknown>): Promise<NoriError> =>
     (error) => error,
   );
 
-/** The same for what goes on until its time is up, which is now. */
+/** Like `failure`, but advances fake timers past the deadline. */
 const failureInTime = async (start: () => Promise<unknown>, timeMs = 10_200): Promise<NoriError> => {
   vi.useFakeTimers();
   const error = failure(start());
@@ -29,7 +29,7 @@ const failureInTime = async (start: () => Promise<unknown>, timeMs = 10_200): Pr
 
 const writes = ({ requests }: FakeWeb): WebRequest[] => requests.filter(({ identity }) => identity !== undefined);
 
-/** Does something bad once. */
+/** Injects a fault into the first matching request. */
 const once = (matches: (request: WebRequest) => boolean, then: NonNullable<FakeWeb['on']>): FakeWeb['on'] => {
   let isDone = false;
   return (request, serve) => {
@@ -46,7 +46,7 @@ afterEach(() => {
   vi.restoreAllMocks();
 });
 
-test('keeps, finds and deletes values', async () => {
+test('puts, gets and deletes values', async () => {
   const { db } = await start();
   const { version } = await db.put('a', 'one');
   expect(await db.get('a')).toEqual({ value: new TextEncoder().encode('one'), version });
@@ -67,11 +67,11 @@ test('keeps, finds and deletes values', async () => {
   expect(await db.get('a')).toBeUndefined();
 });
 
-test('scans over many pages, and reads many keys in their order, with a bounded number of requests', async () => {
+test('scans many pages and reads many keys in order, with bounded concurrency', async () => {
   const { web, db } = await start(undefined, { timeoutMs: 100_000 });
   const keys = Array.from({ length: 1100 }, (_, i) => `key ${10_000 + i}`);
   await Promise.all(keys.map((key) => db.put(key, key)));
-  // One harmless question each, until the first is answered.
+  // Each write sends one probe until the first probe gets a response.
   expect(web.methods.filter((method) => method === 'Get').length).toBeLessThanOrEqual(64);
   const found: string[] = [];
   for await (const { key, value } of db.scan({ prefix: 'key ' })) {
@@ -84,7 +84,7 @@ test('scans over many pages, and reads many keys in their order, with a bounded 
   expect(web.runningMax).toBe(64);
 });
 
-test('refuses what can never succeed, by name, without asking', async () => {
+test('rejects invalid arguments by name without sending a request', async () => {
   const { web, db } = await start();
   for (const [promise, message] of [
     [db.get(''), /key is empty/],
@@ -102,7 +102,7 @@ test('refuses what can never succeed, by name, without asking', async () => {
 });
 
 describe('endpoints', () => {
-  test('are URLs, or nodes as elsewhere; in a page, paths as well', async () => {
+  test('are URLs or host:port, and also paths in a page', async () => {
     const asked = async (endpoints: NoriClientOptions['endpoints']) => {
       const { web, db } = await start(noAnswer, { endpoints });
       await failureInTime(() => db.get('a'));
@@ -120,7 +120,7 @@ describe('endpoints', () => {
   });
 
   test.each(['redis://a', 'http//a', 'http://me:secret@a', 'http://a/?b', 'http://', [], undefined])(
-    '%s is refused',
+    '%s is rejected',
     async (endpoints) => {
       await expect(NoriClient.connect({ endpoints: endpoints as never })).rejects.toMatchObject({
         code: 'INVALID_ARGUMENT',
@@ -129,7 +129,7 @@ describe('endpoints', () => {
     },
   );
 
-  test('take over from one that fails, at once and for good', async () => {
+  test('fail over immediately and stay with the working one', async () => {
     vi.spyOn(Math, 'random').mockReturnValue(0);
     const { web, db } = await start(({ url }) => (url === A ? noAnswer() : undefined), { endpoints: [A, B] });
     await db.put('a', 'one');
@@ -137,7 +137,7 @@ describe('endpoints', () => {
     expect(web.urls).toEqual([A, B, B, B]);
   });
 
-  test('that are silent leave time for the others', async () => {
+  test('that do not respond leave time for the others', async () => {
     vi.spyOn(Math, 'random').mockReturnValue(0);
     const { db } = await start((request) => (request.url === A ? silence(request) : undefined), { endpoints: [A, B] });
     vi.useFakeTimers();
@@ -148,7 +148,7 @@ describe('endpoints', () => {
 });
 
 describe('a write', () => {
-  test('whose answer is lost is repeated as what it was, and happens once', async () => {
+  test('whose response is lost is retried with the same idempotency key and applied once', async () => {
     const lost = once(isWrite, (_, serve) => {
       serve();
       return noAnswer();
@@ -179,12 +179,12 @@ describe('a write', () => {
     expect(writes(web).length).toBeGreaterThan(1);
   });
 
-  test('that nobody answers has an unknown outcome, and is over in time', async () => {
+  test('without a response fails with OUTCOME_UNKNOWN at its deadline', async () => {
     const { db } = await start((request) => (isWrite(request) ? silence(request) : undefined));
     expect(await failureInTime(() => db.put('a', 'one'))).toMatchObject({ code: 'OUTCOME_UNKNOWN' });
   });
 
-  test('waits as long as a node asks that has no room, if it says how long', async () => {
+  test('is retried after RESOURCE_EXHAUSTED only if the node gives a delay', async () => {
     const full = once(isWrite, () => refusal('RESOURCE_EXHAUSTED', undefined, 20));
     await (await start(full)).db.put('a', 'one');
     const { db } = await start((request) => (isWrite(request) ? refusal('RESOURCE_EXHAUSTED') : undefined));
@@ -192,8 +192,8 @@ describe('a write', () => {
   });
 });
 
-describe('a browser that refuses', () => {
-  test('is met before anything is written and within three seconds, and the likely cause is named', async () => {
+describe('a request blocked by the browser', () => {
+  test('fails within three seconds, before any write is sent, and names the likely cause', async () => {
     vi.stubGlobal('location', { href: 'https://app.example/' });
     const { web, db } = await start(noAnswer, { endpoints: 'http://127.0.0.1:7447' });
     const error = await failureInTime(() => db.put('a', 'one'), 3_000);
@@ -202,7 +202,7 @@ describe('a browser that refuses', () => {
     expect(writes(web)).toEqual([]);
   });
 
-  test('does so for other reasons, too', async () => {
+  test('names mixed content as the cause only where it applies', async () => {
     vi.stubGlobal('location', { href: 'https://app.example/' });
     const { db } = await start(noAnswer);
     expect((await failureInTime(() => db.get('a'))).message).toMatch(/proxy with TLS/);
@@ -214,7 +214,7 @@ describe('a browser that refuses', () => {
 });
 
 describe('proxies', () => {
-  test('that find no node are asked again', async () => {
+  test('that cannot reach a node are retried', async () => {
     const { db } = await start(once(isWrite, () => new Response('<html>', { status: 502 })));
     await db.put('a', 'one');
   });
@@ -233,7 +233,7 @@ describe('proxies', () => {
     },
   );
 
-  test('that refuse are quoted at once', async () => {
+  test('that reject a request are quoted without a retry', async () => {
     const { web, db } = await start(() => new Response('Who are you?', { status: 401 }));
     expect(await failure(db.put('a', 'one'))).toMatchObject({
       code: 'UNAVAILABLE',
@@ -242,7 +242,7 @@ describe('proxies', () => {
     expect(web.methods).toEqual(['Get']);
   });
 
-  test('and servers that are something else are told from nodes', async () => {
+  test('and unrelated servers are distinguished from nodes', async () => {
     const page = { headers: { 'content-type': 'text/html' } };
     const { db } = await start(() => new Response('<html>', page));
     expect((await failure(db.get('a'))).message).toBe(
@@ -252,7 +252,7 @@ describe('proxies', () => {
 });
 
 describe('edge functions, where one client serves many requests,', () => {
-  test('do not wait for what others have begun', async () => {
+  test('do not queue behind the calls of other requests', async () => {
     const { web, db } = await start(silence);
     const others = Promise.allSettled(Array.from({ length: 100 }, () => db.get('a')));
     await vi.waitFor(() => expect(web.running).toBe(64));
@@ -262,7 +262,7 @@ describe('edge functions, where one client serves many requests,', () => {
     await others;
   });
 
-  test('may be stopped in the middle of a write, which holds up no floor', async () => {
+  test('may be stopped during a write without holding back the floor', async () => {
     vi.useFakeTimers();
     const { web, db } = await start(once(isWrite, silence));
     void db.put('a', 'one');
@@ -274,8 +274,8 @@ describe('edge functions, where one client serves many requests,', () => {
   });
 });
 
-describe('ends at once', () => {
-  test('what its caller gives up', async () => {
+describe('fails immediately', () => {
+  test('an aborted operation', async () => {
     const { db } = await start((request) =>
       request.method === 'Get' && !isWrite(request) ? silence(request) : undefined,
     );
@@ -287,7 +287,7 @@ describe('ends at once', () => {
     expect(await failure(db.get('a', { signal }))).toMatchObject({ code: 'CANCELLED' });
   });
 
-  test('what is pending when it is closed', async () => {
+  test('the operations pending at close', async () => {
     const { web, db } = await start();
     await db.get('a');
     web.on = silence;
@@ -299,11 +299,11 @@ describe('ends at once', () => {
   });
 });
 
-describe('after a sleep, through which timers and the monotonic clock stood still', () => {
+describe('after a suspend that stopped timers and the monotonic clock', () => {
   const HOUR_MS = 3_600_000;
   const sleep = () => vi.setSystemTime(Date.now() + HOUR_MS);
 
-  test('an answer that has come meanwhile counts', async () => {
+  test('a response that arrived in the meantime is used', async () => {
     vi.useFakeTimers();
     let wake = () => {};
     const { db } = await start(async (_, serve) => {
@@ -318,7 +318,7 @@ describe('after a sleep, through which timers and the monotonic clock stood stil
     expect(await found).toBeUndefined();
   });
 
-  test('what is overdue ends within about a second', async () => {
+  test('an overdue operation fails within about a second', async () => {
     vi.useFakeTimers();
     const { db } = await start(silence);
     const error = failure(db.get('a'));
@@ -328,7 +328,7 @@ describe('after a sleep, through which timers and the monotonic clock stood stil
     expect((await error).code).toBe('DEADLINE_EXCEEDED');
   });
 
-  test('a write that is repeated says how old it is', async () => {
+  test('a retried write reports its true age', async () => {
     vi.useFakeTimers();
     const lost = once(isWrite, () => {
       sleep();

@@ -1,4 +1,4 @@
-// The messages that the web client writes and reads by hand are those of the protocol, as protobuf-es has them.
+// The hand-written codecs of the web client agree with protobuf-es.
 import { create, fromBinary, toBinary } from '@bufbuild/protobuf';
 import fc from 'fast-check';
 import {
@@ -28,14 +28,14 @@ const row = fc.record({
   ifVersion: fc.option(version, { nil: undefined }),
 });
 
-/** Numbers as protobuf-es has those of 64 bits. */
+/** Converts numbers to the bigints that protobuf-es uses for 64-bit fields. */
 const big = (numbers: object): Record<string, unknown> =>
   Object.fromEntries(
     Object.entries(numbers).map(([name, each]) => [name, typeof each === 'number' ? BigInt(each) : each]),
   );
 const asVersion = (each: object | undefined) => (each === undefined ? {} : { ifVersion: big(each) });
 
-test('requests say what was meant', () => {
+test('get, put and delete requests decode to their inputs', () => {
   fc.assert(
     fc.property(row, identity, fc.nat(), (each, writer, small) => {
       const { key, value, ttlMs, ifAbsent, ifVersion } = each;
@@ -53,7 +53,7 @@ test('requests say what was meant', () => {
   );
 });
 
-test('so do those of scans, where a bound may be empty or none', () => {
+test('scan requests decode to their inputs, with empty or absent bounds', () => {
   const range = fc.record(
     {
       prefix: bytes,
@@ -76,7 +76,7 @@ test('so do those of scans, where a bound may be empty or none', () => {
   );
 });
 
-test('answers are read as they were meant', () => {
+test('responses decode to their inputs', () => {
   fc.assert(
     fc.property(bytes, version, fc.boolean(), (value, each, isThere) => {
       const of = { version: big(each) } as never;
@@ -108,7 +108,7 @@ test('answers are read as they were meant', () => {
   expect(answers.get(new Uint8Array())).toBeUndefined();
 });
 
-test('bytes that are no answer are refused', () => {
+test('malformed responses are rejected', () => {
   expect(() => answers.get(Uint8Array.of(0x12, 9, 1))).toThrow(/announces 9 bytes, 1 are left/);
   expect(() => answers.version(new Uint8Array(9).fill(0xff).fill(0x08, 0, 1))).toThrow(/2\^53/);
   expect(() => answers.version(Uint8Array.of(0x08, 0xff))).toThrow(/is cut off/);

@@ -32,8 +32,10 @@ export const eachEndpoint = (
   const texts = list.flatMap((each) => {
     const text = textOf(each);
     if (text !== undefined) return text.split(',').flatMap((part) => part.trim() || []);
-    throw invalidArgument(`endpoints must be text or an array of it, like '${example}', not ${valueText(endpoints)}`);
+    throw invalidArgument(
+      `endpoints must be a string like '${example}' or an array of them, not ${valueText(endpoints)}`,
+    );
   });
-  if (texts.length === 0) throw invalidArgument(`endpoints are empty: name one node at least, like '${example}'`);
+  if (texts.length === 0) throw invalidArgument(`endpoints is empty; pass at least one address, like '${example}'`);
   return Object.freeze([...new Set(texts.map(parse))]);
 };

@@ -46,14 +46,14 @@ export const toConsistency = (consistency: Consistency | undefined): number => {
   if (consistency === undefined) return CONSISTENCIES.lease;
   if (Object.hasOwn(CONSISTENCIES, consistency)) return CONSISTENCIES[consistency];
   const allowed = Object.keys(CONSISTENCIES).join(', ');
-  throw invalidArgument(`consistency is ${valueText(consistency)}; allowed are ${allowed}`);
+  throw invalidArgument(`consistency is ${valueText(consistency)}; expected one of ${allowed}`);
 };
 
 /** Returns the staleness bound, or 0 for none. */
 export const toMaxStaleness = ({ consistency, maxStalenessMs }: FreshnessOptions): number => {
   if (maxStalenessMs === undefined) return 0;
   if (toConsistency(consistency) !== ConsistencyNumber.STALE_OK) {
-    throw invalidArgument("maxStalenessMs goes with consistency: 'stale' only");
+    throw invalidArgument("maxStalenessMs requires consistency: 'stale'");
   }
   return checkInteger('maxStalenessMs', maxStalenessMs, 1, STALENESS_MAX_MS);
 };

@@ -41,7 +41,7 @@ export class NoriClient implements AsyncDisposable {
 
   private constructor(dispatcher: Dispatcher, hasher: KeyHasher) {
     // `private` is not enforced for JavaScript callers.
-    if (!(dispatcher instanceof Dispatcher)) throw invalidArgument('Write await NoriClient.connect(…), without new');
+    if (!(dispatcher instanceof Dispatcher)) throw invalidArgument('Use await NoriClient.connect(…) instead of new');
     this.#dispatcher = dispatcher;
     this.#hasher = hasher;
   }

@@ -217,11 +217,11 @@ export class ClusterMap {
     const mismatch = (what: string) => new NoriError('CLUSTER_MISMATCH', `The node at ${address} ${what}`);
     if (message.keyHash !== KEY_HASH_NAME) {
       throw mismatch(
-        `maps keys to shards by ${JSON.stringify(message.keyHash)}; this client knows ${KEY_HASH_NAME} only`,
+        `uses the key hash ${JSON.stringify(message.keyHash)}; this client supports only ${KEY_HASH_NAME}`,
       );
     }
     if (message.clusterId.length !== LIMITS.clusterIdBytes) {
-      throw mismatch(`gives a cluster id of ${message.clusterId.length} bytes; it must have ${LIMITS.clusterIdBytes}`);
+      throw mismatch(`reports a cluster ID of ${message.clusterId.length} bytes; expected ${LIMITS.clusterIdBytes}`);
     }
     if (message.shardCount < 1 || message.shardCount > SHARDS_MAX) {
       throw mismatch(`has ${message.shardCount} shards; a cluster has 1 to ${SHARDS_MAX}`);
@@ -232,7 +232,7 @@ export class ClusterMap {
       throw mismatch(`belongs to cluster ${id}, not to ${expected}; check the endpoints`);
     }
     if (this.#view !== undefined && message.shardCount !== this.#view.shardCount) {
-      throw mismatch(`has ${message.shardCount} shards, the cluster had ${this.#view.shardCount}`);
+      throw mismatch(`has ${message.shardCount} shards, but the cluster has ${this.#view.shardCount}`);
     }
   }
 }

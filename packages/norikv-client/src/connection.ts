@@ -63,7 +63,7 @@ export class Connection {
         }),
     });
     this.#timer = setTimeout(() => {
-      this.#end(new Error(`No answer within ${options.connectTimeoutMs} ms`));
+      this.#end(new Error(`No response within ${options.connectTimeoutMs} ms`));
     }, options.connectTimeoutMs);
     this.#session.on('connect', () => {
       // The event is emitted a tick late, so the session may already be destroyed.
@@ -200,7 +200,7 @@ export class Connection {
       setImmediate(() => {
         if (this.#ended) return;
         if (this.#receivedMs >= sentMs) this.#schedulePing(this.#options.pingIntervalMs);
-        else this.#end(new Error(`No answer to a ping within ${this.#options.pingTimeoutMs} ms`));
+        else this.#end(new Error(`No reply to a ping within ${this.#options.pingTimeoutMs} ms`));
       });
     }, this.#options.pingTimeoutMs);
     try {
@@ -216,7 +216,7 @@ export class Connection {
     setImmediate(() => this.#aborted.abort());
     clearTimeout(this.#timer);
     this.#timer = setTimeout(
-      () => this.#end(new Error('The node went away without finishing')),
+      () => this.#end(new Error('The node did not finish draining in time')),
       this.#options.connectTimeoutMs,
     );
     this.#events.onDraining();
@@ -231,4 +231,4 @@ export class Connection {
 
 /** The usual cause of an HTTP/2 protocol error on connect is the wrong port. */
 const notForClients = (cause: Error): Error =>
-  new Error(`Something else answers there, such as a node's HTTP port (${PORTS.http} by default)`, { cause });
+  new Error(`Not a gRPC endpoint; it may be a node's HTTP port (${PORTS.http} by default)`, { cause });

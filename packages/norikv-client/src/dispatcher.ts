@@ -20,7 +20,7 @@ const CONNECT_FAILURES_MAX = 3;
 /** The minimum retry delay while the retry budget is exhausted. */
 const EXHAUSTED_DELAY_MS = 1_000;
 
-const NO_TIME_LEFT = '(no time left to try again)';
+const NO_TIME_LEFT = '(no time left to retry)';
 
 /** How long a deposed leader has to return `NOT_LEADER` before its operations fail over. */
 const MOVE_AFTER_MS = 100;
@@ -145,16 +145,18 @@ export class Dispatcher implements ChannelHost {
       startedMs: this.#originEpochMs,
       durationMs: Math.round(this.now()),
       code: 'UNAVAILABLE' as const,
-      message: lastError === undefined ? 'No answer yet' : errorText(lastError),
+      message: lastError === undefined ? 'No response yet' : errorText(lastError),
     }));
-    const message = `No endpoint can be reached (${this.#reasons()}). Endpoints are the addresses of nodes for clients, port 7447 by default. To wait longer for nodes that start, give timeoutMs.`;
+    const message =
+      `No endpoint is reachable (${this.#reasons()}). Check that endpoints use the client port, 7447 by default. ` +
+      'To wait longer for nodes that are starting, set timeoutMs.';
     return new NoriError('UNAVAILABLE', message, { attempts });
   }
 
   #reasons(): string {
     return [...this.#routes.channels]
       .map(
-        ({ address, lastError }) => `${address}: ${lastError === undefined ? 'no answer yet' : errorText(lastError)}`,
+        ({ address, lastError }) => `${address}: ${lastError === undefined ? 'no response yet' : errorText(lastError)}`,
       )
       .join('; ');
   }
@@ -333,15 +335,15 @@ export class Dispatcher implements ChannelHost {
     const address = this.map.leaderOf(shard);
     if (address === undefined || this.#routes.wayToLeader(shard) !== undefined) return undefined;
     if (this.#routes.misled.get(shard) === address) {
-      const message = `${address}, the address that the leader of the shard gives to clients, leads to another node: see rpc-advertise`;
+      const message = `The leader advertises ${address}, but another node responds there; check rpc-advertise`;
       return { code: 'UNAVAILABLE', message };
     }
     const { lastError, hasConnected } = this.#routes.at(address);
-    const reason = lastError === undefined ? 'no answer yet' : errorText(lastError);
-    const node = this.map.nodeAt(address) || 'Another node';
+    const reason = lastError === undefined ? 'no response yet' : errorText(lastError);
+    const node = this.map.nodeAt(address) || '(unknown node)';
     const message = hasConnected
-      ? `${node} leads the shard; ${address} cannot be reached any more (${reason})`
-      : `${node} leads the shard; ${address}, the address it gives to clients, cannot be reached from here (${reason}): see rpc-advertise`;
+      ? `Leader ${node} is no longer reachable at ${address} (${reason})`
+      : `Leader ${node} is unreachable at its advertised address ${address} (${reason}); check rpc-advertise`;
     this.#recordAttempt(operation, address, 'UNAVAILABLE', message);
     return { code: 'UNAVAILABLE', message };
   }
@@ -434,7 +436,7 @@ export class Dispatcher implements ChannelHost {
         );
       });
       for (const operation of moved) {
-        this.#move(operation, channel.address, 'No answer, and another node leads the shard now');
+        this.#move(operation, channel.address, 'No response, and the leader has changed');
       }
     }
     if (!this.#routes.needsPassers && !this.#routes.passers.dismiss()) this.#moveLater();
@@ -447,7 +449,7 @@ export class Dispatcher implements ChannelHost {
       channelAt: (address) => this.#routes.known(address),
       replicasOf: (shard) => this.map.replicasOf(shard),
       takeRetry: () => this.#budget.take(),
-      resend: (operation, { address }) => this.#move(operation, address, 'No answer yet, and there are other replicas'),
+      resend: (operation, { address }) => this.#move(operation, address, 'No response yet; hedged to another replica'),
     };
   }
 
@@ -541,9 +543,9 @@ export class Dispatcher implements ChannelHost {
     const channel = operation.channel === undefined ? undefined : this.#routes.known(operation.channel.address);
     const last = operation.attempts?.at(-1);
     const before =
-      last === undefined ? '' : `; before that ${last.code} from ${last.address || 'no node'}: ${last.message}`;
-    if (operation.state === STATE.sent) return `sent to ${channel?.address}, no answer${before}`;
-    if (operation.state === STATE.parked) return `waiting to try again${before}`;
+      last === undefined ? '' : `; previous attempt: ${last.code} from ${last.address || 'no node'}: ${last.message}`;
+    if (operation.state === STATE.sent) return `sent to ${channel?.address}, no response${before}`;
+    if (operation.state === STATE.parked) return `waiting to retry${before}`;
     if (channel === undefined || channel.state === 'ready') return `waiting to be sent${before}`;
     const error = channel.lastError === undefined ? '' : ` (${errorText(channel.lastError)})`;
     return `not connected to ${channel.address}${error}${before}`;
@@ -565,7 +567,7 @@ export class Dispatcher implements ChannelHost {
     if (channel !== undefined) {
       if (sent || operation.attempts === undefined) {
         const lastError = this.#routes.known(channel.address)?.lastError;
-        const text = sent ? 'No answer' : lastError === undefined ? 'Not sent' : `Not sent: ${errorText(lastError)}`;
+        const text = sent ? 'No response' : lastError === undefined ? 'Not sent' : `Not sent: ${errorText(lastError)}`;
         if (!sent) operation.attemptMs = operation.startedMs;
         this.#recordAttempt(operation, channel.address, code, text);
       }
@@ -601,16 +603,20 @@ const bindMetrics = (meter: Meter) => {
     meter.counter(
       'norikv_client_operations_total',
       { status },
-      { help: 'Operations by outcome: ok or an error code.' },
+      { help: 'Completed operations by status: ok or an error code.' },
     );
   return {
     succeeded: operations('ok'),
     failed: operations,
-    retries: meter.counter('norikv_client_retries_total', {}, { help: 'Attempts after the first of an operation.' }),
+    retries: meter.counter(
+      'norikv_client_retries_total',
+      {},
+      { help: 'Retries of operations, including hedged reads.' },
+    ),
     duration: meter.histogram(
       'norikv_client_operation_duration_seconds',
       {},
-      { help: 'Time from the call to its result, retries included, of operations that succeeded.' },
+      { help: 'Latency of successful operations, including queueing and retries.' },
     ),
   };
 };

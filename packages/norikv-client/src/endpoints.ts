@@ -11,14 +11,14 @@ const meantBy = (text: string): string => {
     .replace(/^[a-z][a-z0-9+.-]*:?\/\//i, '')
     .replace(/[/?#].*$/s, '')
     .replace(/^.*@/s, '');
-  return addressOf(isIPv6(host) ? `[${host}]` : host) ?? `one like ${EXAMPLE}, and commas between several`;
+  return addressOf(isIPv6(host) ? `[${host}]` : host) ?? `an address like ${EXAMPLE}, or several separated by commas`;
 };
 
 const parseEndpoint = (text: string): string => {
   const address = addressOf(text.replace(/^http:\/\/([^/]*)\/?$/i, '$1'));
   if (address !== undefined) return address;
-  const wrong = /^https:/i.test(text) ? 'asks for TLS, which nodes do not speak' : 'is not host:port';
-  throw invalidArgument(`endpoints: ${valueText(text)} ${wrong}; write ${meantBy(text)}`);
+  const wrong = /^https:/i.test(text) ? 'requires TLS, which nodes do not support' : 'is not host:port';
+  throw invalidArgument(`endpoints: ${valueText(text)} ${wrong}; use ${meantBy(text)}`);
 };
 
 export const parseEndpoints = (endpoints: unknown): readonly string[] =>

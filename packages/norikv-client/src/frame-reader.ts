@@ -58,7 +58,7 @@ export class FrameReader {
     while (rows.next()) {
       const operation = this.#inFlight.take(rows.id);
       if (operation === undefined) {
-        throw new ProtocolError('PROTOCOL_MALFORMED', `A result answers operation ${rows.id}, which was not asked`);
+        throw new ProtocolError('PROTOCOL_MALFORMED', `Received a result for unknown operation ${rows.id}`);
       }
       if (rows.status === RESULT_STATUS.failed) this.#readFailed(operation);
       else if (operation.kind === OPERATION_KIND.get) this.#readGet(operation, nowMs);
@@ -96,7 +96,7 @@ export class FrameReader {
       // Copy first: decoded entries are views of their input, and the frame buffer is reused.
       page = fromBinary(ScanResponseSchema, new Uint8Array(value));
     } catch (error) {
-      throw new ProtocolError('PROTOCOL_MALFORMED', `The page of a scan does not decode: ${errorText(error)}`);
+      throw new ProtocolError('PROTOCOL_MALFORMED', `Cannot decode a scan page: ${errorText(error)}`);
     }
     this.#listener.succeeded(operation, page, nowMs);
   }

@@ -88,13 +88,13 @@ const OTHERS = ['endpoints', 'clusterId', 'meter', 'traceparent'];
 /** @throws NoriError `INVALID_ARGUMENT` naming the option */
 export const resolveOptions = (options: NoriClientOptions): ResolvedOptions => {
   if (typeof options !== 'object' || options === null) {
-    throw invalidArgument("Options are missing: give { endpoints: 'host:port' }");
+    throw invalidArgument("Options are missing; pass { endpoints: 'host:port' }");
   }
   const { clusterId, meter, traceparent } = options;
   for (const name of Object.keys(options)) {
     if (!OTHERS.includes(name) && !Object.hasOwn(NUMBERS, name)) {
       const known = [...OTHERS, ...Object.keys(NUMBERS)].join(', ');
-      throw invalidArgument(`There is no option ${name}; there are ${known}`);
+      throw invalidArgument(`Unknown option ${name}; valid options are ${known}`);
     }
   }
   const endpoints = parseEndpoints(options.endpoints);

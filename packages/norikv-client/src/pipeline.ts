@@ -89,7 +89,7 @@ export class Pipeline {
     const splitter = new MessageSplitter(onFrame, LIMITS.responseBytesMax, FRAME_MEMORY_BYTES);
     this.#stream.on('response', (headers) => {
       const status = Number(headers[constants.HTTP2_HEADER_STATUS]);
-      if (status !== 200) this.#end(`The node answered with HTTP status ${status}`);
+      if (status !== 200) this.#end(`The node responded with HTTP status ${status}`);
       else this.#readStatus(headers);
     });
     this.#stream.on('trailers', (headers) => this.#readStatus(headers));
@@ -145,7 +145,7 @@ export class Pipeline {
     if (cancel && !this.#ended) {
       for (let row = 0; row < operation.rowCount; row++) this.#cancels.push(operation.id + row);
     }
-    if (this.inFlight.forgotten > FORGOTTEN_MAX) this.#end('The node takes operations but does not answer them');
+    if (this.inFlight.forgotten > FORGOTTEN_MAX) this.#end('The node accepts operations but returns no results');
   }
 
   /** Half-closes the stream. The node finishes the operations in flight and then ends it. */

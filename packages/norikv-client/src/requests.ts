@@ -22,7 +22,7 @@ export const batchRows = (operations: readonly BatchOperation[]): OperationRow[]
 export const checkAtomic = (rows: readonly OperationRow[], shardOf: (key: Uint8Array) => number): number => {
   if (rows.length > LIMITS.frameRowsMax) {
     throw invalidArgument(
-      `The batch has ${rows.length} operations; the limit of an atomic one is ${LIMITS.frameRowsMax}`,
+      `The batch has ${rows.length} operations; the limit for an atomic batch is ${LIMITS.frameRowsMax}`,
     );
   }
   let bytes = 0;
@@ -39,7 +39,7 @@ export const checkAtomic = (rows: readonly OperationRow[], shardOf: (key: Uint8A
   });
   if (bytes > LIMITS.requestBytesMax - FRAME_OVERHEAD_BYTES) {
     throw invalidArgument(
-      `The batch has ${bytes} bytes with its overhead; the limit of a request is ${LIMITS.requestBytesMax}`,
+      `The batch has ${bytes} bytes including overhead; the request limit is ${LIMITS.requestBytesMax}`,
     );
   }
   return shard;

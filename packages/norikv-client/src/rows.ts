@@ -31,10 +31,10 @@ const isUint8Array = (bytes: unknown): boolean =>
 const notBytes = (name: string, given: unknown): NoriError => {
   const kind = given === null ? 'null' : typeof given;
   let hint = '';
-  if (/ArrayBuffer\]$/.test(Object.prototype.toString.call(given))) hint = ': give new Uint8Array(…) of it';
-  else if (kind === 'number' || kind === 'bigint') hint = `: give String(${name})`;
+  if (/ArrayBuffer\]$/.test(Object.prototype.toString.call(given))) hint = '; wrap it in new Uint8Array(…)';
+  else if (kind === 'number' || kind === 'bigint') hint = `; use String(${name})`;
   else if (name === 'value' && (kind === 'object' || kind === 'boolean' || kind === 'null')) {
-    hint = ': give JSON.stringify(value), and read it with getJson';
+    hint = '; use JSON.stringify(value), and read it with getJson';
   }
   return invalidArgument(`${name} must be a string or a Uint8Array, not ${kind}${hint}`);
 };
@@ -47,7 +47,7 @@ export const rowsIn = (memory: Memory) => {
     try {
       return memory.copy(bytes);
     } catch (cause) {
-      throw new NoriError('INVALID_ARGUMENT', `${name} has no memory any more: it was transferred`, {}, { cause });
+      throw new NoriError('INVALID_ARGUMENT', `${name} is backed by a detached ArrayBuffer`, {}, { cause });
     }
   };
 
@@ -58,13 +58,14 @@ export const rowsIn = (memory: Memory) => {
     if (utf8.length === bytes.length || !LONE_SURROGATE.test(bytes)) return utf8;
     // UTF-8 encodes every lone surrogate as the same replacement character.
     throw invalidArgument(
-      `${name} holds half a character (a lone surrogate, as in text that was cut within an emoji): different keys would become one`,
+      `${name} contains a lone surrogate, as in a string truncated inside an emoji. ` +
+        'UTF-8 cannot encode it, so different keys would collide',
     );
   };
 
   const toKey = (key: Bytes): Uint8Array => {
     const bytes = toBytes('key', key);
-    if (bytes.length < LIMITS.keyBytesMin) throw invalidArgument('The key is empty; it must have 1 byte at least');
+    if (bytes.length < LIMITS.keyBytesMin) throw invalidArgument('The key is empty; it must have at least 1 byte');
     if (bytes.length > LIMITS.keyBytesMax) {
       throw invalidArgument(`The key has ${bytes.length} bytes; the limit is ${LIMITS.keyBytesMax}`);
     }
@@ -92,7 +93,7 @@ export const rowsIn = (memory: Memory) => {
   const putRow = (key: Bytes, value: Bytes, { ttlMs, ifAbsent, ifVersion }: PutConditions): OperationRow => {
     if (ifAbsent !== undefined && typeof ifAbsent !== 'boolean')
       throw invalidArgument('ifAbsent must be true or false');
-    if (ifAbsent && ifVersion !== undefined) throw invalidArgument('ifAbsent and ifVersion exclude each other');
+    if (ifAbsent && ifVersion !== undefined) throw invalidArgument('ifAbsent and ifVersion are mutually exclusive');
     return {
       kind: OPERATION_KIND.put,
       key: toKey(key),

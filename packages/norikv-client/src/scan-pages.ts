@@ -49,14 +49,14 @@ export interface ScanSource {
 const toBound = (toBytes: ToBytes, name: string, bound: Bytes): Uint8Array => {
   const bytes = toBytes(name, bound);
   if (bytes.length <= LIMITS.keyBytesMax) return bytes;
-  throw invalidArgument(`${name} has ${bytes.length} bytes; keys have ${LIMITS.keyBytesMax} at most`);
+  throw invalidArgument(`${name} has ${bytes.length} bytes; the limit is ${LIMITS.keyBytesMax}`);
 };
 
 /** @throws NoriError `INVALID_ARGUMENT` */
 export const scanRange = (options: ScanOptions, toBytes: ToBytes): ScanRange => {
   const { prefix, gte, gt, lte, lt, reverse } = options;
-  if (gte !== undefined && gt !== undefined) throw invalidArgument('gte and gt exclude each other');
-  if (lte !== undefined && lt !== undefined) throw invalidArgument('lte and lt exclude each other');
+  if (gte !== undefined && gt !== undefined) throw invalidArgument('gte and gt are mutually exclusive');
+  if (lte !== undefined && lt !== undefined) throw invalidArgument('lte and lt are mutually exclusive');
   if (reverse !== undefined && typeof reverse !== 'boolean') throw invalidArgument('reverse must be true or false');
   const start = gte === undefined ? gt : gte;
   const end = lte === undefined ? lt : lte;

@@ -4,7 +4,7 @@ import { errorText, NoriError } from './errors.js';
 const UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 const refusal = (what: string, cause: unknown): NoriError =>
-  new NoriError('INVALID_ARGUMENT', `The value is no ${what} (${errorText(cause)}): read it with get`, {}, { cause });
+  new NoriError('INVALID_ARGUMENT', `The value is not valid ${what} (${errorText(cause)}); use get`, {}, { cause });
 
 /** @throws NoriError `INVALID_ARGUMENT` */
 export const toText = (value: Uint8Array): string => {

@@ -30,21 +30,21 @@ test('rejects a value that is neither a string nor bytes, and suggests a convers
   const messages = [];
   const values: unknown[] = [5, 5n, { a: 1 }, runInNewContext('[107]'), true, null, undefined, new ArrayBuffer(2)];
   for (const value of values) messages.push((await failure(client.put('k', value as string))).message);
-  const json = ': give JSON.stringify(value), and read it with getJson';
+  const json = '; use JSON.stringify(value), and read it with getJson';
   expect(messages).toEqual(
     [
-      'number: give String(value)',
-      'bigint: give String(value)',
+      'number; use String(value)',
+      'bigint; use String(value)',
       `object${json}`,
       `object${json}`,
       `boolean${json}`,
       `null${json}`,
       'undefined',
-      'object: give new Uint8Array(…) of it',
+      'object; wrap it in new Uint8Array(…)',
     ].map((end) => `value must be a string or a Uint8Array, not ${end}`),
   );
   const { message } = await failure(client.get(5 as never));
-  expect(message).toBe('key must be a string or a Uint8Array, not number: give String(key)');
+  expect(message).toBe('key must be a string or a Uint8Array, not number; use String(key)');
 });
 
 test('a polyfilled signal without a reason aborts its operation', async () => {
@@ -79,7 +79,7 @@ test('the caller can reuse or transfer its buffers as soon as the call returns',
   expect(node.keys).toEqual(['a', 'b']);
   expect((await client.getMany(['a', 'b'])).map((found) => text(found?.value))).toEqual(['1', '1'.repeat(10_000)]);
   const gone = await failure(client.put('c', large));
-  expect([gone.code, gone.message]).toEqual(['INVALID_ARGUMENT', 'value has no memory any more: it was transferred']);
+  expect([gone.code, gone.message]).toEqual(['INVALID_ARGUMENT', 'value is backed by a detached ArrayBuffer']);
 });
 
 test('enqueuing one result in a byte stream does not detach the others', async () => {
@@ -103,7 +103,7 @@ test('a lone surrogate is stored as U+FFFD in a value and rejected in a key', as
   const client = await connect(await startNode());
   await client.put('k', 'smile 😀'.slice(0, -1));
   expect(text((await client.get('k'))?.value)).toBe('smile \ufffd');
-  expect((await failure(client.put('😀'.slice(1), 'x'))).message).toMatch(/^key holds half a character/);
+  expect((await failure(client.put('😀'.slice(1), 'x'))).message).toMatch(/^key contains a lone surrogate/);
 });
 
 test('fake timers do not affect operations, connect or close', async () => {

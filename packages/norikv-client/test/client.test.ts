@@ -21,7 +21,7 @@ describe('reading and writing', () => {
     expect(await client.getJson('json')).toEqual(user);
     expect([await client.getString('none'), await client.getJson('none')]).toEqual([undefined, undefined]);
     expect(await failure(client.getString('bytes'))).toMatchObject({ code: 'INVALID_ARGUMENT' });
-    expect((await failure(client.getJson('text'))).message).toMatch(/^The value is no JSON/);
+    expect((await failure(client.getJson('text'))).message).toMatch(/^The value is not valid JSON/);
   });
 
   test('accepts stale and stale_ok as consistency levels', async () => {
@@ -118,14 +118,14 @@ describe('reading and writing', () => {
       [client.put('', 'x'), /key is empty/],
       [client.get('k'.repeat(1025)), /1025 bytes.*1024/],
       [client.put('k', new Uint8Array(1024 * 1024 + 1)), /1048577 bytes.*1048576/],
-      [client.put('k\ud83d', 'v'), /key holds half a character/],
+      [client.put('k\ud83d', 'v'), /key contains a lone surrogate/],
       [client.put('k', 'v', { ttlMs: -1 }), /ttlMs is -1/],
       [client.put('k', 'v', { ttlMs: 1.5 }), /ttlMs is 1.5/],
-      [client.get('k', { consistency: 'eventual' as never }), /consistency is "eventual"; allowed are lease/],
+      [client.get('k', { consistency: 'eventual' as never }), /consistency is "eventual"; expected one of lease/],
       [client.get('k', { timeoutMs: 0 }), /timeoutMs is 0/],
       [client.get(7 as never), /key must be/],
       [client.get('k', { signal: {} as never }), /signal must be/],
-      [client.put('k', 'v', { ifAbsent: true, ifVersion: { term: 1, index: 1 } }), /exclude/],
+      [client.put('k', 'v', { ifAbsent: true, ifVersion: { term: 1, index: 1 } }), /mutually exclusive/],
       [client.put('k', 'v', 5000 as never), /options must be an object, not number/],
       [client.get('k', null as never), /options must be an object, not null/],
       [client.delete('k', null as never), /options must be an object, not null/],
@@ -280,7 +280,7 @@ describe('scans', () => {
     const aborted = failure(collect(client.scan({ signal: controller.signal })));
     setImmediate(() => controller.abort());
     expect((await aborted).code).toBe('CANCELLED');
-    expect(() => client.scan({ gt: 'a', gte: 'a' })).toThrow(/exclude/);
+    expect(() => client.scan({ gt: 'a', gte: 'a' })).toThrow(/mutually exclusive/);
     expect(() => client.scan({ limit: -1 })).toThrow(/limit is -1/);
     expect(() => client.scan({ prefix: 'p'.repeat(1025) })).toThrow(/prefix has 1025 bytes/);
     node.onScan = () => 'INVALID_ARGUMENT';

@@ -49,10 +49,10 @@ describe('options', () => {
       ['redis://me:secret@a:1', 'a:1'],
       ['http//a:1', 'a:1'],
       ['::1', '[::1]:7447'],
-      ['a:1;b:2', 'one like 127.0.0.1:7447, and commas between several'],
-      ['a:70000', 'one like 127.0.0.1:7447, and commas between several'],
+      ['a:1;b:2', 'an address like 127.0.0.1:7447, or several separated by commas'],
+      ['a:70000', 'an address like 127.0.0.1:7447, or several separated by commas'],
     ]) {
-      expect(wrong({ endpoints: text }).message.split('; write ')[1]).toBe(meant);
+      expect(wrong({ endpoints: text }).message.split('; use ')[1]).toBe(meant);
     }
   });
 
@@ -62,13 +62,13 @@ describe('options', () => {
     for (const bad of ['http://a:1/kv', 'a:0', 'a:70000', 'a:b', 'a:1:2', 'a b']) {
       expect(wrong({ endpoints: [bad] }).message).toMatch(/is not host:port/);
     }
-    expect(wrong({ endpoints: ['https://a:1'] }).message).toMatch(/asks for TLS/);
+    expect(wrong({ endpoints: ['https://a:1'] }).message).toMatch(/requires TLS/);
     for (const bad of [{ host: 'a' }, 7, [7]])
-      expect(wrong({ endpoints: bad }).message).toMatch(/must be text or an array/);
+      expect(wrong({ endpoints: bad }).message).toMatch(/must be a string .* or an array/);
     expect(wrong({ endpoints, timeoutMs: 0 }).message).toMatch(/^timeoutMs is 0/);
     expect(wrong({ endpoints, timeoutMs: '5' }).message).toMatch(/^timeoutMs is "5"/);
-    expect(wrong({ endpoint: 'a:1' }).message).toMatch(/^There is no option endpoint; there are endpoints/);
-    expect(wrong({ endpoints, timeout: 5 }).message).toMatch(/^There is no option timeout; there are/);
+    expect(wrong({ endpoint: 'a:1' }).message).toMatch(/^Unknown option endpoint; valid options are endpoints/);
+    expect(wrong({ endpoints, timeout: 5 }).message).toMatch(/^Unknown option timeout; valid options are/);
     expect(wrong({ endpoints, clusterId: 'x' }).message).toMatch(/^clusterId/);
     expect(wrong({ endpoints, meter: {} }).message).toMatch(/^meter/);
     expect(wrong({ endpoints, reconnectDelayMinMs: 9, reconnectDelayMaxMs: 8 }).code).toBe('INVALID_ARGUMENT');

@@ -82,7 +82,7 @@ test('retries after a rejected stream use the retry budget', async () => {
   // The first retry takes the only token; the second would wait for a second, which the deadline does not allow.
   const error = await failure(client.put('a', '1', { timeoutMs: 990 }));
   expect([error.code, refused]).toEqual(['OUTCOME_UNKNOWN', 2]);
-  expect(error.message).toMatch(/no time left to try again/);
+  expect(error.message).toMatch(/no time left to retry/);
 });
 
 test('retries after a draining node ends its stream do not use the budget', async () => {

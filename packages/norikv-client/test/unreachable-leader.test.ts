@@ -150,7 +150,7 @@ test('a forwarded write whose response is lost is retried with the same idempote
 const failureBetween = async (operation: () => Promise<unknown>) => {
   for (;;) {
     const error = await failure(operation());
-    if (!/no answer/.test(error.message)) return error;
+    if (!/no response/.test(error.message)) return error;
   }
 };
 
@@ -158,7 +158,8 @@ test('if nodes do not forward, as older ones do not, the error names the unreach
   const { follower, advertised } = await cluster();
   const client = await connect(follower);
   const what = new RegExp(
-    `^n2 leads the shard; ${advertised.address}, the address it gives to clients, cannot be reached from here \\(.*ECONNREFUSED.*\\): see rpc-advertise`,
+    `^Leader n2 is unreachable at its advertised address ${advertised.address} ` +
+      '\\(.*ECONNREFUSED.*\\); check rpc-advertise',
   );
   for (const operation of [
     () => client.put('a', '1', { timeoutMs: 400 }),

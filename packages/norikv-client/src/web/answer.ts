@@ -46,11 +46,11 @@ export const readAnswer = async (url: string, response: Response): Promise<Uint8
   const detail = detailOf(text);
   if (detail !== undefined) return detail;
   const said = /html/.test(type) || text === '' ? '' : `: ${text.slice(0, TEXT_LENGTH_MAX)}`;
-  const message = `${url} answered with HTTP ${status}${said}`;
+  const message = `${url} responded with HTTP ${status}${said}`;
   if (status === 504) return { code: 'DEADLINE_EXCEEDED', message };
   if (status > 501 || PASSING.includes(status)) return { code: 'UNAVAILABLE', message };
   const hint =
-    status === 200 || status === 404 ? `. That is no node's client port, which is ${PORTS.client} by default` : '';
+    status === 200 || status === 404 ? `. This is not a node's client port (${PORTS.client} by default)` : '';
   // Some proxies respond with 500 when their connection to the node breaks; others replace the body of any response.
   const mayBeForwarded = status === 500 || response.ok;
   return { code: 'UNAVAILABLE', message: message + hint, isRefusal: true, mayBeForwarded };
@@ -64,14 +64,14 @@ const isLoopback = ({ hostname }: URL): boolean => /^(localhost|127\..*|\[::1\])
  * @param wasReached whether the endpoint has responded before
  */
 export const noAnswer = (url: string, error: unknown, wasReached: boolean): Failure => {
-  const message = `No answer from ${url} (${errorText(error)})`;
+  const message = `No response from ${url} (${errorText(error)})`;
   const [page, target] = [pageUrl(), new URL(url)];
   let hint = '';
   if (!wasReached && page !== undefined && page.origin !== target.origin) {
     hint =
       page.protocol === 'https:' && target.protocol === 'http:' && !isLoopback(target)
-        ? '. Browsers let no page that came by https ask http: put a proxy with TLS before the node'
-        : `. If it runs, it most likely refuses pages of ${page.origin}: start the node with --allowed-origins ${page.origin}`;
+        ? '. Browsers block HTTP requests from HTTPS pages; put a TLS proxy in front of the node'
+        : `. If the node is running, CORS is the likely cause; start it with --allowed-origins ${page.origin}`;
   }
   return { code: 'UNAVAILABLE', message: message + hint };
 };

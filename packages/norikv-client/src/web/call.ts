@@ -70,7 +70,7 @@ const ABANDONED_AFTER_MS = 10_000;
 const isNotApplied = ({ code, isFromNode, isRefusal, mayBeForwarded }: Failure): boolean =>
   isFromNode === true ? code !== 'COMMIT_TIMEOUT' : isRefusal === true && mayBeForwarded !== true;
 
-const NO_TIME_LEFT = '(no time is left for another attempt)';
+const NO_TIME_LEFT = '(no time left to retry)';
 
 /** Returns a function that gives the milliseconds elapsed since this call, including time spent suspended. */
 const stopwatch = (): (() => number) => {
@@ -166,7 +166,7 @@ export class Call<Answer> {
 
   #timeOut(): void {
     const last = this.#attempts.at(-1);
-    const before = last === undefined ? '' : `; before that ${last.code}: ${last.message}`;
+    const before = last === undefined ? '' : `; previous attempt: ${last.code}: ${last.message}`;
     this.fail('DEADLINE_EXCEEDED', `Timed out after ${this.#timeoutMs} ms${before}`);
   }
 
@@ -303,7 +303,7 @@ export class Call<Answer> {
       endpoints.reached(endpoint);
       return answer;
     } catch (error) {
-      const failure = noAnswer(endpoint.url, aborter.signal.aborted ? 'it took too long' : error, endpoint.isReached);
+      const failure = noAnswer(endpoint.url, aborter.signal.aborted ? 'timed out' : error, endpoint.isReached);
       // An abort by the caller does not mean that the endpoint is unreachable.
       if (!this.#isOver) endpoint.isReached = false;
       return failure;

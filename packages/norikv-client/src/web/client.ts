@@ -44,7 +44,7 @@ export class NoriClient {
 
   private constructor(context: CallContext) {
     // `private` is not enforced for JavaScript callers.
-    if (!(context instanceof CallContext)) throw invalidArgument('Write await NoriClient.connect(…), without new');
+    if (!(context instanceof CallContext)) throw invalidArgument('Use await NoriClient.connect(…) instead of new');
     this.#context = context;
   }
 
@@ -157,7 +157,7 @@ export class NoriClient {
     if (timeoutMs !== undefined) checkTimeout(timeoutMs);
     if (this.#isClosed) throw new NoriError('CLIENT_CLOSED', 'The client is closed');
     if (signal?.aborted) {
-      throw new NoriError('CANCELLED', 'The operation was cancelled: not sent', {}, { cause: signal.reason });
+      throw new NoriError('CANCELLED', 'The operation was cancelled before it was sent', {}, { cause: signal.reason });
     }
     const call = new Call(this.#context, question, timeoutMs);
     if (signal === undefined) return call.promise;

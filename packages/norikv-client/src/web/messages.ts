@@ -96,7 +96,7 @@ export interface ErrorFields {
 /** Decodes responses and skips unknown fields. */
 class AnswerReader extends FieldReader {
   constructor() {
-    super('answer', []);
+    super('response', []);
   }
 
   /** Calls `take` for each field, and skips the field if it returns false. */

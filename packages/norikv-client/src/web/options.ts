@@ -49,7 +49,8 @@ const parseEndpoint = (text: string): string => {
   }
   if (url === undefined || `${url.username}${url.password}${url.search}${url.hash}` !== '') {
     throw invalidArgument(
-      `endpoints: ${valueText(text)} is not the URL of a node or a proxy; write one like ${EXAMPLE} or https://app.example/kv`,
+      `endpoints: ${valueText(text)} is not the URL of a node or a proxy; ` +
+        `use one like ${EXAMPLE} or https://app.example/kv`,
     );
   }
   return url.origin + url.pathname.replace(/\/+$/, '');
@@ -58,10 +59,10 @@ const parseEndpoint = (text: string): string => {
 /** @throws NoriError `INVALID_ARGUMENT` naming the option */
 export const resolveOptions = (options: NoriClientOptions): ResolvedOptions => {
   if (typeof options !== 'object' || options === null) {
-    throw invalidArgument(`Options are missing: give { endpoints: '${EXAMPLE}' }`);
+    throw invalidArgument(`Options are missing; pass { endpoints: '${EXAMPLE}' }`);
   }
   for (const name of Object.keys(options)) {
-    if (!NAMES.includes(name)) throw invalidArgument(`There is no option ${name}; there are ${NAMES.join(', ')}`);
+    if (!NAMES.includes(name)) throw invalidArgument(`Unknown option ${name}; valid options are ${NAMES.join(', ')}`);
   }
   const { timeoutMs, fetch: send } = options;
   if (send !== undefined && typeof send !== 'function') throw invalidArgument('fetch must be a function');

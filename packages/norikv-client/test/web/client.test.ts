@@ -88,8 +88,8 @@ test('rejects invalid arguments by name without sending a request', async () => 
   const { web, db } = await start();
   for (const [promise, message] of [
     [db.get(''), /key is empty/],
-    [db.put('a', 5 as never), /value must be a string or a Uint8Array, not number: give String/],
-    [db.put('a', new ArrayBuffer(1) as never), /give new Uint8Array/],
+    [db.put('a', 5 as never), /value must be a string or a Uint8Array, not number; use String/],
+    [db.put('a', new ArrayBuffer(1) as never), /wrap it in new Uint8Array/],
     [db.put('a', 'b', { ttlMs: 0 }), /ttlMs is 0/],
     [db.get('a', { timeoutMs: -1 }), /timeoutMs is -1/],
     [db.get('a', { signal: {} as never }), /signal must be/],
@@ -205,7 +205,7 @@ describe('a request blocked by the browser', () => {
   test('names mixed content as the cause only where it applies', async () => {
     vi.stubGlobal('location', { href: 'https://app.example/' });
     const { db } = await start(noAnswer);
-    expect((await failureInTime(() => db.get('a'))).message).toMatch(/proxy with TLS/);
+    expect((await failureInTime(() => db.get('a'))).message).toMatch(/TLS proxy/);
     const own = await start(noAnswer, { endpoints: '/kv' });
     expect((await failureInTime(() => own.db.get('a'))).message).not.toMatch(/allowed-origins|TLS/);
     vi.unstubAllGlobals();
@@ -237,7 +237,7 @@ describe('proxies', () => {
     const { web, db } = await start(() => new Response('Who are you?', { status: 401 }));
     expect(await failure(db.put('a', 'one'))).toMatchObject({
       code: 'UNAVAILABLE',
-      message: 'http://a.example answered with HTTP 401: Who are you?',
+      message: 'http://a.example responded with HTTP 401: Who are you?',
     });
     expect(web.methods).toEqual(['Get']);
   });
@@ -246,7 +246,7 @@ describe('proxies', () => {
     const page = { headers: { 'content-type': 'text/html' } };
     const { db } = await start(() => new Response('<html>', page));
     expect((await failure(db.get('a'))).message).toBe(
-      "http://a.example answered with HTTP 200. That is no node's client port, which is 7447 by default",
+      "http://a.example responded with HTTP 200. This is not a node's client port (7447 by default)",
     );
   });
 });

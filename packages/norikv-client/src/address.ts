@@ -23,7 +23,7 @@ export const addressOf = (text: string): string | undefined => {
  *
  * @throws NoriError `INVALID_ARGUMENT`, with `example` in the message
  */
-export const eachEndpoint = (
+export const parseEndpointList = (
   endpoints: unknown,
   parse: (text: string) => string,
   example: string,

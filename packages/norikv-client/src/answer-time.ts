@@ -1,13 +1,13 @@
-const MEAN_SHARE = 1 / 8;
-const DEVIATION_SHARE = 1 / 4;
+const MEAN_GAIN = 1 / 8;
+const DEVIATION_GAIN = 1 / 4;
 const DEVIATIONS = 4;
 /** Hedging during a GC pause or on an overloaded host would only add load, so shorter delays are ignored. */
-const PATIENCE_MIN_MS = 50;
+const HEDGE_DELAY_MIN_MS = 50;
 /** Used until the first sample. */
-const PATIENCE_FIRST_MS = 100;
+const HEDGE_DELAY_INITIAL_MS = 100;
 
 /** Estimates a node's read latency from the smoothed mean and mean deviation, as TCP does (RFC 6298). */
-export class AnswerTime {
+export class RttEstimator {
   #meanMs = -1;
   #deviationMs = 0;
 
@@ -19,13 +19,13 @@ export class AnswerTime {
       return;
     }
     const error = ms - this.#meanMs;
-    this.#deviationMs += DEVIATION_SHARE * (Math.abs(error) - this.#deviationMs);
-    this.#meanMs += MEAN_SHARE * error;
+    this.#deviationMs += DEVIATION_GAIN * (Math.abs(error) - this.#deviationMs);
+    this.#meanMs += MEAN_GAIN * error;
   }
 
   /** A read that has been in flight for longer than this is unusually slow. */
-  get patienceMs(): number {
-    if (this.#meanMs < 0) return PATIENCE_FIRST_MS;
-    return Math.max(PATIENCE_MIN_MS, this.#meanMs + DEVIATIONS * this.#deviationMs);
+  get hedgeDelayMs(): number {
+    if (this.#meanMs < 0) return HEDGE_DELAY_INITIAL_MS;
+    return Math.max(HEDGE_DELAY_MIN_MS, this.#meanMs + DEVIATIONS * this.#deviationMs);
   }
 }

@@ -1,6 +1,6 @@
 import { clearTimeout, nextTick, setImmediate, setTimeout } from 'nori-observe/time';
 import { OPERATION_KIND, type ClusterView as ViewMessage } from 'norikv-protocol';
-import { AnswerTime } from './answer-time.js';
+import { RttEstimator } from './answer-time.js';
 import { Connection } from './connection.js';
 import { errorText, NoriError } from './errors.js';
 import { type AttemptFailure, type Operation, type OperationHolder, STATE } from './operation.js';
@@ -21,7 +21,7 @@ const EAGER_GETS = 32;
  * How long operations wait for the first connection before they take another route. An address that drops packets takes
  * much longer to fail.
  */
-const LATE_MS = 500;
+const CONNECT_GRACE_MS = 500;
 
 /** The gRPC status with which a draining node ends a stream. Any other status means that it rejected a frame. */
 const GRPC_UNAVAILABLE = 14;
@@ -31,19 +31,19 @@ export interface ChannelHost {
   readonly options: ResolvedOptions;
   readonly identity: WriteIdentity;
   /** True if flushes are deferred to the end of this event loop iteration. */
-  readonly gathers: boolean;
+  readonly isBatching: boolean;
   /** Defers further flushes to the end of this event loop iteration. */
-  gather(): void;
+  startBatching(): void;
   now(): number;
   /** @throws NoriError to reject the node */
   onView(channel: Channel, view: ViewMessage): void;
   onReady(channel: Channel): void;
   /** Whether the cluster view lists this address. */
-  isNamed(address: string): boolean;
+  isAdvertised(address: string): boolean;
   /** A node at an address that is not in the view has reported its node ID. */
   onIdentified(channel: Channel): void;
   /** The first connection was not ready within the grace period. */
-  onLate(): void;
+  onSlowConnect(): void;
   /** The connection failed or was lost. The channel will reconnect. */
   onDown(channel: Channel): void;
   succeeded(operation: Operation, result: unknown, nowMs: number): void;
@@ -73,7 +73,7 @@ export interface ChannelHost {
  */
 export class Channel implements OperationHolder, PipelineHost {
   readonly address: string;
-  readonly passesOn: boolean;
+  readonly isProxy: boolean;
   readonly #host: ChannelHost;
   readonly #queue = new OperationQueue();
   #state: ChannelStats['state'] = 'connecting';
@@ -82,28 +82,28 @@ export class Channel implements OperationHolder, PipelineHost {
   #pipeline: Pipeline | undefined;
   #timer: NodeJS.Timeout | undefined;
   /** Set during the grace period of the first connection. */
-  #patience: NodeJS.Timeout | undefined;
+  #graceTimer: NodeJS.Timeout | undefined;
   #scheduled = false;
   /** Consecutive connections that delivered no result. */
   #failures = 0;
   #connects = 0;
-  readonly #answerTime = new AnswerTime();
+  readonly #rtt = new RttEstimator();
   /** When the last result frame arrived. */
-  #heardMs = 0;
-  #isSilent = false;
+  #lastResultMs = 0;
+  #isUnresponsive = false;
   #lastError: Error | undefined;
   #nodeId = '';
 
   /** @param isProxy the node is asked to forward operations to their leaders */
-  constructor(address: string, host: ChannelHost, passesOn = false) {
+  constructor(address: string, host: ChannelHost, isProxy = false) {
     this.address = address;
-    this.passesOn = passesOn;
+    this.isProxy = isProxy;
     this.#host = host;
-    this.#patience = setTimeout(() => {
-      this.#patience = undefined;
-      if (this.#state !== 'ready') host.onLate();
-    }, LATE_MS);
-    this.#patience.unref();
+    this.#graceTimer = setTimeout(() => {
+      this.#graceTimer = undefined;
+      if (this.#state !== 'ready') host.onSlowConnect();
+    }, CONNECT_GRACE_MS);
+    this.#graceTimer.unref();
     this.#connect();
   }
 
@@ -122,8 +122,8 @@ export class Channel implements OperationHolder, PipelineHost {
   }
 
   /** The first connection is still being opened, and it is too early to try another route. */
-  get isAwaited(): boolean {
-    return this.#state !== 'ready' && this.#failures === 0 && this.#patience !== undefined;
+  get isInGracePeriod(): boolean {
+    return this.#state !== 'ready' && this.#failures === 0 && this.#graceTimer !== undefined;
   }
 
   /** Whether any connection has been ready. */
@@ -147,8 +147,8 @@ export class Channel implements OperationHolder, PipelineHost {
   }
 
   /** A read has exceeded the hedge delay, and no result has arrived since. */
-  get isSilent(): boolean {
-    return this.#isSilent;
+  get isUnresponsive(): boolean {
+    return this.#isUnresponsive;
   }
 
   get identity(): WriteIdentity {
@@ -182,17 +182,17 @@ export class Channel implements OperationHolder, PipelineHost {
   }
 
   /** Removes and returns the queued and in-flight operations that match. Those in flight are cancelled. */
-  takeMoved(isMoved: (operation: Operation) => boolean): Operation[] {
+  takeWhere(matches: (operation: Operation) => boolean): Operation[] {
     const moved: Operation[] = [];
     for (const operation of this.#queue.takeAll()) {
-      if (isMoved(operation)) moved.push(operation);
+      if (matches(operation)) moved.push(operation);
       else this.#queue.push(operation);
     }
     const pipeline = this.#pipeline;
     if (pipeline === undefined) return moved;
     for (const operation of pipeline.inFlight.operations()) {
       // Releasing one operation may have ended the connection, which returns all the others to the dispatcher.
-      if (operation.state !== STATE.sent || operation.channel !== this || !isMoved(operation)) continue;
+      if (operation.state !== STATE.sent || operation.channel !== this || !matches(operation)) continue;
       pipeline.release(operation, true);
       moved.push(operation);
     }
@@ -202,19 +202,19 @@ export class Channel implements OperationHolder, PipelineHost {
 
   /** Whether operations are in flight and no result has arrived within the hedge delay. */
   isQuiet(nowMs: number): boolean {
-    return (this.#pipeline?.inFlight.rows ?? 0) > 0 && nowMs - this.#heardMs >= this.#answerTime.patienceMs;
+    return (this.#pipeline?.inFlight.rows ?? 0) > 0 && nowMs - this.#lastResultMs >= this.#rtt.hedgeDelayMs;
   }
 
   /**
    * If a stale read has exceeded the hedge delay, marks the node as unresponsive. From then on, removes and returns the
-   * stale reads that `mayLeave` accepts.
+   * stale reads that `canHedge` accepts.
    */
-  takeLate(nowMs: number, mayLeave: (operation: Operation) => boolean): Operation[] {
-    const sentMs = nowMs - this.#answerTime.patienceMs;
+  takeHedgeable(nowMs: number, canHedge: (operation: Operation) => boolean): Operation[] {
+    const sentMs = nowMs - this.#rtt.hedgeDelayMs;
     const isLate = ({ mayBeStale, attemptMs }: Operation) => mayBeStale && attemptMs <= sentMs;
-    if (!this.#isSilent && this.#pipeline?.inFlight.operations().some(isLate) !== true) return [];
-    this.#isSilent = true;
-    return this.takeMoved((operation) => operation.mayBeStale && mayLeave(operation));
+    if (!this.#isUnresponsive && this.#pipeline?.inFlight.operations().some(isLate) !== true) return [];
+    this.#isUnresponsive = true;
+    return this.takeWhere((operation) => operation.mayBeStale && canHedge(operation));
   }
 
   /** Removes and returns the operations that have not been sent. */
@@ -225,7 +225,7 @@ export class Channel implements OperationHolder, PipelineHost {
   stats(): ChannelStats {
     return {
       address: this.address,
-      passesOn: this.passesOn,
+      passesOn: this.isProxy,
       state: this.#state,
       queued: this.#queue.size,
       inFlight: this.#pipeline?.inFlight.rows ?? 0,
@@ -238,7 +238,7 @@ export class Channel implements OperationHolder, PipelineHost {
   close(): void {
     this.#state = 'closed';
     clearTimeout(this.#timer);
-    clearTimeout(this.#patience);
+    clearTimeout(this.#graceTimer);
     this.#pipeline?.close();
     this.#connection?.close();
     this.#pipeline = undefined;
@@ -252,7 +252,7 @@ export class Channel implements OperationHolder, PipelineHost {
   }
 
   succeeded(operation: Operation, result: unknown, nowMs: number): void {
-    if (operation.kind === OPERATION_KIND.get) this.#answerTime.observe(nowMs - operation.attemptMs);
+    if (operation.kind === OPERATION_KIND.get) this.#rtt.observe(nowMs - operation.attemptMs);
     this.#host.succeeded(operation, result, nowMs);
   }
 
@@ -265,10 +265,10 @@ export class Channel implements OperationHolder, PipelineHost {
   }
 
   onProgress(): void {
-    this.#host.gather();
+    this.#host.startBatching();
     this.#failures = 0;
-    this.#heardMs = this.#host.now();
-    this.#isSilent = false;
+    this.#lastResultMs = this.#host.now();
+    this.#isUnresponsive = false;
     this.#connection?.noteReceived();
   }
 
@@ -294,11 +294,11 @@ export class Channel implements OperationHolder, PipelineHost {
         onReady: (session) => {
           this.#connects++;
           this.#state = 'ready';
-          this.#isSilent = false;
+          this.#isUnresponsive = false;
           this.#pipeline = new Pipeline(session, this);
           this.#schedule();
           this.#host.onReady(this);
-          if (!this.passesOn && !this.#host.isNamed(this.address)) void this.#identify();
+          if (!this.isProxy && !this.#host.isAdvertised(this.address)) void this.#identify();
         },
         onDraining: () => {
           this.#draining = true;
@@ -313,7 +313,7 @@ export class Channel implements OperationHolder, PipelineHost {
 
   async #identify(): Promise<void> {
     const connection = this.#connection;
-    const nodeId = await connection?.askNodeId();
+    const nodeId = await connection?.fetchNodeId();
     if (nodeId === undefined || connection !== this.#connection) return;
     this.#nodeId = nodeId;
     this.#host.onIdentified(this);
@@ -349,12 +349,12 @@ export class Channel implements OperationHolder, PipelineHost {
     this.#scheduled = true;
     // A nextTick scheduled from a microtask runs after all microtasks, so it batches every caller that one response has
     // woken.
-    if (this.#pipeline.inFlight.rows === 0 || !this.#host.gathers) nextTick(this.#flushFirst);
+    if (this.#pipeline.inFlight.rows === 0 || !this.#host.isBatching) nextTick(this.#flushFirst);
     else setImmediate(this.#flushScheduled);
   }
 
   readonly #flushFirst = (): void => {
-    this.#host.gather();
+    this.#host.startBatching();
     this.#flushScheduled();
   };
 

@@ -77,7 +77,7 @@ export class NoriClient implements AsyncDisposable {
 
   /** Reads a value, or undefined if the key does not exist. The client caches nothing. */
   get(key: Bytes, options: GetOptions = NO_OPTIONS): Promise<GetResult | undefined> {
-    if (this.#dispatcher.isFull) return this.#dispatcher.refuse();
+    if (this.#dispatcher.isFull) return this.#dispatcher.rejectOverload();
     try {
       const operation = new Operation(getRow(key), false, toConsistency(checkOptions(options).consistency));
       operation.maxStalenessMs = toMaxStaleness(options);
@@ -185,7 +185,7 @@ export class NoriClient implements AsyncDisposable {
   }
 
   #write(makeRow: () => OperationRow, options: OperationOptions): Promise<unknown> {
-    if (this.#dispatcher.isFull) return this.#dispatcher.refuse();
+    if (this.#dispatcher.isFull) return this.#dispatcher.rejectOverload();
     try {
       checkOptions(options);
       const operation = new Operation(makeRow(), true, 0);

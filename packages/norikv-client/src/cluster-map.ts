@@ -37,7 +37,7 @@ interface Leader {
   /** The leader of `term` is reported dead, and this node is a guess. Only a later term overrides the guess. */
   readonly isSuccessor: boolean;
   /** The address of that dead leader. */
-  readonly instead?: string;
+  readonly replaces?: string;
 }
 
 /**
@@ -132,10 +132,10 @@ export class ClusterMap {
    * Handles `QUORUM_UNAVAILABLE` from the node at `from`. If that node was chosen only because the leader was reported
    * dead, it may itself be partitioned and be the source of that report, so routing reverts to the leader.
    */
-  doubt(shard: number, from: string): void {
+  revertSuccessor(shard: number, from: string): void {
     const known = this.#leaders[shard];
-    if (known?.instead === undefined || known.address !== from) return;
-    this.#leaders[shard] = { address: known.instead, term: known.term, isSuccessor: false };
+    if (known?.replaces === undefined || known.address !== from) return;
+    this.#leaders[shard] = { address: known.replaces, term: known.term, isSuccessor: false };
   }
 
   /** Calls `listener` after each change of the view. Returns a function that unsubscribes. */
@@ -174,7 +174,7 @@ export class ClusterMap {
     const gone = new Set(
       base.nodes.filter(({ state }) => state === 'dead' || state === 'left').map((node) => node.nodeId),
     );
-    const there = new Set(base.stores.filter(({ nodeId }) => !gone.has(nodeId)).map((store) => store.address));
+    const present = new Set(base.stores.filter(({ nodeId }) => !gone.has(nodeId)).map((store) => store.address));
     const addressAt = (position: number): string | undefined => message.stores[position - 1]?.address;
     const leaders: (Leader | undefined)[] = [];
     const replicas: (readonly string[])[] = [];
@@ -183,21 +183,21 @@ export class ClusterMap {
       const replicaCount = message.shardReplicaCounts[shard] ?? 0;
       const term = Number(message.shardTerms[shard] ?? 0);
       let address = addressAt(message.shardLeaders[shard] ?? 0);
-      const those: string[] = [];
+      const live: string[] = [];
       for (let i = replica; i < replica + replicaCount; i++) {
         const candidate = addressAt(message.shardReplicas[i] ?? 0);
-        if (candidate === undefined || !there.has(candidate)) continue;
-        those.push(candidate);
+        if (candidate === undefined || !present.has(candidate)) continue;
+        live.push(candidate);
         // Without a known leader, try a replica: it is the most likely to know.
         address ??= candidate;
       }
       replica += replicaCount;
-      const isMinority = this.#leaders[shard] !== undefined && replicaCount > 0 && 2 * those.length <= replicaCount;
+      const isMinority = this.#leaders[shard] !== undefined && replicaCount > 0 && 2 * live.length <= replicaCount;
       // Ignore the preferred leader if the view is outdated, or if its sender is partitioned from most replicas and so
       // cannot name a node that could win an election.
       if (term === 0 && (isOlder || isMinority)) address = undefined;
-      leaders.push(newerLeader(this.#leaders[shard], address, term, there));
-      replicas.push(those);
+      leaders.push(newerLeader(this.#leaders[shard], address, term, present));
+      replicas.push(live);
     }
     this.#replicas = replicas;
     this.#leaders = leaders;
@@ -240,21 +240,21 @@ export class ClusterMap {
 /**
  * Chooses between the known leader and the one that a view reports.
  *
- * @param there addresses of the nodes that are neither dead nor removed
+ * @param present addresses of the nodes that are neither dead nor removed
  */
 const newerLeader = (
   known: Leader | undefined,
   address: string | undefined,
   term: number,
-  there: ReadonlySet<string>,
+  present: ReadonlySet<string>,
 ): Leader | undefined => {
   if (address === undefined) return known;
   if (known === undefined) return { address, term, isSuccessor: false };
   // A term has at most one leader.
   if (term > known.term || (term === known.term && !known.isSuccessor)) return { address, term, isSuccessor: false };
   // The known leader is dead, and no new leader is known yet.
-  if (!there.has(known.address) && there.has(address)) {
-    return { address, term: known.term, isSuccessor: true, instead: known.instead ?? known.address };
+  if (!present.has(known.address) && present.has(address)) {
+    return { address, term: known.term, isSuccessor: true, replaces: known.replaces ?? known.address };
   }
   return known;
 };

@@ -92,7 +92,7 @@ export class Connection {
   }
 
   /** Fetches the node's ID. Resolves to an empty string on failure. */
-  async askNodeId(): Promise<string> {
+  async fetchNodeId(): Promise<string> {
     try {
       return (await createClient(Admin, this.#transport).status({}, { signal: this.#aborted.signal })).nodeId;
     } catch {
@@ -188,7 +188,7 @@ export class Connection {
 
   #ping(): void {
     const sentMs = monotonic();
-    const answered = (error: Error | null): void => {
+    const onReply = (error: Error | null): void => {
       // A draining connection has its own timeout.
       if (this.#ended || this.#isDraining || error !== null) return;
       clearTimeout(this.#timer);
@@ -204,7 +204,7 @@ export class Connection {
       });
     }, this.#options.pingTimeoutMs);
     try {
-      this.#session.ping(answered);
+      this.#session.ping(onReply);
     } catch (error) {
       this.#end(error as Error);
     }
@@ -225,10 +225,10 @@ export class Connection {
   #end(error: Error): void {
     if (this.#ended) return;
     this.close();
-    this.#events.onEnd(!this.#ready && /protocol error/i.test(error.message) ? notForClients(error) : error);
+    this.#events.onEnd(!this.#ready && /protocol error/i.test(error.message) ? wrongPortError(error) : error);
   }
 }
 
 /** The usual cause of an HTTP/2 protocol error on connect is the wrong port. */
-const notForClients = (cause: Error): Error =>
+const wrongPortError = (cause: Error): Error =>
   new Error(`Not a gRPC endpoint; it may be a node's HTTP port (${PORTS.http} by default)`, { cause });

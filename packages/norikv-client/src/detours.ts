@@ -3,11 +3,11 @@ import type { Channel } from './channel.js';
 import type { Operation } from './operation.js';
 
 /** After this many other replicas, a read waits for the leader however long that takes. */
-const DETOURS_MAX = 2;
+const HEDGES_MAX = 2;
 const CHECK_EVERY_MS = 10;
 
 /** The dispatcher, as seen by {@link HedgedReads}. */
-export interface DetourHost {
+export interface HedgeHost {
   now(): number;
   channels(): Iterable<Channel>;
   /** The existing channel to an address, if any. */
@@ -20,33 +20,33 @@ export interface DetourHost {
   resend(operation: Operation, from: Channel): void;
 }
 
-const isResponsive = (channel: Channel): boolean => channel.state === 'ready' && !channel.isSilent;
+const isResponsive = (channel: Channel): boolean => channel.state === 'ready' && !channel.isUnresponsive;
 
 /**
  * Hedges `stale_ok` reads. They normally go to the leader, which has the freshest data. If it exceeds its usual latency
  * (it is paused, partitioned or down), pending reads move to another replica, and new reads go there directly until the
  * leader responds again. Unlike classic hedging, the first request is cancelled.
  */
-export class Detours {
-  readonly #host: DetourHost;
+export class HedgedReads {
+  readonly #host: HedgeHost;
   /** Unsettled stale reads. The timer runs only while there are any. */
-  #underWay = 0;
+  #pending = 0;
   #timer: NodeJS.Timeout | undefined;
   #dueMs = 0;
 
-  constructor(host: DetourHost) {
+  constructor(host: HedgeHost) {
     this.#host = host;
   }
 
   /** Counts a newly accepted stale read. */
   begin(): void {
-    this.#underWay++;
+    this.#pending++;
     if (this.#timer === undefined) this.#schedule();
   }
 
   /** Counts a settled stale read. */
   end(): void {
-    this.#underWay--;
+    this.#pending--;
   }
 
   /**
@@ -59,7 +59,7 @@ export class Detours {
     if (isResponsive(leader) && this.#host.replicasOf(operation.shard).includes(leader.address)) return leader;
     const other = this.#otherThan(leader, operation);
     if (other === undefined) return leader;
-    operation.detours++;
+    operation.hedges++;
     return other;
   }
 
@@ -67,15 +67,15 @@ export class Detours {
     clearTimeout(this.#timer);
   }
 
-  #otherThan(channel: Channel, { shard, detours }: Operation): Channel | undefined {
-    if (detours >= DETOURS_MAX) return undefined;
+  #otherThan(channel: Channel, { shard, hedges }: Operation): Channel | undefined {
+    if (hedges >= HEDGES_MAX) return undefined;
     const others: Channel[] = [];
     for (const address of this.#host.replicasOf(shard)) {
       const other = this.#host.channelAt(address);
       if (other !== undefined && other !== channel && isResponsive(other)) others.push(other);
     }
     // Use a different replica for each hedge, and spread shards over the replicas.
-    return others[(shard + detours) % others.length];
+    return others[(shard + hedges) % others.length];
   }
 
   #schedule(): void {
@@ -86,13 +86,13 @@ export class Detours {
 
   readonly #check = (): void => {
     this.#timer = undefined;
-    if (this.#underWay === 0) return;
+    if (this.#pending === 0) return;
     // Do not count time during which this process was blocked: responses may be waiting unread.
     const nowMs = Math.min(this.#host.now(), this.#dueMs + 1);
     this.#schedule();
     for (const channel of this.#host.channels()) {
       if (!channel.isQuiet(nowMs)) continue;
-      const late = channel.takeLate(
+      const late = channel.takeHedgeable(
         nowMs,
         (operation) => this.#otherThan(channel, operation) !== undefined && this.#host.takeRetry(),
       );

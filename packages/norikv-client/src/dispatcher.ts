@@ -5,8 +5,8 @@ import { AbortRegistry } from './abort-registry.js';
 import { type Channel, type ChannelHost, isMismatch } from './channel.js';
 import { ClusterMap } from './cluster-map.js';
 import { Deadlines } from './deadlines.js';
-import { type DetourHost, Detours } from './detours.js';
-import { errorText, NoriError, type NoriErrorCode, type NoriErrorDetails, withoutFrames } from './errors.js';
+import { HedgedReads, type HedgeHost } from './detours.js';
+import { errorText, NoriError, type NoriErrorCode, type NoriErrorDetails, withoutStack } from './errors.js';
 import { LatencyHistogram } from './latency.js';
 import { ANY_SHARD, type AttemptFailure, type Operation, STATE } from './operation.js';
 import type { ResolvedOptions } from './options.js';
@@ -23,10 +23,10 @@ const EXHAUSTED_DELAY_MS = 1_000;
 const NO_TIME_LEFT = '(no time left to retry)';
 
 /** How long a deposed leader has to return `NOT_LEADER` before its operations fail over. */
-const MOVE_AFTER_MS = 100;
+const FAILOVER_DELAY_MS = 100;
 
 /** The error to report for an operation. */
-type Obstacle = Pick<AttemptFailure, 'code' | 'message'>;
+type ReportedError = Pick<AttemptFailure, 'code' | 'message'>;
 
 /**
  * Drives every operation of a client from submission to its result.
@@ -60,7 +60,7 @@ export class Dispatcher implements ChannelHost {
   readonly #aborts = new AbortRegistry<Operation>((operation, reason) => this.#abort(operation, reason));
   /** Abort callbacks of scans and watches. */
   readonly #abortListeners = new AbortRegistry<() => void>((listener) => listener());
-  readonly #detours = new Detours(this.#detourHost());
+  readonly #hedgedReads = new HedgedReads(this.#hedgeHost());
   readonly #budget: RetryBudget;
   readonly #latency = new LatencyHistogram();
   readonly #metrics: ReturnType<typeof bindMetrics>;
@@ -71,9 +71,9 @@ export class Dispatcher implements ChannelHost {
   readonly #watchers = new Set<() => void>();
   readonly #closeListeners = new Set<() => void>();
   #closed = false;
-  #gathers = false;
+  #isBatching = false;
   /** The timer of the next failover check. */
-  #moving: NodeJS.Timeout | undefined;
+  #failoverTimer: NodeJS.Timeout | undefined;
   #pending = 0;
   #pendingBytes = 0;
   #succeeded = 0;
@@ -98,18 +98,18 @@ export class Dispatcher implements ChannelHost {
     return monotonic() - this.#originMs;
   }
 
-  get gathers(): boolean {
-    return this.#gathers;
+  get isBatching(): boolean {
+    return this.#isBatching;
   }
 
-  gather(): void {
-    if (this.#gathers) return;
-    this.#gathers = true;
-    setImmediate(this.#endOfTurn);
+  startBatching(): void {
+    if (this.#isBatching) return;
+    this.#isBatching = true;
+    setImmediate(this.#endOfIteration);
   }
 
-  readonly #endOfTurn = (): void => {
-    this.#gathers = false;
+  readonly #endOfIteration = (): void => {
+    this.#isBatching = false;
   };
 
   /** Connects to the endpoints. Resolves when one of them has sent a view. */
@@ -122,7 +122,7 @@ export class Dispatcher implements ChannelHost {
         const ready = channels.some((channel) => channel.state === 'ready');
         const mismatch = channels.map((channel) => channel.lastError).find(isMismatch);
         if (!ready && mismatch === undefined && !late) {
-          if (this.now() < this.options.patienceMs) return;
+          if (this.now() < this.options.connectRetryMs) return;
           if (channels.some((channel) => channel.failures < CONNECT_FAILURES_MAX)) return;
         }
         clearTimeout(deadline);
@@ -170,7 +170,7 @@ export class Dispatcher implements ChannelHost {
    * Rejects an operation because a pending limit is reached. Callers check {@link Dispatcher.isFull} before they build
    * an operation: an overloaded client rejects more than it sends, so rejecting must be cheap.
    */
-  async refuse(): Promise<never> {
+  async rejectOverload(): Promise<never> {
     const { pendingOperationsMax, pendingBytesMax } = this.options;
     const message =
       `Client queue full: ${this.#pending} operations of ${this.#pendingBytes} bytes are pending; ` +
@@ -178,7 +178,7 @@ export class Dispatcher implements ChannelHost {
     this.#countFailure('RESOURCE_EXHAUSTED');
     // Reject only after the caller has the promise. Node tracks rejections that have no handler yet, which is slow.
     await undefined;
-    throw withoutFrames('RESOURCE_EXHAUSTED', message);
+    throw withoutStack('RESOURCE_EXHAUSTED', message);
   }
 
   /** Admits an operation. Its promise settles by the deadline. */
@@ -192,13 +192,14 @@ export class Dispatcher implements ChannelHost {
       operation.reject(new NoriError('CANCELLED', 'The operation was cancelled before it was sent', {}, { cause }));
       return operation.promise;
     }
-    if (this.isFull || this.#pendingBytes + operation.bytes > this.options.pendingBytesMax) return this.refuse();
+    if (this.isFull || this.#pendingBytes + operation.bytes > this.options.pendingBytesMax)
+      return this.rejectOverload();
     this.#pending++;
     this.#pendingBytes += operation.bytes;
     operation.startedMs = this.now();
     operation.deadlineMs = operation.dueMs = Math.floor(operation.startedMs) + timeoutMs;
     if (operation.write) operation.sequence = this.identity.next();
-    if (operation.mayBeStale) this.#detours.begin();
+    if (operation.mayBeStale) this.#hedgedReads.begin();
     if (signal !== undefined) {
       operation.signal = signal;
       this.#aborts.add(signal, operation);
@@ -242,14 +243,14 @@ export class Dispatcher implements ChannelHost {
     if (this.#closed) return;
     this.#closed = true;
     for (const operation of this.#deadlines.entries()) {
-      this.#giveUp(operation, 'CLIENT_CLOSED', 'The client was closed', {}, undefined);
+      this.#fail(operation, 'CLIENT_CLOSED', 'The client was closed', {}, undefined);
     }
     this.#deadlines.clear();
-    clearTimeout(this.#moving);
-    this.#detours.close();
+    clearTimeout(this.#failoverTimer);
+    this.#hedgedReads.close();
     this.#routes.close();
     for (const listener of [...this.#closeListeners]) listener();
-    this.#tellWatchers();
+    this.#notifyWatchers();
   }
 
   // ChannelHost.
@@ -258,19 +259,19 @@ export class Dispatcher implements ChannelHost {
     if (!this.map.adopt(view, channel.address)) return;
     this.#routes.prune();
     this.#reroute();
-    this.#moveLater();
+    this.#scheduleFailover();
   }
 
-  onReady({ passesOn }: Channel): void {
+  onReady({ isProxy }: Channel): void {
     // Behind a load balancer, the new connection may reach a different node than the previous one.
-    if (!passesOn) this.#routes.misled.clear();
+    if (!isProxy) this.#routes.misrouted.clear();
     this.#routes.prune();
     this.#reroute();
-    this.#moveLater();
-    this.#tellWatchers();
+    this.#scheduleFailover();
+    this.#notifyWatchers();
   }
 
-  isNamed(address: string): boolean {
+  isAdvertised(address: string): boolean {
     return this.map.has(address);
   }
 
@@ -278,7 +279,7 @@ export class Dispatcher implements ChannelHost {
     this.#reroute();
   }
 
-  onLate(): void {
+  onSlowConnect(): void {
     this.#reroute();
   }
 
@@ -290,11 +291,11 @@ export class Dispatcher implements ChannelHost {
         this.#dispatch(operation);
       }
     }
-    if (!this.#routes.isConnected || this.#routes.isCutOff(channel)) {
+    if (!this.#routes.isConnected || this.#routes.isUnreachable(channel)) {
       this.#routes.openEndpoints();
     }
     this.#reroute();
-    this.#tellWatchers();
+    this.#notifyWatchers();
   }
 
   succeeded(operation: Operation, result: unknown, nowMs: number): void {
@@ -310,35 +311,35 @@ export class Dispatcher implements ChannelHost {
   }
 
   failed(operation: Operation, failure: AttemptFailure): void {
-    const asked = operation.channel?.address ?? '';
-    const address = this.#routes.nameOf(asked);
+    const attempted = operation.channel?.address ?? '';
+    const address = this.#routes.advertisedAddress(attempted);
     operation.channel = undefined;
     operation.state = STATE.fresh;
-    this.#recordAttempt(operation, asked, failure.code, failure.message);
+    this.#recordAttempt(operation, attempted, failure.code, failure.message);
     // The write is in the log and may still commit. Only a retry with the same sequence reveals the outcome.
     if (failure.code === 'COMMIT_TIMEOUT') operation.ambiguous = operation.write;
     if (failure.code === 'QUORUM_UNAVAILABLE') {
-      this.map.doubt(operation.shard, address);
-      this.#routes.askAnother();
+      this.map.revertSuccessor(operation.shard, address);
+      this.#routes.connectToAnother();
     }
     const leaderAddress = this.#noteNotLeader(operation.shard, address, failure);
-    const obstacle = failure.code === 'NOT_LEADER' ? this.#obstacle(operation) : undefined;
-    this.#retry(operation, { ...failure, leaderAddress }, true, obstacle);
+    const reported = failure.code === 'NOT_LEADER' ? this.#unreachableLeader(operation) : undefined;
+    this.#retry(operation, { ...failure, leaderAddress }, true, reported);
   }
 
   /**
    * Returns the reason if the leader is known but unreachable. It is more useful than the `NOT_LEADER` that other nodes
    * return, so a connection failure is also recorded as an attempt.
    */
-  #obstacle(operation: Operation): Obstacle | undefined {
+  #unreachableLeader(operation: Operation): ReportedError | undefined {
     const { shard } = operation;
     const address = this.map.leaderOf(shard);
-    if (address === undefined || this.#routes.wayToLeader(shard) !== undefined) return undefined;
-    if (this.#routes.misled.get(shard) === address) {
+    if (address === undefined || this.#routes.channelToLeader(shard) !== undefined) return undefined;
+    if (this.#routes.misrouted.get(shard) === address) {
       const message = `The leader advertises ${address}, but another node responds there; check rpc-advertise`;
       return { code: 'UNAVAILABLE', message };
     }
-    const { lastError, hasConnected } = this.#routes.at(address);
+    const { lastError, hasConnected } = this.#routes.open(address);
     const reason = lastError === undefined ? 'no response yet' : errorText(lastError);
     const node = this.map.nodeAt(address) || '(unknown node)';
     const message = hasConnected
@@ -353,11 +354,11 @@ export class Dispatcher implements ChannelHost {
     if (failure.code !== 'NOT_LEADER') return '';
     const { leaderAddress, leaderTerm } = failure;
     if (leaderAddress !== '' && leaderAddress !== from) this.map.hint(shard, from, leaderAddress, leaderTerm);
-    else if (leaderAddress !== '') this.#routes.misled.set(shard, leaderAddress);
+    else if (leaderAddress !== '') this.#routes.misrouted.set(shard, leaderAddress);
     const leader = this.map.leaderOf(shard);
     if (leader === undefined) return '';
-    if (this.#routes.misled.get(shard) === leader) return this.#routes.passers.find()?.address ?? '';
-    return leader !== from && this.#routes.wayTo(leader) !== undefined ? leader : '';
+    if (this.#routes.misrouted.get(shard) === leader) return this.#routes.passers.find()?.address ?? '';
+    return leader !== from && this.#routes.channelTo(leader) !== undefined ? leader : '';
   }
 
   lost(operation: Operation, message: string, refused: boolean): void {
@@ -388,10 +389,10 @@ export class Dispatcher implements ChannelHost {
   // Routing.
 
   #dispatch(operation: Operation): void {
-    const leader = this.#routes.to(operation.shard);
-    const channel = operation.mayBeStale ? this.#detours.route(operation, leader) : leader;
+    const leader = this.#routes.route(operation.shard);
+    const channel = operation.mayBeStale ? this.#hedgedReads.route(operation, leader) : leader;
     if (channel.state !== 'ready' && isMismatch(channel.lastError)) {
-      this.#giveUp(operation, 'CLUSTER_MISMATCH', channel.lastError.message, {}, channel.lastError);
+      this.#fail(operation, 'CLUSTER_MISMATCH', channel.lastError.message, {}, channel.lastError);
       return;
     }
     channel.enqueue(operation);
@@ -404,18 +405,20 @@ export class Dispatcher implements ChannelHost {
     for (const channel of channels) {
       if (channel.state === 'ready') continue;
       // An operation that any node can serve does not wait out the grace period.
-      const waiting = channel.isAwaited ? channel.takeMoved(({ shard }) => shard === ANY_SHARD) : channel.takeQueued();
+      const waiting = channel.isInGracePeriod
+        ? channel.takeWhere(({ shard }) => shard === ANY_SHARD)
+        : channel.takeQueued();
       for (const operation of waiting) this.#dispatch(operation);
     }
   }
 
-  #moveLater(): void {
-    if (this.#moving !== undefined || this.#closed) return;
-    this.#moving = setTimeout(() => {
-      this.#moving = undefined;
-      this.#moveSent();
-    }, MOVE_AFTER_MS);
-    this.#moving.unref();
+  #scheduleFailover(): void {
+    if (this.#failoverTimer !== undefined || this.#closed) return;
+    this.#failoverTimer = setTimeout(() => {
+      this.#failoverTimer = undefined;
+      this.#failOver();
+    }, FAILOVER_DELAY_MS);
+    this.#failoverTimer.unref();
   }
 
   /**
@@ -423,37 +426,38 @@ export class Dispatcher implements ChannelHost {
    * partitioned, and a ping would detect that much later. This is safe because reads have no effect and writes keep
    * their sequence. Operations on proxy connections stay there: the forwarding node follows the leader itself.
    */
-  #moveSent(): void {
+  #failOver(): void {
     if (this.#closed) return;
-    const sentBeforeMs = this.now() - MOVE_AFTER_MS / 2;
+    const sentBeforeMs = this.now() - FAILOVER_DELAY_MS / 2;
     for (const channel of [...this.#routes.channels]) {
-      const moved = channel.takeMoved((operation) => {
+      const moved = channel.takeWhere((operation) => {
         if (operation.state === STATE.sent && operation.attemptMs > sentBeforeMs) return false;
         const leader = this.map.leaderOf(operation.shard);
         return (
-          leader !== this.#routes.nameOf(channel.address) &&
-          this.#routes.wayToLeader(operation.shard)?.state === 'ready'
+          leader !== this.#routes.advertisedAddress(channel.address) &&
+          this.#routes.channelToLeader(operation.shard)?.state === 'ready'
         );
       });
       for (const operation of moved) {
-        this.#move(operation, channel.address, 'No response, and the leader has changed');
+        this.#resend(operation, channel.address, 'No response, and the leader has changed');
       }
     }
-    if (!this.#routes.needsPassers && !this.#routes.passers.dismiss()) this.#moveLater();
+    if (!this.#routes.needsProxy && !this.#routes.passers.dismiss()) this.#scheduleFailover();
   }
 
-  #detourHost(): DetourHost {
+  #hedgeHost(): HedgeHost {
     return {
       now: () => this.now(),
       channels: () => this.#routes.channels,
-      channelAt: (address) => this.#routes.known(address),
+      channelAt: (address) => this.#routes.get(address),
       replicasOf: (shard) => this.map.replicasOf(shard),
       takeRetry: () => this.#budget.take(),
-      resend: (operation, { address }) => this.#move(operation, address, 'No response yet; hedged to another replica'),
+      resend: (operation, { address }) =>
+        this.#resend(operation, address, 'No response yet; hedged to another replica'),
     };
   }
 
-  #move(operation: Operation, address: string, why: string): void {
+  #resend(operation: Operation, address: string, why: string): void {
     const wasSent = operation.state === STATE.sent;
     operation.channel = undefined;
     operation.state = STATE.fresh;
@@ -466,7 +470,7 @@ export class Dispatcher implements ChannelHost {
     this.#dispatch(operation);
   }
 
-  #tellWatchers(): void {
+  #notifyWatchers(): void {
     for (const watcher of [...this.#watchers]) watcher();
   }
 
@@ -475,7 +479,7 @@ export class Dispatcher implements ChannelHost {
   #recordAttempt(operation: Operation, address: string, code: NoriErrorCode, message: string): void {
     operation.failures++;
     operation.record({
-      node: this.map.nodeAt(this.#routes.nameOf(address)),
+      node: this.map.nodeAt(this.#routes.advertisedAddress(address)),
       address,
       shard: operation.shard,
       epoch: this.map.epoch,
@@ -487,21 +491,21 @@ export class Dispatcher implements ChannelHost {
   }
 
   /** @param reported the error for the caller if there is no retry */
-  #retry(operation: Operation, failure: AttemptFailure, counted: boolean, obstacle: Obstacle = failure): void {
+  #retry(operation: Operation, failure: AttemptFailure, counted: boolean, reported: ReportedError = failure): void {
     let delayMs = retryDelayMs(failure, operation.failures, Math.random);
     const details = {
       ...(failure.current === undefined ? {} : { current: failure.current }),
       ...(failure.retryAfterMs === 0 ? {} : { retryAfterMs: failure.retryAfterMs }),
     };
     if (delayMs === undefined || this.#closed) {
-      this.#giveUp(operation, obstacle.code, obstacle.message, details, undefined);
+      this.#fail(operation, reported.code, reported.message, details, undefined);
       return;
     }
     if (counted && delayMs > 0 && !this.#budget.take()) delayMs = Math.max(delayMs, EXHAUSTED_DELAY_MS);
     const wakeMs = Math.ceil(this.now() + delayMs);
     if (wakeMs >= operation.deadlineMs) {
-      const message = `${obstacle.message} ${NO_TIME_LEFT}`;
-      this.#giveUp(operation, obstacle.code, message, details, undefined);
+      const message = `${reported.message} ${NO_TIME_LEFT}`;
+      this.#fail(operation, reported.code, message, details, undefined);
       return;
     }
     this.#retries++;
@@ -525,22 +529,22 @@ export class Dispatcher implements ChannelHost {
     }
     const last = operation.attempts?.at(-1);
     if (operation.state === STATE.parked && last !== undefined) {
-      this.#giveUp(operation, last.code, `${last.message} ${NO_TIME_LEFT}`, {}, undefined);
+      this.#fail(operation, last.code, `${last.message} ${NO_TIME_LEFT}`, {}, undefined);
       return;
     }
     const timeoutMs = operation.deadlineMs - Math.floor(operation.startedMs);
-    const where = this.#whereabouts(operation);
-    this.#giveUp(operation, 'DEADLINE_EXCEEDED', `Timed out after ${timeoutMs} ms: ${where}`, {}, undefined, false);
+    const where = this.#describeState(operation);
+    this.#fail(operation, 'DEADLINE_EXCEEDED', `Timed out after ${timeoutMs} ms: ${where}`, {}, undefined, false);
   }
 
   #abort(operation: Operation, reason: unknown): void {
     operation.signal = undefined;
-    const where = this.#whereabouts(operation);
-    this.#giveUp(operation, 'CANCELLED', `The operation was cancelled: ${where}`, {}, reason);
+    const where = this.#describeState(operation);
+    this.#fail(operation, 'CANCELLED', `The operation was cancelled: ${where}`, {}, reason);
   }
 
-  #whereabouts(operation: Operation): string {
-    const channel = operation.channel === undefined ? undefined : this.#routes.known(operation.channel.address);
+  #describeState(operation: Operation): string {
+    const channel = operation.channel === undefined ? undefined : this.#routes.get(operation.channel.address);
     const last = operation.attempts?.at(-1);
     const before =
       last === undefined ? '' : `; previous attempt: ${last.code} from ${last.address || 'no node'}: ${last.message}`;
@@ -552,7 +556,7 @@ export class Dispatcher implements ChannelHost {
   }
 
   /** Fails an operation in any state. A write that may have been applied gets `OUTCOME_UNKNOWN`. */
-  #giveUp(
+  #fail(
     operation: Operation,
     code: NoriErrorCode,
     message: string,
@@ -566,7 +570,7 @@ export class Dispatcher implements ChannelHost {
     const sent = operation.state === STATE.sent;
     if (channel !== undefined) {
       if (sent || operation.attempts === undefined) {
-        const lastError = this.#routes.known(channel.address)?.lastError;
+        const lastError = this.#routes.get(channel.address)?.lastError;
         const text = sent ? 'No response' : lastError === undefined ? 'Not sent' : `Not sent: ${errorText(lastError)}`;
         if (!sent) operation.attemptMs = operation.startedMs;
         this.#recordAttempt(operation, channel.address, code, text);
@@ -579,13 +583,13 @@ export class Dispatcher implements ChannelHost {
     this.#countFailure(finalCode);
     const text = unknown ? `The write may or may not have been applied. ${code}: ${message}` : message;
     const all = { attempts: operation.attempts ?? [], ...details };
-    operation.reject(withoutFrames(finalCode, text, all, cause === undefined ? {} : { cause }));
+    operation.reject(withoutStack(finalCode, text, all, cause === undefined ? {} : { cause }));
   }
 
   #finish(operation: Operation): void {
     operation.state = STATE.done;
     this.#deadlines.remove(operation);
-    if (operation.mayBeStale) this.#detours.end();
+    if (operation.mayBeStale) this.#hedgedReads.end();
     if (operation.signal !== undefined) this.#aborts.remove(operation.signal, operation);
     if (operation.sequence > 0) this.identity.resolve(operation.sequence);
     this.#pending--;

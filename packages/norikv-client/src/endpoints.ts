@@ -1,12 +1,12 @@
 import { isIPv6 } from 'node:net';
 import { PORTS } from 'norikv-protocol';
-import { addressOf, eachEndpoint } from './address.js';
+import { addressOf, parseEndpointList } from './address.js';
 import { invalidArgument, valueText } from './errors.js';
 
 const EXAMPLE = `127.0.0.1:${PORTS.client}`;
 
 /** Suggests a valid endpoint for a URL with extra parts, or for an IPv6 address without brackets. */
-const meantBy = (text: string): string => {
+const suggestEndpoint = (text: string): string => {
   const host = text
     .replace(/^[a-z][a-z0-9+.-]*:?\/\//i, '')
     .replace(/[/?#].*$/s, '')
@@ -18,8 +18,8 @@ const parseEndpoint = (text: string): string => {
   const address = addressOf(text.replace(/^http:\/\/([^/]*)\/?$/i, '$1'));
   if (address !== undefined) return address;
   const wrong = /^https:/i.test(text) ? 'requires TLS, which nodes do not support' : 'is not host:port';
-  throw invalidArgument(`endpoints: ${valueText(text)} ${wrong}; use ${meantBy(text)}`);
+  throw invalidArgument(`endpoints: ${valueText(text)} ${wrong}; use ${suggestEndpoint(text)}`);
 };
 
 export const parseEndpoints = (endpoints: unknown): readonly string[] =>
-  eachEndpoint(endpoints, parseEndpoint, EXAMPLE);
+  parseEndpointList(endpoints, parseEndpoint, EXAMPLE);

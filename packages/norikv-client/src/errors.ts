@@ -60,7 +60,7 @@ export class NoriError extends Error {
  * Creates an error without a stack trace, which takes 1 microsecond instead of 8. An overloaded client rejects tens of
  * thousands of operations per second, and most traces would show only this package's callbacks.
  */
-export const withoutFrames = (...args: ConstructorParameters<typeof NoriError>): NoriError => {
+export const withoutStack = (...args: ConstructorParameters<typeof NoriError>): NoriError => {
   const { stackTraceLimit } = Error;
   Error.stackTraceLimit = 0;
   try {

@@ -72,7 +72,7 @@ export class FrameReader {
     const error = this.#rows.takeError();
     if (operation.state !== STATE.sent) return;
     // The other rows of an atomic batch fail with the same error.
-    if (operation.rows !== undefined) this.#inFlight.forget(operation);
+    if (operation.rows !== undefined) this.#inFlight.abandon(operation);
     this.#listener.failed(operation, readFailure(error));
   }
 

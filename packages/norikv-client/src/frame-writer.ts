@@ -3,7 +3,7 @@ import type { Operation, OperationRow } from './operation.js';
 import type { WriteIdentity } from './write-identity.js';
 
 const { get: GET, put: PUT, scan: SCAN } = OPERATION_KIND;
-const ROWS_AT_FIRST = 1024;
+const INITIAL_ROWS = 1024;
 const NO_BYTES = new Uint8Array(0);
 const NO_IDS: number[] = [];
 /** The column is a uint32. */
@@ -12,8 +12,8 @@ const AGE_MS_MAX = 0xffff_ffff;
 /** Encodes operations into columnar frames. The columns are reused across frames, since encoding copies them. */
 export class FrameWriter {
   readonly #identity: WriteIdentity;
-  #kinds = new Uint8Array(ROWS_AT_FIRST);
-  #consistencies = new Uint8Array(ROWS_AT_FIRST);
+  #kinds = new Uint8Array(INITIAL_ROWS);
+  #consistencies = new Uint8Array(INITIAL_ROWS);
   #rows = 0;
   #gets = 0;
   #consistencyNamed = false;

@@ -1,7 +1,7 @@
 import { OPERATION_KIND } from 'norikv-protocol';
 import { Operation, STATE } from './operation.js';
 
-const SLOTS_AT_FIRST = 256;
+const INITIAL_SLOTS = 256;
 
 const marker = (kind: number): Operation => {
   const bytes = new Uint8Array(0);
@@ -21,26 +21,26 @@ const marker = (kind: number): Operation => {
  * until the next major GC.
  */
 export class InFlight {
-  static readonly #forgottenGet = marker(OPERATION_KIND.get);
-  static readonly #forgottenWrite = marker(OPERATION_KIND.put);
+  static readonly #abandonedGet = marker(OPERATION_KIND.get);
+  static readonly #abandonedWrite = marker(OPERATION_KIND.put);
   /** The length is a power of two, and at least twice the number of IDs. */
-  #slots: (Operation | undefined)[] = new Array(SLOTS_AT_FIRST).fill(undefined);
+  #slots: (Operation | undefined)[] = new Array(INITIAL_SLOTS).fill(undefined);
   /** The ID in each slot, or 0 if it is empty. */
-  #ids = new Uint32Array(SLOTS_AT_FIRST);
+  #ids = new Uint32Array(INITIAL_SLOTS);
   /** Operations displaced from their slot by a later ID. */
   readonly #late = new Map<number, Operation>();
   #size = 0;
-  #forgotten = 0;
+  #abandoned = 0;
   #bytes = 0;
 
   /** Rows that a caller is waiting for. */
   get rows(): number {
-    return this.#size - this.#forgotten;
+    return this.#size - this.#abandoned;
   }
 
   /** Rows that no caller is waiting for any more. */
-  get forgotten(): number {
-    return this.#forgotten;
+  get abandoned(): number {
+    return this.#abandoned;
   }
 
   /** Key and value bytes in flight. */
@@ -63,7 +63,7 @@ export class InFlight {
     if (operation === undefined) return undefined;
     this.#remove(id);
     this.#size--;
-    if (operation === InFlight.#forgottenGet || operation === InFlight.#forgottenWrite) this.#forgotten--;
+    if (operation === InFlight.#abandonedGet || operation === InFlight.#abandonedWrite) this.#forgotten--;
     else if (operation.rows === undefined || id === operation.id + operation.rows.length - 1) {
       this.#bytes -= operation.bytes;
     }
@@ -71,13 +71,13 @@ export class InFlight {
   }
 
   /** Replaces an operation with markers under its remaining IDs. */
-  forget(operation: Operation): void {
-    const mark = operation.write ? InFlight.#forgottenWrite : InFlight.#forgottenGet;
+  abandon(operation: Operation): void {
+    const mark = operation.write ? InFlight.#abandonedWrite : InFlight.#abandonedGet;
     const { id, rowCount } = operation;
     for (let row = 0; row < rowCount; row++) {
       if (this.#get(id + row) !== operation) continue;
       this.#replace(id + row, mark);
-      this.#forgotten++;
+      this.#abandoned++;
       if (row === rowCount - 1) this.#bytes -= operation.bytes;
     }
   }
@@ -97,7 +97,7 @@ export class InFlight {
     this.#ids.fill(0);
     this.#late.clear();
     this.#size = 0;
-    this.#forgotten = 0;
+    this.#abandoned = 0;
     this.#bytes = 0;
     return all;
   }

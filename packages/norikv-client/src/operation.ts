@@ -84,7 +84,7 @@ export class Operation implements DeadlineEntry, OperationRow {
   /** The W3C trace context, or an empty string. */
   traceparent = '';
   /** How often the read was routed to a replica other than the leader. */
-  detours = 0;
+  hedges = 0;
   /** The key's shard, or {@link ANY_SHARD}. */
   shard = 0;
   signal: AbortSignal | undefined = undefined;

@@ -60,7 +60,7 @@ export type ResolvedOptions = Readonly<
     clusterId: string | undefined;
     traceparent: (() => string | undefined) | undefined;
     /** How long `connect` retries failing endpoints. */
-    patienceMs: number;
+    connectRetryMs: number;
     /** Opens a socket. Simulations replace it. */
     dial: typeof connect;
   }
@@ -116,7 +116,7 @@ export const resolveOptions = (options: NoriClientOptions): ResolvedOptions => {
   return Object.freeze({
     ...numbers,
     endpoints,
-    patienceMs: options.timeoutMs ?? numbers.connectTimeoutMs,
+    connectRetryMs: options.timeoutMs ?? numbers.connectTimeoutMs,
     clusterId: clusterId?.toLowerCase(),
     traceparent,
     meter: meter ?? noopMeter,

@@ -25,7 +25,7 @@ export class Passers {
   /** One that works, or is being connected to; undefined: there is no node that could pass anything on. */
   find(): Channel | undefined {
     for (const passer of this.#passers.values()) {
-      if (passer.isAwaited || (passer.state === 'ready' && !passer.isDraining)) return passer;
+      if (passer.isInGracePeriod || (passer.state === 'ready' && !passer.isDraining)) return passer;
     }
     const addresses: string[] = [];
     for (const { address, state, isDraining } of this.#host.channels()) {

@@ -15,7 +15,7 @@ const FRAME_ROWS = 512;
 const UNSENT_BYTES_MAX = 1024 * 1024;
 const IN_FLIGHT_ROWS_MAX = 16_384;
 /** This many abandoned rows without results mean that the node replies to pings but processes nothing. */
-const FORGOTTEN_MAX = 65_536;
+const ABANDONED_MAX = 65_536;
 const ID_WRAP = 0xfff0_0000;
 /**
  * The size limit of the reused receive buffer. At 100,000 values per second a client receives 100 MB/s, and V8 runs a
@@ -36,7 +36,7 @@ export interface PipelineHost extends ResultListener {
   readonly address: string;
   readonly inFlightBytesMax: number;
   /** The node should forward operations to the leader instead of returning `NOT_LEADER`. */
-  readonly passesOn: boolean;
+  readonly isProxy: boolean;
   /** Milliseconds of the client's clock. */
   now(): number;
   /** A valid result frame has arrived. */
@@ -77,7 +77,7 @@ export class Pipeline {
         [constants.HTTP2_HEADER_CONTENT_TYPE]: 'application/grpc+proto',
         [constants.HTTP2_HEADER_TE]: 'trailers',
         [constants.HTTP2_HEADER_USER_AGENT]: 'norikv-client',
-        ...(host.passesOn ? { 'norikv-pass-on': 'true' } : {}),
+        ...(host.isProxy ? { 'norikv-pass-on': 'true' } : {}),
       },
       { endStream: false },
     );
@@ -141,11 +141,11 @@ export class Pipeline {
 
   /** Abandons an in-flight operation. With `cancel`, the next flush also cancels it on the node. */
   release(operation: Operation, cancel: boolean): void {
-    this.inFlight.forget(operation);
+    this.inFlight.abandon(operation);
     if (cancel && !this.#ended) {
       for (let row = 0; row < operation.rowCount; row++) this.#cancels.push(operation.id + row);
     }
-    if (this.inFlight.forgotten > FORGOTTEN_MAX) this.#end('The node accepts operations but returns no results');
+    if (this.inFlight.abandoned > ABANDONED_MAX) this.#end('The node accepts operations but returns no results');
   }
 
   /** Half-closes the stream. The node finishes the operations in flight and then ends it. */
@@ -206,9 +206,9 @@ export class Pipeline {
     if (this.#ended) return;
     this.#ended = true;
     const failed = this.#status !== undefined && this.#status !== 0;
-    const said = failed && this.#statusMessage !== '' ? this.#statusMessage : message;
+    const reason = failed && this.#statusMessage !== '' ? this.#statusMessage : message;
     this.#stream.close(constants.NGHTTP2_CANCEL);
-    this.#host.onEnd({ message: said, status: failed ? this.#status : undefined });
+    this.#host.onEnd({ message: reason, status: failed ? this.#status : undefined });
   }
 }
 

@@ -2,11 +2,11 @@
 import { LIMITS } from 'norikv-protocol';
 import { invalidArgument, NoriError } from './errors.js';
 import type { OperationRow } from './operation.js';
-import { rowsIn } from './rows.js';
+import { rowBuilders } from './rows.js';
 import { Slab } from './slab.js';
 import type { BatchOperation } from './types.js';
 
-export const { toBytes, getRow, putRow, deleteRow } = rowsIn(new Slab());
+export const { toBytes, getRow, putRow, deleteRow } = rowBuilders(new Slab());
 
 export const batchRows = (operations: readonly BatchOperation[]): OperationRow[] => {
   if (!Array.isArray(operations)) throw invalidArgument('batch takes an array of operations');

@@ -22,7 +22,7 @@ export class Routes {
     open: (address) => new Channel(address, this.#host, true),
   });
   /** By shard, a leader's advertised address at which a different node responded, as behind a load balancer. */
-  readonly misled = new Map<number, string>();
+  readonly misrouted = new Map<number, string>();
 
   constructor(host: ChannelHost, map: ClusterMap, endpoints: readonly string[]) {
     this.#host = host;
@@ -36,13 +36,13 @@ export class Routes {
   }
 
   /** The existing direct channel to an address, if any. */
-  known(address: string): Channel | undefined {
+  get(address: string): Channel | undefined {
     return this.#channels.get(address);
   }
 
   /** Opens a channel to each configured endpoint that has none. */
   openEndpoints(): void {
-    for (const address of this.#endpoints) this.at(address);
+    for (const address of this.#endpoints) this.open(address);
   }
 
   close(): void {
@@ -57,7 +57,7 @@ export class Routes {
   }
 
   /** Returns the direct channel to an address, opening it if necessary. */
-  at(address: string): Channel {
+  open(address: string): Channel {
     let channel = this.#channels.get(address);
     if (channel === undefined) {
       channel = new Channel(address, this.#host);
@@ -70,9 +70,9 @@ export class Routes {
    * Returns a usable channel to the node that advertises `address`, or undefined. If the advertised address is
    * unreachable, falls back to an endpoint that reported the same node ID.
    */
-  wayTo(address: string): Channel | undefined {
-    const channel = this.at(address);
-    if (channel.state === 'ready' || channel.isAwaited) return channel;
+  channelTo(address: string): Channel | undefined {
+    const channel = this.open(address);
+    if (channel.state === 'ready' || channel.isInGracePeriod) return channel;
     for (const other of this.#channels.values()) {
       if (other.state === 'ready' && other.nodeId !== '' && this.#map.addressOf(other.nodeId) === address) return other;
     }
@@ -80,20 +80,20 @@ export class Routes {
   }
 
   /** Returns a channel to the leader for a shard, or undefined if the leader is unknown or unreachable. */
-  wayToLeader(shard: number): Channel | undefined {
+  channelToLeader(shard: number): Channel | undefined {
     const leader = this.#map.leaderOf(shard);
-    if (leader === undefined || (this.misled.size > 0 && this.misled.get(shard) === leader)) return undefined;
-    return this.wayTo(leader);
+    if (leader === undefined || (this.misrouted.size > 0 && this.misrouted.get(shard) === leader)) return undefined;
+    return this.channelTo(leader);
   }
 
   /** The advertised address of the node that is connected at `address`. */
-  nameOf(address: string): string {
+  advertisedAddress(address: string): string {
     const nodeId = this.#channels.get(address)?.nodeId ?? '';
     return (nodeId === '' ? undefined : this.#map.addressOf(nodeId)) ?? address;
   }
 
   /** Whether an advertised address keeps failing. A configured endpoint may still reach that node. */
-  isCutOff({ address, state, failures }: Channel): boolean {
+  isUnreachable({ address, state, failures }: Channel): boolean {
     return state !== 'ready' && failures > 1 && this.#map.has(address);
   }
 
@@ -106,27 +106,27 @@ export class Routes {
    * Connects to one more node to get its view. Used after `QUORUM_UNAVAILABLE`, because the reporting node may be the
    * partitioned one and also the client's only source of views.
    */
-  askAnother(): void {
-    const unasked = [...this.#map.addresses()].filter((address) => !this.#channels.has(address));
-    const address = unasked[Math.floor(Math.random() * unasked.length)];
-    if (address !== undefined) this.at(address);
+  connectToAnother(): void {
+    const unconnected = [...this.#map.addresses()].filter((address) => !this.#channels.has(address));
+    const address = unconnected[Math.floor(Math.random() * unconnected.length)];
+    if (address !== undefined) this.open(address);
   }
 
   /** Chooses the channel for an operation on `shard`. */
-  to(shard: number): Channel {
+  route(shard: number): Channel {
     if (shard === ANY_SHARD) return this.#anyChannel();
-    const way = this.wayToLeader(shard);
-    if (way !== undefined) return way;
+    const direct = this.channelToLeader(shard);
+    if (direct !== undefined) return direct;
     const leader = this.#map.leaderOf(shard);
     const passer = leader === undefined ? undefined : this.passers.find();
     if (passer !== undefined) return passer;
     // Any node can name the leader.
-    let any = leader === undefined ? undefined : this.at(leader);
+    let any = leader === undefined ? undefined : this.open(leader);
     for (const channel of this.#channels.values()) {
       if (channel.state === 'ready') return channel;
       any ??= channel;
     }
-    return any ?? this.at(this.#endpoints[0]!);
+    return any ?? this.open(this.#endpoints[0]!);
   }
 
   /**
@@ -137,18 +137,18 @@ export class Routes {
   #anyChannel(): Channel {
     const all = [...this.#channels.values()];
     const ready = all.filter((channel) => channel.state === 'ready' && !channel.isDraining);
-    const heard = ready.filter((channel) => !channel.isSilent);
+    const responsive = ready.filter((channel) => !channel.isUnresponsive);
     const own = all.filter(({ lastError }) => !isMismatch(lastError));
-    const choice = [heard, ready, own, all].find((channels) => channels.length > 0) ?? [];
-    if (choice.length === 0) return this.at(this.#endpoints[0]!);
+    const choice = [responsive, ready, own, all].find((channels) => channels.length > 0) ?? [];
+    if (choice.length === 0) return this.open(this.#endpoints[0]!);
     const at = Math.floor(Math.random() * choice.length);
     const other = (at + 1 + Math.floor(Math.random() * (choice.length - 1))) % choice.length;
     return choice[choice[other]!.pending < choice[at]!.pending ? other : at]!;
   }
 
   /** Whether some node is unreachable at its advertised address. */
-  get needsPassers(): boolean {
-    if (this.misled.size > 0) return true;
+  get needsProxy(): boolean {
+    if (this.misrouted.size > 0) return true;
     for (const { address, state } of this.#channels.values())
       if (state !== 'ready' && this.#map.has(address)) return true;
     return false;
@@ -157,7 +157,8 @@ export class Routes {
   /** Closes idle channels to addresses that are not in the view, provided that the advertised addresses work. */
   prune(): void {
     const named = [...this.#channels.values()].filter(({ address }) => this.#map.has(address));
-    if (!named.some((channel) => channel.state === 'ready') || named.some((channel) => this.isCutOff(channel))) return;
+    if (!named.some((channel) => channel.state === 'ready') || named.some((channel) => this.isUnreachable(channel)))
+      return;
     for (const channel of [...this.#channels.values()]) {
       if (this.#map.has(channel.address) || channel.pending > 0) continue;
       channel.close();

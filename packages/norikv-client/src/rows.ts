@@ -40,7 +40,7 @@ const notBytes = (name: string, given: unknown): NoriError => {
 };
 
 /** Returns row builders that allocate from `memory`. */
-export const rowsIn = (memory: Memory) => {
+export const rowBuilders = (memory: Memory) => {
   /** Copies, because the caller may reuse or transfer its buffer before the row is sent or retried. */
   const copyOf = (name: string, bytes: Uint8Array): Uint8Array => {
     if (!isUint8Array(bytes)) throw notBytes(name, bytes);

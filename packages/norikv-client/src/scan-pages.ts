@@ -84,7 +84,7 @@ async function* run(
   total: number,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<ScanEntry, void, undefined> {
-  const forget = signal === undefined ? undefined : source.stopWith(signal);
+  const unsubscribe = signal === undefined ? undefined : source.stopWith(signal);
   try {
     let left = total;
     let next: Promise<ScanPage> | undefined;
@@ -112,7 +112,7 @@ async function* run(
     if (error instanceof NoriError) throw error;
     throw new NoriError('INTERNAL', `The scan failed: ${errorText(error)}`, {}, { cause: error });
   } finally {
-    forget?.();
+    unsubscribe?.();
     source.stop(undefined);
   }
 }

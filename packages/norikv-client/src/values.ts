@@ -3,7 +3,7 @@ import { errorText, NoriError } from './errors.js';
 
 const UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
-const refusal = (what: string, cause: unknown): NoriError =>
+const decodeError = (what: string, cause: unknown): NoriError =>
   new NoriError('INVALID_ARGUMENT', `The value is not valid ${what} (${errorText(cause)}); use get`, {}, { cause });
 
 /** @throws NoriError `INVALID_ARGUMENT` */
@@ -11,7 +11,7 @@ export const toText = (value: Uint8Array): string => {
   try {
     return UTF8.decode(value);
   } catch (error) {
-    throw refusal('UTF-8', error);
+    throw decodeError('UTF-8', error);
   }
 };
 
@@ -21,6 +21,6 @@ export const toJson = (value: Uint8Array): unknown => {
   try {
     return JSON.parse(text);
   } catch (error) {
-    throw refusal('JSON', error);
+    throw decodeError('JSON', error);
   }
 };

@@ -11,7 +11,7 @@ import type { ClusterView } from './types.js';
 export class ClusterWatch implements AsyncIterableIterator<ClusterView, void, undefined> {
   readonly #dispatcher: Dispatcher;
   readonly #signal: AbortSignal | undefined;
-  readonly #forget: (() => void)[];
+  readonly #unsubscribe: (() => void)[];
   #revision = -1;
   #ended = false;
   #wake: (() => void) | undefined;
@@ -20,8 +20,8 @@ export class ClusterWatch implements AsyncIterableIterator<ClusterView, void, un
     this.#dispatcher = dispatcher;
     this.#signal = signal;
     const onEvent = () => this.#awaken();
-    this.#forget = [dispatcher.map.onChange(onEvent), dispatcher.onClose(onEvent)];
-    if (signal !== undefined) this.#forget.push(dispatcher.onAbort(signal, onEvent));
+    this.#unsubscribe = [dispatcher.map.onChange(onEvent), dispatcher.onClose(onEvent)];
+    if (signal !== undefined) this.#unsubscribe.push(dispatcher.onAbort(signal, onEvent));
   }
 
   async next(): Promise<IteratorResult<ClusterView, void>> {
@@ -59,7 +59,7 @@ export class ClusterWatch implements AsyncIterableIterator<ClusterView, void, un
   #end(): void {
     if (this.#ended) return;
     this.#ended = true;
-    for (const forget of this.#forget) forget();
+    for (const unsubscribe of this.#unsubscribe) unsubscribe();
     this.#awaken();
   }
 

@@ -95,13 +95,13 @@ describe('among views of one epoch', () => {
     // The node loses contact with the first of its two peers.
     map.adopt(view({ leaders: [[1, 0]], replicas, dead: [2] }), 'a:1');
     expect(map.leaderOf(0)).toBe('a:1');
-    map.doubt(0, 'c:1');
+    map.revertSuccessor(0, 'c:1');
     expect(map.leaderOf(0)).toBe('a:1');
-    map.doubt(0, 'a:1');
+    map.revertSuccessor(0, 'a:1');
     expect(map.leaderOf(0)).toBe('b:1');
     map.adopt(view({ leaders: [[1, 0]], replicas, dead: [2, 3] }), 'a:1');
     expect(map.leaderOf(0)).toBe('b:1');
-    map.doubt(0, 'b:1');
+    map.revertSuccessor(0, 'b:1');
     expect(map.leaderOf(0)).toBe('b:1');
   });
 

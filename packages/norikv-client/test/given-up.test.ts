@@ -9,12 +9,12 @@ const DEAD = `127.0.0.1:${await freePort()}`;
 vi.mock('nori-observe/time', () => import('./support/faked-time.js'));
 
 /** This many abandoned in-flight operations end a connection. */
-const FORGOTTEN_MAX = 65_536;
+const ABANDONED_MAX = 65_536;
 
 test('close settles each operation once, even if that ends a connection midway', async () => {
   const node = await startNode({ onRows: () => {} });
   const client = await connect(node, { timeoutMs: 60_000 });
-  for (let left = FORGOTTEN_MAX - 10; left > 0; left -= 8192) {
+  for (let left = ABANDONED_MAX - 10; left > 0; left -= 8192) {
     const gone = new AbortController();
     const reads = Array.from({ length: Math.min(left, 8192) }, () => failure(client.get('k', { signal: gone.signal })));
     await until(() => client.stats().channels[0]!.inFlight >= reads.length);

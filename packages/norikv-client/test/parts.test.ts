@@ -118,7 +118,7 @@ describe('the in-flight table', () => {
   test('finds and counts operations by ID, however late their results', () => {
     // The model is a Map. A `pass` step runs enough operations that new IDs displace waiting ones.
     const step = fc.record({
-      what: fc.constantFrom('add', 'add', 'add', 'take', 'forget', 'pass'),
+      what: fc.constantFrom('add', 'add', 'add', 'take', 'abandon', 'pass'),
       pick: fc.nat(),
       rows: fc.constantFrom(1, 1, 1, 7),
     });
@@ -126,11 +126,11 @@ describe('the in-flight table', () => {
       fc.property(fc.array(step, { size: '+1', maxLength: 400 }), fc.constantFrom(1, 0xffef_ff00), (steps, firstId) => {
         const inFlight = new InFlight();
         const model = new Map<number, Operation>();
-        const forgotten = new Set<number>();
+        const abandoned = new Set<number>();
         let next = firstId;
         const take = (id: number): void => {
           const taken = inFlight.take(id)!;
-          if (forgotten.delete(id)) expect(taken.state).toBe(STATE.done);
+          if (abandoned.delete(id)) expect(taken.state).toBe(STATE.done);
           else expect(taken === model.get(id)).toBe(true);
           model.delete(id);
         };
@@ -149,15 +149,15 @@ describe('the in-flight table', () => {
           else if (what === 'take') take(ids[pick % ids.length]!);
           else {
             const operation = model.get(ids[pick % ids.length]!)!;
-            inFlight.forget(operation);
-            for (const id of ids) if (model.get(id) === operation) forgotten.add(id);
+            inFlight.abandon(operation);
+            for (const id of ids) if (model.get(id) === operation) abandoned.add(id);
           }
-          expect([inFlight.rows, inFlight.forgotten]).toEqual([model.size - forgotten.size, forgotten.size]);
+          expect([inFlight.rows, inFlight.abandoned]).toEqual([model.size - abandoned.size, abandoned.size]);
         }
-        const waitedFor = new Set([...model].filter(([id]) => !forgotten.has(id)).map(([, operation]) => operation));
+        const waitedFor = new Set([...model].filter(([id]) => !abandoned.has(id)).map(([, operation]) => operation));
         expect(inFlight.operations().map(({ id }) => id)).toEqual([...waitedFor].map(({ id }) => id));
         for (const id of [...model.keys()]) take(id);
-        expect([inFlight.rows, inFlight.forgotten, inFlight.take(firstId)]).toEqual([0, 0, undefined]);
+        expect([inFlight.rows, inFlight.abandoned, inFlight.take(firstId)]).toEqual([0, 0, undefined]);
       }),
       { numRuns: 50 },
     );
@@ -167,10 +167,10 @@ describe('the in-flight table', () => {
     const inFlight = new InFlight();
     const operations = Array.from({ length: 1000 }, (_, i) => sent(i + 1, 1));
     for (const operation of operations) inFlight.add(operation);
-    inFlight.forget(operations[0]!);
+    inFlight.abandon(operations[0]!);
     expect(inFlight.bytes).toBe(999 * operations[0]!.bytes);
     expect(inFlight.takeAll()).toEqual(operations.slice(1));
-    expect([inFlight.bytes, inFlight.rows, inFlight.forgotten, inFlight.take(5)]).toEqual([0, 0, 0, undefined]);
+    expect([inFlight.bytes, inFlight.rows, inFlight.abandoned, inFlight.take(5)]).toEqual([0, 0, 0, undefined]);
   });
 });
 

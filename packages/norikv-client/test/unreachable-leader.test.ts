@@ -69,8 +69,8 @@ test('the leader is reached through its endpoint, then at its advertised address
 
 /** Makes a node serve proxy connections and return `NOT_LEADER` on direct ones. */
 const acceptForwarded = (node: FakeNode, leaderAddress: string): void => {
-  node.onRow = ({ passesOn }) =>
-    passesOn ? undefined : errorDetail('NOT_LEADER', { message: 'n2 leads', leaderAddress, leaderTerm: 3n });
+  node.onRow = ({ isProxy }) =>
+    isProxy ? undefined : errorDetail('NOT_LEADER', { message: 'n2 leads', leaderAddress, leaderTerm: 3n });
 };
 
 test('without such an endpoint, a reachable node forwards operations until the leader is reachable', async () => {
@@ -110,7 +110,7 @@ test('an address that reaches the wrong node is not retried repeatedly', async (
   acceptForwarded(node, address);
   const client = await connect(node);
   for (let i = 0; i < 50; i++) await client.put('a', String(i));
-  expect(node.rows.filter(({ passesOn }) => passesOn)).toHaveLength(50);
+  expect(node.rows.filter(({ isProxy }) => isProxy)).toHaveLength(50);
   // Each new connection may reach another node: one direct connection and one proxy connection.
   expect(node.rows.length).toBeLessThanOrEqual(52);
 });
@@ -123,11 +123,11 @@ test('a slow forwarded operation is not resent', async () => {
   acceptForwarded(node, address);
   const client = await connect(node);
   node.onRows = (rows, call) => {
-    if (rows[0]!.passesOn) setTimeout(() => call.answer(rows), 500);
+    if (rows[0]!.isProxy) setTimeout(() => call.answer(rows), 500);
     else call.answer(rows);
   };
   await client.put('a', '1');
-  expect(node.rows.map(({ passesOn }) => passesOn)).toEqual([false, true]);
+  expect(node.rows.map(({ isProxy }) => isProxy)).toEqual([false, true]);
 });
 
 test('a forwarded write whose response is lost is retried with the same idempotency key', async () => {
@@ -135,13 +135,13 @@ test('a forwarded write whose response is lost is retried with the same idempote
   acceptForwarded(follower, advertised.address);
   const client = await connect(follower);
   follower.onRows = (rows, call) => {
-    if (!rows[0]!.passesOn) return call.answer(rows);
+    if (!rows[0]!.isProxy) return call.answer(rows);
     follower.onRows = undefined;
     call.apply(rows);
     follower.dropConnections();
   };
   await client.put('a', '1', { ifAbsent: true });
-  const sent = follower.rows.filter(({ passesOn }) => passesOn);
+  const sent = follower.rows.filter(({ isProxy }) => isProxy);
   expect(sent.length).toBeGreaterThan(1);
   expect(new Set(sent.map(({ client: id, sequence }) => `${id}:${sequence}`)).size).toBe(1);
 });

@@ -3,7 +3,7 @@
 import { type ErrorCodeName, errorCodeName, PORTS } from 'norikv-protocol';
 import { errorText } from '../errors.js';
 import type { Version } from '../types.js';
-import { answers } from './messages.js';
+import { responses } from './messages.js';
 import { pageUrl } from './options.js';
 
 /** Why an attempt failed. */
@@ -21,7 +21,7 @@ export interface Failure {
 }
 
 /** Retryable statuses below 500: Request Timeout, Too Early and Too Many Requests. */
-const PASSING = [408, 425, 429];
+const RETRYABLE_STATUSES = [408, 425, 429];
 const TEXT_LENGTH_MAX = 300;
 
 /** Extracts the `ErrorDetail` of an error body. Returns undefined if the body is not from a node. */
@@ -30,25 +30,25 @@ const detailOf = (text: string): Failure | undefined => {
     const { details } = JSON.parse(text) as { details?: { type: string; value: string }[] };
     const value = details?.find(({ type }) => type === 'norikv.v1.ErrorDetail')?.value;
     if (value === undefined) return undefined;
-    const { code, ...said } = answers.error(Uint8Array.from(atob(value), (char) => char.charCodeAt(0)));
-    return { ...said, code: errorCodeName(code), isFromNode: true };
+    const { code, ...detail } = responses.error(Uint8Array.from(atob(value), (char) => char.charCodeAt(0)));
+    return { ...detail, code: errorCodeName(code), isFromNode: true };
   } catch {
     return undefined;
   }
 };
 
 /** @returns the response message, or the failure */
-export const readAnswer = async (url: string, response: Response): Promise<Uint8Array | Failure> => {
+export const readResponse = async (url: string, response: Response): Promise<Uint8Array | Failure> => {
   const { status } = response;
   const type = response.headers.get('content-type') ?? '';
   if (status === 200 && /^application\/proto\b/.test(type)) return new Uint8Array(await response.arrayBuffer());
   const text = (await response.text()).trim();
   const detail = detailOf(text);
   if (detail !== undefined) return detail;
-  const said = /html/.test(type) || text === '' ? '' : `: ${text.slice(0, TEXT_LENGTH_MAX)}`;
-  const message = `${url} responded with HTTP ${status}${said}`;
+  const body = /html/.test(type) || text === '' ? '' : `: ${text.slice(0, TEXT_LENGTH_MAX)}`;
+  const message = `${url} responded with HTTP ${status}${body}`;
   if (status === 504) return { code: 'DEADLINE_EXCEEDED', message };
-  if (status > 501 || PASSING.includes(status)) return { code: 'UNAVAILABLE', message };
+  if (status > 501 || RETRYABLE_STATUSES.includes(status)) return { code: 'UNAVAILABLE', message };
   const hint =
     status === 200 || status === 404 ? `. This is not a node's client port (${PORTS.client} by default)` : '';
   // Some proxies respond with 500 when their connection to the node breaks; others replace the body of any response.
@@ -63,7 +63,7 @@ const isLoopback = ({ hostname }: URL): boolean => /^(localhost|127\..*|\[::1\])
  *
  * @param wasReached whether the endpoint has responded before
  */
-export const noAnswer = (url: string, error: unknown, wasReached: boolean): Failure => {
+export const noResponse = (url: string, error: unknown, wasReached: boolean): Failure => {
   const message = `No response from ${url} (${errorText(error)})`;
   const [page, target] = [pageUrl(), new URL(url)];
   let hint = '';

@@ -10,14 +10,14 @@ import {
 } from '../errors.js';
 import { isDefinitive, retryDelayMs } from '../retry.js';
 import { WriteIdentity } from '../write-identity.js';
-import { type Failure, noAnswer, readAnswer } from './answer.js';
+import { type Failure, noResponse, readResponse } from './answer.js';
 import { type Endpoint, Endpoints } from './endpoints.js';
 import { getRequest, type Identity } from './messages.js';
 import type { ResolvedOptions } from './options.js';
-import { Turns } from './turns.js';
+import { RequestLimiter } from './turns.js';
 
 /** The part of a {@link Call} that the client uses. */
-export type PendingCall = Pick<Call<unknown>, 'fail' | 'isAbandoned' | 'letGo'>;
+export type PendingCall = Pick<Call<unknown>, 'fail' | 'isAbandoned' | 'release'>;
 
 /** State shared by all calls of a client. */
 export class CallContext {
@@ -38,7 +38,7 @@ export class CallContext {
    */
   add(call: PendingCall): void {
     const [oldest] = this.pending;
-    if (oldest?.isAbandoned) oldest.letGo();
+    if (oldest?.isAbandoned) oldest.release();
     this.pending.add(call);
   }
 
@@ -50,17 +50,17 @@ export class CallContext {
 }
 
 /** The RPC that a call performs. */
-export interface Question<Answer> {
+export interface Rpc<Result> {
   readonly method: 'Get' | 'Put' | 'Delete' | 'Scan';
   /** For a read: the encoded request. */
   readonly read?: Uint8Array<ArrayBuffer>;
   /** For a write: encodes the request of one attempt. */
   readonly write?: (identity: Identity) => Uint8Array<ArrayBuffer>;
-  readonly decode: (answer: Uint8Array) => Answer;
+  readonly decode: (result: Uint8Array) => Result;
 }
 
 /** A read without side effects that tests whether an endpoint is reachable. */
-const HARMLESS = getRequest(new Uint8Array(LIMITS.keyBytesMin), toConsistency('stale'), 0);
+const PROBE = getRequest(new Uint8Array(LIMITS.keyBytesMin), toConsistency('stale'), 0);
 /** The longest timer, so that a page notices a missed deadline soon after it resumes. */
 const CHECK_INTERVAL_MS = 1_000;
 /** A timer this late means that the page was suspended. A waiting response is then read first. */
@@ -95,37 +95,37 @@ const stopwatch = (): (() => number) => {
  * - Every attempt of a write carries the same client ID and sequence, and its age, so it is applied at most once.
  * - A write that may have been applied fails with `OUTCOME_UNKNOWN`, unless a node returns its definitive outcome.
  */
-export class Call<Answer> {
-  readonly promise: Promise<Answer>;
-  #resolve!: (answer: Answer) => void;
+export class Call<Result> {
+  readonly promise: Promise<Result>;
+  #resolve!: (result: Result) => void;
   #reject!: (error: NoriError) => void;
   readonly #context: CallContext;
-  readonly #question: Question<Answer>;
+  readonly #rpc: Rpc<Result>;
   readonly #timeoutMs: number;
-  readonly #patienceMs: number;
+  readonly #connectRetryMs: number;
   readonly #elapsedMs = stopwatch();
-  readonly #turns = Turns.shared();
+  readonly #limiter = RequestLimiter.shared();
   readonly #attempts: Attempt[] = [];
   #timer: ReturnType<typeof setTimeout> | undefined;
   #request: { readonly aborter: AbortController; readonly untilMs: number } | undefined;
-  #isOver = false;
+  #isSettled = false;
   #wasLate = false;
   /** 0 until the write is first sent. */
   #sequence = 0;
   #firstSentMs = 0;
   /** The write may have been applied. */
-  #isInDoubt = false;
+  #isAmbiguous = false;
 
   /** @param timeoutMs the caller's timeout for this operation, if any */
-  constructor(context: CallContext, question: Question<Answer>, timeoutMs: number | undefined) {
+  constructor(context: CallContext, rpc: Rpc<Result>, timeoutMs: number | undefined) {
     this.promise = new Promise((resolve, reject) => {
       this.#resolve = resolve;
       this.#reject = reject;
     });
     this.#context = context;
-    this.#question = question;
+    this.#rpc = rpc;
     this.#timeoutMs = timeoutMs ?? context.options.timeoutMs;
-    this.#patienceMs = timeoutMs ?? context.options.patienceMs;
+    this.#connectRetryMs = timeoutMs ?? context.options.connectRetryMs;
     context.add(this);
     this.#watch();
     void this.#run();
@@ -133,8 +133,8 @@ export class Call<Answer> {
 
   /** Fails the call unless it has settled. A write that may have been applied gets `OUTCOME_UNKNOWN`. */
   fail(code: NoriErrorCode, message: string, details: Partial<NoriErrorDetails> = {}, cause?: unknown): void {
-    if (this.#isOver) return;
-    const isUnknown = this.#isInDoubt && !isDefinitive(code);
+    if (this.#isSettled) return;
+    const isUnknown = this.#isAmbiguous && !isDefinitive(code);
     this.#end();
     this.#reject(
       new NoriError(
@@ -152,14 +152,14 @@ export class Call<Answer> {
   }
 
   /** Removes the call from the pending set and resolves its sequence. It must not be sent again. */
-  letGo(): void {
+  release(): void {
     if (!this.#context.pending.delete(this)) return;
     if (this.#sequence > 0) this.#context.identity.resolve(this.#sequence);
   }
 
   #end(): void {
-    this.#isOver = true;
-    this.letGo();
+    this.#isSettled = true;
+    this.release();
     clearTimeout(this.#timer);
     this.#request?.aborter.abort();
   }
@@ -194,39 +194,39 @@ export class Call<Answer> {
     for (let failures = 1; ; failures++) {
       const endpoint = endpoints.current;
       const startedMs = this.#elapsedMs();
-      await this.#turns.begin();
-      const answer = await this.#attempt(endpoint, failures).finally(() => this.#turns.end());
-      if (this.#isOver) return;
-      if (answer instanceof Uint8Array) {
-        this.#succeed(answer);
+      await this.#limiter.acquire();
+      const result = await this.#attempt(endpoint, failures).finally(() => this.#limiter.release());
+      if (this.#isSettled) return;
+      if (result instanceof Uint8Array) {
+        this.#succeed(result);
         return;
       }
       const durationMs = Math.round(this.#elapsedMs() - startedMs);
-      const { code, message } = answer;
+      const { code, message } = result;
       const about = { node: '', address: endpoint.url, shard: -1, epoch: 0 };
       keepAttempt(this.#attempts, { ...about, startedMs: Date.now() - durationMs, durationMs, code, message });
-      const delayMs = this.#delayMs(answer, endpoint, failures);
-      const { current, retryAfterMs } = answer;
+      const delayMs = this.#delayMs(result, endpoint, failures);
+      const { current, retryAfterMs } = result;
       const details = { ...(current && { current }), ...(retryAfterMs && { retryAfterMs }) };
       if (delayMs === undefined) {
         this.fail(code, message, details);
         return;
       }
       // A delay of 0 means that another endpoint has not been tried yet.
-      const limitMs = endpoints.hasAnswered || delayMs === 0 ? this.#timeoutMs : this.#patienceMs;
+      const limitMs = endpoints.hasResponded || delayMs === 0 ? this.#timeoutMs : this.#connectRetryMs;
       if (this.#elapsedMs() + delayMs >= limitMs) {
         this.fail(code, `${message} ${NO_TIME_LEFT}`, details);
         return;
       }
       if (delayMs > 0) await new Promise((resolve) => setTimeout(resolve, delayMs));
-      if (this.#isOver) return;
+      if (this.#isSettled) return;
     }
   }
 
-  #succeed(answer: Uint8Array): void {
-    let decoded: Answer;
+  #succeed(result: Uint8Array): void {
+    let decoded: Result;
     try {
-      decoded = this.#question.decode(answer);
+      decoded = this.#rpc.decode(result);
     } catch (error) {
       this.fail('INTERNAL', errorText(error), {}, error);
       return;
@@ -244,42 +244,42 @@ export class Call<Answer> {
     const rounds = Math.ceil(failures / endpoints.count);
     const delayMs = retryDelayMs({ code, retryAfterMs, leaderAddress: '' }, rounds, Math.random);
     // This node may be partitioned from the others.
-    if (code === 'QUORUM_UNAVAILABLE') endpoints.leave(endpoint);
+    if (code === 'QUORUM_UNAVAILABLE') endpoints.failOver(endpoint);
     if (delayMs === undefined || code === 'RESOURCE_EXHAUSTED') return delayMs;
-    endpoints.leave(endpoint);
+    endpoints.failOver(endpoint);
     if (failures % endpoints.count !== 0) return 0;
     return failure.isRefusal ? undefined : delayMs;
   }
 
   async #attempt(endpoint: Endpoint, failures: number): Promise<Uint8Array | Failure> {
-    const { method, read, write } = this.#question;
-    if (write === undefined) return this.#ask(endpoint, method, () => read!, failures);
+    const { method, read, write } = this.#rpc;
+    if (write === undefined) return this.#send(endpoint, method, () => read!, failures);
     if (!endpoint.isReached) {
-      const answer = await this.#ask(endpoint, 'Get', () => HARMLESS, failures);
-      if (!(answer instanceof Uint8Array) || this.#isOver) return answer;
+      const result = await this.#send(endpoint, 'Get', () => PROBE, failures);
+      if (!(result instanceof Uint8Array) || this.#isSettled) return result;
     }
-    const wasInDoubt = this.#isInDoubt;
-    const answer = await this.#ask(endpoint, method, () => write(this.#identify()), failures);
-    if (!(answer instanceof Uint8Array) && isNotApplied(answer)) this.#isInDoubt = wasInDoubt;
-    return answer;
+    const wasAmbiguous = this.#isAmbiguous;
+    const result = await this.#send(endpoint, method, () => write(this.#identify()), failures);
+    if (!(result instanceof Uint8Array) && isNotApplied(result)) this.#isAmbiguous = wasAmbiguous;
+    return result;
   }
 
   /** Returns the idempotency key for this attempt. From here on the write may be applied. */
   #identify(): Identity {
     const { identity } = this.#context;
     const nowMs = this.#elapsedMs();
-    const isRepeated = this.#sequence > 0;
-    if (!isRepeated) {
+    const isRetry = this.#sequence > 0;
+    if (!isRetry) {
       this.#sequence = identity.next();
       this.#firstSentMs = nowMs;
     }
-    this.#isInDoubt = true;
-    const ageMs = isRepeated ? Math.max(1, Math.ceil(nowMs - this.#firstSentMs)) : 0;
+    this.#isAmbiguous = true;
+    const ageMs = isRetry ? Math.max(1, Math.ceil(nowMs - this.#firstSentMs)) : 0;
     return { clientId: identity.clientId, sequence: this.#sequence, floor: identity.floor, ageMs };
   }
 
   /** Sends one request. Its timeout leaves time for the endpoints that have not been tried. */
-  async #ask(
+  async #send(
     endpoint: Endpoint,
     method: string,
     message: () => Uint8Array<ArrayBuffer>,
@@ -290,7 +290,7 @@ export class Call<Answer> {
     try {
       const nowMs = this.#elapsedMs();
       if (nowMs >= this.#timeoutMs) this.#timeOut();
-      if (this.#isOver) return { code: 'DEADLINE_EXCEEDED', message: 'Not sent' };
+      if (this.#isSettled) return { code: 'DEADLINE_EXCEEDED', message: 'Not sent' };
       const leftMs = (this.#timeoutMs - nowMs) / Math.max(1, endpoints.count - failures + 1);
       this.#request = { aborter, untilMs: nowMs + leftMs };
       const response = await options.fetch(`${endpoint.url}/norikv.v1.Kv/${method}`, {
@@ -299,13 +299,13 @@ export class Call<Answer> {
         body: message(),
         signal: aborter.signal,
       });
-      const answer = await readAnswer(endpoint.url, response);
+      const result = await readResponse(endpoint.url, response);
       endpoints.reached(endpoint);
-      return answer;
+      return result;
     } catch (error) {
-      const failure = noAnswer(endpoint.url, aborter.signal.aborted ? 'timed out' : error, endpoint.isReached);
+      const failure = noResponse(endpoint.url, aborter.signal.aborted ? 'timed out' : error, endpoint.isReached);
       // An abort by the caller does not mean that the endpoint is unreachable.
-      if (!this.#isOver) endpoint.isReached = false;
+      if (!this.#isSettled) endpoint.isReached = false;
       return failure;
     } finally {
       this.#request = undefined;

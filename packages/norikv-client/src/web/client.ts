@@ -2,7 +2,7 @@
 import { AbortRegistry } from '../abort-registry.js';
 import { checkOptions, checkSignal, checkTimeout, toConsistency, toMaxStaleness } from '../checks.js';
 import { invalidArgument, NoriError } from '../errors.js';
-import { rowsIn } from '../rows.js';
+import { rowBuilders } from '../rows.js';
 import { runScan, type ScanPage, type ScanRange, type ScanSource, scanRange } from '../scan-pages.js';
 import type {
   Bytes,
@@ -17,13 +17,13 @@ import type {
   ScanOptions,
 } from '../types.js';
 import { toJson, toText } from '../values.js';
-import { Call, CallContext, type Question } from './call.js';
-import { answers, deleteRequest, getRequest, putRequest, scanRequest } from './messages.js';
+import { Call, CallContext, type Rpc } from './call.js';
+import { deleteRequest, getRequest, putRequest, responses, scanRequest } from './messages.js';
 import { type NoriClientOptions, resolveOptions } from './options.js';
 
 const NO_OPTIONS = Object.freeze({});
 const encoder = new TextEncoder();
-const { toBytes, getRow, putRow, deleteRow } = rowsIn({
+const { toBytes, getRow, putRow, deleteRow } = rowBuilders({
   copy: (source) => new Uint8Array(source),
   encode: (text) => encoder.encode(text),
 });
@@ -65,7 +65,7 @@ export class NoriClient {
    */
   async put(key: Bytes, value: Bytes, options: PutOptions = NO_OPTIONS): Promise<PutResult> {
     const row = putRow(key, value, checkOptions(options));
-    const decode = (answer: Uint8Array) => answers.put(answer);
+    const decode = (response: Uint8Array) => responses.put(response);
     return this.#call({ method: 'Put', write: (identity) => putRequest(row, identity), decode }, options);
   }
 
@@ -73,7 +73,7 @@ export class NoriClient {
   async get(key: Bytes, options: GetOptions = NO_OPTIONS): Promise<GetResult | undefined> {
     const { consistency } = checkOptions(options);
     const read = getRequest(getRow(key).key, toConsistency(consistency), toMaxStaleness(options));
-    const found = await this.#call({ method: 'Get', read, decode: (answer) => answers.get(answer) }, options);
+    const found = await this.#call({ method: 'Get', read, decode: (response) => responses.get(response) }, options);
     return found && { ...found, value: new Uint8Array(found.value) };
   }
 
@@ -110,7 +110,7 @@ export class NoriClient {
    */
   async delete(key: Bytes, options: DeleteOptions = NO_OPTIONS): Promise<DeleteResult> {
     const row = deleteRow(key, checkOptions(options).ifVersion);
-    const decode = (answer: Uint8Array) => answers.delete(answer);
+    const decode = (response: Uint8Array) => responses.delete(response);
     return this.#call({ method: 'Delete', write: (identity) => deleteRequest(row, identity), decode }, options);
   }
 
@@ -139,7 +139,7 @@ export class NoriClient {
     return {
       page: (token, limit): Promise<ScanPage> => {
         const read = scanRequest(range, token, limit);
-        const decode = (answer: Uint8Array) => answers.scan(answer);
+        const decode = (response: Uint8Array) => responses.scan(response);
         return this.#call({ method: 'Scan', read, decode }, { timeoutMs, signal: stopped.signal });
       },
       stop: (reason) => stopped.abort(reason),
@@ -152,14 +152,14 @@ export class NoriClient {
     };
   }
 
-  async #call<Answer>(question: Question<Answer>, { timeoutMs, signal }: OperationOptions): Promise<Answer> {
+  async #call<Result>(rpc: Rpc<Result>, { timeoutMs, signal }: OperationOptions): Promise<Result> {
     checkSignal(signal);
     if (timeoutMs !== undefined) checkTimeout(timeoutMs);
     if (this.#isClosed) throw new NoriError('CLIENT_CLOSED', 'The client is closed');
     if (signal?.aborted) {
       throw new NoriError('CANCELLED', 'The operation was cancelled before it was sent', {}, { cause: signal.reason });
     }
-    const call = new Call(this.#context, question, timeoutMs);
+    const call = new Call(this.#context, rpc, timeoutMs);
     if (signal === undefined) return call.promise;
     this.#aborts.add(signal, call);
     try {

@@ -14,7 +14,7 @@ export class Endpoints {
   /** Chosen on first use, because edge runtimes forbid random numbers while a module loads. */
   #at: number | undefined;
   /** Whether any endpoint has ever responded. */
-  hasAnswered = false;
+  hasResponded = false;
 
   constructor(urls: readonly string[]) {
     this.#all = urls.map((url) => ({ url, isReached: false }));
@@ -31,11 +31,11 @@ export class Endpoints {
 
   /** Records a response of any kind. */
   reached(endpoint: Endpoint): void {
-    endpoint.isReached = this.hasAnswered = true;
+    endpoint.isReached = this.hasResponded = true;
   }
 
   /** Fails over to the next endpoint, unless another operation already has. */
-  leave(endpoint: Endpoint): void {
+  failOver(endpoint: Endpoint): void {
     if (this.current === endpoint) this.#at = (this.#at! + 1) % this.count;
   }
 }

@@ -94,7 +94,7 @@ export interface ErrorFields {
 }
 
 /** Decodes responses and skips unknown fields. */
-class AnswerReader extends FieldReader {
+class ResponseReader extends FieldReader {
   constructor() {
     super('response', []);
   }
@@ -194,4 +194,4 @@ class AnswerReader extends FieldReader {
 }
 
 /** Decoded bytes are views of the input. Methods throw `PROTOCOL_MALFORMED` for invalid input. */
-export const answers = new AnswerReader();
+export const responses = new ResponseReader();

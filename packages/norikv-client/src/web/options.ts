@@ -1,4 +1,4 @@
-import { addressOf, type Endpoint, eachEndpoint } from '../address.js';
+import { addressOf, type Endpoint, parseEndpointList } from '../address.js';
 import { checkTimeout } from '../checks.js';
 import { invalidArgument, valueText } from '../errors.js';
 
@@ -22,12 +22,12 @@ export interface ResolvedOptions {
   readonly endpoints: readonly string[];
   readonly timeoutMs: number;
   /** How long operations are retried while no endpoint has ever responded. */
-  readonly patienceMs: number;
+  readonly connectRetryMs: number;
   readonly fetch: (url: string, init: RequestInit) => Promise<Response>;
 }
 
 const TIMEOUT_DEFAULT_MS = 10_000;
-const PATIENCE_DEFAULT_MS = 3_000;
+const CONNECT_RETRY_DEFAULT_MS = 3_000;
 const EXAMPLE = 'http://127.0.0.1:7447';
 const NAMES = ['endpoints', 'timeoutMs', 'fetch'];
 
@@ -67,9 +67,9 @@ export const resolveOptions = (options: NoriClientOptions): ResolvedOptions => {
   const { timeoutMs, fetch: send } = options;
   if (send !== undefined && typeof send !== 'function') throw invalidArgument('fetch must be a function');
   return {
-    endpoints: eachEndpoint(options.endpoints, parseEndpoint, EXAMPLE),
+    endpoints: parseEndpointList(options.endpoints, parseEndpoint, EXAMPLE),
     timeoutMs: timeoutMs === undefined ? TIMEOUT_DEFAULT_MS : checkTimeout(timeoutMs),
-    patienceMs: timeoutMs ?? PATIENCE_DEFAULT_MS,
+    connectRetryMs: timeoutMs ?? CONNECT_RETRY_DEFAULT_MS,
     // Look up the global on each call, because some applications replace it.
     fetch: send ?? ((url, init) => fetch(url, init)),
   };

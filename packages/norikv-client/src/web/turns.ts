@@ -7,30 +7,30 @@ const REQUESTS_MAX = 64;
  * Only calls made in the same synchronous run share a limiter. In Cloudflare Workers one client serves many incoming
  * requests, and one request can neither resume another's work nor continue after it is cancelled.
  */
-export class Turns {
-  static #latest: Turns | undefined;
+export class RequestLimiter {
+  static #latest: RequestLimiter | undefined;
 
   /** Returns the limiter of the current synchronous run. */
-  static shared(): Turns {
-    if (Turns.#latest === undefined) {
-      Turns.#latest = new Turns();
+  static shared(): RequestLimiter {
+    if (RequestLimiter.#latest === undefined) {
+      RequestLimiter.#latest = new RequestLimiter();
       queueMicrotask(() => {
-        Turns.#latest = undefined;
+        RequestLimiter.#latest = undefined;
       });
     }
-    return Turns.#latest;
+    return RequestLimiter.#latest;
   }
 
   readonly #waiting: (() => void)[] = [];
   #free = REQUESTS_MAX;
 
   /** Resolves when a request may start. Call {@link release} when it has finished. */
-  async begin(): Promise<void> {
+  async acquire(): Promise<void> {
     if (this.#free > 0) this.#free--;
     else await new Promise<void>((resolve) => this.#waiting.push(resolve));
   }
 
-  end(): void {
+  release(): void {
     const next = this.#waiting.shift();
     if (next === undefined) this.#free++;
     else next();

@@ -42,7 +42,7 @@ export interface ReceivedRow {
   readonly client: string;
   readonly floor: number;
   /** It arrived on a proxy connection. */
-  readonly passesOn: boolean;
+  readonly isProxy: boolean;
 }
 
 /** One Pipeline stream, as hooks see it. */
@@ -198,11 +198,11 @@ export class FakeNode {
     stream.write(frameMessage(toBinary(WatchClusterResponseSchema, create(WatchClusterResponseSchema, { view }))));
   }
 
-  #serve(stream: ServerHttp2Stream, path: string, passesOn: boolean): void {
+  #serve(stream: ServerHttp2Stream, path: string, isProxy: boolean): void {
     stream.on('error', () => {});
     if (this.silent) return;
     if (path.endsWith('/WatchCluster')) this.#serveWatch(stream);
-    else if (path.endsWith('/Pipeline')) this.#servePipeline(stream, passesOn);
+    else if (path.endsWith('/Pipeline')) this.#servePipeline(stream, isProxy);
     else if (path.endsWith('/Status')) this.#serveStatus(stream);
     else this.#finish(stream, 12);
   }
@@ -235,7 +235,7 @@ export class FakeNode {
     stream.on('data', (chunk: Buffer) => splitter.push(new Uint8Array(chunk)));
   }
 
-  #servePipeline(stream: ServerHttp2Stream, passesOn: boolean): void {
+  #servePipeline(stream: ServerHttp2Stream, isProxy: boolean): void {
     this.#respond(stream);
     this.#pipelines.add(stream);
     stream.on('close', () => this.#pipelines.delete(stream));
@@ -261,7 +261,7 @@ export class FakeNode {
         const { id, kind, key, value, scan, consistency, timeoutMs } = reader;
         const { sequence, ageMs, ttlMs, ifAbsent, atomicCount } = reader;
         const ifVersion = reader.ifVersion ? { term: reader.ifVersionTerm, index: reader.ifVersionIndex } : undefined;
-        const origin = { client: hex(frame.clientId), floor: frame.floor, passesOn };
+        const origin = { client: hex(frame.clientId), floor: frame.floor, isProxy };
         const what = { id, kind, key, value, scan, consistency, timeoutMs };
         rows.push({ ...what, sequence, ageMs, ttlMs, ifAbsent, ifVersion, atomicCount, ...origin });
       }

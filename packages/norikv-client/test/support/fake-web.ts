@@ -40,7 +40,7 @@ export const refusal = (code: ErrorCodeName, current?: { term: bigint; index: bi
 };
 
 /** The error that browsers throw for every network failure. */
-export const noAnswer = (): never => {
+export const noResponse = (): never => {
   throw new TypeError('Failed to fetch');
 };
 

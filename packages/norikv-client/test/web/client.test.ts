@@ -2,7 +2,7 @@
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import type { NoriError } from '../../src/errors.js';
 import { NoriClient, type NoriClientOptions } from '../../src/web.js';
-import { FakeWeb, noAnswer, refusal, silence, type WebRequest } from '../support/fake-web.js';
+import { FakeWeb, noResponse, refusal, silence, type WebRequest } from '../support/fake-web.js';
 
 const [A, B] = ['http://a.example', 'https://b.example/kv'];
 
@@ -104,7 +104,7 @@ test('rejects invalid arguments by name without sending a request', async () => 
 describe('endpoints', () => {
   test('are URLs or host:port, and also paths in a page', async () => {
     const asked = async (endpoints: NoriClientOptions['endpoints']) => {
-      const { web, db } = await start(noAnswer, { endpoints });
+      const { web, db } = await start(noResponse, { endpoints });
       await failureInTime(() => db.get('a'));
       return [...new Set(web.urls)].sort();
     };
@@ -131,7 +131,7 @@ describe('endpoints', () => {
 
   test('fail over immediately and stay with the working one', async () => {
     vi.spyOn(Math, 'random').mockReturnValue(0);
-    const { web, db } = await start(({ url }) => (url === A ? noAnswer() : undefined), { endpoints: [A, B] });
+    const { web, db } = await start(({ url }) => (url === A ? noResponse() : undefined), { endpoints: [A, B] });
     await db.put('a', 'one');
     expect(await db.getString('a')).toBe('one');
     expect(web.urls).toEqual([A, B, B, B]);
@@ -151,7 +151,7 @@ describe('a write', () => {
   test('whose response is lost is retried with the same idempotency key and applied once', async () => {
     const lost = once(isWrite, (_, serve) => {
       serve();
-      return noAnswer();
+      return noResponse();
     });
     const { web, db } = await start(lost);
     await db.put('a', 'one', { ifAbsent: true });
@@ -195,7 +195,7 @@ describe('a write', () => {
 describe('a request blocked by the browser', () => {
   test('fails within three seconds, before any write is sent, and names the likely cause', async () => {
     vi.stubGlobal('location', { href: 'https://app.example/' });
-    const { web, db } = await start(noAnswer, { endpoints: 'http://127.0.0.1:7447' });
+    const { web, db } = await start(noResponse, { endpoints: 'http://127.0.0.1:7447' });
     const error = await failureInTime(() => db.put('a', 'one'), 3_000);
     expect(error.code).toBe('UNAVAILABLE');
     expect(error.message).toMatch(/Failed to fetch.*--allowed-origins https:\/\/app\.example/);
@@ -204,9 +204,9 @@ describe('a request blocked by the browser', () => {
 
   test('names mixed content as the cause only where it applies', async () => {
     vi.stubGlobal('location', { href: 'https://app.example/' });
-    const { db } = await start(noAnswer);
+    const { db } = await start(noResponse);
     expect((await failureInTime(() => db.get('a'))).message).toMatch(/TLS proxy/);
-    const own = await start(noAnswer, { endpoints: '/kv' });
+    const own = await start(noResponse, { endpoints: '/kv' });
     expect((await failureInTime(() => own.db.get('a'))).message).not.toMatch(/allowed-origins|TLS/);
     vi.unstubAllGlobals();
     expect((await failureInTime(() => db.get('a'))).message).not.toMatch(/allowed-origins|TLS/);
@@ -332,7 +332,7 @@ describe('after a suspend that stopped timers and the monotonic clock', () => {
     vi.useFakeTimers();
     const lost = once(isWrite, () => {
       sleep();
-      return noAnswer();
+      return noResponse();
     });
     const { web, db } = await start(lost, { timeoutMs: 2 * HOUR_MS });
     const written = db.put('a', 'one');

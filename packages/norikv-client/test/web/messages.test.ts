@@ -13,7 +13,7 @@ import {
   ScanResponseSchema,
 } from 'norikv-protocol';
 import { expect, test } from 'vitest';
-import { answers, deleteRequest, getRequest, putRequest, scanRequest } from '../../src/web/messages.js';
+import { deleteRequest, getRequest, putRequest, responses, scanRequest } from '../../src/web/messages.js';
 
 const integer = fc.maxSafeNat();
 const bytes = fc.uint8Array({ maxLength: 300 });
@@ -81,15 +81,15 @@ test('responses decode to their inputs', () => {
     fc.property(bytes, version, fc.boolean(), (value, each, isThere) => {
       const of = { version: big(each) } as never;
       const got = toBinary(GetResponseSchema, create(GetResponseSchema, { found: true, value, ...(of as object) }));
-      expect(answers.get(got)).toEqual({ value, version: each });
-      expect(answers.put(toBinary(PutResponseSchema, create(PutResponseSchema, of)))).toEqual({ version: each });
+      expect(responses.get(got)).toEqual({ value, version: each });
+      expect(responses.put(toBinary(PutResponseSchema, create(PutResponseSchema, of)))).toEqual({ version: each });
       const deleted = create(DeleteResponseSchema, { deleted: isThere, ...(of as object) });
-      expect(answers.delete(toBinary(DeleteResponseSchema, deleted))).toEqual({ deleted: isThere, version: each });
+      expect(responses.delete(toBinary(DeleteResponseSchema, deleted))).toEqual({ deleted: isThere, version: each });
       const page = create(ScanResponseSchema, {
         entries: [{ key: value, value, ...(of as object) }, {}],
         nextToken: value,
       });
-      expect(answers.scan(toBinary(ScanResponseSchema, page))).toEqual({
+      expect(responses.scan(toBinary(ScanResponseSchema, page))).toEqual({
         entries: [
           { key: value, value, version: each },
           { key: new Uint8Array(), value: new Uint8Array(), version: { term: 0, index: 0 } },
@@ -97,7 +97,7 @@ test('responses decode to their inputs', () => {
         nextToken: value,
       });
       const detail = { code: 9, message: 'é', leaderId: 'n1', retryAfterMs: 7, current: big(each) } as never;
-      expect(answers.error(toBinary(ErrorDetailSchema, create(ErrorDetailSchema, detail)))).toEqual({
+      expect(responses.error(toBinary(ErrorDetailSchema, create(ErrorDetailSchema, detail)))).toEqual({
         code: 9,
         message: 'é',
         retryAfterMs: 7,
@@ -105,11 +105,11 @@ test('responses decode to their inputs', () => {
       });
     }),
   );
-  expect(answers.get(new Uint8Array())).toBeUndefined();
+  expect(responses.get(new Uint8Array())).toBeUndefined();
 });
 
 test('malformed responses are rejected', () => {
-  expect(() => answers.get(Uint8Array.of(0x12, 9, 1))).toThrow(/announces 9 bytes, 1 are left/);
-  expect(() => answers.version(new Uint8Array(9).fill(0xff).fill(0x08, 0, 1))).toThrow(/2\^53/);
-  expect(() => answers.version(Uint8Array.of(0x08, 0xff))).toThrow(/is cut off/);
+  expect(() => responses.get(Uint8Array.of(0x12, 9, 1))).toThrow(/announces 9 bytes, 1 are left/);
+  expect(() => responses.version(new Uint8Array(9).fill(0xff).fill(0x08, 0, 1))).toThrow(/2\^53/);
+  expect(() => responses.version(Uint8Array.of(0x08, 0xff))).toThrow(/is cut off/);
 });

@@ -1,12 +1,12 @@
 // The public API. Methods validate their arguments and submit operations to the dispatcher.
 import { type KeyHasher, loadKeyHasher } from 'norikv-protocol';
-import { checkOptions, checkSignal, checkTimeout, toConsistency, toMaxStaleness } from './checks.js';
 import { Dispatcher } from './dispatcher.js';
-import { errorText, invalidArgument, NoriError } from './errors.js';
 import { Operation, type OperationRow } from './operation.js';
 import { type NoriClientOptions, resolveOptions } from './options.js';
 import { batchRows, checkAtomic, deleteRow, getRow, putRow } from './requests.js';
 import { scan } from './scan.js';
+import { checkOptions, checkSignal, checkTimeout, toConsistency, toMaxStaleness } from './shared/checks.js';
+import { errorText, invalidArgument, NoriError } from './shared/errors.js';
 import type {
   BatchOperation,
   BatchOptions,
@@ -23,8 +23,8 @@ import type {
   PutResult,
   ScanEntry,
   ScanOptions,
-} from './types.js';
-import { toJson, toText } from './values.js';
+} from './shared/types.js';
+import { toJson, toText } from './shared/values.js';
 import { ClusterWatch } from './watch.js';
 
 const NO_OPTIONS = Object.freeze({});

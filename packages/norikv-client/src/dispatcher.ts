@@ -1,19 +1,19 @@
 import type { Meter } from 'nori-observe';
 import { clearTimeout, monotonic, now, setImmediate, setTimeout } from 'nori-observe/time';
 import type { ClusterView as ViewMessage } from 'norikv-protocol';
-import { AbortRegistry } from './abort-registry.js';
-import { type Channel, type ChannelHost, isMismatch } from './channel.js';
-import { ClusterMap } from './cluster-map.js';
 import { Deadlines } from './deadlines.js';
-import { HedgedReads, type HedgeHost } from './detours.js';
-import { errorText, NoriError, type NoriErrorCode, type NoriErrorDetails, withoutStack } from './errors.js';
 import { LatencyHistogram } from './latency.js';
 import { ANY_SHARD, type AttemptFailure, type Operation, STATE } from './operation.js';
 import type { ResolvedOptions } from './options.js';
-import { isDefinitive, RetryBudget, retryDelayMs } from './retry.js';
-import { Routes } from './routes.js';
-import type { ClientStats } from './types.js';
-import { WriteIdentity } from './write-identity.js';
+import { ClusterMap } from './routing/cluster-map.js';
+import { HedgedReads, type HedgeHost } from './routing/hedged-reads.js';
+import { Routes } from './routing/routes.js';
+import { AbortRegistry } from './shared/abort-registry.js';
+import { errorText, NoriError, type NoriErrorCode, type NoriErrorDetails, withoutStack } from './shared/errors.js';
+import { isDefinitive, RetryBudget, retryDelayMs } from './shared/retry.js';
+import type { ClientStats } from './shared/types.js';
+import { WriteIdentity } from './shared/write-identity.js';
+import { type Channel, type ChannelHost, isMismatch } from './transport/channel.js';
 
 /** Failed attempts per endpoint after which `connect` gives up, once `connectRetryMs` has passed. */
 const CONNECT_FAILURES_MAX = 3;

@@ -1,7 +1,7 @@
 import { isIPv6 } from 'node:net';
 import { PORTS } from 'norikv-protocol';
-import { addressOf, parseEndpointList } from './address.js';
-import { invalidArgument, valueText } from './errors.js';
+import { addressOf, parseEndpointList } from './shared/address.js';
+import { invalidArgument, valueText } from './shared/errors.js';
 
 const EXAMPLE = `127.0.0.1:${PORTS.client}`;
 

@@ -1,9 +1,9 @@
 // norikv-client: the NoriKV client for Node.js.
 
-export type { Endpoint } from './address.js';
 export { NoriClient } from './client.js';
-export { type Attempt, NoriError, type NoriErrorCode, type NoriErrorDetails } from './errors.js';
 export type { NoriClientOptions } from './options.js';
+export type { Endpoint } from './shared/address.js';
+export { type Attempt, NoriError, type NoriErrorCode, type NoriErrorDetails } from './shared/errors.js';
 export type {
   BatchOperation,
   BatchOptions,
@@ -27,4 +27,4 @@ export type {
   ScanOptions,
   StoreView,
   Version,
-} from './types.js';
+} from './shared/types.js';

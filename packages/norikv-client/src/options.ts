@@ -1,9 +1,9 @@
 import { connect } from 'node:net';
 import { type Meter, noopMeter } from 'nori-observe';
-import type { Endpoint } from './address.js';
-import { checkInteger, TIMEOUT_MAX_MS } from './checks.js';
 import { parseEndpoints } from './endpoints.js';
-import { invalidArgument } from './errors.js';
+import type { Endpoint } from './shared/address.js';
+import { checkInteger, TIMEOUT_MAX_MS } from './shared/checks.js';
+import { invalidArgument } from './shared/errors.js';
 
 /** Options of `NoriClient.connect`. */
 export interface NoriClientOptions {

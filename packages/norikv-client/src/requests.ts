@@ -1,10 +1,10 @@
 // Builds the rows of the Node client and validates batches. Small keys and values are copied into shared slabs.
 import { LIMITS } from 'norikv-protocol';
-import { invalidArgument, NoriError } from './errors.js';
 import type { OperationRow } from './operation.js';
-import { rowBuilders } from './rows.js';
+import { invalidArgument, NoriError } from './shared/errors.js';
+import { rowBuilders } from './shared/rows.js';
+import type { BatchOperation } from './shared/types.js';
 import { Slab } from './slab.js';
-import type { BatchOperation } from './types.js';
 
 export const { toBytes, getRow, putRow, deleteRow } = rowBuilders(new Slab());
 

@@ -1,5 +1,5 @@
 import { LIMITS } from 'norikv-protocol';
-import { toConsistency } from '../checks.js';
+import { toConsistency } from '../shared/checks.js';
 import {
   type Attempt,
   errorText,
@@ -7,14 +7,14 @@ import {
   NoriError,
   type NoriErrorCode,
   type NoriErrorDetails,
-} from '../errors.js';
-import { isDefinitive, retryDelayMs } from '../retry.js';
-import { WriteIdentity } from '../write-identity.js';
-import { type Failure, noResponse, readResponse } from './answer.js';
+} from '../shared/errors.js';
+import { isDefinitive, retryDelayMs } from '../shared/retry.js';
+import { WriteIdentity } from '../shared/write-identity.js';
 import { type Endpoint, Endpoints } from './endpoints.js';
 import { getRequest, type Identity } from './messages.js';
 import type { ResolvedOptions } from './options.js';
-import { RequestLimiter } from './turns.js';
+import { RequestLimiter } from './request-limiter.js';
+import { type Failure, noResponse, readResponse } from './response.js';
 
 /** The part of a {@link Call} that the client uses. */
 export type PendingCall = Pick<Call<unknown>, 'fail' | 'isAbandoned' | 'release'>;

@@ -2,8 +2,8 @@
 // would be several times larger. A property test compares the two.
 import { FieldReader } from 'norikv-protocol';
 import type { OperationRow } from '../operation.js';
-import type { ScanPage, ScanRange } from '../scan-pages.js';
-import type { DeleteResult, GetResult, Version } from '../types.js';
+import type { ScanPage, ScanRange } from '../shared/scan-pages.js';
+import type { DeleteResult, GetResult, Version } from '../shared/types.js';
 
 const NO_BYTES = new Uint8Array(0);
 

@@ -1,6 +1,6 @@
-import { addressOf, type Endpoint, parseEndpointList } from '../address.js';
-import { checkTimeout } from '../checks.js';
-import { invalidArgument, valueText } from '../errors.js';
+import { addressOf, type Endpoint, parseEndpointList } from '../shared/address.js';
+import { checkTimeout } from '../shared/checks.js';
+import { invalidArgument, valueText } from '../shared/errors.js';
 
 /** Options of `NoriClient.connect`. */
 export interface NoriClientOptions {

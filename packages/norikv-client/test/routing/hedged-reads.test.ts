@@ -1,7 +1,7 @@
 // Stale reads are hedged to another replica when a node does not respond.
 import { expect, test } from 'vitest';
-import { errorDetail, type FakeNode } from './support/fake-node.js';
-import { connect, failure, startNode, text, until } from './support/harness.js';
+import { errorDetail, type FakeNode } from '../support/fake-node.js';
+import { connect, failure, startNode, text, until } from '../support/harness.js';
 
 const SHARDS = 16;
 const STALE = { consistency: 'stale_ok' } as const;

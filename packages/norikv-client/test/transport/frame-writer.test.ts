@@ -1,9 +1,9 @@
 import { fromBinary } from '@bufbuild/protobuf';
 import { Consistency, OPERATION_KIND, OperationFrameSchema } from 'norikv-protocol';
 import { expect, test } from 'vitest';
-import { FrameWriter } from '../src/frame-writer.js';
-import { Operation } from '../src/operation.js';
-import { WriteIdentity } from '../src/write-identity.js';
+import { Operation } from '../../src/operation.js';
+import { WriteIdentity } from '../../src/shared/write-identity.js';
+import { FrameWriter } from '../../src/transport/frame-writer.js';
 
 const PREFIX_BYTES = 5;
 
@@ -21,10 +21,10 @@ const encodedAges = (nowMs: number, wallAdvancedMs: number): readonly number[] =
 };
 
 test.each([
-  ['by the clock that stands still while the machine sleeps', 1500, 3_600_500, 3_600_500],
-  ['by the clock that is never set back', 1500, -60_000, 500],
-  ['in whole milliseconds from 1 on', 1000, 0, 1],
-  ['as far as there is room for it', 1500, 2 ** 40, 2 ** 32 - 1],
+  ['by the wall clock after the machine was suspended', 1500, 3_600_500, 3_600_500],
+  ['by the monotonic clock after the wall clock was set back', 1500, -60_000, 500],
+  ['as at least 1 ms', 1000, 0, 1],
+  ['capped at the size of the field', 1500, 2 ** 40, 2 ** 32 - 1],
 ])('a retried write reports its age %s', (_, nowMs, wallAdvancedMs, ageMs) => {
   expect(encodedAges(nowMs, wallAdvancedMs)).toEqual([ageMs]);
 });

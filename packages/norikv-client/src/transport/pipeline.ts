@@ -1,12 +1,12 @@
 import { type ClientHttp2Session, type ClientHttp2Stream, constants } from 'node:http2';
 import { now as wallNow } from 'nori-observe/time';
 import { LIMITS, MessageSplitter, ProtocolError } from 'norikv-protocol';
+import { type Operation, STATE } from '../operation.js';
+import type { WriteIdentity } from '../shared/write-identity.js';
 import { FrameReader, type ResultListener } from './frame-reader.js';
 import { FrameWriter } from './frame-writer.js';
 import { InFlight } from './in-flight.js';
-import { type Operation, STATE } from './operation.js';
 import type { OperationQueue } from './operation-queue.js';
-import type { WriteIdentity } from './write-identity.js';
 
 /** The target frame size. Larger frames add no throughput and delay the operations behind them. */
 const FRAME_BYTES = 128 * 1024;

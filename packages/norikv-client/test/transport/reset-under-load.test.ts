@@ -3,10 +3,10 @@
 import { spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
-import { startNode } from './support/harness.js';
+import { startNode } from '../support/harness.js';
 
 const WRITER = `
-  import { NoriClient } from ${JSON.stringify(fileURLToPath(new URL('../dist/index.js', import.meta.url)))};
+  import { NoriClient } from ${JSON.stringify(fileURLToPath(new URL('../../dist/index.js', import.meta.url)))};
   const client = await NoriClient.connect({ endpoints: [process.argv[1]], reconnectDelayMinMs: 5, reconnectDelayMaxMs: 20 });
   const endMs = Date.now() + 3000;
   let done = 0;

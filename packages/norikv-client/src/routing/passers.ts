@@ -1,4 +1,4 @@
-import type { Channel } from './channel.js';
+import type { Channel } from '../transport/channel.js';
 
 /** What passers need of the client. */
 export interface PasserHost {

@@ -3,7 +3,7 @@ import { create } from '@bufbuild/protobuf';
 import fc from 'fast-check';
 import { ClusterViewSchema, KEY_HASH_NAME, NodeState } from 'norikv-protocol';
 import { describe, expect, test } from 'vitest';
-import { ClusterMap } from '../src/cluster-map.js';
+import { ClusterMap } from '../../src/routing/cluster-map.js';
 
 const ADDRESSES = ['a:1', 'b:1', 'c:1'];
 

@@ -2,7 +2,7 @@
 import { createServer, type ServerHttp2Session } from 'node:http2';
 import type { AddressInfo } from 'node:net';
 import { expect, test } from 'vitest';
-import { NoriClient } from '../src/index.js';
+import { NoriClient } from '../../src/index.js';
 
 test('the :authority header keeps the brackets of an IPv6 address', async () => {
   const authorities: string[] = [];

@@ -1,5 +1,5 @@
 import { OPERATION_KIND } from 'norikv-protocol';
-import { Operation, STATE } from './operation.js';
+import { Operation, STATE } from '../operation.js';
 
 const INITIAL_SLOTS = 256;
 
@@ -63,7 +63,7 @@ export class InFlight {
     if (operation === undefined) return undefined;
     this.#remove(id);
     this.#size--;
-    if (operation === InFlight.#abandonedGet || operation === InFlight.#abandonedWrite) this.#forgotten--;
+    if (operation === InFlight.#abandonedGet || operation === InFlight.#abandonedWrite) this.#abandoned--;
     else if (operation.rows === undefined || id === operation.id + operation.rows.length - 1) {
       this.#bytes -= operation.bytes;
     }

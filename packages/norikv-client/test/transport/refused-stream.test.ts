@@ -1,8 +1,8 @@
 // The status with which a node ends a stream describes the stream or one frame, never the outcome of an operation.
 // Writes in flight are retried with their idempotency key, or fail with OUTCOME_UNKNOWN.
 import { expect, test } from 'vitest';
-import type { PipelineCall, ReceivedRow } from './support/fake-node.js';
-import { connect, failure, startNode, text } from './support/harness.js';
+import type { PipelineCall, ReceivedRow } from '../support/fake-node.js';
+import { connect, failure, startNode, text } from '../support/harness.js';
 
 /** Ends a stream as a node does when it rejects a frame. */
 const refuse = ({ stream }: PipelineCall, status: number, message = 'no%20way'): void => {

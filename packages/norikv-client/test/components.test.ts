@@ -1,14 +1,14 @@
 import fc from 'fast-check';
 import { LIMITS } from 'norikv-protocol';
 import { describe, expect, test } from 'vitest';
-import { AbortRegistry } from '../src/abort-registry.js';
-import { InFlight } from '../src/in-flight.js';
 import { LatencyHistogram } from '../src/latency.js';
 import { Operation, STATE } from '../src/operation.js';
-import { OperationQueue } from '../src/operation-queue.js';
 import { resolveOptions } from '../src/options.js';
-import { backoffMs, RetryBudget, retryDelayMs } from '../src/retry.js';
+import { AbortRegistry } from '../src/shared/abort-registry.js';
+import { backoffMs, RetryBudget, retryDelayMs } from '../src/shared/retry.js';
 import { Slab } from '../src/slab.js';
+import { InFlight } from '../src/transport/in-flight.js';
+import { OperationQueue } from '../src/transport/operation-queue.js';
 
 const operation = (): Operation => {
   const row = { kind: 1, key: new Uint8Array(1), value: new Uint8Array(0), ttlMs: 0, ifAbsent: false };

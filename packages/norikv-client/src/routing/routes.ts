@@ -1,6 +1,6 @@
-import { Channel, type ChannelHost, isMismatch } from './channel.js';
+import { ANY_SHARD } from '../operation.js';
+import { Channel, type ChannelHost, isMismatch } from '../transport/channel.js';
 import type { ClusterMap } from './cluster-map.js';
-import { ANY_SHARD } from './operation.js';
 import { Passers } from './passers.js';
 
 /**

@@ -1,9 +1,9 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import type { Socket } from 'node:net';
 import { expect, test } from 'vitest';
-import { Connection } from '../src/connection.js';
-import { resolveOptions } from '../src/options.js';
-import { startNode } from './support/harness.js';
+import { resolveOptions } from '../../src/options.js';
+import { Connection } from '../../src/transport/connection.js';
+import { startNode } from '../support/harness.js';
 
 /** Calls back when the next TCP connection of this process is established, before any other listener. */
 const onNextConnect = (callback: () => void): void => {

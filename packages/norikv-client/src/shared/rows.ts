@@ -1,9 +1,9 @@
 // Converts keys, values and conditions to rows: encodes strings, copies bytes and checks sizes. Invalid arguments fail
 // here, with an error that names the field, the limit and the value.
 import { LIMITS, OPERATION_KIND } from 'norikv-protocol';
+import type { OperationRow } from '../operation.js';
 import { checkInteger, toVersion } from './checks.js';
 import { invalidArgument, NoriError } from './errors.js';
-import type { OperationRow } from './operation.js';
 import type { Bytes, Version } from './types.js';
 
 const NO_BYTES = new Uint8Array(0);

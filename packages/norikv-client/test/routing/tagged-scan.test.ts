@@ -1,7 +1,7 @@
 // A scan of keys that share a hash tag goes to the leader of their shard; others go to any node.
 import { loadKeyHasher } from 'norikv-protocol';
 import { expect, test } from 'vitest';
-import { connect, startNode, text, until } from './support/harness.js';
+import { connect, startNode, text, until } from '../support/harness.js';
 
 test('a scan of one hash tag goes to the leader of its shard', async () => {
   const nodes = [await startNode(), await startNode(), await startNode()];

@@ -1,8 +1,8 @@
 // Nodes that advertise addresses which the client cannot reach, as containers behind published ports do.
 import { createServer, type Server, type Socket } from 'node:net';
 import { expect, test } from 'vitest';
-import { errorDetail, type FakeNode, type ViewInit } from './support/fake-node.js';
-import { afterwards, connect, failure, startNode, text, until } from './support/harness.js';
+import { errorDetail, type FakeNode, type ViewInit } from '../support/fake-node.js';
+import { afterwards, connect, failure, startNode, text, until } from '../support/harness.js';
 
 /** An address that refuses connections until `open` is called, and then proxies them to `target`. */
 const forwarding = async (target: FakeNode) => {

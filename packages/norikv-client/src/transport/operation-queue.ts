@@ -1,4 +1,4 @@
-import { type Operation, STATE } from './operation.js';
+import { type Operation, STATE } from '../operation.js';
 
 const DEAD_MIN = 64;
 

@@ -1,6 +1,6 @@
 import { clearTimeout, setTimeout } from 'nori-observe/time';
-import type { Channel } from './channel.js';
-import type { Operation } from './operation.js';
+import type { Operation } from '../operation.js';
+import type { Channel } from '../transport/channel.js';
 
 /** After this many other replicas, a read waits for the leader however long that takes. */
 const HEDGES_MAX = 2;

@@ -1,7 +1,7 @@
 // A scan page that any node can serve does not wait for an unreachable or busy node.
 import { expect, test } from 'vitest';
-import type { FakeNode } from './support/fake-node.js';
-import { connect, startNode, until } from './support/harness.js';
+import type { FakeNode } from '../support/fake-node.js';
+import { connect, startNode, until } from '../support/harness.js';
 
 test('pages requested without a connection go to the first node that reconnects', async () => {
   const [node, silent] = [await startNode(), await startNode({ silent: true })];

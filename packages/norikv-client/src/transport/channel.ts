@@ -1,15 +1,15 @@
 import { clearTimeout, nextTick, setImmediate, setTimeout } from 'nori-observe/time';
 import { OPERATION_KIND, type ClusterView as ViewMessage } from 'norikv-protocol';
-import { RttEstimator } from './answer-time.js';
+import { type AttemptFailure, type Operation, type OperationHolder, STATE } from '../operation.js';
+import type { ResolvedOptions } from '../options.js';
+import { errorText, NoriError } from '../shared/errors.js';
+import { backoffMs } from '../shared/retry.js';
+import type { ChannelStats } from '../shared/types.js';
+import type { WriteIdentity } from '../shared/write-identity.js';
 import { Connection } from './connection.js';
-import { errorText, NoriError } from './errors.js';
-import { type AttemptFailure, type Operation, type OperationHolder, STATE } from './operation.js';
 import { OperationQueue } from './operation-queue.js';
-import type { ResolvedOptions } from './options.js';
 import { Pipeline, type PipelineHost, type StreamEnd } from './pipeline.js';
-import { backoffMs } from './retry.js';
-import type { ChannelStats } from './types.js';
-import type { WriteIdentity } from './write-identity.js';
+import { RttEstimator } from './rtt-estimator.js';
 
 /**
  * When nothing is in flight, this many queued gets are flushed immediately, so that the node works while callers issue

@@ -11,10 +11,10 @@ import {
   ScanResponseSchema,
   validateResultFrame,
 } from 'norikv-protocol';
-import { errorText } from './errors.js';
+import { type AttemptFailure, type Operation, STATE } from '../operation.js';
+import { errorText } from '../shared/errors.js';
+import type { BatchResult, Version } from '../shared/types.js';
 import type { InFlight } from './in-flight.js';
-import { type AttemptFailure, type Operation, STATE } from './operation.js';
-import type { BatchResult, Version } from './types.js';
 
 /** Receives the outcome of each attempt. */
 export interface ResultListener {

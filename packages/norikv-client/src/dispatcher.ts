@@ -357,7 +357,7 @@ export class Dispatcher implements ChannelHost {
     else if (leaderAddress !== '') this.#routes.misrouted.set(shard, leaderAddress);
     const leader = this.map.leaderOf(shard);
     if (leader === undefined) return '';
-    if (this.#routes.misrouted.get(shard) === leader) return this.#routes.passers.find()?.address ?? '';
+    if (this.#routes.misrouted.get(shard) === leader) return this.#routes.proxy()?.address ?? '';
     return leader !== from && this.#routes.channelTo(leader) !== undefined ? leader : '';
   }
 
@@ -442,7 +442,7 @@ export class Dispatcher implements ChannelHost {
         this.#resend(operation, channel.address, 'No response, and the leader has changed');
       }
     }
-    if (!this.#routes.needsProxy && !this.#routes.passers.dismiss()) this.#scheduleFailover();
+    if (!this.#routes.needsProxy && !this.#routes.closeIdleProxies()) this.#scheduleFailover();
   }
 
   #hedgeHost(): HedgeHost {

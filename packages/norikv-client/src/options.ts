@@ -1,9 +1,9 @@
-import { connect } from 'node:net';
+import { connect, isIPv6 } from 'node:net';
 import { type Meter, noopMeter } from 'nori-observe';
-import { parseEndpoints } from './endpoints.js';
-import type { Endpoint } from './shared/address.js';
+import { PORTS } from 'norikv-protocol';
+import { addressOf, type Endpoint, parseEndpointList } from './shared/address.js';
 import { checkInteger, TIMEOUT_MAX_MS } from './shared/checks.js';
-import { invalidArgument } from './shared/errors.js';
+import { invalidArgument, valueText } from './shared/errors.js';
 
 /** Options of `NoriClient.connect`. */
 export interface NoriClientOptions {
@@ -85,6 +85,24 @@ const NUMBERS = {
 /** The non-numeric options. */
 const OTHERS = ['endpoints', 'clusterId', 'meter', 'traceparent'];
 
+const EXAMPLE = `127.0.0.1:${PORTS.client}`;
+
+/** Suggests a valid endpoint for a URL with extra parts, or for an IPv6 address without brackets. */
+const suggestEndpoint = (text: string): string => {
+  const host = text
+    .replace(/^[a-z][a-z0-9+.-]*:?\/\//i, '')
+    .replace(/[/?#].*$/s, '')
+    .replace(/^.*@/s, '');
+  return addressOf(isIPv6(host) ? `[${host}]` : host) ?? `an address like ${EXAMPLE}, or several separated by commas`;
+};
+
+const parseEndpoint = (text: string): string => {
+  const address = addressOf(text.replace(/^http:\/\/([^/]*)\/?$/i, '$1'));
+  if (address !== undefined) return address;
+  const wrong = /^https:/i.test(text) ? 'requires TLS, which nodes do not support' : 'is not host:port';
+  throw invalidArgument(`endpoints: ${valueText(text)} ${wrong}; use ${suggestEndpoint(text)}`);
+};
+
 /** @throws NoriError `INVALID_ARGUMENT` naming the option */
 export const resolveOptions = (options: NoriClientOptions): ResolvedOptions => {
   if (typeof options !== 'object' || options === null) {
@@ -97,7 +115,7 @@ export const resolveOptions = (options: NoriClientOptions): ResolvedOptions => {
       throw invalidArgument(`Unknown option ${name}; valid options are ${known}`);
     }
   }
-  const endpoints = parseEndpoints(options.endpoints);
+  const endpoints = parseEndpointList(options.endpoints, parseEndpoint, EXAMPLE);
   if (clusterId !== undefined && !(typeof clusterId === 'string' && /^[0-9a-f]{32}$/i.test(clusterId))) {
     throw invalidArgument('clusterId must be 32 hex digits');
   }

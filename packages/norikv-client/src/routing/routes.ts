@@ -1,7 +1,6 @@
 import { ANY_SHARD } from '../operation.js';
 import { Channel, type ChannelHost, isMismatch } from '../transport/channel.js';
 import type { ClusterMap } from './cluster-map.js';
-import { Passers } from './passers.js';
 
 /**
  * Owns the channels and chooses one for each operation. In order of preference:
@@ -17,10 +16,8 @@ export class Routes {
   readonly #map: ClusterMap;
   readonly #endpoints: readonly string[];
   readonly #channels = new Map<string, Channel>();
-  readonly passers = new Passers({
-    channels: () => this.#channels.values(),
-    open: (address) => new Channel(address, this.#host, true),
-  });
+  /** Proxy connections by address. One that has failed stays here and reconnects with backoff. */
+  readonly #proxies = new Map<string, Channel>();
   /** By shard, a leader's advertised address at which a different node responded, as behind a load balancer. */
   readonly misrouted = new Map<number, string>();
 
@@ -46,14 +43,14 @@ export class Routes {
   }
 
   close(): void {
-    this.passers.close();
-    for (const channel of this.#channels.values()) channel.close();
+    for (const channel of this.all()) channel.close();
+    this.#proxies.clear();
     this.#channels.clear();
   }
 
   /** All channels, including proxy connections. */
   all(): Channel[] {
-    return [...this.#channels.values(), ...this.passers.all()];
+    return [...this.#channels.values(), ...this.#proxies.values()];
   }
 
   /** Returns the direct channel to an address, opening it if necessary. */
@@ -118,8 +115,8 @@ export class Routes {
     const direct = this.channelToLeader(shard);
     if (direct !== undefined) return direct;
     const leader = this.#map.leaderOf(shard);
-    const passer = leader === undefined ? undefined : this.passers.find();
-    if (passer !== undefined) return passer;
+    const proxy = leader === undefined ? undefined : this.proxy();
+    if (proxy !== undefined) return proxy;
     // Any node can name the leader.
     let any = leader === undefined ? undefined : this.open(leader);
     for (const channel of this.#channels.values()) {
@@ -144,6 +141,33 @@ export class Routes {
     const at = Math.floor(Math.random() * choice.length);
     const other = (at + 1 + Math.floor(Math.random() * (choice.length - 1))) % choice.length;
     return choice[choice[other]!.pending < choice[at]!.pending ? other : at]!;
+  }
+
+  /** Returns a usable proxy connection, opening one if necessary. Undefined if no node could forward. */
+  proxy(): Channel | undefined {
+    for (const proxy of this.#proxies.values()) {
+      if (proxy.isInGracePeriod || (proxy.state === 'ready' && !proxy.isDraining)) return proxy;
+    }
+    const addresses: string[] = [];
+    for (const { address, state, isDraining } of this.#channels.values()) {
+      if (state === 'ready' && !isDraining && !this.#proxies.has(address)) addresses.push(address);
+    }
+    // Choose at random, so that clients spread over the nodes.
+    const address = addresses[Math.floor(Math.random() * addresses.length)];
+    if (address === undefined) return undefined;
+    const proxy = new Channel(address, this.#host, true);
+    this.#proxies.set(address, proxy);
+    return proxy;
+  }
+
+  /** Closes the proxy connections that have no pending operations. Returns whether none is left. */
+  closeIdleProxies(): boolean {
+    for (const [address, proxy] of [...this.#proxies]) {
+      if (proxy.pending > 0) continue;
+      proxy.close();
+      this.#proxies.delete(address);
+    }
+    return this.#proxies.size === 0;
   }
 
   /** Whether some node is unreachable at its advertised address. */

@@ -203,7 +203,7 @@ describe('deadlines and cancellation', () => {
     await client.put('a', 'one');
     let release = () => {};
     node.onRows = (rows, call) => {
-      release = () => call.answer(rows);
+      release = () => call.respond(rows);
     };
     const reads = await Promise.all([
       failure(client.get('a', { timeoutMs: 30 })),
@@ -223,12 +223,12 @@ describe('retries', () => {
     const client = await connect(node);
     let first = true;
     node.onRows = (rows, call) => {
-      if (!first) return call.answer(rows);
+      if (!first) return call.respond(rows);
       first = false;
       // The write is applied, but the response is lost with the connection.
       const { stream } = call;
       stream.cork();
-      call.answer(rows);
+      call.respond(rows);
       node.dropConnections();
     };
     const { version } = await client.put('a', '1', { ifAbsent: true });
@@ -478,7 +478,7 @@ describe('connections', () => {
     let answer = () => {};
     node.onRows = (rows, call) => {
       node.onRows = undefined;
-      answer = () => call.answer(rows);
+      answer = () => call.respond(rows);
     };
     const slow = client.get('a');
     await until(() => node.rows.length === 2);
@@ -511,7 +511,7 @@ describe('bounds', () => {
     let most = 0;
     let held: (() => void)[] = [];
     node.onRows = (rows, call) => {
-      held.push(() => call.answer(rows));
+      held.push(() => call.respond(rows));
     };
     const client = await connect(node, { inFlightBytesMax: 50_000 });
     const writes = Promise.all(Array.from({ length: 400 }, (_, i) => client.put(`k${i}`, new Uint8Array(1000))));

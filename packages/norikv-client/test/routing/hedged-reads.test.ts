@@ -32,7 +32,7 @@ test('stale reads go to another replica until an unresponsive leader responds ag
   const { nodes, client, read } = await cluster();
   const [leader] = nodes;
   const held: (() => void)[] = [];
-  leader.onRows = (rows, call) => void held.push(() => call.answer(rows));
+  leader.onRows = (rows, call) => void held.push(() => call.respond(rows));
   expect(['2', '3']).toContain(await read(STALE));
   const { retries } = client.stats();
   expect(retries).toBeGreaterThan(0);
@@ -71,7 +71,7 @@ test('a read returns to the leader when the other replicas are too stale', async
   const { nodes, read } = await cluster();
   const [leader, ...others] = nodes;
   const held: (() => void)[] = [];
-  leader.onRows = (rows, call) => void held.push(() => call.answer(rows));
+  leader.onRows = (rows, call) => void held.push(() => call.respond(rows));
   for (const other of others) {
     other.onRow = () => errorDetail('NOT_LEADER', { leaderId: 'n1', leaderAddress: leader.address });
   }

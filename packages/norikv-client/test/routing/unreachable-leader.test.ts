@@ -123,8 +123,8 @@ test('a slow forwarded operation is not resent', async () => {
   acceptForwarded(node, address);
   const client = await connect(node);
   node.onRows = (rows, call) => {
-    if (rows[0]!.isProxy) setTimeout(() => call.answer(rows), 500);
-    else call.answer(rows);
+    if (rows[0]!.isProxy) setTimeout(() => call.respond(rows), 500);
+    else call.respond(rows);
   };
   await client.put('a', '1');
   expect(node.rows.map(({ isProxy }) => isProxy)).toEqual([false, true]);
@@ -135,7 +135,7 @@ test('a forwarded write whose response is lost is retried with the same idempote
   acceptForwarded(follower, advertised.address);
   const client = await connect(follower);
   follower.onRows = (rows, call) => {
-    if (!rows[0]!.isProxy) return call.answer(rows);
+    if (!rows[0]!.isProxy) return call.respond(rows);
     follower.onRows = undefined;
     call.apply(rows);
     follower.dropConnections();
@@ -154,7 +154,7 @@ const failureBetween = async (operation: () => Promise<unknown>) => {
   }
 };
 
-test('if nodes do not forward, as older ones do not, the error names the unreachable address and the cause', async () => {
+test('if no node forwards, the error names the unreachable address and the cause', async () => {
   const { follower, advertised } = await cluster();
   const client = await connect(follower);
   const what = new RegExp(

@@ -50,7 +50,7 @@ export interface PipelineCall {
   readonly node: FakeNode;
   readonly stream: ServerHttp2Stream;
   /** Applies rows and responds, as the node does without a hook. */
-  answer(rows: readonly ReceivedRow[]): void;
+  respond(rows: readonly ReceivedRow[]): void;
   /** Applies rows without responding. */
   apply(rows: readonly ReceivedRow[]): void;
   /** Sends a message. */
@@ -243,7 +243,7 @@ export class FakeNode {
     const call: PipelineCall = {
       node: this,
       stream,
-      answer: (rows) => this.#answer(rows, stream),
+      respond: (rows) => this.#respondTo(rows, stream),
       apply: (rows) => this.#execute(rows, new ResultFrameBuilder(), () => {}),
       send: (message) => {
         if (!stream.destroyed && !stream.writableEnded) stream.write(frameMessage(message));
@@ -268,13 +268,13 @@ export class FakeNode {
       this.rows.push(...rows);
       if (rows.length === 0) return;
       if (this.onRows !== undefined) this.onRows(rows, call);
-      else call.answer(rows);
+      else call.respond(rows);
     });
     stream.on('data', (chunk: Buffer) => splitter.push(new Uint8Array(chunk)));
     stream.on('end', () => stream.end());
   }
 
-  #answer(rows: readonly ReceivedRow[], stream: ServerHttp2Stream): void {
+  #respondTo(rows: readonly ReceivedRow[], stream: ServerHttp2Stream): void {
     const builder = new ResultFrameBuilder();
     this.#execute(rows, builder, () => {
       if (builder.bytes > 1024 * 1024) stream.write(builder.take());
@@ -286,12 +286,12 @@ export class FakeNode {
     for (let at = 0; at < rows.length; ) {
       const group = rows.slice(at, at + Math.max(1, rows[at]!.atomicCount));
       at += group.length;
-      this.#answerGroup(group, builder);
+      this.#executeBatch(group, builder);
       onGroup();
     }
   }
 
-  #answerGroup(group: readonly ReceivedRow[], builder: ResultFrameBuilder): void {
+  #executeBatch(group: readonly ReceivedRow[], builder: ResultFrameBuilder): void {
     const scripted = group[0]!.kind === OPERATION_KIND.scan ? this.#scriptedScan() : this.onRow?.(group[0]!);
     if (scripted === 'silence') return;
     if (scripted !== undefined) {

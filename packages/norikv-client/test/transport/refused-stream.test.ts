@@ -47,7 +47,7 @@ test('operations on a rejected stream are retried, and writes are applied once',
   const before = node.rows.length;
   let first: readonly ReceivedRow[] | undefined;
   node.onRows = (rows, call) => {
-    if (first !== undefined) return call.answer(rows);
+    if (first !== undefined) return call.respond(rows);
     first = rows;
     // Apply everything and respond to nothing.
     call.apply(rows);
@@ -89,7 +89,7 @@ test('retries after a draining node ends its stream do not use the budget', asyn
   const node = await startNode();
   const client = await connect(node, { retryBudget: 0 });
   let refused = 0;
-  node.onRows = (rows, call) => (++refused < 4 ? refuse(call, 14) : call.answer(rows));
+  node.onRows = (rows, call) => (++refused < 4 ? refuse(call, 14) : call.respond(rows));
   await client.put('a', '1', { timeoutMs: 5_000 });
   expect(node.rows).toHaveLength(4);
   expect(client.stats()).toMatchObject({ retries: 3, failed: 0 });

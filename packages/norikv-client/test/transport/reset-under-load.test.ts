@@ -7,7 +7,8 @@ import { startNode } from '../support/harness.js';
 
 const WRITER = `
   import { NoriClient } from ${JSON.stringify(fileURLToPath(new URL('../../dist/index.js', import.meta.url)))};
-  const client = await NoriClient.connect({ endpoints: [process.argv[1]], reconnectDelayMinMs: 5, reconnectDelayMaxMs: 20 });
+  const options = { endpoints: [process.argv[1]], reconnectDelayMinMs: 5, reconnectDelayMaxMs: 20 };
+  const client = await NoriClient.connect(options);
   const endMs = Date.now() + 3000;
   let done = 0;
   await Promise.all(Array.from({ length: 20 }, async (_, i) => {

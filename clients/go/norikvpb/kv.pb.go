@@ -27,13 +27,13 @@ type PutRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Key   []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	Value []byte                 `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
-	// Time to live in milliseconds from now; 0 or absent, which look the same here: never expires. Whoever computes it checks that it is not 0.
+	// The time to live in milliseconds. 0 or absent means no expiry, so a caller that computes a TTL must check for 0.
 	TtlMs uint64 `protobuf:"varint,3,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
 	// Write only if the key does not exist.
 	IfAbsent bool `protobuf:"varint,4,opt,name=if_absent,json=ifAbsent,proto3" json:"if_absent,omitempty"`
 	// Write only if the key has this version.
 	IfVersion *Version `protobuf:"bytes,5,opt,name=if_version,json=ifVersion,proto3" json:"if_version,omitempty"`
-	// Makes the write safe to retry. Absent: a retry may apply twice.
+	// The idempotency key, which makes the write safe to retry. Without it, a retry may be applied twice.
 	Identity      *WriteIdentity `protobuf:"bytes,6,opt,name=identity,proto3" json:"identity,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -159,8 +159,8 @@ type GetRequest struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	Key         []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	Consistency Consistency            `protobuf:"varint,2,opt,name=consistency,proto3,enum=norikv.v1.Consistency" json:"consistency,omitempty"`
-	// With CONSISTENCY_STALE_OK: all that was acknowledged so many milliseconds ago must be seen. 0 or absent: no bound.
-	// For the freshest value ask with another consistency.
+	// With CONSISTENCY_STALE_OK: the result includes every write acknowledged at least this many milliseconds ago. 0 or
+	// absent means no bound. For the latest value, use another consistency level.
 	MaxStalenessMs uint32 `protobuf:"varint,3,opt,name=max_staleness_ms,json=maxStalenessMs,proto3" json:"max_staleness_ms,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -219,7 +219,7 @@ func (x *GetRequest) GetMaxStalenessMs() uint32 {
 
 type GetResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// False if there is no such key; then value and version are absent.
+	// False if the key does not exist. Then value and version are absent.
 	Found         bool     `protobuf:"varint,1,opt,name=found,proto3" json:"found,omitempty"`
 	Value         []byte   `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
 	Version       *Version `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
@@ -341,7 +341,7 @@ func (x *DeleteRequest) GetIdentity() *WriteIdentity {
 
 type DeleteResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// False if there was no such key.
+	// False if the key did not exist.
 	Deleted bool `protobuf:"varint,1,opt,name=deleted,proto3" json:"deleted,omitempty"`
 	// Version of the deletion itself.
 	Version       *Version `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
@@ -395,25 +395,25 @@ func (x *DeleteResponse) GetVersion() *Version {
 
 type ScanRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Only keys that begin with this.
+	// Only keys with this prefix.
 	Prefix []byte `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
-	// Lower bound; absent: none.
+	// The lower bound. Unbounded if absent.
 	Start []byte `protobuf:"bytes,2,opt,name=start,proto3,oneof" json:"start,omitempty"`
-	// True: keys equal to start are left out.
+	// Excludes a key equal to start.
 	StartExclusive bool `protobuf:"varint,3,opt,name=start_exclusive,json=startExclusive,proto3" json:"start_exclusive,omitempty"`
-	// Upper bound; absent: none.
+	// The upper bound. Unbounded if absent.
 	End []byte `protobuf:"bytes,4,opt,name=end,proto3,oneof" json:"end,omitempty"`
-	// True: keys equal to end are part of the range.
+	// Includes a key equal to end.
 	EndInclusive bool `protobuf:"varint,5,opt,name=end_inclusive,json=endInclusive,proto3" json:"end_inclusive,omitempty"`
 	// Descending order.
 	Reverse bool `protobuf:"varint,6,opt,name=reverse,proto3" json:"reverse,omitempty"`
-	// Entries in this page at most; 0: the server's default (1000); over 10,000: refused. A page ends at 1 MiB at the
-	// latest, and may end before: only an empty `next_token` says that there is no more.
+	// The maximum number of entries in this page, up to 10,000. 0 means the default of 1,000. A page is also limited to
+	// about 1 MiB and may be shorter or empty: only an empty `next_token` ends a scan.
 	Limit       uint32      `protobuf:"varint,7,opt,name=limit,proto3" json:"limit,omitempty"`
 	Consistency Consistency `protobuf:"varint,8,opt,name=consistency,proto3,enum=norikv.v1.Consistency" json:"consistency,omitempty"`
-	// `next_token` of the page before; the other fields must be as they were.
+	// The `next_token` of the previous page. The other fields must be unchanged.
 	Token []byte `protobuf:"bytes,9,opt,name=token,proto3" json:"token,omitempty"`
-	// As of a get.
+	// See GetRequest.
 	MaxStalenessMs uint32 `protobuf:"varint,10,opt,name=max_staleness_ms,json=maxStalenessMs,proto3" json:"max_staleness_ms,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -582,7 +582,7 @@ func (x *ScanEntry) GetVersion() *Version {
 type ScanResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Entries []*ScanEntry           `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
-	// Empty: the range is exhausted.
+	// Empty if the range is exhausted.
 	NextToken     []byte `protobuf:"bytes,2,opt,name=next_token,json=nextToken,proto3" json:"next_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -632,52 +632,54 @@ func (x *ScanResponse) GetNextToken() []byte {
 	return nil
 }
 
-// Many operations as columns. Row i is operation `first_id + i`. A column that is empty has its default in every row.
-// Sparse columns name their rows in strictly ascending order. A frame whose columns contradict each other is refused as a
-// whole with INVALID_ARGUMENT (on a stream: the stream ends); a bad key, value or size fails its own row only.
+// Many operations, encoded as columns. Row i is operation `first_id + i`. An empty column means the default in every
+// row. A sparse column lists its rows in strictly ascending order.
+//
+// A frame with inconsistent columns is rejected as a whole with INVALID_ARGUMENT, which also ends a stream. An invalid
+// key, value or size fails only its own row.
 type OperationFrame struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Ids are chosen by the caller, unique among its unanswered operations of this stream. Default of a unary call: 0.
+	// The caller chooses IDs, which must be unique among its in-flight operations on the stream. A unary call can use 0.
 	FirstId uint32 `protobuf:"varint,1,opt,name=first_id,json=firstId,proto3" json:"first_id,omitempty"`
-	// One byte a row: 1 get, 2 put, 3 delete, 4 scan.
+	// One byte per row: 1 get, 2 put, 3 delete, 4 scan.
 	Kinds []byte `protobuf:"bytes,2,opt,name=kinds,proto3" json:"kinds,omitempty"`
-	// One a row; that of a scan is empty.
+	// One per row. Empty for a scan.
 	Keys [][]byte `protobuf:"bytes,3,rep,name=keys,proto3" json:"keys,omitempty"`
-	// One a put row, in order.
+	// One per put row.
 	Values [][]byte `protobuf:"bytes,4,rep,name=values,proto3" json:"values,omitempty"`
-	// One byte a get row, in order: a Consistency.
+	// One byte per get row: a Consistency.
 	Consistencies []byte `protobuf:"bytes,5,opt,name=consistencies,proto3" json:"consistencies,omitempty"`
-	// One a row, or one for all: milliseconds until the operation must not be started any more; 0 or absent: none.
+	// One per row, or one for all rows: milliseconds after which the operation must not start. 0 or absent means no
+	// limit.
 	TimeoutsMs []uint32 `protobuf:"varint,6,rep,packed,name=timeouts_ms,json=timeoutsMs,proto3" json:"timeouts_ms,omitempty"`
-	// For all write rows of the frame.
+	// client_id, sequences, floor and ages_ms are the idempotency keys of the write rows: see WriteIdentity.
 	ClientId []byte `protobuf:"bytes,7,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
-	// One a write row, in order. Rows of one atomic group share one sequence.
+	// One per write row. The rows of an atomic batch share one sequence.
 	Sequences []float64 `protobuf:"fixed64,8,rep,packed,name=sequences,proto3" json:"sequences,omitempty"`
 	Floor     float64   `protobuf:"fixed64,9,opt,name=floor,proto3" json:"floor,omitempty"`
-	// One a write row, in order: milliseconds since the client first sent this write. 0: the first attempt; retries send at
-	// least 1.
+	// One per write row: milliseconds since the first attempt. 0 for the first attempt, at least 1 for a retry.
 	AgesMs []uint32 `protobuf:"varint,10,rep,packed,name=ages_ms,json=agesMs,proto3" json:"ages_ms,omitempty"`
-	// Sparse: rows with a time to live, and the milliseconds; 0: never expires.
+	// Sparse: rows with a time to live, and their TTLs in milliseconds. 0 means no expiry.
 	TtlRows []uint32  `protobuf:"varint,11,rep,packed,name=ttl_rows,json=ttlRows,proto3" json:"ttl_rows,omitempty"`
 	TtlsMs  []float64 `protobuf:"fixed64,12,rep,packed,name=ttls_ms,json=ttlsMs,proto3" json:"ttls_ms,omitempty"`
-	// Sparse: put rows that must not exist.
+	// Sparse: put rows whose key must not exist.
 	IfAbsentRows []uint32 `protobuf:"varint,13,rep,packed,name=if_absent_rows,json=ifAbsentRows,proto3" json:"if_absent_rows,omitempty"`
 	// Sparse: write rows with an expected version.
 	IfVersionRows    []uint32  `protobuf:"varint,14,rep,packed,name=if_version_rows,json=ifVersionRows,proto3" json:"if_version_rows,omitempty"`
 	IfVersionTerms   []float64 `protobuf:"fixed64,15,rep,packed,name=if_version_terms,json=ifVersionTerms,proto3" json:"if_version_terms,omitempty"`
 	IfVersionIndexes []float64 `protobuf:"fixed64,16,rep,packed,name=if_version_indexes,json=ifVersionIndexes,proto3" json:"if_version_indexes,omitempty"`
-	// Sparse: atomic groups of write rows, as first row and number of rows, ascending and not overlapping. All keys of a
-	// group are in one shard. If one row of a group fails, every row of it fails with the same error.
+	// Sparse: atomic batches of write rows, as first row and row count, ascending and without overlap. All keys of a
+	// batch must be in one shard. If one row fails, all rows of the batch fail with the same error.
 	AtomicStarts []uint32 `protobuf:"varint,17,rep,packed,name=atomic_starts,json=atomicStarts,proto3" json:"atomic_starts,omitempty"`
 	AtomicCounts []uint32 `protobuf:"varint,18,rep,packed,name=atomic_counts,json=atomicCounts,proto3" json:"atomic_counts,omitempty"`
-	// Ids of earlier operations of this stream that need not be executed any more. No answer is owed for them beyond
-	// the one they get (CANCELLED, or their result if they were already under way).
+	// IDs of earlier operations on this stream to cancel. Each still gets exactly one result: CANCELLED, or its normal
+	// result if it had already started.
 	Cancels []uint32 `protobuf:"varint,19,rep,packed,name=cancels,proto3" json:"cancels,omitempty"`
-	// One a get row, in order: see GetRequest.
+	// One per get row: see GetRequest.
 	MaxStalenessesMs []uint32 `protobuf:"varint,22,rep,packed,name=max_stalenesses_ms,json=maxStalenessesMs,proto3" json:"max_stalenesses_ms,omitempty"`
-	// One a scan row, in order: an encoded ScanRequest.
+	// One per scan row: an encoded ScanRequest.
 	Scans [][]byte `protobuf:"bytes,23,rep,name=scans,proto3" json:"scans,omitempty"`
-	// Sparse: rows that belong to a trace, and where in it: `traceparent` of the W3C. Of an atomic group its first row.
+	// Sparse: traced rows and their W3C `traceparent`. For an atomic batch, list its first row.
 	TraceRows     []uint32 `protobuf:"varint,24,rep,packed,name=trace_rows,json=traceRows,proto3" json:"trace_rows,omitempty"`
 	Traceparents  []string `protobuf:"bytes,25,rep,name=traceparents,proto3" json:"traceparents,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -875,19 +877,19 @@ func (x *OperationFrame) GetTraceparents() []string {
 	return nil
 }
 
-// Results of operations, as columns, in any order. Row i answers operation `ids[i]`.
+// Results in any order, encoded as columns. Row i is the result of operation `ids[i]`.
 type ResultFrame struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Ids   []uint32               `protobuf:"varint,1,rep,packed,name=ids,proto3" json:"ids,omitempty"`
-	// One byte a row: 0 done, 1 not found (get: no value; delete: there was none), 2 failed.
+	// One byte per row: 0 done, 1 key not found (get or delete), 2 failed.
 	Statuses []byte `protobuf:"bytes,2,opt,name=statuses,proto3" json:"statuses,omitempty"`
-	// One a successful get or scan row (status 0), in order. That of a scan is an encoded ScanResponse.
+	// One per get or scan row with status 0. For a scan it is an encoded ScanResponse.
 	Values [][]byte `protobuf:"bytes,3,rep,name=values,proto3" json:"values,omitempty"`
-	// Versions, one a row; 0 where there is none. Empty `terms`: every row's term is `term`.
+	// Versions, one per row, with index 0 for a row that has none. If `terms` is empty, every row's term is `term`.
 	Term    uint32    `protobuf:"varint,4,opt,name=term,proto3" json:"term,omitempty"`
 	Terms   []float64 `protobuf:"fixed64,5,rep,packed,name=terms,proto3" json:"terms,omitempty"`
 	Indexes []float64 `protobuf:"fixed64,6,rep,packed,name=indexes,proto3" json:"indexes,omitempty"`
-	// One a failed row, in order.
+	// One per failed row.
 	Errors        []*ErrorDetail `protobuf:"bytes,7,rep,name=errors,proto3" json:"errors,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -23,17 +23,18 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// How fresh a read must be.
+// The consistency level of a read.
 type Consistency int32
 
 const (
 	// The default: CONSISTENCY_LEASE.
 	Consistency_CONSISTENCY_UNSPECIFIED Consistency = 0
-	// Linearizable, by the leader's lease; no round trip.
+	// Linearizable, served under the leader's lease without a round trip to other replicas.
 	Consistency_CONSISTENCY_LEASE Consistency = 1
 	// Linearizable, confirmed by a quorum round (read index).
 	Consistency_CONSISTENCY_LINEARIZABLE Consistency = 2
-	// Whatever the asked replica has applied. Where a request says how stale that may be and this replica cannot vouch for it, CONSISTENCY_LEASE.
+	// Served from the applied state of the receiving replica. If the request bounds staleness and the replica cannot
+	// guarantee that bound, the read is handled as CONSISTENCY_LEASE.
 	Consistency_CONSISTENCY_STALE_OK Consistency = 3
 )
 
@@ -85,37 +86,37 @@ type ErrorCode int32
 
 const (
 	ErrorCode_ERROR_CODE_UNSPECIFIED ErrorCode = 0
-	// A request that can never succeed as it is: the message names field, limit and value.
+	// The request is invalid and must not be retried. The message names the field, the limit and the value.
 	ErrorCode_ERROR_CODE_INVALID_ARGUMENT ErrorCode = 1
-	// ifVersion did not hold; `current` is the key's version, absent if there is no such key.
+	// The if_version condition failed. `current` is the key's version, or absent if the key does not exist.
 	ErrorCode_ERROR_CODE_VERSION_MISMATCH ErrorCode = 2
-	// ifAbsent did not hold; `current` is the key's version.
+	// The if_absent condition failed. `current` is the key's version.
 	ErrorCode_ERROR_CODE_ALREADY_EXISTS ErrorCode = 3
-	// An atomic batch touches several shards.
+	// An atomic batch spans several shards.
 	ErrorCode_ERROR_CODE_CROSS_SHARD ErrorCode = 4
-	// This node does not lead the key's shard; `leader_id` and `leader_address` name who does, if known.
+	// This node is not the leader of the key's Raft group. `leader_id` and `leader_address` name the leader, if known.
 	ErrorCode_ERROR_CODE_NOT_LEADER ErrorCode = 5
-	// No quorum: the write was not done.
+	// The Raft group has no quorum. The request was not applied.
 	ErrorCode_ERROR_CODE_QUORUM_UNAVAILABLE ErrorCode = 6
-	// The write was logged but not known to be committed in time; retry it with the same client id and sequence.
+	// The write is in the log, but its commit was not confirmed in time. Retry with the same client ID and sequence.
 	ErrorCode_ERROR_CODE_COMMIT_TIMEOUT ErrorCode = 7
 	// The deadline passed before the operation was executed.
 	ErrorCode_ERROR_CODE_DEADLINE_EXCEEDED ErrorCode = 8
 	// The caller cancelled before the operation was executed.
 	ErrorCode_ERROR_CODE_CANCELLED ErrorCode = 9
-	// A bounded resource is used up (disk, queue, memory): nothing was done, later it may work.
+	// Disk, memory or a queue is full. The request was not applied and may succeed later.
 	ErrorCode_ERROR_CODE_RESOURCE_EXHAUSTED ErrorCode = 10
-	// Whether the write was done can no longer be known.
+	// The write may or may not have been applied.
 	ErrorCode_ERROR_CODE_OUTCOME_UNKNOWN ErrorCode = 11
-	// The write's sequence is below the floor its client has already declared resolved: refused.
+	// The write was rejected because its sequence is below the floor that its client has already reported.
 	ErrorCode_ERROR_CODE_STALE_SEQUENCE ErrorCode = 12
-	// The node is starting, draining or gone: nothing was done.
+	// The node is starting, draining or down. The request was not applied.
 	ErrorCode_ERROR_CODE_UNAVAILABLE ErrorCode = 13
-	// Stored bytes fail their checksum; the message names file and offset.
+	// Stored data failed its checksum. The message names the file and offset.
 	ErrorCode_ERROR_CODE_CORRUPTION ErrorCode = 14
-	// A defect of the node.
+	// A bug in the node.
 	ErrorCode_ERROR_CODE_INTERNAL ErrorCode = 15
-	// Not offered by this node or version.
+	// This node or version does not support the request.
 	ErrorCode_ERROR_CODE_UNIMPLEMENTED ErrorCode = 16
 )
 
@@ -188,7 +189,8 @@ func (ErrorCode) EnumDescriptor() ([]byte, []int) {
 	return file_norikv_v1_types_proto_rawDescGZIP(), []int{1}
 }
 
-// Position in the log of its shard of the entry that wrote a key. Compared as a pair, term first.
+// The version of a key: the position of the entry that wrote it in its Raft group's log. Versions of one key compare by
+// term, then by index.
 type Version struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Below 2^53.
@@ -243,20 +245,20 @@ func (x *Version) GetIndex() uint64 {
 	return 0
 }
 
-// Why an operation failed. In unary calls it travels as a detail of the status, in frames as a row.
+// Why an operation failed. A unary call carries it in the status details, and a result frame in `errors`.
 type ErrorDetail struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Code  ErrorCode              `protobuf:"varint,1,opt,name=code,proto3,enum=norikv.v1.ErrorCode" json:"code,omitempty"`
-	// One sentence: what happened and what to do.
+	// A human-readable description and remedy. Programs should match on `code`.
 	Message string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
 	// For VERSION_MISMATCH and ALREADY_EXISTS.
 	Current *Version `protobuf:"bytes,3,opt,name=current,proto3" json:"current,omitempty"`
 	// For NOT_LEADER, if known.
 	LeaderId      string `protobuf:"bytes,4,opt,name=leader_id,json=leaderId,proto3" json:"leader_id,omitempty"`
 	LeaderAddress string `protobuf:"bytes,5,opt,name=leader_address,json=leaderAddress,proto3" json:"leader_address,omitempty"`
-	// For RESOURCE_EXHAUSTED and UNAVAILABLE: how long to wait before trying again; 0 if unknown.
+	// For RESOURCE_EXHAUSTED and UNAVAILABLE: the delay before a retry, or 0 if unknown.
 	RetryAfterMs uint32 `protobuf:"varint,6,opt,name=retry_after_ms,json=retryAfterMs,proto3" json:"retry_after_ms,omitempty"`
-	// For NOT_LEADER: the Raft term in which that node leads; 0: it is only the one that is to lead. Below 2^53.
+	// For NOT_LEADER: the Raft term in which that node leads, or 0 if it is only the preferred leader. Below 2^53.
 	LeaderTerm    uint64 `protobuf:"varint,7,opt,name=leader_term,json=leaderTerm,proto3" json:"leader_term,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -341,17 +343,18 @@ func (x *ErrorDetail) GetLeaderTerm() uint64 {
 	return 0
 }
 
-// Identity of a write, so that a retry is applied at most once. A server that already has an outcome for
-// (client_id, sequence) answers with that outcome.
+// The idempotency key of a write. A node that already has an outcome for (client_id, sequence) returns that outcome
+// instead of applying the write again.
 type WriteIdentity struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 16 random bytes, new for each client instance.
 	ClientId []byte `protobuf:"bytes,1,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
-	// Counts the client's writes from 1. Below 2^53.
+	// Numbers the client's writes from 1. Below 2^53.
 	Sequence uint64 `protobuf:"varint,2,opt,name=sequence,proto3" json:"sequence,omitempty"`
-	// All sequences below are resolved: the server may forget their outcomes. Below 2^53.
+	// The lowest unacknowledged sequence. The client will never resend a lower one, so nodes may discard those outcomes.
+	// Below 2^53.
 	Floor uint64 `protobuf:"varint,3,opt,name=floor,proto3" json:"floor,omitempty"`
-	// Milliseconds since the client first sent this write. 0: the first attempt; retries send at least 1.
+	// Milliseconds since the first attempt of this write: 0 for the first attempt, at least 1 for a retry.
 	AgeMs         uint64 `protobuf:"varint,4,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -1,4 +1,4 @@
-// Time to encode and decode a frame of 256 rows with protobuf-es and with this package's encoder, and to route its keys.
+// Measures encoding and decoding a frame of 256 rows with protobuf-es and with this package, and routing its keys.
 // Run after a build: node packages/norikv-protocol/bench/frames.mjs
 import { create, fromBinary, toBinary } from '@bufbuild/protobuf';
 import {

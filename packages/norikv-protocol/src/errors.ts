@@ -1,11 +1,11 @@
-// The error codes of NoriKV: one table for the SDK, every transport of the server, and clients in other languages.
-// Names and numbers are those of `norikv.v1.ErrorCode` and never change their meaning.
+// The error codes shared by the SDKs and every server transport. Names and numbers are those of `norikv.v1.ErrorCode`
+// and never change their meaning.
 import { ErrorCode } from './gen/norikv/v1/types_pb.js';
 
-/** Name of an error code: that of the protobuf enum without its prefix. */
+/** The name of an error code: the protobuf enum value without its prefix. */
 export type ErrorCodeName = Exclude<keyof typeof ErrorCode, 'UNSPECIFIED'>;
 
-/** How one error code travels and what a client does with it. */
+/** How an error code maps to each transport, and whether clients retry it. */
 export interface ErrorCodeRow {
   /** Number in `norikv.v1.ErrorCode`. */
   readonly number: number;
@@ -15,7 +15,7 @@ export interface ErrorCodeRow {
   readonly grpcStatus: number;
   /** Status of the REST endpoints. */
   readonly httpStatus: number;
-  /** Whether a client repeats the operation by itself within its deadline; writes with the same identity. */
+  /** Whether a client retries automatically within its deadline. A write is retried with the same idempotency key. */
   readonly retryable: boolean;
 }
 
@@ -27,7 +27,7 @@ const row = (
   retryable: boolean,
 ): ErrorCodeRow => Object.freeze({ number: code, connectCode, grpcStatus, httpStatus, retryable });
 
-/** Every error code with its numbers in the other worlds. */
+/** Every error code with its Connect, gRPC and HTTP status. */
 export const ERROR_TABLE: Readonly<Record<ErrorCodeName, ErrorCodeRow>> = Object.freeze({
   INVALID_ARGUMENT: row(ErrorCode.INVALID_ARGUMENT, 'invalid_argument', 3, 400, false),
   VERSION_MISMATCH: row(ErrorCode.VERSION_MISMATCH, 'failed_precondition', 9, 412, false),
@@ -54,21 +54,21 @@ const NAMES: readonly ErrorCodeName[] = Object.freeze(
   }, []),
 );
 
-/** Name of a number on the wire; `INTERNAL` for one this version does not know. */
+/** Returns the name of a wire code, or `INTERNAL` for an unknown one. */
 export const errorCodeName = (code: number): ErrorCodeName => NAMES[code] ?? 'INTERNAL';
 
 /** Codes of {@link ProtocolError}. */
 export type ProtocolErrorCode =
-  /** The peer announced a message over the limit. */
+  /** The length prefix of a message exceeds the limit. */
   | 'PROTOCOL_MESSAGE_TOO_LARGE'
   /** The peer sent a compressed message; NoriKV streams are not compressed. */
   | 'PROTOCOL_COMPRESSED'
-  /** The first byte of a message is neither 0 nor 1: this is no gRPC stream. */
+  /** The first byte of a message is neither 0 nor 1, so this is not a gRPC stream. */
   | 'PROTOCOL_NOT_GRPC'
-  /** A message does not decode. */
+  /** A message cannot be decoded, or its columns are inconsistent. */
   | 'PROTOCOL_MALFORMED';
 
-/** Bytes on a connection that break the protocol. The connection cannot be used any more. */
+/** A protocol violation by the peer. The connection must be closed. */
 export class ProtocolError extends Error {
   override readonly name = 'ProtocolError';
 

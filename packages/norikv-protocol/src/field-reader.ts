@@ -1,13 +1,15 @@
-// Reads the fields of a protobuf message one by one, for frames: one pass, bytes as views of the message, no reflection. Accepts what
-// protobuf-es accepts: fields in any order, packed and unpacked numbers, unknown fields, a scalar given twice (the last counts).
 import { ProtocolError } from './errors.js';
 
-/** How a field is encoded. */
+/** Protobuf wire types. */
 export const WIRE = Object.freeze({ varint: 0, fixed64: 1, bytes: 2, fixed32: 5 } as const);
 
 const NO_BYTES = new Uint8Array(0);
 
-/** What decoders of frames have in common. */
+/**
+ * The base class of hand-written protobuf decoders. It reads fields in one pass without reflection, and returns bytes
+ * as views of the message. Like protobuf-es, it accepts fields in any order, packed and unpacked numbers, unknown
+ * fields, and a repeated scalar (the last value wins).
+ */
 export abstract class FieldReader {
   readonly #message: string;
   readonly #fieldNames: readonly string[];
@@ -18,8 +20,8 @@ export abstract class FieldReader {
   #field = 0;
 
   /**
-   * @param message what is read, for errors
-   * @param fieldNames the name of each field, by its number
+   * @param message the name of the message, for errors
+   * @param fieldNames field names, indexed by field number
    */
   protected constructor(message: string, fieldNames: readonly string[]) {
     this.#message = message;
@@ -85,7 +87,7 @@ export abstract class FieldReader {
     return view;
   }
 
-  /** Adds one number, or a packed column of them. */
+  /** Appends one number or a packed column. */
   protected addUint32s(numbers: number[], wire: number): void {
     if (wire === WIRE.varint) {
       numbers.push(this.#varint());
@@ -99,7 +101,7 @@ export abstract class FieldReader {
     this.#end = messageEnd;
   }
 
-  /** Adds one number, or a packed column of them. */
+  /** Appends one number or a packed column. */
   protected addDoubles(numbers: number[], wire: number): void {
     if (wire === WIRE.fixed64) {
       numbers.push(this.#double());
@@ -150,7 +152,7 @@ export abstract class FieldReader {
     return this.fail('has a number of more than 10 bytes');
   }
 
-  /** Length of what follows, which lies within the message. */
+  /** Reads a length prefix and checks that it fits in the message. */
   #length(): number {
     const length = this.#varint();
     if (length > this.#end - this.#at) this.fail(`announces ${length} bytes, ${this.#end - this.#at} are left`);

@@ -1,6 +1,6 @@
-// Writes operation and result frames as whole gRPC messages: prefix and protobuf bytes in one buffer of the exact size, each
-// key and value copied once. The bytes equal those of protobuf-es (a property test holds both together); what is saved is
-// its growing buffer and the copy behind the prefix, about two thirds of the time for frames with values (bench/frames.mjs).
+// Encodes operation and result frames as complete gRPC messages, in one buffer of the exact size with each key and
+// value copied once. The bytes equal those of protobuf-es, which a property test checks. Avoiding its growing buffer
+// and the copy after the prefix saves about two thirds of the time for frames with values (bench/frames.mjs).
 import { toBinary } from '@bufbuild/protobuf';
 import { MESSAGE_PREFIX_BYTES, writeMessagePrefix } from './framing.js';
 import { type ErrorDetail, ErrorDetailSchema } from './gen/norikv/v1/types_pb.js';
@@ -40,7 +40,7 @@ const repeatedBytesSize = (tagBytes: number, items: readonly Uint8Array[]): numb
   return size;
 };
 
-/** One message being written; reused, since encoding is synchronous. */
+/** Writes one message. A single instance is reused, since encoding is synchronous. */
 class Writer {
   #bytes: Uint8Array = new Uint8Array(0);
   #view = new DataView(this.#bytes.buffer);
@@ -103,7 +103,7 @@ class Writer {
     this.varint(length);
     const bytes = this.#bytes;
     const at = this.#at;
-    // Below some dozen bytes a loop beats the call to set().
+    // For a few dozen bytes, a loop is faster than set().
     if (length <= 32) for (let i = 0; i < length; i++) bytes[at + i] = value[i]!;
     else bytes.set(value, at);
     this.#at = at + length;
@@ -133,7 +133,7 @@ const utf8 = new TextEncoder();
 const EMPTY_VIEW = new DataView(EMPTY.buffer);
 const writer = new Writer();
 
-/** The frame as a gRPC message, its prefix included, ready to be written to a stream. */
+/** Encodes a frame as a length-prefixed gRPC message. */
 export const encodeOperationFrame = (frame: OperationColumns): Uint8Array => {
   const timeouts = uint32sBytes(frame.timeoutsMs);
   const ages = uint32sBytes(frame.agesMs);
@@ -197,7 +197,7 @@ export const encodeOperationFrame = (frame: OperationColumns): Uint8Array => {
   return writer.end();
 };
 
-/** The frame as a gRPC message, its prefix included, ready to be written to a stream. */
+/** Encodes a frame as a length-prefixed gRPC message. */
 export const encodeResultFrame = (frame: ResultColumns): Uint8Array => {
   const ids = uint32sBytes(frame.ids);
   const errors = frame.errors.length === 0 ? [] : frame.errors.map((error) => toBinary(ErrorDetailSchema, error));

@@ -1,12 +1,12 @@
-// Messages on a gRPC stream, for those who speak it on node:http2 core streams:
+// gRPC message framing, for use directly on node:http2 streams:
 //
-//   byte 0      0: not compressed (1, compressed, is refused: NoriKV streams never are)
-//   bytes 1-4   length of the message, big-endian
+//   byte 0      compression flag; must be 0, because NoriKV streams are never compressed
+//   bytes 1-4   message length, big-endian
 //   …           the message
 import { ProtocolError } from './errors.js';
 import { LIMITS } from './limits.js';
 
-/** Bytes before each message. */
+/** The size of the prefix of each message. */
 export const MESSAGE_PREFIX_BYTES = 5;
 
 /** Writes the prefix of a message of `length` bytes at `offset`. */
@@ -27,11 +27,11 @@ export const frameMessage = (message: Uint8Array): Uint8Array => {
 };
 
 /**
- * Cuts the chunks of a stream into messages. A message that arrives in one chunk is handed on as a view of it; one that
- * arrives in several gets a buffer of its announced length, into which each chunk is copied once: the work is linear in
- * the bytes, and tiny chunks pin no memory.
+ * Splits the chunks of a stream into messages. A message within one chunk is delivered as a view of it. A message that
+ * spans chunks gets a buffer of its declared length, into which each chunk is copied once, so the work is linear and
+ * small chunks are not retained.
  *
- * After an error has been thrown the splitter takes nothing more: end the stream.
+ * After an error the splitter ignores further input: end the stream.
  */
 export class MessageSplitter {
   readonly #onMessage: (message: Uint8Array) => void;
@@ -40,19 +40,19 @@ export class MessageSplitter {
   /** Bytes of the prefix that have arrived. */
   #prefixBytes = 0;
   #length = 0;
-  /** The message being joined; of no use while `#filled` is 0. */
+  /** The message being reassembled. Meaningless while `#filled` is 0. */
   #partial: Uint8Array = this.#prefix;
   #filled = 0;
-  /** Memory that is used again. */
+  /** The reusable reassembly buffer. */
   #kept: Uint8Array = this.#prefix;
   readonly #keptBytesMax: number;
   #failed = false;
 
   /**
-   * @param onMessage called synchronously from {@link push} with each whole message, without its prefix
-   * @param messageBytesMax longest message accepted; default: the limit of a request
-   * @param keptBytesMax joined messages up to this length get the same memory again and again: they are only valid until `onMessage` returns.
-   * Default 0: each has memory of its own
+   * @param onMessage called synchronously from {@link push} with each complete message, without its prefix
+   * @param messageBytesMax the largest accepted message; default: the request limit
+   * @param keptBytesMax reassembled messages up to this size share one buffer, and are valid only until `onMessage`
+   *   returns; default 0, which gives each its own buffer
    */
   constructor(
     onMessage: (message: Uint8Array) => void,
@@ -64,13 +64,13 @@ export class MessageSplitter {
     this.#keptBytesMax = keptBytesMax;
   }
 
-  /** Bytes held of a message that is not whole yet. 0 at the end of a stream that ended between messages. */
+  /** Buffered bytes of an incomplete message. 0 if the stream ended at a message boundary. */
   get pendingBytes(): number {
     return this.#prefixBytes + this.#filled;
   }
 
   /**
-   * Takes the next chunk. The splitter and the messages it hands on keep views of it: it must not be written to again.
+   * Consumes the next chunk. The splitter and its messages keep views of the chunk, so it must not be modified.
    *
    * @throws ProtocolError `PROTOCOL_MESSAGE_TOO_LARGE`, `PROTOCOL_COMPRESSED` or `PROTOCOL_NOT_GRPC`
    */

@@ -1,6 +1,5 @@
-// norikv-protocol: what NoriKV clients and servers agree on.
+// norikv-protocol: the messages, framing, key hash, error codes and limits shared by NoriKV clients and servers.
 
-// For users: limits, ports, errors, key to shard.
 export {
   ERROR_TABLE,
   type ErrorCodeName,
@@ -10,7 +9,6 @@ export {
   type ProtocolErrorCode,
 } from './errors.js';
 export { FieldReader, WIRE } from './field-reader.js';
-// For those who speak the protocol: messages, services, frames and streams.
 export { encodeOperationFrame, encodeResultFrame, type ResultColumns } from './frame-encoder.js';
 export { frameMessage, MESSAGE_PREFIX_BYTES, MessageSplitter, writeMessagePrefix } from './framing.js';
 export * from './gen/grpc/health/v1/health_pb.js';

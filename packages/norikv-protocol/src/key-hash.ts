@@ -1,19 +1,19 @@
-// Which shard a key belongs to ("xxh64-jump-v1"): xxHash64 with seed 0 of the key, or of its hash tag if it has one, then
-// jump consistent hash (Lamping & Veach, "A Fast, Minimal Memory, Consistent Hash Algorithm") in its canonical order.
-// The 64-bit arithmetic is done in 32-bit halves, since BigInt would cost more than all the rest of routing a key.
-// `vectors.json` beside this package's manifest lets implementations in other languages check themselves.
+// Maps keys to shards ("xxh64-jump-v1"): xxHash64 with seed 0 of the hash tag or the whole key, then jump consistent
+// hash (Lamping & Veach, "A Fast, Minimal Memory, Consistent Hash Algorithm") with the paper's order of operations. The
+// 64-bit arithmetic uses 32-bit halves, because BigInt would cost more than the rest of routing a key. `vectors.json`
+// has test vectors for implementations in other languages.
 import { createXXHash64 } from 'hash-wasm';
 import { SHORT_HASH_BYTES_END, shortHash, shortHashHigh } from './short-hash.js';
 
-/** Name of this way from key to shard, as `ClusterView.key_hash` carries it. */
+/** The name of this mapping, as reported in `ClusterView.key_hash`. */
 export const KEY_HASH_NAME = 'xxh64-jump-v1';
 
 const OPEN = 0x7b; // {
 const CLOSE = 0x7d; // }
 
 /**
- * The part of a key that decides its shard: what lies between the first `{` and the next `}` if that is not empty, else
- * the whole key. A view of `key`, or `key` itself. Keys with one tag share a shard, so an atomic batch can span them.
+ * Returns the part of a key that determines its shard: a view of the bytes between the first `{` and the next `}`, or
+ * `key` itself if they are absent or empty. Keys with the same tag share a shard, so an atomic batch can span them.
  */
 export const hashTagOf = (key: Uint8Array): Uint8Array => {
   const open = key.indexOf(OPEN);
@@ -53,7 +53,7 @@ export const jumpHash = (high: number, low: number, buckets: number): number => 
 
 /** Maps keys to shards. Synchronous; get one from {@link loadKeyHasher}. */
 export interface KeyHasher {
-  /** xxHash64 with seed 0 of all of `bytes`, hash tags not looked at. For tools and tests: hot paths use `shardOf`. */
+  /** xxHash64 with seed 0 of all of `bytes`, ignoring hash tags. For tools and tests; hot paths use `shardOf`. */
   hash(bytes: Uint8Array): bigint;
   /** Shard of `key`, 0 … `shardCount` - 1, by its hash tag if it has one. */
   shardOf(key: Uint8Array, shardCount: number): number;
@@ -61,7 +61,7 @@ export interface KeyHasher {
 
 let loading: Promise<KeyHasher> | undefined;
 
-/** The key hasher of this process: made at the first call, the same ever after. Rejects if WebAssembly is not available. */
+/** Returns the process-wide key hasher, created on first use. Rejects if WebAssembly is not available. */
 export const loadKeyHasher = (): Promise<KeyHasher> => {
   loading ??= createXXHash64().then((xxh64) => {
     const digest = (bytes: Uint8Array): Uint8Array => xxh64.init().update(bytes).digest('binary');

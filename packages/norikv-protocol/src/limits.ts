@@ -1,9 +1,9 @@
-// What NoriKV accepts at most. Clients check before they send, servers before they decode; both name limit and size.
+// Protocol limits and default ports. Clients check limits before sending, and servers before decoding.
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
-/** Limits of the protocol. Sizes in bytes, both ends inclusive. */
+/** Protocol limits. Sizes are in bytes, and bounds are inclusive. */
 export const LIMITS = Object.freeze({
   /** Keys are not empty. */
   keyBytesMin: 1,
@@ -12,21 +12,21 @@ export const LIMITS = Object.freeze({
   valueBytesMax: MIB,
   /** One request message or operation frame, encoded, without its 5-byte prefix. */
   requestBytesMax: 2 * MIB,
-  /** One response message or result frame, encoded: a frame's worth of values and what surrounds them. */
+  /** One response message or result frame, encoded. */
   responseBytesMax: 4 * MIB,
-  /** Rows of one operation frame, and ids in its `cancels`. */
+  /** Rows in one operation frame, and IDs in its `cancels`. */
   frameRowsMax: 4096,
-  /** Entries of a scan page when the caller names no limit. */
+  /** Entries in a scan page if the request sets no limit. */
   scanLimitDefault: 1000,
-  /** Entries of a scan page that a caller may ask for. */
+  /** The largest page limit that a request may set. */
   scanLimitMax: 10_000,
-  /** Keys and values of a scan page together; a page holds at least one entry whatever its size. */
+  /** Key and value bytes in a scan page. A single entry may exceed it. */
   scanPageBytesMax: MIB,
   clientIdBytes: 16,
   clusterIdBytes: 16,
-  /** Outcomes of writes above the floor that each shard keeps for a client. */
+  /** Write outcomes per client that each Raft group keeps in its deduplication table. */
   outcomesPerClientMax: 1024,
-  /** Sequences, floors, terms, indexes and times are integers up to this. */
+  /** The largest sequence, floor, term, index or time. */
   integerMax: Number.MAX_SAFE_INTEGER,
 } as const);
 
@@ -41,5 +41,5 @@ export const PORTS = Object.freeze({
   http: 8080,
 } as const);
 
-/** Shards of a cluster unless configured otherwise at bootstrap. */
+/** The number of shards in a cluster. */
 export const SHARD_COUNT_DEFAULT = 1024;

@@ -1,6 +1,5 @@
-// Operation frames, as both sides see them: is a frame's set of columns consistent, and what does each row say. Nothing
-// here allocates for a valid frame. Keys, values and expiry are checked row by row by the node, since a bad key fails its
-// own row only; what is checked here are the columns, without which no row can be told from the next.
+// Validates and reads operation frames, without allocating for a valid one. Only the consistency of the columns is
+// checked here. The node checks keys, values and TTLs row by row, because those fail only their own row.
 import { Consistency } from './gen/norikv/v1/types_pb.js';
 import { LIMITS } from './limits.js';
 
@@ -27,12 +26,12 @@ export interface OperationColumns {
   cancels: number[];
   maxStalenessesMs: number[];
   scans: Uint8Array[];
-  /** Absent: no row belongs to a trace. */
+  /** Absent if no row is traced. */
   traceRows?: number[];
   traceparents?: string[];
 }
 
-/** What a row of an operation frame asks for. */
+/** The values of the `kinds` column. */
 export const OPERATION_KIND = Object.freeze({ get: 1, put: 2, delete: 3, scan: 4 } as const);
 
 const GET = OPERATION_KIND.get;
@@ -41,6 +40,8 @@ const DELETE = OPERATION_KIND.delete;
 const SCAN = OPERATION_KIND.scan;
 
 const ANY_KIND = (1 << GET) | (1 << PUT) | (1 << DELETE) | (1 << SCAN);
+
+const CONSISTENCY_VALUES = '0 (default), 1 (lease), 2 (linearizable), 3 (stale_ok)';
 
 const isRead = (kind: number): boolean => kind === GET || kind === SCAN;
 
@@ -113,8 +114,8 @@ const checkAtomicGroups = (frame: OperationColumns): string | undefined => {
 };
 
 /**
- * Says what is wrong with the columns of a frame, naming the field, or returns undefined. A frame that fails is refused
- * as a whole with `INVALID_ARGUMENT`; on a stream that ends the stream, since its ids cannot be trusted.
+ * Returns a description of the first inconsistent column, or undefined if the frame is valid. An invalid frame is
+ * rejected as a whole with `INVALID_ARGUMENT`. That also ends a stream, because the frame's IDs cannot be trusted.
  */
 export const validateOperationFrame = (frame: OperationColumns): string | undefined => {
   const { kinds, keys, consistencies, timeoutsMs } = frame;
@@ -142,7 +143,7 @@ export const validateOperationFrame = (frame: OperationColumns): string | undefi
     if (consistencies.length !== gets) return checkLength('consistencies', consistencies.length, gets, 'get row');
     for (let i = 0; i < gets; i++) {
       if (consistencies[i]! > Consistency.STALE_OK) {
-        return `consistencies[${i}] is ${consistencies[i]}: allowed are 0 (default), 1 (lease), 2 (linearizable), 3 (stale_ok)`;
+        return `consistencies[${i}] is ${consistencies[i]}: allowed are ${CONSISTENCY_VALUES}`;
       }
     }
   }
@@ -187,8 +188,8 @@ export const validateOperationFrame = (frame: OperationColumns): string | undefi
 const NO_BYTES = new Uint8Array(0);
 
 /**
- * Reads a valid frame row by row: `reader.reset(frame)`, then `while (reader.next())` with the row in the fields. One
- * reader serves any number of frames and allocates nothing.
+ * A cursor over the rows of a valid frame. Call `reset(frame)`; then each successful `next()` loads one row into the
+ * fields. A reader is reusable and allocates nothing.
  */
 export class OperationReader {
   #frame: OperationColumns | undefined;
@@ -205,7 +206,7 @@ export class OperationReader {
 
   /** Position of the row, from 0; -1 before the first {@link next}. */
   row = -1;
-  /** The operation's id: the frame's `first_id` and the row. */
+  /** The operation's ID: the frame's `first_id` plus the row. */
   id = 0;
   /** One of {@link OPERATION_KIND}. */
   kind = 0;
@@ -216,26 +217,26 @@ export class OperationReader {
   scan: Uint8Array = NO_BYTES;
   /** A `Consistency`; 0 unless the row is a get. */
   consistency = 0;
-  /** 0: no bound. */
+  /** 0 means no bound. */
   maxStalenessMs = 0;
-  /** 0: none. */
+  /** 0 means no timeout. */
   timeoutMs = 0;
-  /** 0: the write has no identity, or the row is a get. */
+  /** 0 for a read, and for a write without an idempotency key. */
   sequence = 0;
   ageMs = 0;
-  /** 0: never expires. */
+  /** 0 means no expiry. */
   ttlMs = 0;
   ifAbsent = false;
   /** Whether `ifVersionTerm` and `ifVersionIndex` are the version the key must have. */
   ifVersion = false;
   ifVersionTerm = 0;
   ifVersionIndex = 0;
-  /** In the first row of an atomic group the number of its rows, in its other rows and outside of groups 0. */
+  /** The row count of an atomic batch in its first row. 0 in all other rows. */
   atomicCount = 0;
-  /** Where the row is in a trace; empty: it belongs to none. */
+  /** The W3C trace context, or an empty string. */
   traceparent = '';
 
-  /** Starts over with `frame`, for which {@link validateOperationFrame} found nothing. */
+  /** Starts reading a frame that has passed {@link validateOperationFrame}. */
   reset(frame: OperationColumns): void {
     this.#frame = frame;
     this.#rows = frame.keys.length;
@@ -245,7 +246,7 @@ export class OperationReader {
     this.traceparent = '';
   }
 
-  /** Moves to the next row; false, and the frame forgotten, after the last. */
+  /** Advances to the next row. After the last, releases the frame and returns false. */
   next(): boolean {
     const frame = this.#frame;
     const row = ++this.row;
@@ -268,7 +269,7 @@ export class OperationReader {
   }
 
   #readGet(frame: OperationColumns): void {
-    this.#forgetWrite();
+    this.#clearWriteFields();
     this.consistency = frame.consistencies.length === 0 ? 0 : frame.consistencies[this.#get]!;
     this.maxStalenessMs = frame.maxStalenessesMs.length === 0 ? 0 : frame.maxStalenessesMs[this.#get]!;
     this.#get++;
@@ -276,12 +277,12 @@ export class OperationReader {
   }
 
   #readScan(frame: OperationColumns): void {
-    this.#forgetWrite();
+    this.#clearWriteFields();
     this.consistency = this.maxStalenessMs = 0;
     this.scan = frame.scans[this.#scan++]!;
   }
 
-  #forgetWrite(): void {
+  #clearWriteFields(): void {
     this.value = NO_BYTES;
     this.sequence = this.ageMs = this.ttlMs = this.atomicCount = 0;
     this.ifAbsent = this.ifVersion = false;

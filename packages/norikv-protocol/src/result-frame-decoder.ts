@@ -1,5 +1,3 @@
-// Decodes result frames, of which a client reads thousands a second. The columns are the same arrays for every frame: V8 comes to make arrays that
-// it has seen live for long where only a collection of the whole heap frees them, and they would keep all values until then.
 import { fromBinary } from '@bufbuild/protobuf';
 import { FieldReader } from './field-reader.js';
 import type { ResultColumns } from './frame-encoder.js';
@@ -8,7 +6,10 @@ import { ErrorDetailSchema } from './gen/norikv/v1/types_pb.js';
 const FIELD_NAMES = ['', 'ids', 'statuses', 'values', 'term', 'terms', 'indexes', 'errors'];
 const NO_BYTES = new Uint8Array(0);
 
-/** One decoder serves a stream for its whole life. */
+/**
+ * Decodes the result frames of one stream. It reuses the column arrays: V8 would otherwise start allocating them in the
+ * old generation, where they would retain every value until the next major GC.
+ */
 export class ResultFrameDecoder extends FieldReader {
   readonly #columns: ResultColumns = {
     ids: [],
@@ -26,7 +27,7 @@ export class ResultFrameDecoder extends FieldReader {
 
   /**
    * @param message one encoded frame
-   * @returns columns that hold views of it, and change with the next call and with {@link clear}
+   * @returns columns with views of `message`, valid until the next `decode` or {@link clear}
    * @throws ProtocolError `PROTOCOL_MALFORMED`, naming the field
    */
   decode(message: Uint8Array): ResultColumns {
@@ -65,7 +66,7 @@ export class ResultFrameDecoder extends FieldReader {
     return columns;
   }
 
-  /** Lets go of the last frame. */
+  /** Releases the last frame. */
   clear(): void {
     const columns = this.#columns;
     columns.ids.length = columns.values.length = columns.terms.length = 0;

@@ -1,10 +1,10 @@
-// Result frames: built row by row by a node, read row by row by a client. Which rows carry a value is not in the frame:
-// the reader of results knows what each id asked for, and takes the next value for each successful get.
+// Builds and reads result frames. A frame does not mark which rows have a value. The client knows the kind of each
+// operation ID, and takes the next value for each successful get or scan.
 import { create } from '@bufbuild/protobuf';
 import { encodeResultFrame, type ResultColumns } from './frame-encoder.js';
 import { type ErrorDetail, ErrorDetailSchema } from './gen/norikv/v1/types_pb.js';
 
-/** What became of an operation. */
+/** The values of the `statuses` column. */
 export const RESULT_STATUS = Object.freeze({
   done: 0,
   /** A get found no value; a delete found nothing to delete. */
@@ -14,14 +14,14 @@ export const RESULT_STATUS = Object.freeze({
 
 const { done: DONE, notFound: NOT_FOUND, failed: FAILED } = RESULT_STATUS;
 
-/** Collects results and turns them into encoded frames. One builder serves a stream for its whole life. */
+/** Collects results and encodes them as frames. One builder is reused for the life of a stream. */
 export class ResultFrameBuilder {
   #ids: number[] = [];
   #statuses = new Uint8Array(64);
   #values: Uint8Array[] = [];
-  /** Term of all versions so far; 0: none yet, or `#terms` is in use. */
+  /** The term shared by all versions so far. 0 before the first; ignored once `#terms` is in use. */
   #term = 0;
-  /** One a row as soon as two rows differ; undefined until then. */
+  /** One term per row. Undefined until two rows differ. */
   #terms: number[] | undefined;
   #indexes: number[] = [];
   #errors: ErrorDetail[] = [];
@@ -32,29 +32,29 @@ export class ResultFrameBuilder {
     return this.#ids.length;
   }
 
-  /** About how long the frame will be when encoded: take it before that exceeds what you want to send at once. */
+  /** The approximate encoded size, for deciding when to call {@link take}. */
   get bytes(): number {
     return this.#valueBytes + this.#ids.length * 24 + this.#errors.length * 200;
   }
 
-  /** A get found `value`, which must not change until {@link take}. */
+  /** Adds the result of a get that found `value`, which must not change until {@link take}. */
   value(id: number, value: Uint8Array, term: number, index: number): void {
     this.#row(id, DONE, term, index);
     this.#values.push(value);
     this.#valueBytes += value.length;
   }
 
-  /** A get found nothing. */
+  /** Adds the result of a get that found no key. */
   absent(id: number): void {
     this.#row(id, NOT_FOUND, 0, 0);
   }
 
-  /** A put or delete was done; `existed` is false for a delete that found nothing. The version is that of the write. */
+  /** Adds the version of an applied write. `existed` is false for a delete of a missing key. */
   written(id: number, term: number, index: number, existed: boolean): void {
     this.#row(id, existed ? DONE : NOT_FOUND, term, index);
   }
 
-  /** The operation failed. */
+  /** Adds a failed operation. */
   failed(id: number, error: ErrorDetail): void {
     this.#row(id, FAILED, 0, 0);
     this.#errors.push(error);
@@ -72,7 +72,7 @@ export class ResultFrameBuilder {
     this.#indexes.push(index);
     if (this.#terms !== undefined) this.#terms.push(term);
     else if (term !== this.#term && index !== 0) {
-      // Rows without a version take whatever term there is: index 0 says that they have none.
+      // A row without a version can have any term: its index of 0 identifies it.
       if (this.#term === 0 && term <= 0xffffffff) this.#term = term;
       else {
         this.#terms = new Array<number>(row).fill(this.#term);
@@ -81,7 +81,7 @@ export class ResultFrameBuilder {
     }
   }
 
-  /** The results so far as columns; starts over. */
+  /** Returns the collected results as columns, and resets the builder. */
   takeColumns(): ResultColumns {
     const columns: ResultColumns = {
       ids: this.#ids,
@@ -102,13 +102,13 @@ export class ResultFrameBuilder {
     return columns;
   }
 
-  /** The results so far as a gRPC message, its prefix included; starts over. */
+  /** Returns the collected results as a length-prefixed gRPC message, and resets the builder. */
   take(): Uint8Array {
     return encodeResultFrame(this.takeColumns());
   }
 }
 
-/** Says what is wrong with the columns of a result frame, naming the field, or returns undefined. */
+/** Returns a description of the first inconsistent column, or undefined if the frame is valid. */
 export const validateResultFrame = (frame: ResultColumns): string | undefined => {
   const rows = frame.ids.length;
   const { statuses, terms, indexes } = frame;
@@ -139,7 +139,7 @@ const NO_RESULTS: ResultColumns = Object.freeze({
   errors: [],
 });
 
-/** Reads a valid result frame row by row, like {@link OperationReader} does operations. */
+/** A cursor over the rows of a valid result frame, used like {@link OperationReader}. */
 export class ResultReader {
   #frame: ResultColumns = NO_RESULTS;
   #value = 0;
@@ -150,10 +150,10 @@ export class ResultReader {
   /** One of {@link RESULT_STATUS}. */
   status = 0;
   term = 0;
-  /** 0: the row has no version. */
+  /** 0 if the row has no version. */
   index = 0;
 
-  /** Starts over with `frame`, for which {@link validateResultFrame} found nothing. */
+  /** Starts reading a frame that has passed {@link validateResultFrame}. */
   reset(frame: ResultColumns): void {
     this.#frame = frame;
     this.#value = 0;
@@ -161,7 +161,7 @@ export class ResultReader {
     this.#row = -1;
   }
 
-  /** Moves to the next row; false, and the frame forgotten, after the last. */
+  /** Advances to the next row. After the last, releases the frame and returns false. */
   next(): boolean {
     const frame = this.#frame;
     const row = ++this.#row;
@@ -176,12 +176,12 @@ export class ResultReader {
     return true;
   }
 
-  /** Call it once in each row that answers a get with status done. Undefined: the frame lacks the value it owes. */
+  /** Call once for each get or scan row with status `done`. Returns undefined if the frame has too few values. */
   takeValue(): Uint8Array | undefined {
     return this.#frame.values[this.#value++];
   }
 
-  /** Call it once in each row with status failed. */
+  /** Call once for each row with status `failed`. */
   takeError(): ErrorDetail {
     return this.#frame.errors[this.#error++] ?? create(ErrorDetailSchema);
   }

@@ -1,9 +1,10 @@
-// xxHash64 of fewer than 32 bytes, with seed 0 (https://github.com/Cyan4973/xxHash/blob/dev/doc/xxhash_spec.md, steps 1, 5, 6 and 7). Every
-// operation hashes a key on both sides, and keys are short: WebAssembly takes three times as long for them, most of it for the way in and out.
+// xxHash64 with seed 0 for inputs under 32 bytes: steps 1, 5, 6 and 7 of
+// https://github.com/Cyan4973/xxHash/blob/dev/doc/xxhash_spec.md. Both client and node hash the key of every operation,
+// and keys are usually short. WebAssembly takes three times as long for those, mostly in call overhead.
 //
-// A number of 64 bits is two of 32, its upper half first.
+// A 64-bit number is passed as two 32-bit halves, high first.
 
-/** Inputs must be shorter. */
+/** The exclusive upper bound on the input length. */
 export const SHORT_HASH_BYTES_END = 32;
 
 const PRIME_1_HIGH = 0x9e3779b1 | 0;
@@ -17,7 +18,7 @@ const PRIME_4_LOW = 0xc2b2ae63 | 0;
 const PRIME_5_HIGH = 0x27d4eb2f | 0;
 const PRIME_5_LOW = 0x165667c5 | 0;
 
-/** What the functions of this file come to: an object for two numbers would cost as much as the arithmetic. */
+/** The accumulator is module state, because allocating a pair would cost as much as the arithmetic. */
 let high = 0;
 let low = 0;
 
@@ -55,11 +56,11 @@ export const shortHash = (bytes: Uint8Array): number => {
   return low;
 };
 
-/** Four bytes, the least first. */
+/** Reads a little-endian 32-bit word. */
 const word = (bytes: Uint8Array, at: number): number =>
   bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24);
 
-/** The result, combined with `h` and `l`, rotated to the left, times a prime. */
+/** Sets the accumulator to rotl(accumulator ^ (h, l), by) * prime. */
 const mix = (h: number, l: number, by: number, primeHigh: number, primeLow: number): void => {
   const [a, b] = [high ^ h, low ^ l];
   multiply((a << by) | (b >>> (32 - by)), (b << by) | (a >>> (32 - by)), primeHigh, primeLow);

@@ -22,7 +22,7 @@ const uint32s = fc.array(uint32, { maxLength: 8 });
 const double = fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER });
 const doubles = fc.array(double, { maxLength: 8 });
 
-/** Frames of any columns at all, most of them inconsistent. */
+/** Frames with arbitrary columns, mostly inconsistent. */
 const anyFrame = fc
   .record({
     firstId: uint32,
@@ -63,7 +63,7 @@ interface Row {
   ifAbsent: boolean;
   ifVersion: { term: number; index: number } | undefined;
   traceparent: string;
-  /** True: joins the atomic group of the row before, if that is a write too. */
+  /** Joins the atomic batch of the previous row, if that is also a write. */
   join: boolean;
 }
 
@@ -245,7 +245,7 @@ describe('operation frames', () => {
     );
   });
 
-  test('of any columns at all are either refused or can be read without a hole', () => {
+  test('with arbitrary columns are either rejected or fully readable', () => {
     fc.assert(
       fc.property(anyFrame, (frame) => {
         if (validateOperationFrame(frame) === undefined) {
@@ -324,7 +324,7 @@ type Result =
   | { type: 'failed'; message: string };
 
 describe('result frames', () => {
-  // Terms and indexes begin at 1, as in Raft: 0 says that there is none.
+  // Terms and indexes start at 1, as in Raft. 0 means no version.
   const positive = fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER });
   const term = fc.oneof(fc.constant(1), fc.constant(2), positive);
   const index = positive;
@@ -338,7 +338,7 @@ describe('result frames', () => {
     { maxLength: 100 },
   );
 
-  test('that are built, sent and read say what was put in, frame after frame', () => {
+  test('round-trip through one builder and reader, frame after frame', () => {
     const builder = new ResultFrameBuilder();
     const reader = new ResultReader();
     fc.assert(

@@ -15,7 +15,7 @@ const codeOf = (run: () => void): string | undefined => {
 };
 
 describe('message framing', () => {
-  test('gives the same messages back however the bytes are cut', () => {
+  test('returns the same messages for any chunk boundaries', () => {
     fc.assert(
       fc.property(
         fc.array(fc.uint8Array({ maxLength: 200 }), { maxLength: 12 }),
@@ -38,7 +38,7 @@ describe('message framing', () => {
     );
   });
 
-  test('knows what is pending of a message that is not whole', () => {
+  test('reports the buffered bytes of an incomplete message', () => {
     const splitter = new MessageSplitter(() => {});
     splitter.push(frameMessage(new Uint8Array(10)).subarray(0, 3));
     expect(splitter.pendingBytes).toBe(3);
@@ -46,7 +46,7 @@ describe('message framing', () => {
     expect(splitter.pendingBytes).toBe(12);
   });
 
-  test('uses memory again only where that is wanted', () => {
+  test('reuses its buffer only when configured to', () => {
     const memoryOf = (keptBytesMax: number) => {
       const buffers: ArrayBufferLike[] = [];
       const splitter = new MessageSplitter((message) => buffers.push(message.buffer), 1_000, keptBytesMax);
@@ -60,7 +60,7 @@ describe('message framing', () => {
     expect([memoryOf(0), memoryOf(10), memoryOf(1_000)]).toEqual([3, 2, 2]);
   });
 
-  test('takes a message of exactly the limit and refuses one byte more from its prefix alone', () => {
+  test('accepts a message at the limit and rejects a larger one by its prefix', () => {
     let got = 0;
     const splitter = new MessageSplitter((message) => {
       got = message.length;
@@ -74,7 +74,7 @@ describe('message framing', () => {
     );
   });
 
-  test('refuses compressed messages and what is no gRPC, and takes nothing more afterwards', () => {
+  test('rejects compressed and non-gRPC input, then ignores further chunks', () => {
     expect(codeOf(() => new MessageSplitter(() => {}).push(Uint8Array.of(1, 0, 0, 0, 0)))).toBe('PROTOCOL_COMPRESSED');
     const splitter = new MessageSplitter(() => expect.unreachable());
     expect(codeOf(() => splitter.push(new TextEncoder().encode('GET / HTTP/1.1\r\n')))).toBe('PROTOCOL_NOT_GRPC');

@@ -1,5 +1,4 @@
-// The code in src/gen is what `buf generate` makes of the .proto files, and the .proto files break no one who speaks the
-// version in proto-baseline.binpb.
+// src/gen matches the output of `buf generate`, and the .proto files are compatible with proto-baseline.binpb.
 import { execFile } from 'node:child_process';
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { createRequire } from 'node:module';

@@ -42,7 +42,7 @@ describe('key hashing', () => {
     }
   });
 
-  test('is made once', async () => {
+  test('is created once', async () => {
     expect(await loadKeyHasher()).toBe(hasher);
   });
 
@@ -74,14 +74,14 @@ describe('key hashing', () => {
 describe('hash tags', () => {
   const tag = (key: string) => new TextDecoder().decode(hashTagOf(utf8(key)));
 
-  test('are what lies between the first { and the next }, if not empty', () => {
+  test('are the bytes between the first { and the next }, if not empty', () => {
     expect(tag('{user:1}:name')).toBe('user:1');
     expect(tag('a{b}{c}')).toBe('b');
     expect(tag('{a{b}c}')).toBe('a{b');
     expect(tag('}{a}')).toBe('a');
   });
 
-  test('are ignored when empty or open: the whole key counts', () => {
+  test('are ignored when empty or unclosed', () => {
     for (const key of ['', '{}', '{}{a}', 'a{b', 'a}b{', '{', '}']) expect(tag(key)).toBe(key);
   });
 

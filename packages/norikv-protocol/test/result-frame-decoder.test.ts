@@ -42,13 +42,13 @@ describe('the decoder of result frames', () => {
 
   test.each([
     ['a value cut off', [0x1a, 5, 1, 2], /Malformed result frame at byte 2: values announces 5 bytes, 2 are left/],
-    ['an error that is none', [0x3a, 1, 0xff], /errors does not decode/],
+    ['an undecodable error', [0x3a, 1, 0xff], /errors does not decode/],
     ['a wrong wire type', [0x18, 1], /values has wire type 0/],
-  ])('refuses %s and names the field', (_what, message, expected) => {
+  ])('rejects %s and names the field', (_what, message, expected) => {
     expect(() => new ResultFrameDecoder().decode(new Uint8Array(message))).toThrow(expected);
   });
 
-  test('never fails in another way, whatever the bytes', () => {
+  test('throws only ProtocolError for arbitrary bytes', () => {
     const decoder = new ResultFrameDecoder();
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 300 }), (message) => {

@@ -31,7 +31,7 @@ export type PutRequest = Message<"norikv.v1.PutRequest"> & {
   value: Uint8Array;
 
   /**
-   * Time to live in milliseconds from now; 0 or absent, which look the same here: never expires. Whoever computes it checks that it is not 0.
+   * The time to live in milliseconds. 0 or absent means no expiry, so a caller that computes a TTL must check for 0.
    *
    * @generated from field: uint64 ttl_ms = 3;
    */
@@ -52,7 +52,7 @@ export type PutRequest = Message<"norikv.v1.PutRequest"> & {
   ifVersion?: Version | undefined;
 
   /**
-   * Makes the write safe to retry. Absent: a retry may apply twice.
+   * The idempotency key, which makes the write safe to retry. Without it, a retry may be applied twice.
    *
    * @generated from field: norikv.v1.WriteIdentity identity = 6;
    */
@@ -98,8 +98,8 @@ export type GetRequest = Message<"norikv.v1.GetRequest"> & {
   consistency: Consistency;
 
   /**
-   * With CONSISTENCY_STALE_OK: all that was acknowledged so many milliseconds ago must be seen. 0 or absent: no bound.
-   * For the freshest value ask with another consistency.
+   * With CONSISTENCY_STALE_OK: the result includes every write acknowledged at least this many milliseconds ago. 0 or
+   * absent means no bound. For the latest value, use another consistency level.
    *
    * @generated from field: uint32 max_staleness_ms = 3;
    */
@@ -118,7 +118,7 @@ export const GetRequestSchema: GenMessage<GetRequest> = /*@__PURE__*/
  */
 export type GetResponse = Message<"norikv.v1.GetResponse"> & {
   /**
-   * False if there is no such key; then value and version are absent.
+   * False if the key does not exist. Then value and version are absent.
    *
    * @generated from field: bool found = 1;
    */
@@ -176,7 +176,7 @@ export const DeleteRequestSchema: GenMessage<DeleteRequest> = /*@__PURE__*/
  */
 export type DeleteResponse = Message<"norikv.v1.DeleteResponse"> & {
   /**
-   * False if there was no such key.
+   * False if the key did not exist.
    *
    * @generated from field: bool deleted = 1;
    */
@@ -202,35 +202,35 @@ export const DeleteResponseSchema: GenMessage<DeleteResponse> = /*@__PURE__*/
  */
 export type ScanRequest = Message<"norikv.v1.ScanRequest"> & {
   /**
-   * Only keys that begin with this.
+   * Only keys with this prefix.
    *
    * @generated from field: bytes prefix = 1;
    */
   prefix: Uint8Array;
 
   /**
-   * Lower bound; absent: none.
+   * The lower bound. Unbounded if absent.
    *
    * @generated from field: optional bytes start = 2;
    */
   start?: Uint8Array | undefined;
 
   /**
-   * True: keys equal to start are left out.
+   * Excludes a key equal to start.
    *
    * @generated from field: bool start_exclusive = 3;
    */
   startExclusive: boolean;
 
   /**
-   * Upper bound; absent: none.
+   * The upper bound. Unbounded if absent.
    *
    * @generated from field: optional bytes end = 4;
    */
   end?: Uint8Array | undefined;
 
   /**
-   * True: keys equal to end are part of the range.
+   * Includes a key equal to end.
    *
    * @generated from field: bool end_inclusive = 5;
    */
@@ -244,8 +244,8 @@ export type ScanRequest = Message<"norikv.v1.ScanRequest"> & {
   reverse: boolean;
 
   /**
-   * Entries in this page at most; 0: the server's default (1000); over 10,000: refused. A page ends at 1 MiB at the
-   * latest, and may end before: only an empty `next_token` says that there is no more.
+   * The maximum number of entries in this page, up to 10,000. 0 means the default of 1,000. A page is also limited to
+   * about 1 MiB and may be shorter or empty: only an empty `next_token` ends a scan.
    *
    * @generated from field: uint32 limit = 7;
    */
@@ -257,14 +257,14 @@ export type ScanRequest = Message<"norikv.v1.ScanRequest"> & {
   consistency: Consistency;
 
   /**
-   * `next_token` of the page before; the other fields must be as they were.
+   * The `next_token` of the previous page. The other fields must be unchanged.
    *
    * @generated from field: bytes token = 9;
    */
   token: Uint8Array;
 
   /**
-   * As of a get.
+   * See GetRequest.
    *
    * @generated from field: uint32 max_staleness_ms = 10;
    */
@@ -315,7 +315,7 @@ export type ScanResponse = Message<"norikv.v1.ScanResponse"> & {
   entries: ScanEntry[];
 
   /**
-   * Empty: the range is exhausted.
+   * Empty if the range is exhausted.
    *
    * @generated from field: bytes next_token = 2;
    */
@@ -330,64 +330,67 @@ export const ScanResponseSchema: GenMessage<ScanResponse> = /*@__PURE__*/
   messageDesc(file_norikv_v1_kv, 8);
 
 /**
- * Many operations as columns. Row i is operation `first_id + i`. A column that is empty has its default in every row.
- * Sparse columns name their rows in strictly ascending order. A frame whose columns contradict each other is refused as a
- * whole with INVALID_ARGUMENT (on a stream: the stream ends); a bad key, value or size fails its own row only.
+ * Many operations, encoded as columns. Row i is operation `first_id + i`. An empty column means the default in every
+ * row. A sparse column lists its rows in strictly ascending order.
+ *
+ * A frame with inconsistent columns is rejected as a whole with INVALID_ARGUMENT, which also ends a stream. An invalid
+ * key, value or size fails only its own row.
  *
  * @generated from message norikv.v1.OperationFrame
  */
 export type OperationFrame = Message<"norikv.v1.OperationFrame"> & {
   /**
-   * Ids are chosen by the caller, unique among its unanswered operations of this stream. Default of a unary call: 0.
+   * The caller chooses IDs, which must be unique among its in-flight operations on the stream. A unary call can use 0.
    *
    * @generated from field: uint32 first_id = 1;
    */
   firstId: number;
 
   /**
-   * One byte a row: 1 get, 2 put, 3 delete, 4 scan.
+   * One byte per row: 1 get, 2 put, 3 delete, 4 scan.
    *
    * @generated from field: bytes kinds = 2;
    */
   kinds: Uint8Array;
 
   /**
-   * One a row; that of a scan is empty.
+   * One per row. Empty for a scan.
    *
    * @generated from field: repeated bytes keys = 3;
    */
   keys: Uint8Array[];
 
   /**
-   * One a put row, in order.
+   * One per put row.
    *
    * @generated from field: repeated bytes values = 4;
    */
   values: Uint8Array[];
 
   /**
-   * One byte a get row, in order: a Consistency.
+   * One byte per get row: a Consistency.
    *
    * @generated from field: bytes consistencies = 5;
    */
   consistencies: Uint8Array;
 
   /**
-   * One a row, or one for all: milliseconds until the operation must not be started any more; 0 or absent: none.
+   * One per row, or one for all rows: milliseconds after which the operation must not start. 0 or absent means no
+   * limit.
    *
    * @generated from field: repeated uint32 timeouts_ms = 6;
    */
   timeoutsMs: number[];
 
   /**
-   * For all write rows of the frame.
+   * client_id, sequences, floor and ages_ms are the idempotency keys of the write rows: see WriteIdentity.
    *
    * @generated from field: bytes client_id = 7;
    */
   clientId: Uint8Array;
 
   /**
-   * One a write row, in order. Rows of one atomic group share one sequence.
+   * One per write row. The rows of an atomic batch share one sequence.
    *
    * @generated from field: repeated double sequences = 8;
    */
@@ -399,15 +402,14 @@ export type OperationFrame = Message<"norikv.v1.OperationFrame"> & {
   floor: number;
 
   /**
-   * One a write row, in order: milliseconds since the client first sent this write. 0: the first attempt; retries send at
-   * least 1.
+   * One per write row: milliseconds since the first attempt. 0 for the first attempt, at least 1 for a retry.
    *
    * @generated from field: repeated uint32 ages_ms = 10;
    */
   agesMs: number[];
 
   /**
-   * Sparse: rows with a time to live, and the milliseconds; 0: never expires.
+   * Sparse: rows with a time to live, and their TTLs in milliseconds. 0 means no expiry.
    *
    * @generated from field: repeated uint32 ttl_rows = 11;
    */
@@ -419,7 +421,7 @@ export type OperationFrame = Message<"norikv.v1.OperationFrame"> & {
   ttlsMs: number[];
 
   /**
-   * Sparse: put rows that must not exist.
+   * Sparse: put rows whose key must not exist.
    *
    * @generated from field: repeated uint32 if_absent_rows = 13;
    */
@@ -443,8 +445,8 @@ export type OperationFrame = Message<"norikv.v1.OperationFrame"> & {
   ifVersionIndexes: number[];
 
   /**
-   * Sparse: atomic groups of write rows, as first row and number of rows, ascending and not overlapping. All keys of a
-   * group are in one shard. If one row of a group fails, every row of it fails with the same error.
+   * Sparse: atomic batches of write rows, as first row and row count, ascending and without overlap. All keys of a
+   * batch must be in one shard. If one row fails, all rows of the batch fail with the same error.
    *
    * @generated from field: repeated uint32 atomic_starts = 17;
    */
@@ -456,29 +458,29 @@ export type OperationFrame = Message<"norikv.v1.OperationFrame"> & {
   atomicCounts: number[];
 
   /**
-   * Ids of earlier operations of this stream that need not be executed any more. No answer is owed for them beyond
-   * the one they get (CANCELLED, or their result if they were already under way).
+   * IDs of earlier operations on this stream to cancel. Each still gets exactly one result: CANCELLED, or its normal
+   * result if it had already started.
    *
    * @generated from field: repeated uint32 cancels = 19;
    */
   cancels: number[];
 
   /**
-   * One a get row, in order: see GetRequest.
+   * One per get row: see GetRequest.
    *
    * @generated from field: repeated uint32 max_stalenesses_ms = 22;
    */
   maxStalenessesMs: number[];
 
   /**
-   * One a scan row, in order: an encoded ScanRequest.
+   * One per scan row: an encoded ScanRequest.
    *
    * @generated from field: repeated bytes scans = 23;
    */
   scans: Uint8Array[];
 
   /**
-   * Sparse: rows that belong to a trace, and where in it: `traceparent` of the W3C. Of an atomic group its first row.
+   * Sparse: traced rows and their W3C `traceparent`. For an atomic batch, list its first row.
    *
    * @generated from field: repeated uint32 trace_rows = 24;
    */
@@ -498,7 +500,7 @@ export const OperationFrameSchema: GenMessage<OperationFrame> = /*@__PURE__*/
   messageDesc(file_norikv_v1_kv, 9);
 
 /**
- * Results of operations, as columns, in any order. Row i answers operation `ids[i]`.
+ * Results in any order, encoded as columns. Row i is the result of operation `ids[i]`.
  *
  * @generated from message norikv.v1.ResultFrame
  */
@@ -509,21 +511,21 @@ export type ResultFrame = Message<"norikv.v1.ResultFrame"> & {
   ids: number[];
 
   /**
-   * One byte a row: 0 done, 1 not found (get: no value; delete: there was none), 2 failed.
+   * One byte per row: 0 done, 1 key not found (get or delete), 2 failed.
    *
    * @generated from field: bytes statuses = 2;
    */
   statuses: Uint8Array;
 
   /**
-   * One a successful get or scan row (status 0), in order. That of a scan is an encoded ScanResponse.
+   * One per get or scan row with status 0. For a scan it is an encoded ScanResponse.
    *
    * @generated from field: repeated bytes values = 3;
    */
   values: Uint8Array[];
 
   /**
-   * Versions, one a row; 0 where there is none. Empty `terms`: every row's term is `term`.
+   * Versions, one per row, with index 0 for a row that has none. If `terms` is empty, every row's term is `term`.
    *
    * @generated from field: uint32 term = 4;
    */
@@ -540,7 +542,7 @@ export type ResultFrame = Message<"norikv.v1.ResultFrame"> & {
   indexes: number[];
 
   /**
-   * One a failed row, in order.
+   * One per failed row.
    *
    * @generated from field: repeated norikv.v1.ErrorDetail errors = 7;
    */
@@ -585,7 +587,7 @@ export const Kv: GenService<{
     output: typeof DeleteResponseSchema;
   },
   /**
-   * One page of keys in ascending (or descending) byte order over all shards.
+   * Returns one page of keys from all shards, in ascending or descending byte order.
    *
    * @generated from rpc norikv.v1.Kv.Scan
    */
@@ -595,7 +597,7 @@ export const Kv: GenService<{
     output: typeof ScanResponseSchema;
   },
   /**
-   * Many operations in one unary call; each row succeeds or fails by itself, except in atomic groups.
+   * Runs many operations in one unary call. Rows succeed or fail independently, except within an atomic batch.
    *
    * @generated from rpc norikv.v1.Kv.Batch
    */
@@ -605,7 +607,7 @@ export const Kv: GenService<{
     output: typeof ResultFrameSchema;
   },
   /**
-   * The same frames as a stream. Results come as they are ready, in any order, matched by operation id.
+   * Streams the same frames. Results arrive in any order and are matched by operation ID.
    *
    * @generated from rpc norikv.v1.Kv.Pipeline
    */

@@ -15,7 +15,8 @@ export const file_norikv_v1_types: GenFile = /*@__PURE__*/
   fileDesc("ChVub3Jpa3YvdjEvdHlwZXMucHJvdG8SCW5vcmlrdi52MSImCgdWZXJzaW9uEgwKBHRlcm0YASABKAQSDQoFaW5kZXgYAiABKAQivwEKC0Vycm9yRGV0YWlsEiIKBGNvZGUYASABKA4yFC5ub3Jpa3YudjEuRXJyb3JDb2RlEg8KB21lc3NhZ2UYAiABKAkSIwoHY3VycmVudBgDIAEoCzISLm5vcmlrdi52MS5WZXJzaW9uEhEKCWxlYWRlcl9pZBgEIAEoCRIWCg5sZWFkZXJfYWRkcmVzcxgFIAEoCRIWCg5yZXRyeV9hZnRlcl9tcxgGIAEoDRITCgtsZWFkZXJfdGVybRgHIAEoBCJTCg1Xcml0ZUlkZW50aXR5EhEKCWNsaWVudF9pZBgBIAEoDBIQCghzZXF1ZW5jZRgCIAEoBBINCgVmbG9vchgDIAEoBBIOCgZhZ2VfbXMYBCABKAQqeQoLQ29uc2lzdGVuY3kSGwoXQ09OU0lTVEVOQ1lfVU5TUEVDSUZJRUQQABIVChFDT05TSVNURU5DWV9MRUFTRRABEhwKGENPTlNJU1RFTkNZX0xJTkVBUklaQUJMRRACEhgKFENPTlNJU1RFTkNZX1NUQUxFX09LEAMqjQQKCUVycm9yQ29kZRIaChZFUlJPUl9DT0RFX1VOU1BFQ0lGSUVEEAASHwobRVJST1JfQ09ERV9JTlZBTElEX0FSR1VNRU5UEAESHwobRVJST1JfQ09ERV9WRVJTSU9OX01JU01BVENIEAISHQoZRVJST1JfQ09ERV9BTFJFQURZX0VYSVNUUxADEhoKFkVSUk9SX0NPREVfQ1JPU1NfU0hBUkQQBBIZChVFUlJPUl9DT0RFX05PVF9MRUFERVIQBRIhCh1FUlJPUl9DT0RFX1FVT1JVTV9VTkFWQUlMQUJMRRAGEh0KGUVSUk9SX0NPREVfQ09NTUlUX1RJTUVPVVQQBxIgChxFUlJPUl9DT0RFX0RFQURMSU5FX0VYQ0VFREVEEAgSGAoURVJST1JfQ09ERV9DQU5DRUxMRUQQCRIhCh1FUlJPUl9DT0RFX1JFU09VUkNFX0VYSEFVU1RFRBAKEh4KGkVSUk9SX0NPREVfT1VUQ09NRV9VTktOT1dOEAsSHQoZRVJST1JfQ09ERV9TVEFMRV9TRVFVRU5DRRAMEhoKFkVSUk9SX0NPREVfVU5BVkFJTEFCTEUQDRIZChVFUlJPUl9DT0RFX0NPUlJVUFRJT04QDhIXChNFUlJPUl9DT0RFX0lOVEVSTkFMEA8SHAoYRVJST1JfQ09ERV9VTklNUExFTUVOVEVEEBBCWgoTaW8uZ2l0aHViLm5vcmlrdi52MVABWjVnaXRodWIuY29tL25vcmlrdi9ub3Jpa3YvY2xpZW50cy9nby9ub3Jpa3ZwYjtub3Jpa3ZwYqoCCU5vcmlLVi5WMWIGcHJvdG8z");
 
 /**
- * Position in the log of its shard of the entry that wrote a key. Compared as a pair, term first.
+ * The version of a key: the position of the entry that wrote it in its Raft group's log. Versions of one key compare by
+ * term, then by index.
  *
  * @generated from message norikv.v1.Version
  */
@@ -43,7 +44,7 @@ export const VersionSchema: GenMessage<Version> = /*@__PURE__*/
   messageDesc(file_norikv_v1_types, 0);
 
 /**
- * Why an operation failed. In unary calls it travels as a detail of the status, in frames as a row.
+ * Why an operation failed. A unary call carries it in the status details, and a result frame in `errors`.
  *
  * @generated from message norikv.v1.ErrorDetail
  */
@@ -54,7 +55,7 @@ export type ErrorDetail = Message<"norikv.v1.ErrorDetail"> & {
   code: ErrorCode;
 
   /**
-   * One sentence: what happened and what to do.
+   * A human-readable description and remedy. Programs should match on `code`.
    *
    * @generated from field: string message = 2;
    */
@@ -80,14 +81,14 @@ export type ErrorDetail = Message<"norikv.v1.ErrorDetail"> & {
   leaderAddress: string;
 
   /**
-   * For RESOURCE_EXHAUSTED and UNAVAILABLE: how long to wait before trying again; 0 if unknown.
+   * For RESOURCE_EXHAUSTED and UNAVAILABLE: the delay before a retry, or 0 if unknown.
    *
    * @generated from field: uint32 retry_after_ms = 6;
    */
   retryAfterMs: number;
 
   /**
-   * For NOT_LEADER: the Raft term in which that node leads; 0: it is only the one that is to lead. Below 2^53.
+   * For NOT_LEADER: the Raft term in which that node leads, or 0 if it is only the preferred leader. Below 2^53.
    *
    * @generated from field: uint64 leader_term = 7;
    */
@@ -102,8 +103,8 @@ export const ErrorDetailSchema: GenMessage<ErrorDetail> = /*@__PURE__*/
   messageDesc(file_norikv_v1_types, 1);
 
 /**
- * Identity of a write, so that a retry is applied at most once. A server that already has an outcome for
- * (client_id, sequence) answers with that outcome.
+ * The idempotency key of a write. A node that already has an outcome for (client_id, sequence) returns that outcome
+ * instead of applying the write again.
  *
  * @generated from message norikv.v1.WriteIdentity
  */
@@ -116,21 +117,22 @@ export type WriteIdentity = Message<"norikv.v1.WriteIdentity"> & {
   clientId: Uint8Array;
 
   /**
-   * Counts the client's writes from 1. Below 2^53.
+   * Numbers the client's writes from 1. Below 2^53.
    *
    * @generated from field: uint64 sequence = 2;
    */
   sequence: bigint;
 
   /**
-   * All sequences below are resolved: the server may forget their outcomes. Below 2^53.
+   * The lowest unacknowledged sequence. The client will never resend a lower one, so nodes may discard those outcomes.
+   * Below 2^53.
    *
    * @generated from field: uint64 floor = 3;
    */
   floor: bigint;
 
   /**
-   * Milliseconds since the client first sent this write. 0: the first attempt; retries send at least 1.
+   * Milliseconds since the first attempt of this write: 0 for the first attempt, at least 1 for a retry.
    *
    * @generated from field: uint64 age_ms = 4;
    */
@@ -145,7 +147,7 @@ export const WriteIdentitySchema: GenMessage<WriteIdentity> = /*@__PURE__*/
   messageDesc(file_norikv_v1_types, 2);
 
 /**
- * How fresh a read must be.
+ * The consistency level of a read.
  *
  * @generated from enum norikv.v1.Consistency
  */
@@ -158,7 +160,7 @@ export enum Consistency {
   UNSPECIFIED = 0,
 
   /**
-   * Linearizable, by the leader's lease; no round trip.
+   * Linearizable, served under the leader's lease without a round trip to other replicas.
    *
    * @generated from enum value: CONSISTENCY_LEASE = 1;
    */
@@ -172,7 +174,8 @@ export enum Consistency {
   LINEARIZABLE = 2,
 
   /**
-   * Whatever the asked replica has applied. Where a request says how stale that may be and this replica cannot vouch for it, CONSISTENCY_LEASE.
+   * Served from the applied state of the receiving replica. If the request bounds staleness and the replica cannot
+   * guarantee that bound, the read is handled as CONSISTENCY_LEASE.
    *
    * @generated from enum value: CONSISTENCY_STALE_OK = 3;
    */
@@ -197,49 +200,49 @@ export enum ErrorCode {
   UNSPECIFIED = 0,
 
   /**
-   * A request that can never succeed as it is: the message names field, limit and value.
+   * The request is invalid and must not be retried. The message names the field, the limit and the value.
    *
    * @generated from enum value: ERROR_CODE_INVALID_ARGUMENT = 1;
    */
   INVALID_ARGUMENT = 1,
 
   /**
-   * ifVersion did not hold; `current` is the key's version, absent if there is no such key.
+   * The if_version condition failed. `current` is the key's version, or absent if the key does not exist.
    *
    * @generated from enum value: ERROR_CODE_VERSION_MISMATCH = 2;
    */
   VERSION_MISMATCH = 2,
 
   /**
-   * ifAbsent did not hold; `current` is the key's version.
+   * The if_absent condition failed. `current` is the key's version.
    *
    * @generated from enum value: ERROR_CODE_ALREADY_EXISTS = 3;
    */
   ALREADY_EXISTS = 3,
 
   /**
-   * An atomic batch touches several shards.
+   * An atomic batch spans several shards.
    *
    * @generated from enum value: ERROR_CODE_CROSS_SHARD = 4;
    */
   CROSS_SHARD = 4,
 
   /**
-   * This node does not lead the key's shard; `leader_id` and `leader_address` name who does, if known.
+   * This node is not the leader of the key's Raft group. `leader_id` and `leader_address` name the leader, if known.
    *
    * @generated from enum value: ERROR_CODE_NOT_LEADER = 5;
    */
   NOT_LEADER = 5,
 
   /**
-   * No quorum: the write was not done.
+   * The Raft group has no quorum. The request was not applied.
    *
    * @generated from enum value: ERROR_CODE_QUORUM_UNAVAILABLE = 6;
    */
   QUORUM_UNAVAILABLE = 6,
 
   /**
-   * The write was logged but not known to be committed in time; retry it with the same client id and sequence.
+   * The write is in the log, but its commit was not confirmed in time. Retry with the same client ID and sequence.
    *
    * @generated from enum value: ERROR_CODE_COMMIT_TIMEOUT = 7;
    */
@@ -260,49 +263,49 @@ export enum ErrorCode {
   CANCELLED = 9,
 
   /**
-   * A bounded resource is used up (disk, queue, memory): nothing was done, later it may work.
+   * Disk, memory or a queue is full. The request was not applied and may succeed later.
    *
    * @generated from enum value: ERROR_CODE_RESOURCE_EXHAUSTED = 10;
    */
   RESOURCE_EXHAUSTED = 10,
 
   /**
-   * Whether the write was done can no longer be known.
+   * The write may or may not have been applied.
    *
    * @generated from enum value: ERROR_CODE_OUTCOME_UNKNOWN = 11;
    */
   OUTCOME_UNKNOWN = 11,
 
   /**
-   * The write's sequence is below the floor its client has already declared resolved: refused.
+   * The write was rejected because its sequence is below the floor that its client has already reported.
    *
    * @generated from enum value: ERROR_CODE_STALE_SEQUENCE = 12;
    */
   STALE_SEQUENCE = 12,
 
   /**
-   * The node is starting, draining or gone: nothing was done.
+   * The node is starting, draining or down. The request was not applied.
    *
    * @generated from enum value: ERROR_CODE_UNAVAILABLE = 13;
    */
   UNAVAILABLE = 13,
 
   /**
-   * Stored bytes fail their checksum; the message names file and offset.
+   * Stored data failed its checksum. The message names the file and offset.
    *
    * @generated from enum value: ERROR_CODE_CORRUPTION = 14;
    */
   CORRUPTION = 14,
 
   /**
-   * A defect of the node.
+   * A bug in the node.
    *
    * @generated from enum value: ERROR_CODE_INTERNAL = 15;
    */
   INTERNAL = 15,
 
   /**
-   * Not offered by this node or version.
+   * This node or version does not support the request.
    *
    * @generated from enum value: ERROR_CODE_UNIMPLEMENTED = 16;
    */

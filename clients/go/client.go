@@ -1,7 +1,7 @@
-// Package norikv is the client of NoriKV, a replicated key-value store.
+// Package norikv is the Go client for NoriKV, a replicated key-value store.
 //
-// Make one [Client] for a process. It sends what many goroutines ask for at the same time in a few messages, goes on
-// with other nodes when one is lost, and repeats what failed without applying a write twice.
+// Share one [Client] per process. It batches concurrent operations, fails over between nodes, and retries without
+// applying a write twice.
 package norikv
 
 import (
@@ -18,11 +18,11 @@ import (
 
 const (
 	defaultTimeout = 10 * time.Second
-	// How long Connect tries if its context has no deadline.
+	// How long Connect waits if its context has no deadline.
 	connectPatience = 3 * time.Second
 )
 
-// Option is a setting of a client.
+// Option configures a [Client].
 type Option func(*settings)
 
 type settings struct {
@@ -30,27 +30,44 @@ type settings struct {
 	dial    []grpc.DialOption
 }
 
-// WithTimeout sets how long an operation may take, with all waiting and retries, if its context has no deadline. The
-// default is 10 seconds.
+// WithTimeout sets the deadline, including queueing and retries, of operations whose context has none. The default is
+// 10 seconds.
 func WithTimeout(timeout time.Duration) Option { return func(s *settings) { s.timeout = timeout } }
 
-// WithDialOptions adds options of gRPC, such as credentials for a proxy that speaks TLS, or interceptors.
+// WithDialOptions adds gRPC dial options, such as interceptors or credentials for a TLS proxy.
 func WithDialOptions(options ...grpc.DialOption) Option {
 	return func(s *settings) { s.dial = append(s.dial, options...) }
 }
 
-// Client is a client of one cluster, for any number of goroutines.
+// Client is a client for one cluster. It is safe for concurrent use.
+//
+// An operation goes through these steps:
+//
+//  1. Admit. The calling goroutine appends it to a shared queue. A write gets its sequence number.
+//  2. Route. Each endpoint has one stream, and whichever is idle takes from the queue. The client does not track
+//     leaders: any node forwards to the leader.
+//  3. Batch. The stream yields to other goroutines until the queue stops growing, then sends one frame. Results are
+//     matched to operations by ID.
+//  4. Retry. After a retryable error or a lost stream, the caller backs off and queues the operation again, until its
+//     deadline.
+//
+// Invariants:
+//
+// - An unsettled attempt is either in the queue or in flight on one stream. One mutex guards both.
+// - Every attempt of a write carries the same client ID and sequence, so nodes apply it at most once.
+// - A write that may have been applied fails with [ErrOutcomeUnknown], unless a node returns its definitive outcome.
+// - The client does not read a caller's value after the call has returned.
 type Client struct {
 	timeout time.Duration
 	lanes   []*lane
 	stop    context.CancelFunc
 	stopped sync.WaitGroup
-	// ready is closed when the first node answers.
+	// ready is closed when the first node responds.
 	ready     chan struct{}
 	readyOnce sync.Once
-	// wake has a token when something is queued. Idle lanes take it in turns.
+	// wake holds a token while operations are queued. Idle pipelines compete for it.
 	wake chan struct{}
-	// queued is the length of the queue, to be read without the lock.
+	// queued is the length of the queue, readable without the lock.
 	queued atomic.Int64
 
 	mu       sync.Mutex
@@ -59,11 +76,11 @@ type Client struct {
 	closed   bool
 }
 
-// Connect connects to the nodes of a cluster. Any node serves all keys, so one endpoint is enough, but with several the
-// client goes on when one is lost. An endpoint is host:port, or host for port 7447.
+// Connect connects to a cluster. An endpoint is host:port, or host for port 7447. Any node serves all keys, so one
+// endpoint is enough; list several for failover.
 //
-// Connect returns when the first node answers. If none does, it gives up at the deadline of ctx, or else after 3 seconds.
-// The client lives on when ctx is over.
+// Connect returns when the first node responds. Otherwise it fails at the deadline of ctx, or after 3 seconds if ctx
+// has none. Cancelling ctx later does not affect the client.
 func Connect(ctx context.Context, endpoints []string, options ...Option) (*Client, error) {
 	set := settings{timeout: defaultTimeout}
 	for _, option := range options {
@@ -118,7 +135,7 @@ func Connect(ctx context.Context, endpoints []string, options ...Option) (*Clien
 	}
 }
 
-// Close ends all connections. Operations that are under way fail: wait for them before.
+// Close closes all connections. Pending operations fail, so wait for them first.
 func (c *Client) Close() error {
 	c.mu.Lock()
 	already := c.closed
@@ -145,7 +162,7 @@ func (c *Client) Close() error {
 
 var errClosed = &Error{Code: ErrClientClosed, Message: "The client is closed"}
 
-// reasons tells why no node is connected; empty: one is. The caller holds c.mu.
+// reasons describes why no node is connected, or is empty if one is. The caller holds c.mu.
 func (c *Client) reasons() string {
 	texts := make([]string, 0, len(c.lanes))
 	for _, lane := range c.lanes {

@@ -18,7 +18,7 @@ import (
 	"github.com/norikv/norikv/clients/go/norikvpb"
 )
 
-// node is one that answers as a test wants it.
+// node is a fake node whose responses the test controls.
 type node struct {
 	address string
 	frames  chan *norikvpb.OperationFrame
@@ -103,7 +103,7 @@ func connect(t *testing.T, options ...Option) (*node, *Client) {
 	return n, db
 }
 
-// start runs a call and gives its error later.
+// start runs a call in the background and returns a channel with its error.
 func start(call func() error) <-chan error {
 	result := make(chan error, 1)
 	go func() { result <- call() }()
@@ -175,7 +175,7 @@ func TestWriteWithoutAnAnswerHasAnUnknownOutcomeAndIsGivenUp(t *testing.T) {
 	late := <-n.frames
 	n.done(late)
 
-	// The answer that nobody waits for is no answer to what comes next, and the node need not expect the write any more.
+	// The late result must not be matched to the next write, and the floor must pass the abandoned one.
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
 	result := start(func() error { _, err := db.Put(ctx, "key", nil); return err })
@@ -307,7 +307,7 @@ func TestValuesAreNotReadAfterTheCall(t *testing.T) {
 					t.Error("nobody has answered that")
 				}
 				cancel()
-				// The race detector finds whoever still reads it.
+				// The race detector reports any read of the value after the call.
 				clear(value)
 			}
 		})

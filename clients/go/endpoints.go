@@ -10,7 +10,7 @@ import (
 
 const defaultPort = "7447"
 
-// parseEndpoints makes addresses of what people write: host:port, host, http://host:port; also several with commas.
+// parseEndpoints accepts host:port, host and http://host:port, and comma-separated lists of them.
 func parseEndpoints(endpoints []string) ([]string, error) {
 	var addresses []string
 	for _, endpoint := range strings.Split(strings.Join(endpoints, ","), ",") {

@@ -9,50 +9,52 @@ import (
 	"github.com/norikv/norikv/clients/go/norikvpb"
 )
 
-// Code says what kind of failure an error is. The names are the same for clients of all languages.
+// Code classifies an error. The values are the same in all SDKs.
 //
-// Codes are errors themselves, so that one can ask for them:
+// A Code is itself an error, so it works with [errors.Is]:
 //
 //	if errors.Is(err, norikv.ErrVersionMismatch) { … }
 type Code string
 
 const (
-	// ErrNotFound: there is no such key.
+	// ErrNotFound means that the key does not exist.
 	ErrNotFound Code = "NOT_FOUND"
-	// ErrInvalidArgument: the call can never succeed as it is. The message names what is wrong.
+	// ErrInvalidArgument means that the call is invalid. The message names the argument.
 	ErrInvalidArgument Code = "INVALID_ARGUMENT"
-	// ErrVersionMismatch: IfVersion did not hold. Read again and decide; [Error.Current] is the version.
+	// ErrVersionMismatch means that the IfVersion condition failed. [Error.Current] is the key's version.
 	ErrVersionMismatch Code = "VERSION_MISMATCH"
-	// ErrAlreadyExists: IfAbsent did not hold. Read again and decide; [Error.Current] is the version.
+	// ErrAlreadyExists means that the IfAbsent condition failed. [Error.Current] is the key's version.
 	ErrAlreadyExists Code = "ALREADY_EXISTS"
-	// ErrCrossShard: the keys of an atomic batch are in different shards. Give them one hash tag, or use [Client.Batch].
+	// ErrCrossShard means that an atomic batch spans shards. Use a common hash tag, or [Client.Batch].
 	ErrCrossShard Code = "CROSS_SHARD"
-	// ErrNotLeader: no leader was found in time. Try later.
+	// ErrNotLeader means that no leader was found before the deadline. Retry later.
 	ErrNotLeader Code = "NOT_LEADER"
-	// ErrQuorumUnavailable: too few replicas are up; nothing was done. Bring nodes back.
+	// ErrQuorumUnavailable means that the key's Raft group has no quorum. The request was not applied.
 	ErrQuorumUnavailable Code = "QUORUM_UNAVAILABLE"
-	// ErrDeadlineExceeded: not done in time. It is also a [context.DeadlineExceeded].
+	// ErrDeadlineExceeded means that the operation timed out. A write was not applied. If the context or the client's
+	// timeout ended the call, the error also matches [context.DeadlineExceeded].
 	ErrDeadlineExceeded Code = "DEADLINE_EXCEEDED"
-	// ErrCancelled: the context was cancelled before a write was sent, or during a read. It is also a [context.Canceled].
+	// ErrCancelled means that the context was cancelled during a read, or before a write was sent. The error also
+	// matches [context.Canceled].
 	ErrCancelled Code = "CANCELLED"
-	// ErrResourceExhausted: a node is out of disk, memory or queue; nothing was done. Slow down; free space.
+	// ErrResourceExhausted means that a node's disk, memory or queue is full. The request was not applied.
 	ErrResourceExhausted Code = "RESOURCE_EXHAUSTED"
-	// ErrOutcomeUnknown: the write may or may not have been applied. Read the key before you go on.
+	// ErrOutcomeUnknown means that the write may or may not have been applied. Read the key before you retry.
 	ErrOutcomeUnknown Code = "OUTCOME_UNKNOWN"
-	// ErrStaleSequence: a node refused a write that the client had given up. It was not applied.
+	// ErrStaleSequence means that a node rejected a write that the client had abandoned. It was not applied.
 	ErrStaleSequence Code = "STALE_SEQUENCE"
-	// ErrUnavailable: no node could serve it, however often it was tried. See the message; start the cluster.
+	// ErrUnavailable means that no node could serve the request before the deadline. The message has the cause.
 	ErrUnavailable Code = "UNAVAILABLE"
-	// ErrCorruption: stored bytes fail their checksum. Restore the node's data; the message names the file.
+	// ErrCorruption means that stored data failed its checksum. The message names the file; restore the node's data.
 	ErrCorruption Code = "CORRUPTION"
-	// ErrInternal: a defect. Report it.
+	// ErrInternal indicates a bug. Please report it.
 	ErrInternal Code = "INTERNAL"
-	// ErrUnimplemented: the node is of another version. Upgrade.
+	// ErrUnimplemented means that the node's version does not support the request. Upgrade it.
 	ErrUnimplemented Code = "UNIMPLEMENTED"
-	// ErrClientClosed: [Client.Close] was called.
+	// ErrClientClosed means that [Client.Close] was called.
 	ErrClientClosed Code = "CLIENT_CLOSED"
 
-	// Never seen by callers: repeated, or reported as ErrOutcomeUnknown.
+	// Callers never see this code: the write is retried, or fails with ErrOutcomeUnknown.
 	commitTimeout Code = "COMMIT_TIMEOUT"
 )
 
@@ -74,17 +76,17 @@ var codeNames = map[norikvpb.ErrorCode]Code{
 	norikvpb.ErrorCode_ERROR_CODE_UNIMPLEMENTED:      ErrUnimplemented,
 }
 
-// Error is the name of the code.
+// Error returns the name of the code.
 func (c Code) Error() string { return string(c) }
 
-// Error is what every failed call returns. Get it with [errors.As]; ask for a [Code] with [errors.Is].
+// Error is the error type of every failed call. Extract it with [errors.As], or test for a [Code] with [errors.Is].
 type Error struct {
 	Code Code
-	// Message says what happened and what to do.
+	// Message is a human-readable description.
 	Message string
-	// Current is the version that the key has, if Code is ErrVersionMismatch or ErrAlreadyExists; zero if there is no such key.
+	// Current is the key's version for ErrVersionMismatch and ErrAlreadyExists. It is zero if the key does not exist.
 	Current Version
-	// RetryAfter is how long the node asked to wait before trying again; 0: it did not say.
+	// RetryAfter is the retry delay that the node requested, or 0.
 	RetryAfter time.Duration
 
 	cause error
@@ -92,13 +94,13 @@ type Error struct {
 
 func (e *Error) Error() string { return fmt.Sprintf("norikv: %s: %s", e.Code, e.Message) }
 
-// Is makes [errors.Is] find the code.
+// Is reports whether target is the error's [Code].
 func (e *Error) Is(target error) bool {
 	code, ok := target.(Code)
 	return ok && code == e.Code
 }
 
-// Unwrap gives the error of the context, if that ended the call.
+// Unwrap returns the context's error if that ended the call.
 func (e *Error) Unwrap() error { return e.cause }
 
 var errNotFound = &Error{Code: ErrNotFound, Message: "there is no such key"}
@@ -107,7 +109,7 @@ func invalid(format string, args ...any) *Error {
 	return &Error{Code: ErrInvalidArgument, Message: fmt.Sprintf(format, args...)}
 }
 
-// ended tells why a context is over.
+// contextError converts the error of a context. where describes the state of the operation.
 func ended(cause error, where string) *Error {
 	if errors.Is(cause, context.DeadlineExceeded) {
 		return &Error{Code: ErrDeadlineExceeded, Message: "The time is up: " + where, cause: cause}
@@ -129,8 +131,8 @@ func fromDetail(detail *norikvpb.ErrorDetail) *Error {
 	}
 }
 
-// isVerdict says whether an answer settles what became of a write that was sent before with the same sequence.
-// Other answers speak of one attempt alone.
+// isDefinitive reports whether the code is the final outcome of a write, even if an earlier attempt with the same
+// sequence was lost. Other codes describe only one attempt.
 func (c Code) isVerdict() bool {
 	switch c {
 	case ErrInvalidArgument, ErrVersionMismatch, ErrAlreadyExists, ErrCrossShard, ErrOutcomeUnknown:

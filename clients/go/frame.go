@@ -7,14 +7,14 @@ import (
 	"github.com/norikv/norikv/clients/go/norikvpb"
 )
 
-// attemptMax is how long a node may try. It may have passed an operation on to one that is frozen: asked again, it finds
-// who leads by then.
+// attemptMax limits one attempt on a node. The node may have forwarded the operation to a hung leader, and a retry lets
+// it find the new one.
 const attemptMax = 3 * time.Second
 
-// frameWriter puts operations into the columns of a frame. Its memory is used again for the next.
+// frameWriter encodes operations as the columns of a frame, and reuses its memory for the next frame.
 type frameWriter struct{ frame norikvpb.OperationFrame }
 
-// write makes the frame of operations that are sent now, with consecutive ids.
+// write builds the frame for operations with consecutive IDs.
 func (w *frameWriter) write(operations []*operation, clientID []byte, floor uint64, now time.Time) *norikvpb.OperationFrame {
 	f := &w.frame
 	f.FirstId = operations[0].id
@@ -88,20 +88,20 @@ func (w *frameWriter) write(operations []*operation, clientID []byte, floor uint
 	return f
 }
 
-// sentAt notes that the operation is sent now. A repeated write has an age, by which a node knows whether it may have
-// forgotten the first copy. 0 says that there was none, so a repetition within the same millisecond has 1. That is why
-// gRPC's own retries are off: they would send the same bytes again.
+// sentAt records an attempt. A retry carries its age, from which a node decides whether it may have evicted the first
+// attempt's outcome. Age 0 means a first attempt, so a retry has at least 1. gRPC's own retries are disabled because
+// they would resend the same bytes.
 func (o *operation) sentAt(now time.Time) {
 	if o.firstSent.IsZero() {
 		o.firstSent = now
 		return
 	}
-	// Also by the wall clock, which goes on while the machine sleeps.
+	// The wall clock keeps running while the machine is suspended.
 	wall := now.Round(0).Sub(o.firstSent.Round(0)).Milliseconds()
 	o.ageMs = uint32(min(max(1, now.Sub(o.firstSent).Milliseconds(), wall), 1<<32-1))
 }
 
-// oneForAll is the shortest of timeouts that are nearly the same, else all of them.
+// collapseTimeouts returns only the shortest timeout if all are nearly equal.
 func oneForAll(timeouts []uint32) []uint32 {
 	shortest, longest := timeouts[0], timeouts[0]
 	for _, each := range timeouts {
@@ -114,5 +114,5 @@ func oneForAll(timeouts []uint32) []uint32 {
 	return timeouts[:1]
 }
 
-// bytesOf is a view of a text, not to be written to.
+// bytesOf returns a read-only view of a string.
 func bytesOf(text string) []byte { return unsafe.Slice(unsafe.StringData(text), len(text)) }

@@ -1,11 +1,11 @@
 package norikv
 
-// identity numbers the writes of a client, and knows the floor: the lowest number that is neither answered nor given up.
-// Nodes remember the outcomes above it, and answer a write that is sent again with the first outcome. They refuse
-// what is below, so that a write that was given up is not applied late.
+// identity issues the idempotency keys of a client's writes. The floor is the lowest sequence that is neither completed
+// nor abandoned. Nodes keep the outcomes from the floor upwards and return the first outcome to a retry. They reject
+// sequences below the floor, so that an abandoned write is not applied late.
 type identity struct {
 	id [16]byte
-	// first is the floor; resolved[i] tells of the write first+i.
+	// first is the floor. resolved[i] is the state of sequence first+i.
 	first    uint64
 	resolved []bool
 }
@@ -15,7 +15,7 @@ func (w *identity) next() uint64 {
 	return w.first + uint64(len(w.resolved)) - 1
 }
 
-// resolve says that a write will never be sent again.
+// resolve marks a write that will never be sent again.
 func (w *identity) resolve(sequence uint64) {
 	w.resolved[sequence-w.first] = true
 	for len(w.resolved) > 0 && w.resolved[0] {

@@ -22,10 +22,10 @@ import (
 )
 
 const (
-	// Larger frames gain nothing, and delay what is behind them.
+	// Larger frames add no throughput and delay the operations behind them.
 	frameRows  = 512
 	frameBytes = 128 << 10
-	// Turns of other goroutines without a new operation after which a frame is sent.
+	// A frame is sent after this many scheduler yields without a new operation.
 	quietRounds = 3
 
 	connectTimeout = 3 * time.Second
@@ -34,34 +34,34 @@ const (
 	windowBytes    = 4 << 20
 	silenceMax     = time.Second
 	answerMax      = 2 * time.Second
-	// Ids start over before they end.
+	// IDs wrap before they overflow.
 	idMax = 1<<32 - 1<<20
 )
 
-// lane is the way to one node: a stream of frames, made again whenever it ends.
+// pipeline is the Kv.Pipeline stream to one node, reopened whenever it ends.
 //
-// Each node has a connection of its own, and idle lanes take turns. Streams live long: if gRPC spread them over one
-// connection to all nodes, those that are opened when the first node answers would all stay there.
+// Each node has its own ClientConn. Streams are long-lived, so with one load-balanced ClientConn they would all stay on
+// the node that responded first.
 type lane struct {
 	client     *Client
 	address    string
 	connection *grpc.ClientConn
-	// encoding is held while operations are read that others may take back.
+	// encoding is held while the values of operations are read, so that withdraw can wait for that to end.
 	encoding sync.Mutex
 	writer   frameWriter
-	// frames counts those that were received.
+	// frames counts received frames.
 	frames atomic.Int64
 
 	// Guarded by Client.mu.
 
 	connected bool
 	lastError error
-	// sent has the operation of each row that is not answered.
+	// sent maps the ID of each in-flight row to its operation.
 	sent   map[uint32]*operation
 	nextID uint32
 }
 
-// What nobody waits for any more, but is answered: whether a result has a value depends on the kind.
+// Markers for abandoned rows. Their results still arrive, and the kind determines whether a result has a value.
 var (
 	forgottenRead  = &operation{rows: []row{{kind: kindGet}}}
 	forgottenWrite = &operation{rows: []row{{kind: kindPut}}}
@@ -72,7 +72,7 @@ func newLane(client *Client, address string, more []grpc.DialOption) (*lane, err
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithUserAgent("norikv-go"),
 		grpc.WithNoProxy(),
-		// No DNS queries for settings. Of a name with several addresses, clients choose different ones.
+		// Do not query DNS for a service config. Spread clients over the addresses of a host name.
 		grpc.WithDisableServiceConfig(),
 		grpc.WithDefaultServiceConfig(`{"loadBalancingConfig": [{"pick_first": {"shuffleAddressList": true}}]}`),
 		grpc.WithDisableRetry(),
@@ -91,7 +91,7 @@ func newLane(client *Client, address string, more []grpc.DialOption) (*lane, err
 	return &lane{client: client, address: address, connection: connection, sent: map[uint32]*operation{}, nextID: 1}, nil
 }
 
-// run keeps a stream until ctx is over.
+// run keeps a stream open until ctx is done.
 func (l *lane) run(ctx context.Context) {
 	for failures := 0; ; failures++ {
 		worked, err := l.serve(ctx)
@@ -109,7 +109,7 @@ func (l *lane) run(ctx context.Context) {
 
 var pipeline = &grpc.StreamDesc{StreamName: "Pipeline", ClientStreams: true, ServerStreams: true}
 
-// serve opens a stream and sends operations until it ends. It says whether the node has answered.
+// serve opens a stream and sends operations until it ends. It reports whether the node responded.
 func (l *lane) serve(ctx context.Context) (bool, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -145,7 +145,7 @@ func (l *lane) serve(ctx context.Context) (bool, error) {
 	return true, reasonOf(ctx, err)
 }
 
-// send sends what is queued. An error is a defect of this client; that the stream has ended is told to who receives.
+// send sends queued operations. It returns only encoding errors; receive reports the end of the stream.
 func (l *lane) send(ctx context.Context, stream grpc.ClientStream) error {
 	for {
 		select {
@@ -164,8 +164,8 @@ func (l *lane) send(ctx context.Context, stream grpc.ClientStream) error {
 	}
 }
 
-// gather lets others run that are about to ask as well, until no more come: theirs go with the same frame. Callers whose
-// answers came together ask again together, and a node syncs what comes together once.
+// gather yields until the queue stops growing, so that concurrent operations share a frame. Callers woken by one result
+// frame tend to submit together, and a node needs only one fsync for writes that arrive together.
 func (c *Client) gather() {
 	before := int64(0)
 	for quiet := 0; quiet < quietRounds; quiet++ {
@@ -176,7 +176,7 @@ func (c *Client) gather() {
 	}
 }
 
-// nextFrame makes a message of what is queued; nil: nothing is.
+// nextFrame encodes the next frame. It returns nil if the queue is empty.
 func (l *lane) nextFrame(stream grpc.ClientStream) (*grpc.PreparedMsg, error) {
 	l.encoding.Lock()
 	defer l.encoding.Unlock()
@@ -189,7 +189,7 @@ func (l *lane) nextFrame(stream grpc.ClientStream) (*grpc.PreparedMsg, error) {
 	return message, message.Encode(stream, l.writer.write(operations, l.client.identity.id[:], floor, now))
 }
 
-// take takes operations off the queue, as many as fit into a frame.
+// take dequeues as many operations as fit in a frame.
 func (l *lane) take(now time.Time) (operations []*operation, floor uint64) {
 	c := l.client
 	c.mu.Lock()
@@ -201,7 +201,7 @@ func (l *lane) take(now time.Time) (operations []*operation, floor uint64) {
 	for o := c.queue.head; o != nil; o = c.queue.head {
 		size := o.bytes()
 		if rows > 0 && (rows+len(o.rows) > frameRows || bytes+size > frameBytes) {
-			// Another lane may go on with the rest.
+			// Another pipeline can send the rest.
 			c.signal()
 			break
 		}
@@ -232,8 +232,8 @@ func (l *lane) receive(stream grpc.ClientStream) error {
 	}
 }
 
-// watch ends a stream if the node owes answers and is silent: it may be frozen, or cut off. What was sent to it is then
-// sent to another. gRPC's own pings find that later than most callers wait.
+// watch ends the stream if the node stops responding while operations are in flight, so that they fail over. The node
+// may be hung or partitioned, and gRPC's keepalive would detect that after most deadlines have passed.
 func (l *lane) watch(ctx context.Context, end context.CancelCauseFunc) {
 	ticks := time.NewTicker(silenceMax)
 	defer ticks.Stop()
@@ -251,7 +251,7 @@ func (l *lane) watch(ctx context.Context, end context.CancelCauseFunc) {
 			before = now
 			continue
 		}
-		// Any answer will do, also that there is no such service.
+		// Any response proves that the node is alive, even Unimplemented.
 		bounded, cancel := context.WithTimeout(ctx, answerMax)
 		_, err := healthpb.NewHealthClient(l.connection).Check(bounded, new(healthpb.HealthCheckRequest))
 		cancel()
@@ -266,7 +266,7 @@ var errSilent = errors.New("the node does not answer any more")
 
 var errMalformed = errors.New("the node sent a result frame that makes no sense")
 
-// read hands results to their operations.
+// read delivers the results of a frame to their operations.
 func (l *lane) read(frame *norikvpb.ResultFrame) error {
 	values, failures := frame.Values, frame.Errors
 	if len(frame.Statuses) != len(frame.Ids) || len(frame.Indexes) != len(frame.Ids) ||
@@ -276,7 +276,7 @@ func (l *lane) read(frame *norikvpb.ResultFrame) error {
 	c := l.client
 	var over []*call
 	c.mu.Lock()
-	// Also if the frame turns out to be malformed.
+	// Deferred, so that completed calls are notified even if the frame is malformed.
 	defer func() {
 		c.mu.Unlock()
 		tell(over)
@@ -327,7 +327,7 @@ func (l *lane) read(frame *norikvpb.ResultFrame) error {
 	return nil
 }
 
-// lost gives what was sent and not answered back to its callers, who try again.
+// lost fails the in-flight attempts, so that their callers retry.
 func (l *lane) lost(err error) {
 	c := l.client
 	var over []*call
@@ -349,7 +349,7 @@ func (l *lane) lost(err error) {
 	tell(over)
 }
 
-// reasonOf makes the errors of gRPC shorter: they are shown in those of operations.
+// reasonOf shortens a gRPC error for use in the message of an operation.
 func reasonOf(ctx context.Context, err error) error {
 	if cause := context.Cause(ctx); cause != nil && !errors.Is(cause, context.Canceled) {
 		return cause

@@ -13,20 +13,20 @@ const (
 	atomicBytesMax = 2<<20 - 256
 )
 
-// Entry is a key with its value.
+// Entry is a key with its value and version.
 type Entry struct {
 	Key     string
 	Value   []byte
 	Version Version
 }
 
-// Result is what a write has done.
+// Result is the result of a write.
 type Result struct {
-	// Version is that of the write, also of a delete.
+	// Version is the version of the put or delete.
 	Version Version
-	// Deleted tells of a delete whether there was such a key.
+	// Deleted reports whether a delete found the key.
 	Deleted bool
-	// Err is why the operation was not done. Only results of [Client.Batch] have it.
+	// Err is the error of this operation. Only [Client.Batch] sets it.
 	Err error
 }
 
@@ -37,7 +37,7 @@ func (c *Client) Put(ctx context.Context, key string, value []byte, options ...P
 	return result.Version, err
 }
 
-// Delete deletes a key. That there is none is no error: see [Result.Deleted].
+// Delete deletes a key. A missing key is not an error: see [Result.Deleted].
 func (c *Client) Delete(ctx context.Context, key string, options ...DeleteOption) (Result, error) {
 	return c.write(ctx, Delete(key, options...))
 }
@@ -59,7 +59,7 @@ func (r *row) result() Result {
 	return Result{Version: r.version, Deleted: r.kind == kindDelete && r.found}
 }
 
-// Get reads a key. If there is none, the error is [ErrNotFound].
+// Get reads a key. It returns [ErrNotFound] if the key does not exist.
 func (c *Client) Get(ctx context.Context, key string, options ...ReadOption) (Entry, error) {
 	if err := checkKey(key); err != nil {
 		return Entry{}, err
@@ -82,7 +82,7 @@ func (c *Client) Get(ctx context.Context, key string, options ...ReadOption) (En
 	}
 }
 
-// GetMany reads many keys at once. The map has those that there are.
+// GetMany reads many keys concurrently. Missing keys are absent from the map.
 func (c *Client) GetMany(ctx context.Context, keys []string, options ...ReadOption) (map[string]Entry, error) {
 	var read operation
 	for _, option := range options {
@@ -109,13 +109,13 @@ func (c *Client) GetMany(ctx context.Context, keys []string, options ...ReadOpti
 	return found, nil
 }
 
-// Operation is a write in a batch. Make it with [Put] or [Delete].
+// Operation is a write in a batch. Create it with [Put] or [Delete].
 type Operation struct {
 	row row
 	err error
 }
 
-// Put is a put in a batch.
+// Put returns a put for [Client.Atomic] or [Client.Batch].
 func Put(key string, value []byte, options ...PutOption) Operation {
 	put := Operation{row: row{kind: kindPut, key: key, value: value}, err: checkKey(key)}
 	if len(value) > valueBytesMax {
@@ -132,7 +132,7 @@ func Put(key string, value []byte, options ...PutOption) Operation {
 	return put
 }
 
-// Delete is a delete in a batch.
+// Delete returns a delete for [Client.Atomic] or [Client.Batch].
 func Delete(key string, options ...DeleteOption) Operation {
 	remove := Operation{row: row{kind: kindDelete, key: key}, err: checkKey(key)}
 	for _, option := range options {
@@ -143,8 +143,8 @@ func Delete(key string, options ...DeleteOption) Operation {
 	return remove
 }
 
-// Atomic does all operations or none. Their keys must share a shard: give them one hash tag, as in {user:42}:name and
-// {user:42}:mail. Conditions are about what was there before.
+// Atomic applies all operations or none. Their keys must share a shard: use a common hash tag, as in {user:42}:name and
+// {user:42}:mail. Conditions are evaluated against the state before the batch.
 func (c *Client) Atomic(ctx context.Context, operations ...Operation) ([]Result, error) {
 	rows, err := rowsOf(operations)
 	if err != nil || len(rows) == 0 {
@@ -168,8 +168,8 @@ func (c *Client) Atomic(ctx context.Context, operations ...Operation) ([]Result,
 	return results, nil
 }
 
-// Batch does many operations at once, each for itself, and in any order. If some fail, the error tells of the first of
-// them, and [Result.Err] of each.
+// Batch applies operations independently and in any order. If any fails, the returned error describes the first
+// failure, and [Result.Err] has the error of each operation.
 func (c *Client) Batch(ctx context.Context, operations ...Operation) ([]Result, error) {
 	rows, err := rowsOf(operations)
 	if err != nil {
@@ -197,7 +197,7 @@ func (c *Client) Batch(ctx context.Context, operations ...Operation) ([]Result, 
 	return results, first
 }
 
-// runEach runs each row as an operation of its own, like the given one.
+// runEach runs each row as a separate operation, with the read options of like.
 func (c *Client) runEach(ctx context.Context, rows []row, like operation) []operation {
 	if len(rows) == 0 {
 		return nil

@@ -15,26 +15,26 @@ const (
 	kindScan   = 4
 )
 
-// rowOverhead is what a row takes in a frame beside its key and value, at most.
+// rowOverhead is an upper bound on the encoded size of a row, excluding key and value.
 const rowOverhead = 64
 
-// row is one line of a frame, and its answer.
+// row is one row of a frame and its result.
 type row struct {
 	kind  byte
 	key   string
 	value []byte
-	// Of writes.
+	// For writes.
 	ttlMs      uint64
 	ifAbsent   bool
 	hasVersion bool
 	ifVersion  Version
-	// The answer.
+	// The result.
 	found   bool
 	answer  []byte
 	version Version
 }
 
-// operation is what is sent, answered, and sent again as a whole: one row, or those of an atomic batch.
+// operation is the unit of sending and retrying: one row, or the rows of an atomic batch.
 type operation struct {
 	rows           []row
 	consistency    norikvpb.Consistency
@@ -42,29 +42,29 @@ type operation struct {
 	deadline       time.Time
 	call           *call
 
-	// Guarded by Client.mu while the operation is under way.
+	// Guarded by Client.mu while the operation is queued or in flight.
 
 	// sequence numbers writes from 1.
 	sequence uint64
-	// firstSent is when it was sent for the first time; ageMs, how long ago that was when it was sent again.
+	// firstSent is the time of the first attempt. ageMs is the time since then at the latest retry.
 	firstSent time.Time
 	ageMs     uint32
-	// failure is what came of the last attempt; nil: done.
+	// failure is the error of the last attempt, or nil on success.
 	failure *Error
-	// doubtful: an earlier attempt may have been applied.
+	// ambiguous means that an earlier attempt may have been applied.
 	doubtful bool
 	settled  bool
-	// lane is where it was sent; nil: it is queued.
+	// pipeline is where the operation is in flight, or nil while it is queued.
 	lane *lane
 	id   uint32
 	left int
-	// Neighbours in the queue.
+	// Links of the queue.
 	previous, next *operation
 }
 
 func (o *operation) isWrite() bool { return o.rows[0].kind == kindPut || o.rows[0].kind == kindDelete }
 
-// bytes is about what it takes in a frame.
+// bytes returns the approximate encoded size.
 func (o *operation) bytes() int {
 	total := 0
 	for i := range o.rows {
@@ -73,12 +73,12 @@ func (o *operation) bytes() int {
 	return total
 }
 
-// call is a caller that waits for operations.
+// call is the set of operations that one caller waits for.
 type call struct {
 	operations []*operation
-	// left counts those that are not settled. Guarded by Client.mu.
+	// left counts the unsettled operations. Guarded by Client.mu.
 	left int
-	// done gets a token when there are none left.
+	// done receives a token when left reaches 0.
 	done  chan struct{}
 	timer *time.Timer
 }
@@ -89,7 +89,7 @@ func newCall() *call {
 	return &call{done: make(chan struct{}, 1), timer: timer}
 }
 
-// single is a call of one operation of one row, as most are: one piece of memory that is used again.
+// single is a pooled call with one single-row operation, which is the common case.
 type single struct {
 	*call
 	operation operation
@@ -108,14 +108,14 @@ func newSingle(r row) *single {
 	return s
 }
 
-// free gives the memory back. Nothing may refer to it any more.
+// free returns s to the pool. Nothing may refer to it afterwards.
 func (s *single) free() {
 	s.row[0] = row{}
 	s.operation = operation{}
 	singles.Put(s)
 }
 
-// queue is a list of operations that wait to be sent.
+// queue is an intrusive list of operations waiting to be sent.
 type queue struct{ head, tail *operation }
 
 func (q *queue) push(o *operation) {

@@ -19,7 +19,7 @@ type putOption func(*row) error
 
 func (o putOption) applyToPut(r *row) error { return o(r) }
 
-// TTL makes a key disappear after a time.
+// TTL makes the key expire after ttl, which must be at least 1ms.
 func TTL(ttl time.Duration) PutOption {
 	return putOption(func(r *row) error {
 		if ttl < time.Millisecond {
@@ -30,7 +30,7 @@ func TTL(ttl time.Duration) PutOption {
 	})
 }
 
-// IfAbsent writes only if there is no such key. If there is, the call fails with [ErrAlreadyExists].
+// IfAbsent writes only if the key does not exist. Otherwise the call fails with [ErrAlreadyExists].
 func IfAbsent() PutOption {
 	return putOption(func(r *row) error {
 		r.ifAbsent = true
@@ -41,7 +41,7 @@ func IfAbsent() PutOption {
 // VersionOption is a condition for puts and deletes. See [IfVersion].
 type VersionOption struct{ version Version }
 
-// IfVersion writes or deletes only if the key still has this version. If not, the call fails with [ErrVersionMismatch].
+// IfVersion writes or deletes only if the key has this version. Otherwise the call fails with [ErrVersionMismatch].
 func IfVersion(version Version) VersionOption { return VersionOption{version} }
 
 func (o VersionOption) applyToPut(r *row) error {
@@ -51,8 +51,8 @@ func (o VersionOption) applyToPut(r *row) error {
 
 func (o VersionOption) applyToDelete(r *row) error { return o.applyToPut(r) }
 
-// Linearizable has a majority confirm that the value is the latest. Without it the leader answers by its lease, which is
-// as fresh as long as clocks run evenly.
+// Linearizable confirms the read with a quorum, without relying on clocks. By default the leader serves reads under its
+// lease, which is linearizable as long as clock drift is bounded.
 func Linearizable() ReadOption {
 	return func(o *operation) error {
 		o.consistency = norikvpb.Consistency_CONSISTENCY_LINEARIZABLE
@@ -60,8 +60,8 @@ func Linearizable() ReadOption {
 	}
 }
 
-// Stale takes what the asked node has, perhaps not the latest writes, but everything that was answered longer ago than
-// maxStaleness. 0 sets no bound.
+// Stale reads from any replica, which may lack the latest writes. The result includes every write acknowledged at least
+// maxStaleness ago. 0 means no bound.
 func Stale(maxStaleness time.Duration) ReadOption {
 	return func(o *operation) error {
 		ms := maxStaleness.Milliseconds()

@@ -11,11 +11,11 @@ const (
 	retryMax = time.Second
 )
 
-// run brings operations to an end: done, or with a failure that is the caller's to handle.
+// run sends and retries the operations of a call until each has succeeded or failed permanently.
 //
-//	queued → sent → answered ──────────────────────────────▶ done, or failed for good
-//	  ▲              │ the node, or the way to it, has failed
-//	  └── a moment ──┘
+//	queued → sent → result ──────────────▶ success or permanent error
+//	  ▲              │ retryable error or lost stream
+//	  └── backoff ───┘
 func (c *Client) run(ctx context.Context, k *call) {
 	operations := k.operations
 	var late <-chan time.Time
@@ -87,7 +87,7 @@ func (c *Client) dequeue(o *operation) {
 	c.queued.Add(-1)
 }
 
-// signal wakes a lane.
+// signal wakes a pipeline.
 func (c *Client) signal() {
 	select {
 	case c.wake <- struct{}{}:
@@ -95,7 +95,8 @@ func (c *Client) signal() {
 	}
 }
 
-// settle says what came of an attempt. It returns calls that are over, to be told without the lock that the caller holds.
+// settle records the outcome of an attempt, and appends its call to completed if that has no unsettled operations left.
+// The caller holds c.mu, and must notify the completed calls after releasing it.
 func (c *Client) settle(o *operation, failure *Error, over []*call) []*call {
 	o.settled, o.lane, o.failure = true, nil, failure
 	if failure != nil && failure.Code == commitTimeout {
@@ -118,7 +119,7 @@ func tell(over []*call) {
 	}
 }
 
-// withdraw takes back what is not settled, since its time is up.
+// withdraw fails the unsettled operations of a call whose context or timeout has ended.
 func (c *Client) withdraw(k *call, cause error) {
 	sent := map[*lane]bool{}
 	c.mu.Lock()
@@ -147,14 +148,14 @@ func (c *Client) withdraw(k *call, cause error) {
 	if isOver {
 		<-k.done
 	}
-	// The caller may change the value, or use it for something else, as soon as the call returns.
+	// Wait for any encoding in progress, because the caller may modify its value as soon as the call returns.
 	for lane := range sent {
 		lane.encoding.Lock()
 		lane.encoding.Unlock() //nolint:staticcheck // only waits
 	}
 }
 
-// forget leaves a mark for each row that will be answered.
+// abandon replaces the in-flight rows of an operation with markers.
 func (l *lane) forget(o *operation) {
 	mark := forgottenRead
 	if o.isWrite() {
@@ -168,7 +169,7 @@ func (l *lane) forget(o *operation) {
 	o.lane = nil
 }
 
-// repeatable gives those operations that can be tried again in time, and how long to wait before.
+// retryable returns the operations that can be retried before the deadline, and the delay before the retry.
 func (c *Client) repeatable(operations []*operation, attempt int, deadline time.Time) ([]*operation, time.Duration) {
 	var again []*operation
 	var longest time.Duration
@@ -183,7 +184,7 @@ func (c *Client) repeatable(operations []*operation, attempt int, deadline time.
 				delay = backoffOf(attempt, retryMin, retryMax)
 			}
 		case ErrQuorumUnavailable, ErrResourceExhausted:
-			// This attempt was not done, but an earlier one may have been: only another can tell.
+			// This attempt was not applied, but an earlier one may have been. Only a retry reveals the outcome.
 			if delay == 0 && o.doubtful {
 				delay = backoffOf(attempt+1, retryMin, retryMax)
 			}
@@ -201,7 +202,7 @@ func (c *Client) repeatable(operations []*operation, attempt int, deadline time.
 	return again, longest
 }
 
-// conclude gives up what has failed, and tells the truth about writes that may have been applied.
+// finish resolves the sequences of failed writes, and reports ErrOutcomeUnknown for those that may have been applied.
 func (c *Client) conclude(operations []*operation) {
 	for _, o := range operations {
 		if o.failure == nil {
@@ -222,7 +223,7 @@ func (c *Client) conclude(operations []*operation) {
 	}
 }
 
-// backoffOf doubles with each failure, less a random half. The first retry is at once.
+// backoffOf doubles with each failure, and jitter removes up to half. The first retry is immediate.
 func backoffOf(failures int, shortest, longest time.Duration) time.Duration {
 	if failures == 0 {
 		return 0

@@ -11,21 +11,22 @@ import (
 
 const pageEntries = 1000
 
-// Range says which keys to scan. The zero value is all of them.
+// Range selects the keys of a scan. The zero value selects all keys.
 type Range struct {
-	// Prefix is what the keys begin with.
+	// Prefix limits the scan to keys with this prefix.
 	Prefix string
-	// Start is the lowest key; empty: no bound.
+	// Start is the inclusive lower bound. Empty means unbounded.
 	Start string
-	// End is the first key that is not part of the range; empty: no bound.
+	// End is the exclusive upper bound. Empty means unbounded.
 	End string
-	// Limit is how many entries to give at most; 0: all.
+	// Limit is the maximum number of entries. 0 means no limit.
 	Limit int
-	// Reverse begins with the greatest key.
+	// Reverse scans in descending order.
 	Reverse bool
 }
 
-// Scan iterates over keys in the order of their bytes. It asks for a page at a time. After an error it ends:
+// Scan iterates over keys in byte order, fetching one page at a time. It is not a snapshot. The iteration ends after an
+// error:
 //
 //	for entry, err := range db.Scan(ctx, norikv.Range{Prefix: "user:"}) {
 //		if err != nil {

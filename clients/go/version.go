@@ -6,21 +6,21 @@ import (
 	"strings"
 )
 
-// Version is that of a key's value. Each write gives a new one. Give it to [IfVersion] as you got it.
+// Version is the version of a key. Each write assigns a greater one. Pass it unchanged to [IfVersion].
 type Version struct {
 	Term  uint64
 	Index uint64
 }
 
-// String is as in 3.14.
+// String formats the version as term.index, such as 3.14.
 func (v Version) String() string {
 	return strconv.FormatUint(v.Term, 10) + "." + strconv.FormatUint(v.Index, 10)
 }
 
-// MarshalText writes what [Version.String] gives, also into JSON.
+// MarshalText encodes the version like [Version.String], also in JSON.
 func (v Version) MarshalText() ([]byte, error) { return []byte(v.String()), nil }
 
-// UnmarshalText reads what [Version.String] gives.
+// UnmarshalText parses the format of [Version.String].
 func (v *Version) UnmarshalText(text []byte) error {
 	term, index, _ := strings.Cut(string(text), ".")
 	var read Version

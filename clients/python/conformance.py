@@ -1,4 +1,4 @@
-"""The program that clients/README.md describes. Its first argument is the client: ``asyncio`` or ``threads``."""
+"""The conformance driver (see clients/README.md). The first argument selects ``asyncio`` or ``threads``."""
 
 import asyncio
 import json
@@ -20,7 +20,7 @@ def encode(value: bytes) -> str:
 
 
 def arguments(request: Request) -> Request:
-    """As the clients want them."""
+    """Converts the fields of a request to keyword arguments."""
     given: Request = {}
     for name, value in request.items():
         if name in ("key", "value", "prefix", "start", "end"):
@@ -73,7 +73,7 @@ def failed(error: Exception) -> Request:
 
 
 def answer(id_: int, result: Request) -> None:
-    # In one piece: other threads answer, too.
+    # One write call, so that the lines of different threads do not interleave.
     sys.stdout.write(json.dumps({"id": id_, **result}) + "\n")
     sys.stdout.flush()
 

@@ -1,4 +1,4 @@
-// The Go client as clients/README.md wants it: it does what it is told, a line of JSON each.
+// The conformance driver of the Go client. See clients/README.md.
 package main
 
 import (
@@ -139,7 +139,7 @@ func batch(ctx context.Context, db *norikv.Client, r request) (answer, error) {
 	return answer{"results": results}, err
 }
 
-// An empty value is no null in JSON.
+// notNil keeps an empty value from being encoded as JSON null.
 func notNil(value []byte) []byte {
 	if value == nil {
 		return []byte{}

@@ -1,4 +1,4 @@
-// What the client does when nodes fail it, against one that answers as a test wants it. Ends with exit code 1 at the first thing that does not hold.
+// Tests retries and cancellation against a scripted node. Exits with code 1 at the first failed check.
 import com.google.protobuf.Any;
 import io.github.norikv.NoriClient;
 import io.github.norikv.NoriException;
@@ -48,7 +48,7 @@ final class ClientTest {
       PUTS.add(new Asked<>(request, answer));
     }
 
-    /** Never answers. */
+    /** Never responds. */
     @Override
     public void get(GetRequest request, StreamObserver<GetResponse> answer) {
       ((ServerCallStreamObserver<GetResponse>) answer).setOnCancelHandler(CANCELLED::release);

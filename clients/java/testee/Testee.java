@@ -1,4 +1,4 @@
-// The client as clients/README.md wants it.
+// The conformance driver of the Java client. See clients/README.md.
 import com.google.gson.JsonArray;
 import com.google.gson.JsonElement;
 import com.google.gson.JsonNull;

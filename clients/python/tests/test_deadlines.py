@@ -1,4 +1,4 @@
-"""A write that is reported as not applied is never sent: both clients against a gRPC server that does not respond."""
+"""A write that is reported as not applied is never sent. Tests both clients against an unresponsive server."""
 
 import asyncio
 import queue

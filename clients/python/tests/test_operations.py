@@ -1,4 +1,4 @@
-"""What both clients share, without a node."""
+"""Unit tests of the code that both clients share."""
 
 import time
 import unittest

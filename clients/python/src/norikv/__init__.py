@@ -1,4 +1,4 @@
-"""Client for NoriKV, a distributed key-value store: :func:`connect` for asyncio, :class:`Client` for everything else."""
+"""Client for NoriKV, a distributed key-value store. Use :class:`Client`, or :func:`connect` with asyncio."""
 
 from ._aio import AsyncClient, connect
 from ._errors import (
@@ -31,7 +31,7 @@ __all__ = [
     "connect",
 ]
 
-# Errors and prompts name the classes as programs do.
+# Show public names, such as norikv.NoriError, in tracebacks and reprs.
 for _name in __all__:
     _public = globals()[_name]
     if isinstance(_public, type):

@@ -33,19 +33,19 @@ _SWEEP_MIN = 0.005
 
 
 class AsyncClient(Core):
-    """A connection to a cluster, made by :func:`connect`. One serves all tasks of an event loop.
+    """An asyncio client for one cluster, created by :func:`connect`. Share one among the tasks of an event loop.
 
-    Operations that run at the same time travel together. Each ends by its ``timeout``, in seconds, wherever it is then, with a
-    :class:`NoriError` if it could not be done. A task that is cancelled gives up its operation.
+    Concurrent operations are batched. Each ends within its ``timeout``, in seconds, and raises :class:`NoriError` on
+    failure. Retries are idempotent. Cancelling a task abandons its operation; a write may still be applied.
     """
 
     def __init__(self, endpoints: Endpoints, timeout: Seconds, connect_timeout: Seconds) -> None:
         super().__init__(endpoints, timeout, connect_timeout)
         self._loop = asyncio.get_running_loop()
         self._idle: deque[asyncio.Future[None]] = deque()
-        """Connections that have nothing to send."""
+        """Connections waiting for operations to send."""
         self._woken = False
-        """One of them is on its way to the queue."""
+        """A connection has been woken and has not reached the queue yet."""
         self._connected = asyncio.Event()
         self._sweeper: Optional[asyncio.TimerHandle] = None
         self._sweep_at = math.inf
@@ -59,7 +59,7 @@ class AsyncClient(Core):
         max_staleness: Optional[Seconds] = None,
         timeout: Optional[Seconds] = None,
     ) -> Optional[Entry]:
-        """The entry of a key; ``None`` if there is no such key."""
+        """Reads a key. Returns ``None`` if it does not exist."""
         found: Optional[Entry] = await self._run(self._operation((Get(key, consistency, max_staleness),), timeout))
         return found
 
@@ -71,7 +71,7 @@ class AsyncClient(Core):
         max_staleness: Optional[Seconds] = None,
         timeout: Optional[Seconds] = None,
     ) -> list[Optional[Entry]]:
-        """The entries of many keys, in their order. Each is read for itself."""
+        """Reads many keys independently, and returns their entries in the order of ``keys``."""
         rows = [Get(key, consistency, max_staleness) for key in check_keys(keys)]
         return check_results(await self._run_all([self._operation((row,), timeout) for row in rows]))
 
@@ -85,10 +85,10 @@ class AsyncClient(Core):
         if_version: Optional[Version] = None,
         timeout: Optional[Seconds] = None,
     ) -> Version:
-        """Writes a value, which is gone after ``ttl`` seconds. Returns its version.
+        """Writes a value and returns its version. With ``ttl``, the key expires after that many seconds.
 
-        :raises ConditionError: there is such a key (``if_absent``), or it has another version than ``if_version``
-        :raises OutcomeUnknownError: the time was up before the answer came
+        :raises ConditionError: the key exists (``if_absent``), or its version differs from ``if_version``
+        :raises OutcomeUnknownError: the write may or may not have been applied
         """
         row = Put(key, value, ttl=ttl, if_absent=if_absent, if_version=if_version)
         version: Version = await self._run(self._operation((row,), timeout))
@@ -97,17 +97,18 @@ class AsyncClient(Core):
     async def delete(
         self, key: Bytes, *, if_version: Optional[Version] = None, timeout: Optional[Seconds] = None
     ) -> Deletion:
-        """Deletes a key. What it returns is true if there was one. Raises as :meth:`put` does."""
+        """Deletes a key. The result is truthy if the key existed. Raises the same errors as :meth:`put`."""
         deletion: Deletion = await self._run(self._operation((Delete(key, if_version=if_version),), timeout))
         return deletion
 
     async def batch(
         self, operations: Iterable[Union[Put, Delete]], *, atomic: bool = True, timeout: Optional[Seconds] = None
     ) -> list[Written]:
-        """Writes several keys. Returns of each what :meth:`put` or :meth:`delete` would.
+        """Writes several keys, and returns for each what :meth:`put` or :meth:`delete` would return.
 
-        All happen together or none does, which needs keys of one shard: give them one hash tag, as in ``{user:42}:name``. With
-        ``atomic=False`` each stands for itself, and ``results`` of the error says what became of it.
+        By default the batch is atomic, and its keys must share a shard: use a hash tag, as in ``{user:42}:name``.
+        With ``atomic=False`` the operations are independent. If any fails, the error's ``results`` has the outcome
+        of each.
         """
         rows = check_batch(operations, atomic)
         if not rows:
@@ -129,7 +130,10 @@ class AsyncClient(Core):
         max_staleness: Optional[Seconds] = None,
         timeout: Optional[Seconds] = None,
     ) -> AsyncIterator[Entry]:
-        """Iterates over the keys from ``start`` up to, but without, ``end``, in byte order. ``timeout`` is for each page of about 1,000."""
+        """Iterates in byte order over the keys from ``start`` (inclusive) to ``end`` (exclusive).
+
+        ``timeout`` applies to each page of up to 1,000 entries. A scan is not a snapshot.
+        """
         request = scan_request(prefix, start, end, reverse, consistency, max_staleness)
         return self._scan(Pages(self, request, limit, timeout))
 
@@ -180,7 +184,7 @@ class AsyncClient(Core):
         return result
 
     async def _run_all(self, operations: Sequence[Operation]) -> list[Any]:
-        """Sends operations until each has a result, or an error, which are returned."""
+        """Sends and retries operations until each has a result or an error, and returns those."""
         attempted = operations
         try:
             while attempted:
@@ -214,7 +218,7 @@ class AsyncClient(Core):
         self._wake()
 
     def _wake(self) -> None:
-        """Has one connection take what waits, unless one is about to: what is asked for in one turn of the loop leaves in one frame."""
+        """Wakes one connection unless one is already waking, so that one loop iteration's operations share a frame."""
         while self._queue and self._idle and not self._woken:
             link = self._idle.popleft()
             if not link.done():
@@ -222,7 +226,7 @@ class AsyncClient(Core):
                 self._woken = True
 
     async def _take(self, address: str) -> list[Operation]:
-        """What the next frame is made of."""
+        """Waits for the operations of the next frame."""
         while True:
             taken = take(self._queue, address)
             if taken:
@@ -243,7 +247,7 @@ class AsyncClient(Core):
         if operation.waiter is not None and not operation.waiter.done():
             operation.waiter.set_result(outcome)
 
-    # Deadlines: one timer for all. It goes off when the first of those that were there would be late.
+    # Deadlines. One timer serves all operations, and fires at the earliest deadline.
 
     def _pending(self) -> Iterable[Operation]:
         yield from list(self._queue)
@@ -273,7 +277,7 @@ class AsyncClient(Core):
 
 
 class _Link:
-    """The connection to one address, made again whenever it ends."""
+    """The stream to one address, reopened whenever it ends."""
 
     def __init__(self, client: AsyncClient, address: str) -> None:
         self.frames = Frames(client._writer, address)
@@ -306,7 +310,7 @@ class _Link:
             delay = min(RECONNECT_DELAY_MAX, delay * 2)
 
     async def _exchange(self, call: Any) -> str:
-        """Sends and receives until the stream ends. Returns why it did."""
+        """Sends and receives until the stream ends. Returns the reason."""
         sender: Optional[asyncio.Task[None]] = None
         try:
             await call.initial_metadata()
@@ -322,7 +326,7 @@ class _Link:
         except grpc.aio.AioRpcError as failure:
             return reason(failure.details(), failure.code())
         except Exception as failure:
-            # What came was no frame of results.
+            # The message was not a valid result frame.
             return f"the answer makes no sense: {failure!r}"
         finally:
             if sender is not None:
@@ -334,12 +338,12 @@ class _Link:
             while True:
                 await call.write(self.frames.encode(await self._client._take(self._address)))
         except Exception:
-            # Whoever receives hears why the stream has ended. If it has not, it does now.
+            # The receiver reports why the stream ended. End it here in case it is still open.
             await call.done_writing()
 
 
 class Connecting:
-    """What :func:`connect` returns: ``async with`` it, or ``await`` it."""
+    """The result of :func:`connect`. Use it with ``async with`` or ``await``."""
 
     def __init__(self, endpoints: Endpoints, timeout: Seconds, connect_timeout: Seconds) -> None:
         self._arguments = endpoints, timeout, connect_timeout
@@ -363,11 +367,11 @@ class Connecting:
 
 
 def connect(endpoints: Endpoints, *, timeout: Seconds = 10.0, connect_timeout: Seconds = 3.0) -> Connecting:
-    """Connects to a cluster, for use with asyncio: ``async with norikv.connect("127.0.0.1:7447") as db``.
+    """Connects to a cluster from asyncio: ``async with norikv.connect("127.0.0.1:7447") as db``.
 
-    :param endpoints: nodes, as ``host:port``, in a list or with commas between them. Name several, so that one may be lost.
-    :param timeout: seconds that an operation may take, with all waiting and repeating
-    :param connect_timeout: how long to try until one node answers
-    :raises UnavailableError: none did
+    :param endpoints: nodes as ``host:port``, in a list or a comma-separated string. List several for failover.
+    :param timeout: the default deadline of an operation in seconds, including queueing and retries
+    :param connect_timeout: seconds to wait for the first node
+    :raises UnavailableError: no node was reachable within ``connect_timeout``
     """
     return Connecting(endpoints, timeout, connect_timeout)

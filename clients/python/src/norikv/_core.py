@@ -1,8 +1,4 @@
-"""What both clients are made of: from the arguments of a method to operations, and the queue from which connections take them.
-
-Each node that is named has a connection. Whichever has nothing to send takes what waits, so nodes share the work, and one that is lost or slow
-gets none. Every node serves every key.
-"""
+"""State and argument checks shared by the blocking and the asyncio client."""
 
 import os
 import re
@@ -20,21 +16,21 @@ PIPELINE = "/norikv.v1.Kv/Pipeline"
 SCAN_PAGE = 1000
 BATCH_ROWS_MAX = 4096
 ROW_OVERHEAD = 64
-"""What a row takes in a frame besides key and value, at most."""
+"""An upper bound on the encoded size of a row, excluding key and value."""
 BATCH_BYTES_MAX = 2 * 1024 * 1024 - 256
 RECONNECT_DELAY_MIN = 0.05
 RECONNECT_DELAY_MAX = 1.0
 
 CHANNEL_OPTIONS = (
-    # Nodes are neighbours: a proxy for the way out does not lead to them.
+    # Connect to nodes directly, even if the environment names an outbound proxy.
     ("grpc.enable_http_proxy", 0),
-    # An address may be a name with several nodes behind it.
+    # A host name may resolve to several nodes.
     ("grpc.lb_policy_name", "round_robin"),
-    # They would repeat a write as if it had not been sent before.
+    # gRPC would resend a write with age 0, as if it were a first attempt.
     ("grpc.enable_retries", 0),
     ("grpc.initial_reconnect_backoff_ms", 100),
     ("grpc.max_reconnect_backoff_ms", 1000),
-    # A node that is frozen is left after 8 seconds. Newer versions of gRPC go by the last of these, older ones by the one before.
+    # Detect a hung node within 8 seconds. Newer gRPC versions use ping_timeout_ms, older ones keepalive_timeout_ms.
     ("grpc.keepalive_time_ms", 5000),
     ("grpc.keepalive_timeout_ms", 3000),
     ("grpc.http2.ping_timeout_ms", 3000),
@@ -44,13 +40,29 @@ CHANNEL_OPTIONS = (
 
 
 def reason(details: Optional[str], code: Any) -> str:
-    """Why a stream has ended, of what gRPC says."""
+    """Extracts a short reason from the status of an ended stream."""
     text = re.sub(r"^[A-Z_]+: (ipv[46]:\S+: )?", "", (details or "").rpartition("last error: ")[2])
     return text or f"the stream ended with {code.name}"
 
 
 class Core:
-    """What a client knows and keeps."""
+    """The base of both clients, which differ only in how they wait: with threads or in an event loop.
+
+    1. Admit. ``_operation`` sets the deadline and gives a write its sequence number. The caller queues it.
+    2. Route. Each endpoint has one stream, and whichever is idle takes from the shared queue, so a slow or lost node
+       gets no work. The client does not track leaders: any node forwards to the leader.
+    3. Batch. ``take`` fills one frame from the queue, and ``Frames`` matches results to operations by ID.
+    4. Retry. The caller passes each reply to ``settle``, which either returns a backoff delay, after which the
+       caller queues the operation again, or records the final outcome.
+
+    Invariants:
+
+    - At its deadline, an operation has either been taken by a stream or is withdrawn and never sent.
+    - Every attempt of a write carries the same client ID and sequence, so nodes apply it at most once. The floor
+      passes the sequence only in ``_finish``, when the write will never be sent again.
+    - A write that may have been applied fails with ``OUTCOME_UNKNOWN``, unless a node returns its definitive
+      outcome.
+    """
 
     def __init__(self, endpoints: Endpoints, timeout: Seconds, connect_timeout: Seconds) -> None:
         self._addresses = parse_endpoints(endpoints)
@@ -60,7 +72,7 @@ class Core:
         self._writer = Writer()
         self._queue: deque[Operation] = deque()
         self._troubles: dict[str, str] = {}
-        """Why nodes cannot be reached."""
+        """The last error of each disconnected address."""
         self._closed = False
 
     def _operation(self, rows: Sequence[Row], timeout: Optional[Seconds], atomic: bool = False) -> Operation:
@@ -86,7 +98,7 @@ class Core:
 
 
 class Pages:
-    """The pages of a scan: each names the one after it."""
+    """The cursor of a scan."""
 
     def __init__(self, core: Core, request: Any, limit: Optional[int], timeout: Optional[Seconds]) -> None:
         if limit is not None and (not isinstance(limit, int) or limit < 0):
@@ -97,7 +109,7 @@ class Pages:
         self._timeout = timeout
 
     def after(self, page: Optional[Page]) -> Optional[Operation]:
-        """The operation that reads the page after this one; ``None``: there is none."""
+        """Returns the operation that reads the page after ``page``, or ``None`` at the end of the scan."""
         if page is not None:
             if not page.next_token:
                 return None
@@ -111,14 +123,14 @@ class Pages:
 
 
 def check_keys(keys: Iterable[Bytes]) -> Iterable[Bytes]:
-    """Refuses a single key, whose letters would be taken for keys."""
+    """Rejects a single key, which would otherwise be iterated character by character."""
     if isinstance(keys, (str, bytes, bytearray, memoryview)):
         raise TypeError("get_many takes a list of keys; for one there is get")
     return keys
 
 
 def check_batch(operations: Iterable[Union[Put, Delete]], atomic: bool) -> list[Union[Put, Delete]]:
-    """The operations, if all are writes, and fit into one request if they must."""
+    """Checks that all operations are writes, and that an atomic batch fits in one request."""
     rows = list(operations)
     for row in rows:
         if not isinstance(row, (Put, Delete)):
@@ -131,7 +143,7 @@ def check_batch(operations: Iterable[Union[Put, Delete]], atomic: bool) -> list[
 
 
 def check_results(results: Iterable[Any]) -> list[Any]:
-    """What became of operations that stand for themselves. If one has failed, all is said in its error."""
+    """Returns the results of independent operations. If any failed, raises an error that carries all results."""
     every = list(results)
     failed = [result for result in every if isinstance(result, NoriError)]
     if failed:

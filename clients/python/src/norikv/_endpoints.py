@@ -1,4 +1,4 @@
-"""Addresses of nodes as people write them."""
+"""Endpoint parsing."""
 
 import re
 from collections.abc import Iterable
@@ -9,7 +9,7 @@ from ._errors import InvalidArgumentError
 PORT = 7447
 
 Endpoints = Union[str, Iterable[str]]
-"""``host:port`` or ``host``; several in a list, or with commas between them."""
+"""``host:port`` or ``host``, or several in a list or a comma-separated string."""
 
 _ADDRESS = re.compile(
     r"(?:http://)?(?P<host>\[[0-9a-f:.%]+\]|[^\s:;\[\]/@?#]+)(?::(?P<port>\d{1,5}))?/?", re.IGNORECASE
@@ -26,7 +26,7 @@ def _parse(text: str) -> str:
 
 
 def parse_endpoints(endpoints: Endpoints) -> "list[str]":
-    """Each as ``host:port``, once."""
+    """Returns the distinct addresses as ``host:port``."""
     given = list(endpoints) if isinstance(endpoints, Iterable) and not isinstance(endpoints, str) else [endpoints]
     for each in given:
         if not isinstance(each, str):

@@ -1,4 +1,4 @@
-"""What goes wrong: one class for each way in which a program may go on, and the protocol's codes for everything else."""
+"""Exceptions. Each subclass groups the error codes that a program handles in the same way."""
 
 from collections.abc import Sequence
 from typing import Optional, Union
@@ -7,17 +7,17 @@ from ._types import Version, Written
 
 
 class NoriError(Exception):
-    """Every failure of an operation. A kind of argument that makes no sense is a ``TypeError``, as everywhere."""
+    """The base class of all operation failures. An argument of the wrong type raises ``TypeError`` instead."""
 
     code: str
-    """Stable, as in ``VERSION_MISMATCH``: the same in all clients."""
+    """A stable error code such as ``VERSION_MISMATCH``, the same in all SDKs."""
     message: str
     current: Optional[Version]
-    """The version that the key has, if a condition did not hold; ``None``: there is no such key."""
+    """The key's current version if a condition failed. ``None`` if the key does not exist."""
     retry_after: Optional[float]
-    """Seconds after which the node thinks that it may work."""
+    """The retry delay in seconds that the node requested."""
     results: "Sequence[Union[Written, NoriError]]"
-    """Of a batch that is not atomic: what became of each operation."""
+    """For a non-atomic batch: the result or error of each operation."""
 
     def __init__(
         self, code: str, message: str, *, current: Optional[Version] = None, retry_after: Optional[float] = None
@@ -34,23 +34,25 @@ class NoriError(Exception):
 
 
 class InvalidArgumentError(NoriError, ValueError):
-    """``INVALID_ARGUMENT``, ``CROSS_SHARD``: can never succeed as it is."""
+    """``INVALID_ARGUMENT``, ``CROSS_SHARD``: the request is invalid, and retrying cannot help."""
 
 
 class ConditionError(NoriError):
-    """``VERSION_MISMATCH``, ``ALREADY_EXISTS``: the condition of a write did not hold. Read again and decide."""
+    """``VERSION_MISMATCH``, ``ALREADY_EXISTS``: the condition of a write failed. The write was not applied."""
 
 
 class UnavailableError(NoriError, ConnectionError):
-    """``UNAVAILABLE``, ``NOT_LEADER``, ``QUORUM_UNAVAILABLE``: no node could do it. A write was not done."""
+    """``UNAVAILABLE``, ``NOT_LEADER``, ``QUORUM_UNAVAILABLE``: no node could serve the request. A write was not
+    applied.
+    """
 
 
 class DeadlineExceededError(NoriError, TimeoutError):
-    """``DEADLINE_EXCEEDED``: not done in time. A write was not done."""
+    """``DEADLINE_EXCEEDED``: the operation timed out. A write was not applied."""
 
 
 class OutcomeUnknownError(NoriError):
-    """``OUTCOME_UNKNOWN``: the write may or may not have been done. Read the key before you go on."""
+    """``OUTCOME_UNKNOWN``: the write may or may not have been applied. Read the key before you retry."""
 
 
 _CLASSES = {
@@ -69,5 +71,5 @@ _CLASSES = {
 def error(
     code: str, message: str, *, current: Optional[Version] = None, retry_after: Optional[float] = None
 ) -> NoriError:
-    """An error of the class that its code has."""
+    """Creates an error of the class that matches ``code``."""
     return _CLASSES.get(code, NoriError)(code, message, current=current, retry_after=retry_after)

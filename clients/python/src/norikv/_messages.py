@@ -1,7 +1,8 @@
-"""The messages of the protocol, built when the package is imported.
+"""The protobuf message classes, built at import time from messages.binpb, the compiled .proto files.
 
-Generated code works with the protobuf runtime it was made for and later ones. These are made by whichever runtime is installed, from
-messages.binpb: what the .proto files say, compiled. They stand in a pool of their own, beside code that a program has generated itself.
+Generated code would require at least the protobuf runtime that it was generated for; these classes work with
+whichever is installed. They use a private descriptor pool, so they do not conflict with code that the application
+has generated from the same files.
 """
 
 import pkgutil

@@ -1,7 +1,4 @@
-"""Operations on their way: who wrote what, which are sent in one frame, what came back, and which are tried again.
-
-Nothing here waits or sends. The two clients do, each in its own way: one in an event loop, the other in threads.
-"""
+"""Idempotency keys, frame encoding and the retry policy. Nothing here blocks or does I/O."""
 
 import os
 import random
@@ -17,7 +14,7 @@ from ._messages import ERROR_CODES, OperationFrame, ResultFrame
 from ._rows import Columns, Row
 from ._types import Version
 
-# Larger frames gain nothing, and delay what is behind them.
+# Larger frames add no throughput and delay the operations behind them.
 _FRAME_ROWS = 512
 _FRAME_BYTES = 128 * 1024
 _ID_WRAP = 0xFFF0_0000
@@ -29,14 +26,15 @@ _DELAY_MIN = 0.01
 _DELAY_MAX = 1.0
 _REPEATED = frozenset(("UNAVAILABLE", "NOT_LEADER", "COMMIT_TIMEOUT"))
 _VERDICTS = frozenset(("INVALID_ARGUMENT", "VERSION_MISMATCH", "ALREADY_EXISTS", "CROSS_SHARD", "OUTCOME_UNKNOWN"))
-"""Answers that say for certain what became of a write, whichever attempt they are about."""
+"""Errors that are the final outcome of a write, even if an earlier attempt was lost."""
 
 
 class Writer:
-    """Who writes. A node knows a write by client id and sequence, and answers it with the first outcome when it is sent again.
+    """Issues idempotency keys. A node identifies a write by client ID and sequence, and returns the first outcome to a
+    retry.
 
-    The floor is the lowest sequence that is neither answered nor given up. Nodes forget what is below it, and refuse copies of it that are still
-    on their way.
+    The floor is the lowest sequence that is neither completed nor abandoned. Nodes discard the outcomes below it,
+    and reject delayed copies of those writes.
     """
 
     def __init__(self) -> None:
@@ -46,7 +44,7 @@ class Writer:
         self._lock = threading.Lock()
 
     def begin(self) -> int:
-        """The sequence of a new write."""
+        """Returns the sequence of a new write."""
         with self._lock:
             sequence = self._next
             self._next += 1
@@ -54,7 +52,7 @@ class Writer:
         return sequence
 
     def end(self, sequence: int) -> None:
-        """A write will never be sent again: it was answered, or given up."""
+        """Marks a write as completed or abandoned. It must not be sent again."""
         with self._lock:
             self._open.pop(sequence, None)
 
@@ -64,7 +62,7 @@ class Writer:
 
 
 class Operation:
-    """One row of a frame, or those of an atomic batch, which stand together."""
+    """One row of a frame, or the consecutive rows of an atomic batch."""
 
     __slots__ = (
         "ambiguous",
@@ -93,27 +91,27 @@ class Operation:
         self.timeout = timeout
         self.deadline = time.monotonic() + timeout
         self.sequence = sequence
-        """0: it writes nothing."""
+        """0 for reads."""
         self.size = rows[0].size if len(rows) == 1 else sum(row.size for row in rows)
         self.first_id = self.missing = 0
-        """Of an atomic batch: id of the first row, and how many have no result."""
+        """For an atomic batch: the ID of its first row, and the number of rows without a result."""
         self.waiter: Any = None
-        """By which the client tells the caller."""
+        """The lock or future on which the caller waits."""
         self.results: list[Any] = []
-        """Of an atomic batch: the results of its rows as they arrive."""
+        """For an atomic batch: the results of its rows as they arrive."""
         self.reply: Any = None
-        """What a connection's thread hands to the caller's thread. A late reply may still overwrite it."""
+        """Passed from a connection's thread to the caller's thread. A late reply may still overwrite it."""
         self.outcome: Any = None
-        """Final, set by the caller only: a ``NoriError`` or the result; of an atomic batch the list of results."""
+        """Final, and set only by the caller: a ``NoriError``, the result, or an atomic batch's list of results."""
         self.over = False
-        """Nobody waits for it any more, and no connection may take it."""
+        """No caller waits for it any more, and no connection may take it."""
         self.sent: Optional[float] = None
         self.sent_wall = 0.0
-        """When it was sent first. The wall clock goes on while the machine sleeps."""
+        """When it was first sent, by both clocks. The wall clock keeps running while the machine is suspended."""
         self.where: Optional[str] = None
-        """The node that has it now."""
+        """The node to which the current attempt was sent."""
         self.ambiguous = False
-        """An earlier attempt may have written."""
+        """An earlier attempt may have been applied."""
         self.failures = 0
 
 
@@ -121,7 +119,7 @@ Outcome = Any
 
 
 def take(queue: "deque[Operation]", address: str) -> "list[Operation]":
-    """The next operations that fit into one frame, without abandoned ones. From here on they count as sent."""
+    """Dequeues one frame's worth of operations, skipping abandoned ones. From here on they count as sent."""
     taken: list[Operation] = []
     rows = size = 0
     while queue:
@@ -138,18 +136,18 @@ def take(queue: "deque[Operation]", address: str) -> "list[Operation]":
 
 
 class Frames:
-    """What is sent to one node, and comes back, on one stream."""
+    """Encodes and decodes the frames of one stream, and tracks its in-flight rows."""
 
     def __init__(self, writer: Writer, address: str) -> None:
         self.address = address
         self.in_flight: dict[int, tuple[Operation, Row]] = {}
         self.ended = False
-        """Nothing more can be sent."""
+        """The stream has ended, so nothing more can be sent."""
         self._writer = writer
         self._next_id = 1
 
     def encode(self, operations: "Sequence[Operation]") -> bytes:
-        """One frame of operations, which count as sent."""
+        """Encodes one frame and records its rows as in flight."""
         now, wall = time.monotonic(), time.time()
         columns = Columns()
         timeouts: list[int] = []
@@ -167,7 +165,7 @@ class Frames:
                 operation.first_id, operation.missing = id_, len(operation.rows)
                 operation.results = [None] * len(operation.rows)
             if operation.sequence:
-                # 0 says that there was no earlier attempt. That is why gRPC's own retries are off: they would send a frame again as it was.
+                # Age 0 means a first attempt. gRPC's own retries are disabled because they would resend it.
                 age = 0
                 if operation.sent is None:
                     operation.sent, operation.sent_wall = now, wall
@@ -189,7 +187,7 @@ class Frames:
             values=columns.values,
             consistencies=bytes(columns.consistencies) if any(columns.consistencies) else b"",
             max_stalenesses_ms=columns.max_stalenesses_ms if any(columns.max_stalenesses_ms) else (),
-            # Operations that were asked for together have nearly the same time left: one number says it for all.
+            # Operations submitted together have nearly equal timeouts, so send only the shortest.
             timeouts_ms=(shortest,) if max(timeouts) - shortest <= shortest >> 5 else timeouts,
             ttl_rows=columns.ttl_rows,
             ttls_ms=columns.ttls_ms,
@@ -211,7 +209,7 @@ class Frames:
         return encoded
 
     def decode(self, message: bytes) -> "list[tuple[Operation, Outcome]]":
-        """The operations that a frame of results answers, with what came of them."""
+        """Decodes a result frame. Returns the operations that it completes, with their outcomes."""
         frame = ResultFrame.FromString(message)
         values, errors = iter(frame.values), iter(frame.errors)
         answered: list[tuple[Operation, Outcome]] = []
@@ -229,13 +227,13 @@ class Frames:
                 operation.missing -= 1
                 if operation.missing > 0:
                     continue
-                # If one row has failed, all have, with the same error.
+                # The rows of an atomic batch fail together, with the same error.
                 outcome = outcome if isinstance(outcome, NoriError) else operation.results
             answered.append((operation, outcome))
         return answered
 
     def lose(self, reason: str) -> list[tuple[Operation, Outcome]]:
-        """The stream has ended: the operations that were not answered."""
+        """Fails the in-flight operations after the stream has ended, and returns them with their errors."""
         lost: dict[int, Operation] = {}
         while self.in_flight:
             _, (operation, _) = self.in_flight.popitem()
@@ -255,7 +253,10 @@ def _read_error(detail: Any) -> NoriError:
 
 
 def settle(operation: Operation, outcome: Outcome) -> Optional[float]:
-    """Takes what came of an attempt. Returns the seconds until the next one; ``None``: there is none, and ``operation.outcome`` is final."""
+    """Handles the outcome of an attempt.
+
+    Returns the seconds to wait before a retry, or ``None`` after setting the final ``operation.outcome``.
+    """
     if isinstance(outcome, NoriError):
         delay = _delay_after(operation, outcome)
         if delay is not None:
@@ -272,7 +273,7 @@ def _delay_after(operation: Operation, failure: NoriError) -> Optional[float]:
     may_pass = (
         failure.code in _REPEATED
         or (failure.code == "RESOURCE_EXHAUSTED" and failure.retry_after)
-        # This attempt was not done, but an earlier one may have been: only another can tell.
+        # This attempt was not applied, but an earlier one may have been. Only a retry reveals the outcome.
         or (failure.code == "QUORUM_UNAVAILABLE" and operation.ambiguous)
     )
     if not may_pass:

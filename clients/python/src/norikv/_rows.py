@@ -1,4 +1,4 @@
-"""What can be asked of one key: checked and made bytes when it is created, so that bad arguments fail where they are given."""
+"""The rows of a frame. Each is validated and encoded on creation, so that invalid arguments fail at the call site."""
 
 import math
 from datetime import timedelta
@@ -46,7 +46,7 @@ def _to_bound(name: str, given: Bytes) -> bytes:
 
 
 def to_seconds(name: str, given: Seconds, longest_ms: int = UINT32_MAX) -> float:
-    """A span of time that has not passed yet, and that its field on the wire can hold."""
+    """Converts a positive duration to seconds, and checks that it fits in its wire field."""
     seconds = given.total_seconds() if isinstance(given, timedelta) else given
     if not isinstance(seconds, (int, float)) or isinstance(seconds, bool):
         raise TypeError(f"{name} must be a number of seconds or a timedelta, not {type(given).__name__}")
@@ -81,7 +81,7 @@ def _to_consistency(consistency: Consistency, max_staleness: Optional[Seconds]) 
 
 
 class Columns:
-    """The rows of a frame as the protocol wants them: see ``OperationFrame``."""
+    """The columns of an ``OperationFrame`` under construction."""
 
     def __init__(self) -> None:
         self.kinds = bytearray()
@@ -98,7 +98,7 @@ class Columns:
         self.scans: list[bytes] = []
 
     def expect(self, version: Optional[Version]) -> None:
-        """The last row is on condition of a version."""
+        """Makes the last row conditional on a version."""
         if version is not None:
             self.if_version_rows.append(len(self.kinds) - 1)
             self.if_version_terms.append(version[0])
@@ -128,7 +128,7 @@ class Get:
 
 
 class Put:
-    """A put as part of a batch; its arguments are those of the method ``put``."""
+    """A put in a batch. The arguments are those of the client's ``put``."""
 
     __slots__ = ("if_absent", "if_version", "key", "size", "ttl_ms", "value")
     writes = True
@@ -171,7 +171,7 @@ class Put:
 
 
 class Delete:
-    """A delete as part of a batch; its arguments are those of the method ``delete``."""
+    """A delete in a batch. The arguments are those of the client's ``delete``."""
 
     __slots__ = ("if_version", "key", "size")
     writes = True
@@ -192,7 +192,7 @@ class Delete:
 
 
 class Page(list[Entry]):
-    """Entries of a scan, and where the next ones are."""
+    """The entries of one scan page, and the continuation token."""
 
     next_token: bytes
 
@@ -234,7 +234,7 @@ def scan_request(
     consistency: Consistency,
     max_staleness: Optional[Seconds],
 ) -> Any:
-    """What all pages of a scan have in common."""
+    """Builds the request fields that all pages of a scan share."""
     request = ScanRequest(prefix=_to_bound("prefix", prefix), reverse=reverse)
     if start is not None:
         request.start = _to_bound("start", start)

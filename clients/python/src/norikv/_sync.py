@@ -1,4 +1,4 @@
-"""The client for programs without asyncio, which threads may share."""
+"""The blocking client."""
 
 import os
 import threading
@@ -29,23 +29,23 @@ from ._types import Bytes, Consistency, Deletion, Entry, Seconds, Version, Writt
 
 
 class Client(Core):
-    """A connection to a cluster: ``with norikv.Client("127.0.0.1:7447") as db``. One serves all threads of a process.
+    """A thread-safe client for one cluster: ``with norikv.Client("127.0.0.1:7447") as db``.
 
-    What threads ask for at the same time travels together. Each operation ends by its ``timeout``, in seconds, wherever it is then, with a
-    :class:`NoriError` if it could not be done.
+    Share one per process. Concurrent operations are batched. Each ends within its ``timeout``, in seconds, and
+    raises :class:`NoriError` on failure. Retries are idempotent.
 
-    :param endpoints: nodes, as ``host:port``, in a list or with commas between them. Name several, so that one may be lost.
-    :param timeout: seconds that an operation may take, with all waiting and repeating
-    :param connect_timeout: how long to try until one node answers
-    :raises UnavailableError: none did
+    :param endpoints: nodes as ``host:port``, in a list or a comma-separated string. List several for failover.
+    :param timeout: the default deadline of an operation in seconds, including queueing and retries
+    :param connect_timeout: seconds to wait for the first node
+    :raises UnavailableError: no node was reachable within ``connect_timeout``
     """
 
     def __init__(self, endpoints: Endpoints, *, timeout: Seconds = 10.0, connect_timeout: Seconds = 3.0) -> None:
         super().__init__(endpoints, timeout, connect_timeout)
         self._work = threading.Condition()
-        """Told to a connection that has nothing to send. Its lock guards the queue."""
+        """Wakes idle connections. Its lock guards the queue."""
         self._woken = False
-        """One of them is on its way to the queue."""
+        """A connection has been woken and has not reached the queue yet."""
         self._connected = threading.Event()
         self._links = [_Link(self, address) for address in self._addresses]
         for link in self._links:
@@ -65,7 +65,7 @@ class Client(Core):
         max_staleness: Optional[Seconds] = None,
         timeout: Optional[Seconds] = None,
     ) -> Optional[Entry]:
-        """The entry of a key; ``None`` if there is no such key."""
+        """Reads a key. Returns ``None`` if it does not exist."""
         found: Optional[Entry] = self._run(self._operation((Get(key, consistency, max_staleness),), timeout))
         return found
 
@@ -77,7 +77,7 @@ class Client(Core):
         max_staleness: Optional[Seconds] = None,
         timeout: Optional[Seconds] = None,
     ) -> list[Optional[Entry]]:
-        """The entries of many keys, in their order. Each is read for itself."""
+        """Reads many keys independently, and returns their entries in the order of ``keys``."""
         rows = [Get(key, consistency, max_staleness) for key in check_keys(keys)]
         return check_results(self._run_all([self._operation((row,), timeout) for row in rows]))
 
@@ -91,10 +91,10 @@ class Client(Core):
         if_version: Optional[Version] = None,
         timeout: Optional[Seconds] = None,
     ) -> Version:
-        """Writes a value, which is gone after ``ttl`` seconds. Returns its version.
+        """Writes a value and returns its version. With ``ttl``, the key expires after that many seconds.
 
-        :raises ConditionError: there is such a key (``if_absent``), or it has another version than ``if_version``
-        :raises OutcomeUnknownError: the time was up before the answer came
+        :raises ConditionError: the key exists (``if_absent``), or its version differs from ``if_version``
+        :raises OutcomeUnknownError: the write may or may not have been applied
         """
         row = Put(key, value, ttl=ttl, if_absent=if_absent, if_version=if_version)
         version: Version = self._run(self._operation((row,), timeout))
@@ -103,17 +103,18 @@ class Client(Core):
     def delete(
         self, key: Bytes, *, if_version: Optional[Version] = None, timeout: Optional[Seconds] = None
     ) -> Deletion:
-        """Deletes a key. What it returns is true if there was one. Raises as :meth:`put` does."""
+        """Deletes a key. The result is truthy if the key existed. Raises the same errors as :meth:`put`."""
         deletion: Deletion = self._run(self._operation((Delete(key, if_version=if_version),), timeout))
         return deletion
 
     def batch(
         self, operations: Iterable[Union[Put, Delete]], *, atomic: bool = True, timeout: Optional[Seconds] = None
     ) -> list[Written]:
-        """Writes several keys. Returns of each what :meth:`put` or :meth:`delete` would.
+        """Writes several keys, and returns for each what :meth:`put` or :meth:`delete` would return.
 
-        All happen together or none does, which needs keys of one shard: give them one hash tag, as in ``{user:42}:name``. With
-        ``atomic=False`` each stands for itself, and ``results`` of the error says what became of it.
+        By default the batch is atomic, and its keys must share a shard: use a hash tag, as in ``{user:42}:name``.
+        With ``atomic=False`` the operations are independent. If any fails, the error's ``results`` has the outcome
+        of each.
         """
         rows = check_batch(operations, atomic)
         if not rows:
@@ -135,7 +136,10 @@ class Client(Core):
         max_staleness: Optional[Seconds] = None,
         timeout: Optional[Seconds] = None,
     ) -> Iterator[Entry]:
-        """Iterates over the keys from ``start`` up to, but without, ``end``, in byte order. ``timeout`` is for each page of about 1,000."""
+        """Iterates in byte order over the keys from ``start`` (inclusive) to ``end`` (exclusive).
+
+        ``timeout`` applies to each page of up to 1,000 entries. A scan is not a snapshot.
+        """
         request = scan_request(prefix, start, end, reverse, consistency, max_staleness)
         return self._scan(Pages(self, request, limit, timeout))
 
@@ -178,7 +182,7 @@ class Client(Core):
         return result
 
     def _run_all(self, operations: Sequence[Operation]) -> list[Any]:
-        """Sends operations until each has a result, or an error, which are returned."""
+        """Sends and retries operations until each has a result or an error, and returns those."""
         attempted = operations
         try:
             while attempted:
@@ -209,7 +213,7 @@ class Client(Core):
 
     def _send(self, operation: Operation) -> None:
         operation.where = None
-        # Released when there is an outcome.
+        # Released when the attempt has a reply.
         operation.waiter = threading.Lock()
         operation.waiter.acquire()
         with self._work:
@@ -220,13 +224,13 @@ class Client(Core):
         _settle(operation, error("CLIENT_CLOSED", "The client was closed"))
 
     def _wake(self) -> None:
-        """Has one connection take what waits, unless one is about to: what threads ask for meanwhile leaves in the same frame."""
+        """Wakes one connection unless one is already waking, so that concurrent operations share a frame."""
         if not self._woken:
             self._woken = True
             self._work.notify()
 
     def _take(self, frames: Frames) -> list[Operation]:
-        """What the next frame is made of; empty: the stream is over."""
+        """Waits for the operations of the next frame. Returns an empty list when the stream has ended."""
         with self._work:
             while True:
                 self._woken = False
@@ -248,7 +252,7 @@ def _settle(operation: Operation, outcome: Any) -> None:
 
 
 class _Link(threading.Thread):
-    """The connection to one address, made again whenever it ends."""
+    """The stream to one address, reopened whenever it ends."""
 
     def __init__(self, client: Client, address: str) -> None:
         super().__init__(name=f"norikv {address}", daemon=True)
@@ -281,7 +285,7 @@ class _Link(threading.Thread):
             _settle(operation, outcome)
 
     def _exchange(self, frames: Frames) -> tuple[str, bool]:
-        """Sends and receives until the stream ends. Returns why it did, and whether it was ever connected."""
+        """Sends and receives until the stream ends. Returns the reason, and whether it had connected."""
         opened = threading.Event()
         try:
             call = self._pipeline(self._requests(frames, opened))
@@ -302,7 +306,7 @@ class _Link(threading.Thread):
         except grpc.RpcError as failure:
             return reason(failure.details(), failure.code()), is_connected
         except Exception as failure:
-            # What came was no frame of results.
+            # The message was not a valid result frame.
             return f"the answer makes no sense: {failure!r}", is_connected
         finally:
             call.cancel()
@@ -314,6 +318,6 @@ class _Link(threading.Thread):
         while operations := self._client._take(frames):
             frame = frames.encode(operations)
             if frames.ended:
-                # It may have ended before these were among those that were lost.
+                # The stream may have failed its in-flight operations before these were added.
                 self._lose(frames, "the stream had ended")
             yield frame

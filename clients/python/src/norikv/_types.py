@@ -1,29 +1,33 @@
-"""What the methods of both clients take and give."""
+"""Argument and result types of both clients."""
 
 from datetime import timedelta
 from typing import Literal, NamedTuple, Union
 
 Bytes = Union[str, bytes, bytearray, memoryview]
-"""A key or value as callers give it: text is sent as UTF-8."""
+"""A key or value. A ``str`` is sent as UTF-8."""
 
 Seconds = Union[float, timedelta]
 
 Consistency = Literal["lease", "linearizable", "stale"]
-"""How fresh a read must be: by the leader's lease (linearizable), confirmed by a quorum, or whatever the node has."""
+"""The consistency level of a read.
+
+``lease`` is linearizable under the leader's lease. ``linearizable`` is confirmed by a quorum, without relying on
+clocks. ``stale`` is served from any replica's applied state.
+"""
 
 
 class Version(NamedTuple):
-    """Which write a key has: give it back as ``if_version`` as it came. Of two versions of a key, the greater is the later."""
+    """The version of a key. Pass it unchanged as ``if_version``. A later write to the key has a greater version."""
 
     term: int
-    index: int  # type: ignore[assignment]  # hides a method of tuples that nobody needs here
+    index: int  # type: ignore[assignment]  # shadows tuple.index, which is not needed here
 
     def __str__(self) -> str:
         return f"{self.term}.{self.index}"
 
 
 class Entry(NamedTuple):
-    """A key that there is."""
+    """A key with its value and version."""
 
     key: bytes
     value: bytes
@@ -31,20 +35,20 @@ class Entry(NamedTuple):
 
     @property
     def text(self) -> str:
-        """The value as text."""
+        """The value, decoded as UTF-8."""
         return self.value.decode()
 
 
 class Deletion(NamedTuple):
-    """What came of a delete. It is true if there was such a key."""
+    """The result of a delete. It is truthy if the key existed."""
 
     deleted: bool
     version: Version
-    """That of the deletion itself."""
+    """The version of the deletion itself."""
 
     def __bool__(self) -> bool:
         return self.deleted
 
 
 Written = Union[Version, Deletion]
-"""What a write of a batch gives: of a ``Put`` the new version, of a ``Delete`` what came of it."""
+"""The result of one write in a batch: a ``Version`` for a ``Put``, a ``Deletion`` for a ``Delete``."""

@@ -8,7 +8,7 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 
-/** Writes that happen together or not at all, as the columns of a frame. */
+/** Encodes an atomic batch as an operation frame, and decodes its results. */
 final class AtomicBatch {
   private static final int PUT = 2;
   private static final int DELETE = 3;
@@ -41,7 +41,7 @@ final class AtomicBatch {
     frame.addIfVersionRows(row).addIfVersionTerms(version.getTerm()).addIfVersionIndexes(version.getIndex());
   }
 
-  /** In the order of the writes. Throws what the node says if the batch did not happen. */
+  /** Returns the results in the order of the writes. Throws the node's error if the batch was not applied. */
   static List<WriteResult> decode(List<? extends Write> writes, ResultFrame frame) {
     if (frame.getErrorsCount() > 0) throw NoriException.of(frame.getErrors(0));
     var results = new WriteResult[writes.size()];

@@ -6,11 +6,11 @@ import java.nio.charset.CharacterCodingException;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 
-/** From what callers give to what is sent, and back. */
+/** Conversions between API arguments and wire values. */
 final class Bytes {
   private Bytes() {}
 
-  /** Refuses half characters: different keys would become one. */
+  /** Rejects lone surrogates, which would make different keys collide. */
   static ByteString of(String text) {
     try {
       return ByteString.copyFrom(StandardCharsets.UTF_8.newEncoder().encode(CharBuffer.wrap(text)));

@@ -4,7 +4,7 @@ import io.grpc.ManagedChannel;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 
-/** What a client and its views share: the channel to all nodes, and who it is to them. */
+/** State shared by a client and its views: the channel to all nodes, and the idempotency keys. */
 final class Connection {
   private static final long HURRY_NANOS = TimeUnit.SECONDS.toNanos(1);
 
@@ -16,7 +16,7 @@ final class Connection {
     this.channel = channel;
   }
 
-  /** Connects to lost nodes again, once a second while somebody needs them: gRPC itself waits up to two minutes. */
+  /** Reconnects to lost nodes, at most once a second. gRPC's own backoff grows to two minutes. */
   void hurry() {
     long before = hurriedNanos.get();
     long now = System.nanoTime();

@@ -2,15 +2,15 @@ package io.github.norikv;
 
 import java.time.Duration;
 
-/** How fresh the answer to a read must be. */
+/** The consistency level of a read. */
 public final class Consistency {
-  /** Holds every write that was answered before you asked. The default. */
+  /** Linearizable, served under the leader's lease. The default. */
   public static final Consistency LEASE = new Consistency(io.github.norikv.v1.Consistency.CONSISTENCY_LEASE, 0);
 
-  /** The same without relying on clocks, for a message to the other replicas and back. */
+  /** Linearizable without relying on clocks. It costs a round trip to a quorum. */
   public static final Consistency LINEARIZABLE = new Consistency(io.github.norikv.v1.Consistency.CONSISTENCY_LINEARIZABLE, 0);
 
-  /** What the asked node has, perhaps not the latest writes. Works without a leader. */
+  /** Served by any replica, which may lack the latest writes. Works without a leader. */
   public static final Consistency STALE = new Consistency(io.github.norikv.v1.Consistency.CONSISTENCY_STALE_OK, 0);
 
   final io.github.norikv.v1.Consistency message;
@@ -22,10 +22,10 @@ public final class Consistency {
   }
 
   /**
-   * Like {@link #STALE}, with a bound.
+   * Like {@link #STALE}, with bounded staleness.
    *
-   * @param max everything that was answered so long ago is seen
-   * @return the consistency
+   * @param max the result includes every write acknowledged at least this long ago
+   * @return the consistency level
    */
   public static Consistency staleBy(Duration max) {
     return new Consistency(STALE.message, (int) Math.min(Bytes.millis("staleness", max), Integer.MAX_VALUE));

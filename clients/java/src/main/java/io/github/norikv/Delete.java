@@ -3,7 +3,7 @@ package io.github.norikv;
 import com.google.protobuf.ByteString;
 import io.github.norikv.v1.DeleteRequest;
 
-/** A delete with a condition, or as part of a batch. */
+/** An immutable delete request, for conditions and batches. */
 public final class Delete implements Write {
   final DeleteRequest request;
 
@@ -16,20 +16,20 @@ public final class Delete implements Write {
   }
 
   /**
-   * A delete.
+   * Creates a delete.
    *
    * @param key the key
-   * @return the delete, not sent yet
+   * @return the request
    */
   public static Delete of(String key) {
     return of(Bytes.of(key));
   }
 
   /**
-   * A delete of a key of bytes.
+   * Creates a delete of a binary key.
    *
    * @param key the key
-   * @return the delete, not sent yet
+   * @return the request
    */
   public static Delete of(byte[] key) {
     return of(Bytes.of(key));
@@ -38,8 +38,8 @@ public final class Delete implements Write {
   /**
    * Deletes only if the key has this version; otherwise {@link NoriException.Code#VERSION_MISMATCH}.
    *
-   * @param version as a read or a write gave it
-   * @return the delete with this
+   * @param version a version returned by a read or write
+   * @return a copy with this condition
    */
   public Delete ifVersion(Version version) {
     return new Delete(request.toBuilder().setIfVersion(version.toMessage()).build());

@@ -14,27 +14,29 @@ public final class Entry {
     this.version = Version.of(version);
   }
 
-  /** {@return the key as text} */
+  /** {@return the key, decoded as UTF-8} */
   public String key() {
     return Bytes.text(key);
   }
 
-  /** {@return the key as bytes, a copy} */
+  /** {@return a copy of the key's bytes} */
   public byte[] keyBytes() {
     return key.toByteArray();
   }
 
-  /** {@return the value as text} If it is none, {@link NoriException.Code#INVALID_ARGUMENT} is thrown. */
+  /**
+   * {@return the value, decoded as UTF-8} Throws {@link NoriException.Code#INVALID_ARGUMENT} if it is not valid UTF-8.
+   */
   public String value() {
     return Bytes.text(value);
   }
 
-  /** {@return the value as bytes, a copy} */
+  /** {@return a copy of the value's bytes} */
   public byte[] valueBytes() {
     return value.toByteArray();
   }
 
-  /** {@return the version, for a write on condition that nobody else has changed the key} */
+  /** {@return the version, for use in a compare-and-set} */
   public Version version() {
     return version;
   }

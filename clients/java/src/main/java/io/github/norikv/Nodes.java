@@ -19,7 +19,10 @@ import java.util.concurrent.Executor;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
-/** gRPC targets that name several nodes, {@code norikv:///a:7447,b:7447}: gRPC has one name a target. */
+/**
+ * Resolves gRPC targets that list several nodes, such as {@code norikv:///a:7447,b:7447}. A standard target has only
+ * one host name.
+ */
 final class Nodes extends NameResolverProvider {
   private static final String SCHEME = "norikv";
   private static final int PORT = 7447;
@@ -29,7 +32,7 @@ final class Nodes extends NameResolverProvider {
     NameResolverRegistry.getDefaultRegistry().register(new Nodes());
   }
 
-  /** Checks addresses as people write them: {@code host:port}, {@code host}, {@code http://host:port}, with commas between several. */
+  /** Builds a target from {@code host:port}, {@code host} or {@code http://host:port}, or comma-separated lists. */
   static String target(Collection<String> endpoints) {
     var nodes = new LinkedHashSet<String>();
     for (String text : String.join(",", endpoints).split(",")) {
@@ -86,13 +89,13 @@ final class Nodes extends NameResolverProvider {
       refresh();
     }
 
-    /** gRPC asks for this when a connection is lost: a name may lead elsewhere now. */
+    /** gRPC calls this after a lost connection, because a name may now resolve differently. */
     @Override
     public void refresh() {
       executor.execute(() -> listener.onResult(ResolutionResult.newBuilder().setAddressesOrError(resolve()).build()));
     }
 
-    /** Each address of a name is a node, as those of a headless service in Kubernetes are. */
+    /** Treats each address of a name as a node, as with a headless service in Kubernetes. */
     private StatusOr<List<EquivalentAddressGroup>> resolve() {
       var found = new ArrayList<EquivalentAddressGroup>();
       var unknown = new ArrayList<String>();

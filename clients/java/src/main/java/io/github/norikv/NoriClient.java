@@ -24,7 +24,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 
 /**
- * A NoriKV client. Make one for the whole program: all threads can use it at the same time.
+ * A thread-safe client for one NoriKV cluster. Share one instance per process.
  *
  * <pre>{@code
  * try (NoriClient db = NoriClient.connect("127.0.0.1:7447")) {
@@ -32,11 +32,12 @@ import java.util.function.Function;
  * }
  * }</pre>
  *
- * <p>Every node serves every key: calls go to all nodes in turn, and to the others when one is lost. What failed is repeated until the time is up,
- * and a write is still applied only once. Failures are thrown as {@link NoriException}; futures end with it.
+ * <p>Any node serves any key. Calls are distributed round-robin and fail over when a node is lost. Transient errors are
+ * retried until the timeout, and a write is applied at most once. Failures are thrown as {@link NoriException}, and
+ * futures complete exceptionally with it.
  */
 public final class NoriClient implements AutoCloseable {
-  /** Of {@link #getAll} and {@link #writeAll}. */
+  /** The limit on concurrent operations of {@link #getAll} and {@link #writeAll}. */
   private static final int AT_ONCE = 256;
 
   private final Connection connection;
@@ -50,16 +51,16 @@ public final class NoriClient implements AutoCloseable {
   }
 
   /**
-   * Connects to a cluster.
+   * Connects to a cluster with default options.
    *
-   * @param endpoints addresses of its nodes, like {@code 127.0.0.1:7447}; those that are named are used
-   * @return the client, once a node has answered
+   * @param endpoints node addresses such as {@code 127.0.0.1:7447}; the client uses only these nodes
+   * @return the client, once a node has responded
    */
   public static NoriClient connect(String... endpoints) {
     return builder().endpoints(endpoints).connect();
   }
 
-  /** {@return a client to be, with options} */
+  /** {@return a builder for a client with custom options} */
   public static Builder builder() {
     return new Builder();
   }
@@ -84,9 +85,9 @@ public final class NoriClient implements AutoCloseable {
     }
 
     /**
-     * Sets how long an operation may take, with all that is repeated.
+     * Sets the deadline of each operation, including retries.
      *
-     * @param timeout the time; 10 s if not set
+     * @param timeout the timeout; 10 s by default
      * @return this builder
      */
     public Builder timeout(Duration timeout) {
@@ -95,9 +96,9 @@ public final class NoriClient implements AutoCloseable {
     }
 
     /**
-     * Sets how long {@link #connect} goes on trying while no node can be reached.
+     * Sets how long {@link #connect} retries while no node is reachable.
      *
-     * @param timeout the time; 3 s if not set
+     * @param timeout the timeout; 3 s by default
      * @return this builder
      */
     public Builder connectTimeout(Duration timeout) {
@@ -105,20 +106,20 @@ public final class NoriClient implements AutoCloseable {
       return this;
     }
 
-    /** {@return the client, once a node has answered} */
+    /** {@return the client, once a node has responded} */
     public NoriClient connect() {
       var channel = NettyChannelBuilder.forTarget(Nodes.target(endpoints))
           .usePlaintext()
           .defaultLoadBalancingPolicy("round_robin")
           .disableRetry()
-          // A page of a scan, or a value, with what is around it.
+          // Room for a scan page or a value, with its overhead.
           .maxInboundMessageSize(8 << 20)
           .keepAliveTime(10, TimeUnit.SECONDS)
           .keepAliveTimeout(3, TimeUnit.SECONDS)
           .build();
       var db = new NoriClient(new Connection(channel), timeoutMs, Consistency.LEASE);
       try {
-        // A frame without operations: any node answers it.
+        // An empty frame tests the connection: any node responds to it.
         var hello = new Request<>(KvGrpc.getBatchMethod(), identity -> OperationFrame.getDefaultInstance(), answer -> answer, false);
         new Operation<>(db.connection, hello, Math.max(timeoutMs, connectTimeoutMs), connectTimeoutMs).await();
         return db;
@@ -131,20 +132,20 @@ public final class NoriClient implements AutoCloseable {
   }
 
   /**
-   * The same client with another timeout: {@code db.withTimeout(Duration.ofSeconds(1)).get("a")}.
+   * Returns a view with another timeout: {@code db.withTimeout(Duration.ofSeconds(1)).get("a")}.
    *
-   * @param timeout for each operation; of a scan, for each page
-   * @return a view that shares the connections, and is closed with this client
+   * @param timeout the deadline of each operation, and of each page of a scan
+   * @return a view that shares this client's connections, and is closed with it
    */
   public NoriClient withTimeout(Duration timeout) {
     return new NoriClient(connection, Bytes.millis("timeout", timeout), consistency);
   }
 
   /**
-   * The same client with another consistency: {@code db.withConsistency(Consistency.STALE).get("a")}.
+   * Returns a view with another consistency level: {@code db.withConsistency(Consistency.STALE).get("a")}.
    *
-   * @param consistency of reads and scans
-   * @return a view that shares the connections, and is closed with this client
+   * @param consistency the level for gets and scans
+   * @return a view that shares this client's connections, and is closed with it
    */
   public NoriClient withConsistency(Consistency consistency) {
     return new NoriClient(connection, timeoutMs, consistency);
@@ -163,50 +164,50 @@ public final class NoriClient implements AutoCloseable {
   }
 
   /**
-   * Reads a key: {@code db.get("user:42").map(Entry::value).orElse("nobody")}.
+   * Reads a key: {@code db.get("user:42").map(Entry::value).orElse("unknown")}.
    *
    * @param key the key
-   * @return value and version; empty if there is no such key
+   * @return the entry, or empty if the key does not exist
    */
   public Optional<Entry> get(String key) {
     return startGet(Bytes.of(key)).await();
   }
 
   /**
-   * Reads a key of bytes.
+   * Reads a binary key.
    *
    * @param key the key
-   * @return value and version; empty if there is no such key
+   * @return the entry, or empty if the key does not exist
    */
   public Optional<Entry> get(byte[] key) {
     return startGet(Bytes.of(key)).await();
   }
 
   /**
-   * Reads a key without waiting.
+   * Reads a key asynchronously.
    *
    * @param key the key
-   * @return value and version, to come
+   * @return a future of the entry, which is empty if the key does not exist
    */
   public CompletableFuture<Optional<Entry>> getAsync(String key) {
     return startGet(Bytes.of(key)).future;
   }
 
   /**
-   * Reads a key of bytes without waiting.
+   * Reads a binary key asynchronously.
    *
    * @param key the key
-   * @return value and version, to come
+   * @return a future of the entry, which is empty if the key does not exist
    */
   public CompletableFuture<Optional<Entry>> getAsync(byte[] key) {
     return startGet(Bytes.of(key)).future;
   }
 
   /**
-   * Reads many keys at the same time.
+   * Reads many keys concurrently.
    *
    * @param keys the keys
-   * @return those that there are, in the order of {@code keys}
+   * @return the entries that exist, in the order of {@code keys}
    */
   public Map<String, Entry> getAll(Collection<String> keys) {
     var names = List.copyOf(new LinkedHashSet<>(keys));
@@ -220,9 +221,9 @@ public final class NoriClient implements AutoCloseable {
   }
 
   /**
-   * Reads keys in their order: {@code for (Entry entry : db.scan().prefix("user:")) …}.
+   * Scans keys in byte order: {@code for (Entry entry : db.scan().prefix("user:")) …}.
    *
-   * @return a scan of all keys, to be narrowed
+   * @return a scan of all keys, which its methods can narrow
    */
   public Scan scan() {
     var all = ScanRequest.newBuilder().setConsistency(consistency.message).setMaxStalenessMs(consistency.maxStalenessMs).build();
@@ -268,7 +269,7 @@ public final class NoriClient implements AutoCloseable {
   }
 
   /**
-   * Writes bytes under a key of bytes.
+   * Writes bytes under a binary key.
    *
    * @param key the key
    * @param value its new value
@@ -281,7 +282,7 @@ public final class NoriClient implements AutoCloseable {
   /**
    * Writes with conditions or a time to live: {@code db.put(Put.of("user:42", "bob").ifVersion(version))}.
    *
-   * @param put key, value and the rest
+   * @param put the key, value and options
    * @return the new version of the key
    */
   public Version put(Put put) {
@@ -289,21 +290,21 @@ public final class NoriClient implements AutoCloseable {
   }
 
   /**
-   * Writes text without waiting.
+   * Writes text asynchronously.
    *
    * @param key the key
    * @param value its new value
-   * @return its new version, to come
+   * @return a future of the new version
    */
   public CompletableFuture<Version> putAsync(String key, String value) {
     return putAsync(Put.of(key, value));
   }
 
   /**
-   * Writes without waiting.
+   * Writes asynchronously.
    *
-   * @param put key, value and the rest
-   * @return the new version of the key, to come
+   * @param put the key, value and options
+   * @return a future of the new version
    */
   public CompletableFuture<Version> putAsync(Put put) {
     return startPut(put).future;
@@ -313,68 +314,68 @@ public final class NoriClient implements AutoCloseable {
    * Deletes a key.
    *
    * @param key the key
-   * @return whether there was such a key, and the version of the deletion
+   * @return whether the key existed, and the version of the deletion
    */
   public WriteResult delete(String key) {
     return delete(Delete.of(key));
   }
 
   /**
-   * Deletes a key of bytes.
+   * Deletes a binary key.
    *
    * @param key the key
-   * @return whether there was such a key, and the version of the deletion
+   * @return whether the key existed, and the version of the deletion
    */
   public WriteResult delete(byte[] key) {
     return delete(Delete.of(key));
   }
 
   /**
-   * Deletes on a condition: {@code db.delete(Delete.of("user:42").ifVersion(version))}.
+   * Deletes conditionally: {@code db.delete(Delete.of("user:42").ifVersion(version))}.
    *
-   * @param delete the key and the rest
-   * @return whether there was such a key, and the version of the deletion
+   * @param delete the key and its condition
+   * @return whether the key existed, and the version of the deletion
    */
   public WriteResult delete(Delete delete) {
     return startDelete(delete).await();
   }
 
   /**
-   * Deletes a key without waiting.
+   * Deletes a key asynchronously.
    *
    * @param key the key
-   * @return whether there was such a key, and the version of the deletion, to come
+   * @return a future of the result
    */
   public CompletableFuture<WriteResult> deleteAsync(String key) {
     return deleteAsync(Delete.of(key));
   }
 
   /**
-   * Deletes without waiting.
+   * Deletes asynchronously.
    *
-   * @param delete the key and the rest
-   * @return whether there was such a key, and the version of the deletion, to come
+   * @param delete the key and its condition
+   * @return a future of the result
    */
   public CompletableFuture<WriteResult> deleteAsync(Delete delete) {
     return startDelete(delete).future;
   }
 
   /**
-   * Writes several keys together, or none of them. They must share a shard, which a hash tag gives them: <code>{user:42}:name</code> and
-   * <code>{user:42}:mail</code>.
+   * Applies all writes or none. The keys must share a shard: use a common hash tag, as in <code>{user:42}:name</code>
+   * and <code>{user:42}:mail</code>.
    *
-   * @param writes puts and deletes; their conditions are about what was there before
-   * @return what became of each
+   * @param writes puts and deletes; conditions are evaluated against the state before the batch
+   * @return the result of each write
    */
   public List<WriteResult> batch(Collection<? extends Write> writes) {
     return startBatch(List.copyOf(writes)).await();
   }
 
   /**
-   * Writes several keys together, or none of them, without waiting.
+   * Applies an atomic batch asynchronously. See {@link #batch}.
    *
-   * @param writes puts and deletes; their conditions are about what was there before
-   * @return what became of each, to come
+   * @param writes puts and deletes; conditions are evaluated against the state before the batch
+   * @return a future of the result of each write
    */
   public CompletableFuture<List<WriteResult>> batchAsync(Collection<? extends Write> writes) {
     return startBatch(List.copyOf(writes)).future;
@@ -386,10 +387,11 @@ public final class NoriClient implements AutoCloseable {
   }
 
   /**
-   * Writes many keys of any shards at the same time, each for itself: of those that failed, {@link NoriException#failures} tells.
+   * Applies writes to any shards concurrently and independently. If any fails, {@link NoriException#failures}
+   * identifies which.
    *
    * @param writes puts and deletes
-   * @return what became of each
+   * @return the result of each write
    */
   public List<WriteResult> writeAll(Collection<? extends Write> writes) {
     return all(List.copyOf(writes), write -> write instanceof Put put
@@ -397,7 +399,7 @@ public final class NoriClient implements AutoCloseable {
         : startDelete((Delete) write));
   }
 
-  /** Starts an operation for each item, {@link #AT_ONCE} at a time, and waits for all. */
+  /** Runs one operation per item, at most {@link #CONCURRENCY_MAX} at a time, and waits for all. */
   private static <T, R> List<R> all(List<T> items, Function<T, Operation<?, ?, R>> start) {
     var started = new ArrayList<Operation<?, ?, R>>(items.size());
     while (started.size() < items.size() && !Thread.currentThread().isInterrupted()) {
@@ -418,7 +420,7 @@ public final class NoriClient implements AutoCloseable {
     return results;
   }
 
-  /** Ends all connections. What has not ended yet fails: wait for your futures before. */
+  /** Closes all connections. Pending operations fail, so wait for your futures first. */
   @Override
   public void close() {
     connection.channel.shutdownNow();

@@ -12,43 +12,43 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
-/** Every failure of this package: a code that never changes its meaning, and a message that says what to do. */
+/** The exception for every failure of this package. Match on {@link #code}, which is stable. */
 public final class NoriException extends RuntimeException {
   private static final long serialVersionUID = 1;
 
-  /** Why something failed. */
+  /** The error code. The names are the same in all SDKs. */
   public enum Code {
-    /** Can never succeed as it is: correct the call. */
+    /** The call is invalid, and retrying cannot help. */
     INVALID_ARGUMENT,
-    /** {@code ifVersion} did not hold: read again and decide. */
+    /** The {@code ifVersion} condition failed. The write was not applied. */
     VERSION_MISMATCH,
-    /** {@code ifAbsent} did not hold. */
+    /** The {@code ifAbsent} condition failed. The write was not applied. */
     ALREADY_EXISTS,
-    /** The keys of a batch have several shards: give them one hash tag, or use {@link NoriClient#writeAll}. */
+    /** An atomic batch spans shards. Use a common hash tag, or {@link NoriClient#writeAll}. */
     CROSS_SHARD,
-    /** No leader was found in time: try later. */
+    /** No leader was found before the deadline. Retry later. */
     NOT_LEADER,
-    /** Too few replicas are up. Nothing was done. */
+    /** The key's Raft group has no quorum. The request was not applied. */
     QUORUM_UNAVAILABLE,
-    /** Not seen by callers: repeated, or reported as {@link #OUTCOME_UNKNOWN}. */
+    /** Callers never see this code: the write is retried, or fails with {@link #OUTCOME_UNKNOWN}. */
     COMMIT_TIMEOUT,
-    /** Not done in time. */
+    /** The operation timed out. A write was not applied. */
     DEADLINE_EXCEEDED,
     /** The thread was interrupted before a write was sent, or during a read. */
     CANCELLED,
-    /** A node is out of disk, memory or queue. Nothing was done. */
+    /** A node's disk, memory or queue is full. The request was not applied. */
     RESOURCE_EXHAUSTED,
-    /** The write may or may not have been applied: read the key before you go on. */
+    /** The write may or may not have been applied. Read the key before you retry. */
     OUTCOME_UNKNOWN,
-    /** A write that was given up came late, and was refused. */
+    /** A node rejected a delayed copy of a write that the client had abandoned. */
     STALE_SEQUENCE,
-    /** No node could serve it, however often it was tried. */
+    /** No node could serve the request before the deadline. */
     UNAVAILABLE,
-    /** Stored bytes fail their checksum: restore the data of the node. */
+    /** Stored data failed its checksum. Restore the node's data. */
     CORRUPTION,
-    /** A defect: report it. */
+    /** A bug. Please report it. */
     INTERNAL,
-    /** The node is of another version, or no NoriKV node. */
+    /** The server does not support the request: it is another version, or not a NoriKV node. */
     UNIMPLEMENTED,
     /** {@link NoriClient#close} was called. */
     CLIENT_CLOSED
@@ -57,13 +57,13 @@ public final class NoriException extends RuntimeException {
   /** The code. */
   private final Code code;
 
-  /** What the key has instead, if a condition did not hold. */
+  /** The key's current version, if a condition failed. */
   private final transient @Nullable Version current;
 
-  /** What failed of many, by its place. */
+  /** The failures of a bulk call, by index. */
   private final TreeMap<Integer, NoriException> failures = new TreeMap<>();
 
-  /** How long the node wants to be left alone. */
+  /** The retry delay that the node requested, or 0. */
   final int retryAfterMs;
 
   private NoriException(Code code, String message, @Nullable Version current, int retryAfterMs, @Nullable Throwable cause) {
@@ -82,14 +82,14 @@ public final class NoriException extends RuntimeException {
   }
 
   static NoriException of(ErrorDetail detail) {
-    // The first codes are those of the protocol, in its order. One that is not known yet is a defect to this version.
+    // Code lists the protocol's codes first, in wire order. An unknown code becomes INTERNAL.
     int number = detail.getCodeValue();
     Code code = number >= 1 && number <= Code.UNIMPLEMENTED.ordinal() + 1 ? Code.values()[number - 1] : Code.INTERNAL;
     Version current = detail.hasCurrent() ? Version.of(detail.getCurrent()) : null;
     return new NoriException(code, detail.getMessage(), current, detail.getRetryAfterMs(), null);
   }
 
-  /** @param count how many there were, with those that succeeded */
+  /** @param count the number of operations, including those that succeeded */
   static NoriException of(SortedMap<Integer, NoriException> failures, int count) {
     NoriException first = failures.get(failures.firstKey());
     if (count == 1) return first;
@@ -98,7 +98,7 @@ public final class NoriException extends RuntimeException {
     return all;
   }
 
-  /** What a node said of a failed call; empty if none did. */
+  /** Extracts the node's error from a failed call. Empty for a transport failure. */
   static Optional<NoriException> verdict(Throwable failure) {
     var status = StatusProto.fromThrowable(failure);
     if (status == null) return Optional.empty();
@@ -113,11 +113,11 @@ public final class NoriException extends RuntimeException {
     return Optional.empty();
   }
 
-  /** What gRPC itself says of a failed call. */
+  /** Converts the gRPC status of a transport failure. */
   static NoriException ofTransport(Throwable failure) {
     Status status = Status.fromThrowable(failure);
     Code code = switch (status.getCode()) {
-      // Also how a node that goes away ends what it has not begun.
+      // A draining node also cancels the calls that it has not started.
       case UNAVAILABLE, CANCELLED -> Code.UNAVAILABLE;
       case DEADLINE_EXCEEDED -> Code.DEADLINE_EXCEEDED;
       case INVALID_ARGUMENT -> Code.INVALID_ARGUMENT;
@@ -126,31 +126,31 @@ public final class NoriException extends RuntimeException {
       default -> Code.INTERNAL;
     };
     Throwable cause = status.getCause();
-    // The description of what has a cause is "io exception".
+    // A status with a cause is only described as "io exception".
     String said = cause == null ? status.getDescription() : cause.getMessage();
     return new NoriException(code, said == null ? status.getCode().name() : said, failure);
   }
 
-  /** {@return why it failed} */
+  /** {@return the error code} */
   public Code code() {
     return code;
   }
 
-  /** {@return the version that the key has, if a condition did not hold and there is such a key} */
+  /** {@return the key's current version, if a condition failed and the key exists} */
   public Optional<Version> current() {
     return Optional.ofNullable(current);
   }
 
   /**
-   * What failed of many operations. The others were done.
+   * Identifies the failed operations of a bulk call. All others succeeded.
    *
-   * @return the failures, by their places in the collection that was given, from 0; empty for a single operation
+   * @return the failures by zero-based index in the input; empty for a single operation
    */
   public Map<Integer, NoriException> failures() {
     return Collections.unmodifiableMap(failures);
   }
 
-  /** The same with another code and message. */
+  /** Returns a copy with another code and message. */
   NoriException as(Code other, String message) {
     return new NoriException(other, message, current, retryAfterMs, getCause());
   }

@@ -20,19 +20,37 @@ import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A call that is repeated until it has an outcome, or no time is left. gRPC's own retries would not do: they send a message again as it was,
- * and a node must be told the age of a write that it may know already.
+ * One operation, from its first attempt to its result.
  *
- * @param <Q> what is sent
- * @param <A> what is answered
- * @param <R> what the caller gets
+ * <ol>
+ * <li>Admit. The constructor gives a write its sequence number and starts the first attempt.
+ * <li>Route. gRPC picks a connected node round-robin. The client does not track leaders: any node forwards to the
+ * leader.
+ * <li>Send. Each attempt is one unary call, without batching. It gets half of the remaining time, so that a hung node
+ * leaves time for another.
+ * <li>Retry. After a retryable error, the next attempt starts after a backoff, until the deadline. gRPC's own retries
+ * are disabled because they resend the same bytes, and a retried write must carry its age.
+ * </ol>
+ *
+ * <p>Invariants:
+ *
+ * <ul>
+ * <li>Attempts run one at a time, and none starts after the future has completed.
+ * <li>Every attempt of a write carries the same client ID and sequence, so nodes apply it at most once.
+ * <li>A write that may have been applied fails with {@code OUTCOME_UNKNOWN}, unless a node returns its definitive
+ * outcome.
+ * </ul>
+ *
+ * @param <Q> the request message
+ * @param <A> the response message
+ * @param <R> the result for the caller
  */
 final class Operation<Q, A, R> {
-  /** What is asked of a node. A write has an identity, a read has none. */
+  /** The RPC of an operation. {@code message} receives the idempotency key of a write, or null for a read. */
   record Request<Q, A, R>(MethodDescriptor<Q, A> method, Function<@Nullable WriteIdentity, Q> message, Function<A, R> result, boolean writes) {}
 
   private static final long DELAY_MAX_MS = 1_000;
-  /** With less time than twice this there is no further attempt after one that is not answered. */
+  /** With less than twice this time left, an attempt gets all of it. */
   private static final long LAST_ATTEMPT_NANOS = TimeUnit.MILLISECONDS.toNanos(500);
 
   final CompletableFuture<R> future = new CompletableFuture<>();
@@ -41,12 +59,12 @@ final class Operation<Q, A, R> {
   private final long startedNanos = System.nanoTime();
   private final long timeoutNanos;
   private final long patienceNanos;
-  /** 0: a read. */
+  /** 0 for reads. */
   private final long sequence;
   private volatile @Nullable ClientCall<Q, A> call;
   private int failures;
   private @Nullable NoriException lastFailure;
-  /** A write that an earlier attempt may have applied. */
+  /** An earlier attempt of the write may have been applied. */
   private volatile boolean unsettled;
   /** From the start of an attempt until {@code unsettled} reflects its result. Guarded by this. */
   private boolean inFlight;
@@ -57,14 +75,14 @@ final class Operation<Q, A, R> {
     this(connection, request, timeoutMs, timeoutMs);
   }
 
-  /** @param patienceMs how long refusals are followed by another attempt */
+  /** @param retryWindowMs how long errors other than timeouts are retried */
   Operation(Connection connection, Request<Q, A, R> request, long timeoutMs, long patienceMs) {
     this.connection = connection;
     this.request = request;
     timeoutNanos = TimeUnit.MILLISECONDS.toNanos(timeoutMs);
     patienceNanos = TimeUnit.MILLISECONDS.toNanos(patienceMs);
     sequence = request.writes() ? connection.writes.begin() : 0;
-    // Also when the caller ends the future.
+    // This also runs when the caller cancels the future.
     future.whenComplete((result, error) -> {
       connection.writes.end(sequence);
       if (error != null) cancelCall();
@@ -101,7 +119,7 @@ final class Operation<Q, A, R> {
 
       @Override
       public void onError(Throwable failure) {
-        // It may not even have been sent yet, and must not be cancelled then.
+        // The call may not have been started yet, and must not be cancelled in that state.
         call = null;
         failed(next, failure);
       }
@@ -110,7 +128,7 @@ final class Operation<Q, A, R> {
       public void onCompleted() {
         try {
           R result = request.result().apply(Objects.requireNonNull(answer, "The answer is empty"));
-          // Before the caller hears of it, whose next write tells the nodes.
+          // Advance the floor before the caller resumes, so that its next write reports it.
           connection.writes.end(sequence);
           future.complete(result);
         } catch (NoriException refusal) {
@@ -124,7 +142,7 @@ final class Operation<Q, A, R> {
     if (future.isDone()) cancelCall();
   }
 
-  /** Half of the time that is left, so that another node can be asked if this one is frozen. Scans may take their time. */
+  /** Half of the remaining time, so that a hung node leaves time for another. Scans get all of it. */
   private long attemptNanos() {
     long left = timeoutNanos - spentNanos();
     return left / 2 < LAST_ATTEMPT_NANOS || request.method() == KvGrpc.getScanMethod() ? left : left / 2;
@@ -147,9 +165,9 @@ final class Operation<Q, A, R> {
     retry(said);
   }
 
-  /** A node has said why not. */
+  /** Handles an error returned by a node. */
   private void refused(NoriException refusal) {
-    // Logged, but perhaps not committed: only a retry with the same sequence can tell.
+    // The write is in the log and may still commit. Only a retry with the same sequence reveals the outcome.
     if (refusal.code() == Code.COMMIT_TIMEOUT) unsettled = true;
     retry(refusal);
   }
@@ -176,18 +194,18 @@ final class Operation<Q, A, R> {
     }
   }
 
-  /** Until the next attempt; -1: there is none. */
+  /** Returns the delay before the next attempt, or -1 if the error is not retryable. */
   private long delayMs(NoriException failure) {
     var random = ThreadLocalRandom.current();
     return switch (failure.code()) {
-      // Of this attempt.
+      // Only this attempt timed out.
       case DEADLINE_EXCEEDED -> 0;
       case NOT_LEADER -> random.nextLong(10, 100);
       case UNAVAILABLE, COMMIT_TIMEOUT -> {
         long most = Math.min(DELAY_MAX_MS, 10L << Math.min(failures - 1, 10));
         yield failure.retryAfterMs > 0 ? failure.retryAfterMs : random.nextLong(most / 2, most + 1);
       }
-      // This attempt was not done, but an earlier one may have been: only another can tell.
+      // This attempt was not applied, but an earlier one may have been. Only a retry reveals the outcome.
       case QUORUM_UNAVAILABLE -> unsettled ? random.nextLong(10, 100) : -1;
       case RESOURCE_EXHAUSTED -> failure.retryAfterMs > 0 ? failure.retryAfterMs + random.nextLong(failure.retryAfterMs / 5 + 1) : -1;
       default -> -1;
@@ -204,7 +222,7 @@ final class Operation<Q, A, R> {
         "The write may or may not have been applied: read the key before you go on. " + failure.code() + ": " + failure.getMessage()));
   }
 
-  /** Waits until it has ended, in whichever way. An interrupted thread stays interrupted, and ends it. */
+  /** Waits for completion without throwing. An interrupt fails the operation, and the thread stays interrupted. */
   void settle() {
     try {
       future.get();
@@ -217,7 +235,7 @@ final class Operation<Q, A, R> {
       }
       end(new NoriException(Code.CANCELLED, "The thread was interrupted", e));
     } catch (ExecutionException e) {
-      // Told by those who want to know.
+      // Reported by await.
     }
   }
 
@@ -227,7 +245,7 @@ final class Operation<Q, A, R> {
     try {
       return future.join();
     } catch (CompletionException e) {
-      // The stack that callers want to see is their own, not that of the thread which heard of the failure.
+      // Show the caller's stack, not that of the thread that received the failure.
       if (e.getCause() instanceof NoriException failure) failure.fillInStackTrace();
       throw e.getCause() instanceof NoriException failure ? failure : e;
     }

@@ -4,7 +4,7 @@ import com.google.protobuf.ByteString;
 import io.github.norikv.v1.PutRequest;
 import java.time.Duration;
 
-/** A put with conditions or a time to live. Each method returns a new one: {@code Put.of("a", "1").ifAbsent()}. */
+/** An immutable put request, for conditions, TTLs and batches: {@code Put.of("a", "1").ifAbsent()}. */
 public final class Put implements Write {
   final PutRequest request;
 
@@ -17,52 +17,52 @@ public final class Put implements Write {
   }
 
   /**
-   * A put of text.
+   * Creates a put of a string.
    *
    * @param key the key
    * @param value its new value
-   * @return the put, not sent yet
+   * @return the request
    */
   public static Put of(String key, String value) {
     return of(Bytes.of(key), Bytes.of(value));
   }
 
   /**
-   * A put of bytes.
+   * Creates a put of bytes.
    *
    * @param key the key
    * @param value its new value
-   * @return the put, not sent yet
+   * @return the request
    */
   public static Put of(String key, byte[] value) {
     return of(Bytes.of(key), Bytes.of(value));
   }
 
   /**
-   * A put of bytes under a key of bytes.
+   * Creates a put of bytes under a binary key.
    *
    * @param key the key
    * @param value its new value
-   * @return the put, not sent yet
+   * @return the request
    */
   public static Put of(byte[] key, byte[] value) {
     return of(Bytes.of(key), Bytes.of(value));
   }
 
   /**
-   * Lets the key disappear.
+   * Makes the key expire.
    *
-   * @param ttl how long from now; 1 ms at least
-   * @return the put with this
+   * @param ttl the time to live; at least 1 ms
+   * @return a copy with this TTL
    */
   public Put ttl(Duration ttl) {
     return new Put(request.toBuilder().setTtlMs(Bytes.millis("time to live", ttl)).build());
   }
 
   /**
-   * Writes only if there is no such key; otherwise {@link NoriException.Code#ALREADY_EXISTS}.
+   * Writes only if the key does not exist; otherwise {@link NoriException.Code#ALREADY_EXISTS}.
    *
-   * @return the put with this
+   * @return a copy with this condition
    */
   public Put ifAbsent() {
     return new Put(request.toBuilder().setIfAbsent(true).build());
@@ -71,8 +71,8 @@ public final class Put implements Write {
   /**
    * Writes only if the key has this version; otherwise {@link NoriException.Code#VERSION_MISMATCH}.
    *
-   * @param version as a read or a write gave it
-   * @return the put with this
+   * @param version a version returned by a read or write
+   * @return a copy with this condition
    */
   public Put ifVersion(Version version) {
     return new Put(request.toBuilder().setIfVersion(version.toMessage()).build());

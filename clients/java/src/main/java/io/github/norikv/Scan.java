@@ -10,11 +10,11 @@ import java.util.stream.Stream;
 import java.util.stream.StreamSupport;
 
 /**
- * Keys in the order of their bytes, fetched a page at a time as you go on. Each method returns a new scan:
+ * An immutable scan of keys in byte order, fetched one page at a time. Each method returns a modified copy:
  *
  * <pre>{@code for (Entry entry : db.scan().prefix("user:").limit(10)) …}</pre>
  *
- * <p>Each time it is iterated, it begins anew.
+ * <p>Each iteration starts a new scan. A scan is not a snapshot.
  */
 public final class Scan implements Iterable<Entry> {
   private static final int PAGE = 1_000;
@@ -34,90 +34,91 @@ public final class Scan implements Iterable<Entry> {
   }
 
   /**
-   * Only keys that begin with this. With a whole hash tag, as in <code>{user:42}:</code>, this is much cheaper.
+   * Selects keys with a prefix. A prefix with a complete hash tag, such as <code>{user:42}:</code>, reads only one
+   * shard and is much cheaper.
    *
-   * @param prefix what they begin with
-   * @return the scan with this
+   * @param prefix the prefix
+   * @return the modified scan
    */
   public Scan prefix(String prefix) {
     return with(request.toBuilder().setPrefix(Bytes.of(prefix)));
   }
 
   /**
-   * Only keys that begin with these bytes.
+   * Selects keys with a binary prefix.
    *
-   * @param prefix what they begin with
-   * @return the scan with this
+   * @param prefix the prefix
+   * @return the modified scan
    */
   public Scan prefix(byte[] prefix) {
     return with(request.toBuilder().setPrefix(Bytes.of(prefix)));
   }
 
   /**
-   * Only this key and greater ones.
+   * Sets an inclusive lower bound.
    *
-   * @param key the least
-   * @return the scan with this
+   * @param key the bound
+   * @return the modified scan
    */
   public Scan from(String key) {
     return with(request.toBuilder().setStart(Bytes.of(key)).setStartExclusive(false));
   }
 
   /**
-   * Only this key and greater ones.
+   * Sets an inclusive lower bound.
    *
-   * @param key the least
-   * @return the scan with this
+   * @param key the bound
+   * @return the modified scan
    */
   public Scan from(byte[] key) {
     return with(request.toBuilder().setStart(Bytes.of(key)).setStartExclusive(false));
   }
 
   /**
-   * Only keys greater than this one: goes on where another scan has ended.
+   * Sets an exclusive lower bound, for example to resume after the last key of another scan.
    *
-   * @param key the one before
-   * @return the scan with this
+   * @param key the bound
+   * @return the modified scan
    */
   public Scan after(String key) {
     return with(request.toBuilder().setStart(Bytes.of(key)).setStartExclusive(true));
   }
 
   /**
-   * Only keys greater than this one.
+   * Sets an exclusive lower bound.
    *
-   * @param key the one before
-   * @return the scan with this
+   * @param key the bound
+   * @return the modified scan
    */
   public Scan after(byte[] key) {
     return with(request.toBuilder().setStart(Bytes.of(key)).setStartExclusive(true));
   }
 
   /**
-   * Only keys less than this one.
+   * Sets an exclusive upper bound.
    *
-   * @param key the one behind the last
-   * @return the scan with this
+   * @param key the bound
+   * @return the modified scan
    */
   public Scan before(String key) {
     return with(request.toBuilder().setEnd(Bytes.of(key)));
   }
 
   /**
-   * Only keys less than this one.
+   * Sets an exclusive upper bound.
    *
-   * @param key the one behind the last
-   * @return the scan with this
+   * @param key the bound
+   * @return the modified scan
    */
   public Scan before(byte[] key) {
     return with(request.toBuilder().setEnd(Bytes.of(key)));
   }
 
   /**
-   * Not more than so many entries.
+   * Limits the number of entries.
    *
-   * @param entries how many; 0: none
-   * @return the scan with this
+   * @param entries the maximum; 0 returns no entries
+   * @return the modified scan
    */
   public Scan limit(long entries) {
     if (entries < 0) throw NoriException.invalid("The limit is " + entries + "; it must be 0 or more");
@@ -125,9 +126,9 @@ public final class Scan implements Iterable<Entry> {
   }
 
   /**
-   * From the greatest key to the least.
+   * Scans in descending order.
    *
-   * @return the scan with this
+   * @return the modified scan
    */
   public Scan reverse() {
     return with(request.toBuilder().setReverse(true));
@@ -160,7 +161,7 @@ public final class Scan implements Iterable<Entry> {
         page = next.await();
         at = 0;
         left -= page.getEntriesCount();
-        // Under way while the caller looks at this page.
+        // Prefetch the next page while the caller consumes this one.
         next = page.getNextToken().isEmpty() || left <= 0 ? null : fetch(page.getNextToken());
       }
       return at < page.getEntriesCount();

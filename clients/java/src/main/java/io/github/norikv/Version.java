@@ -1,16 +1,16 @@
 package io.github.norikv;
 
 /**
- * The version of a key: each write gives it a greater one. Give it back as {@code ifVersion} just as you got it.
+ * The version of a key. Each write assigns a greater one. Pass it unchanged to {@code ifVersion}.
  *
- * @param term the first part
- * @param index the second part
+ * @param term the Raft term of the write
+ * @param index the index of the write in its Raft group's log
  */
 public record Version(long term, long index) {
   /**
-   * Reads what {@link #toString} wrote.
+   * Parses the format of {@link #toString}.
    *
-   * @param text like {@code 3.17}
+   * @param text a version such as {@code 3.17}
    * @return the version
    */
   public static Version parse(String text) {

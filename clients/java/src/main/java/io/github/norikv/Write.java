@@ -1,4 +1,4 @@
 package io.github.norikv;
 
-/** One write of several: a {@link Put} or a {@link Delete}. */
+/** A write in a batch: a {@link Put} or a {@link Delete}. */
 public sealed interface Write permits Put, Delete {}

@@ -6,12 +6,12 @@ import java.security.SecureRandom;
 import java.util.LinkedHashSet;
 
 /**
- * Who wrote what, so that nodes know a write that is repeated, and apply it once. They may forget the outcomes below the floor: the lowest
- * sequence that is neither answered nor given up.
+ * Issues idempotency keys, so that nodes recognize a retry and apply the write once. Nodes may discard the outcomes
+ * below the floor: the lowest sequence that is neither completed nor abandoned.
  */
 final class WriteIdentities {
   private final ByteString clientId;
-  /** In the order in which they began. */
+  /** Unresolved sequences in ascending order. */
   private final LinkedHashSet<Long> pending = new LinkedHashSet<>();
   private long last;
 
@@ -30,7 +30,7 @@ final class WriteIdentities {
     pending.remove(sequence);
   }
 
-  /** @param ageMs since the write was first sent; 0: it is sent for the first time */
+  /** @param ageMs the time since the first attempt, or 0 for the first attempt */
   synchronized WriteIdentity of(long sequence, long ageMs) {
     long floor = pending.isEmpty() ? sequence : pending.iterator().next();
     return WriteIdentity.newBuilder().setClientId(clientId).setSequence(sequence).setFloor(floor).setAgeMs(ageMs).build();

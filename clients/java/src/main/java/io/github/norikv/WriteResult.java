@@ -1,9 +1,9 @@
 package io.github.norikv;
 
 /**
- * What became of a write.
+ * The result of a write.
  *
- * @param version the version that the write gave its key
- * @param deleted whether it was a delete, and there was such a key
+ * @param version the version of the write
+ * @param deleted whether it was a delete of an existing key
  */
 public record WriteResult(Version version, boolean deleted) {}

@@ -1,4 +1,6 @@
-/** The NoriKV client: begin with {@link io.github.norikv.NoriClient#connect}. Nothing here takes or gives {@code null}. */
+/**
+ * The NoriKV client. Start with {@link io.github.norikv.NoriClient#connect}. No method accepts or returns {@code null}.
+ */
 @NullMarked
 package io.github.norikv;
 

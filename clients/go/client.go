@@ -53,10 +53,11 @@ func WithDialOptions(options ...grpc.DialOption) Option {
 //
 // Invariants:
 //
-// - An unsettled attempt is either in the queue or in flight on one stream. One mutex guards both.
-// - Every attempt of a write carries the same client ID and sequence, so nodes apply it at most once.
-// - A write that may have been applied fails with [ErrOutcomeUnknown], unless a node returns its definitive outcome.
-// - The client does not read a caller's value after the call has returned.
+//   - An unsettled attempt is either in the queue or in flight on one stream. One mutex guards both.
+//   - Every attempt of a write carries the same client ID and sequence, so nodes apply it at most once.
+//   - A write that may have been applied fails with [ErrOutcomeUnknown], unless a node returns its definitive
+//     outcome.
+//   - The client does not read a caller's value after the call has returned.
 type Client struct {
 	timeout time.Duration
 	lanes   []*lane
@@ -128,8 +129,8 @@ func Connect(ctx context.Context, endpoints []string, options ...Option) (*Clien
 		c.Close()
 		return nil, &Error{
 			Code: ErrUnavailable,
-			Message: fmt.Sprintf("No endpoint can be reached (%s). Endpoints are the addresses of nodes for clients, port 7447 by default. "+
-				"To wait longer for nodes that start, give a context with a deadline.", reasons),
+			Message: fmt.Sprintf("No endpoint is reachable (%s). Check that endpoints use the client port, "+
+				"7447 by default. To wait longer for nodes that are starting, pass a context with a deadline.", reasons),
 			cause: ctx.Err(),
 		}
 	}
@@ -169,7 +170,7 @@ func (c *Client) reasons() string {
 		if lane.connected {
 			return ""
 		}
-		text := "no answer yet"
+		text := "no response yet"
 		if lane.lastError != nil {
 			text = lane.lastError.Error()
 		}

@@ -19,18 +19,18 @@ func parseEndpoints(endpoints []string) ([]string, error) {
 			continue
 		}
 		if strings.HasPrefix(text, "https://") {
-			return nil, invalid("The endpoint %q asks for TLS, which nodes do not speak; write host:port", text)
+			return nil, invalid("The endpoint %q requires TLS, which nodes do not support; use host:port", text)
 		}
 		address, valid := addressOf(strings.TrimSuffix(strings.TrimPrefix(text, "http://"), "/"))
 		if !valid {
-			return nil, invalid("The endpoint %q is not host:port; write one like 127.0.0.1:%s", text, defaultPort)
+			return nil, invalid("The endpoint %q is not host:port; use an address like 127.0.0.1:%s", text, defaultPort)
 		}
 		if !slices.Contains(addresses, address) {
 			addresses = append(addresses, address)
 		}
 	}
 	if len(addresses) == 0 {
-		return nil, invalid("There are no endpoints: name one node at least, like 127.0.0.1:%s", defaultPort)
+		return nil, invalid("There are no endpoints; pass at least one address, like 127.0.0.1:%s", defaultPort)
 	}
 	return addresses, nil
 }

@@ -103,7 +103,7 @@ func (e *Error) Is(target error) bool {
 // Unwrap returns the context's error if that ended the call.
 func (e *Error) Unwrap() error { return e.cause }
 
-var errNotFound = &Error{Code: ErrNotFound, Message: "there is no such key"}
+var errNotFound = &Error{Code: ErrNotFound, Message: "The key does not exist"}
 
 func invalid(format string, args ...any) *Error {
 	return &Error{Code: ErrInvalidArgument, Message: fmt.Sprintf(format, args...)}
@@ -112,7 +112,7 @@ func invalid(format string, args ...any) *Error {
 // contextError converts the error of a context. where describes the state of the operation.
 func ended(cause error, where string) *Error {
 	if errors.Is(cause, context.DeadlineExceeded) {
-		return &Error{Code: ErrDeadlineExceeded, Message: "The time is up: " + where, cause: cause}
+		return &Error{Code: ErrDeadlineExceeded, Message: "Timed out: " + where, cause: cause}
 	}
 	return &Error{Code: ErrCancelled, Message: "The operation was cancelled: " + where, cause: cause}
 }

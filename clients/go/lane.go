@@ -113,7 +113,7 @@ var pipeline = &grpc.StreamDesc{StreamName: "Pipeline", ClientStreams: true, Ser
 func (l *lane) serve(ctx context.Context) (bool, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	patience := time.AfterFunc(connectTimeout, func() { cancel(fmt.Errorf("no answer within %v", connectTimeout)) })
+	patience := time.AfterFunc(connectTimeout, func() { cancel(fmt.Errorf("no response within %v", connectTimeout)) })
 	defer patience.Stop()
 	stream, err := l.connection.NewStream(ctx, pipeline, "/norikv.v1.Kv/Pipeline")
 	if err != nil {
@@ -262,9 +262,9 @@ func (l *lane) watch(ctx context.Context, end context.CancelCauseFunc) {
 	}
 }
 
-var errSilent = errors.New("the node does not answer any more")
+var errSilent = errors.New("the node stopped responding")
 
-var errMalformed = errors.New("the node sent a result frame that makes no sense")
+var errMalformed = errors.New("the node sent a malformed result frame")
 
 // read delivers the results of a frame to their operations.
 func (l *lane) read(frame *norikvpb.ResultFrame) error {
@@ -356,10 +356,10 @@ func reasonOf(ctx context.Context, err error) error {
 	}
 	text := status.Convert(err).Message()
 	if strings.Contains(text, "server preface") {
-		return errors.New("something else answers there, such as a node's HTTP port (8080 by default)")
+		return errors.New("not a gRPC endpoint; it may be a node's HTTP port (8080 by default)")
 	}
 	if strings.Contains(text, "produced zero addresses") {
-		return errors.New("there is no such host")
+		return errors.New("no such host")
 	}
 	if _, after, found := strings.Cut(text, "Error while dialing: "); found {
 		text = strings.TrimSuffix(after, `"`)

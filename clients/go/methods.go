@@ -127,7 +127,7 @@ func Put(key string, value []byte, options ...PutOption) Operation {
 		}
 	}
 	if put.row.ifAbsent && put.row.hasVersion {
-		put.err = invalid("IfAbsent and IfVersion exclude each other")
+		put.err = invalid("IfAbsent and IfVersion are mutually exclusive")
 	}
 	return put
 }
@@ -153,7 +153,7 @@ func (c *Client) Atomic(ctx context.Context, operations ...Operation) ([]Result,
 	k := newCall()
 	o := &operation{rows: rows, call: k}
 	if len(rows) > atomicRowsMax || o.bytes() > atomicBytesMax {
-		return nil, invalid("The batch has %d operations of %d bytes; an atomic one has at most %d of 2 MiB",
+		return nil, invalid("The batch has %d operations of %d bytes; the limit for an atomic batch is %d and 2 MiB",
 			len(rows), o.bytes(), atomicRowsMax)
 	}
 	k.operations = []*operation{o}
@@ -221,7 +221,7 @@ func rowsOf(operations []Operation) ([]row, error) {
 			return nil, invalid("operation %d: %s", i, messageOf(each.err))
 		}
 		if each.row.kind == 0 {
-			return nil, invalid("operation %d is empty; make it with norikv.Put or norikv.Delete", i)
+			return nil, invalid("operation %d is empty; create it with norikv.Put or norikv.Delete", i)
 		}
 		rows[i] = each.row
 	}
@@ -238,7 +238,7 @@ func messageOf(err error) string {
 
 func checkKey(key string) error {
 	if key == "" {
-		return invalid("The key is empty; it must have 1 byte at least")
+		return invalid("The key is empty; it must have at least 1 byte")
 	}
 	if len(key) > keyBytesMax {
 		return invalid("The key has %d bytes; the limit is %d", len(key), keyBytesMax)

@@ -23,7 +23,7 @@ func (o putOption) applyToPut(r *row) error { return o(r) }
 func TTL(ttl time.Duration) PutOption {
 	return putOption(func(r *row) error {
 		if ttl < time.Millisecond {
-			return invalid("The time to live is %v; it must be 1ms at least", ttl)
+			return invalid("The time to live is %v; it must be at least 1ms", ttl)
 		}
 		r.ttlMs = uint64(ttl.Milliseconds())
 		return nil
@@ -66,7 +66,7 @@ func Stale(maxStaleness time.Duration) ReadOption {
 	return func(o *operation) error {
 		ms := maxStaleness.Milliseconds()
 		if maxStaleness < 0 || ms > 1<<32-1 || (ms == 0 && maxStaleness > 0) {
-			return invalid("The greatest staleness is %v; it must be 0 for none, or from 1ms to 49 days", maxStaleness)
+			return invalid("maxStaleness is %v; it must be 0 for no bound, or from 1ms to 49 days", maxStaleness)
 		}
 		o.consistency, o.maxStalenessMs = norikvpb.Consistency_CONSISTENCY_STALE_OK, uint32(ms)
 		return nil

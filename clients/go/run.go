@@ -132,14 +132,14 @@ func (c *Client) withdraw(k *call, cause error) {
 		where := "waiting to be sent"
 		switch {
 		case o.lane != nil:
-			where = "sent to " + o.lane.address + ", no answer"
+			where = "sent to " + o.lane.address + ", no response"
 			sent[o.lane] = true
 			o.lane.forget(o)
 			o.doubtful = o.isWrite()
 		default:
 			c.dequeue(o)
 			if reasons := c.reasons(); reasons != "" {
-				where = "no node can be reached (" + reasons + ")"
+				where = "no node is reachable (" + reasons + ")"
 			}
 		}
 		o.failure = ended(cause, where)

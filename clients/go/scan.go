@@ -74,7 +74,7 @@ func (r Range) request(options []ReadOption) (*norikvpb.ScanRequest, error) {
 	}
 	for _, bound := range []string{r.Prefix, r.Start, r.End} {
 		if len(bound) > keyBytesMax {
-			return nil, invalid("A bound has %d bytes; keys have %d at most", len(bound), keyBytesMax)
+			return nil, invalid("A bound has %d bytes; the limit is %d", len(bound), keyBytesMax)
 		}
 	}
 	request := &norikvpb.ScanRequest{
@@ -105,7 +105,7 @@ func (c *Client) page(ctx context.Context, request *norikvpb.ScanRequest) (*nori
 	}
 	page := new(norikvpb.ScanResponse)
 	if err := proto.Unmarshal(s.row[0].answer, page); err != nil {
-		return nil, &Error{Code: ErrInternal, Message: "The page of a scan does not decode: " + err.Error()}
+		return nil, &Error{Code: ErrInternal, Message: "Cannot decode a scan page: " + err.Error()}
 	}
 	return page, nil
 }

@@ -28,7 +28,7 @@ func (v *Version) UnmarshalText(text []byte) error {
 	read.Term, errTerm = strconv.ParseUint(term, 10, 53)
 	read.Index, errIndex = strconv.ParseUint(index, 10, 53)
 	if errTerm != nil || errIndex != nil {
-		return fmt.Errorf("norikv: %q is no version; one is like 3.14", text)
+		return fmt.Errorf("norikv: %q is not a version; expected term.index, such as 3.14", text)
 	}
 	*v = read
 	return nil

@@ -36,7 +36,7 @@ class ArgumentsTest(unittest.TestCase):
         for wrong in ({"ttl": 0}, {"ttl": -1.5}, {"if_absent": True, "if_version": norikv.Version(1, 1)}):
             with self.assertRaises(norikv.InvalidArgumentError):
                 Put("a", "b", **wrong)
-        with self.assertRaisesRegex(TypeError, r"value must be str or bytes, not int: give str\(value\)"):
+        with self.assertRaisesRegex(TypeError, r"value must be str or bytes, not int; use str\(value\)"):
             Put("a", 5)  # type: ignore[arg-type]
 
     def test_that_a_frame_cannot_hold_are_refused_before_others_travel_with_them(self) -> None:

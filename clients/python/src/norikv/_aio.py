@@ -327,7 +327,7 @@ class _Link:
             return reason(failure.details(), failure.code())
         except Exception as failure:
             # The message was not a valid result frame.
-            return f"the answer makes no sense: {failure!r}"
+            return f"malformed result frame: {failure!r}"
         finally:
             if sender is not None:
                 sender.cancel()

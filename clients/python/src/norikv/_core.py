@@ -81,7 +81,7 @@ class Core:
         if self._process != os.getpid():
             # A child would reuse the parent's client id and sequences, and get the results of the parent's writes.
             # gRPC 1.51 needs GRPC_ENABLE_FORK_SUPPORT=1 for a new client to work in the child.
-            raise error("CLIENT_CLOSED", "The client belongs to the parent process: make one after the fork")
+            raise error("CLIENT_CLOSED", "The client belongs to the parent process; create one after the fork")
         seconds = self._timeout if timeout is None else to_seconds("timeout", timeout)
         return Operation(rows, seconds, self._writer.begin() if rows[0].writes else 0, atomic)
 
@@ -89,10 +89,10 @@ class Core:
         return "; ".join(f"{address}: {trouble}" for address, trouble in self._troubles.copy().items())
 
     def _unreachable(self) -> NoriError:
-        reasons = self._reasons() or f"no answer from {', '.join(self._addresses)}"
+        reasons = self._reasons() or f"no response from {', '.join(self._addresses)}"
         message = (
-            f"No node can be reached ({reasons}). Endpoints are the addresses of nodes for clients, port {PORT} by default. "
-            "To wait longer for nodes that start, give connect_timeout"
+            f"No endpoint is reachable ({reasons}). Check that endpoints use the client port, {PORT} by default. "
+            "To wait longer for nodes that are starting, set connect_timeout"
         )
         return error("UNAVAILABLE", message)
 
@@ -102,7 +102,7 @@ class Pages:
 
     def __init__(self, core: Core, request: Any, limit: Optional[int], timeout: Optional[Seconds]) -> None:
         if limit is not None and (not isinstance(limit, int) or limit < 0):
-            raise error("INVALID_ARGUMENT", f"limit is {limit!r}; it must be a whole number from 0")
+            raise error("INVALID_ARGUMENT", f"limit is {limit!r}; it must be a non-negative integer")
         self._core = core
         self._request = request
         self._left = limit
@@ -125,7 +125,7 @@ class Pages:
 def check_keys(keys: Iterable[Bytes]) -> Iterable[Bytes]:
     """Rejects a single key, which would otherwise be iterated character by character."""
     if isinstance(keys, (str, bytes, bytearray, memoryview)):
-        raise TypeError("get_many takes a list of keys; for one there is get")
+        raise TypeError("get_many takes a list of keys; use get for a single key")
     return keys
 
 
@@ -137,7 +137,10 @@ def check_batch(operations: Iterable[Union[Put, Delete]], atomic: bool) -> list[
             raise TypeError(f"batch takes norikv.Put and norikv.Delete, not {type(row).__name__}")
     size = sum(row.size + ROW_OVERHEAD for row in rows)
     if atomic and (len(rows) > BATCH_ROWS_MAX or size > BATCH_BYTES_MAX):
-        message = f"The batch has {len(rows)} operations and {size} bytes; an atomic one may have {BATCH_ROWS_MAX} and {BATCH_BYTES_MAX}"
+        message = (
+            f"The batch has {len(rows)} operations and {size} bytes; "
+            f"the limits for an atomic batch are {BATCH_ROWS_MAX} and {BATCH_BYTES_MAX}"
+        )
         raise error("INVALID_ARGUMENT", message)
     return rows
 

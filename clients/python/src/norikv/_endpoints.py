@@ -21,8 +21,8 @@ def _parse(text: str) -> str:
     port = int((match and match["port"]) or PORT)
     if match is not None and 0 < port < 2**16:
         return f"{match['host']}:{port}"
-    wrong = "asks for TLS, which nodes do not speak" if text.startswith("https:") else "is not host:port"
-    raise InvalidArgumentError("INVALID_ARGUMENT", f"endpoints: {text!r} {wrong}; write one like 127.0.0.1:{PORT}")
+    wrong = "requires TLS, which nodes do not support" if text.startswith("https:") else "is not host:port"
+    raise InvalidArgumentError("INVALID_ARGUMENT", f"endpoints: {text!r} {wrong}; use an address like 127.0.0.1:{PORT}")
 
 
 def parse_endpoints(endpoints: Endpoints) -> "list[str]":
@@ -30,10 +30,10 @@ def parse_endpoints(endpoints: Endpoints) -> "list[str]":
     given = list(endpoints) if isinstance(endpoints, Iterable) and not isinstance(endpoints, str) else [endpoints]
     for each in given:
         if not isinstance(each, str):
-            raise TypeError(f"endpoints must be text like 127.0.0.1:{PORT}, or a list of it, not {each!r}")
+            raise TypeError(f"endpoints must be a string like 127.0.0.1:{PORT} or a list of them, not {each!r}")
     addresses = [_parse(part.strip()) for each in given for part in each.split(",") if part.strip()]
     if not addresses:
         raise InvalidArgumentError(
-            "INVALID_ARGUMENT", f"endpoints are empty; name one node at least, like 127.0.0.1:{PORT}"
+            "INVALID_ARGUMENT", f"endpoints is empty; pass at least one address, like 127.0.0.1:{PORT}"
         )
     return list(dict.fromkeys(addresses))

@@ -288,7 +288,7 @@ def _delay_after(operation: Operation, failure: NoriError) -> Optional[float]:
 def _final(operation: Operation, failure: NoriError) -> NoriError:
     if not operation.ambiguous or failure.code in _VERDICTS:
         return failure
-    message = f"The write may or may not have been done: read the key before you go on. {failure}"
+    message = f"The write may or may not have been applied; read the key before you retry. {failure}"
     return error("OUTCOME_UNKNOWN", message, retry_after=failure.retry_after)
 
 
@@ -302,5 +302,5 @@ def abandon(operation: Operation) -> None:
 def timed_out(operation: Operation, reasons: str) -> NoriError:
     """Abandons an operation whose deadline has passed, and returns the error of this attempt."""
     abandon(operation)
-    where = f"sent to {operation.where}, no answer" if operation.where else reasons or "waiting to be sent"
-    return error("DEADLINE_EXCEEDED", f"Not done within {operation.timeout:g} s: {where}")
+    where = f"sent to {operation.where}, no response" if operation.where else reasons or "waiting to be sent"
+    return error("DEADLINE_EXCEEDED", f"Timed out after {operation.timeout:g} s: {where}")

@@ -24,10 +24,10 @@ def _to_bytes(name: str, given: Bytes) -> bytes:
         try:
             return given.encode()
         except UnicodeEncodeError as cause:
-            raise InvalidArgumentError("INVALID_ARGUMENT", f"{name} is no text that has UTF-8: {cause}") from None
+            raise InvalidArgumentError("INVALID_ARGUMENT", f"{name} cannot be encoded as UTF-8: {cause}") from None
     if isinstance(given, (bytes, bytearray, memoryview)):
         return bytes(given)
-    hint = f": give str({name})" if isinstance(given, (int, float)) else ""
+    hint = f"; use str({name})" if isinstance(given, (int, float)) else ""
     raise TypeError(f"{name} must be str or bytes, not {type(given).__name__}{hint}")
 
 
@@ -42,7 +42,7 @@ def _to_bound(name: str, given: Bytes) -> bytes:
     bound = _to_bytes(name, given)
     if len(bound) <= KEY_BYTES_MAX:
         return bound
-    raise InvalidArgumentError("INVALID_ARGUMENT", f"{name} has {len(bound)} bytes; keys have {KEY_BYTES_MAX} at most")
+    raise InvalidArgumentError("INVALID_ARGUMENT", f"{name} has {len(bound)} bytes; the limit is {KEY_BYTES_MAX}")
 
 
 def to_seconds(name: str, given: Seconds, longest_ms: int = UINT32_MAX) -> float:
@@ -52,7 +52,7 @@ def to_seconds(name: str, given: Seconds, longest_ms: int = UINT32_MAX) -> float
         raise TypeError(f"{name} must be a number of seconds or a timedelta, not {type(given).__name__}")
     if 0 < seconds <= longest_ms // 1000:
         return seconds
-    message = f"{name} is {given}; it must be more than 0 seconds, and {longest_ms // 1000} at most"
+    message = f"{name} is {given}; it must be positive and at most {longest_ms // 1000} seconds"
     raise InvalidArgumentError("INVALID_ARGUMENT", message)
 
 
@@ -67,16 +67,16 @@ def _to_version(given: Optional[Version]) -> Optional[Version]:
         term, index = given
         if isinstance(term, int) and isinstance(index, int) and 0 <= term <= INTEGER_MAX and 0 <= index <= INTEGER_MAX:
             return given
-    raise TypeError(f"if_version must be a Version, as put and get give it, not {given!r}")
+    raise TypeError(f"if_version must be a Version returned by put or get, not {given!r}")
 
 
 def _to_consistency(consistency: Consistency, max_staleness: Optional[Seconds]) -> "tuple[int, int]":
     number = _CONSISTENCIES.get(consistency)
     if number is None:
         names = ", ".join(_CONSISTENCIES)
-        raise InvalidArgumentError("INVALID_ARGUMENT", f"consistency is {consistency!r}; there are {names}")
+        raise InvalidArgumentError("INVALID_ARGUMENT", f"consistency is {consistency!r}; expected one of {names}")
     if max_staleness is not None and number != _STALE:
-        raise InvalidArgumentError("INVALID_ARGUMENT", "max_staleness goes with consistency='stale' only")
+        raise InvalidArgumentError("INVALID_ARGUMENT", "max_staleness requires consistency='stale'")
     return number, _to_ms("max_staleness", max_staleness, UINT32_MAX)
 
 
@@ -149,7 +149,7 @@ class Put:
             message = f"The value has {len(self.value)} bytes; the limit is {VALUE_BYTES_MAX}"
             raise InvalidArgumentError("INVALID_ARGUMENT", message)
         if if_absent and if_version is not None:
-            raise InvalidArgumentError("INVALID_ARGUMENT", "if_absent and if_version exclude each other")
+            raise InvalidArgumentError("INVALID_ARGUMENT", "if_absent and if_version are mutually exclusive")
         self.ttl_ms = _to_ms("ttl", ttl, INTEGER_MAX)
         self.if_absent = if_absent
         self.if_version = _to_version(if_version)

@@ -307,7 +307,7 @@ class _Link(threading.Thread):
             return reason(failure.details(), failure.code()), is_connected
         except Exception as failure:
             # The message was not a valid result frame.
-            return f"the answer makes no sense: {failure!r}", is_connected
+            return f"malformed result frame: {failure!r}", is_connected
         finally:
             call.cancel()
             frames.ended = True

@@ -15,7 +15,7 @@ final class Bytes {
     try {
       return ByteString.copyFrom(StandardCharsets.UTF_8.newEncoder().encode(CharBuffer.wrap(text)));
     } catch (CharacterCodingException e) {
-      throw NoriException.invalid("The text holds half a character (a lone surrogate), which UTF-8 cannot say");
+      throw NoriException.invalid("The string contains a lone surrogate, which UTF-8 cannot encode");
     }
   }
 
@@ -25,7 +25,7 @@ final class Bytes {
 
   static String text(ByteString bytes) {
     if (bytes.isValidUtf8()) return bytes.toStringUtf8();
-    throw NoriException.invalid("The bytes are no UTF-8 text: read them with keyBytes or valueBytes");
+    throw NoriException.invalid("The bytes are not valid UTF-8; use keyBytes or valueBytes");
   }
 
   static long millis(String name, Duration duration) {
@@ -36,6 +36,6 @@ final class Bytes {
       millis = Long.MAX_VALUE;
     }
     if (millis >= 1 && millis < 1L << 53) return millis;
-    throw NoriException.invalid("The " + name + " is " + duration + "; it must be 1 ms at least, and below 2^53 ms");
+    throw NoriException.invalid("The " + name + " is " + duration + "; it must be at least 1 ms and below 2^53 ms");
   }
 }

@@ -40,11 +40,11 @@ final class Nodes extends NameResolverProvider {
       Matcher match = ENDPOINT.matcher(text.strip().toLowerCase(Locale.ROOT));
       int port = !match.matches() ? 0 : match.group(2) == null ? PORT : Integer.parseInt(match.group(2));
       if (port < 1 || port > 65_535) {
-        throw NoriException.invalid("'" + text.strip() + "' is no address of a node; write host:port, like 127.0.0.1:" + PORT);
+        throw NoriException.invalid("'" + text.strip() + "' is not host:port; use an address like 127.0.0.1:" + PORT);
       }
       nodes.add(match.group(1) + ":" + port);
     }
-    if (nodes.isEmpty()) throw NoriException.invalid("Name one node at least, like 127.0.0.1:" + PORT);
+    if (nodes.isEmpty()) throw NoriException.invalid("Pass at least one endpoint, like 127.0.0.1:" + PORT);
     return SCHEME + ":///" + String.join(",", nodes).replace("[", "%5B").replace("]", "%5D");
   }
 
@@ -110,7 +110,7 @@ final class Nodes extends NameResolverProvider {
         }
       }
       if (!found.isEmpty()) return StatusOr.fromValue(found);
-      return StatusOr.fromStatus(Status.UNAVAILABLE.withDescription("There is no host of the name " + String.join(", ", unknown)));
+      return StatusOr.fromStatus(Status.UNAVAILABLE.withDescription("Cannot resolve " + String.join(", ", unknown)));
     }
 
     @Override

@@ -125,8 +125,9 @@ public final class NoriClient implements AutoCloseable {
         return db;
       } catch (NoriException e) {
         db.close();
-        throw e.as(Code.UNAVAILABLE, "No node answers at " + String.join(", ", endpoints) + ": " + e.getMessage()
-            + ". Give the addresses of nodes for clients, port 7447 by default; to wait longer for nodes that start, set connectTimeout.");
+        throw e.as(Code.UNAVAILABLE, "No node is reachable at " + String.join(", ", endpoints) + ": " + e.getMessage()
+            + ". Check that endpoints use the client port, 7447 by default."
+            + " To wait longer for nodes that are starting, set connectTimeout.");
       }
     }
   }
@@ -410,7 +411,7 @@ public final class NoriClient implements AutoCloseable {
     var failures = new TreeMap<Integer, NoriException>();
     for (int i = 0; i < items.size(); i++) {
       try {
-        if (i >= started.size()) throw new NoriException(Code.CANCELLED, "The thread was interrupted before", null);
+        if (i >= started.size()) throw new NoriException(Code.CANCELLED, "Interrupted before it was sent", null);
         results.add(started.get(i).await());
       } catch (NoriException e) {
         failures.put(i, e);

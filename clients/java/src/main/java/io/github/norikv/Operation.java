@@ -127,7 +127,7 @@ final class Operation<Q, A, R> {
       @Override
       public void onCompleted() {
         try {
-          R result = request.result().apply(Objects.requireNonNull(answer, "The answer is empty"));
+          R result = request.result().apply(Objects.requireNonNull(answer, "The response is empty"));
           // Advance the floor before the caller resumes, so that its next write reports it.
           connection.writes.end(sequence);
           future.complete(result);
@@ -135,7 +135,7 @@ final class Operation<Q, A, R> {
           refused(refusal);
         } catch (RuntimeException defect) {
           unsettled = true;
-          refused(new NoriException(Code.INTERNAL, "The answer makes no sense: " + defect.getMessage(), defect));
+          refused(new NoriException(Code.INTERNAL, "Malformed response: " + defect.getMessage(), defect));
         }
       }
     });
@@ -158,9 +158,9 @@ final class Operation<Q, A, R> {
     if (node != null) unsettled = true;
     NoriException said = NoriException.ofTransport(failure);
     if (said.code() == Code.DEADLINE_EXCEEDED) {
-      String before = lastFailure == null ? "" : "; before that " + lastFailure.code() + ": " + lastFailure.getMessage();
+      String before = lastFailure == null ? "" : "; previous attempt: " + lastFailure.code() + ": " + lastFailure.getMessage();
       said = said.as(said.code(), "Timed out after " + TimeUnit.NANOSECONDS.toMillis(spentNanos()) + " ms: "
-          + (node == null ? "not connected" : "no answer from " + node) + before);
+          + (node == null ? "not connected" : "no response from " + node) + before);
     }
     retry(said);
   }
@@ -187,7 +187,7 @@ final class Operation<Q, A, R> {
     if (delayMs < 0) {
       end(failure);
     } else if (spentNanos() + TimeUnit.MILLISECONDS.toNanos(delayMs) >= (isSlow ? timeoutNanos : patienceNanos)) {
-      end(isSlow ? failure : failure.as(failure.code(), failure.getMessage() + " (no time left to try again)"));
+      end(isSlow ? failure : failure.as(failure.code(), failure.getMessage() + " (no time left to retry)"));
     } else {
       if (failure.code() == Code.UNAVAILABLE) connection.hurry();
       CompletableFuture.delayedExecutor(delayMs, TimeUnit.MILLISECONDS, Runnable::run).execute(this::attempt);
@@ -219,7 +219,7 @@ final class Operation<Q, A, R> {
     };
     connection.writes.end(sequence);
     future.completeExceptionally(isSettled ? failure : failure.as(Code.OUTCOME_UNKNOWN,
-        "The write may or may not have been applied: read the key before you go on. " + failure.code() + ": " + failure.getMessage()));
+        "The write may or may not have been applied; read the key before you retry. " + failure.code() + ": " + failure.getMessage()));
   }
 
   /** Waits for completion without throwing. An interrupt fails the operation, and the thread stays interrupted. */

@@ -18,7 +18,7 @@ public record Version(long term, long index) {
     try {
       return new Version(Long.parseLong(text.substring(0, Math.max(dot, 0))), Long.parseLong(text.substring(dot + 1)));
     } catch (NumberFormatException e) {
-      throw NoriException.invalid("'" + text + "' is no version; versions look like 3.17");
+      throw NoriException.invalid("'" + text + "' is not a version; expected term.index, such as 3.17");
     }
   }
 

@@ -1,4 +1,4 @@
-# The messages in norikvpb. From this folder: npx buf generate
+# Generates norikvpb. Run in this folder: ../../packages/norikv-protocol/node_modules/.bin/buf generate
 version: v2
 inputs:
   - directory: ../../packages/norikv-protocol/proto

@@ -19,7 +19,7 @@ import (
 const (
 	defaultTimeout = 10 * time.Second
 	// How long Connect waits if its context has no deadline.
-	connectPatience = 3 * time.Second
+	defaultConnectWait = 3 * time.Second
 )
 
 // Option configures a [Client].
@@ -59,10 +59,10 @@ func WithDialOptions(options ...grpc.DialOption) Option {
 //     outcome.
 //   - The client does not read a caller's value after the call has returned.
 type Client struct {
-	timeout time.Duration
-	lanes   []*lane
-	stop    context.CancelFunc
-	stopped sync.WaitGroup
+	timeout   time.Duration
+	pipelines []*pipeline
+	stop      context.CancelFunc
+	stopped   sync.WaitGroup
 	// ready is closed when the first node responds.
 	ready     chan struct{}
 	readyOnce sync.Once
@@ -102,21 +102,21 @@ func Connect(ctx context.Context, endpoints []string, options ...Option) (*Clien
 	}
 	rand.Read(c.identity.id[:])
 	for _, address := range addresses {
-		lane, err := newLane(c, address, set.dial)
+		p, err := newPipeline(c, address, set.dial)
 		if err != nil {
 			c.Close()
 			return nil, invalid("%v", err)
 		}
-		c.lanes = append(c.lanes, lane)
+		c.pipelines = append(c.pipelines, p)
 	}
 	var running context.Context
 	running, c.stop = context.WithCancel(context.Background())
-	for _, lane := range c.lanes {
-		c.stopped.Go(func() { lane.run(running) })
+	for _, p := range c.pipelines {
+		c.stopped.Go(func() { p.run(running) })
 	}
 	if _, bounded := ctx.Deadline(); !bounded {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, connectPatience)
+		ctx, cancel = context.WithTimeout(ctx, defaultConnectWait)
 		defer cancel()
 	}
 	select {
@@ -130,7 +130,8 @@ func Connect(ctx context.Context, endpoints []string, options ...Option) (*Clien
 		return nil, &Error{
 			Code: ErrUnavailable,
 			Message: fmt.Sprintf("No endpoint is reachable (%s). Check that endpoints use the client port, "+
-				"7447 by default. To wait longer for nodes that are starting, pass a context with a deadline.", reasons),
+				"7447 by default. To wait longer for nodes that are starting, pass a context with a deadline.",
+				reasons),
 			cause: ctx.Err(),
 		}
 	}
@@ -141,13 +142,13 @@ func (c *Client) Close() error {
 	c.mu.Lock()
 	already := c.closed
 	c.closed = true
-	var over []*call
+	var completed []*call
 	for o := c.queue.head; o != nil; o = c.queue.head {
 		c.dequeue(o)
-		over = c.settle(o, errClosed, over)
+		completed = c.settle(o, errClosed, completed)
 	}
 	c.mu.Unlock()
-	tell(over)
+	notify(completed)
 	if already {
 		return nil
 	}
@@ -155,8 +156,8 @@ func (c *Client) Close() error {
 		c.stop()
 	}
 	c.stopped.Wait()
-	for _, lane := range c.lanes {
-		lane.connection.Close()
+	for _, p := range c.pipelines {
+		p.connection.Close()
 	}
 	return nil
 }
@@ -165,16 +166,16 @@ var errClosed = &Error{Code: ErrClientClosed, Message: "The client is closed"}
 
 // reasons describes why no node is connected, or is empty if one is. The caller holds c.mu.
 func (c *Client) reasons() string {
-	texts := make([]string, 0, len(c.lanes))
-	for _, lane := range c.lanes {
-		if lane.connected {
+	texts := make([]string, 0, len(c.pipelines))
+	for _, p := range c.pipelines {
+		if p.connected {
 			return ""
 		}
 		text := "no response yet"
-		if lane.lastError != nil {
-			text = lane.lastError.Error()
+		if p.lastError != nil {
+			text = p.lastError.Error()
 		}
-		texts = append(texts, lane.address+": "+text)
+		texts = append(texts, p.address+": "+text)
 	}
 	return strings.Join(texts, "; ")
 }

@@ -22,7 +22,7 @@ import (
 type node struct {
 	address string
 	frames  chan *norikvpb.OperationFrame
-	answers chan *norikvpb.ResultFrame
+	results chan *norikvpb.ResultFrame
 	// cut ends the stream.
 	cut    chan struct{}
 	server *grpc.Server
@@ -37,12 +37,13 @@ func startNode(t *testing.T) *node {
 	n := &node{
 		address: listener.Addr().String(),
 		frames:  make(chan *norikvpb.OperationFrame, 100),
-		answers: make(chan *norikvpb.ResultFrame),
+		results: make(chan *norikvpb.ResultFrame),
 		cut:     make(chan struct{}),
 		server:  grpc.NewServer(),
 	}
 	pipeline := grpc.StreamDesc{StreamName: "Pipeline", ClientStreams: true, ServerStreams: true, Handler: n.serve}
-	n.server.RegisterService(&grpc.ServiceDesc{ServiceName: "norikv.v1.Kv", HandlerType: (*any)(nil), Streams: []grpc.StreamDesc{pipeline}}, n)
+	n.server.RegisterService(&grpc.ServiceDesc{ServiceName: "norikv.v1.Kv", HandlerType: (*any)(nil),
+		Streams: []grpc.StreamDesc{pipeline}}, n)
 	go n.server.Serve(listener)
 	t.Cleanup(n.server.Stop)
 	return n
@@ -63,8 +64,8 @@ func (n *node) serve(_ any, stream grpc.ServerStream) error {
 	}()
 	for {
 		select {
-		case answer := <-n.answers:
-			if err := stream.SendMsg(answer); err != nil {
+		case response := <-n.results:
+			if err := stream.SendMsg(response); err != nil {
 				return err
 			}
 		case <-n.cut:
@@ -76,20 +77,21 @@ func (n *node) serve(_ any, stream grpc.ServerStream) error {
 }
 
 func (n *node) done(frame *norikvpb.OperationFrame) {
-	answer := &norikvpb.ResultFrame{Term: 1}
+	response := &norikvpb.ResultFrame{Term: 1}
 	for i, kind := range frame.Kinds {
-		answer.Ids = append(answer.Ids, frame.FirstId+uint32(i))
-		answer.Statuses = append(answer.Statuses, 0)
-		answer.Indexes = append(answer.Indexes, 7)
+		response.Ids = append(response.Ids, frame.FirstId+uint32(i))
+		response.Statuses = append(response.Statuses, 0)
+		response.Indexes = append(response.Indexes, 7)
 		if kind == kindGet {
-			answer.Values = append(answer.Values, []byte("value of "+string(frame.Keys[i])))
+			response.Values = append(response.Values, []byte("value of "+string(frame.Keys[i])))
 		}
 	}
-	n.answers <- answer
+	n.results <- response
 }
 
 func (n *node) fail(frame *norikvpb.OperationFrame, detail *norikvpb.ErrorDetail) {
-	n.answers <- &norikvpb.ResultFrame{Ids: []uint32{frame.FirstId}, Statuses: []byte{2}, Indexes: []float64{0}, Errors: []*norikvpb.ErrorDetail{detail}}
+	n.results <- &norikvpb.ResultFrame{Ids: []uint32{frame.FirstId}, Statuses: []byte{2}, Indexes: []float64{0},
+		Errors: []*norikvpb.ErrorDetail{detail}}
 }
 
 func connect(t *testing.T, options ...Option) (*node, *Client) {
@@ -117,7 +119,7 @@ func wantCode(t *testing.T, err error, code Code) {
 	}
 }
 
-func TestWriteThatWasSentIsRepeatedWithItsIdentityWhenTheConnectionIsLost(t *testing.T) {
+func TestSentWriteIsRetriedWithItsIdentityAfterALostConnection(t *testing.T) {
 	n, db := connect(t)
 	result := start(func() error {
 		version, err := db.Put(t.Context(), "key", []byte("value"))
@@ -165,12 +167,12 @@ func TestCommitTimeoutInABatchThatIsCancelledHasAnUnknownOutcome(t *testing.T) {
 	}
 }
 
-func TestWriteWithoutAnAnswerHasAnUnknownOutcomeAndIsGivenUp(t *testing.T) {
-	n, db := connect(t, WithTimeout(50*time.Millisecond))
+func TestWriteWithoutAResponseHasAnUnknownOutcomeAndIsAbandoned(t *testing.T) {
+	n, db := connect(t, WithTimeout(500*time.Millisecond))
 	_, err := db.Put(t.Context(), "key", []byte("value"))
 	wantCode(t, err, ErrOutcomeUnknown)
 	if !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("%v does not say that the time was up", err)
+		t.Errorf("%v is not context.DeadlineExceeded", err)
 	}
 	late := <-n.frames
 	n.done(late)
@@ -189,10 +191,10 @@ func TestWriteWithoutAnAnswerHasAnUnknownOutcomeAndIsGivenUp(t *testing.T) {
 	}
 }
 
-func TestRefusalsThatPassAreRepeatedAndOthersAreNot(t *testing.T) {
+func TestOnlyTransientErrorsAreRetried(t *testing.T) {
 	for _, each := range []struct {
 		detail  *norikvpb.ErrorDetail
-		repeats bool
+		retried bool
 		want    Code
 	}{
 		{&norikvpb.ErrorDetail{Code: norikvpb.ErrorCode_ERROR_CODE_UNAVAILABLE}, true, ""},
@@ -207,7 +209,7 @@ func TestRefusalsThatPassAreRepeatedAndOthersAreNot(t *testing.T) {
 			n, db := connect(t)
 			result := start(func() error { _, err := db.Delete(t.Context(), "key"); return err })
 			n.fail(<-n.frames, each.detail)
-			if each.repeats {
+			if each.retried {
 				n.done(<-n.frames)
 				if err := <-result; err != nil {
 					t.Error(err)
@@ -219,7 +221,7 @@ func TestRefusalsThatPassAreRepeatedAndOthersAreNot(t *testing.T) {
 	}
 }
 
-func TestWriteThatMayHaveBeenDoneIsRepeatedUntilAMajorityCanTell(t *testing.T) {
+func TestAmbiguousWriteIsRetriedUntilThereIsAQuorum(t *testing.T) {
 	n, db := connect(t)
 	result := start(func() error { _, err := db.Put(t.Context(), "key", nil); return err })
 	<-n.frames
@@ -231,7 +233,7 @@ func TestWriteThatMayHaveBeenDoneIsRepeatedUntilAMajorityCanTell(t *testing.T) {
 	}
 }
 
-func TestFailedConditionTellsTheVersion(t *testing.T) {
+func TestFailedConditionReportsTheCurrentVersion(t *testing.T) {
 	n, db := connect(t)
 	result := start(func() error {
 		_, err := db.Put(t.Context(), "key", nil, IfVersion(Version{3, 14}))
@@ -253,7 +255,7 @@ func TestFailedConditionTellsTheVersion(t *testing.T) {
 	}
 }
 
-func TestCancelledReadEndsAtOnce(t *testing.T) {
+func TestCancelledReadReturnsImmediately(t *testing.T) {
 	n, db := connect(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	result := start(func() error { _, err := db.Get(ctx, "key"); return err })
@@ -266,7 +268,7 @@ func TestCancelledReadEndsAtOnce(t *testing.T) {
 	}
 }
 
-func TestManyKeysTravelTogether(t *testing.T) {
+func TestGetManyUsesOneFrame(t *testing.T) {
 	n, db := connect(t)
 	keys := make([]string, 100)
 	for i := range keys {
@@ -304,7 +306,7 @@ func TestValuesAreNotReadAfterTheCall(t *testing.T) {
 			for i := range 50 {
 				ctx, cancel := context.WithTimeout(t.Context(), time.Duration(i)*10*time.Microsecond)
 				if _, err := db.Put(ctx, "key", value); err == nil {
-					t.Error("nobody has answered that")
+					t.Error("the put succeeded without a response")
 				}
 				cancel()
 				// The race detector reports any read of the value after the call.
@@ -315,7 +317,7 @@ func TestValuesAreNotReadAfterTheCall(t *testing.T) {
 	callers.Wait()
 }
 
-func TestCloseEndsWhatIsUnderWay(t *testing.T) {
+func TestCloseFailsOperationsInFlight(t *testing.T) {
 	n, db := connect(t)
 	read := start(func() error { _, err := db.Get(t.Context(), "key"); return err })
 	<-n.frames
@@ -328,7 +330,7 @@ func TestCloseEndsWhatIsUnderWay(t *testing.T) {
 	wantCode(t, err, ErrClientClosed)
 }
 
-func TestOtherNodeGoesOnWhenOneIsLost(t *testing.T) {
+func TestFailoverWhenANodeIsLost(t *testing.T) {
 	one, other := startNode(t), startNode(t)
 	db, err := Connect(t.Context(), []string{one.address, other.address})
 	if err != nil {
@@ -345,7 +347,7 @@ func TestOtherNodeGoesOnWhenOneIsLost(t *testing.T) {
 	}
 }
 
-func TestConnectTellsWhyNoNodeAnswers(t *testing.T) {
+func TestConnectReportsWhyNoNodeIsReachable(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -357,11 +359,11 @@ func TestConnectTellsWhyNoNodeAnswers(t *testing.T) {
 	_, err = Connect(ctx, []string{address})
 	wantCode(t, err, ErrUnavailable)
 	if !strings.Contains(err.Error(), address) || !strings.Contains(err.Error(), "refused") {
-		t.Errorf("it does not say what is wrong: %v", err)
+		t.Errorf("the error lacks the address or the cause: %v", err)
 	}
 }
 
-func TestEndpointsAreWhatPeopleWrite(t *testing.T) {
+func TestParseEndpoints(t *testing.T) {
 	got, err := parseEndpoints([]string{"db1", "http://db2:7000/", "db3:1, db1:7447", "::1", "[::1]:5"})
 	want := []string{"db1:7447", "db2:7000", "db3:1", "[::1]:7447", "[::1]:5"}
 	if err != nil || !slices.Equal(got, want) {
@@ -374,7 +376,7 @@ func TestEndpointsAreWhatPeopleWrite(t *testing.T) {
 	}
 }
 
-func TestWhatCannotSucceedIsRefused(t *testing.T) {
+func TestInvalidArgumentsAreRejected(t *testing.T) {
 	_, db := connect(t)
 	ctx := t.Context()
 	put := func(key string, value []byte, options ...PutOption) error {
@@ -395,9 +397,10 @@ func TestWhatCannotSucceedIsRefused(t *testing.T) {
 	}
 }
 
-func TestVersionsAreText(t *testing.T) {
+func TestVersionTextRoundTrip(t *testing.T) {
 	var version Version
-	if err := version.UnmarshalText([]byte("3.14")); err != nil || version != (Version{3, 14}) || version.String() != "3.14" {
+	if err := version.UnmarshalText([]byte("3.14")); err != nil || version != (Version{3, 14}) ||
+		version.String() != "3.14" {
 		t.Errorf("got %v, %v", version, err)
 	}
 	for _, wrong := range []string{"", "3", "3.", "a.b", "-1.2"} {

@@ -110,7 +110,7 @@ func invalid(format string, args ...any) *Error {
 }
 
 // contextError converts the error of a context. where describes the state of the operation.
-func ended(cause error, where string) *Error {
+func contextError(cause error, where string) *Error {
 	if errors.Is(cause, context.DeadlineExceeded) {
 		return &Error{Code: ErrDeadlineExceeded, Message: "Timed out: " + where, cause: cause}
 	}
@@ -133,7 +133,7 @@ func fromDetail(detail *norikvpb.ErrorDetail) *Error {
 
 // isDefinitive reports whether the code is the final outcome of a write, even if an earlier attempt with the same
 // sequence was lost. Other codes describe only one attempt.
-func (c Code) isVerdict() bool {
+func (c Code) isDefinitive() bool {
 	switch c {
 	case ErrInvalidArgument, ErrVersionMismatch, ErrAlreadyExists, ErrCrossShard, ErrOutcomeUnknown:
 		return true

@@ -15,14 +15,17 @@ const attemptMax = 3 * time.Second
 type frameWriter struct{ frame norikvpb.OperationFrame }
 
 // write builds the frame for operations with consecutive IDs.
-func (w *frameWriter) write(operations []*operation, clientID []byte, floor uint64, now time.Time) *norikvpb.OperationFrame {
+func (w *frameWriter) write(
+	operations []*operation, clientID []byte, floor uint64, now time.Time,
+) *norikvpb.OperationFrame {
 	f := &w.frame
 	f.FirstId = operations[0].id
 	f.Kinds, f.Keys, f.Values = f.Kinds[:0], f.Keys[:0], f.Values[:0]
 	f.Consistencies, f.MaxStalenessesMs, f.Scans = f.Consistencies[:0], f.MaxStalenessesMs[:0], f.Scans[:0]
 	f.TimeoutsMs, f.Sequences, f.AgesMs = f.TimeoutsMs[:0], f.Sequences[:0], f.AgesMs[:0]
 	f.TtlRows, f.TtlsMs, f.IfAbsentRows = f.TtlRows[:0], f.TtlsMs[:0], f.IfAbsentRows[:0]
-	f.IfVersionRows, f.IfVersionTerms, f.IfVersionIndexes = f.IfVersionRows[:0], f.IfVersionTerms[:0], f.IfVersionIndexes[:0]
+	f.IfVersionRows, f.IfVersionTerms = f.IfVersionRows[:0], f.IfVersionTerms[:0]
+	f.IfVersionIndexes = f.IfVersionIndexes[:0]
 	f.AtomicStarts, f.AtomicCounts = f.AtomicStarts[:0], f.AtomicCounts[:0]
 	f.ClientId, f.Floor = nil, 0
 
@@ -84,7 +87,7 @@ func (w *frameWriter) write(operations []*operation, clientID []byte, floor uint
 	if !aged {
 		f.AgesMs = f.AgesMs[:0]
 	}
-	f.TimeoutsMs = oneForAll(f.TimeoutsMs)
+	f.TimeoutsMs = collapseTimeouts(f.TimeoutsMs)
 	return f
 }
 
@@ -102,7 +105,7 @@ func (o *operation) sentAt(now time.Time) {
 }
 
 // collapseTimeouts returns only the shortest timeout if all are nearly equal.
-func oneForAll(timeouts []uint32) []uint32 {
+func collapseTimeouts(timeouts []uint32) []uint32 {
 	shortest, longest := timeouts[0], timeouts[0]
 	for _, each := range timeouts {
 		shortest, longest = min(shortest, each), max(longest, each)

@@ -78,7 +78,7 @@ func (c *Client) Get(ctx context.Context, key string, options ...ReadOption) (En
 	case !r.found:
 		return Entry{}, errNotFound
 	default:
-		return Entry{Key: key, Value: r.answer, Version: r.version}, nil
+		return Entry{Key: key, Value: r.payload, Version: r.version}, nil
 	}
 }
 
@@ -103,7 +103,7 @@ func (c *Client) GetMany(ctx context.Context, keys []string, options ...ReadOpti
 			return nil, o.failure
 		}
 		if r := o.rows[0]; r.found {
-			found[r.key] = Entry{Key: r.key, Value: r.answer, Version: r.version}
+			found[r.key] = Entry{Key: r.key, Value: r.payload, Version: r.version}
 		}
 	}
 	return found, nil

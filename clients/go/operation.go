@@ -30,7 +30,7 @@ type row struct {
 	ifVersion  Version
 	// The result.
 	found   bool
-	answer  []byte
+	payload []byte
 	version Version
 }
 
@@ -52,12 +52,12 @@ type operation struct {
 	// failure is the error of the last attempt, or nil on success.
 	failure *Error
 	// ambiguous means that an earlier attempt may have been applied.
-	doubtful bool
-	settled  bool
+	ambiguous bool
+	settled   bool
 	// pipeline is where the operation is in flight, or nil while it is queued.
-	lane *lane
-	id   uint32
-	left int
+	pipeline *pipeline
+	id       uint32
+	left     int
 	// Links of the queue.
 	previous, next *operation
 }

@@ -41,7 +41,7 @@ func (c *Client) run(ctx context.Context, k *call) {
 			break
 		}
 		var delay time.Duration
-		k.operations, delay = c.repeatable(k.operations, attempt, deadline)
+		k.operations, delay = c.retryable(k.operations, attempt, deadline)
 		if len(k.operations) == 0 {
 			break
 		}
@@ -55,7 +55,7 @@ func (c *Client) run(ctx context.Context, k *call) {
 		}
 	}
 	k.operations = operations
-	c.conclude(operations)
+	c.finish(operations)
 }
 
 // submit queues the operations of a call.
@@ -97,10 +97,10 @@ func (c *Client) signal() {
 
 // settle records the outcome of an attempt, and appends its call to completed if that has no unsettled operations left.
 // The caller holds c.mu, and must notify the completed calls after releasing it.
-func (c *Client) settle(o *operation, failure *Error, over []*call) []*call {
-	o.settled, o.lane, o.failure = true, nil, failure
+func (c *Client) settle(o *operation, failure *Error, completed []*call) []*call {
+	o.settled, o.pipeline, o.failure = true, nil, failure
 	if failure != nil && failure.Code == commitTimeout {
-		o.doubtful = true
+		o.ambiguous = true
 	}
 	if failure == nil && o.sequence > 0 {
 		c.identity.resolve(o.sequence)
@@ -108,22 +108,22 @@ func (c *Client) settle(o *operation, failure *Error, over []*call) []*call {
 	}
 	o.call.left--
 	if o.call.left > 0 {
-		return over
+		return completed
 	}
-	return append(over, o.call)
+	return append(completed, o.call)
 }
 
-func tell(over []*call) {
-	for _, k := range over {
+func notify(completed []*call) {
+	for _, k := range completed {
 		k.done <- struct{}{}
 	}
 }
 
 // withdraw fails the unsettled operations of a call whose context or timeout has ended.
 func (c *Client) withdraw(k *call, cause error) {
-	sent := map[*lane]bool{}
+	sent := map[*pipeline]bool{}
 	c.mu.Lock()
-	isOver := k.left == 0
+	isComplete := k.left == 0
 	for _, o := range k.operations {
 		if o.settled {
 			continue
@@ -131,46 +131,46 @@ func (c *Client) withdraw(k *call, cause error) {
 		o.settled = true
 		where := "waiting to be sent"
 		switch {
-		case o.lane != nil:
-			where = "sent to " + o.lane.address + ", no response"
-			sent[o.lane] = true
-			o.lane.forget(o)
-			o.doubtful = o.isWrite()
+		case o.pipeline != nil:
+			where = "sent to " + o.pipeline.address + ", no response"
+			sent[o.pipeline] = true
+			o.pipeline.abandon(o)
+			o.ambiguous = o.isWrite()
 		default:
 			c.dequeue(o)
 			if reasons := c.reasons(); reasons != "" {
 				where = "no node is reachable (" + reasons + ")"
 			}
 		}
-		o.failure = ended(cause, where)
+		o.failure = contextError(cause, where)
 	}
 	c.mu.Unlock()
-	if isOver {
+	if isComplete {
 		<-k.done
 	}
 	// Wait for any encoding in progress, because the caller may modify its value as soon as the call returns.
-	for lane := range sent {
-		lane.encoding.Lock()
-		lane.encoding.Unlock() //nolint:staticcheck // only waits
+	for p := range sent {
+		p.encoding.Lock()
+		p.encoding.Unlock() //nolint:staticcheck // only waits
 	}
 }
 
 // abandon replaces the in-flight rows of an operation with markers.
-func (l *lane) forget(o *operation) {
-	mark := forgottenRead
+func (p *pipeline) abandon(o *operation) {
+	mark := abandonedRead
 	if o.isWrite() {
-		mark = forgottenWrite
+		mark = abandonedWrite
 	}
 	for i := range o.rows {
-		if id := o.id + uint32(i); l.sent[id] == o {
-			l.sent[id] = mark
+		if id := o.id + uint32(i); p.sent[id] == o {
+			p.sent[id] = mark
 		}
 	}
-	o.lane = nil
+	o.pipeline = nil
 }
 
 // retryable returns the operations that can be retried before the deadline, and the delay before the retry.
-func (c *Client) repeatable(operations []*operation, attempt int, deadline time.Time) ([]*operation, time.Duration) {
+func (c *Client) retryable(operations []*operation, attempt int, deadline time.Time) ([]*operation, time.Duration) {
 	var again []*operation
 	var longest time.Duration
 	for _, o := range operations {
@@ -185,7 +185,7 @@ func (c *Client) repeatable(operations []*operation, attempt int, deadline time.
 			}
 		case ErrQuorumUnavailable, ErrResourceExhausted:
 			// This attempt was not applied, but an earlier one may have been. Only a retry reveals the outcome.
-			if delay == 0 && o.doubtful {
+			if delay == 0 && o.ambiguous {
 				delay = backoffOf(attempt+1, retryMin, retryMax)
 			}
 			if delay == 0 {
@@ -203,7 +203,7 @@ func (c *Client) repeatable(operations []*operation, attempt int, deadline time.
 }
 
 // finish resolves the sequences of failed writes, and reports ErrOutcomeUnknown for those that may have been applied.
-func (c *Client) conclude(operations []*operation) {
+func (c *Client) finish(operations []*operation) {
 	for _, o := range operations {
 		if o.failure == nil {
 			continue
@@ -213,7 +213,7 @@ func (c *Client) conclude(operations []*operation) {
 			c.identity.resolve(o.sequence)
 			c.mu.Unlock()
 		}
-		if o.doubtful && !o.failure.Code.isVerdict() {
+		if o.ambiguous && !o.failure.Code.isDefinitive() {
 			o.failure = &Error{
 				Code:    ErrOutcomeUnknown,
 				Message: "The write may or may not have been applied. " + o.failure.Message,

@@ -104,7 +104,7 @@ func (c *Client) page(ctx context.Context, request *norikvpb.ScanRequest) (*nori
 		return nil, s.operation.failure
 	}
 	page := new(norikvpb.ScanResponse)
-	if err := proto.Unmarshal(s.row[0].answer, page); err != nil {
+	if err := proto.Unmarshal(s.row[0].payload, page); err != nil {
 		return nil, &Error{Code: ErrInternal, Message: "Cannot decode a scan page: " + err.Error()}
 	}
 	return page, nil

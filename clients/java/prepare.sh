@@ -8,7 +8,7 @@ quick='-XX:TieredStopAtLevel=1 -XX:+UseSerialGC'
 MAVEN_OPTS="$quick" mvn -B -q -Dmaven.compiler.failOnWarning=true compile dependency:build-classpath -Dmdep.outputFile=target/classpath
 libraries=$(cat target/classpath)
 sed -n '/^```java$/,/^```$/{/^```/!p}' README.md >target/Example.java
-javac -J-XX:TieredStopAtLevel=1 -Xlint:all -Werror -d target/testee -cp "target/classes:$libraries" testee/*.java target/Example.java
+javac -J-XX:TieredStopAtLevel=1 -Xlint:all -Werror -d target/test -cp "target/classes:$libraries" test/*.java target/Example.java
 # shellcheck disable=SC2086 # several options
-java $quick -cp "target/testee:target/classes:$libraries" ClientTest
-echo "$quick -cp \"clients/java/target/testee:clients/java/target/classes:$libraries\" Testee" >target/testee.args
+java $quick -cp "target/test:target/classes:$libraries" ClientTest
+echo "$quick -cp \"clients/java/target/test:clients/java/target/classes:$libraries\" ConformanceDriver" >target/driver.args

@@ -55,7 +55,7 @@ def found(entry: Optional[Entry]) -> Request:
     return {"value": None} if entry is None else {"value": encode(entry.value), "version": str(entry.version)}
 
 
-ANSWERS: dict[str, Callable[[Any], Request]] = {
+ENCODERS: dict[str, Callable[[Any], Request]] = {
     "get": found,
     "getMany": lambda entries: {"values": [found(entry)["value"] for entry in entries]},
     "put": written,
@@ -72,19 +72,19 @@ def failed(error: Exception) -> Request:
     return {"error": {"code": error.code, "message": error.message, **current}}
 
 
-def answer(id_: int, result: Request) -> None:
+def respond(id_: int, result: Request) -> None:
     # One write call, so that the lines of different threads do not interleave.
     sys.stdout.write(json.dumps({"id": id_, **result}) + "\n")
     sys.stdout.flush()
 
 
-def in_threads(endpoints: list[str]) -> None:
+def with_threads(endpoints: list[str]) -> None:
     def do(id_: int, op: str, **request: Any) -> None:
         try:
             result = getattr(db, "get_many" if op == "getMany" else op)(**arguments(request))
-            answer(id_, ANSWERS[op](result))
+            respond(id_, ENCODERS[op](result))
         except Exception as error:
-            answer(id_, failed(error))
+            respond(id_, failed(error))
 
     with Client(endpoints) as db, ThreadPoolExecutor(THREADS) as threads:
         for line in sys.stdin:
@@ -92,7 +92,7 @@ def in_threads(endpoints: list[str]) -> None:
             threads.submit(do, request.pop("id"), **request)
 
 
-async def in_a_loop(endpoints: list[str]) -> None:
+async def with_asyncio(endpoints: list[str]) -> None:
     async def do(id_: int, op: str, **request: Any) -> None:
         try:
             if op == "scan":
@@ -100,9 +100,9 @@ async def in_a_loop(endpoints: list[str]) -> None:
             else:
                 method: Callable[..., Awaitable[Any]] = getattr(db, "get_many" if op == "getMany" else op)
                 result = await method(**arguments(request))
-            answer(id_, ANSWERS[op](result))
+            respond(id_, ENCODERS[op](result))
         except Exception as error:
-            answer(id_, failed(error))
+            respond(id_, failed(error))
 
     async with norikv.connect(endpoints) as db:
         tasks = set()
@@ -116,6 +116,6 @@ async def in_a_loop(endpoints: list[str]) -> None:
 
 if __name__ == "__main__":
     if sys.argv[1] == "threads":
-        in_threads(sys.argv[2:])
+        with_threads(sys.argv[2:])
     else:
-        asyncio.run(in_a_loop(sys.argv[1:]))
+        asyncio.run(with_asyncio(sys.argv[1:]))

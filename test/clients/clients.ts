@@ -52,6 +52,6 @@ export const CLIENTS: readonly TestedClient[] = [
     name: 'Java',
     tools: ['javac', 'mvn'],
     prepare: ['sh', 'clients/java/prepare.sh'],
-    testee: ['java', '@clients/java/target/testee.args'],
+    testee: ['java', '@clients/java/target/driver.args'],
   },
 ];

@@ -34,7 +34,7 @@ type request struct {
 	Reverse     bool              `json:"reverse"`
 }
 
-type answer map[string]any
+type response map[string]any
 
 func (r request) forPut() []norikv.PutOption {
 	var options []norikv.PutOption
@@ -67,14 +67,14 @@ func (r request) read() []norikv.ReadOption {
 	return nil
 }
 
-func perform(ctx context.Context, db *norikv.Client, r request) (answer, error) {
+func perform(ctx context.Context, db *norikv.Client, r request) (response, error) {
 	switch r.Op {
 	case "get":
 		found, err := db.Get(ctx, string(r.Key), r.read()...)
 		if errors.Is(err, norikv.ErrNotFound) {
-			return answer{"value": nil}, nil
+			return response{"value": nil}, nil
 		}
-		return answer{"value": notNil(found.Value), "version": found.Version}, err
+		return response{"value": notNil(found.Value), "version": found.Version}, err
 	case "getMany":
 		keys := make([]string, len(r.Keys))
 		for i, key := range r.Keys {
@@ -87,30 +87,32 @@ func perform(ctx context.Context, db *norikv.Client, r request) (answer, error) 
 				values[i] = notNil(entry.Value)
 			}
 		}
-		return answer{"values": values}, err
+		return response{"values": values}, err
 	case "put":
 		version, err := db.Put(ctx, string(r.Key), r.Value, r.forPut()...)
-		return answer{"version": version}, err
+		return response{"version": version}, err
 	case "delete":
 		result, err := db.Delete(ctx, string(r.Key), r.forDelete()...)
-		return answer{"deleted": result.Deleted, "version": result.Version}, err
+		return response{"deleted": result.Deleted, "version": result.Version}, err
 	case "batch":
 		return batch(ctx, db, r)
 	case "scan":
-		entries := []answer{}
-		keys := norikv.Range{Prefix: string(r.Prefix), Start: string(r.Start), End: string(r.End), Limit: r.Limit, Reverse: r.Reverse}
+		entries := []response{}
+		keys := norikv.Range{Prefix: string(r.Prefix), Start: string(r.Start), End: string(r.End),
+			Limit: r.Limit, Reverse: r.Reverse}
 		for entry, err := range db.Scan(ctx, keys, r.read()...) {
 			if err != nil {
 				return nil, err
 			}
-			entries = append(entries, answer{"key": []byte(entry.Key), "value": notNil(entry.Value), "version": entry.Version})
+			entries = append(entries,
+				response{"key": []byte(entry.Key), "value": notNil(entry.Value), "version": entry.Version})
 		}
-		return answer{"entries": entries}, nil
+		return response{"entries": entries}, nil
 	}
 	return nil, &norikv.Error{Code: "UNSUPPORTED", Message: r.Op}
 }
 
-func batch(ctx context.Context, db *norikv.Client, r request) (answer, error) {
+func batch(ctx context.Context, db *norikv.Client, r request) (response, error) {
 	operations := make([]norikv.Operation, len(r.Operations))
 	isDelete := make([]bool, len(r.Operations))
 	for i, raw := range r.Operations {
@@ -129,14 +131,14 @@ func batch(ctx context.Context, db *norikv.Client, r request) (answer, error) {
 		do = db.Atomic
 	}
 	done, err := do(ctx, operations...)
-	results := make([]answer, len(done))
+	results := make([]response, len(done))
 	for i, result := range done {
-		results[i] = answer{"version": result.Version}
+		results[i] = response{"version": result.Version}
 		if isDelete[i] {
 			results[i]["deleted"] = result.Deleted
 		}
 	}
-	return answer{"results": results}, err
+	return response{"results": results}, err
 }
 
 // notNil keeps an empty value from being encoded as JSON null.
@@ -171,13 +173,13 @@ func main() {
 			}
 			result, err := perform(ctx, db, r)
 			if known := (*norikv.Error)(nil); errors.As(err, &known) {
-				failure := answer{"code": known.Code, "message": known.Message}
+				failure := response{"code": known.Code, "message": known.Message}
 				if known.Current != (norikv.Version{}) {
 					failure["current"] = known.Current
 				}
-				result = answer{"error": failure}
+				result = response{"error": failure}
 			} else if err != nil {
-				result = answer{"error": answer{"code": "INTERNAL", "message": err.Error()}}
+				result = response{"error": response{"code": "INTERNAL", "message": err.Error()}}
 			}
 			result["id"] = r.ID
 			output.Lock()

@@ -11,7 +11,7 @@ from norikv._core import check_batch
 from norikv._endpoints import parse_endpoints
 from norikv._errors import error
 from norikv._messages import OperationFrame, ResultFrame
-from norikv._operations import Frames, Operation, Writer, settle, take, timed_out
+from norikv._operations import Frames, Operation, WriteIdentity, settle, take, timed_out
 from norikv._rows import Delete, Get, Put
 
 
@@ -20,11 +20,11 @@ def get(key: str) -> Operation:
 
 
 class EndpointsTest(unittest.TestCase):
-    def test_are_host_and_port_one_or_many(self) -> None:
+    def test_lists_hosts_and_urls_are_normalized(self) -> None:
         self.assertEqual(parse_endpoints("a, b:1,http://c:2/"), ["a:7447", "b:1", "c:2"])
         self.assertEqual(parse_endpoints(["a", "[::1]:5", "a:7447"]), ["a:7447", "[::1]:5"])
 
-    def test_that_cannot_be_meant_are_refused(self) -> None:
+    def test_invalid_endpoints_are_rejected(self) -> None:
         addresses: tuple[Any, ...] = ("", [], "a:b", "a:99999", "https://a:1", "a/b")
         for wrong in addresses:
             with self.assertRaises(norikv.InvalidArgumentError):
@@ -32,14 +32,14 @@ class EndpointsTest(unittest.TestCase):
 
 
 class ArgumentsTest(unittest.TestCase):
-    def test_that_make_no_sense_are_refused_where_they_are_given(self) -> None:
+    def test_invalid_arguments_are_rejected_on_creation(self) -> None:
         for wrong in ({"ttl": 0}, {"ttl": -1.5}, {"if_absent": True, "if_version": norikv.Version(1, 1)}):
             with self.assertRaises(norikv.InvalidArgumentError):
                 Put("a", "b", **wrong)
         with self.assertRaisesRegex(TypeError, r"value must be str or bytes, not int; use str\(value\)"):
             Put("a", 5)  # type: ignore[arg-type]
 
-    def test_that_a_frame_cannot_hold_are_refused_before_others_travel_with_them(self) -> None:
+    def test_arguments_that_would_invalidate_a_shared_frame_are_rejected(self) -> None:
         for wrong in (
             lambda: Put("a", "b", ttl=1e300),
             lambda: Put("a", "b" * 2**20 + "b"),
@@ -58,36 +58,36 @@ class ArgumentsTest(unittest.TestCase):
         self.assertEqual(Put("a", "b", ttl=timedelta(minutes=1)).ttl_ms, 60_000)
 
 
-class WriterTest(unittest.TestCase):
-    def test_floor_is_the_lowest_sequence_that_is_not_answered(self) -> None:
-        writer = Writer()
-        first, second, third = (writer.begin() for _ in range(3))
-        writer.end(second)
-        self.assertEqual((first, writer.floor()), (1, 1))
-        writer.end(first)
-        self.assertEqual(writer.floor(), third)
-        writer.end(third)
-        self.assertEqual(writer.floor(), 4)
+class WriteIdentityTest(unittest.TestCase):
+    def test_floor_is_the_lowest_unresolved_sequence(self) -> None:
+        identity = WriteIdentity()
+        first, second, third = (identity.begin() for _ in range(3))
+        identity.end(second)
+        self.assertEqual((first, identity.floor()), (1, 1))
+        identity.end(first)
+        self.assertEqual(identity.floor(), third)
+        identity.end(third)
+        self.assertEqual(identity.floor(), 4)
 
 
 class FramesTest(unittest.TestCase):
-    def test_hold_what_waits_up_to_their_limits_without_what_was_given_up(self) -> None:
+    def test_take_respects_frame_limits_and_skips_abandoned_operations(self) -> None:
         queue = deque(get(str(number)) for number in range(600))
-        queue[1].over = True
+        queue[1].finished = True
         queue.append(Operation((Put("large", b"x" * 200_000),), 10, 1))
         self.assertEqual([len(take(queue, "a:1")) for _ in range(4)], [512, 87, 1, 0])
 
-    def test_answers_find_their_operations_in_any_order(self) -> None:
-        writer = Writer()
-        frames = Frames(writer, "a:1")
-        batch = Operation((Put("x", "1"), Delete("y")), 10, writer.begin(), atomic=True)
+    def test_results_are_matched_in_any_order(self) -> None:
+        identity = WriteIdentity()
+        frames = Frames(identity, "a:1")
+        batch = Operation((Put("x", "1"), Delete("y")), 10, identity.begin(), atomic=True)
         found, missing = get("found"), get("missing")
         sent = OperationFrame.FromString(frames.encode([found, batch, missing]))
         self.assertEqual((list(sent.atomic_starts), list(sent.atomic_counts), len(sent.timeouts_ms)), ([1], [2], 1))
-        answer = ResultFrame(ids=[4, 3, 2, 1], statuses=b"\1\1\0\0", values=[b"v"], term=7, indexes=[0, 6, 6, 5])
+        results = ResultFrame(ids=[4, 3, 2, 1], statuses=b"\1\1\0\0", values=[b"v"], term=7, indexes=[0, 6, 6, 5])
         version = norikv.Version(7, 6)
         self.assertEqual(
-            frames.decode(answer.SerializeToString()),
+            frames.decode(results.SerializeToString()),
             [
                 (missing, None),
                 (batch, [version, norikv.Deletion(False, version)]),
@@ -97,38 +97,38 @@ class FramesTest(unittest.TestCase):
         self.assertEqual(frames.in_flight, {})
 
 
-class RepetitionTest(unittest.TestCase):
+class RetryTest(unittest.TestCase):
     def write(self, timeout: float = 10) -> Operation:
-        writer = Writer()
-        operation = Operation((Put("a", "1"),), timeout, writer.begin())
-        self.frames = Frames(writer, "a:1")
+        identity = WriteIdentity()
+        operation = Operation((Put("a", "1"),), timeout, identity.begin())
+        self.frames = Frames(identity, "a:1")
         self.frames.encode([operation])
         return operation
 
-    def test_a_write_whose_answer_was_lost_says_its_age_when_it_is_sent_again(self) -> None:
+    def test_a_retried_write_carries_its_age(self) -> None:
         operation = self.write()
-        ((lost, outcome),) = self.frames.lose("gone")
+        ((lost, outcome),) = self.frames.fail_in_flight("gone")
         self.assertIs(lost, operation)
         self.assertIsNotNone(settle(operation, outcome))
         again = OperationFrame.FromString(self.frames.encode([operation]))
         self.assertGreaterEqual(again.ages_ms[0], 1)
         self.assertEqual((list(again.sequences), again.floor), ([1], 1))
 
-    def test_a_write_that_may_have_been_done_has_no_other_error_than_that(self) -> None:
+    def test_an_ambiguous_write_is_unknown_unless_the_error_is_definitive(self) -> None:
         operation = self.write(timeout=0.001)
         time.sleep(0.001)
-        ((_, outcome),) = self.frames.lose("gone")
+        ((_, outcome),) = self.frames.fail_in_flight("gone")
         self.assertIsNone(settle(operation, outcome))
         self.assertIsInstance(operation.outcome, norikv.OutcomeUnknownError)
         operation = self.write()
-        self.frames.lose("gone")
+        self.frames.fail_in_flight("gone")
         self.assertIsNone(settle(operation, error("ALREADY_EXISTS", "The key exists")))
         self.assertIsInstance(operation.outcome, norikv.ConditionError)
 
-    def test_a_write_that_may_have_been_done_is_repeated_until_a_majority_can_tell(self) -> None:
+    def test_an_ambiguous_write_is_retried_until_there_is_a_quorum(self) -> None:
         operation = self.write()
         self.assertIsNone(settle(operation, error("QUORUM_UNAVAILABLE", "")))
-        self.frames.lose("gone")
+        self.frames.fail_in_flight("gone")
         self.assertIsNotNone(settle(operation, error("QUORUM_UNAVAILABLE", "")))
 
     def test_a_write_is_either_taken_or_withdrawn_at_its_deadline(self) -> None:
@@ -143,15 +143,15 @@ class RepetitionTest(unittest.TestCase):
         batch = Operation((Put("a", "1"),), 10, 1, atomic=True)
         taken = take(deque([batch]), "a:1")
         settle(batch, timed_out(batch, ""))
-        frames = Frames(Writer(), "a:1")
+        frames = Frames(WriteIdentity(), "a:1")
         frames.encode(taken)
         frames.decode(ResultFrame(ids=[1], statuses=b"\0", term=1, indexes=[1]).SerializeToString())
         self.assertIsInstance(batch.outcome, norikv.OutcomeUnknownError)
 
-    def test_only_what_may_pass_is_repeated(self) -> None:
-        repeated = ("UNAVAILABLE", "NOT_LEADER", "COMMIT_TIMEOUT")
-        for code in (*repeated, "RESOURCE_EXHAUSTED", "VERSION_MISMATCH", "INTERNAL"):
-            self.assertEqual(settle(get("a"), error(code, "")) is not None, code in repeated, code)
+    def test_only_transient_errors_are_retried(self) -> None:
+        retryable = ("UNAVAILABLE", "NOT_LEADER", "COMMIT_TIMEOUT")
+        for code in (*retryable, "RESOURCE_EXHAUSTED", "VERSION_MISMATCH", "INTERNAL"):
+            self.assertEqual(settle(get("a"), error(code, "")) is not None, code in retryable, code)
         self.assertIsNotNone(settle(get("a"), error("RESOURCE_EXHAUSTED", "", retry_after=0.1)))
 
 

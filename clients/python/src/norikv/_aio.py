@@ -49,7 +49,7 @@ class AsyncClient(Core):
         self._connected = asyncio.Event()
         self._sweeper: Optional[asyncio.TimerHandle] = None
         self._sweep_at = math.inf
-        self._links = [_Link(self, address) for address in self._addresses]
+        self._connections = [_Connection(self, address) for address in self._addresses]
 
     async def get(
         self,
@@ -154,7 +154,7 @@ class AsyncClient(Core):
         for operation in self._pending():
             abandon(operation)
             self._settle(operation, error("CLIENT_CLOSED", "The client was closed"))
-        await asyncio.gather(*(link.close() for link in self._links))
+        await asyncio.gather(*(connection.close() for connection in self._connections))
 
     async def __aenter__(self) -> "AsyncClient":
         return self
@@ -201,13 +201,13 @@ class AsyncClient(Core):
                 attempted = failed
         finally:
             for operation in operations:
-                operation.over = True
+                operation.finished = True
                 if operation.sequence:
-                    self._writer.end(operation.sequence)
+                    self._identity.end(operation.sequence)
         return [operation.outcome for operation in operations]
 
     def _send(self, operation: Operation) -> None:
-        operation.where = None
+        operation.address = None
         operation.waiter = self._loop.create_future()
         if self._closed:
             self._settle(operation, error("CLIENT_CLOSED", "The client was closed"))
@@ -220,9 +220,9 @@ class AsyncClient(Core):
     def _wake(self) -> None:
         """Wakes one connection unless one is already waking, so that one loop iteration's operations share a frame."""
         while self._queue and self._idle and not self._woken:
-            link = self._idle.popleft()
-            if not link.done():
-                link.set_result(None)
+            connection = self._idle.popleft()
+            if not connection.done():
+                connection.set_result(None)
                 self._woken = True
 
     async def _take(self, address: str) -> list[Operation]:
@@ -232,13 +232,13 @@ class AsyncClient(Core):
             if taken:
                 self._wake()
                 return taken
-            link = self._loop.create_future()
-            self._idle.append(link)
+            connection = self._loop.create_future()
+            self._idle.append(connection)
             try:
-                await link
+                await connection
                 self._woken = False
             except asyncio.CancelledError:
-                if not link.cancelled():
+                if not connection.cancelled():
                     self._woken = False
                     self._wake()
                 raise
@@ -251,8 +251,8 @@ class AsyncClient(Core):
 
     def _pending(self) -> Iterable[Operation]:
         yield from list(self._queue)
-        for link in self._links:
-            for operation, _ in list(link.frames.in_flight.values()):
+        for connection in self._connections:
+            for operation, _ in list(connection.frames.in_flight.values()):
                 yield operation
 
     def _sweep_later(self, at: float) -> None:
@@ -265,7 +265,7 @@ class AsyncClient(Core):
         now = time.monotonic()
         next_at = math.inf
         for operation in self._pending():
-            if operation.over or operation.waiter.done():
+            if operation.finished or operation.waiter.done():
                 continue
             if operation.deadline <= now:
                 self._settle(operation, timed_out(operation, self._reasons()))
@@ -276,11 +276,11 @@ class AsyncClient(Core):
             self._sweep_later(next_at)
 
 
-class _Link:
+class _Connection:
     """The stream to one address, reopened whenever it ends."""
 
     def __init__(self, client: AsyncClient, address: str) -> None:
-        self.frames = Frames(client._writer, address)
+        self.frames = Frames(client._identity, address)
         self._client = client
         self._address = address
         self._channel = grpc.aio.insecure_channel(address, options=CHANNEL_OPTIONS)
@@ -298,13 +298,13 @@ class _Link:
         while True:
             call = self._pipeline()
             try:
-                trouble = await self._exchange(call)
+                cause = await self._exchange(call)
             finally:
                 call.cancel()
             if self.is_connected:
                 self.is_connected, delay = False, RECONNECT_DELAY_MIN
-            self._client._troubles[self._address] = trouble
-            for operation, outcome in self.frames.lose(trouble):
+            self._client._connection_errors[self._address] = cause
+            for operation, outcome in self.frames.fail_in_flight(cause):
                 self._client._settle(operation, outcome)
             await asyncio.sleep(delay)
             delay = min(RECONNECT_DELAY_MAX, delay * 2)
@@ -316,7 +316,7 @@ class _Link:
             await call.initial_metadata()
             if not call.done():
                 self.is_connected = True
-                self._client._troubles.pop(self._address, None)
+                self._client._connection_errors.pop(self._address, None)
                 self._client._connected.set()
                 sender = asyncio.ensure_future(self._send(call))
                 while (message := await call.read()) is not grpc.aio.EOF:

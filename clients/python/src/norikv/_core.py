@@ -8,7 +8,7 @@ from typing import Any, Optional, Union
 
 from ._endpoints import PORT, Endpoints, parse_endpoints
 from ._errors import NoriError, error
-from ._operations import Operation, Writer
+from ._operations import Operation, WriteIdentity
 from ._rows import Delete, Page, Put, Row, Scan, to_seconds
 from ._types import Bytes, Seconds
 
@@ -69,9 +69,9 @@ class Core:
         self._timeout = to_seconds("timeout", timeout)
         self._connect_timeout = to_seconds("connect_timeout", connect_timeout)
         self._process = os.getpid()
-        self._writer = Writer()
+        self._identity = WriteIdentity()
         self._queue: deque[Operation] = deque()
-        self._troubles: dict[str, str] = {}
+        self._connection_errors: dict[str, str] = {}
         """The last error of each disconnected address."""
         self._closed = False
 
@@ -83,10 +83,10 @@ class Core:
             # gRPC 1.51 needs GRPC_ENABLE_FORK_SUPPORT=1 for a new client to work in the child.
             raise error("CLIENT_CLOSED", "The client belongs to the parent process; create one after the fork")
         seconds = self._timeout if timeout is None else to_seconds("timeout", timeout)
-        return Operation(rows, seconds, self._writer.begin() if rows[0].writes else 0, atomic)
+        return Operation(rows, seconds, self._identity.begin() if rows[0].writes else 0, atomic)
 
     def _reasons(self) -> str:
-        return "; ".join(f"{address}: {trouble}" for address, trouble in self._troubles.copy().items())
+        return "; ".join(f"{address}: {cause}" for address, cause in self._connection_errors.copy().items())
 
     def _unreachable(self) -> NoriError:
         reasons = self._reasons() or f"no response from {', '.join(self._addresses)}"

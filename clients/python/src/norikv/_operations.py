@@ -24,12 +24,12 @@ _FAILED = 2
 
 _DELAY_MIN = 0.01
 _DELAY_MAX = 1.0
-_REPEATED = frozenset(("UNAVAILABLE", "NOT_LEADER", "COMMIT_TIMEOUT"))
-_VERDICTS = frozenset(("INVALID_ARGUMENT", "VERSION_MISMATCH", "ALREADY_EXISTS", "CROSS_SHARD", "OUTCOME_UNKNOWN"))
+_RETRYABLE = frozenset(("UNAVAILABLE", "NOT_LEADER", "COMMIT_TIMEOUT"))
+_DEFINITIVE = frozenset(("INVALID_ARGUMENT", "VERSION_MISMATCH", "ALREADY_EXISTS", "CROSS_SHARD", "OUTCOME_UNKNOWN"))
 """Errors that are the final outcome of a write, even if an earlier attempt was lost."""
 
 
-class Writer:
+class WriteIdentity:
     """Issues idempotency keys. A node identifies a write by client ID and sequence, and returns the first outcome to a
     retry.
 
@@ -65,14 +65,15 @@ class Operation:
     """One row of a frame, or the consecutive rows of an atomic batch."""
 
     __slots__ = (
+        "address",
         "ambiguous",
         "atomic",
         "deadline",
         "failures",
+        "finished",
         "first_id",
         "missing",
         "outcome",
-        "over",
         "reply",
         "results",
         "rows",
@@ -82,7 +83,6 @@ class Operation:
         "size",
         "timeout",
         "waiter",
-        "where",
     )
 
     def __init__(self, rows: "Sequence[Row]", timeout: float, sequence: int, atomic: bool = False) -> None:
@@ -103,12 +103,12 @@ class Operation:
         """Passed from a connection's thread to the caller's thread. A late reply may still overwrite it."""
         self.outcome: Any = None
         """Final, and set only by the caller: a ``NoriError``, the result, or an atomic batch's list of results."""
-        self.over = False
+        self.finished = False
         """No caller waits for it any more, and no connection may take it."""
         self.sent: Optional[float] = None
         self.sent_wall = 0.0
         """When it was first sent, by both clocks. The wall clock keeps running while the machine is suspended."""
-        self.where: Optional[str] = None
+        self.address: Optional[str] = None
         """The node to which the current attempt was sent."""
         self.ambiguous = False
         """An earlier attempt may have been applied."""
@@ -124,12 +124,12 @@ def take(queue: "deque[Operation]", address: str) -> "list[Operation]":
     rows = size = 0
     while queue:
         operation = queue[0]
-        if not operation.over:
+        if not operation.finished:
             rows += len(operation.rows)
             size += operation.size
             if taken and (rows > _FRAME_ROWS or size > _FRAME_BYTES):
                 break
-            operation.where = address
+            operation.address = address
             taken.append(operation)
         queue.popleft()
     return taken
@@ -138,12 +138,12 @@ def take(queue: "deque[Operation]", address: str) -> "list[Operation]":
 class Frames:
     """Encodes and decodes the frames of one stream, and tracks its in-flight rows."""
 
-    def __init__(self, writer: Writer, address: str) -> None:
+    def __init__(self, identity: WriteIdentity, address: str) -> None:
         self.address = address
         self.in_flight: dict[int, tuple[Operation, Row]] = {}
         self.ended = False
         """The stream has ended, so nothing more can be sent."""
-        self._writer = writer
+        self._identity = identity
         self._next_id = 1
 
     def encode(self, operations: "Sequence[Operation]") -> bytes:
@@ -198,8 +198,8 @@ class Frames:
             scans=columns.scans,
         )
         if sequences:
-            frame.client_id = self._writer.client_id
-            frame.floor = self._writer.floor()
+            frame.client_id = self._identity.client_id
+            frame.floor = self._identity.floor()
             frame.sequences.extend(sequences)
             if any(ages):
                 frame.ages_ms.extend(ages)
@@ -212,7 +212,7 @@ class Frames:
         """Decodes a result frame. Returns the operations that it completes, with their outcomes."""
         frame = ResultFrame.FromString(message)
         values, errors = iter(frame.values), iter(frame.errors)
-        answered: list[tuple[Operation, Outcome]] = []
+        completed: list[tuple[Operation, Outcome]] = []
         for id_, status, term, index in zip(
             frame.ids, frame.statuses, frame.terms or repeat(frame.term), frame.indexes
         ):
@@ -229,10 +229,10 @@ class Frames:
                     continue
                 # The rows of an atomic batch fail together, with the same error.
                 outcome = outcome if isinstance(outcome, NoriError) else operation.results
-            answered.append((operation, outcome))
-        return answered
+            completed.append((operation, outcome))
+        return completed
 
-    def lose(self, reason: str) -> list[tuple[Operation, Outcome]]:
+    def fail_in_flight(self, reason: str) -> list[tuple[Operation, Outcome]]:
         """Fails the in-flight operations after the stream has ended, and returns them with their errors."""
         lost: dict[int, Operation] = {}
         while self.in_flight:
@@ -270,13 +270,13 @@ def _delay_after(operation: Operation, failure: NoriError) -> Optional[float]:
     operation.failures += 1
     if failure.code == "COMMIT_TIMEOUT":
         operation.ambiguous = True
-    may_pass = (
-        failure.code in _REPEATED
+    is_retryable = (
+        failure.code in _RETRYABLE
         or (failure.code == "RESOURCE_EXHAUSTED" and failure.retry_after)
         # This attempt was not applied, but an earlier one may have been. Only a retry reveals the outcome.
         or (failure.code == "QUORUM_UNAVAILABLE" and operation.ambiguous)
     )
-    if not may_pass:
+    if not is_retryable:
         return None
     if failure.retry_after:
         delay = failure.retry_after * random.uniform(1, 1.2)
@@ -286,7 +286,7 @@ def _delay_after(operation: Operation, failure: NoriError) -> Optional[float]:
 
 
 def _final(operation: Operation, failure: NoriError) -> NoriError:
-    if not operation.ambiguous or failure.code in _VERDICTS:
+    if not operation.ambiguous or failure.code in _DEFINITIVE:
         return failure
     message = f"The write may or may not have been applied; read the key before you retry. {failure}"
     return error("OUTCOME_UNKNOWN", message, retry_after=failure.retry_after)
@@ -294,13 +294,13 @@ def _final(operation: Operation, failure: NoriError) -> NoriError:
 
 def abandon(operation: Operation) -> None:
     """Withdraws an operation that has no reply. Must not run concurrently with :func:`take`."""
-    operation.over = True
-    if operation.where is not None and operation.sequence:
+    operation.finished = True
+    if operation.address is not None and operation.sequence:
         operation.ambiguous = True
 
 
 def timed_out(operation: Operation, reasons: str) -> NoriError:
     """Abandons an operation whose deadline has passed, and returns the error of this attempt."""
     abandon(operation)
-    where = f"sent to {operation.where}, no response" if operation.where else reasons or "waiting to be sent"
+    where = f"sent to {operation.address}, no response" if operation.address else reasons or "waiting to be sent"
     return error("DEADLINE_EXCEEDED", f"Timed out after {operation.timeout:g} s: {where}")

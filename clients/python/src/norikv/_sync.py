@@ -47,9 +47,9 @@ class Client(Core):
         self._woken = False
         """A connection has been woken and has not reached the queue yet."""
         self._connected = threading.Event()
-        self._links = [_Link(self, address) for address in self._addresses]
-        for link in self._links:
-            link.start()
+        self._connections = [_Connection(self, address) for address in self._addresses]
+        for connection in self._connections:
+            connection.start()
         try:
             if not self._connected.wait(self._connect_timeout):
                 raise self._unreachable()
@@ -160,8 +160,8 @@ class Client(Core):
             self._work.notify_all()
         if self._process != os.getpid():
             return
-        for link in self._links:
-            link.close()
+        for connection in self._connections:
+            connection.close()
         for operation in waiting:
             _settle(operation, error("CLIENT_CLOSED", "The client was closed"))
 
@@ -199,9 +199,9 @@ class Client(Core):
                 attempted = failed
         finally:
             for operation in operations:
-                operation.over = True
+                operation.finished = True
                 if operation.sequence:
-                    self._writer.end(operation.sequence)
+                    self._identity.end(operation.sequence)
         return [operation.outcome for operation in operations]
 
     def _wait(self, operation: Operation) -> Any:
@@ -212,7 +212,7 @@ class Client(Core):
             return timed_out(operation, self._reasons())
 
     def _send(self, operation: Operation) -> None:
-        operation.where = None
+        operation.address = None
         # Released when the attempt has a reply.
         operation.waiter = threading.Lock()
         operation.waiter.acquire()
@@ -251,7 +251,7 @@ def _settle(operation: Operation, outcome: Any) -> None:
     operation.waiter.release()
 
 
-class _Link(threading.Thread):
+class _Connection(threading.Thread):
     """The stream to one address, reopened whenever it ends."""
 
     def __init__(self, client: Client, address: str) -> None:
@@ -270,18 +270,18 @@ class _Link(threading.Thread):
     def run(self) -> None:
         delay = RECONNECT_DELAY_MIN
         while not self._closed.is_set():
-            frames = Frames(self._client._writer, self._address)
-            trouble, was_connected = self._exchange(frames)
+            frames = Frames(self._client._identity, self._address)
+            cause, was_connected = self._exchange(frames)
             with self._client._work:
                 frames.ended = True
                 self._client._work.notify_all()
-            self._client._troubles[self._address] = trouble
-            self._lose(frames, trouble)
+            self._client._connection_errors[self._address] = cause
+            self._fail_in_flight(frames, cause)
             delay = RECONNECT_DELAY_MIN if was_connected else min(RECONNECT_DELAY_MAX, delay * 2)
             self._closed.wait(delay)
 
-    def _lose(self, frames: Frames, trouble: str) -> None:
-        for operation, outcome in frames.lose(trouble):
+    def _fail_in_flight(self, frames: Frames, cause: str) -> None:
+        for operation, outcome in frames.fail_in_flight(cause):
             _settle(operation, outcome)
 
     def _exchange(self, frames: Frames) -> tuple[str, bool]:
@@ -297,7 +297,7 @@ class _Link(threading.Thread):
             if call.is_active():
                 is_connected = True
                 opened.set()
-                self._client._troubles.pop(self._address, None)
+                self._client._connection_errors.pop(self._address, None)
                 self._client._connected.set()
             for message in call:
                 for operation, outcome in frames.decode(message):
@@ -319,5 +319,5 @@ class _Link(threading.Thread):
             frame = frames.encode(operations)
             if frames.ended:
                 # The stream may have failed its in-flight operations before these were added.
-                self._lose(frames, "the stream had ended")
+                self._fail_in_flight(frames, "the stream had ended")
             yield frame

@@ -8,7 +8,8 @@ public final class Consistency {
   public static final Consistency LEASE = new Consistency(io.github.norikv.v1.Consistency.CONSISTENCY_LEASE, 0);
 
   /** Linearizable without relying on clocks. It costs a round trip to a quorum. */
-  public static final Consistency LINEARIZABLE = new Consistency(io.github.norikv.v1.Consistency.CONSISTENCY_LINEARIZABLE, 0);
+  public static final Consistency LINEARIZABLE =
+      new Consistency(io.github.norikv.v1.Consistency.CONSISTENCY_LINEARIZABLE, 0);
 
   /** Served by any replica, which may lack the latest writes. Works without a leader. */
   public static final Consistency STALE = new Consistency(io.github.norikv.v1.Consistency.CONSISTENCY_STALE_OK, 0);

@@ -38,7 +38,7 @@ import java.util.function.Function;
  */
 public final class NoriClient implements AutoCloseable {
   /** The limit on concurrent operations of {@link #getAll} and {@link #writeAll}. */
-  private static final int AT_ONCE = 256;
+  private static final int CONCURRENCY_MAX = 256;
 
   private final Connection connection;
   private final long timeoutMs;
@@ -108,7 +108,7 @@ public final class NoriClient implements AutoCloseable {
 
     /** {@return the client, once a node has responded} */
     public NoriClient connect() {
-      var channel = NettyChannelBuilder.forTarget(Nodes.target(endpoints))
+      var channel = NettyChannelBuilder.forTarget(EndpointResolver.target(endpoints))
           .usePlaintext()
           .defaultLoadBalancingPolicy("round_robin")
           .disableRetry()
@@ -120,7 +120,8 @@ public final class NoriClient implements AutoCloseable {
       var db = new NoriClient(new Connection(channel), timeoutMs, Consistency.LEASE);
       try {
         // An empty frame tests the connection: any node responds to it.
-        var hello = new Request<>(KvGrpc.getBatchMethod(), identity -> OperationFrame.getDefaultInstance(), answer -> answer, false);
+        var hello = new Request<>(KvGrpc.getBatchMethod(), identity -> OperationFrame.getDefaultInstance(),
+            response -> response, false);
         new Operation<>(db.connection, hello, Math.max(timeoutMs, connectTimeoutMs), connectTimeoutMs).await();
         return db;
       } catch (NoriException e) {
@@ -159,9 +160,13 @@ public final class NoriClient implements AutoCloseable {
   // Reading.
 
   private Operation<?, ?, Optional<Entry>> startGet(ByteString key) {
-    var message = GetRequest.newBuilder().setKey(key).setConsistency(consistency.message).setMaxStalenessMs(consistency.maxStalenessMs).build();
+    var message = GetRequest.newBuilder().setKey(key).setConsistency(consistency.message)
+        .setMaxStalenessMs(consistency.maxStalenessMs).build();
     return start(new Request<>(KvGrpc.getGetMethod(), identity -> message,
-        answer -> answer.getFound() ? Optional.of(new Entry(key, answer.getValue(), answer.getVersion())) : Optional.empty(), false));
+        response -> response.getFound()
+            ? Optional.of(new Entry(key, response.getValue(), response.getVersion()))
+            : Optional.empty(),
+        false));
   }
 
   /**
@@ -227,15 +232,17 @@ public final class NoriClient implements AutoCloseable {
    * @return a scan of all keys, which its methods can narrow
    */
   public Scan scan() {
-    var all = ScanRequest.newBuilder().setConsistency(consistency.message).setMaxStalenessMs(consistency.maxStalenessMs).build();
-    return new Scan(page -> start(new Request<>(KvGrpc.getScanMethod(), identity -> page, answer -> answer, false)), all, Long.MAX_VALUE);
+    var all = ScanRequest.newBuilder().setConsistency(consistency.message).setMaxStalenessMs(consistency.maxStalenessMs)
+        .build();
+    return new Scan(page -> start(new Request<>(KvGrpc.getScanMethod(), identity -> page, response -> response, false)),
+        all, Long.MAX_VALUE);
   }
 
   // Writing.
 
   private static <R> Request<PutRequest, PutResponse, R> putRequest(Put put, Function<Version, R> result) {
     return new Request<>(KvGrpc.getPutMethod(), identity -> put.request.toBuilder().setIdentity(identity).build(),
-        answer -> result.apply(Version.of(answer.getVersion())), true);
+        response -> result.apply(Version.of(response.getVersion())), true);
   }
 
   private Operation<?, ?, Version> startPut(Put put) {
@@ -243,8 +250,9 @@ public final class NoriClient implements AutoCloseable {
   }
 
   private Operation<?, ?, WriteResult> startDelete(Delete delete) {
-    return start(new Request<>(KvGrpc.getDeleteMethod(), identity -> delete.request.toBuilder().setIdentity(identity).build(),
-        answer -> new WriteResult(Version.of(answer.getVersion()), answer.getDeleted()), true));
+    return start(new Request<>(KvGrpc.getDeleteMethod(),
+        identity -> delete.request.toBuilder().setIdentity(identity).build(),
+        response -> new WriteResult(Version.of(response.getVersion()), response.getDeleted()), true));
   }
 
   /**
@@ -384,7 +392,7 @@ public final class NoriClient implements AutoCloseable {
 
   private Operation<?, ?, List<WriteResult>> startBatch(List<? extends Write> writes) {
     return start(new Request<>(KvGrpc.getBatchMethod(), identity -> AtomicBatch.encode(writes, identity),
-        answer -> AtomicBatch.decode(writes, answer), true));
+        response -> AtomicBatch.decode(writes, response), true));
   }
 
   /**
@@ -404,7 +412,7 @@ public final class NoriClient implements AutoCloseable {
   private static <T, R> List<R> all(List<T> items, Function<T, Operation<?, ?, R>> start) {
     var started = new ArrayList<Operation<?, ?, R>>(items.size());
     while (started.size() < items.size() && !Thread.currentThread().isInterrupted()) {
-      if (started.size() >= AT_ONCE) started.get(started.size() - AT_ONCE).settle();
+      if (started.size() >= CONCURRENCY_MAX) started.get(started.size() - CONCURRENCY_MAX).settle();
       started.add(start.apply(items.get(started.size())));
     }
     var results = new ArrayList<R>(items.size());

@@ -66,7 +66,8 @@ public final class NoriException extends RuntimeException {
   /** The retry delay that the node requested, or 0. */
   final int retryAfterMs;
 
-  private NoriException(Code code, String message, @Nullable Version current, int retryAfterMs, @Nullable Throwable cause) {
+  private NoriException(Code code, String message, @Nullable Version current, int retryAfterMs,
+      @Nullable Throwable cause) {
     super(message, cause);
     this.code = code;
     this.current = current;
@@ -93,13 +94,14 @@ public final class NoriException extends RuntimeException {
   static NoriException of(SortedMap<Integer, NoriException> failures, int count) {
     NoriException first = failures.get(failures.firstKey());
     if (count == 1) return first;
-    NoriException all = first.as(first.code, failures.size() + " of " + count + " failed; the first: " + first.getMessage());
+    NoriException all =
+        first.as(first.code, failures.size() + " of " + count + " failed; the first: " + first.getMessage());
     all.failures.putAll(failures);
     return all;
   }
 
   /** Extracts the node's error from a failed call. Empty for a transport failure. */
-  static Optional<NoriException> verdict(Throwable failure) {
+  static Optional<NoriException> fromNode(Throwable failure) {
     var status = StatusProto.fromThrowable(failure);
     if (status == null) return Optional.empty();
     for (Any detail : status.getDetailsList()) {
@@ -127,8 +129,8 @@ public final class NoriException extends RuntimeException {
     };
     Throwable cause = status.getCause();
     // A status with a cause is only described as "io exception".
-    String said = cause == null ? status.getDescription() : cause.getMessage();
-    return new NoriException(code, said == null ? status.getCode().name() : said, failure);
+    String text = cause == null ? status.getDescription() : cause.getMessage();
+    return new NoriException(code, text == null ? status.getCode().name() : text, failure);
   }
 
   /** {@return the error code} */

@@ -47,7 +47,8 @@ import org.jspecify.annotations.Nullable;
  */
 final class Operation<Q, A, R> {
   /** The RPC of an operation. {@code message} receives the idempotency key of a write, or null for a read. */
-  record Request<Q, A, R>(MethodDescriptor<Q, A> method, Function<@Nullable WriteIdentity, Q> message, Function<A, R> result, boolean writes) {}
+  record Request<Q, A, R>(MethodDescriptor<Q, A> method, Function<@Nullable WriteIdentity, Q> message,
+      Function<A, R> result, boolean writes) {}
 
   private static final long DELAY_MAX_MS = 1_000;
   /** With less than twice this time left, an attempt gets all of it. */
@@ -58,15 +59,15 @@ final class Operation<Q, A, R> {
   private final Request<Q, A, R> request;
   private final long startedNanos = System.nanoTime();
   private final long timeoutNanos;
-  private final long patienceNanos;
+  private final long retryWindowNanos;
   /** 0 for reads. */
   private final long sequence;
   private volatile @Nullable ClientCall<Q, A> call;
   private int failures;
   private @Nullable NoriException lastFailure;
   /** An earlier attempt of the write may have been applied. */
-  private volatile boolean unsettled;
-  /** From the start of an attempt until {@code unsettled} reflects its result. Guarded by this. */
+  private volatile boolean ambiguous;
+  /** From the start of an attempt until {@code ambiguous} reflects its result. Guarded by this. */
   private boolean inFlight;
   /** The caller was interrupted, so no further attempt starts. Guarded by this. */
   private boolean abandoned;
@@ -76,11 +77,11 @@ final class Operation<Q, A, R> {
   }
 
   /** @param retryWindowMs how long errors other than timeouts are retried */
-  Operation(Connection connection, Request<Q, A, R> request, long timeoutMs, long patienceMs) {
+  Operation(Connection connection, Request<Q, A, R> request, long timeoutMs, long retryWindowMs) {
     this.connection = connection;
     this.request = request;
     timeoutNanos = TimeUnit.MILLISECONDS.toNanos(timeoutMs);
-    patienceNanos = TimeUnit.MILLISECONDS.toNanos(patienceMs);
+    retryWindowNanos = TimeUnit.MILLISECONDS.toNanos(retryWindowMs);
     sequence = request.writes() ? connection.writes.begin() : 0;
     // This also runs when the caller cancels the future.
     future.whenComplete((result, error) -> {
@@ -110,11 +111,11 @@ final class Operation<Q, A, R> {
     ClientCall<Q, A> next = connection.channel.newCall(request.method(), options);
     call = next;
     ClientCalls.asyncUnaryCall(next, message, new StreamObserver<A>() {
-      private @Nullable A answer;
+      private @Nullable A response;
 
       @Override
       public void onNext(A value) {
-        answer = value;
+        response = value;
       }
 
       @Override
@@ -127,15 +128,15 @@ final class Operation<Q, A, R> {
       @Override
       public void onCompleted() {
         try {
-          R result = request.result().apply(Objects.requireNonNull(answer, "The response is empty"));
+          R result = request.result().apply(Objects.requireNonNull(response, "The response is empty"));
           // Advance the floor before the caller resumes, so that its next write reports it.
           connection.writes.end(sequence);
           future.complete(result);
-        } catch (NoriException refusal) {
-          refused(refusal);
+        } catch (NoriException rejection) {
+          rejected(rejection);
         } catch (RuntimeException defect) {
-          unsettled = true;
-          refused(new NoriException(Code.INTERNAL, "Malformed response: " + defect.getMessage(), defect));
+          ambiguous = true;
+          rejected(new NoriException(Code.INTERNAL, "Malformed response: " + defect.getMessage(), defect));
         }
       }
     });
@@ -149,27 +150,28 @@ final class Operation<Q, A, R> {
   }
 
   private void failed(ClientCall<Q, A> attempt, Throwable failure) {
-    var verdict = NoriException.verdict(failure);
-    if (verdict.isPresent()) {
-      refused(verdict.get());
+    var nodeError = NoriException.fromNode(failure);
+    if (nodeError.isPresent()) {
+      rejected(nodeError.get());
       return;
     }
     SocketAddress node = attempt.getAttributes().get(Grpc.TRANSPORT_ATTR_REMOTE_ADDR);
-    if (node != null) unsettled = true;
-    NoriException said = NoriException.ofTransport(failure);
-    if (said.code() == Code.DEADLINE_EXCEEDED) {
-      String before = lastFailure == null ? "" : "; previous attempt: " + lastFailure.code() + ": " + lastFailure.getMessage();
-      said = said.as(said.code(), "Timed out after " + TimeUnit.NANOSECONDS.toMillis(spentNanos()) + " ms: "
+    if (node != null) ambiguous = true;
+    NoriException error = NoriException.ofTransport(failure);
+    if (error.code() == Code.DEADLINE_EXCEEDED) {
+      String before =
+          lastFailure == null ? "" : "; previous attempt: " + lastFailure.code() + ": " + lastFailure.getMessage();
+      error = error.as(error.code(), "Timed out after " + TimeUnit.NANOSECONDS.toMillis(spentNanos()) + " ms: "
           + (node == null ? "not connected" : "no response from " + node) + before);
     }
-    retry(said);
+    retry(error);
   }
 
   /** Handles an error returned by a node. */
-  private void refused(NoriException refusal) {
+  private void rejected(NoriException rejection) {
     // The write is in the log and may still commit. Only a retry with the same sequence reveals the outcome.
-    if (refusal.code() == Code.COMMIT_TIMEOUT) unsettled = true;
-    retry(refusal);
+    if (rejection.code() == Code.COMMIT_TIMEOUT) ambiguous = true;
+    retry(rejection);
   }
 
   private void retry(NoriException failure) {
@@ -183,13 +185,13 @@ final class Operation<Q, A, R> {
       return;
     }
     long delayMs = delayMs(failure);
-    boolean isSlow = failure.code() == Code.DEADLINE_EXCEEDED;
+    boolean isTimeout = failure.code() == Code.DEADLINE_EXCEEDED;
     if (delayMs < 0) {
       end(failure);
-    } else if (spentNanos() + TimeUnit.MILLISECONDS.toNanos(delayMs) >= (isSlow ? timeoutNanos : patienceNanos)) {
-      end(isSlow ? failure : failure.as(failure.code(), failure.getMessage() + " (no time left to retry)"));
+    } else if (spentNanos() + TimeUnit.MILLISECONDS.toNanos(delayMs) >= (isTimeout ? timeoutNanos : retryWindowNanos)) {
+      end(isTimeout ? failure : failure.as(failure.code(), failure.getMessage() + " (no time left to retry)"));
     } else {
-      if (failure.code() == Code.UNAVAILABLE) connection.hurry();
+      if (failure.code() == Code.UNAVAILABLE) connection.resetBackoff();
       CompletableFuture.delayedExecutor(delayMs, TimeUnit.MILLISECONDS, Runnable::run).execute(this::attempt);
     }
   }
@@ -206,20 +208,23 @@ final class Operation<Q, A, R> {
         yield failure.retryAfterMs > 0 ? failure.retryAfterMs : random.nextLong(most / 2, most + 1);
       }
       // This attempt was not applied, but an earlier one may have been. Only a retry reveals the outcome.
-      case QUORUM_UNAVAILABLE -> unsettled ? random.nextLong(10, 100) : -1;
-      case RESOURCE_EXHAUSTED -> failure.retryAfterMs > 0 ? failure.retryAfterMs + random.nextLong(failure.retryAfterMs / 5 + 1) : -1;
+      case QUORUM_UNAVAILABLE -> ambiguous ? random.nextLong(10, 100) : -1;
+      case RESOURCE_EXHAUSTED -> failure.retryAfterMs > 0
+          ? failure.retryAfterMs + random.nextLong(failure.retryAfterMs / 5 + 1)
+          : -1;
       default -> -1;
     };
   }
 
   private void end(NoriException failure) {
-    boolean isSettled = switch (failure.code()) {
+    boolean isDefinitive = switch (failure.code()) {
       case INVALID_ARGUMENT, VERSION_MISMATCH, ALREADY_EXISTS, CROSS_SHARD, OUTCOME_UNKNOWN -> true;
-      default -> !request.writes() || !unsettled;
+      default -> !request.writes() || !ambiguous;
     };
     connection.writes.end(sequence);
-    future.completeExceptionally(isSettled ? failure : failure.as(Code.OUTCOME_UNKNOWN,
-        "The write may or may not have been applied; read the key before you retry. " + failure.code() + ": " + failure.getMessage()));
+    future.completeExceptionally(isDefinitive ? failure : failure.as(Code.OUTCOME_UNKNOWN,
+        "The write may or may not have been applied; read the key before you retry. " + failure.code() + ": "
+            + failure.getMessage()));
   }
 
   /** Waits for completion without throwing. An interrupt fails the operation, and the thread stays interrupted. */
@@ -231,7 +236,7 @@ final class Operation<Q, A, R> {
       synchronized (this) {
         abandoned = true;
         // gRPC may send an attempt that is still waiting for its connection before the cancellation takes effect.
-        if (inFlight) unsettled = true;
+        if (inFlight) ambiguous = true;
       }
       end(new NoriException(Code.CANCELLED, "The thread was interrupted", e));
     } catch (ExecutionException e) {

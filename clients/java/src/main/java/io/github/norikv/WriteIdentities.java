@@ -33,6 +33,7 @@ final class WriteIdentities {
   /** @param ageMs the time since the first attempt, or 0 for the first attempt */
   synchronized WriteIdentity of(long sequence, long ageMs) {
     long floor = pending.isEmpty() ? sequence : pending.iterator().next();
-    return WriteIdentity.newBuilder().setClientId(clientId).setSequence(sequence).setFloor(floor).setAgeMs(ageMs).build();
+    return WriteIdentity.newBuilder().setClientId(clientId).setSequence(sequence).setFloor(floor).setAgeMs(ageMs)
+        .build();
   }
 }

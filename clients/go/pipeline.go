@@ -28,12 +28,12 @@ const (
 	// A frame is sent after this many scheduler yields without a new operation.
 	quietRounds = 3
 
-	connectTimeout = 3 * time.Second
-	reconnectMin   = 50 * time.Millisecond
-	reconnectMax   = time.Second
-	windowBytes    = 4 << 20
-	silenceMax     = time.Second
-	answerMax      = 2 * time.Second
+	connectTimeout      = 3 * time.Second
+	reconnectMin        = 50 * time.Millisecond
+	reconnectMax        = time.Second
+	windowBytes         = 4 << 20
+	healthCheckInterval = time.Second
+	healthCheckTimeout  = 2 * time.Second
 	// IDs wrap before they overflow.
 	idMax = 1<<32 - 1<<20
 )
@@ -42,7 +42,7 @@ const (
 //
 // Each node has its own ClientConn. Streams are long-lived, so with one load-balanced ClientConn they would all stay on
 // the node that responded first.
-type lane struct {
+type pipeline struct {
 	client     *Client
 	address    string
 	connection *grpc.ClientConn
@@ -63,11 +63,11 @@ type lane struct {
 
 // Markers for abandoned rows. Their results still arrive, and the kind determines whether a result has a value.
 var (
-	forgottenRead  = &operation{rows: []row{{kind: kindGet}}}
-	forgottenWrite = &operation{rows: []row{{kind: kindPut}}}
+	abandonedRead  = &operation{rows: []row{{kind: kindGet}}}
+	abandonedWrite = &operation{rows: []row{{kind: kindPut}}}
 )
 
-func newLane(client *Client, address string, more []grpc.DialOption) (*lane, error) {
+func newPipeline(client *Client, address string, more []grpc.DialOption) (*pipeline, error) {
 	options := []grpc.DialOption{
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithUserAgent("norikv-go"),
@@ -77,7 +77,9 @@ func newLane(client *Client, address string, more []grpc.DialOption) (*lane, err
 		grpc.WithDefaultServiceConfig(`{"loadBalancingConfig": [{"pick_first": {"shuffleAddressList": true}}]}`),
 		grpc.WithDisableRetry(),
 		grpc.WithConnectParams(grpc.ConnectParams{
-			Backoff:           backoff.Config{BaseDelay: reconnectMin, Multiplier: 1.6, Jitter: 0.2, MaxDelay: reconnectMax},
+			Backoff: backoff.Config{
+				BaseDelay: reconnectMin, Multiplier: 1.6, Jitter: 0.2, MaxDelay: reconnectMax,
+			},
 			MinConnectTimeout: connectTimeout,
 		}),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 3 * time.Second}),
@@ -88,17 +90,18 @@ func newLane(client *Client, address string, more []grpc.DialOption) (*lane, err
 	if err != nil {
 		return nil, err
 	}
-	return &lane{client: client, address: address, connection: connection, sent: map[uint32]*operation{}, nextID: 1}, nil
+	sent := map[uint32]*operation{}
+	return &pipeline{client: client, address: address, connection: connection, sent: sent, nextID: 1}, nil
 }
 
 // run keeps a stream open until ctx is done.
-func (l *lane) run(ctx context.Context) {
+func (p *pipeline) run(ctx context.Context) {
 	for failures := 0; ; failures++ {
-		worked, err := l.serve(ctx)
+		worked, err := p.serve(ctx)
 		if worked {
 			failures = 0
 		}
-		l.lost(err)
+		p.lost(err)
 		select {
 		case <-ctx.Done():
 			return
@@ -107,15 +110,17 @@ func (l *lane) run(ctx context.Context) {
 	}
 }
 
-var pipeline = &grpc.StreamDesc{StreamName: "Pipeline", ClientStreams: true, ServerStreams: true}
+var pipelineDesc = &grpc.StreamDesc{StreamName: "Pipeline", ClientStreams: true, ServerStreams: true}
 
 // serve opens a stream and sends operations until it ends. It reports whether the node responded.
-func (l *lane) serve(ctx context.Context) (bool, error) {
+func (p *pipeline) serve(ctx context.Context) (bool, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	patience := time.AfterFunc(connectTimeout, func() { cancel(fmt.Errorf("no response within %v", connectTimeout)) })
-	defer patience.Stop()
-	stream, err := l.connection.NewStream(ctx, pipeline, "/norikv.v1.Kv/Pipeline")
+	connectTimer := time.AfterFunc(connectTimeout, func() {
+		cancel(fmt.Errorf("no response within %v", connectTimeout))
+	})
+	defer connectTimer.Stop()
+	stream, err := p.connection.NewStream(ctx, pipelineDesc, "/norikv.v1.Kv/Pipeline")
 	if err != nil {
 		return false, reasonOf(ctx, err)
 	}
@@ -123,21 +128,21 @@ func (l *lane) serve(ctx context.Context) (bool, error) {
 	if err == nil && header == nil {
 		err = stream.RecvMsg(new(norikvpb.ResultFrame))
 	}
-	if err != nil || !patience.Stop() {
+	if err != nil || !connectTimer.Stop() {
 		return false, reasonOf(ctx, err)
 	}
-	l.client.mu.Lock()
-	l.connected = true
-	l.client.mu.Unlock()
-	l.client.readyOnce.Do(func() { close(l.client.ready) })
+	p.client.mu.Lock()
+	p.connected = true
+	p.client.mu.Unlock()
+	p.client.readyOnce.Do(func() { close(p.client.ready) })
 
-	go l.watch(ctx, cancel)
+	go p.watch(ctx, cancel)
 	received := make(chan error, 1)
 	go func() {
-		received <- l.receive(stream)
+		received <- p.receive(stream)
 		cancel(nil)
 	}()
-	err = l.send(ctx, stream)
+	err = p.send(ctx, stream)
 	cancel(err)
 	if end := <-received; err == nil {
 		err = end
@@ -146,15 +151,15 @@ func (l *lane) serve(ctx context.Context) (bool, error) {
 }
 
 // send sends queued operations. It returns only encoding errors; receive reports the end of the stream.
-func (l *lane) send(ctx context.Context, stream grpc.ClientStream) error {
+func (p *pipeline) send(ctx context.Context, stream grpc.ClientStream) error {
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-l.client.wake:
+		case <-p.client.wake:
 		}
-		l.client.gather()
-		message, err := l.nextFrame(stream)
+		p.client.gather()
+		message, err := p.nextFrame(stream)
 		if err != nil {
 			return err
 		}
@@ -177,26 +182,26 @@ func (c *Client) gather() {
 }
 
 // nextFrame encodes the next frame. It returns nil if the queue is empty.
-func (l *lane) nextFrame(stream grpc.ClientStream) (*grpc.PreparedMsg, error) {
-	l.encoding.Lock()
-	defer l.encoding.Unlock()
+func (p *pipeline) nextFrame(stream grpc.ClientStream) (*grpc.PreparedMsg, error) {
+	p.encoding.Lock()
+	defer p.encoding.Unlock()
 	now := time.Now()
-	operations, floor := l.take(now)
+	operations, floor := p.take(now)
 	if len(operations) == 0 {
 		return nil, nil
 	}
 	message := new(grpc.PreparedMsg)
-	return message, message.Encode(stream, l.writer.write(operations, l.client.identity.id[:], floor, now))
+	return message, message.Encode(stream, p.writer.write(operations, p.client.identity.id[:], floor, now))
 }
 
 // take dequeues as many operations as fit in a frame.
-func (l *lane) take(now time.Time) (operations []*operation, floor uint64) {
-	c := l.client
+func (p *pipeline) take(now time.Time) (operations []*operation, floor uint64) {
+	c := p.client
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	rows, bytes := 0, 0
-	if l.nextID > idMax {
-		l.nextID = 1
+	if p.nextID > idMax {
+		p.nextID = 1
 	}
 	for o := c.queue.head; o != nil; o = c.queue.head {
 		size := o.bytes()
@@ -207,10 +212,10 @@ func (l *lane) take(now time.Time) (operations []*operation, floor uint64) {
 		}
 		c.dequeue(o)
 		o.sentAt(now)
-		o.lane, o.id, o.left = l, l.nextID, len(o.rows)
+		o.pipeline, o.id, o.left = p, p.nextID, len(o.rows)
 		for range o.rows {
-			l.sent[l.nextID] = o
-			l.nextID++
+			p.sent[p.nextID] = o
+			p.nextID++
 		}
 		operations = append(operations, o)
 		rows += len(o.rows)
@@ -219,14 +224,14 @@ func (l *lane) take(now time.Time) (operations []*operation, floor uint64) {
 	return operations, c.identity.first
 }
 
-func (l *lane) receive(stream grpc.ClientStream) error {
+func (p *pipeline) receive(stream grpc.ClientStream) error {
 	for {
 		frame := new(norikvpb.ResultFrame)
 		if err := stream.RecvMsg(frame); err != nil {
 			return err
 		}
-		l.frames.Add(1)
-		if err := l.read(frame); err != nil {
+		p.frames.Add(1)
+		if err := p.read(frame); err != nil {
 			return err
 		}
 	}
@@ -234,8 +239,8 @@ func (l *lane) receive(stream grpc.ClientStream) error {
 
 // watch ends the stream if the node stops responding while operations are in flight, so that they fail over. The node
 // may be hung or partitioned, and gRPC's keepalive would detect that after most deadlines have passed.
-func (l *lane) watch(ctx context.Context, end context.CancelCauseFunc) {
-	ticks := time.NewTicker(silenceMax)
+func (p *pipeline) watch(ctx context.Context, end context.CancelCauseFunc) {
+	ticks := time.NewTicker(healthCheckInterval)
 	defer ticks.Stop()
 	for before := int64(-1); ; {
 		select {
@@ -243,53 +248,53 @@ func (l *lane) watch(ctx context.Context, end context.CancelCauseFunc) {
 			return
 		case <-ticks.C:
 		}
-		l.client.mu.Lock()
-		owes := len(l.sent) > 0
-		l.client.mu.Unlock()
-		now := l.frames.Load()
-		if !owes || now != before {
+		p.client.mu.Lock()
+		inFlight := len(p.sent) > 0
+		p.client.mu.Unlock()
+		now := p.frames.Load()
+		if !inFlight || now != before {
 			before = now
 			continue
 		}
 		// Any response proves that the node is alive, even Unimplemented.
-		bounded, cancel := context.WithTimeout(ctx, answerMax)
-		_, err := healthpb.NewHealthClient(l.connection).Check(bounded, new(healthpb.HealthCheckRequest))
+		bounded, cancel := context.WithTimeout(ctx, healthCheckTimeout)
+		_, err := healthpb.NewHealthClient(p.connection).Check(bounded, new(healthpb.HealthCheckRequest))
 		cancel()
-		if status.Code(err) == codes.DeadlineExceeded && l.frames.Load() == now {
-			end(errSilent)
+		if status.Code(err) == codes.DeadlineExceeded && p.frames.Load() == now {
+			end(errUnresponsive)
 			return
 		}
 	}
 }
 
-var errSilent = errors.New("the node stopped responding")
+var errUnresponsive = errors.New("the node stopped responding")
 
 var errMalformed = errors.New("the node sent a malformed result frame")
 
 // read delivers the results of a frame to their operations.
-func (l *lane) read(frame *norikvpb.ResultFrame) error {
+func (p *pipeline) read(frame *norikvpb.ResultFrame) error {
 	values, failures := frame.Values, frame.Errors
 	if len(frame.Statuses) != len(frame.Ids) || len(frame.Indexes) != len(frame.Ids) ||
 		(len(frame.Terms) != 0 && len(frame.Terms) != len(frame.Ids)) {
 		return errMalformed
 	}
-	c := l.client
-	var over []*call
+	c := p.client
+	var completed []*call
 	c.mu.Lock()
 	// Deferred, so that completed calls are notified even if the frame is malformed.
 	defer func() {
 		c.mu.Unlock()
-		tell(over)
+		notify(completed)
 	}()
 	for i, id := range frame.Ids {
-		o := l.sent[id]
+		o := p.sent[id]
 		if o == nil {
 			return errMalformed
 		}
-		delete(l.sent, id)
-		isKnown := o != forgottenRead && o != forgottenWrite
+		delete(p.sent, id)
+		isAwaited := o != abandonedRead && o != abandonedWrite
 		var r *row
-		if isKnown {
+		if isAwaited {
 			r = &o.rows[id-o.id]
 			o.left--
 		}
@@ -298,7 +303,7 @@ func (l *lane) read(frame *norikvpb.ResultFrame) error {
 			if len(failures) == 0 {
 				return errMalformed
 			}
-			if isKnown {
+			if isAwaited {
 				o.failure = fromDetail(failures[0])
 			}
 			failures = failures[1:]
@@ -306,13 +311,13 @@ func (l *lane) read(frame *norikvpb.ResultFrame) error {
 			if len(values) == 0 {
 				return errMalformed
 			}
-			if isKnown {
-				r.answer = values[0]
+			if isAwaited {
+				r.payload = values[0]
 			}
 			values = values[1:]
 			fallthrough
 		default:
-			if isKnown {
+			if isAwaited {
 				term := uint64(frame.Term)
 				if len(frame.Terms) > 0 {
 					term = uint64(frame.Terms[i])
@@ -320,33 +325,34 @@ func (l *lane) read(frame *norikvpb.ResultFrame) error {
 				r.found, r.version = status == 0, Version{term, uint64(frame.Indexes[i])}
 			}
 		}
-		if isKnown && o.left == 0 {
-			over = c.settle(o, o.failure, over)
+		if isAwaited && o.left == 0 {
+			completed = c.settle(o, o.failure, completed)
 		}
 	}
 	return nil
 }
 
 // lost fails the in-flight attempts, so that their callers retry.
-func (l *lane) lost(err error) {
-	c := l.client
-	var over []*call
+func (p *pipeline) lost(err error) {
+	c := p.client
+	var completed []*call
 	c.mu.Lock()
-	l.connected = false
-	l.lastError = err
+	p.connected = false
+	p.lastError = err
 	failure := errClosed
 	if !c.closed {
-		failure = &Error{Code: ErrUnavailable, Message: fmt.Sprintf("The connection to %s was lost: %v", l.address, err)}
+		message := fmt.Sprintf("The connection to %s was lost: %v", p.address, err)
+		failure = &Error{Code: ErrUnavailable, Message: message}
 	}
-	for _, o := range l.sent {
-		if o != forgottenRead && o != forgottenWrite && !o.settled {
-			o.doubtful = o.isWrite()
-			over = c.settle(o, failure, over)
+	for _, o := range p.sent {
+		if o != abandonedRead && o != abandonedWrite && !o.settled {
+			o.ambiguous = o.isWrite()
+			completed = c.settle(o, failure, completed)
 		}
 	}
-	clear(l.sent)
+	clear(p.sent)
 	c.mu.Unlock()
-	tell(over)
+	notify(completed)
 }
 
 // reasonOf shortens a gRPC error for use in the message of an operation.

@@ -26,8 +26,8 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
 
-final class Testee {
-  private Testee() {}
+final class ConformanceDriver {
+  private ConformanceDriver() {}
 
   private static byte[] bytes(JsonElement text) {
     return Base64.getDecoder().decode(text.getAsString());
@@ -37,16 +37,16 @@ final class Testee {
     return Base64.getEncoder().encodeToString(bytes);
   }
 
-  private static Write write(JsonObject told) {
-    byte[] key = bytes(told.get("key"));
-    Version ifVersion = told.has("ifVersion") ? Version.parse(told.get("ifVersion").getAsString()) : null;
-    if (told.get("op").getAsString().equals("delete")) {
+  private static Write write(JsonObject request) {
+    byte[] key = bytes(request.get("key"));
+    Version ifVersion = request.has("ifVersion") ? Version.parse(request.get("ifVersion").getAsString()) : null;
+    if (request.get("op").getAsString().equals("delete")) {
       Delete delete = Delete.of(key);
       return ifVersion == null ? delete : delete.ifVersion(ifVersion);
     }
-    Put put = Put.of(key, bytes(told.get("value")));
-    if (told.has("ttlMs")) put = put.ttl(Duration.ofMillis(told.get("ttlMs").getAsLong()));
-    if (told.has("ifAbsent") && told.get("ifAbsent").getAsBoolean()) put = put.ifAbsent();
+    Put put = Put.of(key, bytes(request.get("value")));
+    if (request.has("ttlMs")) put = put.ttl(Duration.ofMillis(request.get("ttlMs").getAsLong()));
+    if (request.has("ifAbsent") && request.get("ifAbsent").getAsBoolean()) put = put.ifAbsent();
     return ifVersion == null ? put : put.ifVersion(ifVersion);
   }
 
@@ -65,73 +65,75 @@ final class Testee {
     return json;
   }
 
-  private static Scan scan(NoriClient db, JsonObject told) {
+  private static Scan scan(NoriClient db, JsonObject request) {
     Scan scan = db.scan();
-    if (told.has("prefix")) scan = scan.prefix(bytes(told.get("prefix")));
-    if (told.has("start")) scan = scan.from(bytes(told.get("start")));
-    if (told.has("end")) scan = scan.before(bytes(told.get("end")));
-    if (told.has("limit")) scan = scan.limit(told.get("limit").getAsLong());
-    return told.has("reverse") && told.get("reverse").getAsBoolean() ? scan.reverse() : scan;
+    if (request.has("prefix")) scan = scan.prefix(bytes(request.get("prefix")));
+    if (request.has("start")) scan = scan.from(bytes(request.get("start")));
+    if (request.has("end")) scan = scan.before(bytes(request.get("end")));
+    if (request.has("limit")) scan = scan.limit(request.get("limit").getAsLong());
+    return request.has("reverse") && request.get("reverse").getAsBoolean() ? scan.reverse() : scan;
   }
 
-  private static JsonObject answer(NoriClient client, JsonObject told) {
-    NoriClient db = told.has("timeoutMs") ? client.withTimeout(Duration.ofMillis(told.get("timeoutMs").getAsLong())) : client;
-    if (told.has("consistency")) {
-      db = db.withConsistency(switch (told.get("consistency").getAsString()) {
+  private static JsonObject execute(NoriClient client, JsonObject request) {
+    NoriClient db =
+        request.has("timeoutMs") ? client.withTimeout(Duration.ofMillis(request.get("timeoutMs").getAsLong())) : client;
+    if (request.has("consistency")) {
+      db = db.withConsistency(switch (request.get("consistency").getAsString()) {
         case "linearizable" -> Consistency.LINEARIZABLE;
         case "stale" -> Consistency.STALE;
         default -> Consistency.LEASE;
       });
     }
-    var answer = new JsonObject();
-    switch (told.get("op").getAsString()) {
+    var response = new JsonObject();
+    switch (request.get("op").getAsString()) {
       case "get" -> {
-        answer.add("value", JsonNull.INSTANCE);
-        return db.get(bytes(told.get("key"))).map(Testee::json).orElse(answer);
+        response.add("value", JsonNull.INSTANCE);
+        return db.get(bytes(request.get("key"))).map(ConformanceDriver::json).orElse(response);
       }
       case "getMany" -> {
         List<String> keys = new ArrayList<>();
-        told.getAsJsonArray("keys").forEach(key -> keys.add(new String(bytes(key), StandardCharsets.UTF_8)));
+        request.getAsJsonArray("keys").forEach(key -> keys.add(new String(bytes(key), StandardCharsets.UTF_8)));
         var found = db.getAll(keys);
         var values = new JsonArray();
         for (String key : keys) values.add(found.containsKey(key) ? base64(found.get(key).valueBytes()) : null);
-        answer.add("values", values);
+        response.add("values", values);
       }
-      case "put" -> answer.addProperty("version", db.put((Put) write(told)).toString());
+      case "put" -> response.addProperty("version", db.put((Put) write(request)).toString());
       case "delete" -> {
-        return json(db.delete((Delete) write(told)));
+        return json(db.delete((Delete) write(request)));
       }
       case "batch" -> {
         List<Write> writes = new ArrayList<>();
-        told.getAsJsonArray("operations").forEach(each -> writes.add(write(each.getAsJsonObject())));
+        request.getAsJsonArray("operations").forEach(each -> writes.add(write(each.getAsJsonObject())));
         var results = new JsonArray();
-        for (WriteResult each : told.get("atomic").getAsBoolean() ? db.batch(writes) : db.writeAll(writes)) results.add(json(each));
-        answer.add("results", results);
+        boolean atomic = request.get("atomic").getAsBoolean();
+        for (WriteResult each : atomic ? db.batch(writes) : db.writeAll(writes)) results.add(json(each));
+        response.add("results", results);
       }
       case "scan" -> {
         var entries = new JsonArray();
-        for (Entry each : scan(db, told)) entries.add(json(each));
-        answer.add("entries", entries);
+        for (Entry each : scan(db, request)) entries.add(json(each));
+        response.add("entries", entries);
       }
-      default -> throw new IllegalArgumentException("There is no " + told.get("op"));
+      default -> throw new IllegalArgumentException("Unknown op " + request.get("op"));
     }
-    return answer;
+    return response;
   }
 
-  private static JsonObject answerOrError(NoriClient db, JsonObject told) {
-    JsonObject answer;
+  private static JsonObject responseOrError(NoriClient db, JsonObject request) {
+    JsonObject response;
     try {
-      answer = answer(db, told);
+      response = execute(db, request);
     } catch (NoriException e) {
       var error = new JsonObject();
       error.addProperty("code", e.code().name());
       error.addProperty("message", e.getMessage());
       e.current().ifPresent(version -> error.addProperty("current", version.toString()));
-      answer = new JsonObject();
-      answer.add("error", error);
+      response = new JsonObject();
+      response.add("error", error);
     }
-    answer.add("id", told.get("id"));
-    return answer;
+    response.add("id", request.get("id"));
+    return response;
   }
 
   public static void main(String[] addresses) throws IOException, InterruptedException {
@@ -139,8 +141,8 @@ final class Testee {
     try (NoriClient db = NoriClient.connect(addresses);
         var lines = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8))) {
       for (String line = lines.readLine(); line != null; line = lines.readLine()) {
-        JsonObject told = JsonParser.parseString(line).getAsJsonObject();
-        callers.execute(() -> System.out.println(answerOrError(db, told)));
+        JsonObject request = JsonParser.parseString(line).getAsJsonObject();
+        callers.execute(() -> System.out.println(responseOrError(db, request)));
       }
       callers.shutdown();
       callers.awaitTermination(1, TimeUnit.MINUTES);

@@ -23,13 +23,14 @@ import java.util.regex.Pattern;
  * Resolves gRPC targets that list several nodes, such as {@code norikv:///a:7447,b:7447}. A standard target has only
  * one host name.
  */
-final class Nodes extends NameResolverProvider {
+final class EndpointResolver extends NameResolverProvider {
   private static final String SCHEME = "norikv";
   private static final int PORT = 7447;
-  private static final Pattern ENDPOINT = Pattern.compile("(?:http://)?(\\[[0-9a-f:.%]+]|[^\\s:;\\[\\]/@?#,]+)(?::(\\d{1,5}))?/?");
+  private static final Pattern ENDPOINT =
+      Pattern.compile("(?:http://)?(\\[[0-9a-f:.%]+]|[^\\s:;\\[\\]/@?#,]+)(?::(\\d{1,5}))?/?");
 
   static {
-    NameResolverRegistry.getDefaultRegistry().register(new Nodes());
+    NameResolverRegistry.getDefaultRegistry().register(new EndpointResolver());
   }
 
   /** Builds a target from {@code host:port}, {@code host} or {@code http://host:port}, or comma-separated lists. */
@@ -103,7 +104,8 @@ final class Nodes extends NameResolverProvider {
         int colon = node.lastIndexOf(':');
         try {
           for (InetAddress address : InetAddress.getAllByName(node.substring(0, colon))) {
-            found.add(new EquivalentAddressGroup(new InetSocketAddress(address, Integer.parseInt(node.substring(colon + 1)))));
+            found.add(new EquivalentAddressGroup(
+                new InetSocketAddress(address, Integer.parseInt(node.substring(colon + 1)))));
           }
         } catch (UnknownHostException e) {
           unknown.add(node);

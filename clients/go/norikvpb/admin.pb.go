@@ -67,15 +67,18 @@ type StatusResponse struct {
 	Ready      bool                   `protobuf:"varint,4,opt,name=ready,proto3" json:"ready,omitempty"`
 	ClusterId  []byte                 `protobuf:"bytes,5,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	ShardCount uint32                 `protobuf:"varint,6,opt,name=shard_count,json=shardCount,proto3" json:"shard_count,omitempty"`
-	// The number of shards in this node's Raft groups that have been written to. One write counts all shards of its
-	// group.
+	// The number of shards in the active groups. One write activates all shards of its group.
 	ActiveShards uint32         `protobuf:"varint,7,opt,name=active_shards,json=activeShards,proto3" json:"active_shards,omitempty"`
 	Storage      *StorageStatus `protobuf:"bytes,8,opt,name=storage,proto3" json:"storage,omitempty"`
 	Log          *LogStatus     `protobuf:"bytes,9,opt,name=log,proto3" json:"log,omitempty"`
 	// The node is being decommissioned.
 	Leaving bool `protobuf:"varint,10,opt,name=leaving,proto3" json:"leaving,omitempty"`
 	// Health problems of the node or its cluster, most severe first.
-	Problems      []*Problem `protobuf:"bytes,11,rep,name=problems,proto3" json:"problems,omitempty"`
+	Problems []*Problem `protobuf:"bytes,11,rep,name=problems,proto3" json:"problems,omitempty"`
+	// The number of Raft groups that the shards are divided among. 0 from older nodes.
+	GroupCount uint32 `protobuf:"varint,12,opt,name=group_count,json=groupCount,proto3" json:"group_count,omitempty"`
+	// Raft groups that have data on this node, not counting the meta group.
+	ActiveGroups  uint32 `protobuf:"varint,13,opt,name=active_groups,json=activeGroups,proto3" json:"active_groups,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -185,6 +188,20 @@ func (x *StatusResponse) GetProblems() []*Problem {
 		return x.Problems
 	}
 	return nil
+}
+
+func (x *StatusResponse) GetGroupCount() uint32 {
+	if x != nil {
+		return x.GroupCount
+	}
+	return 0
+}
+
+func (x *StatusResponse) GetActiveGroups() uint32 {
+	if x != nil {
+		return x.ActiveGroups
+	}
+	return 0
 }
 
 type Problem struct {
@@ -587,7 +604,7 @@ var File_norikv_v1_admin_proto protoreflect.FileDescriptor
 const file_norikv_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"\x15norikv/v1/admin.proto\x12\tnorikv.v1\"\x0f\n" +
-	"\rStatusRequest\"\x81\x03\n" +
+	"\rStatusRequest\"\xc7\x03\n" +
 	"\x0eStatusResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x1b\n" +
@@ -602,7 +619,10 @@ const file_norikv_v1_admin_proto_rawDesc = "" +
 	"\x03log\x18\t \x01(\v2\x14.norikv.v1.LogStatusR\x03log\x12\x18\n" +
 	"\aleaving\x18\n" +
 	" \x01(\bR\aleaving\x12.\n" +
-	"\bproblems\x18\v \x03(\v2\x12.norikv.v1.ProblemR\bproblems\"\x86\x01\n" +
+	"\bproblems\x18\v \x03(\v2\x12.norikv.v1.ProblemR\bproblems\x12\x1f\n" +
+	"\vgroup_count\x18\f \x01(\rR\n" +
+	"groupCount\x12#\n" +
+	"\ractive_groups\x18\r \x01(\rR\factiveGroups\"\x86\x01\n" +
 	"\aProblem\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x1a\n" +
 	"\bcritical\x18\x02 \x01(\bR\bcritical\x12\x19\n" +

@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file norikv/v1/admin.proto.
  */
 export const file_norikv_v1_admin: GenFile = /*@__PURE__*/
-  fileDesc("ChVub3Jpa3YvdjEvYWRtaW4ucHJvdG8SCW5vcmlrdi52MSIPCg1TdGF0dXNSZXF1ZXN0IpkCCg5TdGF0dXNSZXNwb25zZRIPCgdub2RlX2lkGAEgASgJEg8KB3ZlcnNpb24YAiABKAkSEQoJdXB0aW1lX21zGAMgASgEEg0KBXJlYWR5GAQgASgIEhIKCmNsdXN0ZXJfaWQYBSABKAwSEwoLc2hhcmRfY291bnQYBiABKA0SFQoNYWN0aXZlX3NoYXJkcxgHIAEoDRIpCgdzdG9yYWdlGAggASgLMhgubm9yaWt2LnYxLlN0b3JhZ2VTdGF0dXMSIQoDbG9nGAkgASgLMhQubm9yaWt2LnYxLkxvZ1N0YXR1cxIPCgdsZWF2aW5nGAogASgIEiQKCHByb2JsZW1zGAsgAygLMhIubm9yaWt2LnYxLlByb2JsZW0iXAoHUHJvYmxlbRIMCgRjb2RlGAEgASgJEhAKCGNyaXRpY2FsGAIgASgIEhAKCHNpbmNlX21zGAMgASgEEg8KB21lc3NhZ2UYBCABKAkSDgoGYWR2aWNlGAUgASgJIpUBCg1TdG9yYWdlU3RhdHVzEhYKDm1lbXRhYmxlX2J5dGVzGAEgASgEEhEKCW1lbXRhYmxlcxgCIAEoDRITCgt0YWJsZV9ieXRlcxgDIAEoBBIUCgxsZXZlbF90YWJsZXMYBCADKA0SEwoLbGV2ZWxfYnl0ZXMYBSADKAESGQoRYmxvY2tfY2FjaGVfYnl0ZXMYBiABKAQiLAoJTG9nU3RhdHVzEhAKCHNlZ21lbnRzGAEgASgNEg0KBWJ5dGVzGAIgASgEIg4KDEZsdXNoUmVxdWVzdCIPCg1GbHVzaFJlc3BvbnNlIjYKE0RlY29tbWlzc2lvblJlcXVlc3QSDwoHbm9kZV9pZBgBIAEoCRIOCgZjYW5jZWwYAiABKAgiOQoURGVjb21taXNzaW9uUmVzcG9uc2USEAoIcmVwbGljYXMYASABKA0SDwoHcmVtb3ZlZBgCIAEoCDLTAQoFQWRtaW4SPQoGU3RhdHVzEhgubm9yaWt2LnYxLlN0YXR1c1JlcXVlc3QaGS5ub3Jpa3YudjEuU3RhdHVzUmVzcG9uc2USOgoFRmx1c2gSFy5ub3Jpa3YudjEuRmx1c2hSZXF1ZXN0Ghgubm9yaWt2LnYxLkZsdXNoUmVzcG9uc2USTwoMRGVjb21taXNzaW9uEh4ubm9yaWt2LnYxLkRlY29tbWlzc2lvblJlcXVlc3QaHy5ub3Jpa3YudjEuRGVjb21taXNzaW9uUmVzcG9uc2VCWgoTaW8uZ2l0aHViLm5vcmlrdi52MVABWjVnaXRodWIuY29tL25vcmlrdi9ub3Jpa3YvY2xpZW50cy9nby9ub3Jpa3ZwYjtub3Jpa3ZwYqoCCU5vcmlLVi5WMWIGcHJvdG8z");
+  fileDesc("ChVub3Jpa3YvdjEvYWRtaW4ucHJvdG8SCW5vcmlrdi52MSIPCg1TdGF0dXNSZXF1ZXN0IsUCCg5TdGF0dXNSZXNwb25zZRIPCgdub2RlX2lkGAEgASgJEg8KB3ZlcnNpb24YAiABKAkSEQoJdXB0aW1lX21zGAMgASgEEg0KBXJlYWR5GAQgASgIEhIKCmNsdXN0ZXJfaWQYBSABKAwSEwoLc2hhcmRfY291bnQYBiABKA0SFQoNYWN0aXZlX3NoYXJkcxgHIAEoDRIpCgdzdG9yYWdlGAggASgLMhgubm9yaWt2LnYxLlN0b3JhZ2VTdGF0dXMSIQoDbG9nGAkgASgLMhQubm9yaWt2LnYxLkxvZ1N0YXR1cxIPCgdsZWF2aW5nGAogASgIEiQKCHByb2JsZW1zGAsgAygLMhIubm9yaWt2LnYxLlByb2JsZW0SEwoLZ3JvdXBfY291bnQYDCABKA0SFQoNYWN0aXZlX2dyb3VwcxgNIAEoDSJcCgdQcm9ibGVtEgwKBGNvZGUYASABKAkSEAoIY3JpdGljYWwYAiABKAgSEAoIc2luY2VfbXMYAyABKAQSDwoHbWVzc2FnZRgEIAEoCRIOCgZhZHZpY2UYBSABKAkilQEKDVN0b3JhZ2VTdGF0dXMSFgoObWVtdGFibGVfYnl0ZXMYASABKAQSEQoJbWVtdGFibGVzGAIgASgNEhMKC3RhYmxlX2J5dGVzGAMgASgEEhQKDGxldmVsX3RhYmxlcxgEIAMoDRITCgtsZXZlbF9ieXRlcxgFIAMoARIZChFibG9ja19jYWNoZV9ieXRlcxgGIAEoBCIsCglMb2dTdGF0dXMSEAoIc2VnbWVudHMYASABKA0SDQoFYnl0ZXMYAiABKAQiDgoMRmx1c2hSZXF1ZXN0Ig8KDUZsdXNoUmVzcG9uc2UiNgoTRGVjb21taXNzaW9uUmVxdWVzdBIPCgdub2RlX2lkGAEgASgJEg4KBmNhbmNlbBgCIAEoCCI5ChREZWNvbW1pc3Npb25SZXNwb25zZRIQCghyZXBsaWNhcxgBIAEoDRIPCgdyZW1vdmVkGAIgASgIMtMBCgVBZG1pbhI9CgZTdGF0dXMSGC5ub3Jpa3YudjEuU3RhdHVzUmVxdWVzdBoZLm5vcmlrdi52MS5TdGF0dXNSZXNwb25zZRI6CgVGbHVzaBIXLm5vcmlrdi52MS5GbHVzaFJlcXVlc3QaGC5ub3Jpa3YudjEuRmx1c2hSZXNwb25zZRJPCgxEZWNvbW1pc3Npb24SHi5ub3Jpa3YudjEuRGVjb21taXNzaW9uUmVxdWVzdBofLm5vcmlrdi52MS5EZWNvbW1pc3Npb25SZXNwb25zZUJaChNpby5naXRodWIubm9yaWt2LnYxUAFaNWdpdGh1Yi5jb20vbm9yaWt2L25vcmlrdi9jbGllbnRzL2dvL25vcmlrdnBiO25vcmlrdnBiqgIJTm9yaUtWLlYxYgZwcm90bzM");
 
 /**
  * @generated from message norikv.v1.StatusRequest
@@ -62,8 +62,7 @@ export type StatusResponse = Message<"norikv.v1.StatusResponse"> & {
   shardCount: number;
 
   /**
-   * The number of shards in this node's Raft groups that have been written to. One write counts all shards of its
-   * group.
+   * The number of shards in the active groups. One write activates all shards of its group.
    *
    * @generated from field: uint32 active_shards = 7;
    */
@@ -92,6 +91,20 @@ export type StatusResponse = Message<"norikv.v1.StatusResponse"> & {
    * @generated from field: repeated norikv.v1.Problem problems = 11;
    */
   problems: Problem[];
+
+  /**
+   * The number of Raft groups that the shards are divided among. 0 from older nodes.
+   *
+   * @generated from field: uint32 group_count = 12;
+   */
+  groupCount: number;
+
+  /**
+   * Raft groups that have data on this node, not counting the meta group.
+   *
+   * @generated from field: uint32 active_groups = 13;
+   */
+  activeGroups: number;
 };
 
 /**

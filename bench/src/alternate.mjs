@@ -1,6 +1,6 @@
-// Compares two ways in which the nodes of one cluster can run, by changing them back and forth under a load that never ceases. Pieces
-// of a second or two follow one another so closely that the machine is as fast in one as in the next: fifty of them show 5 %,
-// where clusters that are started one after the other differ by a third.
+// Compares two configurations of one running cluster by switching between them under continuous load. Intervals of a
+// second or two are short enough that the machine's speed barely drifts. Fifty pairs resolve a 5 % difference, whereas
+// consecutive runs on fresh clusters can differ by a third.
 import { execSync } from 'node:child_process';
 import { resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -42,10 +42,13 @@ const change = (command, servers) => {
   for (const { pid } of servers) execSync(command.replaceAll('{pid}', pid), { stdio: ['ignore', 'ignore', 'pipe'] });
 };
 
-/** A B B A: what gets better or worse with time concerns both alike. */
+/** Order A B B A, so that a trend over time affects both sides equally. */
 const sideOf = (piece) => (piece % 4 === 1 || piece % 4 === 2 ? 'b' : 'a');
 
-/** Changes the nodes as the pieces begin. @returns the share of a core that all nodes used in each piece, in percent */
+/**
+ * Switches the nodes at interval boundaries.
+ * @returns the total CPU usage of the nodes in each interval, in percent of a core
+ */
 const alternate = async (values, servers, { count, pieceMs, settleMs }) => {
   const cpuSeconds = () => servers.reduce((sum, { pid }) => sum + cpuSecondsOf(pid), 0);
   const beginMs = performance.now();
@@ -64,7 +67,7 @@ const alternate = async (values, servers, { count, pieceMs, settleMs }) => {
 const measure = async (values, { servers, endpoints }) => {
   const job = { operation: values.operation, keys: Number(values.keys), valueBytes: VALUE_BYTES, endpoints };
   await generate('nori', { ...job, task: 'write-all', callers: 512 }, servers);
-  // Both commands once, so that one that does not work fails now.
+  // Run both commands once, so that a broken one fails before the measurement.
   change(values['to-b'], servers);
   change(values['to-a'], servers);
   const count = 2 * Number(values.pairs);

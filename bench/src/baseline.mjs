@@ -1,5 +1,5 @@
-// What this machine does without NoriKV: the least that a round trip and a durable write can cost here, and how busy the
-// machine was before anything was measured. Without them, figures of two machines, or of a busy one, mislead.
+// Measures the machine without NoriKV: TCP round trip, fsync latency and background CPU load. Results from different
+// machines, or from a busy one, cannot be interpreted without these.
 import { fork } from 'node:child_process';
 import { closeSync, fdatasyncSync, mkdirSync, openSync, rmSync, writeSync } from 'node:fs';
 import net from 'node:net';
@@ -18,7 +18,7 @@ const BUSY_SAMPLE_MS = 2000;
 
 const medianOf = (samples) => samples.toSorted((a, b) => a - b)[samples.length >> 1];
 
-/** Median time of an append of 1 KiB and its fdatasync, milliseconds, on the disk that is measured. */
+/** Median latency of a 1 KiB append plus fdatasync in `dir`, in milliseconds. */
 const syncMs = (dir) => {
   mkdirSync(dir, { recursive: true });
   const path = join(dir, `norikv-baseline-${process.pid}`);
@@ -39,7 +39,7 @@ const syncMs = (dir) => {
   return medianOf(samples);
 };
 
-/** Median round trip of 40 bytes out and 1,100 back over TCP to another process, milliseconds. */
+/** Median TCP round trip to another process, with a 40-byte request and a 1,100-byte response, in milliseconds. */
 const roundTripMs = () =>
   new Promise((resolve, reject) => {
     const child = fork(fileURLToPath(import.meta.url), ['echo']);
@@ -78,7 +78,7 @@ const serveEcho = () => {
   server.listen(0, '127.0.0.1', () => process.send(server.address().port));
 };
 
-/** Share of all cores that is in use over two seconds, percent. Not the load average: that remembers the build before. */
+/** CPU usage of all cores over two seconds, in percent. The load average would still include the preceding build. */
 const busyPercent = async () => {
   const sample = () => {
     let idle = 0;
@@ -96,7 +96,7 @@ const busyPercent = async () => {
 };
 
 /**
- * Measures all of it; takes a few seconds.
+ * Takes all baseline measurements, in a few seconds.
  * @param {{ dir?: string, withNetwork?: boolean }} [what] `dir`: a directory on the disk that is measured
  */
 export const measureBaseline = async ({ dir = DATA, withNetwork = true } = {}) => ({

@@ -1,4 +1,4 @@
-// Two ways to do the same, A and B, measured in turn on a machine whose speed varies: what counts is the ratio of each pair.
+// Paired A/B comparison. The machine's speed varies, so only the ratio within each pair is meaningful.
 import { stopServers } from './cluster/servers.mjs';
 import { stopChildren } from './storage/children.mjs';
 
@@ -16,13 +16,13 @@ const standardError = (values) => {
   return Math.sqrt(mean(values.map((value) => (value - middle) ** 2)) / Math.max(1, values.length - 1));
 };
 
-/** CPU time for an operation, of processes that use `percent` of a core together. */
+/** CPU time per operation, given the processes' total CPU usage in `percent` of a core. */
 export const cpuMicrosOf = (percent, perSecond) => (percent * 1e4) / perSecond;
 
 /**
- * B as a multiple of A, a line for each figure: the geometric mean over all pairs, and its standard error.
- * @param a results with properties of FIGURES
- * @param b as many
+ * Formats B / A for each metric, as the geometric mean over all pairs with its standard error.
+ * @param a results with the properties in FIGURES
+ * @param b the same number of results
  */
 export const compare = (a, b) =>
   Object.entries(FIGURES)
@@ -36,9 +36,9 @@ export const compare = (a, b) =>
     })
     .join('');
 
-/** Runs a comparison as a command: says why it failed, and leaves no process behind. */
+/** Runs a comparison as a command: reports any error and stops all child processes. */
 export const runComparison = async (name, main) => {
-  // Servers end when the process exits, which a signal alone does not make it do.
+  // Servers are stopped by an `exit` handler, which does not run when a signal kills the process.
   for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exit(1));
   try {
     await main();

@@ -1,5 +1,5 @@
-// Compares two builds, or two ways to start the same one: both clusters are alive at once and asked in turn, so that the machine's
-// speed, which varies by a third within minutes, concerns both alike. What counts is the ratio of each pair.
+// Compares two builds, or two sets of Node options. Both clusters run at once and receive load alternately, so that the
+// machine's speed, which varies by a third within minutes, affects both equally.
 import { mkdirSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -69,7 +69,7 @@ const main = async () => {
     mkdirSync(dir, { recursive: true });
     const clusters = { a: await open(values, 'a', join(dir, 'a')), b: await open(values, 'b', join(dir, 'b')) };
     const results = { a: [], b: [] };
-    // One pair more than asked for: the first finds code that V8 has not compiled yet.
+    // The first pair is an extra JIT warm-up and is discarded.
     for (let pair = 0; pair <= Number(values.pairs); pair++) {
       for (const side of pair % 2 === 0 ? ['a', 'b'] : ['b', 'a']) {
         syncDisks();

@@ -1,8 +1,8 @@
-// How long the event loop of this process is held.
+// Measures event loop lag in this process.
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-/** Begins to watch. The function it gives ends that, and tells in milliseconds what a timer of 1 ms took: idle is 1.1. */
+/** Starts monitoring. The returned function stops it and gives the intervals of a 1 ms timer, in ms; idle is 1.1. */
 export const watchEventLoop = () => {
   const histogram = monitorEventLoopDelay({ resolution: 1 });
   histogram.enable();
@@ -15,7 +15,7 @@ export const watchEventLoop = () => {
 
 const SETTLE_MS = 20;
 
-/** The seconds that `work` takes, and how long it held the event loop at most, milliseconds; what it began late is waited for. */
+/** Returns the duration of `work` in seconds, and the maximum event loop lag in ms during it and shortly after. */
 export const timedAndWatched = async (work) => {
   await sleep(SETTLE_MS);
   const endWatch = watchEventLoop();

@@ -1,4 +1,4 @@
-// How the figures of tables are written.
+// Number formats for the tables.
 
 export const perSecond = (figure) =>
   `${figure < 1e6 ? `${(figure / 1000).toFixed(figure < 1e5 ? 1 : 0)}k` : `${(figure / 1e6).toFixed(2)}M`}/s`;

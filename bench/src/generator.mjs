@@ -1,11 +1,11 @@
-// Load from a process of its own: `norikv bench`.
+// Generates load by running `norikv bench` in a separate process.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { NORIKV } from './node-process.mjs';
 import { cpuSecondsOf } from './process-stats.mjs';
 
 /**
- * Runs `norikv bench` with these flags against a node; returns its report and how busy the node was meanwhile.
+ * Runs `norikv bench` against a node. Returns its report and the node's CPU usage during the run.
  * @param {{ pid: number, rpc: string }} node
  * @param {Record<string, string | number | boolean>} flags `{ 'value-bytes': 1024, preload: true }`
  */
@@ -32,7 +32,7 @@ export const generate = async (node, flags) => {
   return { ...JSON.parse(text), nodeCpuPercent };
 };
 
-/** Refuses reports with failed or empty answers: a figure made of errors is none. */
+/** Throws if the report contains errors or misses, which would invalidate the result. */
 export const assertClean = (report) => {
   for (const [operation, { errors, misses }] of Object.entries(report.operations)) {
     const failures = Object.entries(errors).map(([code, count]) => `${code} ${count}`);

@@ -1,4 +1,4 @@
-// What a measurement was made on and with: figures mean nothing without it.
+// Describes the machine and commit of a benchmark run.
 import { execFileSync } from 'node:child_process';
 import os from 'node:os';
 
@@ -10,7 +10,7 @@ const git = (...args) => {
   }
 };
 
-/** Processor, memory, kernel, Node, commit; `+` behind the commit: with changes that are not committed. */
+/** Processor, memory, kernel, Node version and commit. A `+` after the commit marks uncommitted changes. */
 export const describeMachine = () => {
   const processors = os.cpus();
   const commit = git('rev-parse', '--short', 'HEAD');

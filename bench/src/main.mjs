@@ -1,5 +1,5 @@
-// Measures a table of figures and prints it as Markdown, with the machine it was measured on. Progress goes to stderr;
-// all that was measured goes to bench/results/<table>.json.
+// Runs one benchmark table and prints it as Markdown, with a description of the machine. Progress goes to stderr and
+// the raw results to bench/results/<table>.json.
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { parseArgs } from 'node:util';
@@ -18,7 +18,7 @@ import { raftCore } from './tables/raft-core.mjs';
 import { raftMulti } from './tables/raft-multi.mjs';
 import { storage } from './tables/storage.mjs';
 
-/** A list of rows that are measured one after the other, or `measurements` made with several stores side by side. */
+/** A table is either a list of rows for NoriKV alone, or an object whose `measurements` compare several stores. */
 const TABLES = { foundation, storage, embedded, 'raft-core': raftCore, 'raft-multi': raftMulti, cluster, grpc };
 const DEFAULTS = { repetitions: 3, durationS: 30, warmupS: 5 };
 const QUICK = { repetitions: 1, durationS: 3, warmupS: 1 };
@@ -66,7 +66,7 @@ const positive = (name, text, fallback) => {
   return value > 0 ? value : wrongUsage(`--${name}: a number above 0 is allowed`);
 };
 
-/** Runs one row as often as asked and keeps every measurement. */
+/** Runs all repetitions of one row and keeps each result. */
 const measureRow = async (definition, plan) => {
   const row = { ...definition, what: (plan.quick && definition.quickWhat) || definition.what };
   const runs = [];
@@ -81,7 +81,7 @@ const measureRow = async (definition, plan) => {
   return { ...row, runs, figure: median(runs.map((run) => run.figure)) };
 };
 
-/** The entries of `list` that `--only` names, all of them without it. */
+/** Returns the entries of `list` that `--only` names, or all of them without that flag. */
 const select = (list, text) => {
   const ids = list.map((entry) => entry.id);
   const only = text?.split(',') ?? ids;

@@ -1,6 +1,4 @@
-// The middle of measured values.
-
-/** The value in the middle of the sorted values; of an even number, the mean of the two. */
+/** The median. For an even count, the mean of the two middle values. */
 export const median = (values) => {
   const sorted = values.toSorted((a, b) => a - b);
   const middle = sorted.length >> 1;

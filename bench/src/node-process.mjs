@@ -1,11 +1,11 @@
-// A node in a process of its own, on free ports and with an empty data directory on the disk of the repository.
+// Runs a single node in a child process, on free ports, with an empty data directory under bench/data.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 
-/** The norikv command as it is published. */
+/** The packaged `norikv` command. */
 export const NORIKV = fileURLToPath(new URL('../../packages/norikv-server/bin/norikv.js', import.meta.url));
 
 const DATA = fileURLToPath(new URL('../data/', import.meta.url));
@@ -13,7 +13,7 @@ const READY_TIMEOUT_MS = 30_000;
 
 const running = new Set();
 
-/** Ends all nodes at once and removes their data. */
+/** Kills all nodes and removes their data. */
 export const stopEverything = () => {
   for (const { child, dir } of running) {
     child.kill('SIGKILL');
@@ -23,8 +23,8 @@ export const stopEverything = () => {
 };
 
 /**
- * Starts a node, runs `use({ pid, rpc })` and stops the node; its data are removed.
- * @param {readonly string[]} flags more flags of `norikv start`
+ * Starts a node, runs `use({ pid, rpc })`, then stops the node and removes its data.
+ * @param {readonly string[]} flags additional flags for `norikv start`
  */
 export const withNode = async (flags, use) => {
   mkdirSync(DATA, { recursive: true });
@@ -63,7 +63,7 @@ const ready = (child) =>
     });
   });
 
-/** Writes the node's memtables to tables. */
+/** Flushes the node's memtables. */
 export const flushNode = async (rpc) => {
   const answer = await fetch(`http://${rpc}/norikv.v1.Admin/Flush`, {
     method: 'POST',

@@ -1,7 +1,7 @@
-// CPU time and memory of another process, from /proc. On systems without it the figures are NaN.
+// Reads CPU time and memory usage of a process from /proc. Without /proc, the values are NaN.
 import { readFileSync } from 'node:fs';
 
-/** Clock ticks a second in /proc: USER_HZ, 100 on every Linux that Node runs on. */
+/** USER_HZ, the unit of CPU time in /proc. It is 100 on every Linux that Node supports. */
 const TICKS_PER_S = 100;
 
 const read = (path) => {
@@ -12,18 +12,18 @@ const read = (path) => {
   }
 };
 
-/** User and system time of all threads so far, seconds. */
+/** Cumulative user and system time of all threads, in seconds. */
 export const cpuSecondsOf = (pid) => {
   const text = read(`/proc/${pid}/stat`);
-  // The second field is the program's name in brackets, which may hold spaces.
+  // The second field is the program name in parentheses, which may contain spaces.
   const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
   return (Number(fields[11]) + Number(fields[12])) / TICKS_PER_S;
 };
 
-/** The most memory the process ever had resident, MiB. */
+/** Peak resident memory, in MiB. */
 export const peakResidentMibOf = (pid) =>
   Number(/^VmHWM:\s+(\d+) kB/m.exec(read(`/proc/${pid}/status`))?.[1] ?? Number.NaN) / 1024;
 
-/** The memory the process has resident now, MiB. */
+/** Current resident memory, in MiB. */
 export const residentMibOf = (pid) =>
   Number(/^VmRSS:\s+(\d+) kB/m.exec(read(`/proc/${pid}/status`))?.[1] ?? Number.NaN) / 1024;

@@ -1,10 +1,10 @@
-// The functions that take the most time of their own in CPU profiles, by thread.
+// Summarizes CPU profiles: the functions with the most self time, per thread.
 import { readdirSync, readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 
 const SHOWN = 15;
 
-/** Own time of each function in a profile, milliseconds, the largest first. */
+/** Self time of each function in a profile, in milliseconds, in descending order. */
 const ownTimes = ({ nodes, samples, timeDeltas }) => {
   const byId = new Map(nodes.map((node) => [node.id, node.callFrame]));
   const times = new Map();
@@ -19,7 +19,7 @@ const ownTimes = ({ nodes, samples, timeDeltas }) => {
 
 const IDLE = '(idle)';
 
-/** Reads the `.cpuprofile` files in `dir`, one for each thread, and says where their time went, as text. */
+/** Summarizes the `.cpuprofile` files in `dir`, one per thread, as text. */
 export const describeProfiles = (dir) =>
   readdirSync(dir)
     .filter((name) => name.endsWith('.cpuprofile'))

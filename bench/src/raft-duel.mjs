@@ -1,5 +1,5 @@
-// Compares what a proposal costs in two builds of nori-raft: three nodes each, all in this process, which take turns. There is no socket
-// between them and, with the logs in memory, no disk below, so that what is left is Raft, and how far its state is from the processor.
+// Compares the cost of a proposal in two builds of nori-raft. Each build runs three nodes in this process, and the
+// builds receive load alternately. With an in-memory network and logs on tmpfs, only Raft's CPU and cache cost remains.
 import { mkdirSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -29,7 +29,7 @@ const PIECE_MS = 250;
 const DATA = new Uint8Array(1060).fill(7);
 const VOTERS = [1, 2, 3];
 
-/** Three nodes of a build, and callers that propose to groups at random while it is their turn. */
+/** Starts three nodes of a build, and callers that propose to random groups while that build is being measured. */
 const open = async (root, dir, { groups, callers }) => {
   const from = (path) => import(pathToFileURL(join(resolve(root), 'packages/nori-raft/dist', path)).href);
   const { MemoryNodeNetwork, MultiRaft } = await from('index.js');
@@ -100,7 +100,7 @@ const main = async () => {
     }
     process.stdout.write(compare(results.a, results.b));
   });
-  // The nodes would go on.
+  // The nodes would keep the process alive.
   process.exit(0);
 };
 

@@ -1,6 +1,6 @@
-// A measured table as Markdown.
+// Renders benchmark results as Markdown.
 
-/** What a figure reached: `goal`, `floor` or `below the floor`. */
+/** The target that a result reached: `goal`, `floor` or `below the floor`. */
 const verdictOf = ({ figure, floor, goal, smallerIsBetter }) => {
   if (figure === undefined) return '**not measured**';
   if (floor === undefined || goal === undefined) return '**no peer to compare with**';
@@ -23,7 +23,7 @@ const cells = (row) => [
 
 const HEADER = ['what', 'floor', 'goal', 'median', 'reached', 'each run', 'CPU node / generator'];
 
-/** With more of the cores in use before a run, percent, it measures what others left over. */
+/** A run is flagged as invalid if CPU usage before it exceeded this percentage. */
 const BUSY_PERCENT_MAX = 15;
 
 const line = (columns) => `| ${columns.join(' | ')} |`;
@@ -49,7 +49,7 @@ export const renderTable = ({ name, machine, baseline, plan, rows }) => {
 
 const sideBySideHeader = (stores) => ['what', ...stores, 'floor', 'goal', 'ratio', 'reached', 'each run of nori'];
 
-/** `1.5 x lmdb`, `1.2 x etcd and 13.0k/s`, or the number itself. */
+/** Formats a target: `1.5 x lmdb`, `1.2 x etcd and 13.0k/s`, or an absolute value. */
 const limitText = (limit, format) => {
   if (typeof limit === 'object') {
     const { times, of, and } = limit;
@@ -58,7 +58,7 @@ const limitText = (limit, format) => {
   return Number.isFinite(limit) ? format(limit) : '–';
 };
 
-/** How many times the peers that floor and goal name. */
+/** Formats the result as a multiple of each peer that the floor or goal refers to. */
 const ratiosOf = ({ figure, figures, floor, goal }) => {
   if (figure === undefined) return '–';
   const peers = new Set([floor, goal].filter((limit) => typeof limit === 'object').map((limit) => limit.of));

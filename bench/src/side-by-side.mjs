@@ -1,16 +1,15 @@
-// Measures the same thing with several stores in one run. The stores take turns within each repetition, so that a drift of
-// the machine hits all alike. Rows take their figure from what each store's measurements gave; a limit is a number, or so
-// many times the figure of a peer.
+// Runs one measurement on several stores. The stores alternate within each repetition, so that drift in the machine's
+// speed affects all equally. A row's floor or goal is an absolute value or a multiple of a peer's result.
 import { median } from './median.mjs';
 
-/** The figure that `limit` means, undefined if it needs a peer that was not measured. */
+/** Resolves `limit` to a number. Returns undefined if it refers to a peer that was not measured. */
 const resolveLimit = (limit, figures) => {
   if (typeof limit !== 'object') return limit;
   const { times, of } = limit;
   return figures[of] === undefined ? undefined : times * figures[of];
 };
 
-/** What one row shows of the runs of its measurement. `runs`: by store, one result a repetition. */
+/** Computes one row from `runs`, which maps each store to one result per repetition. */
 const rowOf = (row, measurement, runs) => {
   const each = Object.fromEntries(
     Object.entries(runs).map(([store, results]) => [store, results.map((result) => result[row.figure])]),
@@ -30,9 +29,9 @@ const rowOf = (row, measurement, runs) => {
 
 /**
  * @param measurement `{ id, what, stores, measure(store, plan), rows }`
- * @param available names of the stores that can be used
- * @returns its rows, each with the figures of all stores, every result, and what went wrong, if `goesOn`: then a measurement that fails
- * leaves a gap in the table instead of ending the run
+ * @param available names of the usable stores
+ * @returns the rows, the raw results and any failures. With `measurement.goesOn`, a failure leaves an empty cell
+ * instead of aborting the run
  */
 export const measureSideBySide = async (measurement, available, plan, say) => {
   const stores = measurement.stores.filter((store) => available.includes(store));

@@ -1,4 +1,5 @@
-// The Go client on NoriKV beside etcd's on etcd: many callers put and get, in turns. Both servers must run; see bench/README.md.
+// Compares NoriKV's Go SDK with etcd's client, in alternating rounds of concurrent puts and gets. Both servers must be
+// running; see bench/README.md.
 package main
 
 import (
@@ -37,7 +38,7 @@ type store struct {
 
 func keyAt(index int) string { return fmt.Sprintf("bench:%012d", index) }
 
-// perSecond is how much callers get done who each wait for an answer before they ask again.
+// perSecond returns the throughput of a closed loop of callers.
 func perSecond(do operation) float64 {
 	ctx := context.Background()
 	began := time.Now()
@@ -58,7 +59,7 @@ func perSecond(do operation) float64 {
 	return float64(done.Load()) / time.Since(began).Seconds()
 }
 
-// writeAll makes sure that each key is there to be read.
+// writeAll preloads every key.
 func writeAll(put operation) {
 	var next atomic.Int64
 	var running sync.WaitGroup

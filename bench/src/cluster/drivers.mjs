@@ -1,5 +1,5 @@
-// The clients that a program in Node has, behind the same methods. Gets resolve to undefined or null if there is no such key. Each gets
-// its keys in the form that it takes best.
+// Node.js clients behind a common interface. Gets resolve to undefined or null for a missing key. `keyForm` converts a
+// key to the type that the client handles fastest.
 import { Etcd3 } from 'etcd3';
 import { Redis } from 'ioredis';
 import { NoriClient } from 'norikv-client';

@@ -1,4 +1,4 @@
-// Runs a load generator in a process of its own, and sees what CPU servers and generator use in the measured time.
+// Runs a load generator in a separate process, and measures the CPU usage of the generator and the servers.
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
@@ -7,12 +7,12 @@ import { goClient } from './go-client.mjs';
 import { assertAlive, startProcess } from './servers.mjs';
 
 const GENERATOR = fileURLToPath(new URL('./generator.mjs', import.meta.url));
-/** Failed operations beyond this share make a figure worthless. */
+/** A result is invalid if more than this fraction of the operations failed. */
 const FAILED_SHARE_MAX = 1e-3;
 
 const cpuOf = (processes) => processes.map(({ pid }) => cpuSecondsOf(pid));
 
-/** Percent of a core that each of `processes` uses until the function that is returned is called. */
+/** Starts measuring. The returned function yields each process's CPU usage so far, in percent of a core. */
 const watchCpu = (processes) => {
   const startMs = performance.now();
   const before = cpuOf(processes);
@@ -28,8 +28,9 @@ const commandOf = async (store, job, execArgv) =>
     : [process.execPath, ...execArgv, GENERATOR, JSON.stringify({ ...job, driver: store })];
 
 /**
- * @param store whose client: `nori`, `etcd` (Go), `etcd3`, `redis`; `go` and `grpc`: plain gRPC to NoriKV from Go and Node
- * @param onMeasuring called as the measured time begins
+ * @param store the client: `nori`, `etcd` (Go), `etcd3`, `redis`, or plain gRPC to NoriKV from Go (`go`) or Node
+ * (`grpc`)
+ * @param onMeasuring called when the measurement window begins
  * @returns the generator's result, with `serverCpu` (a percentage for each server) and `generatorCpu`
  */
 export const generate = async (store, job, servers, { onMeasuring, execArgv = [] } = {}) => {
@@ -69,7 +70,7 @@ export const startLoad = async (store, job) => {
   return { totals, end: () => generator.end() };
 };
 
-/** Refuses results with failed or empty answers: a figure made of errors is none. */
+/** Throws if any read missed or too many operations failed, which would invalidate the result. */
 export const assertClean = ({ count, misses, errors }) => {
   const failed = Object.values(errors).reduce((sum, n) => sum + n, 0);
   const texts = Object.entries(errors).map(([name, n]) => `${name} ${n}`);

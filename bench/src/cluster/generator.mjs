@@ -1,6 +1,6 @@
-// Load by a client for Node, from a process of its own. The job comes as JSON on the command line; what happens is told on stdout, a
-// line of JSON each: `measuring` and `measured` as the measured time begins and ends, then the `result`. The program in etcd-client/ takes
-// the same jobs.
+// The load generator process for Node.js clients. It takes a JSON job as its argument and prints JSON events, one per
+// line: `measuring` and `measured` at the start and end of the measurement window, then `result`. The Go program in
+// etcd-client/ accepts the same jobs.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { DRIVERS } from './drivers.mjs';
 import { keyAt, valuesOf } from './keys.mjs';
@@ -22,7 +22,10 @@ const announce = ({ fromMs, toMs }) => {
   })();
 };
 
-/** Half the warm-up has no rate to keep: code that V8 has not compiled yet falls behind, and would be measured working that off. */
+/**
+ * Runs half the warm-up as a closed loop. At a fixed rate, code that V8 has not optimized yet would build a backlog
+ * that extends into the measurement.
+ */
 const warmOpenLoop = async (job, call, announce) => {
   const warmupMs = job.warmupMs / 2;
   await closedLoop({ callers: WARMING_CALLERS, warmupMs: 0, durationMs: warmupMs }, call, () => {});

@@ -1,5 +1,5 @@
-// Builds the load generator in Go (etcd by its own client, NoriKV by plain gRPC) against the sources that Debian installs. The binary goes where temporary
-// files go and is made once a run.
+// Builds the Go load generator (etcd's own client, and plain gRPC for NoriKV) against Debian's Go source packages. The
+// binary is built once per run, in the temporary directory.
 import { execFile, execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -28,5 +28,5 @@ const build = async () => {
   return binary;
 };
 
-/** The path of the program. Rejects if it cannot be built, with the reason. */
+/** Resolves to the path of the binary, or rejects with the reason why it cannot be built. */
 export const goClient = () => (building ??= build());

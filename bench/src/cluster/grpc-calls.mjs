@@ -1,9 +1,10 @@
-// Unary gRPC on node:http2, byte for byte what generated clients send, with little work of its own: so a node is measured, not a library.
+// A minimal unary gRPC client on node:http2. It sends the same bytes as a generated client with less overhead, so that
+// the benchmark measures the node.
 import { connect } from 'node:http2';
 
 const PREFIX_BYTES = 5;
 
-/** A field of protobuf's type `bytes`. */
+/** Encodes a protobuf `bytes` field. */
 const field = (number, data) => {
   const length = [];
   let rest = data.length;
@@ -48,7 +49,7 @@ export const connectGrpc = async ({ endpoints }) => {
     put: (key, value) => ask(session, 'Put', framed([...field(1, key), ...field(2, value)])),
     get: async (key) => {
       const answer = await ask(session, 'Get', framed(field(1, key)));
-      // The answer to a key that is not there is empty.
+      // The response for a missing key is empty.
       return answer.length > 0 ? answer : undefined;
     },
     close: () => session.destroy(),

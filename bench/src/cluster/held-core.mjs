@@ -1,14 +1,14 @@
-// Times in which the kernel itself holds a core. DAMON, with which a machine's owner watches what memory is used, looks at it from a thread
-// that is not preempted on many kernels: for tens of milliseconds nobody else runs there. What is started meanwhile is told apart.
+// Detects intervals in which DAMON, the kernel's memory access monitor, occupies a core. Many kernels do not preempt
+// its thread, so it can block a core for tens of milliseconds. Operations that start then are reported separately.
 import { existsSync, openSync, readdirSync, readFileSync, readSync } from 'node:fs';
 
 const THREAD = 'kdamond';
 const NS_PER_MS = 1e6;
-/** What takes less is no more than the thread looking at the time. */
+/** Shorter runs are only the thread's periodic wakeups. */
 const HELD_MIN_MS = 0.1;
-/** Times with less between them are one. The kernel adds up what a thread has run every 4 ms at least. */
+/** Intervals closer than this are merged. The kernel updates a thread's run time at least every 4 ms. */
 const APART_MS = 5;
-/** What the held core has left undone delays others for so long. */
+/** The backlog from a blocked core delays other work for this long. */
 const AROUND_MS = 10;
 
 const isWatcher = (pid) => {
@@ -19,12 +19,12 @@ const isWatcher = (pid) => {
   }
 };
 
-/** When a core was held, while `look` is called every millisecond. */
+/** Records when a core was occupied. `look` must be called every millisecond. */
 class HeldCore {
   #file;
   #buffer = Buffer.alloc(64);
   #ranMs;
-  /** From and to, ascending. */
+  /** Intervals, in ascending order. */
   #times = [];
 
   constructor(pid) {
@@ -47,7 +47,7 @@ class HeldCore {
     else this.#times.push({ fromMs, toMs: nowMs });
   }
 
-  /** For each millisecond of a time, whether a core was held then, shortly before or shortly after. */
+  /** Returns a flag for each millisecond of the window: whether a core was occupied within `AROUND_MS` of it. */
   around({ fromMs, toMs }) {
     const held = new Uint8Array(Math.ceil(toMs - fromMs));
     const at = (ms) => Math.max(0, Math.floor(ms - fromMs));
@@ -56,7 +56,7 @@ class HeldCore {
   }
 }
 
-/** Undefined where there is no such thread, as on most machines. */
+/** Returns undefined if DAMON is not running, as on most machines. */
 export const watchHeldCore = () => {
   if (!existsSync('/proc')) return undefined;
   const pid = readdirSync('/proc').find((entry) => /^\d+$/.test(entry) && isWatcher(entry));

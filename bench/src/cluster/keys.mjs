@@ -1,14 +1,14 @@
-// Keys and values that every store gets. main.go of the client of etcd makes the same.
+// Keys and values for all stores. etcd-client/main.go generates the same keys.
 import { randomFillSync } from 'node:crypto';
 import { loadKeyHasher, SHARD_COUNT_DEFAULT } from 'norikv-protocol';
 
 /** Key number `index`. */
 export const keyAt = (index) => `bench:${String(index).padStart(12, '0')}`;
 
-/** `count` values that cannot be compressed. */
+/** Returns `count` incompressible values. */
 export const valuesOf = (count, bytes) => Array.from({ length: count }, () => randomFillSync(Buffer.alloc(bytes)));
 
-/** Numbers of keys, one in each of NoriKV's shards. */
+/** Returns one key index for each of NoriKV's shards. */
 export const keysOfAllShards = async () => {
   const hasher = await loadKeyHasher();
   const found = new Map();

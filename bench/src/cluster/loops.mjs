@@ -1,5 +1,5 @@
-// How operations are started, and what is kept of them. Latency is that of operations that were to start in the measured time, however
-// late their answer came; rates count the answers that came in it.
+// Load loops and latency recording. Latency covers operations scheduled within the measurement window, however late
+// they complete. Throughput counts responses received within the window.
 import { createHistogram } from 'node:perf_hooks';
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { watchHeldCore } from './held-core.mjs';
@@ -10,7 +10,7 @@ const ATTEMPTS_MAX = 100;
 const TICK_MS = 1;
 const REPORT_MS = 500;
 const STARTED_AT_ONCE = 1024;
-/** A tick that comes no later than this is in time; then what it starts is timed from the tick, else from when it was planned. */
+/** Operations are timed from their tick if it is at most this late, otherwise from their scheduled start. */
 const TICK_LATE_MS = 2;
 
 const nameOf = (error) => (typeof error?.code === 'string' ? error.code : (error?.message ?? String(error)));
@@ -60,10 +60,10 @@ class Record {
   }
 }
 
-/** A `Record` that also tells the latency of what was started while the kernel held no core. */
+/** A `Record` that also reports the latency of operations that started while DAMON was not occupying a core. */
 class ApartRecord extends Record {
   #heldCore;
-  /** Of each operation, in milliseconds: the start, counted from `fromMs`, and the latency. */
+  /** Two values per operation, in milliseconds: its start relative to `fromMs`, and its latency. */
   #operations;
   #length = 0;
 
@@ -92,7 +92,7 @@ class ApartRecord extends Record {
   }
 }
 
-/** Counts and latencies of `count` pieces of the time, each without its first `settleMs`. */
+/** Counts and latencies for `count` consecutive intervals, excluding the first `settleMs` of each. */
 class Pieces {
   #records;
   #fromMs;
@@ -165,7 +165,7 @@ export const writeAll = async ({ keys, callers }, write) => {
   return { keys };
 };
 
-/** `callers` that each wait for an answer before they ask again. */
+/** Each of `callers` waits for a response before it sends its next request. */
 export const closedLoop = async (job, call, announce) => {
   const window = windowOf(job);
   const record = recordOf(job, window);
@@ -179,7 +179,7 @@ export const closedLoop = async (job, call, announce) => {
   return record.summary();
 };
 
-/** So many operations a second, whether or not earlier ones are answered. */
+/** Starts operations at a fixed rate, whether or not earlier ones have completed. */
 export const openLoop = async (job, call, announce) => {
   const window = windowOf(job);
   const heldCore = job.pieces === undefined ? watchHeldCore() : undefined;
@@ -205,7 +205,7 @@ export const openLoop = async (job, call, announce) => {
     const isLate = nowMs - lastMs > TICK_LATE_MS + TICK_MS;
     for (const due = Math.floor((nowMs - beginMs) * perMs); started < due; started++) {
       void one(isLate ? beginMs + started / perMs : nowMs);
-      // Who has fallen behind must not start all that is due before it reads the first answer.
+      // Yield while working off a backlog, so that responses are read in between.
       if (started % STARTED_AT_ONCE === 0) await nextTurn();
     }
     lastMs = nowMs;
@@ -218,7 +218,7 @@ export const openLoop = async (job, call, announce) => {
   return record.summary();
 };
 
-/** A caller for each of `indexes`, which writes it again and again: how long was each without a successful write? */
+/** Runs one caller per key in `indexes`, and measures the longest interval without a successful write of each key. */
 export const gaps = async (job, write, announce) => {
   const window = windowOf(job);
   announce(window);
@@ -252,7 +252,7 @@ export const gaps = async (job, write, announce) => {
   };
 };
 
-/** A closed loop without an end. Calls `report` twice a second with the operations that have succeeded and failed. */
+/** An endless closed loop. Calls `report` twice a second with the counts of successful and failed operations. */
 export const endlessLoop = async ({ callers }, call, report) => {
   const totals = { done: 0, failed: 0 };
   setInterval(() => report(totals), REPORT_MS);

@@ -1,14 +1,14 @@
-// Nodes of NoriKV, each a process of its own as `norikv start` makes it.
+// A NoriKV cluster with one `norikv start` process per node.
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { freePorts, startProcess, until } from './servers.mjs';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
-/** What `norikv` sets for its nodes by itself (docs/decisions.md, "Memory"), which has to be said when Node is started with options. */
+/** The memory options that `norikv` sets itself (docs/decisions.md, "Memory"). Runs with Node options need them. */
 const MEMORY = { GLIBC_TUNABLES: 'glibc.malloc.hugetlb=1' };
 const YOUNG_GENERATION = ['--min-semi-space-size=8', '--max-semi-space-size=32'];
-/** Leaders count as spread evenly with no node so many shards ahead of another. */
+/** Leadership counts as balanced when the numbers of shards that the nodes lead differ by at most this. */
 const UNEVEN_MAX = 32;
 const ANSWER_TIMEOUT_MS = 5000;
 
@@ -48,7 +48,7 @@ const startNode = (at, gossip, dir, root, execArgv) => {
 const answerOf = async (http, path) =>
   (await fetch(`${http}${path}`, { signal: AbortSignal.timeout(ANSWER_TIMEOUT_MS) })).json();
 
-/** How many shards each store leads, by position. Leaders are counted from 1; 0 is none. */
+/** The number of shards that each store leads. `shardLeaders` is 1-based; 0 means no leader. */
 const ledBy = ({ shardLeaders, stores }) =>
   stores.map((_, at) => shardLeaders.filter((leader) => leader === at + 1).length);
 
@@ -61,7 +61,7 @@ class NoriCluster {
     this.https = ready.map(({ http }) => http);
   }
 
-  /** Waits until all nodes are known to live and to lead alike, so that nothing moves while something is measured. */
+  /** Waits until all nodes are alive and leadership is balanced, so that no rebalancing disturbs the measurement. */
   async settle() {
     if (this.servers.length === 1) return;
     await until('the nodes agree on leaders that are spread evenly', this.servers, async () => {
@@ -98,7 +98,7 @@ class NoriCluster {
     return Promise.all(this.https.map(async (http) => (await answerOf(http, '/health')).activeShards));
   }
 
-  /** The process of the node that leads most shards. */
+  /** The process of the node that leads the most shards. */
   async leader() {
     const view = await answerOf(this.https[0], '/meta/cluster');
     const led = ledBy(view);
@@ -108,9 +108,9 @@ class NoriCluster {
 }
 
 /**
- * @param servers where the processes are put as they start
+ * @param servers receives each process as it starts
  * @param root the checkout that the nodes run from
- * @param execArgv for the node of a name, options for Node
+ * @param execArgv returns the Node options for a node name
  */
 export const openNori = async ({ nodes, dir, servers, root = ROOT, execArgv = () => [] }) => {
   const gossip = (await freePorts(nodes)).map((port) => `127.0.0.1:${port}`);

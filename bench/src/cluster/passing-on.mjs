@@ -1,4 +1,5 @@
-// What it costs a caller to ask a node that does not lead the key: the same operation by turns at the leader and at another node.
+// Measures the latency that forwarding adds, by sending each operation alternately to the key's leader and to another
+// node.
 import { loadKeyHasher } from 'norikv-protocol';
 import { median } from '../median.mjs';
 import { connectGrpc } from './grpc-calls.mjs';
@@ -8,7 +9,7 @@ import { withCluster } from './workloads.mjs';
 const VALUE_BYTES = 100;
 const KEYS = 1000;
 
-/** For each of the first keys, the position of the node that leads it. */
+/** Returns the index of the leader's node for each of the first `KEYS` keys. */
 const leadersOf = async ({ endpoints, https }) => {
   const { shardLeaders, stores, shardCount } = await (await fetch(`${https[0]}/meta/cluster`)).json();
   const hasher = await loadKeyHasher();
@@ -18,7 +19,7 @@ const leadersOf = async ({ endpoints, https }) => {
   });
 };
 
-/** `{ addedMs, directMs, passedMs }`, medians of one caller on three nodes. */
+/** Returns `{ addedMs, directMs, passedMs }`: medians for one caller on three nodes. */
 export const passingOn = (operation) => (store, plan) =>
   withCluster(store, 3, { ...plan, valueBytes: VALUE_BYTES }, async (cluster) => {
     const leaders = await leadersOf(cluster);

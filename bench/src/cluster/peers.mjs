@@ -1,9 +1,9 @@
-// The peers' servers, as Debian packages them: etcd, one or three members, and Redis. Both with every write synced.
+// Starts the peer servers as Debian packages them: etcd with one or three members, and Redis. Both fsync every write.
 import { join } from 'node:path';
 import { freePorts, startProcess, until } from './servers.mjs';
 
 const TOKEN = 'norikv-bench';
-/** etcd refuses writes beyond 2 GiB unless told otherwise, which a minute of puts comes near. */
+/** etcd's default quota is 2 GiB, which a minute of puts nearly reaches. */
 const QUOTA_BYTES = 8 * 2 ** 30;
 
 const post = async (url, body) =>
@@ -15,7 +15,7 @@ class EtcdCluster {
     this.endpoints = endpoints;
   }
 
-  /** Position of the member that leads; undefined if they do not agree on one. */
+  /** Returns the leader's index, or undefined if the members do not agree on one. */
   async leaderAt() {
     const status = await Promise.all(
       this.endpoints.map((endpoint) => post(`http://${endpoint}/v3/maintenance/status`, {})),

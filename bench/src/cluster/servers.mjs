@@ -1,11 +1,11 @@
-// Processes of servers: started, watched, and gone at the end whatever happens. What they say on stderr is kept for the error message.
+// Manages server processes: starts them, keeps the tail of their stderr for error messages, and kills them on exit.
 import { spawn } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { freePort } from 'nori-testkit';
 
 const WORDS_MAX = 2000;
 const POLL_MS = 100;
-/** A loaded machine elects and connects slowly. */
+/** Generous, because elections and connections are slow on a loaded machine. */
 const PATIENCE_MS = 60_000;
 
 const running = new Set();
@@ -19,7 +19,7 @@ export const stopServers = () => {
 process.once('exit', stopServers);
 
 /**
- * Starts a program that ends with this one.
+ * Starts a child process that is killed when this process exits.
  * @returns `{ name, child, pid, lastWords(), hasEnded(), end(signal) }`
  */
 export const startProcess = (name, command, args, options = {}) => {
@@ -53,7 +53,7 @@ export const startProcess = (name, command, args, options = {}) => {
   };
 };
 
-/** Refuses figures of servers of which one has ended by itself. */
+/** Throws if a server has exited unexpectedly, which would invalidate the result. */
 export const assertAlive = (servers) => {
   for (const server of servers) {
     if (server.hasEnded())
@@ -61,7 +61,7 @@ export const assertAlive = (servers) => {
   }
 };
 
-/** Waits until `holds` says so; answers that fail count as no. */
+/** Polls until `holds` resolves to true. A rejection counts as false. */
 export const until = async (what, servers, holds) => {
   const endMs = performance.now() + PATIENCE_MS;
   for (;;) {
@@ -72,5 +72,5 @@ export const until = async (what, servers, holds) => {
   }
 };
 
-/** `count` different ports of the loopback that are free for TCP and UDP, and that no connection takes before a server does. */
+/** Returns `count` distinct loopback ports that are free for TCP and UDP, and that no outgoing connection will take. */
 export const freePorts = (count) => Promise.all(Array.from({ length: count }, () => freePort()));

@@ -1,5 +1,4 @@
-// What is measured of a cluster. Each measurement starts new servers with empty directories, writes all keys first, and removes
-// everything at the end. Results carry what the table's notes tell.
+// Cluster workloads. Each starts fresh servers with empty directories, preloads all keys, and cleans up afterwards.
 import { mkdirSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { cpuSecondsOf, peakResidentMibOf, residentMibOf } from '../process-stats.mjs';
@@ -15,13 +14,13 @@ const KEYS = 100_000;
 const VALUE_BYTES = 1024;
 const CALLERS_OF_WRITE_ALL = 512;
 const CLIENTS_OF_WRITE_ALL = 16;
-/** Flushes and compactions of what was written are over by then. */
+/** Time for the flushes and compactions of the preload to finish. */
 const SETTLE_MS = 3000;
-/** So many connections of Go clients are tried. */
+/** Connection counts to try for the Go clients. */
 const CLIENTS_TRIED = [8, 16, 32, 64];
 const TRIAL = { warmupMs: 500, durationMs: 2000 };
 const QUICK_TRIAL = { warmupMs: 200, durationMs: 500 };
-/** How long writes go on before and after the node is killed. */
+/** Duration of the write load before and after the node is killed. */
 const BEFORE_KILL_MS = 5000;
 const AFTER_KILL_MS = 20_000;
 
@@ -37,7 +36,7 @@ const OPEN = { nori: openNori, etcd: openEtcd, etcd3: openEtcd, redis: openRedis
 const base = ({ quick, valueBytes = VALUE_BYTES }) => ({ keys: quick ? KEYS / 10 : KEYS, valueBytes });
 const timesOf = ({ warmupS, durationS }) => ({ warmupMs: warmupS * 1000, durationMs: durationS * 1000 });
 
-/** Runs `use(cluster)` with new servers that hold all keys. */
+/** Runs `use(cluster)` on fresh servers with all keys preloaded. */
 export const withCluster = (store, nodes, plan, use) =>
   inEmptyDirectory(store, async (dir) => {
     mkdirSync(dir, { recursive: true });
@@ -51,7 +50,7 @@ export const withCluster = (store, nodes, plan, use) =>
       await sleep(plan.quick ? SETTLE_MS / 3 : SETTLE_MS);
       return await use(cluster);
     } finally {
-      // Under a profiler they have something to write as they end.
+      // Under a profiler, the servers need a clean exit to write their profiles.
       await Promise.all(servers.map((server) => server.end(plan.execArgvOf === undefined ? 'SIGKILL' : 'SIGTERM')));
     }
   });
@@ -62,8 +61,8 @@ const writeAll = async (store, { servers, endpoints }, plan) => {
 };
 
 /**
- * The connections with which a Go client is fastest at a job: how many, and whether to the leader or spread over all members. Other
- * clients have one connection a node and find the nodes themselves.
+ * Finds the fastest connection setup for a Go client: the number of connections, and whether they go to the leader or
+ * to all members. Other clients discover the nodes and use one connection per node.
  */
 const connectionsOf = async (store, cluster, job, plan) => {
   const { endpoints } = cluster;
@@ -90,8 +89,8 @@ const measured = async (store, job, cluster, plan) => {
 };
 
 /**
- * As many operations as `callers` get through, each waiting for its answer before it asks again.
- * @param client asks NoriKV instead of norikv-client; see generate.mjs
+ * Closed-loop load: each of `callers` waits for a response before it sends its next request.
+ * @param client replaces norikv-client as the driver for NoriKV; see generate.mjs
  */
 export const load =
   ({ nodes, operation, callers, client }) =>
@@ -102,9 +101,7 @@ export const load =
       return measured(driver, { ...job, ...(await connectionsOf(driver, cluster, job, plan)) }, cluster, plan);
     });
 
-/**
- * Operations at half of the greatest rate that the store measured first reaches with `callers`, started at their times: all get the same rate.
- */
+/** Open-loop load at half the peak throughput of the first store measured. All stores receive that same rate. */
 export const halfLoad = ({ nodes, operation, callers }) => {
   let greatestPerSecond;
   return (store, plan) =>
@@ -120,7 +117,7 @@ export const halfLoad = ({ nodes, operation, callers }) => {
     });
 };
 
-/** Nothing is asked of the nodes, which hold all keys and so all shards. */
+/** Measures CPU and memory of preloaded nodes that receive no requests. */
 export const idle =
   ({ nodes }) =>
   (store, plan) =>
@@ -142,7 +139,7 @@ export const idle =
       };
     });
 
-/** The node that leads is killed while as many callers as there are shards write a key each. */
+/** Kills the node with the most leaderships while one caller per shard keeps writing its key. */
 export const failover =
   ({ nodes }) =>
   (store, plan) =>

@@ -1,5 +1,5 @@
-// The same work through NoriLevel, the layer of the abstract-level family, and through the Lsm beneath it. Keys and values are bytes on both
-// sides, so that the layer is measured and not UTF-8; what is acknowledged is with the operating system, so that the disk is not.
+// Runs the same work through NoriLevel, the abstract-level adapter, and directly on Lsm. Keys and values are bytes and
+// writes are not synced, so that neither UTF-8 coding nor the disk hides the adapter's overhead.
 import { checksumOf, KEY_BYTES, shuffledEntries } from '../storage/data.mjs';
 import { noriOptions } from '../storage/settings.mjs';
 import { check, checkContents, measurePasses, secondsSince } from '../storage/workloads.mjs';
@@ -17,7 +17,7 @@ const openLsm = async (dir) => {
     walk: async (visit) => {
       for await (const [key, value] of db.scan()) visit(key, value);
     },
-    // It has no call that gives many entries at a time.
+    // Lsm has no batched iteration API.
     walkMany: async (visit) => {
       for await (const [key, value] of db.scan()) visit(key, value);
     },
@@ -58,7 +58,7 @@ const cpuMicrosSince = (before) => {
 const operationsOf = ({ keys, values }, from) =>
   keys.slice(from, from + BATCH).map((key, i) => ({ type: 'put', key, value: values[from + i] }));
 
-/** Puts of which so many are called together and awaited together. */
+/** Issues and awaits puts in batches of `IN_FLIGHT`. */
 const putTogether = async ({ db }, { keys, values }) => {
   for (let from = 0; from < keys.length; from += IN_FLIGHT) {
     const puts = [];
@@ -71,7 +71,7 @@ const batches = async ({ db }, entries) => {
   for (const operations of entries.batches) await db.batch(operations);
 };
 
-/** A tenth of the entries in another directory first, then all of them in an empty one. */
+/** Measures writes to an empty store, after a warm-up with a tenth of the entries in another one. */
 const measureWrites =
   (write) =>
   async ({ side, dir, keys: count }) => {
@@ -132,7 +132,7 @@ const iterate =
     return sum;
   };
 
-/** All entries in tables of the last level, and every key read twice before it counts. */
+/** Measures reads of a fully compacted store, after reading every key twice as a warm-up. */
 const measureReads =
   (passOf) =>
   async ({ side, dir, keys: count }) => {

@@ -1,11 +1,11 @@
-// What many range tombstones cost those who read what they do not hide, and what of the hidden is left after a compaction.
+// Measures the read overhead of many range tombstones, and the space left after compacting them.
 import { checksumOf, keyOf, shuffledEntries } from '../storage/data.mjs';
 import { tableBytesOf } from '../storage/disk.mjs';
 import { noriOptions } from '../storage/settings.mjs';
 import { check, measurePasses } from '../storage/workloads.mjs';
 
 const BATCH = 1000;
-/** Neighbouring keys that one tombstone hides. */
+/** Adjacent keys covered by one tombstone. */
 const HIDDEN_KEYS = 2;
 
 const openNori = async (dir, options) => {
@@ -13,7 +13,7 @@ const openNori = async (dir, options) => {
   return Lsm.open({ dir, ...noriOptions(), ...options });
 };
 
-/** All in tables of the last level. */
+/** Writes all entries and compacts them into the last level. */
 const fillSettled = async (dir, { keys, values }) => {
   const db = await openNori(dir);
   for (let from = 0; from < keys.length; from += BATCH) {
@@ -23,7 +23,7 @@ const fillSettled = async (dir, { keys, values }) => {
   await db.close();
 };
 
-/** Range after range, evenly over the keys; they are flushed and stay where they are. */
+/** Deletes evenly spaced ranges, then flushes the tombstones without compacting them. */
 const deleteRanges = async (dir, keys, ranges) => {
   const db = await openNori(dir, { autoCompact: false });
   for (let i = 0; i < ranges; i++) {
@@ -47,11 +47,11 @@ const walk = (db) => {
   return { entries, sum };
 };
 
-/** Bytes of tables after a compaction over those of a database that never held anything but what is left. Closes the database. */
+/** Table bytes after compaction, relative to a database that only ever held the remaining keys. Closes `db`. */
 const spaceAfterCompaction = async (db, dir, left) => {
   await db.compact();
   check(db.stats().rangeTombstones === 0, 'no range tombstone is left');
-  // What it does not need any more is gone when it is closed.
+  // Closing deletes the obsolete tables.
   await db.close();
   const bytes = tableBytesOf(`${dir}/data`);
   await fillSettled(`${dir}/left`, left);

@@ -1,4 +1,4 @@
-// What should cost next to nothing: a snapshot, and opening a database in which nothing is.
+// Operations that should be nearly free: taking a snapshot, and opening an empty database.
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { createHistogram } from 'node:perf_hooks';
@@ -10,7 +10,7 @@ import { check } from '../storage/workloads.mjs';
 const SNAPSHOTS_A_TURN = 10_000;
 const WARM_UP_SHARE = 0.1;
 
-/** Opening and closing a snapshot; that of classic-level closes asynchronously, that of lmdb is a read transaction. */
+/** Opens and closes a snapshot. classic-level closes asynchronously; lmdb uses a read transaction. */
 const SNAPSHOT = {
   nori: (db) => db.snapshot().close(),
   'classic-level': (db) => db.snapshot().close(),
@@ -23,7 +23,7 @@ const openAndClose = async (store, db, times) => {
     const end = Math.min(times, from + SNAPSHOTS_A_TURN);
     if (store === 'classic-level') for (let i = from; i < end; i++) await once(db);
     else for (let i = from; i < end; i++) once(db);
-    // What is done when others have their turn belongs to the cost.
+    // Yield, so that deferred cleanup is included in the cost.
     await nextTurn();
   }
 };
@@ -62,7 +62,7 @@ const OPEN = {
 
 const millisecondsOf = (histogram) => ({ median: histogram.percentile(50) / 1e6, p99: histogram.percentile(99) / 1e6 });
 
-/** Opens `times` databases that are not there yet, then each of them again. */
+/** Creates `times` databases, then reopens each. */
 const openEmpty = async ({ store, dir, times }) => {
   const open = await OPEN[store]();
   const parent = join(dir, 'databases');

@@ -1,4 +1,4 @@
-// Copies of a whole database: a checkpoint, an export as tables, and taking such tables in.
+// Whole-database operations: checkpoint, table export and ingestion.
 import { mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -16,7 +16,7 @@ const openDefault = async (dir) => {
   return Lsm.open({ dir });
 };
 
-/** Fills a database of default options with `bytes` of keys and values, all of it in settled tables. */
+/** Fills a database that has default options with `bytes` of keys and values, and compacts it. */
 const fillTables = async ({ dir, bytes }) => {
   const db = await openDefault(dir);
   const count = entriesOf(bytes);
@@ -33,7 +33,7 @@ const fillTables = async ({ dir, bytes }) => {
   return {};
 };
 
-/** Writes all of the database in `dir` as tables of `target`. */
+/** Exports the database in `dir` as tables in `target`. */
 const exportAll = async ({ dir, target }) => {
   const db = await openDefault(dir);
   const { entries, bytes } = await db.exportTables(target);
@@ -44,7 +44,7 @@ const exportAll = async ({ dir, target }) => {
 const checkValue = (value, index) =>
   check(value !== undefined && Buffer.compare(value, valueBytesOf(index)) === 0, `the value of ${index} in the copy`);
 
-/** Makes files and their names as durable as what a checkpoint acknowledges. */
+/** Syncs the files and their directory, to match the durability of a checkpoint. */
 const syncAll = async (dir) => {
   for (const name of ['.', ...readdirSync(dir)]) {
     const file = await open(join(dir, name), 'r');
@@ -67,7 +67,7 @@ const copierOf = async (store, dir) => {
   return { copy, close };
 };
 
-/** Several copies of the store in `dir`, one after the other: the median of their times, the maximum of the event loop's. */
+/** Copies the store in `dir` several times. Returns the median duration and the maximum event loop lag. */
 const checkpoint = async ({ store, dir, target, bytes, times }) => {
   const { copy, tableBytes, close } = await copierOf(store, dir);
   const results = [];
@@ -88,7 +88,7 @@ const checkpoint = async ({ store, dir, target, bytes, times }) => {
   };
 };
 
-/** Takes the tables of `tables` into a new database. */
+/** Ingests the tables in `tables` into a new database. */
 const ingest = async ({ dir, tables, entries }) => {
   const paths = readdirSync(tables).map((name) => join(tables, name));
   const db = await openDefault(dir);

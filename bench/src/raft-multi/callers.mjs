@@ -1,4 +1,4 @@
-// Who proposes and reads: in the process of the node that leads, since MultiRaft is a library and has no clients of its own.
+// Load loops for MultiRaft. They run in the leader's process, because MultiRaft is a library without a client protocol.
 import { createHistogram } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 
@@ -15,7 +15,7 @@ const summary = (histogram) => ({
 
 const record = (histogram, ms) => histogram.record(Math.max(1, Math.round(ms * NS_PER_MS)));
 
-/** `callers` that each wait for the answer before they propose again, each time to the next group. */
+/** Closed loop: each of `callers` waits for its proposal to complete, then proposes to the next group. */
 export const proposeInTurns = async ({ groups, callers, warmupMs, durationMs, data }) => {
   const histogram = createHistogram();
   const startMs = performance.now() + warmupMs;
@@ -43,9 +43,9 @@ export const proposeInTurns = async ({ groups, callers, warmupMs, durationMs, da
 };
 
 /**
- * So many proposals a second, whether or not earlier ones are answered. Latency counts from when a proposal was planned, so that a
- * stall is seen by all that had to wait for it.
- * @returns `{ mark(), stop() }`: `mark` tells what came since the last one
+ * Open loop at a fixed proposal rate. Latency is measured from each proposal's scheduled start, which avoids
+ * coordinated omission.
+ * @returns `{ mark(), stop() }`; `mark` returns the statistics since its previous call
  */
 export const proposeAtRate = ({ group, perSecond, data }) => {
   const startMs = performance.now();
@@ -81,7 +81,7 @@ export const proposeAtRate = ({ group, perSecond, data }) => {
   };
 };
 
-/** Lease reads of `distinct` groups in each turn of the event loop. A read that the lease does not allow counts as missed. */
+/** Performs lease reads on `distinct` groups per event loop iteration. A read without a valid lease is a miss. */
 export const readByLease = async ({ groups, distinct, warmupMs, durationMs }) => {
   let reads = 0;
   let missed = 0;

@@ -1,4 +1,4 @@
-// One measurement of MultiRaft in a process of its own: the job comes as JSON on the command line, the result goes to the parent.
+// Child process for one MultiRaft measurement. It takes a JSON job as its argument and sends the result to its parent.
 import { multiWorkloads } from './workloads.mjs';
 
 const job = JSON.parse(process.argv[2]);

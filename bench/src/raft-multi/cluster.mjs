@@ -1,4 +1,4 @@
-// Three nodes, in this process or each in one of its own, behind the same methods.
+// Three nodes behind one interface, either in this process or in one process each.
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -7,7 +7,7 @@ import { BenchNode } from './node.mjs';
 
 const NODE_PROCESS = fileURLToPath(new URL('./node-process.mjs', import.meta.url));
 const POLL_MS = 20;
-/** Elections, and what compaction leaves behind, are over by then. */
+/** Time for elections and log compaction to finish. */
 const REST_MS = 2000;
 
 class LocalNode {
@@ -17,7 +17,7 @@ class LocalNode {
     return this.#node[method](argument);
   }
 
-  /** As near to the end of a process as one comes in it: nothing is sent any more, the connections end. */
+  /** The closest in-process equivalent of a kill: the node stops sending and closes its connections. */
   kill() {
     return this.#node.close();
   }
@@ -74,7 +74,7 @@ class Cluster {
     this.nodes = nodes;
   }
 
-  /** In one process they share what is measured of the process. */
+  /** Nodes in one process share that process's CPU and heap measurements. */
   get nodesPerProcess() {
     return this.form === 'one' ? this.nodes.length : 1;
   }
@@ -87,14 +87,14 @@ class Cluster {
     return Promise.all(this.nodes.map((node) => node.call(method, argument)));
   }
 
-  /** Who is to follow exists first, so that who is to lead is elected at once. */
+  /** Creates the followers first, so that the preferred leaders are elected immediately. */
   async createGroups(what) {
     await this.all('createGroups', { ...what, led: false });
     await this.all('createGroups', { ...what, led: true });
     await this.awaitLeaders(what);
   }
 
-  /** Waits until groups are led, each where it is to be. */
+  /** Waits until each node leads its share of the groups. */
   async awaitLeaders({ count, leader }) {
     const wanted = [1, 2, 3].map((n) =>
       leader === undefined ? Math.floor((count + 3 - n + 1) / 3) : n === leader ? count : 0,

@@ -1,12 +1,12 @@
-// State machines for the benchmark. They keep nothing, so that what is measured is Raft.
+// State machines that store nothing, so that the benchmark measures only Raft.
 import { open, rm } from 'node:fs/promises';
 
 const CHUNK = new Uint8Array(256 * 1024).fill(7);
-/** So much is written before it is synced: a gibibyte in the page cache would hold up everyone else's syncs. */
+/** Bytes written between syncs. A gibibyte of dirty pages would delay the log's syncs. */
 const SYNC_BYTES = 2 ** 20;
 const noConfig = { voters: [], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
 
-/** Counts what it applies. What is applied counts as durable at once, so the log is compacted behind it. */
+/** Counts applied entries. It reports them as durable immediately, so the log can be compacted. */
 export class CountingMachine {
   constructor(voters, isFirst = true) {
     this.mark = isFirst
@@ -42,7 +42,7 @@ export class CountingMachine {
   }
 }
 
-/** Its snapshot has `bytes` bytes, made up as they are read. Who receives it writes it to a file and syncs that. */
+/** Generates a snapshot of `bytes` bytes on the fly. The receiver writes it to a file and syncs it. */
 export class LargeMachine extends CountingMachine {
   constructor(voters, isFirst, bytes, path) {
     super(voters, isFirst);

@@ -1,4 +1,4 @@
-// A node in a process of its own: does what its parent asks for, and ends with it.
+// Child process for one node. It executes method calls from its parent and exits when the parent disconnects.
 import { BenchNode } from './node.mjs';
 
 const node = new BenchNode();

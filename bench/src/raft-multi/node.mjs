@@ -1,5 +1,5 @@
-// One node: MultiRaft over TCP, with its log on disk. What is done with it is a method each, with arguments and answers that also go
-// between processes.
+// One node: MultiRaft over TCP with its log on disk. Method arguments and results are serializable, so the node can be
+// driven from another process.
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MultiRaft } from 'nori-raft';
@@ -22,7 +22,7 @@ const heapBytes = async () => {
   return heapUsed + external;
 };
 
-/** The node that is to lead a group: each leads a third. */
+/** The preferred leader of a group. Each node leads a third of the groups. */
 const preferredOf = (groupId) => (groupId % NODES.length) + 1;
 
 export class BenchNode {
@@ -56,7 +56,7 @@ export class BenchNode {
     this.transport.setPeers(new Map(addresses));
   }
 
-  /** @param what.led the groups that this node is to lead, or the others */
+  /** @param what.led true to create the groups that this node should lead, false for the others */
   async createGroups({ first = 1, count, led, leader }) {
     const creating = [];
     for (let groupId = first; groupId < first + count; groupId++) {
@@ -86,7 +86,7 @@ export class BenchNode {
     return this.#led().length;
   }
 
-  /** Resolves when this and the other nodes that are alive lead all groups; the wall clock then. */
+  /** Resolves with the wall-clock time at which every group has a leader among the `alive` nodes. */
   async ledBy({ alive, count }) {
     const isLed = ({ role, leader }) =>
       role === 'leader' || (leader !== 0 && leader !== this.number && alive.includes(leader));
@@ -98,7 +98,7 @@ export class BenchNode {
     }
   }
 
-  /** Proposes once to each group it leads; the wall clock when all are applied. */
+  /** Proposes to each group that this node leads. Resolves with the wall-clock time at which all are applied. */
   async proposeToAll({ bytes, times = 1 }) {
     const data = new Uint8Array(bytes);
     for (let i = 0; i < times; i++) await Promise.all(this.#led().map((group) => group.propose(data)));

@@ -1,4 +1,4 @@
-// What is measured of MultiRaft. Every workload runs in a process of its own, or in that and three more.
+// MultiRaft workloads. Each runs in a separate process, optionally with three more for the nodes.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { openCluster } from './cluster.mjs';
 
@@ -13,7 +13,7 @@ const withCluster = async ({ form, dir }, use) => {
   }
 };
 
-/** CPU time of all nodes while `work` runs, as a share of one core, percent. */
+/** Adds the total CPU usage of all nodes during `work`, in percent of a core, to its result. */
 const withCpu = async (cluster, work) => {
   const before = await cluster.all('stats');
   const result = await work();
@@ -26,7 +26,7 @@ const withCpu = async (cluster, work) => {
   return { ...result, cpuPercent, writes };
 };
 
-/** One group, whose leader is called. */
+/** Proposals to the leader of a single group. */
 const oneGroup = (job) =>
   withCluster(job, async (cluster) => {
     await cluster.createGroups({ count: 1, leader: 1 });
@@ -34,7 +34,7 @@ const oneGroup = (job) =>
     return withCpu(cluster, () => cluster.node(1).call('proposeInTurns', { callers, bytes, warmupMs, durationMs }));
   });
 
-/** Callers at all nodes, each at the groups that its node leads. */
+/** Callers on every node propose to the groups that their node leads. */
 const manyGroups = (job) =>
   withCluster(job, async (cluster) => {
     const { groups, callers, bytes, warmupMs, durationMs } = job;
@@ -50,11 +50,11 @@ const manyGroups = (job) =>
     });
   });
 
-/** Groups that have seen some traffic and see none now. */
+/** CPU and heap of groups that are idle after some traffic. */
 const idle = (job) =>
   withCluster(job, async (cluster) => {
     const { groups, bytes, entries, durationMs } = job;
-    // Code and what is made once are none of the groups'.
+    // Warm up, so that compiled code and one-time allocations are not counted.
     await cluster.createGroups({ first: groups + 1, count: 6 });
     await cluster.all('proposeToAll', { bytes, times: entries });
     await sleep(2000);
@@ -63,7 +63,7 @@ const idle = (job) =>
     await cluster.all('createGroups', { count: groups, led: true });
     await cluster.awaitLeaders({ count: groups + 6 });
     await cluster.all('proposeToAll', { bytes, times: entries });
-    // Until all logs are compacted and nothing has to be told any more.
+    // Wait for log compaction and the last commit notifications.
     await sleep(3000);
     const after = await cluster.node(1).call('heap');
     const { cpuPercent, elections } = await withCpu(cluster, async () => {
@@ -81,7 +81,7 @@ const idle = (job) =>
     };
   });
 
-/** A node is killed; until the others know a leader among them for every group. */
+/** Kills a node and measures the time until every group has a leader among the survivors. */
 const failover = (job) =>
   withCluster(job, async (cluster) => {
     const { groups, bytes } = job;
@@ -100,7 +100,7 @@ const failover = (job) =>
     };
   });
 
-/** Reads at one node, of as many groups as it leads; all nodes are otherwise idle. */
+/** Lease reads on one node that leads all groups. The nodes are otherwise idle. */
 const leaseReads = (job) =>
   withCluster(job, async (cluster) => {
     const { groups, distinct, warmupMs, durationMs } = job;
@@ -108,7 +108,7 @@ const leaseReads = (job) =>
     return withCpu(cluster, () => cluster.node(1).call('readByLease', { distinct, warmupMs, durationMs }));
   });
 
-/** A replica of another group joins whose state is large, while one group is proposed to at a steady rate. */
+/** One group receives proposals at a fixed rate while another sends a large snapshot to a new replica. */
 const snapshot = (job) =>
   withCluster(job, async (cluster) => {
     const { bytes, perSecond, snapshotBytes, warmupMs, beforeMs } = job;

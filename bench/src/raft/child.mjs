@@ -1,4 +1,4 @@
-// One measurement of the Raft core in a process of its own: the job comes as JSON on the command line, the result goes to the parent.
+// Child process for one Raft core measurement. It takes a JSON job as its argument and sends the result to its parent.
 import { simulate } from './simulation.mjs';
 import { raftWorkloads } from './workloads.mjs';
 

@@ -1,10 +1,10 @@
-// A group of cores in one process that pass messages to each other in memory, each with a log in memory.
+// A Raft group of `RaftCore` instances in one process, with in-memory logs and message passing.
 import { MemoryStorage, RaftCore } from 'nori-raft';
 
-/** The longest an election may take, in ticks of all replicas; far more than it takes. */
+/** A generous bound on the number of election attempts. */
 const TICKS_MAX = 1000;
 
-/** A replica and what drives it. What was sent waits in `outbox` until someone delivers it. */
+/** A replica and its driver. Sent messages stay in `outbox` until the group delivers them. */
 class Member {
   outbox = [];
   appliedEntries = 0;
@@ -14,7 +14,7 @@ class Member {
     this.core = new RaftCore({ id, storage: this.storage, random });
   }
 
-  /** Does what the core asks for, until it asks for nothing. */
+  /** Processes `Ready` batches until none is left. */
   settle() {
     const { core, storage } = this;
     while (core.hasReady()) {
@@ -30,14 +30,14 @@ class Member {
     }
   }
 
-  /** Takes what is to be sent. */
+  /** Drains the outbox. */
   takeOutbox() {
     const taken = this.outbox;
     this.outbox = [];
     return taken;
   }
 
-  /** Drops the log up to `kept` entries before its end. */
+  /** Compacts the log, keeping the last `kept` applied entries. */
   compact(kept) {
     const index = this.core.appliedIndex;
     this.storage.createSnapshot(index, this.core.config);
@@ -52,7 +52,7 @@ export class Group {
     this.members = voters.map((id) => new Member(id, voters, random));
   }
 
-  /** Replica 1 leads afterwards. */
+  /** Makes replica 1 the leader. */
   elect() {
     const [first] = this.members;
     for (let tick = 0; first.core.role !== 'leader'; tick++) {
@@ -66,7 +66,7 @@ export class Group {
     return this.members[0];
   }
 
-  /** One turn of each replica: what was sent in the last turn arrives, and it does what it has to. */
+  /** Delivers the messages of the previous round, then lets each replica process its `Ready` batches. */
   turn() {
     const { members } = this;
     const sent = members.map((member) => member.takeOutbox());
@@ -78,7 +78,7 @@ export class Group {
     return this.members.every(({ core, outbox }) => outbox.length === 0 && !core.hasReady());
   }
 
-  /** Turns until nobody has anything to do. */
+  /** Runs rounds until all replicas are idle. */
   settle() {
     do this.turn();
     while (!this.isQuiet);

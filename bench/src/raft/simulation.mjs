@@ -1,4 +1,4 @@
-// How much faster than real time the simulator of nori-raft's tests runs, checks included.
+// Measures how much faster than real time nori-raft's test simulator runs, including its checks.
 import { rmSync } from 'node:fs';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { build } from 'esbuild';
@@ -6,7 +6,7 @@ import { build } from 'esbuild';
 const WORKSPACE = new URL('../../../', import.meta.url);
 const ENTRY = fileURLToPath(new URL('packages/nori-raft/test/sim/run-seeds.ts', WORKSPACE));
 
-/** The simulator is TypeScript and part of the tests: it is bundled with the sources of the packages it uses. */
+/** The simulator is TypeScript test code, so it is bundled with the sources of the packages that it uses. */
 const bundle = async (outfile) => {
   const names = ['nori-raft', 'nori-testkit'];
   const sourceOf = (name) => fileURLToPath(new URL(`packages/${name}/src/index.ts`, WORKSPACE));
@@ -23,7 +23,7 @@ const bundle = async (outfile) => {
   });
 };
 
-/** Virtual seconds per second over seeds 1 to `seeds`. Every one must pass. */
+/** Returns virtual time per real time over seeds 1 to `seeds`. Throws if a seed fails. */
 export const simulate = async ({ seeds, warmupSeeds, dir }) => {
   const outfile = `${dir}/simulator.mjs`;
   await bundle(outfile);

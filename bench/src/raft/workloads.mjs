@@ -1,4 +1,4 @@
-// What is measured of the core alone. Every workload runs in a process of its own.
+// Workloads for the Raft core. Each runs in a separate process.
 import { Group } from './group.mjs';
 
 const NS_PER_MS = 1e6;
@@ -8,7 +8,7 @@ const LOG_ENTRIES_KEPT = 1024;
 
 const nowNs = () => Number(process.hrtime.bigint());
 
-/** Appends on the way to each follower, and how many of them are answered in a round. */
+/** In-flight appends per follower, and the number acknowledged per round. */
 const WINDOW = 128;
 const ANSWERED = 64;
 
@@ -29,8 +29,8 @@ const answerOf = (from, term, index) => ({
 });
 
 /**
- * The cost of `step` for one append answer. Followers 2 and 3 of a leader of three have `WINDOW` appends of one entry on the way
- * and answer one after the other, in turn: so every second answer commits an entry, and is told on. Proposing and Readys are
+ * Measures `step` for one append response. Both followers have `WINDOW` single-entry appends in flight and respond
+ * alternately, so every second response advances and broadcasts the commit index. Proposals and `Ready` processing are
  * not timed.
  */
 const stepAnswers = ({ valueBytes, durationMs, warmupMs }) => {
@@ -71,8 +71,8 @@ const stepAnswers = ({ valueBytes, durationMs, warmupMs }) => {
 };
 
 /**
- * Entries per second from `proposeMany` of a batch until all three replicas have applied them. A batch is proposed in each turn, so
- * several are on the way.
+ * Measures entries per second from `proposeMany` until all three replicas have applied them. Each round proposes one
+ * batch, so several are in flight.
  */
 const commitBatches = ({ batch, valueBytes, durationMs, warmupMs }) => {
   const group = new Group(3);
@@ -110,8 +110,8 @@ const collect = async () => {
 };
 
 /**
- * Memory of a replica at rest, its log in memory included: groups of three voters, elected, with entries applied everywhere and
- * compacted to the last few.
+ * Measures the memory of an idle replica, including its in-memory log. Each group has three voters and a leader, has
+ * applied all entries, and has compacted all but the last few.
  */
 const restingGroups = async ({ replicas, entries, kept, valueBytes }) => {
   const make = () => {
@@ -128,7 +128,7 @@ const restingGroups = async ({ replicas, entries, kept, valueBytes }) => {
     }
     return group.members.map(({ core, storage }) => ({ core, storage }));
   };
-  // What is made once, and code that is compiled, is none of the groups'.
+  // Warm up, so that one-time allocations and compiled code are not counted.
   for (let i = 0; i < 20; i++) make();
   const before = await collect();
   const groups = [];

@@ -1,4 +1,4 @@
-// One measurement in a process of its own: the job comes as JSON on the command line, the result goes to the parent.
+// Child process for one storage measurement. It takes a JSON job as its argument and sends the result to its parent.
 
 import { layerWorkloads } from '../embedded/layer.mjs';
 import { rangeWorkloads } from '../embedded/ranges.mjs';

@@ -1,4 +1,4 @@
-// Runs measurements in child processes, in one temporary directory for the whole run. Whatever happens, both are gone at the end.
+// Runs measurements in child processes under one temporary directory. Both are cleaned up on exit.
 import { execFileSync, fork } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -19,7 +19,7 @@ export const stopChildren = () => {
   root = undefined;
 };
 
-/** A child that was just killed may still create a file, so it takes several tries. */
+/** Retries, because a child that was just killed may still create a file. */
 export const removeDirectory = (dir) => rmSync(dir, { recursive: true, force: true, maxRetries: 10, retryDelay: 100 });
 
 /** A new path in the run's directory. */
@@ -31,12 +31,12 @@ export const temporaryPath = (name) => {
   return join(mkdtempSync(join(root, `${name}-`)), 'data');
 };
 
-/** What others have written goes to the disk first, so that it is not paid for by who comes next. */
+/** Flushes dirty pages, so that the next measurement does not pay for earlier writes. */
 export const syncDisks = () => {
   try {
     execFileSync('sync', { stdio: 'ignore' });
   } catch {
-    // There is no such command on some systems.
+    // Some systems have no `sync` command.
   }
 };
 
@@ -44,7 +44,7 @@ export const syncDisks = () => {
  * Runs `job` in a new process; resolves to its result.
  * @param {{ workload: string, store: string, dir: string }} job
  * @param {string[]} [execArgv] options for Node
- * @param {string} [entry] the program that does it
+ * @param {string} [entry] the child's entry point
  */
 export const runChild = (job, execArgv = [], entry = CHILD) => {
   syncDisks();

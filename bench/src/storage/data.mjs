@@ -1,5 +1,5 @@
-// What is written and read: keys of 16 B that are decimal numbers, values that no compression shrinks, and a generator of
-// numbers that gives every store and every run the same sequence.
+// Test data: 16-byte decimal keys, incompressible values, and a deterministic random sequence that is the same for
+// every store and run.
 
 export const KEY_BYTES = 16;
 export const VALUE_BYTES = 100;
@@ -15,7 +15,7 @@ const mixed = (value) => {
   return (h ^ (h >>> 16)) >>> 0;
 };
 
-/** The `turn`-th number of the sequence, uniform in 0 … below - 1. `stream` tells sequences apart. */
+/** Element `turn` of the sequence, uniform in [0, below). `stream` selects an independent sequence. */
 export const uniform = (turn, below, stream = 0) =>
   Math.floor((mixed(turn + Math.imul(stream, 0x9e3779b9)) / 2 ** 32) * below);
 
@@ -26,7 +26,7 @@ const makePool = () => {
 };
 const pool = makePool();
 
-/** Writes the key of number `index` to `target`. */
+/** Writes key number `index` to `target`. */
 export const writeKey = (target, index) => {
   let rest = index;
   for (let at = KEY_BYTES - 1; at >= 0; at--) {
@@ -42,14 +42,14 @@ export const keyOf = (index) => {
   return key;
 };
 
-/** The bytes that belong to number `index`: a view that must not be changed. */
+/** The value for key number `index`, as a view that must not be modified. */
 export const valueBytesOf = (index, bytes = VALUE_BYTES) => {
   const at = Math.imul(index, 1021) % (POOL_BYTES - bytes);
   const offset = at < 0 ? -at : at;
   return pool.subarray(offset, offset + bytes);
 };
 
-/** `count` keys in an order that has nothing to do with theirs, with their values. */
+/** Returns `count` keys in shuffled order, with their values. */
 export const shuffledEntries = (count, valueBytes = VALUE_BYTES) => {
   const order = new Uint32Array(count);
   for (let i = 0; i < count; i++) order[i] = i;
@@ -62,5 +62,5 @@ export const shuffledEntries = (count, valueBytes = VALUE_BYTES) => {
   return { order, keys, values };
 };
 
-/** Sum over the last byte of each value: what a reader of all of them must find. */
+/** Sums the last byte of each value. Read workloads check their results against it. */
 export const checksumOf = (values) => values.reduce((sum, value) => sum + value[value.length - 1], 0);

@@ -1,9 +1,9 @@
-// Which directory a measurement works in: an empty one of its own, or one that was prepared for several measurements.
+// Working directories for measurements: fresh ones, and prepared ones that several measurements share.
 import { dirname } from 'node:path';
 import { removeDirectory, runChild, temporaryPath } from './children.mjs';
 import { STORES } from './settings.mjs';
 
-/** Calls `work` with a path under which nothing is yet; whatever it left there is removed. */
+/** Calls `work` with a path that does not exist yet, and removes it afterwards. */
 export const inEmptyDirectory = async (name, work) => {
   const dir = temporaryPath(name);
   try {
@@ -15,7 +15,7 @@ export const inEmptyDirectory = async (name, work) => {
 
 const preparedDirectories = new Map();
 
-/** Prepares a directory once for each store and leaves it for all measurements that name it; it is removed at the end. */
+/** Prepares a directory once per `name` and store, and reuses it until `forget` or the end of the run. */
 export const prepared = async (name, store, prepare) => {
   const id = `${name} ${store}`;
   let found = preparedDirectories.get(id);
@@ -27,7 +27,7 @@ export const prepared = async (name, store, prepare) => {
   return found;
 };
 
-/** Forgets a prepared directory that no later measurement needs. */
+/** Removes a prepared directory that no later measurement needs. */
 export const forget = (name) => {
   for (const [id, { dir }] of preparedDirectories) {
     if (!id.startsWith(`${name} `)) continue;
@@ -36,7 +36,7 @@ export const forget = (name) => {
   }
 };
 
-/** Which stores work here, and why the others do not. */
+/** Returns the usable stores, and the error for each of the others. */
 export const findStores = async () => {
   const available = [];
   const missing = {};

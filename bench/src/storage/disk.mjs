@@ -1,10 +1,10 @@
-// What a store's directory takes on disk.
+// Disk usage of a store's directory.
 import { lstatSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 const LOG = /\.(wal|log)$/;
 
-/** Bytes of the blocks of all files under `dir` but logs; files that vanish meanwhile do not count. */
+/** Allocated bytes of all files under `dir` except logs. Ignores files that are deleted during the walk. */
 export const tableBytesOf = (dir) => {
   let bytes = 0;
   for (const entry of readdirSync(dir, { withFileTypes: true, recursive: true })) {
@@ -18,7 +18,7 @@ export const tableBytesOf = (dir) => {
   return bytes;
 };
 
-/** Length of a file without the zeros at its end, which were only set aside. */
+/** File length without the trailing zeros of preallocation. */
 const usedBytesOf = (path) => {
   const bytes = readFileSync(path);
   let end = bytes.length;

@@ -1,5 +1,5 @@
-// The large load: uniform random puts over a key space many times larger than memory for it, then gets of what was written.
-// While it runs, the event loop of the process that writes is watched.
+// The large load: uniform random puts over a key space much larger than the store's memory, then gets of the written
+// keys. Event loop lag is recorded during the puts.
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { watchEventLoop } from '../event-loop.mjs';
@@ -14,7 +14,7 @@ const REST_MS = 3000;
 const REST_POLL_MS = 250;
 const REST_TIMEOUT_MS = 600_000;
 
-/** Bytes this process has handed to the system to write, the log included; NaN where /proc is not. */
+/** Bytes that this process has passed to write calls, including the log. NaN without /proc. */
 const bytesHandedOver = () => {
   try {
     return Number(/^wchar: (\d+)$/m.exec(readFileSync('/proc/self/io', 'utf8'))?.[1]);
@@ -38,7 +38,7 @@ const comeToRest = async (store, dir) => {
   return (sinceMs - startMs) / 1000;
 };
 
-/** Puts `puts` values, each to a key drawn from `keySpace`; `written[key]` is the number of its last put, from 1. */
+/** Writes `puts` values to random keys in `keySpace`. `written[key]` is the 1-based number of the key's last put. */
 const putUniformly = async (store, { puts, keySpace }, written) => {
   const keys = Array.from({ length: BATCH }, () => Buffer.allocUnsafeSlow(KEY_BYTES));
   const values = Array.from({ length: BATCH }, () => Buffer.allocUnsafeSlow(VALUE_BYTES));
@@ -55,7 +55,7 @@ const putUniformly = async (store, { puts, keySpace }, written) => {
   }
 };
 
-/** Gets of written keys, uniformly; each must find what was put last. */
+/** Reads random written keys and checks that each has its latest value. */
 const getUniformly = (store, gets, keySpace, written, stream) => {
   const key = Buffer.allocUnsafeSlow(KEY_BYTES);
   let wrong = 0;

@@ -1,4 +1,4 @@
-// Appends to nori-wal alone.
+// Append throughput of nori-wal.
 import { rmSync } from 'node:fs';
 import { Wal } from 'nori-wal';
 import { valueBytesOf } from './data.mjs';
@@ -19,7 +19,7 @@ const appendAll = async (dir, fsync, count, width) => {
   return perSecond;
 };
 
-/** All of it is there after reopening, and what is looked at is right. */
+/** Reopens the log, then checks the record count and the first 100 records. */
 const checkLog = async (dir, count) => {
   const wal = await Wal.open({ dir });
   check(wal.recovery.records === count * (1 + WARM_UP_SHARE), `${wal.recovery.records} records were recovered`);

@@ -1,18 +1,18 @@
-// Opening a large store, and opening one whose data are in its log only.
+// Open time of a large store, and log replay time after a kill.
 import { KEY_BYTES, keyOf, VALUE_BYTES, valueBytesOf } from './data.mjs';
 import { openStore } from './stores.mjs';
 import { check, inFlight, secondsSince } from './workloads.mjs';
 
 const BATCH = 1000;
 const WIDTH = 1000;
-/** Takes all of the log without being sealed. */
+/** Large enough to hold the whole log without being sealed. */
 export const REPLAY_MEMTABLE_BYTES = 512 * 1024 * 1024;
 const PROFILE = { writeBytes: REPLAY_MEMTABLE_BYTES };
 
-/** How many entries of the usual size make `bytes`. */
+/** The number of entries whose keys and values total `bytes`. */
 export const entriesOf = (bytes, valueBytes = VALUE_BYTES) => Math.ceil(bytes / (KEY_BYTES + valueBytes));
 
-/** Fills a store with `bytes` of keys and values in the order of the keys. */
+/** Fills a store with `bytes` of keys and values, in key order. */
 export const fill = async ({ store: name, dir, bytes }) => {
   const store = await openStore(name, dir);
   const count = entriesOf(bytes);
@@ -30,7 +30,7 @@ export const fill = async ({ store: name, dir, bytes }) => {
   return {};
 };
 
-/** Time until the first get is answered. */
+/** Measures the time from open until the first get returns. */
 export const open = async ({ store: name, dir, bytes }) => {
   await import(name === 'nori' ? 'nori-lsm' : name);
   const index = entriesOf(bytes) >> 1;
@@ -44,8 +44,9 @@ export const open = async ({ store: name, dir, bytes }) => {
 };
 
 /**
- * Writes entries one by one until the log has `bytes` of keys and values, then waits to be killed. nori-lsm puts what is
- * written in one turn into one record; alternating between two modes that mean the same to the log keeps each put in its own.
+ * Writes single entries until the log holds `bytes` of keys and values, then waits to be killed. nori-lsm merges the
+ * writes of one event loop iteration into one record. Alternating between two equivalent durability modes prevents
+ * that.
  */
 export const fillLog = async ({ store: name, dir, bytes, valueBytes }) => {
   const store = await openStore(name, dir, PROFILE);
@@ -60,7 +61,7 @@ export const fillLog = async ({ store: name, dir, bytes, valueBytes }) => {
   return { entries: count, mustBeKilled: true };
 };
 
-/** Time to open such a store. Everything must be there. */
+/** Measures the time to open a store that `fillLog` left behind, and checks a sample of its entries. */
 export const replay = async ({ store: name, dir, entries, valueBytes, logBytes }) => {
   await import(name === 'nori' ? 'nori-lsm' : name);
   const startMs = performance.now();

@@ -1,20 +1,20 @@
-// How each store is opened: the same memory for what is being written and for the cache, and the same promise to the caller.
+// Options for each store, with equal write buffers, cache size and durability.
 const MIB = 1024 * 1024;
 
 export const STORES = ['nori', 'classic-level', 'lmdb'];
 
-/** Memory for writes: three memtables of nori-lsm against the two write buffers of LevelDB. */
+/** Write buffer memory: nori-lsm's three memtables equal LevelDB's two write buffers. */
 const MEMTABLE_BYTES = 32 * MIB;
 const MEMTABLES = 3;
 const WRITE_BUFFER_BYTES = (MEMTABLE_BYTES * MEMTABLES) / 2;
 const CACHE_BYTES = 64 * MIB;
 
-/** What LevelDB takes by default: little data are written faster with it. */
+/** LevelDB's default, which is faster for small data sets. */
 export const WRITE_BUFFER_BYTES_DEFAULT = 4 * MIB;
 
 /**
- * @param {{ durable?: boolean, writeBytes?: number }} [profile] `durable`: acknowledged writes are on the disk;
- * `writeBytes`: a memtable this large in both stores
+ * @param {{ durable?: boolean, writeBytes?: number }} [profile] `durable`: writes are synced before they are
+ * acknowledged; `writeBytes`: the memtable size for both LSM stores
  */
 export const noriOptions = ({ durable = false, writeBytes } = {}) => ({
   memtableBytes: writeBytes ?? MEMTABLE_BYTES,
@@ -24,7 +24,7 @@ export const noriOptions = ({ durable = false, writeBytes } = {}) => ({
   compression: 'none',
 });
 
-/** Values cannot be compressed, so that trying would only cost the peer time. */
+/** Values are incompressible, so compression would only slow the peer down. */
 export const classicLevelOptions = ({ writeBytes } = {}) => ({
   keyEncoding: 'buffer',
   valueEncoding: 'buffer',
@@ -33,7 +33,9 @@ export const classicLevelOptions = ({ writeBytes } = {}) => ({
   cacheSize: CACHE_BYTES,
 });
 
-/** With overlapping sync a write is durable when its promise's `flushed` resolves, without it when the promise does. */
+/**
+ * With `overlappingSync`, a write is durable when its promise's `flushed` resolves; otherwise when the promise does.
+ */
 export const lmdbOptions = ({ durable = false, overlappingSync = false } = {}) => ({
   keyEncoding: 'binary',
   encoding: 'binary',

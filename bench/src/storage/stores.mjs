@@ -1,5 +1,5 @@
-// One face for the three stores, as thin as it can be: each method is the call of the store that is fastest for the purpose
-// (what is printed below the table tells of others).
+// A thin common interface for the three stores. Each method uses the store's fastest API for the purpose. The notes
+// below the table list the alternatives.
 import { classicLevelOptions, lmdbOptions, noriOptions } from './settings.mjs';
 
 const LAST_KEY = Buffer.alloc(17, 0xff);
@@ -78,7 +78,7 @@ const openClassicLevel = async (dir, profile = {}) => {
         for await (const [key, value] of db.iterator({ highWaterMarkBytes: 1 << 20 })) visit(key, value);
       },
     },
-    // A range behind all keys: only the memtable is written.
+    // A range after all keys, so only the memtable is flushed.
     flush: () => db.compactRange(LAST_KEY, LAST_KEY),
     compact: () => db.compactRange(Buffer.alloc(1), LAST_KEY),
     tableBytesWritten: () => mebibytesWritten(db.getProperty('leveldb.stats')) * 1024 * 1024,
@@ -88,7 +88,7 @@ const openClassicLevel = async (dir, profile = {}) => {
   };
 };
 
-/** Sum of the last column of LevelDB's statistics: what flushes and compactions wrote to each level, in whole MiB. */
+/** Sums the last column of LevelDB's statistics: MiB that flushes and compactions wrote to each level. */
 const mebibytesWritten = (text) =>
   [...text.matchAll(/^\s*\d+(?:\s+[\d.]+){4}\s+([\d.]+)\s*$/gm)].reduce((sum, [, written]) => sum + Number(written), 0);
 

@@ -1,4 +1,4 @@
-// Versions of the stores that are measured.
+// Versions of the benchmarked packages.
 import { readFileSync } from 'node:fs';
 
 const MANIFESTS = {
@@ -13,7 +13,7 @@ const MANIFESTS = {
   lmdb: '../../node_modules/lmdb/package.json',
 };
 
-/** `{ name: version }`; what is not installed has none. */
+/** Returns `{ name: version }`, with "not installed" for a missing package. */
 export const versionsOf = (names) =>
   Object.fromEntries(
     names.map((name) => {

@@ -1,5 +1,5 @@
-// The short workloads, each run in a process of its own. A workload gets its job (`{ store, dir, … }`), does all checks that
-// are needed to believe the figure, and returns `{ perSecond, note? }`.
+// The short storage workloads, each run in a separate process. A workload takes a job (`{ store, dir, … }`), verifies
+// the data, and returns `{ perSecond, note? }`.
 import { checksumOf, keyOf, shuffledEntries, valueBytesOf } from './data.mjs';
 import { WRITE_BUFFER_BYTES_DEFAULT } from './settings.mjs';
 import { openStore } from './stores.mjs';
@@ -24,7 +24,7 @@ export const check = (isRight, what) => {
   if (!isRight) throw new Error(`wrong result: ${what}`);
 };
 
-/** Everything that was written is there, and nothing else. */
+/** Checks that every written entry can be read back. */
 export const checkContents = (store, { keys, values }) => {
   let entries = 0;
   for (let i = 0; i < keys.length; i++) {
@@ -40,7 +40,7 @@ export const loadEntries = async (store, { keys, values }) => {
   }
 };
 
-/** Into an empty store, after a tenth of the same into another one. */
+/** Measures writes to an empty store, after a warm-up with a tenth of the entries in another one. */
 const measureWrites = async ({ store: name, dir, keys: count, profile }, write) => {
   const entries = shuffledEntries(count);
   const other = await openStore(name, `${dir}/warm-up`, profile);
@@ -55,7 +55,7 @@ const measureWrites = async ({ store: name, dir, keys: count, profile }, write) 
   return { perSecond };
 };
 
-/** LevelDB with as much memory as the others, and with its default, which little data fit better: the faster counts. */
+/** For LevelDB, takes the faster of equal write buffers and its smaller default, which suits small data sets. */
 const bestWrites = async (job, write) => {
   if (job.store !== 'classic-level') return measureWrites(job, write);
   const variants = {};
@@ -74,7 +74,7 @@ const putBatches = (job) => bestWrites(job, loadEntries);
 const putInFlight = (job) =>
   bestWrites(job, (store, { keys, values }) => inFlight(keys.length, job.width, (i) => store.put(keys[i], values[i])));
 
-/** lmdb has two ways to be durable: the faster one counts. */
+/** lmdb has two durable modes; the faster one counts. */
 const durablePut = async (job) => {
   if (job.store !== 'lmdb') return putInFlight({ ...job, profile: { durable: true } });
   const variants = {};
@@ -108,7 +108,7 @@ export const measurePasses = async (count, checksum, pass) => {
   return perSecond;
 };
 
-/** Opens the settled store, lets `passOf(store, entries)` give the pass that is measured. */
+/** Opens the compacted store and measures each pass that `passesOf(store, entries)` returns. */
 const measureReads = async ({ store: name, dir, keys: count }, passesOf) => {
   const entries = shuffledEntries(count);
   const checksum = checksumOf(entries.values);
@@ -148,7 +148,7 @@ const getSync = async (job) => {
       },
     }),
   }));
-  // What lmdb hands out without a copy is overwritten by the next get: it is shown, but not compared with.
+  // lmdb's zero-copy result is overwritten by the next get, so it is reported but not compared.
   return { ...result, best: 'getSync', perSecond: result.variants.getSync };
 };
 
@@ -197,7 +197,7 @@ const iterate = (job) =>
     ),
   );
 
-/** Opens, writes and reads a little: tells whether the store can be used at all. */
+/** Checks that the store is usable, with one write and one read. */
 const probe = async ({ store: name, dir }) => {
   const store = await openStore(name, dir);
   await store.put(keyOf(1), valueBytesOf(1));

@@ -1,5 +1,4 @@
-// The cluster: three nodes and one, each a process of its own, beside etcd and Redis in the same run. What each row does is told in
-// bench/README.md.
+// The `cluster` table: one and three nodes, compared with etcd and Redis. bench/README.md describes the rows.
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -46,7 +45,7 @@ const catchUpText = ({ healthyPerSecond, outagePerSecond, catchUpPerSecond, fail
   `healthy ${perSecond(healthyPerSecond)}, with two nodes ${perSecond(outagePerSecond)}, ` +
   `during catch-up ${perSecond(catchUpPerSecond)}; ${failed} writes failed`;
 
-/** What the first measurement of each store says beside its figure. */
+/** Builds the notes below the table from each store's first repetition. */
 export const notesOf = (text) => (runs) => Object.entries(runs).map(([store, [first]]) => `${store}: ${text(first)}`);
 
 const many = ({ id, what, nodes = 3, operation, callers = MANY, stores, floor, goal }) => ({
@@ -82,7 +81,7 @@ const half = ({ id, what, operation }) => ({
   notesOf: notesOf(halfText),
 });
 
-/** Measurements in the order in which they are made. */
+/** In execution order. */
 const measurements = [
   many({
     id: 'put-512',
@@ -226,7 +225,7 @@ const measurements = [
 
 const firstLineOf = (command, ...args) => execFileSync(command, args, { encoding: 'utf8' }).split('\n')[0];
 
-/** What each store needs here. Throws or rejects if it is not there. */
+/** Checks each store's prerequisites. Throws or rejects if one is missing. */
 const PROBES = {
   nori: () => undefined,
   etcd: async () => {
@@ -270,7 +269,7 @@ const versions = () => ({
   ...versionsOf(['ioredis']),
 });
 
-/** Measures once with nori under Node's profiler: a profile of each node, and of the load generator. */
+/** Runs the measurement once under Node's profiler, with a profile for each node and for the load generator. */
 const profile = async (measurement, plan) => {
   const dir = temporaryPath('profiles');
   const dirOf = (name) => join(dir, name);

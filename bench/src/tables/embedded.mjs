@@ -1,5 +1,5 @@
-// What matters to programs that have a database inside them: copies of it, snapshots, opening, range deletes, and what the layer of the
-// abstract-level family costs. What each row does is told in bench/README.md.
+// The `embedded` table: checkpoints, snapshots, open time, range deletes and the overhead of the abstract-level
+// adapter. bench/README.md describes the rows.
 import { mkdirSync } from 'node:fs';
 import { factor, microseconds, milliseconds, perSecond, seconds } from '../figures.mjs';
 import { median } from '../median.mjs';
@@ -16,7 +16,7 @@ const sizesOf = (plan) =>
     ? { storeMib: 32, copies: 2, snapshots: 200_000, opens: 10, keys: 20_000, ranges: 1000, pairs: 1 }
     : { storeMib: 1024, copies: 5, snapshots: 4_000_000, opens: 100, keys: 200_000, ranges: 1000, pairs: 2 };
 
-/** The row's limits are upper ones. */
+/** A row for which lower is better. */
 const row = (what, figure, [floor, goal], format, quickWhat) => ({
   what,
   quickWhat,
@@ -56,13 +56,13 @@ const measureIngest = async (store, plan) => {
   );
 };
 
-/** Runs a job with an empty directory of its own. */
+/** Runs a job in a fresh directory. */
 const measureEmpty = (jobOf) => (store, plan) =>
   inEmptyDirectory(store, (dir) => runChild({ ...jobOf(sizesOf(plan)), store, dir }, plan.execArgvOf?.(store)));
 
 /**
- * Runs two variants of a job, each in processes of its own, in the order a b b a. Gives the results of both, with `of`: the median
- * of what a picker picks.
+ * Runs two variants of a job in separate processes, in the order a b b a. Returns a function that gives the median of a
+ * field for one variant.
  */
 const alternate = async (jobOf, [a, b], plan) => {
   const results = { [a]: [], [b]: [] };
@@ -120,7 +120,7 @@ const RATIO = [1.5, 1.2];
 const SLOWER = [1.2, 1.05];
 const LOOP_MS = [10, 10];
 
-/** Measurements in the order in which they are made, each with the rows that come of it. */
+/** In execution order. */
 const measurements = [
   {
     id: 'checkpoint',
@@ -189,7 +189,6 @@ const measurements = [
   },
 ];
 
-/** A table of measurements, some of which are made side by side. */
 export const embedded = {
   measurements,
   findStores,

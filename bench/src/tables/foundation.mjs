@@ -1,5 +1,5 @@
-// The single node: throughput of many callers, latency of one, memory under a large load. Values of 1 KiB, every put
-// durable before it is acknowledged, node and generator in two processes on this machine. Each measurement has a new node.
+// The `foundation` table: throughput, latency and peak memory of a single node. Values are 1 KiB and puts are durable.
+// Each measurement starts a fresh node, with the load generator in a second process.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { assertClean, generate } from '../generator.mjs';
 import { flushNode, withNode } from '../node-process.mjs';
@@ -8,7 +8,7 @@ import { peakResidentMibOf } from '../process-stats.mjs';
 const VALUE_BYTES = 1024;
 const KEYS = 100_000;
 const MANY_CALLERS = 256;
-/** What the node does with tables after a flush is done within this. */
+/** Time for the compactions after a flush to finish. */
 const SETTLE_MS = 2000;
 
 const perSecond = (figure) => `${Math.round(figure).toLocaleString('en-US')}/s`;
@@ -18,7 +18,7 @@ const mebibytes = (figure) => `${Math.round(figure)} MiB`;
 const load = (node, keys) =>
   generate(node, { keys, 'value-bytes': VALUE_BYTES, preload: true, 'duration-s': 0, quiet: true });
 
-/** Measures one mix. `prepared`: the keys are written and flushed to tables before. */
+/** Measures one operation mix. With `prepared`, the keys are preloaded and flushed first. */
 const measureMix =
   ({ operation, callers, prepared, figureOf }) =>
   async (plan, say) =>
@@ -59,7 +59,7 @@ const measureLoad = (keys, quickKeys) => async (plan, say) =>
     return { ...report, figure: peakResidentMibOf(node.pid) };
   });
 
-/** Rows in the order in which they are measured. */
+/** In execution order. */
 export const foundation = [
   {
     id: 'put-256',

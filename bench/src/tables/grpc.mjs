@@ -1,4 +1,4 @@
-// NoriKV as programs reach it that have no client of ours: plain unary gRPC, to any node. What each row does is told in bench/README.md.
+// The `grpc` table: plain unary gRPC to any node, without a NoriKV SDK. bench/README.md describes the rows.
 import { execFileSync } from 'node:child_process';
 import { passingOn } from '../cluster/passing-on.mjs';
 import { load } from '../cluster/workloads.mjs';
@@ -9,7 +9,7 @@ const STORES = ['nori', 'etcd'];
 const VALUE_BYTES = 100;
 const CALLERS = 64;
 
-/** One node, asked by `client`. */
+/** Closed-loop load on one node through `client`. */
 const ask = (operation, client) => async (store, plan) => {
   const measure = load({ nodes: 1, operation, callers: CALLERS, client });
   const result = await measure(store, { ...plan, valueBytes: VALUE_BYTES });
@@ -78,7 +78,7 @@ const measurements = [
   fromGo('get'),
 ];
 
-/** Go is looked for by the rows that need it: to build its program takes a minute. */
+/** Does not probe for Go, since building the generator takes a minute. The rows that need it build it on demand. */
 const findStores = async () => {
   try {
     execFileSync('etcd', ['--version'], { stdio: 'ignore' });
@@ -88,7 +88,7 @@ const findStores = async () => {
   }
 };
 
-/** As the table `cluster`, but for what is measured. */
+/** Reuses the `cluster` table's setup with different measurements. */
 export const grpc = {
   ...cluster,
   measurements: measurements.map((measurement) => ({ ...measurement, goesOn: true })),

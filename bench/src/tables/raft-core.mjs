@@ -1,4 +1,4 @@
-// The Raft core alone, without disk and network, and the simulator that tests it. What each row does is told in bench/README.md.
+// The `raft-core` table: the Raft core without disk or network, and its simulator. bench/README.md describes the rows.
 import { fileURLToPath } from 'node:url';
 import { factor, kibibytes, microseconds, perSecond } from '../figures.mjs';
 import { runChild, stopChildren } from '../storage/children.mjs';
@@ -13,7 +13,7 @@ const sizesOf = (plan) =>
     ? { durationMs: 1000, warmupMs: 500, replicas: 1000, seeds: 20, warmupSeeds: 5 }
     : { durationMs: 5000, warmupMs: 2000, replicas: 10_000, seeds: 300, warmupSeeds: 30 };
 
-/** Runs a job in a process of its own. */
+/** Runs a job in a child process. */
 const measure = (jobOf, execArgv = []) => {
   return (store, plan) =>
     inEmptyDirectory(store, (dir) => {
@@ -22,7 +22,7 @@ const measure = (jobOf, execArgv = []) => {
     });
 };
 
-/** Measurements in the order in which they are made. There is no peer: no other core in JavaScript does all of this. */
+/** In execution order. No comparable JavaScript library exists to use as a peer. */
 const measurements = [
   {
     id: 'step',
@@ -87,7 +87,6 @@ const measurements = [
   },
 ];
 
-/** A table of measurements of which none has a peer. */
 export const raftCore = {
   measurements,
   stores: ['nori'],

@@ -1,4 +1,5 @@
-// Many Raft groups on three nodes, over TCP, each node with its log on disk. What each row does is told in bench/README.md.
+// The `raft-multi` table: many Raft groups on three nodes, over TCP, with logs on disk. bench/README.md describes the
+// rows.
 import { fileURLToPath } from 'node:url';
 import { factor, fineMilliseconds, kibibytes, milliseconds, percent, perSecond, seconds } from '../figures.mjs';
 import { runChild, stopChildren } from '../storage/children.mjs';
@@ -23,7 +24,7 @@ const sizesOf = ({ quick, durationS, warmupS }) => ({
   warmupMs: warmupS * 1000,
 });
 
-/** Runs a job in a process of its own. */
+/** Runs a job in a child process. */
 const measure = (jobOf, execArgv = []) => {
   return (store, plan) =>
     inEmptyDirectory(store, (dir) => {
@@ -32,7 +33,7 @@ const measure = (jobOf, execArgv = []) => {
     });
 };
 
-/** The same measurement with all nodes in one process, and with a process each. */
+/** Runs a measurement twice: with all nodes in one process, and with one process per node. */
 const inBothForms = ({ id, job, execArgv, rows, notesOf }) =>
   Object.entries(FORMS).map(([form, name]) => ({
     id: `${id}-${form}`,
@@ -49,7 +50,7 @@ const inBothForms = ({ id, job, execArgv, rows, notesOf }) =>
 const load = ({ p50Ms, p99Ms, cpuPercent, failed }) =>
   `p50 ${milliseconds(p50Ms)}, p99 ${milliseconds(p99Ms)}; CPU of all nodes ${cpuPercent.toFixed(0)} %; ${failed} failed`;
 
-/** Measurements in the order in which they are made. There is no peer: no other library for Node does all of this. */
+/** In execution order. No comparable Node.js library exists to use as a peer. */
 const measurements = [
   ...inBothForms({
     id: 'one-group',
@@ -163,7 +164,6 @@ const measurements = [
   }),
 ];
 
-/** A table of measurements of which none has a peer. */
 export const raftMulti = {
   measurements,
   stores: ['nori'],

@@ -1,5 +1,5 @@
-// The storage packages beside the native stores that people use: nori-lsm (and nori-wal), classic-level, lmdb. What each row
-// does and how the stores are kept comparable is told in bench/README.md.
+// The `storage` table: nori-lsm and nori-wal, compared with classic-level and lmdb. bench/README.md describes the rows
+// and the method.
 import { cpSync, lstatSync } from 'node:fs';
 import { mibPerSecond, milliseconds, perSecond, seconds, times } from '../figures.mjs';
 import { runChild, stopChildren } from '../storage/children.mjs';
@@ -37,7 +37,7 @@ const sizesOf = (plan) =>
         appends: 500_000,
       };
 
-/** Runs a job with an empty directory of its own. */
+/** Runs a job in a fresh directory. */
 const measureEmpty = (jobOf) => (store, plan) =>
   inEmptyDirectory(store, (dir) => runChild({ ...jobOf(sizesOf(plan)), store, dir }, plan.execArgvOf?.(store)));
 
@@ -54,7 +54,7 @@ const measureOpen = async (store, plan) => {
   return runChild({ workload: 'open', store, dir, bytes }, plan.execArgvOf?.(store));
 };
 
-/** Opens a copy of what a killed process left. */
+/** Opens a copy of the directory that a killed process left behind. */
 const measureReplay = (valueBytes) => async (store, plan) => {
   const bytes = sizesOf(plan).logMib * MIB;
   const left = await prepared(`log-${valueBytes}`, store, async (dir) => {
@@ -69,7 +69,7 @@ const measureReplay = (valueBytes) => async (store, plan) => {
   });
 };
 
-/** `store best of a, b`: which of a store's ways was fastest, from the first repetition. */
+/** Lists each store's API variants from the first repetition, with the fastest in bold. */
 const variantNotes = (runs) =>
   Object.entries(runs).flatMap(([store, [{ best, variants = {} }]]) =>
     Object.keys(variants).length < 2
@@ -103,7 +103,7 @@ const throughputRow = (what, floor, goal) => ({
   format: perSecond,
 });
 
-/** Measurements in the order in which they are made, each with the rows that come of it. */
+/** In execution order. */
 const measurements = [
   {
     id: 'put-batch',
@@ -191,7 +191,7 @@ const measurements = [
         smallerIsBetter: true,
         format: milliseconds,
       },
-      // The issue's table asks for the maximum only as a goal.
+      // The maximum has a goal but no floor.
       {
         what: '… event loop, max',
         figure: 'loopMax',
@@ -252,7 +252,6 @@ const measurements = [
   })),
 ];
 
-/** A table of measurements that are made side by side. */
 export const storage = {
   measurements,
   findStores,

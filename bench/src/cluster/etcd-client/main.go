@@ -1,5 +1,5 @@
-// Load from Go: on etcd by its own client, on NoriKV by plain gRPC. The job comes as JSON on the command line; what happens is told on stdout, a line of
-// JSON each. Jobs, events and results are those of generator.mjs, so that both are read alike. Built by go-client.mjs.
+// The Go load generator: etcd through its own client, NoriKV through plain gRPC. It takes a JSON job as its argument
+// and prints JSON events, in the same formats as generator.mjs. go-client.mjs builds it.
 package main
 
 import (
@@ -34,13 +34,13 @@ type job struct {
 
 const (
 	operationTimeout = 10 * time.Second
-	// A request to a leader that has died would wait for seconds: it is given up and sent again.
+	// A request to a dead leader would block for seconds, so it is cancelled and retried.
 	gapOperationTimeout = time.Second
 	pauseAfterError     = 10 * time.Millisecond
 	valuePool           = 64
 	attemptsMax         = 100
 	tick                = time.Millisecond
-	// A tick that comes no later than this is in time; then what it starts is timed from the tick, else from when it was planned.
+	// Operations are timed from their tick if it is at most this late, otherwise from their scheduled start.
 	tickLate = 2 * time.Millisecond
 )
 
@@ -48,7 +48,7 @@ var values [valuePool]string
 
 func keyAt(index int) string { return fmt.Sprintf("bench:%012d", index) }
 
-// Everything that one caller saw; merged at the end, so that callers share nothing while they run.
+// One caller's results. Records are merged at the end, so callers share no state while they run.
 type record struct {
 	answered  int
 	misses    int
@@ -80,13 +80,13 @@ func (r *record) done(w window, planned, now time.Time, found bool, err error) {
 
 func newRecord() *record { return &record{errors: map[string]int{}} }
 
-// Either of the two.
+// Exactly one field is set.
 type connection struct {
 	etcd *clientv3.Client
 	nori *grpc.ClientConn
 }
 
-// Performs one operation; false if there was no such key.
+// Performs one operation. Returns false if the key was not found.
 func perform(to connection, operation string, index int, random *rand.Rand, timeout time.Duration) (bool, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
@@ -126,7 +126,7 @@ func fail(err error) {
 
 var announced sync.WaitGroup
 
-// Says when the measured time begins and ends, so that others can measure in it as well.
+// Reports the start and end of the measurement window, so that the parent can measure CPU usage in it.
 func announce(w window) {
 	announced.Add(1)
 	go func() {
@@ -138,7 +138,7 @@ func announce(w window) {
 	}()
 }
 
-// With one endpoint a client, clients are spread evenly; with all, each goes on with another when its own is gone.
+// Spreads clients evenly over the endpoints. With `all`, each client gets every endpoint and can fail over.
 func connect(j job, all bool) []connection {
 	clients := make([]connection, j.Clients)
 	for i := range clients {
@@ -196,7 +196,7 @@ func writeAll(j job) {
 	emitResult(map[string]interface{}{"keys": j.Keys})
 }
 
-// Callers that each wait for an answer before they ask again.
+// Closed loop: each caller waits for a response before it sends its next request.
 func closed(j job) []*record {
 	clients := connect(j, false)
 	w := planned(j)
@@ -226,7 +226,7 @@ func closed(j job) []*record {
 	return records
 }
 
-// So many operations a second, whether or not earlier ones are answered.
+// Open loop: starts operations at a fixed rate, whether or not earlier ones have completed.
 func open(j job) []*record {
 	clients := connect(j, false)
 	w := planned(j)
@@ -270,7 +270,7 @@ func open(j job) []*record {
 	return records
 }
 
-// A caller for each key, which writes it again and again: how long was each key without a successful write?
+// Runs one caller per key, and measures the longest interval without a successful write of each key.
 func gaps(j job) {
 	clients := connect(j, true)
 	w := planned(j)

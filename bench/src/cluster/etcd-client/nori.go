@@ -1,5 +1,4 @@
-// NoriKV as a Go program reaches it without a client of ours: unary gRPC. The two messages are written by hand, so that no code has to be
-// generated.
+// Plain unary gRPC calls to NoriKV, without its SDK. The two messages are encoded manually to avoid code generation.
 package main
 
 import (
@@ -9,7 +8,7 @@ import (
 	"google.golang.org/grpc"
 )
 
-// Messages are bytes already.
+// A pass-through codec for messages that are already encoded.
 type asTheyAre struct{}
 
 func (asTheyAre) Marshal(message interface{}) ([]byte, error) { return message.([]byte), nil }
@@ -27,7 +26,7 @@ func dialNori(endpoint string) *grpc.ClientConn {
 	return conn
 }
 
-// Appends a field of protobuf's type `bytes`.
+// Appends a protobuf `bytes` field.
 func appendField(to []byte, number byte, data string) []byte {
 	var length [binary.MaxVarintLen64]byte
 	to = append(to, number<<3|2)
@@ -42,6 +41,6 @@ func performNori(ctx context.Context, conn *grpc.ClientConn, operation, key, val
 		return true, conn.Invoke(ctx, "/norikv.v1.Kv/Put", appendField(request, 2, value), &answer)
 	}
 	err := conn.Invoke(ctx, "/norikv.v1.Kv/Get", request, &answer)
-	// The answer to a key that is not there is empty.
+	// The response for a missing key is empty.
 	return len(answer) > 0, err
 }

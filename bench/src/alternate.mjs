@@ -14,19 +14,19 @@ import { inEmptyDirectory } from './storage/directories.mjs';
 
 const USAGE = `npm run bench -- alternate --to-a COMMAND --to-b COMMAND [options]
 
-One cluster, whose nodes start as A and change between A and B under load. Shows B as a multiple of A, and the standard error.
+Switches the nodes of one cluster between configurations A and B under load. Prints B / A with its standard error.
 
-  --to-a, --to-b COMMAND      what changes a node; {pid} stands for its process. Examples:
+  --to-a, --to-b COMMAND      command that switches a node; {pid} is replaced by its process ID. Examples:
                               'chrt --all-tasks --batch --pid 0 {pid}'
-                              'kill -USR2 {pid}', for a build in which that changes something
-  --root DIR                  the checkout that the nodes run from, built (default: this one)
+                              'kill -USR2 {pid}', for a build that handles this signal
+  --root DIR                  built checkout that the nodes run from (default: this one)
   --operation NAME            put, get, get-linearizable, get-stale or scan (default put)
-  --per-second N              operations started at this rate (default 6000)
-  --callers N                 instead: so many callers, each waiting for its answer
-  --pairs N                   how often both are measured (default 40)
-  --piece-ms N                how long each time (default 1500)
-  --settle-ms N               the beginning of each piece, which does not count (default 200)
-  --keys N                    keys of 1 KiB that are written first (default 100000)
+  --per-second N              open-loop request rate (default 6000)
+  --callers N                 use a closed loop with N callers instead
+  --pairs N                   number of A/B pairs (default 40)
+  --piece-ms N                length of each interval (default 1500)
+  --settle-ms N               time ignored at the start of each interval (default 200)
+  --keys N                    keys to preload, with 1 KiB values (default 100000)
 `;
 
 const text = (value) => ({ type: 'string', ...(value !== undefined && { default: value }) });
@@ -102,7 +102,7 @@ const main = async () => {
   const { values } = parseArgs({ options });
   if (values.help) return void process.stdout.write(USAGE);
   if (values['to-a'] === undefined || values['to-b'] === undefined)
-    throw new Error(`--to-a and --to-b are needed\n\n${USAGE}`);
+    throw new Error(`--to-a and --to-b are required\n\n${USAGE}`);
   await inEmptyDirectory('alternate', async (dir) => {
     const cluster = await openNori({ nodes: 3, dir, servers: [], root: resolve(values.root), execArgv: () => [] });
     const { a, b } = await measure(values, cluster);

@@ -3,11 +3,11 @@ import { stopServers } from './cluster/servers.mjs';
 import { stopChildren } from './storage/children.mjs';
 
 const FIGURES = {
-  perSecond: 'operations a second',
+  perSecond: 'operations/s',
   p50Ms: 'p50, ms',
   p95Ms: 'p95, ms',
   p99Ms: 'p99, ms',
-  cpuMicros: 'CPU of the nodes for an operation, µs',
+  cpuMicros: 'node CPU per operation, µs',
 };
 
 const mean = (values) => values.reduce((sum, value) => sum + value, 0) / values.length;
@@ -32,7 +32,10 @@ export const compare = (a, b) =>
       const logarithms = ofB.map((value, i) => Math.log(value / ofA[i]));
       const ratio = Math.exp(mean(logarithms));
       const error = ratio * standardError(logarithms);
-      return `${what}: A ${mean(ofA).toFixed(2)}, B ${mean(ofB).toFixed(2)}; B / A ${ratio.toFixed(3)} ± ${error.toFixed(3)}\n`;
+      return (
+        `${what}: A ${mean(ofA).toFixed(2)}, B ${mean(ofB).toFixed(2)}; ` +
+        `B / A ${ratio.toFixed(3)} ± ${error.toFixed(3)}\n`
+      );
     })
     .join('');
 

@@ -12,17 +12,17 @@ import { inEmptyDirectory } from './storage/directories.mjs';
 
 const USAGE = `npm run bench -- duel [options]
 
-Two clusters, A and B, take turns. Shows B as a multiple of A: the mean over all pairs, and its standard error.
+Sends load alternately to two clusters, A and B. Prints the mean of B / A over all pairs with its standard error.
 
-  --a DIR, --b DIR            the checkouts that the nodes run from, built (default: this one)
-  --node-a=TEXT, --node-b=TEXT  more options of Node, separated by blanks
-  --nodes N                   nodes of each cluster (default 3)
+  --a DIR, --b DIR            built checkouts that the nodes run from (default: this one)
+  --node-a=TEXT, --node-b=TEXT  additional Node options, separated by spaces
+  --nodes N                   nodes per cluster (default 3)
   --operation NAME            put, get, get-linearizable, get-stale or scan (default put)
-  --callers N                 so many callers, each waiting for its answer (default 512)
-  --per-second N              instead: operations started at this rate
-  --pairs N                   how often each cluster is measured (default 8)
-  --duration-s N              how long each time, after a second of warm-up (default 5)
-  --keys N                    keys of 1 KiB that are written first (default 50000)
+  --callers N                 callers in a closed loop (default 512)
+  --per-second N              use an open loop at this request rate instead
+  --pairs N                   number of A/B pairs (default 8)
+  --duration-s N              length of each measurement, after a 1 s warm-up (default 5)
+  --keys N                    keys to preload, with 1 KiB values (default 50000)
 `;
 
 const text = (value) => ({ type: 'string', ...(value !== undefined && { default: value }) });

@@ -26,7 +26,7 @@ export const generate = async (node, flags) => {
   });
   const [code] = await once(child, 'close');
   process.off('exit', stop);
-  if (code !== 0) throw new Error(`norikv bench ended with exit code ${code}`);
+  if (code !== 0) throw new Error(`norikv bench exited with code ${code}`);
   const elapsedS = (performance.now() - startMs) / 1000;
   const nodeCpuPercent = ((cpuSecondsOf(node.pid) - cpuBefore) / elapsedS) * 100;
   return { ...JSON.parse(text), nodeCpuPercent };

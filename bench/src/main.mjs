@@ -23,17 +23,17 @@ const TABLES = { foundation, storage, embedded, 'raft-core': raftCore, 'raft-mul
 const DEFAULTS = { repetitions: 3, durationS: 30, warmupS: 5 };
 const QUICK = { repetitions: 1, durationS: 3, warmupS: 1 };
 const USAGE = `npm run bench -- [TABLE] [options]
-npm run bench -- duel --help       compares two builds of the cluster
-npm run bench -- alternate --help  compares two ways in which a cluster can run
+npm run bench -- duel --help       compare two builds of the server
+npm run bench -- alternate --help  compare two configurations of a running cluster
 
 Tables: ${Object.keys(TABLES).join(', ')} (default: foundation)
 
-  --quick            little data and short measurements, one instead of three: to see that it runs
-  --only ROW,...     only these rows
-  --cpu-prof ROW     all but foundation: profiles one measurement of ROW with nori, and shows where its threads spend their time
-  --repetitions N    how often each row is measured; the median is shown (default 3; cluster: 1)
-  --duration-s N     foundation, raft-multi, cluster: how long each measurement takes after its warm-up (default 30; cluster: 60)
-  --warmup-s N       foundation, raft-multi, cluster: how long the warm-up takes (default 5; cluster: 10)
+  --quick            smoke test: little data, short measurements, one repetition
+  --only ROW,...     run only these rows
+  --cpu-prof ROW     profile one run of ROW and list the hottest functions per thread (not for foundation)
+  --repetitions N    runs per row; the table shows the median (default 3; cluster, grpc: 1)
+  --duration-s N     measurement time for foundation and raft-multi (default 30), cluster (60) and grpc (20)
+  --warmup-s N       warm-up time for the same tables (default 5; cluster: 10)
 `;
 
 const options = {
@@ -63,7 +63,7 @@ const readCommandLine = () => {
 
 const positive = (name, text, fallback) => {
   const value = text === undefined ? fallback : Number(text);
-  return value > 0 ? value : wrongUsage(`--${name}: a number above 0 is allowed`);
+  return value > 0 ? value : wrongUsage(`--${name} must be a number above 0`);
 };
 
 /** Runs all repetitions of one row and keeps each result. */
@@ -74,7 +74,8 @@ const measureRow = async (definition, plan) => {
     say(`\n${row.what}: ${repetition} of ${plan.repetitions}`);
     const run = await row.measure(plan, say);
     say(
-      `${row.what}: ${row.format(run.figure)}, node ${run.nodeCpuPercent.toFixed(0)} % CPU, generator ${run.generatorCpuPercent.toFixed(0)} %`,
+      `${row.what}: ${row.format(run.figure)}, node ${run.nodeCpuPercent.toFixed(0)} % CPU, ` +
+        `generator ${run.generatorCpuPercent.toFixed(0)} %`,
     );
     runs.push(run);
   }
@@ -86,7 +87,7 @@ const select = (list, text) => {
   const ids = list.map((entry) => entry.id);
   const only = text?.split(',') ?? ids;
   for (const id of only) {
-    if (!ids.includes(id)) wrongUsage(`--only: there is no row "${id}"; there are ${ids.join(', ')}`);
+    if (!ids.includes(id)) wrongUsage(`--only: unknown row "${id}". Rows: ${ids.join(', ')}`);
   }
   return list.filter((entry) => only.includes(entry.id));
 };
@@ -115,7 +116,7 @@ const main = async () => {
   const { values, positionals } = readCommandLine();
   if (values.help) return void process.stdout.write(USAGE);
   const name = positionals[0] ?? 'foundation';
-  const table = Object.hasOwn(TABLES, name) ? TABLES[name] : wrongUsage(`there is no table "${name}"`);
+  const table = Object.hasOwn(TABLES, name) ? TABLES[name] : wrongUsage(`unknown table "${name}"`);
   const defaults = values.quick ? QUICK : { ...DEFAULTS, ...table.defaults };
   const plan = {
     quick: values.quick,
@@ -125,7 +126,7 @@ const main = async () => {
   };
   const isSideBySide = table.measurements !== undefined;
   if (values['cpu-prof'] !== undefined) {
-    if (!isSideBySide) wrongUsage('--cpu-prof is for all tables but foundation');
+    if (!isSideBySide) wrongUsage('--cpu-prof is not supported for the foundation table');
     const [measurement] = select(table.measurements, values['cpu-prof']);
     return void process.stdout.write(await table.profile(measurement, plan));
   }

@@ -38,7 +38,7 @@ export const withNode = async (flags, use) => {
   try {
     const { rpc } = await ready(child);
     const result = await use({ pid: child.pid, rpc });
-    if (child.exitCode !== null) throw new Error(`the node ended by itself with exit code ${child.exitCode}`);
+    if (child.exitCode !== null) throw new Error(`the node exited unexpectedly with code ${child.exitCode}`);
     return result;
   } finally {
     if (child.exitCode === null && child.signalCode === null) {
@@ -55,7 +55,7 @@ export const withNode = async (flags, use) => {
 const ready = (child) =>
   new Promise((resolve, reject) => {
     const timer = setTimeout(() => reject(new Error('the node did not become ready')), READY_TIMEOUT_MS);
-    child.once('exit', (code) => reject(new Error(`the node ended with exit code ${code} before it was ready`)));
+    child.once('exit', (code) => reject(new Error(`the node exited with code ${code} before it was ready`)));
     createInterface({ input: child.stdout }).on('line', (line) => {
       if (!line.startsWith('norikv ready ')) return;
       clearTimeout(timer);
@@ -70,5 +70,5 @@ export const flushNode = async (rpc) => {
     headers: { 'content-type': 'application/json' },
     body: '{}',
   });
-  if (!answer.ok) throw new Error(`the node refused to flush: ${await answer.text()}`);
+  if (!answer.ok) throw new Error(`the flush failed: ${await answer.text()}`);
 };

@@ -33,6 +33,9 @@ export const describeProfiles = (dir) =>
         .map(([what, ms]) => `${((100 * ms) / busyMs).toFixed(1).padStart(6)} %  ${what}`);
       // CPU.<date>.<time>.<process>.<thread>.<number>.cpuprofile
       const thread = name.split('.')[4];
-      return `${thread === '0' ? 'main thread' : `worker ${thread}`}: ${(busyMs / 1000).toFixed(2)} s busy\n${lines.join('\n')}\n`;
+      return (
+        `${thread === '0' ? 'main thread' : `worker ${thread}`}: ` +
+        `${(busyMs / 1000).toFixed(2)} s busy\n${lines.join('\n')}\n`
+      );
     })
     .join('\n');

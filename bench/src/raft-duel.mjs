@@ -11,12 +11,12 @@ import { inEmptyDirectory } from './storage/directories.mjs';
 
 const USAGE = `TMPDIR=/dev/shm npm run bench -- raft-duel [options]
 
-Two builds of nori-raft, A and B, take turns. Shows B as a multiple of A: the mean over all pairs, and its standard error.
+Alternates between two builds of nori-raft, A and B. Prints the mean of B / A over all pairs with its standard error.
 
-  --a DIR, --b DIR  the checkouts, built (default: this one)
-  --groups N        groups, of which each node leads a third (default 1024)
-  --callers N       proposals under way (default 40)
-  --pairs N         how often each build is measured (default 40)
+  --a DIR, --b DIR  built checkouts (default: this one)
+  --groups N        Raft groups; each node leads a third (default 1024)
+  --callers N       proposals in flight (default 40)
+  --pairs N         number of A/B pairs (default 40)
 `;
 
 const text = (value) => ({ type: 'string', default: value });

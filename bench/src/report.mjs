@@ -18,10 +18,11 @@ const cells = (row) => [
   row.format(row.figure),
   verdictOf(row),
   row.runs.map((run) => row.format(run.figure)).join(', '),
-  `${average(row.runs.map((run) => run.nodeCpuPercent)).toFixed(0)} % / ${average(row.runs.map((run) => run.generatorCpuPercent)).toFixed(0)} %`,
+  `${average(row.runs.map((run) => run.nodeCpuPercent)).toFixed(0)} % / ` +
+    `${average(row.runs.map((run) => run.generatorCpuPercent)).toFixed(0)} %`,
 ];
 
-const HEADER = ['what', 'floor', 'goal', 'median', 'reached', 'each run', 'CPU node / generator'];
+const HEADER = ['workload', 'floor', 'goal', 'median', 'reached', 'each run', 'CPU node / generator'];
 
 /** A run is flagged as invalid if CPU usage before it exceeded this percentage. */
 const BUSY_PERCENT_MAX = 15;
@@ -34,7 +35,7 @@ const machineLine = ({ processor, cores, memoryGiB, kernel, node, commit, date }
 
 const busyLine = ({ busyPercent }) =>
   busyPercent > BUSY_PERCENT_MAX
-    ? `\n**Not valid: ${busyPercent.toFixed(0)} % of the cores were in use before the run; measure on an idle machine.**\n`
+    ? `\n**Invalid: CPU usage was ${busyPercent.toFixed(0)} % before the run. Use an idle machine.**\n`
     : '';
 
 export const renderTable = ({ name, machine, baseline, plan, rows }) => {
@@ -42,12 +43,15 @@ export const renderTable = ({ name, machine, baseline, plan, rows }) => {
     `${machineLine(machine)}; ${plan.durationS} s after ${plan.warmupS} s of warm-up, ` +
     `median of ${plan.repetitions}.`;
   const floorOfMachine =
-    `Without NoriKV this machine takes ${baseline.roundTripMs.toFixed(3)} ms for a TCP round trip between two processes ` +
-    `and ${baseline.syncMs.toFixed(3)} ms for an append of 1 KiB with fdatasync (medians, measured just before).`;
-  return `${grid(HEADER, rows.map(cells))}\n\n\`npm run bench -- ${name}\`: ${conditions}\n${floorOfMachine}\n${busyLine(baseline)}`;
+    `Baseline: ${baseline.roundTripMs.toFixed(3)} ms for a TCP round trip between two processes ` +
+    `and ${baseline.syncMs.toFixed(3)} ms for a 1 KiB append with fdatasync (medians before the run).`;
+  return (
+    `${grid(HEADER, rows.map(cells))}\n\n\`npm run bench -- ${name}\`: ${conditions}\n` +
+    `${floorOfMachine}\n${busyLine(baseline)}`
+  );
 };
 
-const sideBySideHeader = (stores) => ['what', ...stores, 'floor', 'goal', 'ratio', 'reached', 'each run of nori'];
+const sideBySideHeader = (stores) => ['workload', ...stores, 'floor', 'goal', 'ratio', 'reached', 'each run of nori'];
 
 /** Formats a target: `1.5 x lmdb`, `1.2 x etcd and 13.0k/s`, or an absolute value. */
 const limitText = (limit, format) => {
@@ -86,12 +90,15 @@ export const renderSideBySide = (report) => {
   const absent = Object.entries(missing).map(([store, reason]) => `\n**${store} could not be measured: ${reason}**\n`);
   const failed = results.flatMap(({ id, failures }) => failures.map((text) => `\n**${id} failed with ${text}**\n`));
   const times = isTimed ? `${plan.durationS} s after ${plan.warmupS} s of warm-up, ` : '';
-  const conditions = `${machineLine(machine)}; ${installed.join(', ')}; ${times}median of ${plan.repetitions}${plan.quick ? ', little data' : ''}.`;
+  const conditions =
+    `${machineLine(machine)}; ${installed.join(', ')}; ` +
+    `${times}median of ${plan.repetitions}${plan.quick ? ', quick mode' : ''}.`;
   const floorOfMachine = usesDisk
-    ? `An append of 1 KiB with fdatasync takes ${baseline.syncMs.toFixed(3)} ms here (median, measured just before).\n`
+    ? `Baseline: ${baseline.syncMs.toFixed(3)} ms for a 1 KiB append with fdatasync (median before the run).\n`
     : '';
   return (
     `${grid(sideBySideHeader(stores), rows)}\n\n\`npm run bench -- ${name}\`: ${conditions}\n${floorOfMachine}` +
-    `${absent.join('')}${failed.join('')}${busyLine(baseline)}${notes.length > 0 ? `\nBeside the table:\n\n${notes.join('\n')}\n` : ''}`
+    `${absent.join('')}${failed.join('')}${busyLine(baseline)}` +
+    `${notes.length > 0 ? `\nNotes:\n\n${notes.join('\n')}\n` : ''}`
   );
 };

@@ -20,13 +20,13 @@ import (
 )
 
 var (
-	norikvAt = flag.String("norikv", "127.0.0.1:7447", "addresses of NoriKV, with commas between")
-	etcdAt   = flag.String("etcd", "127.0.0.1:2379", "addresses of etcd, likewise")
-	callers  = flag.Int("callers", 64, "callers at a time")
+	norikvAt = flag.String("norikv", "127.0.0.1:7447", "NoriKV addresses, comma-separated")
+	etcdAt   = flag.String("etcd", "127.0.0.1:2379", "etcd addresses, comma-separated")
+	callers  = flag.Int("callers", 64, "concurrent callers")
 	keys     = flag.Int("keys", 20_000, "keys")
 	bytes    = flag.Int("value-bytes", 100, "size of a value")
-	seconds  = flag.Float64("seconds", 5, "how long each measurement takes")
-	rounds   = flag.Int("rounds", 5, "how often each is made; the median counts")
+	seconds  = flag.Float64("seconds", 5, "duration of each measurement")
+	rounds   = flag.Int("rounds", 5, "number of rounds; the median is reported")
 )
 
 type operation func(ctx context.Context, key string) error
@@ -126,6 +126,6 @@ func main() {
 			fmt.Printf("round %d  %-6s  %8.0f puts/s  %8.0f gets/s\n", round+1, each.name, puts[i][round], gets[i][round])
 		}
 	}
-	fmt.Printf("NoriKV over etcd, medians of %d: %.1f x the puts, %.1f x the gets\n",
+	fmt.Printf("NoriKV relative to etcd, medians of %d: %.1f x the puts, %.1f x the gets\n",
 		*rounds, median(puts[0])/median(puts[1]), median(gets[0])/median(gets[1]))
 }

@@ -75,5 +75,6 @@ export const assertClean = ({ count, misses, errors }) => {
   const failed = Object.values(errors).reduce((sum, n) => sum + n, 0);
   const texts = Object.entries(errors).map(([name, n]) => `${name} ${n}`);
   if (misses > 0) throw new Error(`${misses} of ${count} reads found nothing`);
-  if (failed > count * FAILED_SHARE_MAX) throw new Error(`of ${count} operations failed: ${texts.join(', ')}`);
+  if (failed > count * FAILED_SHARE_MAX)
+    throw new Error(`${failed} operations failed, ${count} succeeded: ${texts.join(', ')}`);
 };

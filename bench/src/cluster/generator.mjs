@@ -52,7 +52,7 @@ const run = async (job, driver) => {
     case 'gaps':
       return gaps(job, write, announce);
     default:
-      throw new Error(`there is no task "${job.task}"`);
+      throw new Error(`unknown task "${job.task}"`);
   }
 };
 

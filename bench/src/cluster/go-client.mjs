@@ -18,7 +18,7 @@ const build = async () => {
   try {
     execFileSync('go', ['version'], { stdio: 'ignore' });
   } catch {
-    throw new Error('there is no Go; apt-get install golang-go golang-etcd-server-dev');
+    throw new Error('Go is not installed; apt-get install golang-go golang-etcd-server-dev');
   }
   if (!existsSync(CLIENT)) throw new Error(`${CLIENT} is missing; apt-get install golang-etcd-server-dev`);
   const binary = temporaryPath('etcd-client');

@@ -36,7 +36,7 @@ const ask = (session, method, request) =>
     stream.on('data', (chunk) => chunks.push(chunk));
     stream.on('close', () => {
       if (end['grpc-status'] === '0') resolve(Buffer.concat(chunks).subarray(PREFIX_BYTES));
-      else reject(new Error(`${method}: ${end['grpc-message'] ?? 'the call was not answered'}`));
+      else reject(new Error(`${method}: ${end['grpc-message'] ?? 'no response'}`));
     });
     stream.end(request);
   });

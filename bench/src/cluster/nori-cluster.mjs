@@ -18,7 +18,7 @@ const readyLineOf = ({ child, name, over, lastWords }) =>
       if (!line.startsWith('norikv ready ')) return;
       resolve(Object.fromEntries([...line.matchAll(/(\w+)=(\S+)/g)].map(([, key, value]) => [key, value])));
     });
-    void over.then(() => reject(new Error(`${name} ended before it was ready: ${lastWords()}`)));
+    void over.then(() => reject(new Error(`${name} exited before it was ready: ${lastWords()}`)));
   });
 
 const startNode = (at, gossip, dir, root, execArgv) => {
@@ -64,7 +64,7 @@ class NoriCluster {
   /** Waits until all nodes are alive and leadership is balanced, so that no rebalancing disturbs the measurement. */
   async settle() {
     if (this.servers.length === 1) return;
-    await until('the nodes agree on leaders that are spread evenly', this.servers, async () => {
+    await until('leadership is balanced', this.servers, async () => {
       const views = await Promise.all(this.https.map((http) => answerOf(http, '/meta/cluster')));
       return views.every((view) => {
         const led = ledBy(view);

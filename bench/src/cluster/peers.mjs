@@ -77,6 +77,6 @@ export const openRedis = async ({ dir, servers }) => {
   server.child.stdout.setEncoding('utf8').on('data', (chunk) => {
     text = (text + chunk).slice(-10_000);
   });
-  await until('Redis takes connections', servers, async () => text.includes('Ready to accept connections'));
+  await until('Redis accepts connections', servers, async () => text.includes('Ready to accept connections'));
   return { servers, endpoints: [`127.0.0.1:${port}`], settle: async () => undefined };
 };

@@ -56,8 +56,7 @@ export const startProcess = (name, command, args, options = {}) => {
 /** Throws if a server has exited unexpectedly, which would invalidate the result. */
 export const assertAlive = (servers) => {
   for (const server of servers) {
-    if (server.hasEnded())
-      throw new Error(`${server.name} ended by itself: ${server.lastWords() || 'it said nothing'}`);
+    if (server.hasEnded()) throw new Error(`${server.name} exited unexpectedly: ${server.lastWords() || 'no output'}`);
   }
 };
 
@@ -67,7 +66,7 @@ export const until = async (what, servers, holds) => {
   for (;;) {
     assertAlive(servers);
     if (await Promise.resolve(holds()).catch(() => false)) return;
-    if (performance.now() > endMs) throw new Error(`waited in vain until ${what}`);
+    if (performance.now() > endMs) throw new Error(`timed out waiting until ${what}`);
     await sleep(POLL_MS);
   }
 };

@@ -96,7 +96,7 @@ const ingest = async ({ dir, tables, entries }) => {
   const result = await timedAndWatched(async () => {
     report = await db.ingest(paths);
   });
-  check(report.entries === entries, `${report.entries} of ${entries} entries were taken in`);
+  check(report.entries === entries, `${report.entries} of ${entries} entries were ingested`);
   for (let index = 0; index < entries; index += 9973) checkValue(db.getSync(keyOf(index)), index);
   await db.close();
   return { ...result, tables: report.tables, tableBytes: report.bytes };

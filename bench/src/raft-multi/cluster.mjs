@@ -36,7 +36,7 @@ class ProcessNode {
       else reject(new Error(error));
     });
     this.#child.on('exit', () => {
-      for (const { reject } of this.#waiting.values()) reject(new Error('a node has ended'));
+      for (const { reject } of this.#waiting.values()) reject(new Error('a node has exited'));
     });
   }
 

@@ -64,7 +64,7 @@ export const runChild = (job, execArgv = [], entry = CHILD) => {
       running.delete(child);
       const failed = code !== 0 && !answer?.result?.mustBeKilled;
       if (answer?.result !== undefined && !failed) resolve(answer.result);
-      else reject(new Error(`${job.workload} of ${job.store}: ${answer?.error ?? `ended with ${signal ?? code}`}`));
+      else reject(new Error(`${job.workload} of ${job.store}: ${answer?.error ?? `exited with ${signal ?? code}`}`));
     });
   });
 };

@@ -29,7 +29,7 @@ const comeToRest = async (store, dir) => {
   let sinceMs = startMs;
   let before = '';
   while (performance.now() - sinceMs < REST_MS) {
-    if (performance.now() - startMs > REST_TIMEOUT_MS) throw new Error('the store does not come to rest');
+    if (performance.now() - startMs > REST_TIMEOUT_MS) throw new Error('background work in the store did not finish');
     await sleep(REST_POLL_MS);
     const now = `${tableBytesOf(dir)} ${store.tableBytesWritten()}`;
     if (now !== before || store.isBusy()) sinceMs = performance.now();

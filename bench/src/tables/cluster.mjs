@@ -30,16 +30,17 @@ export const loadText = (result) =>
 const heldText = ({ heldShare, othersP95Ms }) =>
   heldShare === undefined
     ? ''
-    : `; p95 ${fineMilliseconds(othersP95Ms)} without the ${percent(100 * heldShare)} that were started within 10 ms of the kernel holding a core`;
+    : `; p95 ${fineMilliseconds(othersP95Ms)} excluding the ${percent(100 * heldShare)} ` +
+      'that started within 10 ms of DAMON occupying a core';
 
 const halfText = (result) => `${loadText(result)}${heldText(result)}`;
 
 const idleText = ({ eachCpu, eachResident, peakResidentMib, shards }) =>
   `CPU ${eachCpu.map(percent).join(', ')}; resident ${eachResident.map(mebibytes).join(', ')}, ` +
-  `at most ${mebibytes(peakResidentMib)} before${shards === undefined ? '' : `; ${shards.join(', ')} shards`}`;
+  `peak ${mebibytes(peakResidentMib)}${shards === undefined ? '' : `; ${shards.join(', ')} shards`}`;
 
 const failoverText = ({ medianGapS, perSecond: rate, failed, victim }) =>
-  `median key ${seconds(medianGapS)}; ${perSecond(rate)} over the whole time; ${failed} writes failed; killed: ${victim}`;
+  `median gap ${seconds(medianGapS)}; ${perSecond(rate)} overall; ${failed} writes failed; killed: ${victim}`;
 
 const catchUpText = ({ healthyPerSecond, outagePerSecond, catchUpPerSecond, failed }) =>
   `healthy ${perSecond(healthyPerSecond)}, with two nodes ${perSecond(outagePerSecond)}, ` +
@@ -70,7 +71,7 @@ const half = ({ id, what, operation }) => ({
   measure: halfLoad({ nodes: 3, operation, callers: MANY }),
   rows: [
     {
-      what: `three nodes, ${what} at half of etcd's greatest rate, p95`,
+      what: `three nodes, ${what} at half of etcd's peak rate, p95`,
       figure: 'p95Ms',
       smallerIsBetter: true,
       floor: { times: 0.5, of: 'etcd' },
@@ -153,7 +154,7 @@ const measurements = [
   }),
   many({
     id: 'one-put-64',
-    what: 'one node, PUT beside SET of Redis, 64 callers',
+    what: 'one node, PUT vs Redis SET, 64 callers',
     nodes: 1,
     operation: 'put',
     callers: BESIDE_REDIS,
@@ -163,7 +164,7 @@ const measurements = [
   }),
   many({
     id: 'one-get-64',
-    what: 'one node, GET beside GET of Redis, 64 callers',
+    what: 'one node, GET vs Redis GET, 64 callers',
     nodes: 1,
     operation: 'get',
     callers: BESIDE_REDIS,
@@ -176,8 +177,14 @@ const measurements = [
     stores: ['nori', 'etcd'],
     measure: idle({ nodes: 3 }),
     rows: [
-      { what: 'idle with all 1,024 shards, CPU a node', figure: 'cpuPercent', floor: 1.5, goal: 0.5, format: percent },
-      { what: '… resident memory a node', figure: 'residentMib', floor: 350, goal: 200, format: mebibytes },
+      {
+        what: 'idle with all 1,024 shards, CPU per node',
+        figure: 'cpuPercent',
+        floor: 1.5,
+        goal: 0.5,
+        format: percent,
+      },
+      { what: '… resident memory per node', figure: 'residentMib', floor: 350, goal: 200, format: mebibytes },
     ].map((row) => ({ ...row, smallerIsBetter: true })),
     notesOf: notesOf(idleText),
   },
@@ -212,7 +219,7 @@ const measurements = [
         format: seconds,
       },
       {
-        what: '… put rate meanwhile, of the healthy rate',
+        what: '… put rate during catch-up, relative to the healthy rate',
         figure: 'keptPercent',
         floor: 40,
         goal: 60,
@@ -246,8 +253,7 @@ const findStores = async () => {
       await PROBES[store]();
       available.push(store);
     } catch (error) {
-      missing[store] =
-        error.code === 'ENOENT' ? `it is not installed; apt-get install ${PACKAGES[store]}` : error.message;
+      missing[store] = error.code === 'ENOENT' ? `not installed; apt-get install ${PACKAGES[store]}` : error.message;
     }
   }
   return { available, missing };

@@ -128,7 +128,7 @@ const measurements = [
     measure: measureCheckpoint,
     rows: [
       row('checkpoint of 1 GiB', 'seconds', [0.2, 0.05], seconds, 'checkpoint of 32 MiB'),
-      row('… event loop, max', 'loopMax', LOOP_MS, milliseconds),
+      row('… event loop lag, max', 'loopMax', LOOP_MS, milliseconds),
     ],
     notesOf: tableBytesNotes,
   },
@@ -138,7 +138,7 @@ const measurements = [
     measure: measureIngest,
     rows: [
       row('ingest 1 GiB of tables', 'seconds', [1, 0.3], seconds, 'ingest 32 MiB of tables'),
-      row('… event loop, max', 'loopMax', LOOP_MS, milliseconds),
+      row('… event loop lag, max', 'loopMax', LOOP_MS, milliseconds),
     ],
     notesOf: tableBytesNotes,
     after: () => {
@@ -163,7 +163,7 @@ const measurements = [
     notesOf: openNotes,
   },
   ...[
-    { id: 'layer-put', what: 'put, 1,000 together', workload: 'layerPut' },
+    { id: 'layer-put', what: 'put, 1,000 in flight', workload: 'layerPut' },
     { id: 'layer-batch', what: 'batch of 1,000', workload: 'layerBatch' },
     { id: 'layer-get', what: 'get awaited one by one', workload: 'layerGet' },
     { id: 'layer-get-many', what: 'getMany of 100', workload: 'layerGetMany' },
@@ -173,7 +173,7 @@ const measurements = [
     id,
     stores: ['nori'],
     measure: measureLayer(workload),
-    rows: [row(`NoriLevel over Lsm: ${what}`, 'ratio', RATIO, factor)],
+    rows: [row(`NoriLevel time relative to Lsm: ${what}`, 'ratio', RATIO, factor)],
     notesOf: layerNotes,
   })),
   {
@@ -181,9 +181,9 @@ const measurements = [
     stores: ['nori'],
     measure: measureRanges,
     rows: [
-      row('1,000 range tombstones: gets without over gets with', 'getRatio', SLOWER, factor),
-      row('… scans of all likewise', 'scanRatio', SLOWER, factor),
-      row('… space after compact() over that of what is left', 'space', SLOWER, factor),
+      row('1,000 range tombstones: get slowdown', 'getRatio', SLOWER, factor),
+      row('… full scan slowdown', 'scanRatio', SLOWER, factor),
+      row('… space amplification after compact()', 'space', SLOWER, factor),
     ],
     notesOf: rangeNotes,
   },

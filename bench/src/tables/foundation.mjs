@@ -43,7 +43,8 @@ const measureMix =
       const result = report.operations[operation];
       const { p50, p99, max } = result.latencyMs;
       say(
-        `${perSecond(result.throughputPerS)}, p50 ${milliseconds(p50)}, p99 ${milliseconds(p99)}, max ${milliseconds(max)}`,
+        `${perSecond(result.throughputPerS)}, p50 ${milliseconds(p50)}, ` +
+          `p99 ${milliseconds(p99)}, max ${milliseconds(max)}`,
       );
       return { ...report, figure: figureOf(result), peakResidentMib: peakResidentMibOf(node.pid) };
     });

@@ -22,7 +22,7 @@ const cpu = ({ operation, floor, goal }) => ({
   measure: ask(operation, 'grpc'),
   rows: [
     {
-      what: `one node, unary ${operation.toUpperCase()}, CPU of the node`,
+      what: `one node, unary ${operation.toUpperCase()}, server CPU per call`,
       figure: 'cpuMicros',
       smallerIsBetter: true,
       floor,
@@ -39,7 +39,7 @@ const passed = (operation) => ({
   measure: passingOn(operation),
   rows: [
     {
-      what: `three nodes, ${operation.toUpperCase()} passed on, median beyond that of one at the leader`,
+      what: `three nodes, forwarded ${operation.toUpperCase()}, added median latency`,
       figure: 'addedMs',
       smallerIsBetter: true,
       floor: 0.5,
@@ -84,7 +84,7 @@ const findStores = async () => {
     execFileSync('etcd', ['--version'], { stdio: 'ignore' });
     return { available: STORES, missing: {} };
   } catch {
-    return { available: ['nori'], missing: { etcd: 'it is not installed; apt-get install etcd-server' } };
+    return { available: ['nori'], missing: { etcd: 'not installed; apt-get install etcd-server' } };
   }
 };
 

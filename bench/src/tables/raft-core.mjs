@@ -30,7 +30,7 @@ const measurements = [
     measure: measure({ workload: 'stepAnswers', valueBytes: 128 }),
     rows: [
       {
-        what: '`step` of an append answer in steady state',
+        what: '`step` of an append response in steady state',
         figure: 'micros',
         floor: 3,
         goal: 1,
@@ -45,7 +45,7 @@ const measurements = [
     measure: measure({ workload: 'commitBatches', batch: 16, valueBytes: 128 }),
     rows: [
       {
-        what: 'propose, replicate, commit, apply: three cores, batches of 16',
+        what: 'propose, replicate, commit, apply: three replicas, batches of 16',
         figure: 'perSecond',
         floor: 150_000,
         goal: 500_000,
@@ -60,8 +60,8 @@ const measurements = [
     measure: measure({ workload: 'restingGroups', entries: 20, kept: 4, valueBytes: 128 }, ['--expose-gc']),
     rows: [
       {
-        what: 'heap of a replica at rest, of 10,000',
-        quickWhat: 'heap of a replica at rest, of 1,000',
+        what: 'heap per idle replica, 10,000 replicas',
+        quickWhat: 'heap per idle replica, 1,000 replicas',
         figure: 'kib',
         floor: 24,
         goal: 8,
@@ -76,7 +76,7 @@ const measurements = [
     measure: measure({ workload: 'simulate' }),
     rows: [
       {
-        what: 'simulator, times real time',
+        what: 'simulator speed relative to real time',
         figure: 'timesRealTime',
         floor: 20,
         goal: 200,

@@ -13,7 +13,7 @@ const BYTES = 128;
 const CALLERS = 256;
 const GROUPS = 1024;
 const GIB = 2 ** 30;
-const FORMS = { one: 'one process', three: 'three' };
+const FORMS = { one: 'one process', three: 'three processes' };
 
 const sizesOf = ({ quick, durationS, warmupS }) => ({
   bytes: BYTES,
@@ -48,7 +48,8 @@ const inBothForms = ({ id, job, execArgv, rows, notesOf }) =>
   }));
 
 const load = ({ p50Ms, p99Ms, cpuPercent, failed }) =>
-  `p50 ${milliseconds(p50Ms)}, p99 ${milliseconds(p99Ms)}; CPU of all nodes ${cpuPercent.toFixed(0)} %; ${failed} failed`;
+  `p50 ${milliseconds(p50Ms)}, p99 ${milliseconds(p99Ms)}; ` +
+  `CPU of all nodes ${cpuPercent.toFixed(0)} %; ${failed} failed`;
 
 /** In execution order. No comparable Node.js library exists to use as a peer. */
 const measurements = [
@@ -94,8 +95,8 @@ const measurements = [
     execArgv: ['--expose-gc'],
     rows: [
       {
-        what: '1,024 groups idle, CPU a node',
-        quickWhat: '96 groups idle, CPU a node',
+        what: '1,024 groups idle, CPU per node',
+        quickWhat: '96 groups idle, CPU per node',
         figure: 'cpuPercent',
         floor: 3,
         goal: 1,
@@ -103,7 +104,7 @@ const measurements = [
         format: percent,
       },
       {
-        what: '… heap a group and node',
+        what: '… heap per replica',
         figure: 'heapKib',
         floor: 40,
         goal: 16,
@@ -111,15 +112,15 @@ const measurements = [
         format: kibibytes,
       },
     ],
-    notesOf: ({ elections }) => `${elections} elections meanwhile`,
+    notesOf: ({ elections }) => `${elections} elections while idle`,
   }),
   ...inBothForms({
     id: 'failover',
     job: { workload: 'failover' },
     rows: [
       {
-        what: 'node killed that leads a third of 1,024 groups, all led again',
-        quickWhat: 'node killed that leads a third of 96 groups, all led again',
+        what: 'failover of a third of 1,024 groups',
+        quickWhat: 'failover of a third of 96 groups',
         figure: 'seconds',
         floor: 4,
         goal: 2.5,
@@ -127,29 +128,29 @@ const measurements = [
         format: seconds,
       },
     ],
-    notesOf: ({ answeredSeconds }) => `a proposal to each group was answered after ${seconds(answeredSeconds)}`,
+    notesOf: ({ answeredSeconds }) => `every group had applied a proposal after ${seconds(answeredSeconds)}`,
   }),
   ...inBothForms({
     id: 'lease-reads',
     job: { workload: 'leaseReads', distinct: CALLERS, groups: CALLERS },
     rows: [
       {
-        what: 'lease reads, 256 distinct groups a turn',
+        what: 'lease reads, 256 groups per event loop iteration',
         figure: 'perSecond',
         floor: 300_000,
         goal: 1_000_000,
         format: perSecond,
       },
     ],
-    notesOf: ({ missedPerSecond }) => `${missedPerSecond.toFixed(0)} reads a second found no lease`,
+    notesOf: ({ missedPerSecond }) => `${missedPerSecond.toFixed(0)} reads/s had no valid lease`,
   }),
   ...inBothForms({
     id: 'snapshot',
     job: { workload: 'snapshot', perSecond: 5000 },
     rows: [
       {
-        what: '1 GiB snapshot beside 5,000 proposals/s, p99 over that before',
-        quickWhat: '64 MiB snapshot beside 5,000 proposals/s, p99 over that before',
+        what: '1 GiB snapshot during 5,000 proposals/s, p99 increase',
+        quickWhat: '64 MiB snapshot during 5,000 proposals/s, p99 increase',
         figure: 'ratio',
         floor: 5,
         goal: 2,
@@ -159,8 +160,9 @@ const measurements = [
       { what: '… elections', figure: 'elections', floor: 0, goal: 0, smallerIsBetter: true, format: String },
     ],
     notesOf: ({ seconds: took, before, during }) =>
-      `installed after ${seconds(took)}; p99 ${milliseconds(before.p99Ms)} before (p50 ${milliseconds(before.p50Ms)}), ` +
-      `${milliseconds(during.p99Ms)} meanwhile (p50 ${milliseconds(during.p50Ms)}); ${during.failed} failed`,
+      `installed after ${seconds(took)}; ` +
+      `p99 ${milliseconds(before.p99Ms)} before (p50 ${milliseconds(before.p50Ms)}), ` +
+      `${milliseconds(during.p99Ms)} during (p50 ${milliseconds(during.p50Ms)}); ${during.failed} failed`,
   }),
 ];
 

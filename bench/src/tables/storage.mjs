@@ -85,12 +85,15 @@ const loadNotes = (runs) =>
   Object.entries(runs).map(([store, results]) => {
     const of = (pick) => results.map(pick).toSorted((a, b) => a - b)[results.length >> 1];
     return (
-      `${store}: event loop p50 ${milliseconds(of((r) => r.loop.p50))}, p99 ${milliseconds(of((r) => r.loop.p99))}, ` +
+      `${store}: event loop lag p50 ${milliseconds(of((r) => r.loop.p50))}, ` +
+      `p99 ${milliseconds(of((r) => r.loop.p99))}, ` +
       `p99.9 ${milliseconds(of((r) => r.loop.p999))}, max ${milliseconds(of((r) => r.loop.max))}; ` +
       `CPU of all threads ${of((r) => r.cpuPercent).toFixed(0)} %, ${of((r) => r.cpuSeconds).toFixed(0)} s; ` +
-      `peak RSS ${of((r) => r.peakRssMib).toFixed(0)} MiB; all writes with the log ${of((r) => r.handedOverAmplification).toFixed(1)} x; ` +
-      `tables ${(of((r) => r.tableBytesAtRest) / MIB).toFixed(0)} MiB at rest after ${of((r) => r.restSeconds).toFixed(0)} s, ` +
-      `${(of((r) => r.tableBytesSettled) / MIB).toFixed(0)} MiB settled`
+      `peak RSS ${of((r) => r.peakRssMib).toFixed(0)} MiB; ` +
+      `write amplification including the log ${of((r) => r.handedOverAmplification).toFixed(1)} x; ` +
+      `tables ${(of((r) => r.tableBytesAtRest) / MIB).toFixed(0)} MiB ` +
+      `when idle after ${of((r) => r.restSeconds).toFixed(0)} s, ` +
+      `${(of((r) => r.tableBytesSettled) / MIB).toFixed(0)} MiB after a full compaction`
     );
   });
 
@@ -176,7 +179,7 @@ const measurements = [
         format: times,
       },
       {
-        what: '… space over settled',
+        what: '… space amplification',
         figure: 'spaceRatio',
         floor: 1.4,
         goal: 1.2,
@@ -184,7 +187,7 @@ const measurements = [
         format: times,
       },
       {
-        what: '… event loop, p99.9',
+        what: '… event loop lag, p99.9',
         figure: 'loopP999',
         floor: 20,
         goal: 10,
@@ -193,7 +196,7 @@ const measurements = [
       },
       // The maximum has a goal but no floor.
       {
-        what: '… event loop, max',
+        what: '… event loop lag, max',
         figure: 'loopMax',
         floor: Infinity,
         goal: 50,

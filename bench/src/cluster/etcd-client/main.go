@@ -346,7 +346,8 @@ func summarize(j job, records []*record) {
 		return float64(latencies[int(share*float64(len(latencies)-1))]) / float64(time.Millisecond)
 	}
 	emitResult(map[string]interface{}{
-		"count": answered, "perSecond": float64(answered) * 1000 / float64(j.DurationMs), "misses": misses, "errors": errors,
+		"count": answered, "perSecond": float64(answered) * 1000 / float64(j.DurationMs),
+		"misses": misses, "errors": errors,
 		"p50Ms": at(0.5), "p95Ms": at(0.95), "p99Ms": at(0.99), "maxMs": at(1),
 	})
 }
@@ -372,6 +373,6 @@ func main() {
 	case "gaps":
 		gaps(j)
 	default:
-		fail(fmt.Errorf("there is no task %q", j.Task))
+		fail(fmt.Errorf("unknown task %q", j.Task))
 	}
 }

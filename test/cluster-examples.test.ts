@@ -1,4 +1,4 @@
-// The examples of several processes, as their users have them: installed by npm from packed packages, without a network and without scripts.
+// Runs the multi-process examples, installed by npm from packed archives without network access or install scripts.
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -18,7 +18,7 @@ afterAll(() => {
   rmSync(scratch, { recursive: true, force: true });
 });
 
-/** Installs an example; its folder. */
+/** Installs an example and returns its folder. */
 const install = async (name: string): Promise<string> => {
   const dir = join(scratch, name);
   const archives = await examples.packAll(join(scratch, `${name}-packed`), ...examples.dependenciesOf(name));
@@ -26,7 +26,7 @@ const install = async (name: string): Promise<string> => {
   return dir;
 };
 
-test('leader-election: when the leader is killed or stopped another one is elected, and never two at once', {
+test('leader-election: fails over after a kill or a stop, and never has two leaders', {
   timeout: 300_000,
 }, async () => {
   const dir = await install('leader-election');
@@ -50,7 +50,7 @@ test('leader-election: when the leader is killed or stopped another one is elect
     [...new Set(leaders.map(({ token }) => token))].sort((a, b) => a - b),
   );
 
-  // All in one process, where it can be seen what each thinks at the same moment.
+  // Run all members in one process, so that their states can be compared at one instant.
   const program = `
     import { setTimeout as sleep } from 'node:timers/promises';
     import { Election } from './election.js';
@@ -87,7 +87,7 @@ test('leader-election: when the leader is killed or stopped another one is elect
   expect(await examples.run('node', ['--input-type=module', '-e', program], { cwd: dir, env })).toBe('true\n');
 });
 
-test('web-service: links are made once, counted rightly, listed, removed and forgotten', {
+test('web-service: creates each link once, counts visits, and lists, deletes and expires links', {
   timeout: 300_000,
 }, async () => {
   const dir = await install('web-service');

@@ -1,5 +1,5 @@
-// Commands that documents show run as they stand there, against a node of this checkout. Left out is what changes the machine or runs nodes:
-// test/install.test.ts installs, packages/norikv-server/test/deploy looks at services and containers.
+// Runs the shell commands in the documentation against a node of this checkout. Commands that install software or start
+// nodes are covered by test/install.test.ts and packages/norikv-server/test/deploy.
 import { execFile } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -14,10 +14,10 @@ const documents = ['README.md', 'packages/norikv-server/README.md', ...filesBelo
   path.endsWith('.md'),
 );
 
-/** What can be tried here: questions to a node, and what is prepared for them. */
-const TRIED = /^(curl|(npx )?norikv|until norikv|[A-Z]+=)/;
-/** These start nodes or need several. */
-const LEFT_OUT = /norikv (start|cluster|decommission|status --safe-to-stop)\b/;
+/** Requests to a node, and the variable assignments that they use. */
+const TRIED = /^(curl|(npx )?norikv|node bin\/norikv\.js|until norikv|[A-Z]+=)/;
+/** Commands that start nodes or need a cluster. */
+const LEFT_OUT = /norikv(\.js)? (start|cluster|decommission|status --safe-to-stop)\b/;
 
 const blocks = documents.flatMap((path) =>
   [...readText(path).matchAll(/^( *)```sh\n(.*?)^ *```/gms)].flatMap(([, , text], at) => {
@@ -34,8 +34,9 @@ beforeAll(async () => {
   scratch = mkdtempSync(join(tmpdir(), 'norikv-commands-'));
   mkdirSync(join(scratch, 'bin'));
   symlinkSync(join(root, 'packages/norikv-server/bin/norikv.js'), join(scratch, 'bin/norikv'));
+  symlinkSync(join(root, 'bin/norikv.js'), join(scratch, 'bin/norikv.js'));
   writeFileSync(join(scratch, 'bin/npx'), '#!/bin/sh\nexec "$@"\n', { mode: 0o755 });
-  // An answer that is an error is one here, too.
+  // Makes curl exit with an error on an HTTP error status.
   writeFileSync(join(scratch, '.curlrc'), 'fail\n');
   node = await startNode(join(scratch, 'data'));
 });
@@ -44,7 +45,7 @@ afterAll(async () => {
   rmSync(scratch, { recursive: true, force: true });
 });
 
-test('there are such commands', () => expect(blocks.length).toBeGreaterThan(5));
+test('the documentation contains runnable commands', () => expect(blocks.length).toBeGreaterThan(5));
 
 test.each(blocks)('$name', async ({ script }) => {
   const here = script.replace(/(?:[\w.-]+:7447,?)+/g, node.address).replace(/[\w.-]+:8080/g, node.httpAddress);

@@ -1,4 +1,4 @@
-// The first example of each component's README, as a reader tries it: saved as example.mjs in a folder of its own, run by node alone.
+// Runs the first example of each package's README with plain Node, as example.mjs in an empty folder.
 import { execFile } from 'node:child_process';
 import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -9,11 +9,11 @@ import { startNode } from './running-node.js';
 import { readText, root, workspacePackages } from './workspace.js';
 
 const run = promisify(execFile);
-/** Where the client's example expects its node. */
+/** The node address in the client's example. */
 const NODE_ADDRESS = '127.0.0.1:7447';
 
 let scratch: string;
-/** Holds all packages, as an installation does. */
+/** Links to all workspace packages, in place of an installation. */
 let modules: string;
 
 beforeAll(async () => {
@@ -24,7 +24,7 @@ beforeAll(async () => {
 });
 afterAll(() => rm(scratch, { recursive: true, force: true }));
 
-/** The program that a README begins with, and what it says that this prints. */
+/** The first program in a README, and its documented output. */
 const firstExample = (name: string) =>
   /^```js\n(.*?)^```\n\n```text\n(.*?)^```$/ms.exec(readText(`packages/${name}/README.md`))!.slice(1) as [
     program: string,
@@ -40,12 +40,12 @@ const runProgram = async (name: string, program: string): Promise<string> => {
 
 const ALONE = ['nori-io', 'nori-lsm', 'nori-observe', 'nori-sstable', 'nori-wal', 'norikv-protocol'];
 
-test.each(ALONE)('%s: the first example runs and prints what the README says', async (name) => {
+test.each(ALONE)('%s: the first example prints its documented output', async (name) => {
   const [program, output] = firstExample(name);
   expect(await runProgram(name, program)).toBe(output);
 });
 
-test('norikv-client: so does the one that needs a node', { timeout: 60_000 }, async () => {
+test('norikv-client: the first example prints its documented output', { timeout: 60_000 }, async () => {
   const [program, output] = firstExample('norikv-client');
   expect(program).toContain(NODE_ADDRESS);
   const node = await startNode(join(scratch, 'data'));

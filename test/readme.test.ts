@@ -1,4 +1,4 @@
-// What the front page shows runs as it stands there: the SDK against a real node, the embedded engine on a real directory.
+// Runs the README's examples against a real node and a real directory, and checks its figures against bench/README.md.
 import { execFile } from 'node:child_process';
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -8,7 +8,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { startNode } from './running-node.js';
 import { root } from './workspace.js';
 
-/** Inside the repository, so that the packages are found by their names. */
+/** Inside the repository, so that the examples can import packages by name. */
 const SCRATCH = join(root, '.reports');
 const run = promisify(execFile);
 
@@ -56,4 +56,11 @@ test('the headline figures are those of the benchmark table', async () => {
   expect(headline).toHaveLength(4);
   const rows = /^\| `(put-512|get-linearizable-512|one-put-64|one-get-64)`/;
   expect(headline).toEqual(await figuresOf('bench/README.md', rows));
+});
+
+test('the headline figures name the peer versions that were measured', async () => {
+  const versions = (await readFile(join(root, 'README.md'), 'utf8')).match(/(etcd|Redis) \d+\.\d+\.\d+/g) ?? [];
+  const benchmarks = await readFile(join(root, 'bench/README.md'), 'utf8');
+  expect(versions).toHaveLength(4);
+  for (const version of versions) expect(benchmarks).toContain(version);
 });

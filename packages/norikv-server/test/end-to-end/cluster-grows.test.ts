@@ -146,7 +146,7 @@ test('decommission --cancel keeps the node and ends the command that waits for i
   expect(await leaving).toMatchObject({
     code: 1,
     text: '',
-    stderr: expect.stringContaining('norikv: CANCELLED: n1 stays'),
+    stderr: expect.stringContaining('norikv: CANCELLED: The removal of n1 was cancelled'),
   });
   expect(await statusOf('n1')).not.toContain('leaving');
 });

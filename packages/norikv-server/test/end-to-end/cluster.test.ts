@@ -221,11 +221,11 @@ test('a debug bundle has the reports of live nodes, names the missing ones, and 
   const env = { OTEL_EXPORTER_OTLP_HEADERS: 'authorization=Bearer of-a-user' };
   const { code, text, stderr } = await norikv(['debug', 'bundle', file, '--endpoints', endpoints], { env });
   expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
-  expect(text).toMatch(/^OK .*bundle\.tar\.gz\nmissing of n2: everything: connect ECONNREFUSED .*\n$/);
+  expect(text).toMatch(/^OK .*bundle\.tar\.gz\nmissing from n2: everything: connect ECONNREFUSED .*\n$/);
 
   expect(spawnSync('tar', ['-xzf', file, '--strip-components', '1', '-C', dir.path]).status).toBe(0);
   const read = (path: string): Promise<string> => readFile(join(dir.path, path), 'utf8');
-  expect(await read('README.txt')).toContain('missing of n2: everything');
+  expect(await read('README.txt')).toContain('missing from n2: everything');
   expect(JSON.parse(await read('machine.json'))).toMatchObject({ node: process.versions.node });
   expect(JSON.parse(await read('config.json'))).toMatchObject({ 'memtable-mb': { value: 128, source: 'default' } });
   const { nodes: told } = JSON.parse(await read('last-hour.json')) as {

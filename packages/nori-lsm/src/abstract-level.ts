@@ -1,6 +1,4 @@
-// nori-lsm as a member of the abstract-level family (`nori-lsm/abstract-level`): what uses classic-level can use this in its place.
-//
-//   NoriLevel ─ Lsm        encodings: level-adapter/encoding.ts        iterators: level-adapter/level-iterator.ts        errors: level-adapter/level-error.ts
+// Entry point `nori-lsm/abstract-level`: a drop-in replacement for classic-level. Its helpers are in level-adapter/.
 import {
   type AbstractBatchOperation,
   type AbstractBatchOptions,
@@ -36,39 +34,39 @@ import { arePlainOptions, deletionOf, plainBatch, putOf } from './level-adapter/
 import { Lsm } from './lsm.js';
 import { STEPS_MAX } from './read/scan.js';
 
-/** What `multithreading: true` is told where it would make a difference. */
+/** Added to the lock error when the caller passed `multithreading: true`. */
 const ONE_THREAD =
   'NoriLevel has no multithreading: one thread opens a database to write, others open it with readOnly: true, or ask that one.';
 const NO_SETTINGS: NoriLevelWriteOptions = {};
-/** What is done as abstract-level does it, but for bytes that a call has to keep until the database is open. */
+/** Methods inherited from abstract-level. They are wrapped only to copy their arguments while the database opens. */
 const INHERITED = ['getMany', 'has', 'hasMany', 'clear', 'iterator', 'keys', 'values'] as const;
-/** LevelDB has as many tables open at least. */
+/** LevelDB's lower limit for `maxOpenFiles`. */
 const OPEN_FILES_MIN = 64;
-/** Keys deleted together by `clear`. */
+/** Keys that `clear` deletes per batch. */
 const CLEAR_KEYS = 1000;
-/** From so many keys on `clear` deletes their range: fewer are cheaper deleted one by one. */
+/** `clear` writes a range tombstone for this many keys or more. Fewer are cheaper to delete one by one. */
 const CLEAR_RANGE_KEYS = 64;
-/** Deleted entries that `clear` passes between two keys, at most, before it takes them for many. */
+/** `clear` also writes a range tombstone if it has to skip this many deleted entries between two keys. */
 const CLEAR_STEPS = 1000;
 
-/** Options of classic-level that programs written for it may give, and that change nothing here. */
+/** Options of classic-level that are accepted for compatibility and have no effect. */
 export interface IgnoredOpenOptions {
   readonly cacheSize?: number | undefined;
   readonly writeBufferSize?: number | undefined;
   readonly blockSize?: number | undefined;
   readonly blockRestartInterval?: number | undefined;
   readonly maxFileSize?: number | undefined;
-  /** One thread at a time opens a database to write: with true, a second one is told so when it is refused. */
+  /** Only one thread can open a database for writing. If true, the lock error of a second thread explains this. */
   readonly multithreading?: boolean | undefined;
 }
-/** As {@link IgnoredOpenOptions}, of reads. */
+/** Read options of classic-level that are accepted and have no effect. */
 export interface IgnoredReadOptions {
   readonly fillCache?: boolean | undefined;
-  /** Of iterators. */
+  /** For iterators. */
   readonly highWaterMarkBytes?: number | undefined;
 }
 
-/** What the store itself understands, beside what abstract-level does. */
+/** Options of {@link NoriLevel.open}: those of abstract-level and those of nori-lsm. */
 export interface NoriLevelOpenOptions
   extends AbstractOpenOptions,
     IgnoredOpenOptions,
@@ -83,23 +81,23 @@ export interface NoriLevelOpenOptions
       | 'compression'
       | 'maxOpenFiles'
     > {
-  /** As {@link LsmOptions.compression}, or as classic-level has it: true for `lz4`, false for `none`. Default `none`. */
+  /** As {@link LsmOptions.compression}. Also accepts true for `lz4` and false for `none`. Default `none`. */
   readonly compression?: LsmOptions['compression'] | boolean | undefined;
-  /** As {@link LsmOptions.maxOpenFiles}, but any number will do, as with classic-level: fewer than 64 mean 64. */
+  /** As {@link LsmOptions.maxOpenFiles}, but values below 64 are raised to 64, as in classic-level. */
   readonly maxOpenFiles?: number | undefined;
 }
 
 /** Options of the constructor: encodings, and those of {@link NoriLevel.open}. */
 export interface NoriLevelOptions<K, V> extends AbstractDatabaseOptions<K, V>, Omit<NoriLevelOpenOptions, 'passive'> {}
 
-/** Options of `put`, `del` and `batch` beside the encodings. */
+/** Options of `put`, `del` and `batch`, in addition to the encodings. */
 export interface NoriLevelWriteOptions {
   /**
-   * When the write is acknowledged: true: after an fdatasync; false: when the operating system has it. Default: as the
-   * database's `durability` says, which is after an fdatasync.
+   * If true, the write is acknowledged after an fdatasync. If false, once the operating system has it. Default: the
+   * database's `durability`, which defaults to an fdatasync.
    */
   readonly sync?: boolean | undefined;
-  /** Milliseconds to live from now; of `put`. Default: for ever. */
+  /** Time to live of a `put`, in milliseconds. Default: no expiry. */
   readonly ttlMs?: number | undefined;
 }
 
@@ -119,7 +117,7 @@ interface PrivateOperation extends NoriLevelWriteOptions {
 export type NoriLevelOperation<TDatabase, K, V> = AbstractBatchOperation<TDatabase, K, V> &
   Pick<NoriLevelWriteOptions, 'ttlMs'>;
 
-/** What {@link NoriLevel.batch} without operations begins. */
+/** The chained batch that {@link NoriLevel.batch} returns when called without arguments. */
 export interface NoriLevelChainedBatch<TDatabase, KDefault, VDefault>
   extends AbstractChainedBatch<TDatabase, KDefault, VDefault> {
   put(key: KDefault, value: VDefault): this;
@@ -130,7 +128,7 @@ export interface NoriLevelChainedBatch<TDatabase, KDefault, VDefault>
   ): this;
 }
 
-// Methods of abstract-level as they are, with options that only types would refuse.
+// Widens the option types of inherited methods to accept the options of classic-level.
 export interface NoriLevel<KDefault = string, VDefault = string> {
   getSync(key: KDefault): VDefault | undefined;
   getSync<K = KDefault, V = VDefault>(key: K, options: AbstractGetOptions<K, V> & IgnoredReadOptions): V | undefined;
@@ -156,10 +154,10 @@ export interface NoriLevel<KDefault = string, VDefault = string> {
 }
 
 /**
- * A database of abstract-level in a directory. Keys are ordered by their bytes. See the README of nori-lsm for its guarantees, and
- * that of abstract-level for its methods.
+ * An abstract-level database stored in a directory, with keys in bytewise order. The README of nori-lsm describes its
+ * guarantees, and the README of abstract-level its methods.
  */
-// biome-ignore lint/suspicious/noUnsafeDeclarationMerging: all that the interface has is inherited
+// biome-ignore lint/suspicious/noUnsafeDeclarationMerging: the interface declares only inherited members
 export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLevel<Stored, KDefault, VDefault> {
   readonly #location: string;
   #lsm: Lsm | undefined;
@@ -192,25 +190,28 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
         explicitSnapshots: true,
         signals: { iterators: true },
         additionalMethods: { compactRange: true },
-        // The types of the manifest do not know getSync yet.
+        // The types of abstract-level do not declare getSync in the manifest.
       } as object,
       options,
     );
     this.#location = location;
   }
 
-  /** The directory, as it was given. */
+  /** The directory, as passed to the constructor. */
   get location(): string {
     return this.#location;
   }
 
-  /** The store beneath, while the database is open: for `stats`, `verify`, `checkpoint` and all else abstract-level has no name for. */
+  /**
+   * The underlying store, for methods that abstract-level lacks, such as `stats`, `verify` and `checkpoint`. Throws
+   * unless the database is open.
+   */
   get lsm(): Lsm {
     if (this.#lsm === undefined) throw levelError('LEVEL_DATABASE_NOT_OPEN', 'The database is not open');
     return this.#lsm;
   }
 
-  // What may be asked beyond abstract-level: only the types are new.
+  // These overrides add nori-lsm's options to the types.
 
   override open(options?: NoriLevelOpenOptions): Promise<void> {
     return options === undefined ? super.open() : super.open(options);
@@ -236,7 +237,7 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
     return super.del(...(this.#kept(call) as Parameters<AbstractLevel<Stored, KDefault, VDefault>['del']>));
   }
 
-  /** As abstract-level has it; an open database answers without the detour over a second promise, which costs as much as a cached read. */
+  /** As in abstract-level. An open database skips the inner promise, which costs as much as a cached read. */
   override get(key: KDefault): Promise<VDefault | undefined>;
   override get<K = KDefault, V = VDefault>(
     key: K,
@@ -258,12 +259,12 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
     return (this.#plainBatch(call[0], call[1]) ?? super.batch(...(call as []))) as never;
   }
 
-  /** The arguments of a call; if it has to wait until the database is open, with bytes that the caller does not have. */
+  /** Copies byte arguments if the call will be deferred until the database is open. */
   #kept(call: unknown[]): unknown[] {
     return this.status === 'opening' ? call.map(ownBytes) : call;
   }
 
-  /** A plain batch goes to the store at once; undefined: abstract-level is to see to this one. */
+  /** Fast path: writes a plain batch directly. Returns undefined if abstract-level must handle the call. */
   #plainBatch(operations: unknown, options: unknown): Promise<void> | undefined {
     const settings = this.#plainSettings(options);
     if (settings === undefined || !Array.isArray(operations) || operations.length === 0) return undefined;
@@ -271,12 +272,12 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
       const batch = plainBatch(operations, this.keyEncoding(), this.valueEncoding());
       return batch && this.#writes.of(this.lsm.batch(batch, writeOptions(settings)));
     } catch {
-      // An encoding has thrown: abstract-level gets to see it as well.
+      // An encoding threw. Fall back to abstract-level, which reports the error in its usual form.
       return undefined;
     }
   }
 
-  /** As {@link NoriLevel.#plainBatch}. */
+  /** The fast path of `put`; see `#plainBatch`. */
   #plainPut(key: unknown, value: unknown, options: unknown): Promise<void> | undefined {
     const settings = this.#plainSettings(options);
     if (settings === undefined || (key ?? undefined) === undefined || (value ?? undefined) === undefined)
@@ -292,22 +293,22 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
     }
   }
 
-  /** The options of a write; undefined if they ask for more, or others than the store are to be told of it. */
+  /** Returns the write options, or undefined if the write cannot take the fast path. */
   #plainSettings(options: unknown): NoriLevelWriteOptions | undefined {
     if (!this.#isPlain) return undefined;
     if (typeof options !== 'object' || options === null) return NO_SETTINGS;
     return arePlainOptions(options) ? options : undefined;
   }
 
-  /** Nobody but the store is to be told of a write. */
+  /** True if the database is open and no hook or listener observes writes. */
   get #isPlain(): boolean {
     const { noop } = this.hooks.prewrite as unknown as { readonly noop?: boolean };
     return noop === true && this.status === 'open' && this.listenerCount('write') === 0;
   }
 
   /**
-   * Merges everything down to the last level, so that what is deleted or expired gives up its space. The range is accepted for the sake of
-   * callers of classic-level; all is compacted.
+   * Compacts everything into the last level, which frees the space of deleted and expired entries. The range is
+   * accepted for compatibility with classic-level and ignored.
    */
   async compactRange(_start: unknown, _end: unknown, _options?: object): Promise<void> {
     if (this.status === 'opening') return this.deferAsync(() => this.compactRange(_start, _end));
@@ -330,7 +331,7 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
   /** @internal */
   async _close(): Promise<void> {
     const lsm = this.#lsm;
-    // Closed it is, whatever that had to say: who is told of an error and closes again succeeds.
+    // The store is closed even if close() fails, so a second close() succeeds.
     this.#lsm = undefined;
     if (lsm !== undefined) await asLevel(() => lsm.close());
   }
@@ -370,7 +371,7 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
 
   /** @internal */
   async _hasMany(keys: readonly Stored[], { snapshot }: ReadForm): Promise<boolean[]> {
-    // Of all reads, abstract-level holds the snapshot for this one only until it returns.
+    // abstract-level holds the snapshot only until this method returns, unlike in its other reads.
     snapshot?.ref();
     try {
       const values = await asLevel(() => this.lsm.getMany(keys.map(keyOf), readOptions(snapshot)));
@@ -425,7 +426,9 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
     });
   }
 
-  /** True as well if much in the range is deleted: to look for what is left would take longer than to delete the range. */
+  /**
+   * True if the range has many keys, or so many deleted entries that a range delete is cheaper than finding the keys.
+   */
   #holdsMany(options: LevelRange): boolean {
     const cursor = this.lsm.openCursor({ ...rangeOptions(options), stepsMax: CLEAR_STEPS });
     try {
@@ -441,7 +444,8 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
   _iterator(
     options: LevelIteratorOptions & { readonly snapshot?: LevelSnapshot },
   ): LevelIterator<this, KDefault, VDefault> {
-    // Before the iterator, which is the database's from its first moment: what is refused must leave none behind.
+    // Open the cursor first. An iterator attaches itself to the database when constructed, so a later failure would
+    // leak it.
     const range = rangeOptions(options);
     const how = { ...range, ...readOptions(options.snapshot), unpositioned: true, stepsMax: STEPS_MAX };
     const cursor = readSync(() => this.lsm.openCursor(how));
@@ -460,7 +464,7 @@ class LevelSnapshot extends AbstractSnapshot {
   isClosed = false;
 
   constructor(at: Snapshot, options: object) {
-    // The constructor takes options that abstract-level's types do not tell of.
+    // The types of abstract-level do not declare the constructor's options.
     super(...([options] as unknown as []));
     this.at = at;
   }
@@ -472,7 +476,10 @@ class LevelSnapshot extends AbstractSnapshot {
   }
 }
 
-/** The bounds and the direction: all that callers may choose by; other names mean nothing to abstract-level, nor to sublevels. */
+/**
+ * Picks only the bounds and the direction. Other options, such as `prefix`, mean nothing to abstract-level or
+ * sublevels.
+ */
 const rangeOptions = ({ gte, gt, lte, lt, reverse }: LevelRange): LevelRange => ({
   gte: boundOf(gte),
   gt: boundOf(gt),
@@ -493,7 +500,7 @@ const openFilesOption = (max: unknown): Pick<LsmOptions, 'maxOpenFiles'> => {
   return { maxOpenFiles: Math.min(Math.max(Math.trunc(max), OPEN_FILES_MIN), Number.MAX_SAFE_INTEGER) };
 };
 
-/** With a snapshot that is closed an iterator can be made, but not read: abstract-level refuses. */
+/** An iterator can be created with a closed snapshot. abstract-level rejects its reads. */
 const readOptions = (snapshot: LevelSnapshot | undefined): { readonly snapshot: Snapshot } | undefined =>
   snapshot === undefined || snapshot.isClosed ? undefined : { snapshot: snapshot.at };
 
@@ -505,7 +512,9 @@ const writeOptions = ({ sync, ttlMs }: NoriLevelWriteOptions): WriteOptions | un
   };
 };
 
-/** Promises with errors for users of abstract-level. The store gives all writes of a group one promise, of which this makes one as well. */
+/**
+ * Translates the errors of write promises. Writes of one group share a promise, so they share the translated one too.
+ */
 class SharedPromises {
   #given: Promise<void> | undefined;
   #made: Promise<void> = Promise.resolve();

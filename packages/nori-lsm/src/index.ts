@@ -1,4 +1,3 @@
-// For users.
 export type {
   CompactionFilter,
   CompactionFilterDecision,
@@ -9,7 +8,7 @@ export type {
 export { LsmError, type LsmErrorCode, type LsmErrorDetails } from './base/errors.js';
 export { BATCH_BYTES_MAX, BATCH_OPERATIONS_MAX, KEY_BYTES_MAX, VALUE_BYTES_MAX } from './base/limits.js';
 export { type TableMeta, tableName } from './base/table-meta.js';
-// For those who bring their own threads or file system.
+// For applications that supply their own threads or file system.
 export type {
   CompactTask,
   ExpiryHorizon,

@@ -1,4 +1,3 @@
-// Reads and writes of one keyspace: what a database and its keyspaces have in common.
 import { isTaken } from 'nori-io';
 import { copyBytes } from './base/bytes.js';
 import { assertObject, invalid } from './base/errors.js';
@@ -29,7 +28,10 @@ import type { Reader } from './read/reader.js';
 import { scanEntries, scanEntriesSync } from './read/scan.js';
 import { checkedKey, checkedValue, NO_VALUE } from './write/operations.js';
 
-/** A sorted set of keys and their values. All methods may be called at any time and concurrently. */
+/**
+ * The read and write methods that a database (`Lsm`) and its keyspaces share. Keys are in bytewise order. All methods
+ * may be called concurrently.
+ */
 export abstract class KeyedStore {
   readonly #database: Database;
   readonly #reader: Reader;
@@ -45,14 +47,14 @@ export abstract class KeyedStore {
   // --- Reads.
 
   /**
-   * The value of `key`, or undefined if there is none. It must not be changed, and must be copied (`value.slice()`) before it is transferred or
-   * given to a stream of bytes: it may lie in memory that it shares with a cache and with other values.
+   * Returns the value of `key`, or undefined if it is absent. The value may share memory with the block cache and other
+   * values. Do not modify it, and copy it (`value.slice()`) before you transfer it or pass it to a byte stream.
    */
   async get(key: Bytes, options?: ReadOptions): Promise<Uint8Array | undefined> {
     return this.getSync(key, options);
   }
 
-  /** As {@link get}, on the calling thread: from memory, or with a short read of the disk. */
+  /** As {@link get}, but synchronous. A block cache miss reads from disk on the calling thread. */
   getSync(key: Bytes, options?: ReadOptions): Uint8Array | undefined {
     this.#assertOpen();
     const stored = this.#scope.keys.toStored(checkedKey(key));
@@ -67,7 +69,9 @@ export abstract class KeyedStore {
     return found && { value: found.value, expiresAtMs: found.expiresAtMs, version: found.seq };
   }
 
-  /** The values of many keys, in their order, all as of one moment. Gives others their turn every few milliseconds. */
+  /**
+   * Returns the values of `keys` in order, from one consistent view. Yields to the event loop every few milliseconds.
+   */
   async getMany(keys: readonly Bytes[], options?: ReadOptions): Promise<(Uint8Array | undefined)[]> {
     if (!Array.isArray(keys)) throw invalid('keys must be an array');
     const values: (Uint8Array | undefined)[] = new Array(keys.length);
@@ -84,13 +88,13 @@ export abstract class KeyedStore {
         this.#assertOpen();
         values[i] = valueNow(kept === undefined ? keys[i]! : kept.at(i));
         if (!slice.isOver()) continue;
-        // Within one turn nothing can be written or reclaimed: only who lets others in between needs to hold on to the moment. Also to that
-        // of a given snapshot, which its owner may close as soon as this has returned.
+        // Nothing can be overwritten or compacted until this method yields, so only then is a snapshot needed. That
+        // also holds if the caller passed one, because they may close it as soon as this call has returned.
         held ??= this.#reader.snapshot(seq);
         kept ??= new CopiedKeys(keys);
         await slice.next();
       }
-      // Meanwhile somebody may have transferred the memory that values lie in.
+      // While this method yielded, other code may have transferred a buffer that these values share.
       if (kept !== undefined) {
         for (let i = 0; i < values.length; i++) if (values[i] && isTaken(values[i]!)) values[i] = valueNow(kept.at(i));
       }
@@ -100,17 +104,23 @@ export abstract class KeyedStore {
     }
   }
 
-  /** Opens a cursor. Close it. @throws LsmError `LSM_CORRUPT_TABLE` with file and offset, here and when it moves */
+  /**
+   * Opens a cursor, which the caller must close.
+   * @throws LsmError `LSM_CORRUPT_TABLE` with file and offset, also from later moves
+   */
   cursor(options: CursorOptions = {}): Cursor {
     return this.openCursor(options);
   }
 
-  /** As {@link cursor}, with what only this package needs. @internal */
+  /**
+   * As {@link cursor}, with the concrete type.
+   * @internal
+   */
   openCursor(options: CursorOptions): DbCursor {
     this.#assertOpen();
     assertObject(options, 'options');
     const { stepsMax = 1 } = options;
-    // With none it would never arrive.
+    // With zero steps a move would never finish.
     if (!(Number.isInteger(stepsMax) && stepsMax > 0))
       throw invalid(`stepsMax must be a whole number above 0, not ${stepsMax}`);
     const { keys } = this.#scope;
@@ -118,21 +128,21 @@ export abstract class KeyedStore {
   }
 
   /**
-   * Entries in order, as they were when the iteration began. Gives others their turn every few milliseconds.
-   * @throws LsmError from the iteration: `LSM_CORRUPT_TABLE`; `LSM_CLOSED` if the database is closed before its end
+   * Iterates over entries in order, as of the start of the iteration. Yields to the event loop every few milliseconds.
+   * @throws LsmError during the iteration: `LSM_CORRUPT_TABLE`; `LSM_CLOSED` if the database closes
    */
   scan(options: ScanOptions = {}): AsyncIterableIterator<[key: Uint8Array, value: Uint8Array]> {
     this.#assertOpen();
     return scanEntries((how) => this.openCursor(how), this.#database.clock, withOwnBounds(options));
   }
 
-  /** As {@link scan}, without giving up the thread. */
+  /** As {@link scan}, but synchronous. */
   scanSync(options: ScanOptions = {}): IterableIterator<[key: Uint8Array, value: Uint8Array]> {
     this.#assertOpen();
     return scanEntriesSync((how) => this.openCursor(how), withOwnBounds(options));
   }
 
-  /** A consistent view of everything written so far, in all keyspaces. */
+  /** Opens a snapshot of all keyspaces, which the caller must close. */
   snapshot(): Snapshot {
     this.#database.assertOpen();
     return this.#reader.snapshot();
@@ -141,8 +151,8 @@ export abstract class KeyedStore {
   // --- Writes.
 
   /**
-   * Writes one entry. Waits while writes are stalled. The bytes are copied before it returns.
-   * @throws LsmError `LSM_CONDITION_FAILED` if it was to happen under a condition that did not hold
+   * Writes one entry. Waits during a write stall. Key and value are copied before the call returns.
+   * @throws LsmError `LSM_CONDITION_FAILED` if `ifAbsent` or `ifVersion` does not hold
    */
   put(key: Bytes, value: Bytes, options?: ConditionalWriteOptions): Promise<void> {
     try {
@@ -154,7 +164,7 @@ export abstract class KeyedStore {
     }
   }
 
-  /** Deletes an entry, whether it exists or not, or under a condition as {@link put}. */
+  /** Deletes a key, which need not exist. Accepts the same conditions as {@link put}. */
   delete(key: Bytes, options?: ConditionalWriteOptions): Promise<void> {
     try {
       this.#assertOpen();
@@ -166,8 +176,8 @@ export abstract class KeyedStore {
   }
 
   /**
-   * Deletes all keys of a range. Costs the same whatever the range holds: the space comes back as tables are compacted, those that lie
-   * wholly in the range first and without being read. To delete everything say so: `{ gte: '' }`.
+   * Deletes all keys in a range by writing one range tombstone, so the cost does not depend on the range's size.
+   * Compaction frees the space, and drops fully covered tables without reading them. `{ gte: '' }` deletes everything.
    * @throws LsmError `LSM_INVALID_ARGUMENT` if no bound is given
    */
   deleteRange(range: KeyBounds, options?: WriteOptions): Promise<void> {
@@ -175,10 +185,9 @@ export abstract class KeyedStore {
   }
 
   /**
-   * Writes several operations that happen together or not at all, each in the keyspace that it names (default: this one); on one key, the
-   * last wins.
-   * @throws LsmError `LSM_CONDITION_FAILED` if the condition of any of them did not hold before the batch: then nothing was written;
-   * `LSM_UNKNOWN_KEYSPACE`
+   * Writes operations atomically. Each may name a keyspace; the default is this one. The last operation on a key wins.
+   * Conditions are evaluated against the state before the batch.
+   * @throws LsmError `LSM_CONDITION_FAILED`, `LSM_UNKNOWN_KEYSPACE`; nothing is written then
    */
   batch(operations: readonly BatchOperation[], options?: WriteOptions): Promise<void> {
     try {
@@ -192,14 +201,17 @@ export abstract class KeyedStore {
   // --- Whole tables.
 
   /**
-   * Takes tables in without writing their entries anew: tables of {@link exportTables}, or of `SSTableWriter` (each key
-   * once, tombstones allowed). They become visible and durable together, as if all their entries had been written in this moment. Files
-   * are linked, and copied where they cannot be: do not change them afterwards; they may be removed. (For a named keyspace, whose keys
-   * are stored in another form, they are written anew, in a thread of its own.)
-   * @throws LsmError, and nothing has changed: `LSM_NOT_FOUND`, `LSM_INVALID_TABLE` (no table, or several versions of a key),
-   * `LSM_CORRUPT_TABLE`, `LSM_UNSUPPORTED_VERSION`, `LSM_TABLES_OVERLAP` (each other, or older ones at the level asked for),
-   * `LSM_KEY_TOO_LARGE`, `LSM_INVALID_ARGUMENT`, `LSM_NO_SPACE`, `LSM_IO_FAILED`. (If it was the manifest that could not be written, a crash
-   * before it is written the next time may yet bring the tables about, all or none.)
+   * Adds prebuilt tables from {@link exportTables} or `SSTableWriter`. A table must hold each key once and may hold
+   * tombstones. All entries become visible and durable atomically, as if they had been written now.
+   *
+   * The files are hard-linked, or copied if that fails. Afterwards you may delete them, but must not modify them. For a
+   * named keyspace the tables are rewritten in the background, because their keys need a prefix.
+   *
+   * On failure nothing is ingested, with one exception: if the manifest write failed, a crash before the next manifest
+   * write may recover all of the tables.
+   * @throws LsmError `LSM_NOT_FOUND`, `LSM_INVALID_TABLE` (not a table, or several versions of a key),
+   *   `LSM_CORRUPT_TABLE`, `LSM_UNSUPPORTED_VERSION`, `LSM_TABLES_OVERLAP` (each other, or existing tables at the
+   *   requested level), `LSM_KEY_TOO_LARGE`, `LSM_INVALID_ARGUMENT`, `LSM_NO_SPACE`, `LSM_IO_FAILED`
    */
   async ingest(paths: readonly string[], options: IngestOptions = {}): Promise<IngestReport> {
     this.#assertOpen();
@@ -208,9 +220,10 @@ export abstract class KeyedStore {
   }
 
   /**
-   * Writes what a range of keys holds as tables of `dir`, which must not exist or be empty: each key once, nothing that is deleted. Works in
-   * a thread of its own, while the database is in use.
-   * @throws LsmError `LSM_EXISTS` if there is something in `dir`; `LSM_NO_SPACE`, `LSM_IO_FAILED`: what was written is removed again
+   * Writes the live entries of a key range as tables in `dir`, which must be empty or not exist. Runs in the background
+   * while the database is in use.
+   * @throws LsmError `LSM_EXISTS` if `dir` is not empty; `LSM_NO_SPACE` or `LSM_IO_FAILED`, after removing partial
+   *   output
    */
   async exportTables(dir: string, options: ExportOptions = {}): Promise<ExportReport> {
     this.#assertOpen();
@@ -220,8 +233,8 @@ export abstract class KeyedStore {
   }
 
   /**
-   * About how many bytes the tables have of a range of keys, as they are stored: compressed, and with what is overwritten or deleted and not
-   * compacted yet. What is only in memory does not count.
+   * Estimates the bytes on disk for a key range: after compression, and including overwritten and deleted entries that
+   * are not compacted yet. Memtables are not counted.
    */
   approximateSize(range: KeyBounds = {}): number {
     this.#assertOpen();
@@ -235,11 +248,14 @@ export abstract class KeyedStore {
   }
 }
 
-/** Keys as they were given. Copies lie in one piece of memory, so that many thousands are made in a moment. */
+/**
+ * A copy of the keys of `getMany`, which the caller may modify or transfer once it yields. One buffer holds all of
+ * them, so that copying thousands is fast.
+ */
 class CopiedKeys {
   readonly #given: readonly Bytes[];
   readonly #bytes: Uint8Array;
-  /** Where the copy of each key ends; of text there is none. */
+  /** End offset of each key. Strings are not copied. */
   readonly #ends: Float64Array;
 
   /** @throws LsmError `LSM_INVALID_ARGUMENT` */

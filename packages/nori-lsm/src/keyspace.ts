@@ -1,11 +1,13 @@
-// A named keyspace of a database: keys of its own, settings of its own, and one log, one order of writes, one snapshot with all others.
-
 import type { KeyspaceSettings } from './base/types.js';
 import type { Database } from './db/database.js';
 import { KeyedStore } from './keyed-store.js';
 import { type KeyspaceState, scopes } from './manifest/keyspace-registry.js';
 
-/** Made by `Lsm.openKeyspace` and `Lsm.keyspace`. After it was dropped its methods fail with `LSM_UNKNOWN_KEYSPACE`. */
+/**
+ * A named keyspace, similar to a column family. It has its own keys and settings, and shares the WAL, the write order
+ * and snapshots with the rest of the database. Returned by `Lsm.openKeyspace` and `Lsm.keyspace`. After it is dropped,
+ * its methods fail with `LSM_UNKNOWN_KEYSPACE`.
+ */
 export class Keyspace extends KeyedStore {
   readonly name: string;
   readonly #scope: KeyspaceState;
@@ -18,7 +20,7 @@ export class Keyspace extends KeyedStore {
     scopes.set(this, scope);
   }
 
-  /** As the database keeps them. */
+  /** The stored settings. */
   get settings(): KeyspaceSettings {
     return this.#scope.settings;
   }

@@ -1,5 +1,5 @@
-// Entry of the worker thread: takes tasks and answers each with its result or its error. One that waits, for its budget or to rest, lets
-// those of other databases go on.
+// Entry point of the worker threads: runs tasks and responds with the result or the error. While a task is paused for
+// rate limiting or pacing, tasks of other databases run.
 
 import { readlinkSync } from 'node:fs';
 import { getPriority, setPriority } from 'node:os';
@@ -10,7 +10,7 @@ import { taskClock } from './task/pacing.js';
 import { runTask } from './task/run-task.js';
 import type { TaskReply, TaskRequest } from './worker-executor.js';
 
-/** Enough for the event loop to come first; a thread alone on a core is not slower for it. */
+/** Enough to give the event loop priority. A thread that has a core to itself is not slowed down. */
 const NICENESS = 10;
 
 const OPERATIONS = {
@@ -21,18 +21,15 @@ const OPERATIONS = {
 
 const NICENESS_MAX = 19;
 
-/**
- * Adds to the calling thread's niceness, which ends at 19, where threads have one of their own, which is on Linux; elsewhere, and where
- * that is not allowed, nothing happens.
- */
+/** Raises the niceness of the calling thread. Does nothing except on Linux, where niceness is per thread. */
 const lowerThreadPriority = (niceness: number): void => {
   if (process.platform !== 'linux') return;
   try {
-    // /proc/thread-self leads to <process>/task/<thread>, and Linux takes a thread's number where a process's is asked for.
+    // /proc/thread-self links to <process>/task/<thread>, and Linux accepts a thread ID in place of a process ID.
     const thread = Number(readlinkSync('/proc/thread-self').split('/').at(-1));
     if (thread > 0) setPriority(thread, Math.min(NICENESS_MAX, getPriority(thread) + niceness));
   } catch {
-    // Then it runs as the others do.
+    // The thread keeps its normal priority.
   }
 };
 

@@ -1,4 +1,3 @@
-// The database: its public surface, with its own log or without. Reads and writes: keyed-store.ts; beneath it: database.ts.
 import { copyOf } from './base/bytes.js';
 import { LsmError } from './base/errors.js';
 import type { ExpiringTable, KeyspaceOptions, LsmOptions, LsmStats, VerifyReport } from './base/types.js';
@@ -13,10 +12,13 @@ import { workerExecutor } from './worker-executor.js';
 import { storedBatch } from './write/operations.js';
 import type { WriteBatch } from './write/write-batch.js';
 
-/** An open database. All methods may be called at any time and concurrently; after `close` they fail with `LSM_CLOSED`. */
+/**
+ * An open database. Its read and write methods, from {@link KeyedStore}, use the default keyspace. All methods may be
+ * called concurrently. After `close` they fail with `LSM_CLOSED`.
+ */
 export class Lsm extends KeyedStore {
   readonly #database: Database;
-  /** Changes of the list of keyspaces come one after the other. */
+  /** Serializes the creation and dropping of keyspaces. */
   #changing: Promise<unknown> = Promise.resolve();
 
   private constructor(database: Database) {
@@ -25,10 +27,11 @@ export class Lsm extends KeyedStore {
   }
 
   /**
-   * Opens the database in `options.dir`, and replays its log. With `readOnly`: as it is at this moment, changing nothing.
+   * Opens the database in `options.dir` and replays its WAL. With `readOnly`, opens a point-in-time view and changes
+   * nothing on disk.
    * @throws LsmError `LSM_INVALID_OPTIONS`, `LSM_LOCKED`, `LSM_NOT_A_DATABASE`, `LSM_NOT_FOUND`, `LSM_EXISTS`,
-   * `LSM_UNSUPPORTED_VERSION`, `LSM_CORRUPT_MANIFEST`, `LSM_CORRUPT_LOG`, `LSM_MISSING_TABLE`, `LSM_NO_SPACE`, `LSM_IO_FAILED`,
-   * `LSM_CHANGED` (with `readOnly`: its writer was too fast; try again)
+   *   `LSM_UNSUPPORTED_VERSION`, `LSM_CORRUPT_MANIFEST`, `LSM_CORRUPT_LOG`, `LSM_MISSING_TABLE`, `LSM_NO_SPACE`,
+   *   `LSM_IO_FAILED`, `LSM_CHANGED` (with `readOnly`: the writer changed the files during every attempt; retry)
    */
   static async open(options: LsmOptions): Promise<Lsm> {
     return new Lsm(await openDatabase(options, workerExecutor));
@@ -37,75 +40,85 @@ export class Lsm extends KeyedStore {
   // --- Keyspaces.
 
   /**
-   * A keyspace by its name; created if it is not there. Settings that are given replace those it had.
-   * @throws LsmError `LSM_UNKNOWN_KEYSPACE` if it is not there and `createIfMissing` is false, `LSM_INVALID_ARGUMENT` (the name, or a database
-   * of an earlier version, which has no keyspaces), `LSM_INVALID_OPTIONS`
+   * Opens a keyspace, and creates it if it does not exist. If any settings are given, they replace the stored ones.
+   * @throws LsmError `LSM_UNKNOWN_KEYSPACE` if it does not exist and `createIfMissing` is false; `LSM_INVALID_ARGUMENT`
+   *   for an invalid name, or a database created before keyspaces existed; `LSM_INVALID_OPTIONS`
    */
   openKeyspace(name: string, options: KeyspaceOptions = {}): Promise<Keyspace> {
     return this.#serialized(() => this.#openKeyspace(checkKeyspaceName(name), options));
   }
 
-  /** A keyspace that is there. @throws LsmError `LSM_UNKNOWN_KEYSPACE` */
+  /**
+   * Returns an existing keyspace.
+   * @throws LsmError `LSM_UNKNOWN_KEYSPACE`
+   */
   keyspace(name: string): Keyspace {
     this.#database.assertOpen();
     return new Keyspace(this.#database, this.#database.keyspaces.find(name));
   }
 
-  /** Names of the keyspaces, sorted; the default one has none. */
+  /** The sorted names of the keyspaces, without the default keyspace. */
   keyspaces(): string[] {
     this.#database.assertOpen();
     return this.#database.keyspaces.names;
   }
 
   /**
-   * Drops a keyspace with all that is in it. Costs the same whatever it holds; its space comes back as by {@link deleteRange}.
-   * Snapshots taken before do not show it any more. If it fails, the keyspace is as it was; but while the manifest cannot be written at
-   * all, it is refused until a call of this or of {@link openKeyspace} succeeds.
+   * Drops a keyspace and its data. As with {@link deleteRange}, the cost does not depend on its size, and compaction
+   * frees the space. Earlier snapshots can no longer read it.
+   *
+   * After a failure the keyspace is unchanged. If the manifest cannot be written at all, operations on the keyspace are
+   * rejected until this method or {@link openKeyspace} succeeds.
    * @throws LsmError `LSM_UNKNOWN_KEYSPACE`, `LSM_NO_SPACE`, `LSM_IO_FAILED`
    */
   dropKeyspace(name: string): Promise<void> {
     return this.#serialized(() => this.#dropKeyspace(name));
   }
 
-  // --- The surface for state machines that have their own log (wal: false).
+  // --- For state machines that keep their own log (wal: false).
 
   /**
-   * Applies a batch to the active memtable, all of it to the same one; a full memtable is sealed before. Synchronous, and
-   * visible at once. Takes it even while {@link stalled}, but for the moment in which tables are ingested: whoever applies looks
-   * at that first.
-   * @throws LsmError `LSM_CLOSED`, `LSM_BUSY`, `LSM_READ_ONLY`, `LSM_BATCH_TOO_LARGE`, `LSM_INVALID_ARGUMENT` if the database has its own log
+   * Applies a batch synchronously and makes it visible. The whole batch goes into one memtable; a full memtable is
+   * sealed first. The caller is responsible for checking {@link stalled}: the batch is accepted during a stall, except
+   * while tables are being ingested.
+   * @throws LsmError `LSM_BUSY` during an ingestion; `LSM_INVALID_ARGUMENT` if the database has a WAL; `LSM_CLOSED`,
+   *   `LSM_READ_ONLY`, `LSM_BATCH_TOO_LARGE`
    */
   apply(batch: WriteBatch): void {
     this.#database.apply(storedBatch(batch, this.#database.keyspaces.default.keys));
   }
 
-  /** True while writers should wait: too many memtables wait for their flush, or too many tables for compaction. */
+  /** True during a write stall: too many sealed memtables, too many L0 tables, or an ingestion. */
   get stalled(): boolean {
     return this.#database.engine.writeController.isStalled;
   }
 
   /**
-   * Resolves as soon as writers need not wait.
-   * @throws LsmError while flushing or compaction cannot go on: `LSM_NO_SPACE`, `LSM_BACKGROUND_ERROR`; `LSM_CLOSED`, `LSM_READ_ONLY`
+   * Resolves when writes are not stalled.
+   * @throws LsmError `LSM_NO_SPACE` or `LSM_BACKGROUND_ERROR` if the flush or compaction that would end the stall is
+   *   failing; `LSM_CLOSED`, `LSM_READ_ONLY`
    */
   whenWritable(): Promise<void> {
     return this.#database.whenWritable();
   }
 
-  /** The newest durable mark of each id: describes what the tables contain. The marks are the caller's own. */
+  /**
+   * Returns a copy of the newest durable mark for each ID. A mark is the caller's applied state, such as a Raft log
+   * index, as of the data in the tables. See {@link LsmOptions.collectMarks}.
+   */
   durableMarks(): ReadonlyMap<number, Uint8Array> {
-    // What came back changed, or not at all, would go into the next manifest.
+    // Copy, because a mark that the caller modified or transferred would corrupt the next manifest.
     return new Map(Array.from(this.#database.versions.marks, ([id, mark]) => [id, copyOf(mark)]));
   }
 
-  /** Number of the active memtable: grows by one with each seal, from 1 at open. */
+  /** The number of the active memtable. It is 1 at open and increases with each seal. */
   get sealSequence(): number {
     return this.#database.engine.sealSequence;
   }
 
   /**
-   * Estimates when the bytes of tables expire, for an owner that decides when to advance `expiry.durableNowMs`.
-   * A table is sampled once, by reading up to 64 blocks. From then on compaction judges it by the sample, too.
+   * Estimates when the bytes of tables expire, so that the caller can decide when to advance `expiry.durableNowMs`.
+   * Each table is sampled once, by reading up to 64 blocks. Compaction then uses the sample too.
    * @param hasExpired selects the tables by their earliest expiry
    * @throws LsmError `LSM_CLOSED`
    */
@@ -117,58 +130,66 @@ export class Lsm extends KeyedStore {
     return sampleExpiries(background, hasExpired, () => compactor.maybeSchedule());
   }
 
-  /** What keeps flushes or compactions from getting on, if anything. */
+  /** The error that currently hinders flushes or compactions, if any. */
   get backgroundError(): LsmError | undefined {
     return this.#database.engine.background.error;
   }
 
-  // --- Upkeep.
+  // --- Maintenance.
 
   /**
-   * Makes everything written so far durable in tables.
-   * @throws LsmError the first failure on the way (`LSM_NO_SPACE`, `LSM_IO_FAILED`, …); nothing is lost, and it is tried
-   * again in the background and by the next call
+   * Flushes all earlier writes to tables.
+   * @throws LsmError the first failure, such as `LSM_NO_SPACE` or `LSM_IO_FAILED`. No data is lost, and the flush is
+   *   retried in the background and by the next call.
    */
   flush(): Promise<void> {
     return this.#database.flush();
   }
 
   /**
-   * Gives memory back that a database without writes need not hold: flushes if the memtable takes its full size, lets go of what is kept for the
-   * next ones, and ends threads that have nothing to do. The block cache stays. Fails as {@link flush} does.
+   * Frees memory that an idle database does not need: flushes the memtable if its arena has grown to full size,
+   * releases spare arenas and stops idle threads. The block cache is kept. Fails as {@link flush} does.
    */
   releaseMemory(): Promise<void> {
     return this.#database.releaseMemory();
   }
 
-  /** Flushes, then merges everything down to the lowest level in use; what is deleted or expired gives up its space. Fails as {@link flush} does. */
+  /**
+   * Flushes, then compacts all tables into the last level, which frees the space of deleted and expired entries. Fails
+   * as {@link flush} does.
+   */
   compact(): Promise<void> {
     return this.#database.compact();
   }
 
   /**
-   * Makes a copy of the database as it is now in `dir`, which must not exist or be empty: a database of its own, that holds
-   * everything acknowledged before the call. Writes go on meanwhile. Tables are linked, so that it takes little time and space, and
-   * copied where they cannot be, as on another file system.
-   * @throws LsmError `LSM_EXISTS` if there is something in `dir`; `LSM_NO_SPACE`, `LSM_IO_FAILED`: what was made is removed again
+   * Creates an independent copy of the database in `dir`, which must be empty or not exist. The copy holds every write
+   * acknowledged before the call. Writes continue meanwhile. Tables are hard-linked, which takes little time and space,
+   * or copied if that fails, for example across file systems.
+   * @throws LsmError `LSM_EXISTS` if `dir` is not empty; `LSM_NO_SPACE` or `LSM_IO_FAILED`, after removing partial
+   *   output
    */
   checkpoint(dir: string): Promise<void> {
     return this.#database.checkpoint(dir);
   }
 
-  /** Reads and checks every table, while the database is in use. @throws LsmError `LSM_CLOSED`, also if it closes meanwhile */
+  /**
+   * Reads and checks every table while the database is in use.
+   * @throws LsmError `LSM_CLOSED`, also if the database closes meanwhile
+   */
   async verify(): Promise<VerifyReport> {
     return this.#database.verify();
   }
 
-  /** Sizes and counts. */
+  /** Returns current sizes and counters. */
   stats(): LsmStats {
     return this.#database.engine.stats();
   }
 
   /**
-   * Closes the database; again gives the same promise. In order: new calls are refused, writes in flight are settled,
-   * what a large log holds is flushed, background work stops, the log is synced and closed, cursors and tables are closed, the lock is given up.
+   * Closes the database. Repeated calls return the same promise. In order, it rejects new calls, settles writes in
+   * flight, flushes if the WAL is large, stops background work, syncs and closes the WAL, closes cursors and tables,
+   * and releases the lock.
    */
   close(): Promise<void> {
     return this.#database.close();
@@ -201,10 +222,10 @@ export class Lsm extends KeyedStore {
   async #dropKeyspace(name: string): Promise<void> {
     const database = this.#database;
     database.assertWritable();
-    // Also one of which an earlier drop has failed.
+    // `get` also finds a keyspace whose earlier drop failed.
     const scope = database.keyspaces.get(name) ?? database.keyspaces.find(name);
     const { id } = scope.keys;
-    // What was written to it before goes with it, and nothing comes after.
+    // Reject new writes. Earlier ones are deleted with the keyspace.
     scope.isDropped = true;
     try {
       await database.settled();
@@ -215,7 +236,10 @@ export class Lsm extends KeyedStore {
     }
   }
 
-  /** Lets a keyspace be used again whose drop failed. On disk it may be gone: what is written to it from now on must not go with it. */
+  /**
+   * Makes a keyspace usable again after a failed drop. The drop may be on disk, so the manifest is rewritten first.
+   * Otherwise a crash could delete later writes with the keyspace.
+   */
   async #undoDrop(scope: KeyspaceState): Promise<void> {
     if (this.#database.versions.manifest.isIndeterminate) await this.#database.changeManifest({});
     scope.isDropped = false;

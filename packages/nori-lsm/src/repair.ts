@@ -1,8 +1,7 @@
-// Salvages what can be read of a damaged database (`nori-lsm/repair`), and says what was lost. For when there is no backup.
+// Entry point `nori-lsm/repair`: salvages a corrupt database that has no backup, and reports what was lost.
 //
-//   lock ─ examine: changes nothing ─ mend the tables, or rebuild their list ─ mend the log
-//
-// Nothing is deleted: see repair/lost-folder.ts. A crash in the middle leaves a directory that can be repaired again.
+// It takes the lock, examines all files without changing them, repairs the tables or rebuilds the manifest, and then
+// repairs the WAL. No original file is deleted (repair/lost-folder.ts). An interrupted repair can be run again.
 import { resolve } from 'node:path';
 import { type FileSystem, nodeFileSystem } from 'nori-io';
 import { LsmError, toLsmError } from './base/errors.js';
@@ -33,23 +32,23 @@ export interface RepairOptions {
   readonly dir: string;
   /** Default: the real file system. */
   readonly fs?: FileSystem;
-  /** Told how far it is; must not throw. */
+  /** Progress callback. It must not throw. */
   readonly onProgress?: (progress: RepairProgress) => void;
 }
 
 /**
- * Makes a database that can be opened of one that is damaged, with everything that can still be read. A sound one is not changed.
- * Whatever is replaced or given up is in `lost/` in the directory afterwards. What was lost may uncover what it had replaced or deleted:
- * older values, deleted entries; the report says so.
- * @throws LsmError `LSM_NOT_FOUND`, `LSM_NOT_A_DATABASE`, `LSM_UNSUPPORTED_VERSION`, `LSM_LOCKED`: nothing was changed;
- * `LSM_NO_SPACE`, `LSM_IO_FAILED`: see to the disk and repair again
+ * Makes a corrupt database openable and keeps everything that is still readable. An intact database is not changed.
+ * Files that are replaced or cannot be salvaged are moved to `lost/`. Lost entries may expose older values or deleted
+ * keys; the report's `notes` state when that is possible.
+ * @throws LsmError `LSM_NOT_FOUND`, `LSM_NOT_A_DATABASE`, `LSM_UNSUPPORTED_VERSION`, `LSM_LOCKED`: nothing was changed.
+ *   `LSM_NO_SPACE`, `LSM_IO_FAILED`: fix the disk and run the repair again.
  */
 export const repair = async (options: RepairOptions): Promise<RepairReport> => {
   const { fs = nodeFileSystem, onProgress } = options;
   if (typeof options.dir !== 'string' || options.dir === '') {
     throw new LsmError('LSM_INVALID_OPTIONS', 'dir must name a directory.');
   }
-  // The process may go elsewhere meanwhile.
+  // The working directory may change during the repair.
   const dir = fs === nodeFileSystem ? resolve(options.dir) : options.dir;
   try {
     return await whileLocked(fs, dir, async () => {
@@ -63,11 +62,14 @@ export const repair = async (options: RepairOptions): Promise<RepairReport> => {
   }
 };
 
-/** Keeps a database that is there from being opened meanwhile. @throws LsmError `LSM_NOT_FOUND`, `LSM_LOCKED` */
+/**
+ * Runs `body` while holding the lock of an existing database.
+ * @throws LsmError `LSM_NOT_FOUND`, `LSM_LOCKED`
+ */
 export const whileLocked = async <T>(fs: FileSystem, dir: string, body: () => Promise<T>): Promise<T> => {
   const stat = await fs.stat(dir);
   if (stat?.kind !== 'directory') throw new LsmError('LSM_NOT_FOUND', `There is no directory ${dir}.`, { file: dir });
-  // Another store has its own lock, which would be taken for one of ours.
+  // Check first, because the LOCK file of another store would be mistaken for ours.
   await rejectForeignStore(fs, dir);
   const lock = await takeLock({ fs, dir });
   try {
@@ -77,7 +79,7 @@ export const whileLocked = async <T>(fs: FileSystem, dir: string, body: () => Pr
   }
 };
 
-/** Returns the keyspaces that were made because their names are lost. */
+/** Returns the keyspaces that were recreated under generated names. */
 const applyRepairs = async (
   fs: FileSystem,
   dir: string,

@@ -1,13 +1,15 @@
-// Adapter: runs background tasks in worker threads, one for flushes, one for compactions and one for exports, so that a flush never waits
-// for a long compaction. Threads are shared by all databases of the process, start with the first task or shortly before, do not
-// keep the process alive while idle, and end when the last database is closed, or when one of them gives memory back.
+// Runs background tasks in worker threads. Flushes, compactions and exports each have one thread, so a flush never
+// waits for a long compaction. All databases in the process share the threads. A thread starts on demand, does not keep
+// the process alive while idle, and stops on `releaseMemory` or when the last database closes.
+//
+// This file stays next to lsm-worker.ts, because it locates the worker script by a relative path.
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
 import { LsmError, type LsmErrorCode } from './base/errors.js';
 import type { Task, TaskExecutor, TaskResult } from './base/task.js';
 
-/** What goes to the thread and what comes back. */
+/** The message to a worker thread. */
 export interface TaskRequest {
   readonly id: number;
   readonly task: Task;
@@ -21,7 +23,7 @@ export type TaskReply =
         readonly message: string;
         readonly file?: string | undefined;
         readonly offset?: number | undefined;
-        /** Code of its cause. */
+        /** The `code` of the error's cause. */
         readonly reason: string;
       };
     };
@@ -32,21 +34,21 @@ interface Pending {
 }
 
 /**
- * Threads have the options of the process, and one of a program given as text (`node --input-type=module -e …`) refuses to run a file.
- * They cannot be had without that one alone: options of V8 among them would be refused if given.
+ * Workers inherit the process's options, and `--input-type` makes them reject a script file. Passing all other options
+ * is not possible, because V8 options are rejected in `execArgv`. So pass none.
  */
 const threadOptions = (): { execArgv?: string[] } =>
   process.execArgv.some((option) => option.startsWith('--input-type')) ? { execArgv: [] } : {};
 
-/** One thread and the tasks it was given. */
+/** One worker thread and its pending tasks. */
 class Thread {
   readonly #worker: Worker;
   readonly #pending = new Map<number, Pending>();
   #nextId = 1;
 
   /**
-   * @param entry the file it runs
-   * @param ended called when it can take no more tasks
+   * @param entry the worker script
+   * @param ended called when the thread can accept no more tasks
    */
   constructor(entry: string, ended: () => void) {
     const worker = new Worker(entry, { name: 'nori-lsm', ...threadOptions() });
@@ -92,7 +94,7 @@ class Thread {
   }
 }
 
-/** Tasks of one kind, and their thread while there is one. */
+/** Runs the tasks of one kind on a lazily started thread. */
 class Lane {
   readonly #entry: string;
   #thread: Thread | undefined;
@@ -128,7 +130,6 @@ class Lane {
   }
 }
 
-/** The threads and who uses them. */
 class WorkerExecutor implements TaskExecutor {
   readonly #flushes: Lane;
   readonly #compactions: Lane;
@@ -167,8 +168,8 @@ class WorkerExecutor implements TaskExecutor {
 }
 
 /**
- * Where the file that threads run should be. Written out as a whole: so tools see it that ship only the files a program needs, as those of
- * Next.js and Vercel do. webpack would take it for an asset and leave behind what it imports.
+ * The expected URL of the worker script. It is written as one literal expression so that file tracers, such as those of
+ * Next.js and Vercel, find it. webpack must ignore it, or it would copy the script as an asset without its imports.
  */
 const besideThis = (): string | undefined =>
   import.meta.url === undefined
@@ -178,8 +179,8 @@ const besideThis = (): string | undefined =>
 let shared: WorkerExecutor | undefined;
 
 /**
- * The executor with worker threads on the real file system, shared by the whole process.
- * @throws LsmError `LSM_INVALID_OPTIONS` if the file that threads run is missing: told now, not by the first flush
+ * Returns the process-wide executor that runs tasks in worker threads on the real file system.
+ * @throws LsmError `LSM_INVALID_OPTIONS` if the worker script is missing, so that this fails before the first flush
  */
 export const workerExecutor = (): TaskExecutor =>
   (shared ??= new WorkerExecutor(workerEntry(besideThis(), existsSync)));
@@ -196,13 +197,14 @@ const errorOf = ({
 };
 
 const PLACES = ['./lsm-worker.js', './lsm-worker.cjs', './lsm-worker.mjs', '../dist/lsm-worker.js'] as const;
-/** What an Electron application keeps out of `app.asar` lies in `app.asar.unpacked`. */
+/** Electron puts files that are excluded from `app.asar` in `app.asar.unpacked`. */
 const ARCHIVE = /\.asar(?=[\\/])/;
 
 /**
- * @param moduleUrl `import.meta.url` of the module that starts the thread, or of any beside it; undefined in bundles in CommonJS
- * @param exists whether there is a file
- * @throws LsmError `LSM_INVALID_OPTIONS` if it is in none of its places: the default of `executor` cannot be used
+ * Finds the worker script. It is next to the built or bundled module, or in dist/ when running from source. An
+ * application that bundles nori-lsm must also bundle `nori-lsm/lsm-worker`: see "Bundling" in the README.
+ * @param moduleUrl `import.meta.url` of a module next to the script; undefined in CommonJS bundles
+ * @throws LsmError `LSM_INVALID_OPTIONS` if the script is not found
  */
 export const workerEntry = (moduleUrl: string | undefined, exists: (path: string) => boolean): string => {
   if (moduleUrl?.startsWith('file:')) {

@@ -1,21 +1,21 @@
-// Keys as bytes: order, prefix words, bounds. Keys compare bytewise; a proper prefix is smaller.
+// Byte string helpers. Keys compare bytewise, and a proper prefix sorts first.
 
 import { Buffer } from 'node:buffer';
 import { isBytes, isTaken } from 'nori-io';
 import { invalid } from './errors.js';
 
-/** Keys and values as callers may give them; strings are taken as UTF-8. */
+/** A key or value passed by a caller. Strings are encoded as UTF-8. */
 export type Bytes = Uint8Array | string;
 
 const NATIVE_FROM_BYTES = 48;
 const SIGN = 0x8000_0000;
-/** Up to here a loop beats `set`. */
+/** Up to this length a loop is faster than `set`. */
 const COPY_LOOP_MAX = 24;
-/** Half of a surrogate pair: UTF-8 has none, and one replacement for all of them. */
+/** UTF-8 cannot encode a lone surrogate: every one becomes U+FFFD. */
 export const LONE_SURROGATE = /\p{Surrogate}/u;
 const encoder = new TextEncoder();
 
-/** Compares `a[aStart, aStart + aLength)` with `b[bStart, bStart + bLength)`, whose first `from` bytes are known equal. */
+/** Compares two byte ranges whose first `from` bytes are known to be equal. */
 export const compareRange = (
   a: Uint8Array,
   aStart: number,
@@ -40,8 +40,8 @@ export const compareRange = (
 export const compareKeys = (a: Uint8Array, b: Uint8Array): number => compareRange(a, 0, a.length, b, 0, b.length, 0);
 
 /**
- * Bytes 0 to 3 of a key (padded with zeros) as a signed word that orders as the bytes do. Two keys whose words differ
- * are ordered by them; if both words are equal, the keys' first `min(8, lengths)` bytes are equal.
+ * Bytes 0 to 3 of a key, zero-padded, as a signed word that sorts like the bytes. Keys with different prefix words sort
+ * by those words. If both words are equal, so are the first `min(8, lengths)` bytes.
  */
 export const prefixHigh = (key: Uint8Array, start: number, length: number): number => {
   if (length >= 4) {
@@ -66,7 +66,7 @@ const paddedWord = (key: Uint8Array, start: number, length: number): number => {
   return word ^ SIGN;
 };
 
-/** The smallest key greater than every key with this prefix; undefined if there is none (all bytes 0xff, or empty). */
+/** The smallest key greater than every key with this prefix. Undefined if the prefix is empty or all 0xff. */
 export const prefixEnd = (prefix: Uint8Array): Uint8Array | undefined => {
   let length = prefix.length;
   while (length > 0 && prefix[length - 1] === 0xff) length--;
@@ -83,12 +83,12 @@ export const keyAfter = (key: Uint8Array): Uint8Array => {
   return after;
 };
 
-/** Bytes of a caller's value; a string's UTF-8, in which half a character becomes U+FFFD, as everywhere else. Bytes that were given are not copied. */
+/** Encodes a string value as UTF-8, with U+FFFD for lone surrogates. Bytes are returned without a copy. */
 export const valueToBytes = (value: Bytes): Uint8Array => (typeof value === 'string' ? encoder.encode(value) : value);
 
 /**
- * Bytes of a caller's key; a string's UTF-8. Bytes that were given are not copied.
- * @throws LsmError `LSM_INVALID_ARGUMENT` for text with half a character: all such halves would become the same bytes
+ * Encodes a string key as UTF-8. Bytes are returned without a copy.
+ * @throws LsmError `LSM_INVALID_ARGUMENT` for a lone surrogate, because distinct keys would get the same bytes
  */
 export const toBytes = (bytes: Bytes): Uint8Array => {
   if (typeof bytes !== 'string') return bytes;
@@ -101,7 +101,10 @@ export const toBytes = (bytes: Bytes): Uint8Array => {
   return utf8;
 };
 
-/** @throws LsmError `LSM_INVALID_ARGUMENT` unless these are bytes, and there: without their memory they would stand for the empty key or value */
+/**
+ * @throws LsmError `LSM_INVALID_ARGUMENT` unless `bytes` is a Uint8Array whose buffer is attached. A detached one would
+ *   read as the empty key or value.
+ */
 export const checkBytes = (bytes: unknown, what: string, allowed = 'a Uint8Array or a string'): Uint8Array => {
   if (!isBytes(bytes)) throw invalid(`${what} must be ${allowed}`);
   if (bytes.length === 0 && isTaken(bytes)) {
@@ -110,7 +113,7 @@ export const checkBytes = (bytes: unknown, what: string, allowed = 'a Uint8Array
   return bytes;
 };
 
-/** A copy of a caller's bytes; throws if they are none. Not by `slice`: that of a Buffer copies nothing. */
+/** Copies bytes. Avoids `slice`, which does not copy a Buffer. */
 export const copyOf = (bytes: Uint8Array): Uint8Array<ArrayBuffer> => new Uint8Array(bytes.subarray());
 
 /** Copies `source[start, start + length)` to `at` of `target`. */

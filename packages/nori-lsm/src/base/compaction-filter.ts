@@ -1,52 +1,55 @@
-// A caller's say in what a compaction keeps. Compactions run in threads of their own, which functions cannot be sent to: what is given is the
-// module that exports them.
+// Compaction filters. Compactions run in worker threads, which cannot receive functions, so a filter is specified by
+// the module that exports it.
 import { isBytes } from 'nori-io';
 import { callbackError, LsmError } from './errors.js';
 
-/** Which function of which module decides. Plain data: it crosses to another thread. */
+/** Identifies a compaction filter. Must be plain data, because it is sent to a worker thread. */
 export interface CompactionFilterOptions {
-  /** `file:` URL of the module, or whatever `import()` of this runtime understands. */
+  /** `file:` URL of the module, or any specifier that `import()` accepts. */
   readonly module: string | URL;
   /** Name of the export. Default `default`. */
   readonly exportName?: string;
-  /** Handed to the function; must be cloneable (`structuredClone`). */
+  /** Passed to the factory. Must work with `structuredClone`. */
   readonly data?: unknown;
 }
 
-/** As it travels with a task. */
+/** The options in the form that a task carries. */
 export interface CompactionFilterSpec {
   readonly module: string;
   readonly exportName: string;
   readonly data: unknown;
 }
 
-/** An entry about which a filter decides. Its bytes must not be changed, and are good until the filter returns. */
+/** The entry passed to a filter. Do not modify its bytes. They are valid only until the filter returns. */
 export interface CompactionFilterEntry {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
   /** Absolute expiry in milliseconds; 0: never. */
   readonly expiresAtMs: number;
-  /** Name of the keyspace; empty: the default one. */
+  /** Name of the keyspace; empty for the default keyspace. */
   readonly keyspace: string;
 }
 
-/** `keep`, `drop` (as if it had been deleted), or the value that is to be in place of the one that is there. */
+/** `keep`, `drop` (as if the key had been deleted), or a replacement value. */
 export type CompactionFilterDecision = 'keep' | 'drop' | Uint8Array;
 
 /**
- * Decides about one entry: called for the newest version that the compaction has of a key, if no snapshot sees it that was open when the
- * compaction began. Synchronous.
+ * Decides the fate of one entry, synchronously. Called for the newest version of each key in a compaction, unless that
+ * version is visible to a snapshot that was open when the compaction started.
  */
 export type CompactionFilter = (entry: CompactionFilterEntry) => CompactionFilterDecision;
 
-/** What the module exports: called once for each compaction. */
+/** The function that the module exports. Called once per compaction. */
 export type CompactionFilterFactory = (context: {
   readonly data: unknown;
-  /** Level that is written. */
+  /** The level that the compaction writes. */
   readonly outputLevel: number;
 }) => CompactionFilter;
 
-/** The options as plain data. @throws LsmError `LSM_INVALID_OPTIONS` */
+/**
+ * Validates the options and converts them to plain data.
+ * @throws LsmError `LSM_INVALID_OPTIONS`
+ */
 export const filterSpec = ({ module, exportName, data }: CompactionFilterOptions): CompactionFilterSpec => {
   const url = typeof module === 'string' ? module : module?.href;
   if (typeof url !== 'string' || url === '')
@@ -59,7 +62,10 @@ export const filterSpec = ({ module, exportName, data }: CompactionFilterOptions
   return { module: url, exportName: exportName ?? 'default', data };
 };
 
-/** Loads a filter. @throws LsmError `LSM_INTERNAL` with what the module threw */
+/**
+ * Loads a filter.
+ * @throws LsmError `LSM_INTERNAL`, wrapping the module's error
+ */
 export const loadFilter = async (spec: CompactionFilterSpec, outputLevel: number): Promise<CompactionFilter> => {
   const { module, exportName, data } = spec;
   try {

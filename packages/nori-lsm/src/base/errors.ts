@@ -1,6 +1,4 @@
-// The one error class of nori-lsm. `code` is stable and is what programs test; the message is for people.
-
-/** Stable codes of {@link LsmError}; the README says what each means and what to do. */
+/** Stable codes of {@link LsmError}. The README lists the cause and remedy of each. */
 export type LsmErrorCode =
   | 'LSM_INVALID_ARGUMENT'
   | 'LSM_INVALID_OPTIONS'
@@ -32,22 +30,25 @@ export type LsmErrorCode =
   | 'LSM_CANCELLED'
   | 'LSM_INTERNAL';
 
-/** Where an error is, and why. */
+/** Location and cause of an error. */
 export interface LsmErrorDetails {
   readonly file?: string | undefined;
-  /** Bytes from the start of `file`. */
+  /** Byte offset in `file`. */
   readonly offset?: number | undefined;
-  /** The key that it is about. */
+  /** The key concerned. */
   readonly key?: Uint8Array | undefined;
   readonly cause?: unknown;
 }
 
-/** Every operating error of the engine. Corruption always names `file` and `offset`. */
+/**
+ * The error class of nori-lsm. Match on `code`, which is stable, and not on the message. Corruption errors include
+ * `file` and `offset` where they are known.
+ */
 export class LsmError extends Error {
   override readonly name = 'LsmError';
   readonly file: string | undefined;
   readonly offset: number | undefined;
-  /** Of `LSM_CONDITION_FAILED`: the key whose condition did not hold. */
+  /** With `LSM_CONDITION_FAILED`: the key whose condition did not hold. */
   readonly key: Uint8Array | undefined;
 
   constructor(
@@ -62,27 +63,27 @@ export class LsmError extends Error {
   }
 }
 
-/** For a table that went, or was replaced, while the database is open. */
+/** The error for a table file that was removed or replaced while the database was open. */
 export const missingTableError = (file: string, cause: unknown): LsmError => {
   const what = `${file} was removed, or another file took its place, while the database was open. Restore it from a backup.`;
   return new LsmError('LSM_MISSING_TABLE', what, { file, cause });
 };
 
-/** For an argument that cannot be; `what` says which, and what is allowed. */
+/** An `LSM_INVALID_ARGUMENT` error. `what` names the argument and its allowed values. */
 export const invalid = (what: string): LsmError => new LsmError('LSM_INVALID_ARGUMENT', `${what}.`);
 
-/** @throws LsmError `LSM_INVALID_ARGUMENT` unless `value` can have fields */
+/** @throws LsmError `LSM_INVALID_ARGUMENT` unless `value` is an object */
 export const assertObject = (value: unknown, name: string): void => {
   if (typeof value !== 'object' || value === null) throw invalid(`${name} must be an object, not ${String(value)}`);
 };
 
-/** The `code` of any error thrown by a library below, or `''`. */
+/** The `code` of any thrown value, or `''`. */
 export const codeOf = (error: unknown): string => {
   const code = (error as { code?: unknown } | undefined)?.code;
   return typeof code === 'string' ? code : '';
 };
 
-/** Turns what a lower layer threw into an {@link LsmError}; one that is already is returned as it is. */
+/** Converts an error of a lower layer to an {@link LsmError}. An `LsmError` is returned unchanged. */
 export const toLsmError = (error: unknown, operation: string): LsmError => {
   if (error instanceof LsmError) return error;
   const code = codeOf(error);
@@ -99,7 +100,7 @@ export const toLsmError = (error: unknown, operation: string): LsmError => {
       details,
     );
   }
-  // A file of the log that is gone, or whose first bytes are not those of a log: damage too, however it came about.
+  // A missing segment, or one with an invalid header, also counts as corruption.
   if (code.startsWith('WAL_CORRUPT') || code === 'WAL_MISSING_SEGMENT' || code === 'WAL_NOT_A_LOG') {
     return new LsmError('LSM_CORRUPT_LOG', `${operation}: ${why}`, details);
   }
@@ -114,15 +115,14 @@ export const toLsmError = (error: unknown, operation: string): LsmError => {
   );
 };
 
-/** For what a function given by the caller has thrown. */
+/** Wraps an error thrown by one of the caller's callbacks. */
 export const callbackError = (name: string, thrown: unknown): LsmError =>
   new LsmError('LSM_INTERNAL', `${name}, a function given to open, threw: ${(thrown as Error)?.message ?? thrown}`, {
     cause: thrown,
   });
 
-/** True if trying again later may help (space, passing I/O trouble), false for corruption and programming errors. */
+/** True for errors that may be transient (no space, I/O), false for corruption and programming errors. */
 export const isRetryable = (error: LsmError): boolean =>
   error.code === 'LSM_NO_SPACE' || error.code === 'LSM_IO_FAILED';
 
-/** The error for whoever uses a closed database. */
 export const closedError = (): LsmError => new LsmError('LSM_CLOSED', 'The database is closed.');

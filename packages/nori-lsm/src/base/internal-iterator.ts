@@ -1,9 +1,7 @@
-// What the merge reads from: one sorted run of entries with a position. Memtables, tables and whole levels are sources.
-// Entries are ordered by key ascending, then sequence number descending.
-
 /**
- * A sorted run with a position. The fields describe the current entry and mean something only while `valid`; the key
- * lies in `keyBytes` (possibly shared memory) and stays there until the source moves.
+ * Iterates over the raw entries of a memtable, table or level, including tombstones and old versions. The order is key
+ * ascending, then sequence number descending. The fields describe the current entry while `valid` is true. `keyBytes`
+ * may be shared memory, and is valid until the next move.
  */
 export interface InternalIterator {
   readonly valid: boolean;
@@ -16,13 +14,13 @@ export interface InternalIterator {
   readonly seq: number;
   readonly kind: number;
   readonly expiresAtMs: number;
-  /** The value: immutable, not shared memory. */
+  /** The value. It is immutable and not in a SharedArrayBuffer. */
   value(): Uint8Array;
-  /** Where the value lies, for whoever copies it: `valueLength` bytes from `valueStart` of `valueMemory` (possibly shared). */
+  /** The value without a copy: `valueLength` bytes at `valueStart` of `valueMemory`, which may be shared memory. */
   readonly valueMemory: DataView;
   readonly valueStart: number;
   readonly valueLength: number;
-  /** No entry of the source is newer. */
+  /** An upper bound of the sequence numbers of its entries. */
   readonly newestSeq: number;
   /** Moves to the first entry at or after (`key`, `seq`). */
   seek(key: Uint8Array, seq: number): void;

@@ -1,11 +1,11 @@
-// How keys of callers lie in the one order of all keys of a database (docs/formats/manifest.md, "Keys"):
+// Encodes the keys of all keyspaces into one key order (docs/formats/manifest.md, "Keys"). The results are stored keys.
 //
-//   default keyspace    k                                  k does not begin with 0xFF
-//                       FF 00, then k without its first    k begins with 0xFF
-//   keyspace n          FF 01, n (2 bytes, big-endian), k
+//   default keyspace, k does not start with 0xFF   k
+//   default keyspace, k starts with 0xFF           FF 00, then k without its first byte
+//   keyspace n                                     FF 01, n (2 bytes, big-endian), k
 //
-// The order of keys within a keyspace is kept, the default keyspace comes first, then the others by number. A database that an earlier
-// version created has keys as they are, and no keyspaces.
+// The encoding preserves order within a keyspace. The default keyspace comes first, then the others by ID. A database
+// created before keyspaces existed stores its keys unchanged.
 
 import { LsmError } from './errors.js';
 import type { KeyRange } from './key-range.js';
@@ -13,24 +13,23 @@ import { KEY_BYTES_MAX } from './limits.js';
 
 const ESCAPE = 0xff;
 const NAMED = 1;
-/** Bytes before a key of a named keyspace. */
+/** Length of the prefix of a named keyspace. */
 export const KEYSPACE_PREFIX_BYTES = 4;
-/** Largest number of a keyspace. */
+/** Largest keyspace ID. */
 export const KEYSPACE_ID_MAX = 0xffff;
-/** What every key of the default keyspace lies before. */
+/** Exclusive upper bound of the default keyspace. */
 const DEFAULT_END = Uint8Array.of(ESCAPE, NAMED);
 
-/** Keys of one keyspace as the caller has them, and as the database has them (*stored*). */
+/** Converts between the caller's keys and the stored keys of one keyspace. */
 export interface KeyCodec {
-  /** Number of the keyspace, 0: the default one; -1: the database has none. */
+  /** Keyspace ID. 0: the default keyspace. -1: a database without keyspaces. */
   readonly id: number;
   /** @throws LsmError `LSM_KEY_TOO_LARGE` */
   toStored(key: Uint8Array): Uint8Array;
-  /** Where a key, which may be longer than any that is stored, lies among stored ones. */
+  /** As `toStored`, for a bound, which may exceed the key size limit. */
   toBound(key: Uint8Array): Uint8Array;
-  /** A copy of the key that the first `length` bytes of `stored` stand for. */
+  /** Decodes the first `length` bytes of `stored` into a new array. */
   toKey(stored: Uint8Array, length: number): Uint8Array;
-  /** The stored keys of a range. */
   toStoredRange(range: KeyRange): KeyRange;
 }
 
@@ -60,7 +59,7 @@ export const DEFAULT_KEYS: KeyCodec = {
   }),
 };
 
-/** Keys of keyspace `id`, from 1 on. */
+/** Keys of the named keyspace `id`, which is at least 1. */
 export const namedKeys = (id: number): KeyCodec => {
   const prefix = Uint8Array.of(ESCAPE, NAMED, id >>> 8, id & 0xff);
   const end =
@@ -85,16 +84,16 @@ export const namedKeys = (id: number): KeyCodec => {
   };
 };
 
-/** The map with this id. */
+/** The codec with this {@link KeyCodec.id}. */
 export const keyCodecOf = (id: number): KeyCodec => (id < 0 ? PLAIN_KEYS : id === 0 ? DEFAULT_KEYS : namedKeys(id));
 
-/** Number of the keyspace of a stored key, in a database with keyspaces. */
+/** The keyspace ID of a stored key, in a database with keyspaces. */
 export const keyspaceOf = (stored: Uint8Array, start: number, length: number): number =>
   length >= KEYSPACE_PREFIX_BYTES && stored[start] === ESCAPE && stored[start + 1] === NAMED
     ? (stored[start + 2]! << 8) | stored[start + 3]!
     : 0;
 
-/** @throws LsmError `LSM_KEY_TOO_LARGE` if the key has no room for `bytes` more */
+/** @throws LsmError `LSM_KEY_TOO_LARGE` if `bytes` more would exceed the key size limit */
 const fitting = (key: Uint8Array, bytes: number): Uint8Array => {
   const most = KEY_BYTES_MAX - bytes;
   if (key.length <= most) return key;

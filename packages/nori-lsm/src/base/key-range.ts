@@ -1,19 +1,21 @@
-// The range of a cursor or scan, made of bounds, prefix and direction: from `lower` (included) to `upper` (excluded).
 import { isBytes } from 'nori-io';
 import { checkBytes, compareKeys, copyOf, keyAfter, prefixEnd, toBytes } from './bytes.js';
 import type { Bytes, KeyBounds } from './types.js';
 
 /** A half-open range of keys. */
 export interface KeyRange {
-  /** Included; empty: from the first key. */
+  /** Inclusive. Empty: from the first key. */
   readonly lower: Uint8Array;
-  /** Excluded; undefined: to the last key. */
+  /** Exclusive. Undefined: no upper bound. */
   readonly upper: Uint8Array | undefined;
 }
 
 const NO_BYTES = new Uint8Array(0);
 
-/** The range that options mean; a string is its UTF-8. @throws LsmError `LSM_INVALID_ARGUMENT` */
+/**
+ * Converts bounds and prefix to a range.
+ * @throws LsmError `LSM_INVALID_ARGUMENT`
+ */
 export const rangeOf = (options: KeyBounds): KeyRange => {
   let lower = NO_BYTES;
   let upper: Uint8Array | undefined;
@@ -30,17 +32,20 @@ export const rangeOf = (options: KeyBounds): KeyRange => {
   return { lower, upper };
 };
 
-/** The bytes of a bound, or of a key that is sought. @throws LsmError `LSM_INVALID_ARGUMENT` */
+/**
+ * Validates and encodes a bound or seek key.
+ * @throws LsmError `LSM_INVALID_ARGUMENT`
+ */
 export const boundOf = (bound: Bytes): Uint8Array =>
   checkBytes(toBytes(bound), 'A bound of a range, or a key to seek,');
 
-/** The options with bounds of their own: for who looks at them only after the caller has gone on. */
+/** Copies the options and their bounds, for a scan that reads them after the call has returned. */
 export const withOwnBounds = <T extends KeyBounds>(options: T): T => {
   if (typeof options !== 'object' || options === null) return options;
   const own: { -readonly [Name in keyof T]: T[Name] } = { ...options };
   for (const name of ['gte', 'gt', 'lte', 'lt', 'prefix'] as const) {
     const bound = own[name];
-    // What is no bound, or has gone, is refused when it is looked at.
+    // Invalid and detached bounds are rejected later, when the scan starts.
     if (isBytes(bound) && bound.length > 0) own[name] = copyOf(bound) as T[typeof name];
   }
   return own;

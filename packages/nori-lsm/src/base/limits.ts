@@ -1,4 +1,4 @@
-// Limits of the engine and the kinds of entries. Everything has a limit; these are the ones users can meet.
+// Size limits and entry kinds.
 import { compareKeys, prefixEnd } from './bytes.js';
 import { LsmError } from './errors.js';
 
@@ -10,20 +10,20 @@ export const VALUE_BYTES_MAX = 64 * 1024 * 1024;
 export const BATCH_BYTES_MAX = 512 * 1024 * 1024;
 /** Most operations in a batch. */
 export const BATCH_OPERATIONS_MAX = 4_000_000;
-/** Largest record of the own log in bytes. */
+/** Largest WAL record in bytes. */
 export const LOG_RECORD_BYTES_MAX = 2 ** 30;
 /** Levels of tables, L0 included. */
 export const LEVELS = 7;
 
-/** Kinds of entries, as in tables and log records. */
+/** Entry kinds, as stored in tables and WAL records. */
 export const KIND_PUT = 1;
 export const KIND_TOMBSTONE = 2;
-/** Of log records only: the key is the first of a range, the value the key behind its last one (empty: there is no end). */
+/** Not stored in tables. The key is the start of the range and the value its exclusive end (empty: unbounded). */
 export const KIND_RANGE_TOMBSTONE = 3;
 
 /**
- * The bound of a range (empty `end`: there is none) as keys can be long: what lies behind the largest key with the bound's first bytes
- * begins with the next larger bytes. Undefined if the range is empty.
+ * Shortens the bounds of a range to the key size limit without changing which keys it contains. An empty `end` means
+ * unbounded. Returns undefined if the range is empty.
  */
 export const clampRange = (
   start: Uint8Array,
@@ -38,7 +38,7 @@ export const clampRange = (
 const fitted = (bound: Uint8Array): Uint8Array | undefined =>
   bound.length <= KEY_BYTES_MAX ? bound : prefixEnd(bound.subarray(0, KEY_BYTES_MAX));
 
-/** Throws if a key or value is larger than the engine takes. */
+/** Throws if a key or value exceeds its size limit. */
 export const checkEntrySize = (keyBytes: number, valueBytes: number): void => {
   if (keyBytes > KEY_BYTES_MAX) {
     throw new LsmError('LSM_KEY_TOO_LARGE', `A key may have at most ${KEY_BYTES_MAX} bytes, this one has ${keyBytes}.`);
@@ -60,5 +60,5 @@ export const checkBatchSize = (count: number, bytes: number): void => {
   );
 };
 
-/** The lowest level. */
+/** The deepest level. */
 export const LAST_LEVEL = LEVELS - 1;

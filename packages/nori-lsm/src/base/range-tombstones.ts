@@ -1,43 +1,41 @@
-// Range tombstones: deletes of whole ranges of keys (docs/formats/manifest.md). One of sequence number S hides
-// every entry in its range with a smaller sequence number from readers at S and later.
-//
-// The set cuts the keys into intervals at the bounds of all tombstones; each interval lists those that cover it, newest first, but only
-// those that some reader can tell from newer ones: the newest, and one for each open snapshot at most. A
-// look-up is a binary search by four bytes of the bounds, those behind what all of them share. Sets never change: cursors
-// keep the one they began with.
+// Range tombstones (docs/formats/manifest.md). A tombstone with sequence number S hides the older entries in its range
+// from readers at S and later.
 
 import { compareKeys, compareRange, prefixHigh, prefixLow } from './bytes.js';
 import { stripeOf } from './snapshot-stripes.js';
 import type { TableMeta } from './table-meta.js';
 
-/** One range tombstone. */
 export interface RangeTombstone {
   readonly seq: number;
-  /** First key. */
+  /** Inclusive. */
   readonly start: Uint8Array;
-  /** The key behind the last; empty: the range has no end. */
+  /** Exclusive. Empty: no upper bound. */
   readonly end: Uint8Array;
 }
 
-/** Sequence numbers, descending. */
+/** Sequence numbers of the tombstones that cover an interval, descending. */
 type Cover = readonly number[];
 
 const NONE: Cover = [];
 
-/** An immutable set; see the top of the file. */
+/**
+ * An immutable set of range tombstones, fragmented into disjoint intervals at their bounds. Each interval lists the
+ * newest tombstone that covers it, and at most one more per open snapshot. A lookup is a binary search on the four
+ * bytes that follow the bounds' common prefix.
+ */
 export class FragmentedRangeTombstones {
   static readonly EMPTY = new FragmentedRangeTombstones([], [], [], 0);
-  /** All of them, in the order in which they were added. */
+  /** The unfragmented tombstones, in the order in which they were added. */
   readonly list: readonly RangeTombstone[];
-  /** Sequence number of the newest; 0 if there are none: nothing at or above it is hidden. */
+  /** Sequence number of the newest tombstone, or 0. No entry at or above it is covered. */
   readonly newestSeq: number;
-  /** Interval i goes from bound i to bound i + 1, the last one to the end of all keys. Before bound 0 nothing is covered. */
+  /** Interval i runs from bound i to bound i + 1. The last one is unbounded. Nothing before bound 0 is covered. */
   readonly #bounds: readonly Uint8Array[];
   readonly #covers: readonly Cover[];
-  /** Bytes that all bounds begin with, and of each bound the word behind them; made when first needed. */
+  /** The common prefix of all bounds. `#words` holds the next four bytes of each. Both are built lazily. */
   #common: Uint8Array = new Uint8Array(0);
   #words: Int32Array | undefined;
-  /** The words behind these. */
+  /** The four bytes after `#words`. */
   #nextWords: Int32Array = new Int32Array(0);
 
   private constructor(
@@ -52,15 +50,12 @@ export class FragmentedRangeTombstones {
     this.newestSeq = newestSeq;
   }
 
-  /**
-   * The set of these tombstones, for readers at the open snapshots (ascending) and at the newest of the tombstones or later: of each
-   * interval it keeps what these need.
-   */
+  /** Builds a set that serves readers at `snapshots` (ascending), and at or after the newest tombstone. */
   static of(list: readonly RangeTombstone[], snapshots: readonly number[]): FragmentedRangeTombstones {
     if (list.length === 0) return FragmentedRangeTombstones.EMPTY;
     const bounds = distinct(list.flatMap(({ start, end }) => (end.length === 0 ? [start] : [start, end])));
     const covers: number[][] = bounds.map(() => []);
-    // From the newest on: most intervals are complete with the first one, and are passed over from then on.
+    // Newest first. Most intervals are complete after their first tombstone and are skipped from then on.
     const open = new Successors(bounds.length);
     const sorted = [...list].sort((a, b) => b.seq - a.seq);
     for (const { seq, start, end } of sorted) {
@@ -74,7 +69,7 @@ export class FragmentedRangeTombstones {
     return new FragmentedRangeTombstones(list, bounds, covers, sorted[0]!.seq);
   }
 
-  /** This set with one more, which is newer than all. What it hides from everyone who could see it goes. */
+  /** Returns a copy with a new newest tombstone, and without those that it supersedes. */
   with(added: RangeTombstone, snapshots: readonly number[]): FragmentedRangeTombstones {
     const bounds = this.#bounds.slice();
     const covers = this.#covers.slice();
@@ -92,7 +87,7 @@ export class FragmentedRangeTombstones {
     const only: Cover = [seq];
     for (let i = from; i < to; i++) {
       const [newest] = covers[i]!;
-      // Of the older ones at least the newest is needed by whoever can tell it from this one.
+      // Keep the previous newest tombstone only if a snapshot lies between the two.
       const isKept = newest !== undefined && !isAlone && hasSnapshotBetween(snapshots, newest, seq);
       covers[i] =
         newest === undefined || (!isKept && covers[i]!.length === 1)
@@ -108,7 +103,7 @@ export class FragmentedRangeTombstones {
     return this.list.length === 0;
   }
 
-  /** The interval that holds a key; -1: it lies before all of them. */
+  /** The interval that contains a key; -1 if the key is before all of them. */
   intervalOf(bytes: Uint8Array, start: number, length: number): number {
     const words = this.#words ?? this.#index();
     const common = this.#common;
@@ -120,7 +115,7 @@ export class FragmentedRangeTombstones {
     const word = prefixHigh(bytes, start + shared, length - shared);
     let low = firstAtOrAbove(words, word);
     if (words[low] !== word) return low - 1;
-    // Among bounds with the key's word the next four bytes decide, and then the whole keys.
+    // Break ties by the next four bytes, then by the whole keys.
     let high = low + 1;
     while (words[high] === word && high - low < FEW_TIES) high++;
     if (words[high] === word) high = word === WORD_MAX ? words.length : firstAtOrAbove(words, word + 1);
@@ -136,13 +131,13 @@ export class FragmentedRangeTombstones {
     return low - 1;
   }
 
-  /** True if a bound is after the key, with which it shares what all bounds have in common. */
+  /** True if bound `at` is after the key, which must start with the common prefix. */
   #isAfter(at: number, bytes: Uint8Array, start: number, length: number): boolean {
     const bound = this.#bounds[at]!;
     return compareRange(bound, 0, bound.length, bytes, start, length, this.#common.length) > 0;
   }
 
-  /** True if an interval holds the key, and that is plain to see: if false it may yet hold it. */
+  /** A cheap check that an interval contains the key. False is inconclusive. */
   certainlyContains(interval: number, bytes: Uint8Array, start: number, length: number): boolean {
     const words = this.#words!;
     const common = this.#common;
@@ -178,13 +173,13 @@ export class FragmentedRangeTombstones {
     return found;
   }
 
-  /** True if a reader at `readSeq` does not see the entry of `key` with sequence number `entrySeq`. */
+  /** True if an entry of `key` at `entrySeq` is covered for a reader at `readSeq`. */
   hides(key: Uint8Array, entrySeq: number, readSeq: number): boolean {
     if (entrySeq >= this.newestSeq) return false;
     return this.newestIn(this.intervalOf(key, 0, key.length), readSeq) > entrySeq;
   }
 
-  /** True if a reader at `readSeq` sees nothing of a table because range tombstones cover all of it. */
+  /** True if a whole table is covered for a reader at `readSeq`. */
   hidesAllOf({ smallestKey, largestKey, largestSeq }: TableMeta, readSeq: number): boolean {
     if (largestSeq >= this.newestSeq) return false;
     const [first, last] = this.intervals(smallestKey, largestKey);
@@ -199,23 +194,23 @@ export class FragmentedRangeTombstones {
     return this.#bounds[interval]!;
   }
 
-  /** The key behind an interval; undefined: it has no end. */
+  /** Exclusive end of an interval; undefined if it is unbounded. */
   endOf(interval: number): Uint8Array | undefined {
     return this.#bounds[interval + 1];
   }
 
-  /** Sequence numbers of those that hide something which no newer one hides from the same readers. */
+  /** Sequence numbers of the tombstones that are not superseded. */
   get needed(): Set<number> {
     return new Set(this.#covers.flat());
   }
 
-  /** The list without what is not {@link RangeTombstones.needed}. */
+  /** The tombstones that are {@link FragmentedRangeTombstones.needed}. */
   get prunedList(): RangeTombstone[] {
     const { needed } = this;
     return this.list.filter(({ seq }) => needed.has(seq));
   }
 
-  /** The intervals that hold keys from `smallest` to `largest`, both included: first and last. */
+  /** The first and last interval of an inclusive key range. */
   intervals(smallest: Uint8Array, largest: Uint8Array): readonly [first: number, last: number] {
     return [this.intervalOf(smallest, 0, smallest.length), this.intervalOf(largest, 0, largest.length)];
   }
@@ -233,11 +228,11 @@ export class FragmentedRangeTombstones {
   }
 }
 
-/** Asks one set about entries that come in key order, in either direction: most lie in the interval of the one before. */
+/** Looks up keys that arrive in order, in either direction. Caches the last interval, which usually matches again. */
 export class RangeTombstoneCursor {
   readonly #set: FragmentedRangeTombstones;
   #interval = -2;
-  /** The newest tombstone of the interval for readers at that sequence number. */
+  /** The newest tombstone of the cached interval that is visible at `#readSeq`. */
   #newest = 0;
   #readSeq = -1;
 
@@ -254,7 +249,7 @@ export class RangeTombstoneCursor {
     return this.#interval;
   }
 
-  /** As {@link RangeTombstones.hides}. */
+  /** As {@link FragmentedRangeTombstones.hides}. */
   hides(bytes: Uint8Array, start: number, length: number, entrySeq: number, readSeq: number): boolean {
     if (entrySeq >= this.#set.newestSeq) return false;
     const interval = this.moveTo(bytes, start, length);
@@ -270,8 +265,8 @@ const WORD_MAX = 0x7fff_ffff;
 const FEW_TIES = 8;
 
 /**
- * The first of these words, which are sorted, that is at or above `word`; their number if there is none. No branch depends on what is
- * compared, because none could be foretold: without their lowest bits, the sign of a difference tells which of two is smaller.
+ * Lower bound of `word` in sorted `words`. The search is branchless, because its branches would be unpredictable.
+ * Halving both operands keeps their difference from overflowing, so its sign bit gives their order.
  */
 const firstAtOrAbove = (words: Int32Array, word: number): number => {
   const half = word >> 1;
@@ -285,11 +280,11 @@ const firstAtOrAbove = (words: Int32Array, word: number): number => {
   return low;
 };
 
-/** True if the tombstone covers a key from `smallest` to `largest`, both included. */
+/** True if the tombstone overlaps the inclusive key range. */
 export const overlaps = ({ start, end }: RangeTombstone, smallest: Uint8Array, largest: Uint8Array): boolean =>
   compareKeys(start, largest) <= 0 && (end.length === 0 || compareKeys(smallest, end) < 0);
 
-/** The numbers from 0 up to `count`, some of them removed: finds the next one that is left. */
+/** The integers below `count`, with removal and a fast search for the next remaining one. */
 class Successors {
   readonly #next: Int32Array;
 
@@ -297,12 +292,12 @@ class Successors {
     this.#next = Int32Array.from({ length: count + 1 }, (_, i) => i);
   }
 
-  /** The first that is left from `at` on; `count` if none is. */
+  /** The first remaining integer at or after `at`; `count` if there is none. */
   from(at: number): number {
     const next = this.#next;
     let found = at;
     while (next[found] !== found) found = next[found]!;
-    // The next search takes the way at once.
+    // Path compression.
     for (let i = at; next[i] !== found; ) {
       const after = next[i]!;
       next[i] = found;
@@ -316,11 +311,14 @@ class Successors {
   }
 }
 
-/** True if a snapshot is at or after `older`, but before `newer`: its reader sees the older of two tombstones alone. */
+/** True if a snapshot sees sequence number `older` but not `newer`. */
 const hasSnapshotBetween = (snapshots: readonly number[], older: number, newer: number): boolean =>
   stripeOf(snapshots, older) !== stripeOf(snapshots, newer);
 
-/** Those of a list that are needed beside one that is newer than all of them. @param snapshots ascending */
+/**
+ * The tombstones of `list` that the newer `added` does not supersede.
+ * @param snapshots ascending
+ */
 export const notSupersededBy = (
   added: RangeTombstone,
   list: readonly RangeTombstone[],
@@ -328,12 +326,12 @@ export const notSupersededBy = (
 ): RangeTombstone[] =>
   list.filter((old) => !coversRange(added, old) || hasSnapshotBetween(snapshots, old.seq, added.seq));
 
-/** True if the whole range of `inner` is in that of `outer`. */
+/** True if the range of `outer` contains that of `inner`. */
 const coversRange = (outer: RangeTombstone, inner: RangeTombstone): boolean =>
   compareKeys(outer.start, inner.start) <= 0 &&
   (outer.end.length === 0 || (inner.end.length > 0 && compareKeys(inner.end, outer.end) <= 0));
 
-/** Makes one interval of those from `from` up to `to` (not included), which have the same cover. */
+/** Merges the intervals in [`from`, `to`), which have the same cover. */
 const removeInner = (bounds: Uint8Array[], covers: Cover[], from: number, to: number): void => {
   if (to - from < 2) return;
   bounds.splice(from + 1, to - from - 1);

@@ -1,4 +1,4 @@
-/** Number of snapshots (ascending) below `seq`: those cannot see it. */
+/** The stripe of `seq`: the number of `snapshots` (ascending) that are too old to see it. */
 export const stripeOf = (snapshots: readonly number[], seq: number): number => {
   if (snapshots.length === 0) return 0;
   let low = 0;

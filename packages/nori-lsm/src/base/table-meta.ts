@@ -1,34 +1,31 @@
-// What the manifest knows about a table, without opening it.
 import type { TableProperties } from 'nori-sstable';
 import { compareKeys } from './bytes.js';
 
-/** One table as the manifest describes it. */
+/** The manifest's metadata for one table. */
 export interface TableMeta {
-  /** Names the file: `000042.sst`. Never used twice. */
+  /** The file number, as in `000042.sst`. Never reused. */
   readonly number: number;
   readonly fileBytes: number;
   readonly entries: number;
   readonly tombstones: number;
-  /** Entries with an expiry, and the earliest of them (0: none). */
+  /** Number of entries with an expiry. `earliestExpiryMs` is 0 if there are none. */
   readonly expiring: number;
   readonly earliestExpiryMs: number;
-  /** Entries that a newer entry of the same table hides, kept for a snapshot. */
+  /** Older versions of keys in this table, kept for snapshots. */
   readonly shadowed: number;
   readonly smallestSeq: number;
   readonly largestSeq: number;
-  /** Nothing in it is hidden by a range tombstone up to this sequence number. */
+  /** No range tombstone up to this sequence number covers an entry of the table. */
   readonly cleanSeq: number;
-  /**
-   * The sequence number that all of its entries have, whatever the file says: of a table that was ingested. 0: each has its own.
-   */
+  /** For an ingested table, the global sequence number that overrides those in the file. Otherwise 0. */
   readonly sequence: number;
   readonly smallestKey: Uint8Array;
   readonly largestKey: Uint8Array;
 }
 
 /**
- * False if the file is another table than the one described, however sound. Sequence numbers may be fewer than described: a repaired table
- * keeps those that it had.
+ * Checks that a file is the table that `meta` describes. Its sequence number range may be narrower, because a repaired
+ * table keeps its original metadata.
  */
 export const isDescribedBy = (properties: TableProperties, meta: TableMeta): boolean =>
   properties.fileBytes === meta.fileBytes &&
@@ -40,11 +37,11 @@ export const isDescribedBy = (properties: TableProperties, meta: TableMeta): boo
 /** File name of a table. */
 export const tableName = (number: number): string => `${String(number).padStart(6, '0')}.sst`;
 
-/** The number in a table's file name, or undefined if it is no table's name. */
+/** The number in a table's file name; undefined for other files. */
 export const tableNumber = (name: string): number | undefined =>
   /^\d{6,15}\.sst$/.test(name) ? Number.parseInt(name, 10) : undefined;
 
-/** What the manifest is to say about a table that was just written. */
+/** The metadata of a newly written table. */
 export const metaOf = (number: number, properties: TableProperties): TableMeta => ({
   number,
   fileBytes: properties.fileBytes,

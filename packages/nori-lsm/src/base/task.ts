@@ -1,5 +1,5 @@
-// Background tasks as plain data: what a flush or a compaction needs to know, and what it answers. Nothing here holds
-// a function or a handle, so that a task can be posted to another thread as it is.
+// Background tasks and their results. They are plain data, without functions or handles, so that they can be posted to
+// a worker thread.
 import type { Compression } from 'nori-io';
 import type { CompactionFilterSpec } from './compaction-filter.js';
 import type { RangeTombstone } from './range-tombstones.js';
@@ -13,123 +13,126 @@ export interface TableSettings {
   readonly compression?: Compression;
 }
 
-/** Up to when expired entries may be dropped: for all keys, or by 2-byte key prefix. */
+/** The time up to which expired entries may be dropped: one for all keys, or one per 2-byte key prefix. */
 export type ExpiryHorizon = number | Float64Array;
 
-/** What every task carries. */
+/** Fields common to all tasks. */
 export interface TaskSettings {
   readonly dir: string;
   readonly tables: TableSettings;
-  /** Keys are stored so that there can be keyspaces, see key-map.ts. */
+  /** Whether keys use the keyspace encoding. */
   readonly hasMappedKeys: boolean;
   /** Sequence numbers of the open snapshots, ascending. */
   readonly snapshots: readonly number[];
   readonly horizon: ExpiryHorizon;
-  /** Range tombstones that may hide entries of the input. */
+  /** Range tombstones that may cover input entries. */
   readonly ranges: readonly RangeTombstone[];
-  /** All range tombstones up to this sequence number were looked at. */
+  /** `ranges` is complete up to this sequence number. */
   readonly rangesSeq: number;
-  /** One shared word: not 0 asks the task to stop with `LSM_CANCELLED`. */
+  /** A flag in shared memory. A nonzero value stops the task with `LSM_CANCELLED`. */
   readonly cancel: Int32Array;
-  /** Written bytes are synced in steps of so many, so that no sync is long; absent: at the end of each table. */
+  /** Sync the output every this many bytes, to keep each sync short. Absent: only at the end of each table. */
   readonly syncStepBytes?: number;
-  /** Tables to have open at a time; absent: no bound. */
+  /** Maximum number of open input files. Absent: unlimited. */
   readonly openFilesMax?: number;
 }
 
-/** Writes one sealed memtable as one table of L0. */
+/** Writes one sealed memtable as one L0 table. */
 export interface FlushTask extends TaskSettings {
   readonly kind: 'flush';
-  /** Shares of the time by `PACED`, in percent; absent: all of it. */
+  /** Duty cycles in percent, in shared memory: flush at index 0, compaction at index 1. Absent: no pacing. */
   readonly shares?: Int32Array;
   /** The memtable's arena. */
   readonly arena: SharedArrayBuffer;
   readonly number: number;
 }
 
-/** A table to read. */
+/** An input table. */
 export interface TaskInput {
   readonly number: number;
   /** See {@link TableMeta}. */
   readonly sequence: number;
-  /** Inputs of one run are disjoint and in key order, so they are read one after the other; -1: a run of its own. */
+  /** Inputs with the same run are disjoint and ordered, and are read one after another. -1: a run by itself. */
   readonly run: number;
 }
 
-/** Merges tables into new ones for one level. */
+/** Merges tables into new tables for one level. */
 export interface CompactTask extends TaskSettings {
   readonly kind: 'compact';
   readonly inputs: readonly TaskInput[];
   readonly outputLevel: number;
-  /** Numbers the outputs may take, from here on, and how many. */
+  /** The first file number for the outputs. `numbers` is how many are reserved. */
   readonly firstNumber: number;
   readonly numbers: number;
-  /** Tables are about so large: a little smaller or larger, where a cut is better placed. */
+  /** Target size of an output table. Tables may be smaller or larger in order to end at one of `cuts`. */
   readonly tableBytes: number;
-  /** Keys after which to cut, if the table is large enough, ascending: the ends of tables below. */
+  /** Preferred split points, ascending: the largest keys of the grandparent tables. */
   readonly cuts?: readonly Uint8Array[];
-  /** Settings of the keyspaces whose tables differ: each keyspace then has tables of its own. */
+  /** Keyspaces with their own table settings. Each gets separate tables. */
   readonly keyspaces: readonly (readonly [id: number, tables: TableSettings])[];
-  /** Absent: all entries stay as they are. */
+  /** The caller's compaction filter, with the keyspace names by ID. */
   readonly filter?: CompactionFilterSpec & { readonly keyspaces: ReadonlyMap<number, string> };
-  /** How many bytes to write a second at most; absent: no bound. */
+  /** Rate limit for the output. Absent: unlimited. */
   readonly bytesPerSecond?: number;
-  /** Shares of the time by `PACED`, in percent; absent: all of it. */
+  /** Duty cycles in percent, in shared memory: flush at index 0, compaction at index 1. Absent: no pacing. */
   readonly shares?: Int32Array;
-  /** One shared word: not 0 lifts `bytesPerSecond`, because writers wait. */
+  /** A flag in shared memory. It is nonzero during a write stall, which lifts `bytesPerSecond`. */
   readonly hurry?: Int32Array;
-  /** Key ranges of the tables that may hold older versions and overlap the inputs: smallest, largest, in any order. */
+  /** Inclusive key ranges of the overlapping tables that may hold older versions, in any order. */
   readonly deeper: readonly (readonly [Uint8Array, Uint8Array])[];
 }
 
-/** Writes what a reader sees of a range of keys as tables of another directory. */
+/** Writes the visible entries of a key range as tables in `outputDir`. */
 export interface ExportTask extends TaskSettings {
   readonly kind: 'export';
   readonly inputs: readonly TaskInput[];
-  /** Holds the new tables, numbered from `firstNumber` on. */
+  /** The output tables are numbered from `firstNumber`. */
   readonly outputDir: string;
   readonly firstNumber: number;
-  /** Numbers of the keyspaces that the keys are of (see `keyMapOf`), and in whose form they are written. */
+  /** The keyspace ID that input keys are decoded from. Output keys are encoded for `toKeys`. -1: no encoding. */
   readonly fromKeys: number;
   readonly toKeys: number;
   /** Also write tombstones. */
   readonly withTombstones: boolean;
-  /** First key. */
+  /** Inclusive. */
   readonly lower: Uint8Array;
-  /** The key behind the last; undefined: there is no end. */
+  /** Exclusive. Undefined: no upper bound. */
   readonly upper: Uint8Array | undefined;
-  /** The reader's sequence number. */
+  /** Entries visible at this sequence number are written. */
   readonly seq: number;
-  /** Tables are about so large. */
+  /** Target size of an output table. */
   readonly tableBytes: number;
-  /** Ends between two tables, once so many bytes are written; absent: at the end. */
+  /** Stop after the table that reaches this many bytes in total. Absent: unlimited. */
   readonly bytesMax?: number;
 }
 
 export type Task = FlushTask | CompactTask | ExportTask;
 
-/** What a task wrote: tables in key order, durable but for their names. None if nothing was left. */
+/** The output of a task: zero or more tables in key order. Their data is synced, but the directory is not. */
 export interface TaskResult {
   readonly tables: readonly TableMeta[];
   readonly bytesRead: number;
   readonly bytesWritten: number;
-  /** Of an export that ended early: the first key, in the form in which keys are written, that it has left. */
+  /** If an export stopped at `bytesMax`: the first key that it did not write, in the output encoding. */
   readonly next?: Uint8Array | undefined;
 }
 
-/** Runs background tasks: in worker threads (`workerExecutor`) or on the calling thread (`inlineExecutor`). */
+/**
+ * Runs flushes, compactions and exports: in worker threads (`workerExecutor`) or on the calling thread
+ * (`inlineExecutor`). A task writes whole tables and syncs their data. The database syncs the directory.
+ */
 export interface TaskExecutor {
   /**
-   * Runs one task to its end. Tasks of one kind run one after the other, unless one waits for its budget; a flush runs beside a compaction.
-   * Fails with the error of the task; tables it had begun are then removed as far as possible.
+   * Runs a task to completion. In `workerExecutor`, tasks of one kind share a thread and interleave only while one is
+   * paused, and a flush runs concurrently with a compaction. A task that fails removes its output as far as possible.
    */
   run(task: Task): Promise<TaskResult>;
-  /** Says that a flush is to be expected: may start a thread. Optional; `run` works without. */
+  /** A hint that a flush is likely soon, so that a thread can be started. `run` must work without it. */
   prepare?(): void;
-  /** Gives back what threads hold that have nothing to do; the next task starts one anew. Optional. */
+  /** Frees the memory of idle threads. The next task starts a new thread. */
   releaseMemory?(): void;
-  /** Says that a database uses it; calls are counted. */
+  /** Called when a database starts using the executor. Calls are reference-counted. */
   acquire(): void;
-  /** The counterpart of {@link TaskExecutor.acquire}: threads end when nobody is left. */
+  /** The counterpart of {@link TaskExecutor.acquire}. Threads stop when the count reaches zero. */
   release(): void;
 }

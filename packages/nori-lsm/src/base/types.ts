@@ -1,4 +1,4 @@
-// The types of the public surface: options, results, cursors. What they mean together is told in the README.
+// Public options, results and interfaces. The README explains how they work together.
 import type { Clock, Compression, FileSystem } from 'nori-io';
 import type { Meter } from 'nori-observe';
 import type { Bytes } from './bytes.js';
@@ -10,140 +10,142 @@ export type { Bytes } from './bytes.js';
 
 /**
  * When a write is acknowledged.
- * - `sync`: after an fdatasync, without waiting for company
- * - `batch`: after the fdatasync of its group (the default)
- * - `os`: once the operating system has it: survives a crash of the process, not of the machine
- * - `none`: at once; a crash of the process may lose it
+ * - `sync`: after an fdatasync, without waiting for other writes to join the group commit.
+ * - `batch`: after the fdatasync of its group commit. This is the default.
+ * - `os`: once the operating system has it. It survives a process crash, but not a power failure.
+ * - `none`: immediately. A process crash may lose it.
  *
- * Whatever the mode, what a crash leaves is a prefix of the writes issued.
+ * In every mode, the state after a crash is a prefix of the writes issued.
  */
 export type Durability = 'sync' | 'batch' | 'os' | 'none';
 
-/** What counts as expired. Times are milliseconds since the epoch. */
+/** The clock for expiry. Times are milliseconds since the epoch. */
 export interface ExpirySource {
-  /** The time at which `key` is read: entries that expire at or before it are hidden. */
+  /** The current time for a read of `key`. Entries that expire at or before it are hidden. */
   readNowMs(key: Uint8Array): number;
   /**
-   * The time up to which compaction may drop expired entries for good, sampled when a compaction or flush starts;
-   * one number, or one for each 2-byte big-endian key prefix (a prefix beyond the array never expires).
+   * The expiry horizon: the time up to which expired entries may be dropped permanently. It is sampled when a flush or
+   * compaction starts. Return one time, or one per 2-byte big-endian key prefix. Keys whose prefix is beyond the array
+   * are never dropped.
    */
   durableNowMs(): number | { readonly prefixBytes: 2; readonly nowMs: Float64Array };
 }
 
-/** Options of {@link Lsm.open}; all but `dir` have defaults. */
+/** Options of {@link Lsm.open}. Only `dir` is required. */
 export interface LsmOptions {
-  /** Directory of the database; created if missing. It holds nothing else. */
+  /** Directory of the database. It is created if missing, and must not contain other data. */
   readonly dir: string;
   /** Default: the real file system. */
   readonly fs?: FileSystem;
-  /** Default: the system's clock. */
+  /** Default: the system clock. */
   readonly clock?: Clock;
-  /** Default: measures nothing. */
+  /** Receives metrics and events. Default: none are recorded. */
   readonly meter?: Meter;
-  /** Create the database if there is none. Default true; else `LSM_NOT_FOUND`. */
+  /** Create the database if it does not exist. If false, fail with `LSM_NOT_FOUND`. Default true. */
   readonly createIfMissing?: boolean;
-  /** Fail with `LSM_EXISTS` if there is one. Default false. */
+  /** Fail with `LSM_EXISTS` if the database exists. Default false. */
   readonly errorIfExists?: boolean;
   /**
-   * Open what is there as it is at this moment, for reading alone: nothing on disk is changed, no lock is taken, and another process may
-   * have it open and write on. Writing methods fail with `LSM_READ_ONLY`, a missing database with `LSM_NOT_FOUND`. Not with
-   * `errorIfExists`, `collectMarks`, `onDurable`. Default false.
+   * Open a read-only, point-in-time view. It takes no lock and changes nothing on disk, and another process may keep
+   * writing. Writes fail with `LSM_READ_ONLY`, and a missing database with `LSM_NOT_FOUND`. Cannot be combined with
+   * `errorIfExists`, `collectMarks` or `onDurable`. Default false.
    */
   readonly readOnly?: boolean;
-  /** Arena of one memtable, in bytes. Default 32 MiB. */
+  /** Size of one memtable, in bytes. Default 32 MiB. */
   readonly memtableBytes?: number;
-  /** Memtables in memory, the active one included, before writes stall. Default 3. */
+  /** Number of memtables, including the active one, at which writes stall. Default 3. */
   readonly memtablesMax?: number;
-  /** Memory for blocks of tables, in bytes. Default 64 MiB. */
+  /** Size of the block cache, in bytes. Default 64 MiB. */
   readonly blockCacheBytes?: number;
-  /** Tables in L0 that start a compaction. Default 8. */
+  /** Number of L0 tables that triggers a compaction. Default 8. */
   readonly l0Trigger?: number;
-  /** Tables in L0 at which writes stall. Default 12. */
+  /** Number of L0 tables at which writes stall. Default 12, or `l0Trigger` + 4 if that is more. */
   readonly l0Stop?: number;
   /**
-   * Most bytes in the base level, into which L0 is compacted. The last level holds the data, each level above it a
-   * `levelRatio`-th of the one below, down to the first that fits here. Default: what L0 holds when it is compacted,
-   * `l0Trigger` x `memtableBytes` (256 MiB).
+   * Maximum target size of the base level, into which L0 is compacted. Level targets are computed from the last level
+   * upwards, dividing by `levelRatio` until one fits in this size. Default: `l0Trigger` x `memtableBytes` (256 MiB).
    */
   readonly levelBytesBase?: number;
-  /** How many times larger each level is than the one above. Default 10. */
+  /** Size ratio between adjacent levels. Default 10. */
   readonly levelRatio?: number;
   /** Target size of a table that compaction writes, in bytes. Default 8 MiB. */
   readonly tableBytes?: number;
-  /**
-   * Most bytes that compactions write a second; flushes are not counted, and while writers wait it does not hold. Default:
-   * no bound.
-   */
+  /** Rate limit for compaction output. It does not apply to flushes, or during a write stall. Default: unlimited. */
   readonly compactionBytesPerSecond?: number;
   /**
-   * Flushes and compactions work only for a share of the time, a fifth and a quarter while nothing presses, all of it before writers
-   * would have to wait. For whoever shares disk and processor with them and wants even latencies. Default false: they get on as
-   * fast as they can.
+   * Pace flushes and compactions for steadier foreground latency. Without pressure they work 20% and 25% of the time,
+   * rising to 100% as a write stall approaches. Default false: they run at full speed.
    */
   readonly paceBackground?: boolean;
   /** Size of a table's data blocks in bytes. Default 4 KiB. */
   readonly blockBytes?: number;
-  /** Bits of bloom filter for each key; 0: no filter. Default 10. */
+  /** Bloom filter bits per key. 0 disables the filter. Default 10. */
   readonly bloomBitsPerKey?: number;
   /**
-   * How blocks of tables are compressed: `none`, `lz4`, `deflate`, or `zstd` where the runtime has it (else
-   * `LSM_INVALID_OPTIONS`). An array chooses for each level from L0 on, its last element for all below. Tables that are there
-   * stay as they are until they are compacted. Default `none`.
+   * Block compression: `none`, `lz4`, `deflate`, or `zstd` if the runtime supports it (otherwise
+   * `LSM_INVALID_OPTIONS`). An array sets it per level, starting at L0, and its last element applies to all deeper
+   * levels. Existing tables keep their compression until they are compacted. Default `none`.
    */
   readonly compression?: Compression | readonly Compression[];
-  /** Compact by itself as levels fill. Default true; tests turn it off. */
+  /** Run compactions automatically. Default true. */
   readonly autoCompact?: boolean;
-  /** Keep an own write-ahead log. Default true. A database keeps the mode it was created with. */
+  /** Keep a write-ahead log (WAL). A database must be opened in the mode it was created with. Default true. */
   readonly wal?: boolean;
-  /** Segment size of the own log in bytes. Default 64 MiB. */
+  /** Size of a WAL segment, in bytes. Default 64 MiB. */
   readonly walSegmentBytesMax?: number;
   /**
-   * Tables whose files are kept open at a time; others are opened when they are read. Background work has as many open again, 32 at most, for each of its tasks.
-   * Default: on the real file system, all databases of the process together have about half as many as the process may open (480 of 1,024).
+   * Maximum number of open table files. Others are reopened when they are read. Each background task may open as many
+   * again, up to 32. Default on the real file system: all databases in the process share about half of its descriptor
+   * limit (480 of 1,024).
    */
   readonly maxOpenFiles?: number;
-  /** Default for writes. Default `batch` (`none` without own log). */
+  /** Default durability of writes. Default `batch`, or `none` without a WAL. */
   readonly durability?: Durability;
   /** Where flushes and compactions run. Default: worker threads on the real file system, else inline. */
   readonly executor?: TaskExecutor;
   /**
-   * Only with `wal: false`: called synchronously when a memtable is sealed; gives, for each id, the mark that describes
-   * exactly what all earlier applies contain. Marks are kept with the flush: newest wins for each id. Bytes are copied.
+   * Only with `wal: false`. Called synchronously when a memtable is sealed. Returns marks: opaque records of the
+   * caller's applied state, such as a Raft log index, that describe exactly the batches applied so far. They are
+   * copied, and become durable atomically with the flush. The newest mark for each ID wins. See
+   * {@link Lsm.durableMarks}.
    */
   readonly collectMarks?: () => Iterable<readonly [id: number, mark: Uint8Array]>;
-  /** Called once the memtable of this number, and all before it, are durable; in order. */
+  /** Called, in order, when the memtable with this {@link Lsm.sealSequence} and all earlier ones are durable. */
   readonly onDurable?: (sealSequence: number) => void;
   /** Default: the clock's `now()` for every key. */
   readonly expiry?: ExpirySource;
-  /** Decides in compactions which entries stay, and with which value. Default: all, as they are. */
+  /** A filter that can drop entries or change their values during compactions. Default: none. */
   readonly compactionFilter?: CompactionFilterOptions;
-  /** Take the lock file in `dir`. Default true; false if the caller guards the directory. */
+  /** Take the lock file in `dir`. Set it to false only if the caller locks the directory. Default true. */
   readonly lock?: boolean;
 }
 
 /** Options of a single write. */
 export interface WriteOptions {
-  /** Default: that of the database. */
+  /** Default: the database's `durability`. */
   readonly durability?: Durability;
-  /** Milliseconds to live from now, above 0. Default: for ever. */
+  /** Time to live in milliseconds, above 0. Default: the keyspace's `ttlMs`, or no expiry. */
   readonly ttlMs?: number;
 }
 
 /**
- * What must be so for a write to happen, at the moment at which it happens: else it fails with `LSM_CONDITION_FAILED` and nothing is
- * written. One of the two at most. Expired entries count as absent.
+ * A precondition, checked atomically with the write. If it does not hold, the write fails with `LSM_CONDITION_FAILED`
+ * and nothing is written. Set at most one of the two fields. Expired entries count as absent.
  */
 export interface WriteConditions {
-  /** There is no entry. Default false: whether there is one does not matter. */
+  /** If true, the key must be absent. Default false. */
   readonly ifAbsent?: boolean | undefined;
-  /** There is an entry, and it was made by the write with this version: see {@link FoundEntry.version}. 0: there is none. */
+  /** The key must have this {@link FoundEntry.version}. 0 means that it must be absent. */
   readonly ifVersion?: number;
 }
 
 /** Options of `put` and `delete`. */
 export interface ConditionalWriteOptions extends WriteOptions, WriteConditions {}
 
-/** One operation of {@link Lsm.batch}, in the keyspace that it names; `check` writes nothing. Conditions are about what was there before the batch. */
+/**
+ * One operation of {@link Lsm.batch}. `check` tests a condition and writes nothing. Conditions are evaluated against
+ * the state before the batch.
+ */
 export type BatchOperation = { readonly keyspace?: string | { readonly name: string } | undefined } & (
   | ({ readonly type: 'put'; readonly key: Bytes; readonly value: Bytes; readonly ttlMs?: number } & WriteConditions)
   | ({ readonly type: 'delete'; readonly key: Bytes } & WriteConditions)
@@ -152,11 +154,11 @@ export type BatchOperation = { readonly keyspace?: string | { readonly name: str
 );
 
 /**
- * A consistent view of the database at one moment. Close it: it keeps old versions from being reclaimed. One that is garbage-collected
- * without having been closed is let go then, and reported: `lsm.snapshot_leaked`.
+ * A consistent point-in-time view. Close it when done, because it prevents old versions from being reclaimed. A
+ * snapshot that is garbage-collected while open is released and reported with the event `lsm.snapshot_leaked`.
  */
 export interface Snapshot {
-  /** Everything up to this sequence number is in it. */
+  /** The snapshot sees all writes up to this sequence number. */
   readonly seq: number;
   close(): void;
   [Symbol.dispose](): void;
@@ -167,7 +169,7 @@ export interface ReadOptions {
   readonly snapshot?: Snapshot | undefined;
 }
 
-/** A range of keys. `prefix` and bounds together mean both; `gte` beats `gt`, `lte` beats `lt`. */
+/** A key range. `prefix` is intersected with the bounds. `gte` overrides `gt`, and `lte` overrides `lt`. */
 export interface KeyBounds {
   readonly gte?: Bytes | undefined;
   readonly gt?: Bytes | undefined;
@@ -176,84 +178,83 @@ export interface KeyBounds {
   readonly prefix?: Bytes | undefined;
 }
 
-/** What a scan covers. */
+/** The range and direction of a scan. */
 export interface RangeOptions extends ReadOptions, KeyBounds {
   /** From the largest key to the smallest. Default false. */
   readonly reverse?: boolean | undefined;
 }
 
-/** {@link RangeOptions} and what a cursor shows. */
+/** Options of {@link Lsm.cursor}. */
 export interface CursorOptions extends RangeOptions {
   /**
-   * Also show entries that have expired but are still there, for callers that judge expiry themselves by
-   * {@link Cursor.expiresAtMs}: the time of the read then need not move while they walk. Default false.
+   * Also return expired entries that are not yet compacted away, for callers that check {@link Cursor.expiresAtMs}
+   * against their own fixed read time. Default false.
    */
   readonly showExpired?: boolean | undefined;
-  /** Open the cursor on no entry, for callers that seek at once: saves the first blocks of all tables. Default false. */
+  /** Do not position the cursor when opening it. Saves reading the first blocks if you seek at once. Default false. */
   readonly unpositioned?: boolean | undefined;
   /**
-   * Entries that a move may look at in one go. With much that is deleted on its way it then stops before it is there, see
-   * {@link Cursor.isUnderWay}. Default: as many as it takes.
+   * Maximum number of entries that one move examines. A move that has to skip more deleted entries is suspended; see
+   * {@link Cursor.isUnderWay}. Default: unlimited.
    */
   readonly stepsMax?: number | undefined;
 }
 
-/** {@link RangeOptions} and how many entries at most (default and -1: all). */
+/** Options of {@link Lsm.scan}. `limit` is the maximum number of entries; -1, the default, means all. */
 export interface ScanOptions extends RangeOptions {
   readonly limit?: number | undefined;
 }
 
 /**
- * A position in a range of the database as it was when the cursor was opened. Opened on the first entry in its
- * direction (the last of the range if `reverse`), or `unpositioned`. Close it: it holds tables and memory.
+ * An iterator over a key range, as of the time it was opened. It starts on the first entry in its direction, unless
+ * `unpositioned` is set. Close it when done, because it pins tables and memtables.
  */
 export interface Cursor {
-  /** False past either end. Everything but moving and closing needs it to be true. */
+  /** False past either end, during a suspended move and after closing. The entry's fields require it to be true. */
   readonly valid: boolean;
-  /** Key of the current entry: a copy. */
+  /** A copy of the current key. */
   readonly key: Uint8Array;
-  /** Value of the current entry; stays valid, must not be changed, nor transferred without being copied. Not shared memory. */
+  /** The current value. It stays valid after a move. Do not modify it, and copy it before transferring it. */
   readonly value: Uint8Array;
   /** Absolute expiry in milliseconds; 0: never. */
   readonly expiresAtMs: number;
   /** As {@link FoundEntry.version}. */
   readonly version: number;
-  /** Moves on in the cursor's direction. */
+  /** Moves one entry in the cursor's direction. */
   next(): void;
-  /** Moves against the cursor's direction. */
+  /** Moves one entry against the cursor's direction. */
   previous(): void;
   /**
    * Moves to the first entry at or after `key` in the cursor's direction, within its range.
-   * @param end where the range ends until the cursor is next positioned by `seek`, `first` or `last`: neither it nor what lies behind it in
-   * the cursor's direction is found. A seek that finds nothing before its end costs less than one that has to show what is there. Default: the
-   * end of the range.
+   * @param end an exclusive limit in the cursor's direction, which applies until the next `seek`, `first` or `last`. It
+   *   makes a seek that finds nothing cheaper. Default: the end of the range.
    */
   seek(key: Bytes, end?: Bytes): void;
-  /** True if the last move has not come to its entry yet, for want of steps: {@link Cursor.resume} goes on with it. */
+  /** True if the last move was suspended by `stepsMax`. {@link Cursor.resume} continues it. */
   readonly isUnderWay: boolean;
   resume(): void;
   /**
-   * While {@link Cursor.isUnderWay}: the last key that the move has passed entirely, so that a new cursor can continue
-   * behind it. Undefined if the move has not passed a key yet.
+   * During a suspended move: the last key that the move has passed entirely, so that a new cursor can continue after
+   * it. Undefined if the move has not passed a key yet.
    */
   readonly passedKey: Uint8Array | undefined;
   /** Moves to the first entry in the cursor's direction. */
   first(): void;
   /** Moves to the last entry in the cursor's direction. */
   last(): void;
-  /** Releases what it holds; again does nothing. */
+  /** Releases the cursor's resources. Idempotent. */
   close(): void;
 }
 
-/** What {@link Lsm.getEntry} finds. */
+/** The result of {@link Lsm.getEntry}. */
 export interface FoundEntry {
-  /** Must not be changed, nor transferred without being copied. Not shared memory. */
+  /** Do not modify it, and copy it before transferring it. It is never in a SharedArrayBuffer. */
   readonly value: Uint8Array;
   /** Absolute expiry in milliseconds; 0: never. */
   readonly expiresAtMs: number;
   /**
-   * Sequence number of the write that made the entry: no other write has it, unless a crash lost this one. Stays with the entry,
-   * whatever happens to it on disk; what a later put of the same value makes is another entry.
+   * Sequence number of the write that created the entry. It is unique, unless a crash loses that write, and survives
+   * flushes and compactions. A later put gets a new version even if the value is the same.
    */
   readonly version: number;
 }
@@ -263,18 +264,18 @@ export interface LevelStats {
   readonly level: number;
   readonly tables: number;
   readonly bytes: number;
-  /** Bytes it should hold at most; 0: it is to be empty; infinite for L0, which counts tables, and for the last level. */
+  /** Target size. 0: the level should be empty. Infinite for L0, which counts tables, and for the last level. */
   readonly targetBytes: number;
-  /** How full it is: from 1 on it is compacted. */
+  /** Compaction score. The level is due for compaction at 1 or more. */
   readonly score: number;
 }
 
-/** What {@link Lsm.stats} tells. Counts are since open. */
+/** The result of {@link Lsm.stats}. Counters start at 0 when the database is opened. */
 export interface LsmStats {
   /** Bytes used in the active memtable. */
   readonly memtableBytes: number;
   readonly memtableEntries: number;
-  /** Sealed memtables that wait for their flush, and their bytes. */
+  /** Number of sealed memtables that await a flush. `sealedBytes` is their size. */
   readonly sealedMemtables: number;
   readonly sealedBytes: number;
   readonly levels: readonly LevelStats[];
@@ -282,11 +283,11 @@ export interface LsmStats {
   readonly baseLevel: number;
   /** Bytes of all tables. */
   readonly tableBytes: number;
-  /** About how many bytes compactions have to write until all levels meet their targets. */
+  /** Compaction debt: the estimated bytes to write until all levels meet their targets. */
   readonly pendingCompactionBytes: number;
-  /** Bytes of all tables over those of the deepest level in use: about how much more space is used than settled data needs. */
+  /** Size of all tables divided by the size of the deepest level in use. */
   readonly spaceAmplification: number;
-  /** Memory that indexes and filters of the open tables take, beside the block cache. */
+  /** Memory used by the indexes and filters of open tables, in addition to the block cache. */
   readonly pinnedBytes: number;
   readonly cache: { readonly hits: number; readonly misses: number; readonly bytes: number };
   /** Bytes of keys and values that callers wrote. */
@@ -296,60 +297,63 @@ export interface LsmStats {
   readonly compactions: number;
   readonly compactionReadBytes: number;
   readonly compactionWrittenBytes: number;
-  /** (flushed + compacted) / flushed; 1 before any compaction, 0 before any flush. The log is not counted. */
+  /** (flushed + compacted bytes) / flushed bytes, excluding the WAL. 0 before the first flush. */
   readonly writeAmplification: number;
-  /** Compactions that only moved tables to another level, and tables that just went because all in them had expired. */
+  /**
+   * Tables moved to another level without a rewrite. `droppedTables` counts those deleted unread, because all their
+   * entries had expired or were covered by range tombstones.
+   */
   readonly movedTables: number;
   readonly droppedTables: number;
-  /** What writers wait for now, if they do. */
+  /** The cause of the current write stall, if any. */
   readonly stalled: 'memtables' | 'l0' | 'ingest' | undefined;
-  /** How often writers had to wait, and for how long in all. */
+  /** Number of write stalls. `stalledMs` is their total duration. */
   readonly stalls: number;
   readonly stalledMs: number;
   readonly snapshots: number;
-  /** Deletes of ranges whose space has not all come back yet. */
+  /** Range tombstones whose space is not fully reclaimed yet. */
   readonly rangeTombstones: number;
   /** How long the oldest open snapshot has been open; 0 if none is. */
   readonly oldestSnapshotMs: number;
   readonly lastSequence: number;
-  /** What keeps flushes or compactions from getting on, if anything. */
+  /** The error that currently hinders flushes or compactions, if any. */
   readonly backgroundError: LsmError | undefined;
 }
 
-/** Settings of a keyspace, kept in the database; what is left out is as the database has it. */
+/** Settings of a keyspace, stored in the database. Omitted settings follow the database's options. */
 export interface KeyspaceSettings {
-  /** Of its tables below L0, from their next compaction on. */
+  /** Compression of its tables below L0, from their next compaction on. */
   readonly compression?: Compression;
   /** Size of data blocks of its tables below L0, in bytes. */
   readonly blockBytes?: number;
-  /** Bits of bloom filter for each key of its tables below L0; 0: no filter. */
+  /** Bloom filter bits per key in its tables below L0. 0 disables the filter. */
   readonly bloomBitsPerKey?: number;
-  /** Milliseconds to live of what is written to it without a `ttlMs` of its own. Default: for ever. */
+  /** Default time to live of its writes, in milliseconds. Default: no expiry. */
   readonly ttlMs?: number;
 }
 
 /** Options of {@link Lsm.openKeyspace}. */
 export interface KeyspaceOptions extends KeyspaceSettings {
-  /** Default true; else `LSM_UNKNOWN_KEYSPACE`. */
+  /** If false, a missing keyspace fails with `LSM_UNKNOWN_KEYSPACE`. Default true. */
   readonly createIfMissing?: boolean;
 }
 
 /** Options of {@link Lsm.ingest}. */
 export interface IngestOptions {
   /**
-   * The level that the tables are to be in, 0 to 6; `LSM_TABLES_OVERLAP` if older entries in their range are there or above. Default:
-   * for each table the lowest level it can be in.
+   * The target level, 0 to 6. Fails with `LSM_TABLES_OVERLAP` if existing tables at or above it overlap, except for L0.
+   * Default: the deepest possible level for each table.
    */
   readonly level?: number;
-  /** A range that is emptied in the same moment: the tables take the place of all that was there. */
+  /** A range that is deleted atomically with the ingestion, so that the tables replace its contents. */
   readonly replace?: KeyBounds;
-  /** Only with `wal: false`: marks that become durable in the same moment. */
+  /** Only with `wal: false`: marks that become durable atomically with the ingestion. */
   readonly marks?: Iterable<readonly [id: number, mark: Uint8Array]>;
-  /** Read and check every block first. Default false: index, filter and properties are checked now, blocks when they are read. */
+  /** Verify every block first. Default false: index, filter and properties are checked now, and blocks when read. */
   readonly verify?: boolean;
 }
 
-/** What {@link Lsm.ingest} did. */
+/** The result of {@link Lsm.ingest}. */
 export interface IngestReport {
   /** Sequence number of all entries. */
   readonly sequence: number;
@@ -362,9 +366,12 @@ export interface IngestReport {
 
 /** Options of {@link Lsm.exportTables}. */
 export interface ExportOptions extends KeyBounds, ReadOptions {
-  /** Size of a table, about, in bytes. Default: that of the database. */
+  /** Target size of a table, in bytes. Default: the database's `tableBytes`. */
   readonly tableBytes?: number;
-  /** Ends with the table that brings it to so many bytes, or earlier; {@link ExportReport.next} tells where to go on. Default: no bound. */
+  /**
+   * Stop after the table that reaches this many bytes in total, or earlier. Continue from {@link ExportReport.next}.
+   * Default: unlimited.
+   */
   readonly bytesMax?: number;
 }
 
@@ -377,24 +384,24 @@ export interface ExportedTable {
   readonly largestKey: Uint8Array;
 }
 
-/** What {@link Lsm.exportTables} wrote. */
+/** The result of {@link Lsm.exportTables}. */
 export interface ExportReport {
-  /** The tables hold what a reader at this sequence number sees. */
+  /** The tables hold the entries visible at this sequence number. */
   readonly sequence: number;
   readonly entries: number;
   readonly bytes: number;
   /** In key order, disjoint. */
   readonly tables: readonly ExportedTable[];
-  /** With `bytesMax`: the key at which the next export begins, as `gte`; undefined: that was all. */
+  /** With `bytesMax`: the `gte` for the next export. Undefined if the range is complete. */
   readonly next?: Uint8Array | undefined;
 }
 
-/** What {@link Lsm.verify} found. */
+/** The result of {@link Lsm.verify}. */
 export interface VerifyReport {
   readonly tables: number;
   readonly entries: number;
   readonly bytes: number;
-  /** Empty if all is well; each names file and offset. */
+  /** Empty if the tables are intact. Each problem names a file and an offset. */
   readonly problems: readonly LsmError[];
 }
 

@@ -1,4 +1,4 @@
-// The user's own classic-level: found from the working directory, then from here. What this program needs of it.
+// Loads the user's own classic-level, resolved from the working directory first and then from this package.
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -28,7 +28,10 @@ interface SourceModule {
   readonly default?: SourceModule;
 }
 
-/** The source in `dir`, open. @throws LsmError `LSM_NOT_FOUND` if the package `name` is not installed, or cannot open it */
+/**
+ * Opens the database in `dir`.
+ * @throws LsmError `LSM_NOT_FOUND` if package `name` is not installed or cannot open it
+ */
 export const openSource = async (name: string, dir: string): Promise<Source> => {
   const found = await load(name);
   const { ClassicLevel, Level } = found.ClassicLevel || found.Level ? found : (found.default ?? {});
@@ -51,7 +54,7 @@ const load = async (name: string): Promise<SourceModule> => {
   try {
     path = createRequire(join(process.cwd(), 'package.json')).resolve(name);
   } catch {
-    // Not from there.
+    // Fall back to resolving from this package.
   }
   try {
     return await import(path === undefined ? name : pathToFileURL(path).href);

@@ -1,32 +1,35 @@
-// What a command is, and how its arguments are read.
+// The interface of a subcommand, and argument parsing.
 import { type ParseArgsConfig, parseArgs } from 'node:util';
 import { type ExitCode, usageFailure } from './failure.js';
 
 type OptionValue = string | boolean | undefined;
 
-/** The arguments of a command, read. */
+/** Parsed arguments. */
 export interface Arguments {
   readonly positionals: readonly string[];
   /** The value of an option that takes one. */
   text(name: string): string | undefined;
-  /** Whether an option that takes none was given. */
+  /** Whether a boolean flag was given. */
   has(name: string): boolean;
 }
 
-/** One command. Its file is named as it is. */
+/** A subcommand. Each has a file of the same name. */
 export interface Command {
-  /** Behind its name: `DIR [--option VALUE]`. */
+  /** The synopsis after the name: `DIR [--option VALUE]`. */
   readonly usage: string;
   readonly summary: string;
   /** A line for each option. */
   readonly help: readonly (readonly [option: string, what: string])[];
   readonly options: NonNullable<ParseArgsConfig['options']>;
-  /** Names of what must be given without an option. */
+  /** Names of the required positional arguments. */
   readonly positionals: readonly string[];
   run(args: Arguments): Promise<ExitCode>;
 }
 
-/** Reads what follows the command's name. @throws UsageFailure */
+/**
+ * Parses the arguments after the command name.
+ * @throws UsageFailure
+ */
 export const readArguments = (name: string, command: Command, args: readonly string[]): Arguments => {
   const { values, positionals } = parse(command, args);
   if (positionals.length !== command.positionals.length) {

@@ -1,4 +1,4 @@
-// nori-lsm compact: everything into the lowest level in use.
+// nori-lsm compact: runs a full manual compaction.
 import type { Command } from './command.js';
 import { EXIT } from './failure.js';
 import { openToWrite } from './open.js';

@@ -1,4 +1,4 @@
-// nori-lsm dump: all entries of a range, one a line.
+// nori-lsm dump: prints the entries of a range, one per line.
 
 import type { Cursor, CursorOptions } from '../base/types.js';
 import type { KeyedStore } from '../keyed-store.js';

@@ -1,11 +1,10 @@
-// Keys and values as text on one line, and back.
+// Converts keys and values to and from single-line text: hex, base64, or UTF-8 with escapes.
 //
-//   utf8     as they are, but: \t \n \r \\ for these four; \xHH for each byte of any other control character (also U+0080 to U+009F,
-//            U+2028 and U+2029) and for bytes that are no UTF-8
-//   hex, base64
+// UTF-8 escapes are \t, \n, \r and \\. \xHH stands for each byte of invalid UTF-8 and of any other control character,
+// including U+0080 to U+009F, U+2028 and U+2029.
 import { usageFailure } from './failure.js';
 
-/** How bytes are shown. */
+/** How bytes are printed. */
 export type TextEncoding = 'utf8' | 'hex' | 'base64';
 
 const ESCAPED = /[\\\p{Cc}\u2028\u2029]/u;
@@ -16,14 +15,14 @@ const LONG: Readonly<Record<string, number>> = { t: 9, n: 10, r: 13, '\\': 92 };
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 const encoder = new TextEncoder();
 
-/** @throws UsageFailure for an encoding that is not there */
+/** @throws UsageFailure for an unknown encoding */
 export const encodingOf = (name: string | undefined): TextEncoding => {
   if (name === undefined) return 'utf8';
   if (name === 'utf8' || name === 'hex' || name === 'base64') return name;
   throw usageFailure(`--encoding must be utf8, hex or base64, not ${name}`);
 };
 
-/** Bytes as text without line ends and tabs. */
+/** Formats bytes as text without line breaks or tabs. */
 export const show = (bytes: Uint8Array, encoding: TextEncoding): string => {
   if (encoding !== 'utf8') return asBuffer(bytes).toString(encoding);
   const text = decode(bytes);
@@ -37,7 +36,10 @@ export const show = (bytes: Uint8Array, encoding: TextEncoding): string => {
   return shown;
 };
 
-/** What {@link show} shows as `text`. @throws UsageFailure */
+/**
+ * The inverse of {@link show}.
+ * @throws UsageFailure
+ */
 export const read = (text: string, encoding: TextEncoding): Uint8Array => {
   if (encoding === 'utf8') return unescaped(text);
   const bytes = Buffer.from(text, encoding);
@@ -64,7 +66,7 @@ const escaped = (text: string): string =>
 
 const hexEscape = (byte: number): string => `\\x${byte.toString(16).padStart(2, '0')}`;
 
-/** How many bytes from `at` on are one character; 0: none are. */
+/** Length of the UTF-8 character at `at`; 0 if the bytes are invalid. */
 const characterBytes = (bytes: Uint8Array, at: number): number => {
   const lead = bytes[at]!;
   const length = lead < 0x80 ? 1 : lead >= 0xf0 ? 4 : lead >= 0xe0 ? 3 : 2;

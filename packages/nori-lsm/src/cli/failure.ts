@@ -1,4 +1,4 @@
-// How a command ends: exit codes, and the line on stderr that says why.
+// Exit codes and error lines.
 import { LsmError, toLsmError } from '../base/errors.js';
 
 /** Exit codes. */
@@ -7,14 +7,14 @@ export const EXIT = { done: 0, failed: 1, usage: 2 } as const;
 /** One of {@link EXIT}. */
 export type ExitCode = (typeof EXIT)[keyof typeof EXIT];
 
-/** Wrong usage: exit 2. */
+/** Invalid arguments: exit code 2. */
 export class UsageFailure extends Error {
   override readonly name = 'UsageFailure';
 }
 
 export const usageFailure = (message: string): UsageFailure => new UsageFailure(message);
 
-/** Nobody reads what is written any more: a reason to end, but no failure. */
+/** The reader closed stdout. This ends the command but is not a failure. */
 export class OutputClosed extends Error {
   override readonly name = 'OutputClosed';
 }
@@ -26,7 +26,7 @@ export const describe = (thrown: unknown): string => {
   return `error ${problemLine(error)}`;
 };
 
-/** A problem on one line; file and offset only if the message does not name them. */
+/** Formats an error on one line. Appends file and offset unless the message contains them. */
 export const problemLine = ({ code, message, file, offset }: LsmError): string => {
   const place = [
     ...(file === undefined || message.includes(file) ? [] : [`file ${file}`]),

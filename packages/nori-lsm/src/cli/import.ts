@@ -1,4 +1,4 @@
-// nori-lsm import: copies a database of classic-level.
+// nori-lsm import: copies a classic-level database.
 import { nodeFileSystem } from 'nori-io';
 import { compareKeys } from '../base/bytes.js';
 import { LsmError } from '../base/errors.js';
@@ -46,7 +46,7 @@ export const importCommand: Command = {
   },
 };
 
-/** LevelDB would make a directory of what is missing. */
+/** Checks both paths first, because LevelDB would create a missing source directory. */
 const checkPlaces = async (from: string, to: string): Promise<void> => {
   if ((await nodeFileSystem.stat(`${from}/CURRENT`)) === undefined) {
     throw new LsmError('LSM_NOT_FOUND', `There is no database in ${from}.`, { file: from });
@@ -59,7 +59,7 @@ const checkPlaces = async (from: string, to: string): Promise<void> => {
   });
 };
 
-/** Returns what there is to tell of it. */
+/** Runs the import and returns the summary line. */
 const importInto = async (source: Source, dir: string, mustVerify: boolean): Promise<string> => {
   try {
     const db = await Lsm.open({ dir, errorIfExists: true, durability: 'os' });
@@ -84,7 +84,7 @@ const importInto = async (source: Source, dir: string, mustVerify: boolean): Pro
   }
 };
 
-/** Copies everything in the order of keys; while a batch is written, the next one is read. */
+/** Copies all entries in key order. Reads the next batch while the previous one is being written. */
 const copy = async (source: Source, db: Lsm, progress: Progress): Promise<Copied> => {
   const copied: Copied = { entries: 0, bytes: 0 };
   let batch: BatchOperation[] = [];
@@ -93,7 +93,7 @@ const copy = async (source: Source, db: Lsm, progress: Progress): Promise<Copied
   const write = async (): Promise<void> => {
     await writing;
     writing = db.batch(batch, { durability: 'os' });
-    // Whoever awaits it sees the failure; until then it is not one that nobody handles.
+    // The promise is awaited later. Prevent an unhandled rejection until then.
     writing.catch(() => {});
     copied.entries += batch.length;
     copied.bytes += batchBytes;
@@ -114,7 +114,10 @@ const copy = async (source: Source, db: Lsm, progress: Progress): Promise<Copied
   return copied;
 };
 
-/** Walks both sides once more. @throws LsmError `LSM_INTERNAL` at the first difference */
+/**
+ * Compares the source with the imported database.
+ * @throws LsmError `LSM_INTERNAL` at the first difference
+ */
 const compare = async (source: Source, db: Lsm, copied: Copied): Promise<void> => {
   const progress = new Progress();
   const cursor = db.cursor();

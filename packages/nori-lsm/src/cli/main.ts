@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// The nori-lsm command. This file knows the commands and how they end; each command is a file beside it.
+// The nori-lsm command: dispatches to the subcommands and sets the exit code.
 import { version } from '../../package.json';
 import { type Command, readArguments } from './command.js';
 import { compact } from './compact.js';

@@ -9,13 +9,13 @@ import type { ManifestState } from '../manifest/version-edit.js';
 import { findManifest } from '../repair/find-manifest.js';
 import { writerSettings } from '../repair/rewrite-table.js';
 
-/** By whose time a program without own log judges expiry is not known here: nothing is dropped. */
+/** With `wal: false` the owning program may use its own clock for expiry, so the CLI drops no expired entries. */
 const KEEP_EXPIRED: ExpirySource = { readNowMs: () => 0, durableNowMs: () => 0 };
 
-/** A database as it is at this moment, also beside a process that has it open; nothing is changed. */
+/** Opens a read-only view, which works even while another process has the database open. */
 export const openToRead = (dir: string): Promise<Lsm> => Lsm.open({ dir, readOnly: true });
 
-/** Opens a database to change it; it must be there. */
+/** Opens an existing database for writing. */
 export const openToWrite = async (dir: string): Promise<Lsm> => {
   const state = (await findManifest(nodeFileSystem, dir)).found?.state;
   const wal = state?.ownLog ?? true;
@@ -25,8 +25,8 @@ export const openToWrite = async (dir: string): Promise<Lsm> => {
 };
 
 /**
- * How the program that owns the database has its tables written: as the first one of the lowest level is, which holds keys of the default
- * keyspace if there are any. Nothing if that cannot be read: what is wrong with it, opening tells.
+ * Infers the owner's table settings from the first table of the deepest level, which holds keys of the default keyspace
+ * if there are any. Returns no settings if that table is unreadable; opening the database reports the error.
  */
 const tableOptions = async (dir: string, { levels }: ManifestState): Promise<Partial<LsmOptions>> => {
   const lowest = levels.findLast(({ size }) => size > 0);

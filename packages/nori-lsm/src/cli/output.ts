@@ -1,4 +1,4 @@
-// Where commands write: results on stdout, with back-pressure; progress and messages on stderr.
+// Results go to stdout, with backpressure. Progress and messages go to stderr.
 import { performance } from 'node:perf_hooks';
 import { OutputClosed } from './failure.js';
 
@@ -7,7 +7,7 @@ const MIB = 1024 * 1024;
 
 let isClosed = false;
 
-/** A reader that has seen enough (`| head`) ends the command quietly. */
+/** Makes a closed pipe (`| head`) end the command quietly. */
 export const watchOutput = (): void => {
   process.stdout.on('error', () => {
     isClosed = true;
@@ -15,7 +15,10 @@ export const watchOutput = (): void => {
   process.stderr.on('error', () => {});
 };
 
-/** Writes to stdout; resolves when more may be written. @throws OutputClosed */
+/**
+ * Writes to stdout and waits until it accepts more.
+ * @throws OutputClosed
+ */
 export const writeOut = async (text: string): Promise<void> => {
   if (!isClosed && !process.stdout.write(text)) {
     await new Promise<void>((resolve) => {
@@ -29,7 +32,7 @@ export const writeOut = async (text: string): Promise<void> => {
   if (isClosed) throw new OutputClosed();
 };
 
-/** As {@link writeOut}, for the report of a command whose exit code says the same: it is that whether anybody reads the report or not. */
+/** As {@link writeOut}, but ignores a closed pipe, so that the exit code still reflects the report. */
 export const writeReport = async (text: string): Promise<void> => {
   try {
     await writeOut(text);
@@ -38,7 +41,7 @@ export const writeReport = async (text: string): Promise<void> => {
   }
 };
 
-/** Lets everything written to stdout reach its reader. */
+/** Waits until stdout is flushed. */
 export const flushOut = (): Promise<void> =>
   new Promise((resolve) => {
     if (isClosed) resolve();
@@ -50,18 +53,18 @@ export const writeError = (line: string): void => {
   process.stderr.write(`${line}\n`);
 };
 
-/** Progress on stderr, about once a second: on a terminal in one line that is written over, otherwise a line each time. */
+/** Prints progress to stderr about once a second. On a terminal it overwrites one line. */
 export class Progress {
   readonly #startedMs = performance.now();
   #shownMs = this.#startedMs;
   #isShown = false;
 
-  /** Seconds since it was begun. */
+  /** Elapsed seconds. */
   get seconds(): number {
     return (performance.now() - this.#startedMs) / 1000;
   }
 
-  /** Shows a line if the last one was shown long enough ago. */
+  /** Prints a line unless one was printed recently. */
   update(line: () => string): void {
     const nowMs = performance.now();
     if (nowMs - this.#shownMs < PROGRESS_MS) return;
@@ -70,7 +73,7 @@ export class Progress {
     process.stderr.write(process.stderr.isTTY ? `\r${line()}\u001b[K` : `${line()}\n`);
   }
 
-  /** Takes the line off the terminal. */
+  /** Erases the progress line from the terminal. */
   end(): void {
     if (this.#isShown && process.stderr.isTTY) process.stderr.write('\r\u001b[K');
     this.#isShown = false;
@@ -80,7 +83,7 @@ export class Progress {
 /** `1.5 MiB`. */
 export const mib = (bytes: number): string => `${(bytes / MIB).toFixed(1)} MiB`;
 
-/** Columns, each as wide as its widest cell, numbers to the right; the first row is the header. */
+/** Formats rows as right-aligned columns. The first row is the header. */
 export const formatTable = (rows: readonly (readonly string[])[]): string => {
   const widths = (rows[0] ?? []).map((_, at) => Math.max(...rows.map((row) => row[at]!.length)));
   return rows.map((row) => `${row.map((cell, at) => cell.padStart(widths[at]!)).join('  ')}\n`).join('');

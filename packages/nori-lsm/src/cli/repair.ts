@@ -1,4 +1,4 @@
-// nori-lsm repair: salvages what can be read, and says what was lost.
+// nori-lsm repair: salvages readable data and reports what was lost.
 import type { LostRange, RepairedTable, RepairReport } from '../repair.js';
 import { repair as repairDatabase } from '../repair.js';
 import type { Command } from './command.js';

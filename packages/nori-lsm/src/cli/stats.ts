@@ -1,4 +1,4 @@
-// nori-lsm stats: levels, sizes, sequence number, keyspaces, deletes of ranges, marks.
+// nori-lsm stats: prints levels, sizes, the last sequence number, keyspaces, range tombstones and marks.
 import { nodeFileSystem } from 'nori-io';
 import { toBytes } from '../base/bytes.js';
 import type { KeyspaceSettings, LsmStats } from '../base/types.js';
@@ -34,16 +34,15 @@ export const stats: Command = {
   },
 };
 
-/** What there is to tell. */
 interface Summary {
   readonly stats: LsmStats;
   readonly keyspaces: readonly ({ readonly name: string } & KeyspaceSettings)[];
   readonly marks: number;
-  /** Undefined: the database keeps no own log. */
+  /** Undefined if the database has no WAL. */
   readonly logBytes: number | undefined;
 }
 
-/** Numbers that JSON does not have become null. */
+/** Infinite numbers become null in JSON. */
 const asJson = ({ stats: found, keyspaces, marks, logBytes }: Summary) => ({
   ownLog: logBytes !== undefined,
   logBytes: logBytes ?? 0,
@@ -80,7 +79,7 @@ const keyspaceText = ({ name, ...settings }: Summary['keyspaces'][number]): stri
   return given.length === 0 ? show(toBytes(name), 'utf8') : `${show(toBytes(name), 'utf8')} (${given.join(', ')})`;
 };
 
-/** Bytes of the own log's files; undefined if there is no folder for it. A writer may remove some meanwhile. */
+/** Total size of the WAL segments; undefined without a WAL directory. A writer may delete segments meanwhile. */
 const sizeOfLog = async (dir: string): Promise<number | undefined> => {
   const log = `${dir}/${LOG_DIR}`;
   if ((await nodeFileSystem.stat(log)) === undefined) return undefined;

@@ -1,4 +1,4 @@
-// nori-lsm verify: reads and checks everything, without opening the database or changing it, so that it does not end at the first damage.
+// nori-lsm verify: checks all files without opening or changing the database, so it continues after the first error.
 import { nodeFileSystem } from 'nori-io';
 import { toLsmError } from '../base/errors.js';
 import { type Examination, examine } from '../repair/examine.js';

@@ -1,6 +1,4 @@
-// What a compaction is, before it runs: which tables are merged (or just moved, or dropped) to where, and why. The
-// functions here make correct picks of tables that others chose: compaction-picker.ts by size, garbage-picker.ts by
-// what can be reclaimed, compactor.ts for callers.
+// Builds a valid `Compaction` from input tables chosen by size-picker.ts, garbage-picker.ts or a manual compaction.
 import { compareKeys } from '../base/bytes.js';
 import { LAST_LEVEL, LEVELS } from '../base/limits.js';
 import type { Version } from '../manifest/version.js';
@@ -18,12 +16,13 @@ export type CompactionReason =
   | 'expired'
   | 'manual';
 
-/** Tables to merge into a level below, or to rewrite in place, if both levels are the same. */
+/** One compaction: its inputs and output level. Tables are rewritten in place if both levels are the same. */
 export interface Compaction {
   readonly reason: CompactionReason;
   /**
-   * `merge`: entries are read, judged and written; `move`: nothing to merge and nothing to drop, the tables just change
-   * their level; `drop`: nothing in the tables is needed any more, they just go.
+   * - `merge`: reads, filters and rewrites the entries.
+   * - `move`: a trivial move. The tables change level in the manifest.
+   * - `drop`: a delete-only compaction. The tables hold nothing that is needed.
    */
   readonly kind: 'merge' | 'move' | 'drop';
   readonly level: number;
@@ -34,7 +33,7 @@ export interface Compaction {
   readonly lower: readonly Table[];
 }
 
-/** Merges tables of a level into `outputLevel`; no level between may hold tables in their range. */
+/** Compacts `upper` into `outputLevel`. No level in between may hold tables that overlap them. */
 export const pickInto = (
   version: Version,
   reason: CompactionReason,
@@ -49,7 +48,7 @@ export const pickInto = (
   return { reason, kind: isMove ? 'move' : 'merge', level, outputLevel, upper, lower };
 };
 
-/** Rewrites one table where it is, to drop what it need not hold. */
+/** Rewrites one table in place to drop its garbage. */
 export const pickRewrite = (reason: CompactionReason, level: number, table: Table): Compaction => ({
   reason,
   kind: 'merge',
@@ -59,7 +58,7 @@ export const pickRewrite = (reason: CompactionReason, level: number, table: Tabl
   lower: [],
 });
 
-/** Lets tables go that hold nothing of use. */
+/** Deletes tables without reading them. */
 export const pickDrop = (reason: CompactionReason, level: number, upper: readonly Table[]): Compaction => ({
   reason,
   kind: 'drop',
@@ -69,7 +68,7 @@ export const pickDrop = (reason: CompactionReason, level: number, upper: readonl
   lower: [],
 });
 
-/** The first level below `level` that holds tables in the range of `tables`; the last level if there is none. */
+/** The first level below `level` that overlaps `tables`, or else the last level. */
 export const nextLevelWith = (version: Version, level: number, tables: readonly Table[]): number => {
   const [smallest, largest] = keyRange(tables);
   let next = level + 1;
@@ -77,13 +76,14 @@ export const nextLevelWith = (version: Version, level: number, tables: readonly 
   return next;
 };
 
-/** Key ranges of all tables that may hold older versions of what a pick writes. */
+/** Key ranges of the tables that may hold older versions of the compaction's keys. */
 export const rangesBelow = (version: Version, pick: Compaction): (readonly [Uint8Array, Uint8Array])[] => {
   const [smallest, largest] = keyRange([...pick.upper, ...pick.lower]);
   const ranges: (readonly [Uint8Array, Uint8Array])[] = [];
   const add = ({ smallestKey, largestKey }: Table): unknown => ranges.push([smallestKey, largestKey]);
   if (pick.outputLevel === 0) {
-    // Newer ones as well: there are some only if they could not be compacted, and then tombstones stay a little longer.
+    // This includes newer L0 tables. They exist only if they could not be compacted, and merely delay dropping
+    // tombstones.
     version
       .overlapping(0, smallest, largest)
       .filter((table) => !pick.upper.includes(table))
@@ -95,7 +95,7 @@ export const rangesBelow = (version: Version, pick: Compaction): (readonly [Uint
   return ranges;
 };
 
-/** Smallest and largest key of at least one table. */
+/** The key range that a non-empty list of tables spans. */
 export const keyRange = (tables: readonly Table[]): readonly [Uint8Array, Uint8Array] => {
   let { smallestKey, largestKey } = tables[0]!;
   for (const table of tables) {
@@ -105,7 +105,7 @@ export const keyRange = (tables: readonly Table[]): readonly [Uint8Array, Uint8A
   return [smallestKey, largestKey];
 };
 
-/** True if nothing below `level` (and, for L0, nothing older in it) overlaps the table. */
+/** True if no deeper table, and no older L0 table, overlaps the table. */
 export const isBottommost = (version: Version, level: number, table: Table): boolean => {
   const { smallestKey, largestKey, meta } = table;
   for (let below = level + 1; below < LEVELS; below++) {
@@ -116,7 +116,7 @@ export const isBottommost = (version: Version, level: number, table: Table): boo
   return others.every((other) => other.meta.smallestSeq >= meta.largestSeq);
 };
 
-/** True if a merge at the bottom would leave something of the table out. */
+/** True if merging the table into `outputLevel` could drop some of its entries. */
 const hasGarbage = (version: Version, outputLevel: number, table: Table): boolean => {
   const { tombstones, shadowed } = table.meta;
   return shadowed > 0 || (tombstones > 0 && isBottommost(version, outputLevel, table));

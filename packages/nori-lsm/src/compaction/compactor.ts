@@ -1,10 +1,3 @@
-// Runs compactions, one at a time: first what callers ask for, then what the sizes of levels ask for, then what reclaims
-// space (garbage-picker.ts), then what spares cursors tables of L0. With nothing left to do it rests until something
-// changes, the next entries expire, or a table that could not be compacted is due for another try.
-//
-//   poke ─► pick ─ none ─► rest ─ timer, flush, snapshot closed ─► poke
-//            ▲  └─► run ─► install ─┐
-//            └──────────────────────┘     a failure that retrying cannot help blocks its tables for a while
 import type { TimerHandle } from 'nori-io';
 import { closedError, type LsmError, toLsmError } from '../base/errors.js';
 import { LAST_LEVEL } from '../base/limits.js';
@@ -22,37 +15,57 @@ import { mayHide } from './range-garbage.js';
 import { LOOKUPS_MIN, outputBoundaries, pickBySize, pickForReads } from './size-picker.js';
 import { TableBackoff } from './table-backoff.js';
 
-/** Shortest and longest time until expiries are looked at again. */
+/** Bounds of the delay until an idle compactor checks for expired entries. */
 const WAKE_UP_MS_MIN = 1_000;
 const WAKE_UP_MS_MAX = 3_600_000;
-/** How long the time by which entries may be dropped is given to catch up with the clock. */
+/** Delay before the next check while the expiry horizon lags behind the clock. */
 const LAG_MS = 60_000;
 
-/** See the top of the file. */
+/**
+ * Schedules compactions and runs them one at a time.
+ *
+ * 1. Pick. Exclusive callers (manual compaction, ingestion) go first. Then come level sizes (size-picker.ts),
+ *    reclaimable space (garbage-picker.ts) and L0 seeks (`pickForReads`).
+ * 2. Retain the current version, which keeps the inputs on disk.
+ * 3. Write the outputs. A merge runs as a task on the executor (task/run-task.ts). Moves and drops write no tables.
+ * 4. Install one version edit that removes the inputs and adds the outputs.
+ * 5. Remove obsolete range tombstones, release the version and pick again.
+ *
+ * With nothing to pick, the compactor is idle until a flush finishes, a snapshot closes, entries expire or a backoff
+ * ends. Steps 3 and 4 are retried after I/O errors. Any other error blocks the inputs for a while (`TableBackoff`).
+ *
+ * Invariants:
+ * - Only compactions remove tables, and ingestion runs exclusively. Between steps 1 and 4 the inputs therefore stay in
+ *   place, and the only new tables are newer L0 tables from flushes.
+ * - For any key, newer entries stay above older ones.
+ * - A compaction is atomic. A crash before step 4 leaves orphan files, which recovery deletes.
+ * - The input size is not limited: a compaction from L0 to the base level takes all unblocked L0 tables and every table
+ *   that they overlap.
+ */
 export class Compactor {
   readonly #background: BackgroundContext;
   readonly #blocked = new TableBackoff();
-  /** What is asked of tables that were compacted for less than was promised. */
+  /** By table number: the higher payoff required of tables whose last compaction reclaimed less than estimated. */
   readonly #reclaimBackoffs = new Map<number, ReclaimBackoff>();
   #running: Promise<void> | undefined;
-  /** The compaction under way, if that is only an edit of the manifest. */
+  /** The running compaction, if it is a move or a drop. */
   #metadataOnly: Promise<unknown> | undefined;
   #timer: TimerHandle | undefined;
   #isHeldBySnapshot = false;
   /** See {@link pickForReads}. */
   #l0Seeks = 0;
-  /** So many are worth another look at what to pick. */
+  /** The seek count at which to try picking again. */
   #l0SeeksDue = LOOKUPS_MIN;
-  /** Callers that wait for their turn to compact. */
+  /** Callers that wait for, or hold, exclusive access. */
   #exclusiveCallers = 0;
-  /** Callers who are to be told of the next try that fails. */
+  /** Waiting callers, to be rejected when the next attempt fails. */
   readonly #failureListeners = new Set<(error: LsmError) => void>();
 
   constructor(background: BackgroundContext) {
     this.#background = background;
   }
 
-  /** Starts compacting if something needs it and nothing runs. */
+  /** Starts a compaction if one is needed and none is running. */
   maybeSchedule(): void {
     const { options, isStopping } = this.#background;
     if (!options.autoCompact || isStopping || this.#running !== undefined || this.#exclusiveCallers > 0) return;
@@ -61,12 +74,12 @@ export class Compactor {
     else this.#run(() => this.#compactWhileNeeded(pick)).catch(() => {});
   }
 
-  /** To be called when a snapshot was closed. */
+  /** Resumes compactions that a snapshot held back. */
   snapshotClosed(): void {
     if (this.#isHeldBySnapshot) this.maybeSchedule();
   }
 
-  /** A cursor has looked for so many keys in tables of L0, not counting one table for each. */
+  /** Counts the L0 table seeks of a cursor, beyond one per cursor seek. */
   recordL0Seeks(count: number): void {
     this.#l0Seeks += count;
     if (this.#l0Seeks < this.#l0SeeksDue) return;
@@ -74,7 +87,7 @@ export class Compactor {
     this.maybeSchedule();
   }
 
-  /** Moves everything that is in tables now to the last level, leaving out all that can go. */
+  /** Manual compaction: moves all current tables to the last level and drops their garbage. */
   async compactAll(): Promise<void> {
     const { versions } = this.#background;
     const written = new Set<number>();
@@ -93,23 +106,23 @@ export class Compactor {
     await this.#rewriteLastLevel(written);
   }
 
-  /** Runs `work` while no compaction runs or begins. */
+  /** Runs `work` after the running compaction, and starts none until it is done. */
   async exclusive(work: () => Promise<void>): Promise<void> {
     await this.#runExclusive(work);
   }
 
-  /** Resolves once no tables are left that can just go, unless something longer comes first. Fails with the first try that fails. */
+  /** Waits for running moves and drops, but not for a merge. Rejects when an attempt fails. */
   async dropped(): Promise<void> {
     while (this.#metadataOnly !== undefined) await this.#orFailure(this.#metadataOnly.then(() => {}));
   }
 
-  /** Resolves once nothing runs; to be called after the background was told to stop. */
+  /** Resolves once no compaction is running. Call it after `BackgroundContext.stop`. */
   async stopped(): Promise<void> {
     this.#timer?.cancel();
     while (this.#running !== undefined) await this.#running.catch(() => {});
   }
 
-  /** For a caller: all of L0, or one of these tables, down to the first level that has something in its range. */
+  /** Picks all of L0, or one table of `todo` together with the first deeper level that overlaps it. */
   #pickManual(level: number, todo: ReadonlySet<number>): Compaction | undefined {
     const version = this.#background.versions.current;
     const tables = version.tablesIn(level).filter(({ meta }) => todo.has(meta.number));
@@ -122,7 +135,7 @@ export class Compactor {
     return pickInto(version, 'manual', level, upper, nextLevelWith(version, level, upper));
   }
 
-  /** Drops what the tables of the last level need not hold any more. */
+  /** Rewrites the tables of the last level that may hold garbage. */
   async #rewriteLastLevel(written: ReadonlySet<number>): Promise<void> {
     const { versions } = this.#background;
     const horizon = this.#background.horizon();
@@ -143,7 +156,7 @@ export class Compactor {
     }
   }
 
-  /** What to do next; undefined: nothing, for now. */
+  /** Picks the next automatic compaction, if any. */
   #pick(): Compaction | undefined {
     const { versions, options, snapshots } = this.#background;
     const version = versions.current;
@@ -171,7 +184,7 @@ export class Compactor {
     return found.pick ?? pickForReads(view, this.#l0Seeks);
   }
 
-  /** Nothing is to be done: sets the timer for when something may be. */
+  /** Sets a timer for the next expiry or the end of a backoff. */
   #scheduleWakeUp(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
@@ -195,7 +208,7 @@ export class Compactor {
     this.#timer = clock.setTimer(Math.max(WAKE_UP_MS_MIN, delayMs), () => this.maybeSchedule(), { unref: true });
   }
 
-  /** Something has expired by the clock, though what may be dropped lags behind. */
+  /** True if some entry has expired by the clock. The expiry horizon may lag behind. */
   #hasExpired(nowMs: number): boolean {
     return this.#background.versions.current.levels.some((tables) =>
       tables.some(({ meta }) => meta.expiring > 0 && meta.earliestExpiryMs <= nowMs),
@@ -220,8 +233,8 @@ export class Compactor {
   }
 
   /**
-   * Waits for the turn of a caller, then works; automatic compactions go on afterwards. Fails with the first try that
-   * fails; the work under way then goes on without the caller.
+   * Runs `work` exclusively, then resumes automatic compactions. Rejects when an attempt fails; the compaction is then
+   * retried in the background.
    */
   async #runExclusive(work: () => Promise<void>): Promise<void> {
     const background = this.#background;
@@ -236,7 +249,7 @@ export class Compactor {
     }
   }
 
-  /** Settles as `running` does, but fails with its next try that fails. A try that was put off is made at once. */
+  /** Follows `running`, but rejects when its next attempt fails. Cuts a pending retry delay short. */
   #orFailure(running: Promise<void>): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#failureListeners.add(reject);
@@ -260,7 +273,7 @@ export class Compactor {
     return running;
   }
 
-  /** Carries out one compaction and tells the numbers of the tables it made. */
+  /** Runs one compaction and returns the numbers of its output tables. */
   async #compact(pick: Compaction): Promise<readonly number[]> {
     const background = this.#background;
     const { versions, retrier, metrics, clock, options } = background;
@@ -272,7 +285,7 @@ export class Compactor {
       for (const listener of this.#failureListeners) listener(error);
       this.#failureListeners.clear();
     };
-    // The inputs stay on disk for as long as the version that lists them is held.
+    // The inputs stay on disk while this version is retained.
     const version = versions.current;
     version.retain();
     try {
@@ -303,7 +316,7 @@ export class Compactor {
     }
   }
 
-  /** The tables that are to be in the place of those picked. */
+  /** Returns the tables that replace the inputs. */
   async #writeOutputs(pick: Compaction): Promise<TaskResult> {
     if (pick.kind === 'drop') return { tables: [], bytesRead: 0, bytesWritten: 0 };
     if (pick.kind === 'move') {
@@ -317,7 +330,7 @@ export class Compactor {
     return result;
   }
 
-  /** Notes what the tables that were written, and those that are gone, mean for the picks to come. */
+  /** Updates the seek count and the backoffs after a compaction. */
   #updateHeuristics(inputs: readonly Table[], pick: Compaction, { tables }: TaskResult): void {
     this.#blocked.delete(inputs.map(({ meta }) => meta.number));
     if (pick.level === 0) {
@@ -333,22 +346,22 @@ export class Compactor {
     }
     if (pick.reason !== 'tombstones' && pick.reason !== 'expired') return;
     const after = tables.reduce((sum, { entries }) => sum + entries, 0);
-    // A few large values that expired may be what was promised.
+    // A few large expired values can justify the compaction by bytes instead of entries.
     const bytesBefore = inputs.reduce((sum, { meta }) => sum + meta.fileBytes, 0);
     const bytesAfter = tables.reduce((sum, { fileBytes }) => sum + fileBytes, 0);
     const wasSampled = inputs.some(({ expirySample }) => expirySample !== undefined);
     if (wasSampled && bytesBefore - bytesAfter >= (PAYOFF_MIN / 2) * bytesBefore) return;
-    // What was pushed down has come nearer to its end. What was rewritten in place has not, if little of it is gone.
+    // Pushing garbage down is progress. A rewrite in place that dropped little is not, so its outputs back off.
     const isInPlace = pick.level === pick.outputLevel || pick.outputLevel === LAST_LEVEL;
     const backoff = isInPlace ? backoffAfter(before, after, this.#background.snapshots.oldest, payoffMin) : undefined;
     if (backoff !== undefined) for (const { number } of tables) this.#reclaimBackoffs.set(number, backoff);
   }
 }
 
-/** File numbers that a task may take: how much it will write is not known. What it does not take is given back. */
+/** File numbers reserved for a task, whose output count is unknown. Unused numbers are returned. */
 const NUMBERS = 1_000_000;
 
-/** The task that merges the tables of a pick. */
+/** Builds the executor's task from the state at the start of the compaction. */
 const compactTask = (background: BackgroundContext, pick: Compaction): CompactTask => {
   const { options, versions } = background;
   const version = versions.current;
@@ -373,17 +386,17 @@ const compactTask = (background: BackgroundContext, pick: Compaction): CompactTa
     outputLevel: pick.outputLevel,
     firstNumber: versions.allocate(NUMBERS),
     numbers: NUMBERS,
-    // In L0 keyspaces share tables, which are few.
+    // Keyspaces share tables in L0, to keep its table count low.
     keyspaces:
       pick.outputLevel === 0 ? [] : keyspaceTables(versions.manifest.state.keyspaces.values(), settings.tables),
     ...(options.compactionFilter === undefined
       ? {}
       : { filter: { ...options.compactionFilter, keyspaces: keyspaceNames(background) } }),
-    // Within L0 tables are few rather than small: every read asks each of them.
+    // Do not split L0 output, because every read checks each L0 table.
     tableBytes: pick.outputLevel === 0 ? Number.POSITIVE_INFINITY : options.tableBytes,
     cuts: outputBoundaries(version, pick),
     ...(options.compactionBytesPerSecond === undefined ? {} : { bytesPerSecond: options.compactionBytesPerSecond }),
-    // For manual ones somebody waits.
+    // Manual compactions are not paced, because a caller is waiting.
     ...(background.pace === undefined || pick.reason === 'manual' ? {} : { shares: background.pace.shares }),
     hurry: background.hurry,
     deeper: rangesBelow(version, pick),

@@ -1,4 +1,4 @@
-// Takes the samples of expiry-sample.ts, once for each table.
+// Samples the expiry times of tables, once per table.
 
 import { LEVELS } from '../base/limits.js';
 import type { ExpiringTable } from '../base/types.js';
@@ -7,12 +7,15 @@ import { ExpirySample, type SampledEntry } from '../table/expiry-sample.js';
 import type { Table } from '../table/table.js';
 
 const SAMPLES_MAX = 64;
-/** Its multiples spread evenly over [0, 1) and follow no period that the data could have. */
+/** Its multiples spread evenly over [0, 1) and do not align with any period in the data. */
 const GOLDEN_RATIO = 0.6180339887498949;
-/** For keys whose prefix is not their first two stored bytes. No horizon has a time for it. */
+/** For keys whose prefix is not their first two stored bytes. No horizon has an entry for it. */
 const NO_PREFIX = -1;
 
-/** See `Lsm.sampleExpiries`. @param sampled called if a table has got its sample */
+/**
+ * See `Lsm.sampleExpiries`.
+ * @param sampled called if any table was newly sampled
+ */
 export const sampleExpiries = async (
   background: BackgroundContext,
   hasExpired: (smallestKey: Uint8Array, earliestExpiryMs: number) => boolean,
@@ -51,7 +54,7 @@ const sampleTable = async (table: Table, background: BackgroundContext): Promise
       const offset = Math.floor(((i + fraction) / count) * table.dataBytes);
       entries.push(sampleBlock(table, offset, fraction, background.versions.manifest.state.mappedKeys));
     } catch {
-      // Reads and compactions report the damage. Without a sample the table is judged by its properties.
+      // Reads and compactions report the corruption. Without a sample, the picker uses the table's properties.
       return new ExpirySample([]);
     }
   }

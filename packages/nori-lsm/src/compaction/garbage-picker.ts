@@ -1,13 +1,13 @@
-// Chooses what to compact for what can be reclaimed, when no level is over its target: tables in which much is deleted,
-// hidden or expired. What range tombstones hide goes first, wherever it is: the table goes, or is rewritten where it is (range-garbage.ts).
-// Each other table is judged by its payoff: the entries that would go, for each entry that has to be rewritten. A
-// table with nothing below it is rewritten where it is; any other is merged into the first level that has something below
-// it, where its tombstones meet what they hide; one in which all has expired, with nothing below, just goes.
-// Tables whose expiries were sampled (expiry-sample.ts) are also judged by the bytes that would go.
+// Picks compactions that reclaim space, when no level exceeds its target.
 //
-// It comes to rest. What an open snapshot may still see is left alone until the snapshot is closed. A compaction that
-// reclaimed less than it promised leaves tables of which more is asked (`Rest`); what has not expired is looked at again
-// when the clock says so (`nextLookMs`).
+// A table that range tombstones cover is dropped or rewritten in place (range-garbage.ts). Other tables are rated by
+// payoff: the entries dropped per entry rewritten. Tables with an expiry sample are also rated by bytes.
+// - A bottommost table is rewritten in place, or dropped if all of it has expired.
+// - Any other table is merged into the first deeper level that it overlaps, where its tombstones meet their entries.
+//
+// Picking terminates. Garbage that a snapshot may see waits until the snapshot closes. After a compaction that
+// reclaimed less than estimated, its outputs need a higher payoff (`ReclaimBackoff`). Entries that have not expired yet
+// are checked again on a timer (`nextExpiryCheckMs`).
 
 import { LAST_LEVEL, LEVELS } from '../base/limits.js';
 import type { FragmentedRangeTombstones } from '../base/range-tombstones.js';
@@ -25,21 +25,21 @@ import {
 } from './compaction.js';
 import { rangeGarbage } from './range-garbage.js';
 
-/** From this payoff on a table is worth a compaction. */
+/** The minimum payoff that justifies a compaction. */
 export const PAYOFF_MIN = 0.25;
 const PAYOFF_MAX = 0.95;
-/** A table not worth merging down is rewritten in place if so much has expired, in entries of this mean size. */
+/** A table not worth merging down is rewritten in place if this fraction has expired and its entries are this large. */
 const IN_PLACE_SHARE_MIN = 0.5;
 const IN_PLACE_ENTRY_BYTES_MIN = 128;
 
-/** What a compaction for reclaiming left behind, for a table that it wrote. */
+/** Raises the required payoff of a table after an unproductive compaction. */
 export interface ReclaimBackoff {
-  /** Until the oldest snapshot is beyond, nothing hidden can go. */
+  /** The backoff applies until the oldest snapshot is newer than this. */
   readonly oldestSnapshot: number;
   readonly payoffMin: number;
 }
 
-/** What the picker looks at. */
+/** Inputs of the picker. */
 export interface GarbageView {
   readonly version: Version;
   /** Sequence number of the oldest open snapshot; infinite if there is none. */
@@ -54,14 +54,13 @@ export interface GarbageView {
   readonly backoffOf: (table: Table) => ReclaimBackoff | undefined;
 }
 
-/** What {@link pickGarbage} finds. */
 export interface GarbageFound {
   readonly pick?: Compaction;
-  /** Something would be worth it but for an open snapshot. */
+  /** A compaction would be worthwhile if a snapshot were closed. */
   readonly isHeldBySnapshot: boolean;
 }
 
-/** The compaction that reclaims enough to be worth its cost, from the last level up. */
+/** Picks the first compaction with enough payoff, searching from the last level up. */
 export const pickGarbage = (view: GarbageView, base: number): GarbageFound => {
   let isHeldBySnapshot = false;
   for (let level = LAST_LEVEL; level >= 0; level--) {
@@ -76,7 +75,7 @@ export const pickGarbage = (view: GarbageView, base: number): GarbageFound => {
       const { tombstones, shadowed, expiring } = table.meta;
       if (tombstones + shadowed + expiring === 0 || view.isBlocked(table)) continue;
       if (isWhollyExpired(view, level, table)) return { pick: pickDrop('expired', level, [table]), isHeldBySnapshot };
-      // L0 overlaps itself: what is judged there is all of it, with its newest table.
+      // L0 tables overlap each other, so L0 is rated as a whole.
       const upper = level === 0 ? view.version.tablesIn(0) : [table];
       if (!isWorthwhile(view, level, upper, base)) {
         if (!hasManyExpiredValues(view, table)) continue;
@@ -94,13 +93,13 @@ export const pickGarbage = (view: GarbageView, base: number): GarbageFound => {
   return { isHeldBySnapshot };
 };
 
-/** All tables of a level of which nobody sees anything: one edit lets them go together. */
+/** All tables of a level that range tombstones cover completely, so that one edit drops them together. */
 const whollyHidden = ({ version, ranges, snapshots, isBlocked }: GarbageView, level: number): readonly Table[] =>
   version.tablesIn(level).filter((table) => !isBlocked(table) && rangeGarbage(ranges, snapshots, table) === 'all');
 
 /**
- * When the next table will be worth a look for what expires in it, as wall time; undefined: none will. Times that have
- * passed without {@link pickGarbage} finding anything are passed over, up to the moment when all in the table has expired.
+ * The next wall-clock time at which enough of some table will have expired; undefined if there is none. If that time
+ * has passed for a table without a compaction, its next check is when all its entries have expired.
  */
 export const nextExpiryCheckMs = (version: Version, nowMs: number): number | undefined => {
   let next = Number.POSITIVE_INFINITY;
@@ -127,7 +126,7 @@ const pickDown = ({ version }: GarbageView, level: number, upper: readonly Table
   return pickInto(version, reason, level, upper, nextLevelWith(version, level, upper));
 };
 
-/** Every put in the table has expired for good, and its tombstones and expired entries hide nothing. */
+/** True if every put in the table is past the expiry horizon and the table is bottommost. */
 const isWhollyExpired = (view: GarbageView, level: number, table: Table): boolean => {
   const { entries, tombstones, expiring } = table.meta;
   if (expiring === 0 || expiring + tombstones < entries) return false;
@@ -145,7 +144,7 @@ const hasManyExpiredValues = (view: GarbageView, table: Table): boolean => {
 const expiredBytesIn = ({ horizon }: GarbageView, { meta, expirySample }: Table): number =>
   expirySample === undefined ? 0 : (meta.fileBytes * expirySample.expiredBy(horizon)) / expirySample.size;
 
-/** True if a snapshot may see what would go. */
+/** True if a snapshot may see entries that the compaction would drop. */
 const isHeld = ({ oldestSnapshot }: GarbageView, upper: readonly Table[]): boolean =>
   upper.some(({ meta }) => meta.largestSeq > oldestSnapshot);
 
@@ -168,7 +167,7 @@ const isWorthwhile = (view: GarbageView, level: number, upper: readonly Table[],
     const isBackingOff = backoff !== undefined && view.oldestSnapshot <= backoff.oldestSnapshot;
     if (isBackingOff) payoffMin = Math.max(payoffMin, backoff.payoffMin);
   }
-  // A tombstone takes what it hides with it, here or on its way down, and goes itself once there is nothing below.
+  // A tombstone drops the entry that it covers, here or further down, and is itself dropped at the bottom.
   let tombstones = 0;
   for (const { meta } of upper) tombstones += meta.tombstones;
   dropped += Math.min(tombstones, entriesBelow(version, next, smallest, largest, level === LAST_LEVEL));
@@ -176,7 +175,7 @@ const isWorthwhile = (view: GarbageView, level: number, upper: readonly Table[],
   return (dropped > 0 && dropped >= payoffMin * rewritten) || droppedBytes >= payoffMin * rewrittenBytes;
 };
 
-/** Entries of the tables from level `first` on (or below it) that overlap the range. */
+/** Counts the entries of overlapping tables in level `first` (unless `isExclusive`) and deeper. */
 const entriesBelow = (
   version: Version,
   first: number,
@@ -191,7 +190,7 @@ const entriesBelow = (
   return entries;
 };
 
-/** How many entries of a table have probably expired. Without a sample, expiries are taken to be spread evenly. */
+/** Estimates the expired entries of a table. Without a sample, assumes that expiry times are spread evenly. */
 const expiredIn = (view: GarbageView, table: Table): number => {
   const { expiring, earliestExpiryMs } = table.meta;
   if (expiring === 0) return 0;
@@ -206,8 +205,8 @@ const expiredIn = (view: GarbageView, table: Table): number => {
 };
 
 /**
- * The time up to which all keys of a table may have expired. By prefix, the least of its range; `likely` leaves out
- * prefixes without a time, which as a rule have no keys.
+ * The expiry horizon of a whole table: with per-prefix horizons, the minimum over its key range. `likely` ignores
+ * prefixes without a horizon, which usually have no keys.
  */
 const horizonOf = (
   { horizon, hasMappedKeys }: GarbageView,
@@ -215,7 +214,7 @@ const horizonOf = (
   mode: 'strict' | 'likely',
 ): number => {
   if (typeof horizon === 'number') return horizon;
-  // What prefixes such keys have is not told by where they lie.
+  // The stored position of an escaped or keyspace key does not reveal its prefix.
   if (hasMappedKeys && largestKey[0] === 0xff) return 0;
   if (smallestKey.length < 2 || largestKey.length < 2) return 0;
   const last = (largestKey[0]! << 8) | largestKey[1]!;
@@ -228,7 +227,7 @@ const horizonOf = (
   return Number.isFinite(least) ? least : 0;
 };
 
-/** What is to be asked of the tables that a compaction wrote, if it reclaimed less than it promised. */
+/** Returns the backoff for a compaction's outputs, if it reclaimed less than estimated. */
 export const backoffAfter = (
   entriesBefore: number,
   entriesAfter: number,

@@ -1,14 +1,16 @@
-// How many bytes each level should hold, from the bottom up: the last level holds the data and has no target; each level
-// above it is to hold a `levelRatio`-th of the one below, up to the first that fits into `levelBytesBase`. That is the
-// base level, into which L0 is compacted; levels between L0 and it stay empty. So all levels above the last hold about a
-// ninth of it together, and space stays near 1.11 of what the data needs, whatever its size.
+// Dynamic level sizing, like RocksDB's level_compaction_dynamic_level_bytes.
 //
-//   small:  L0 ───────────────────────► L6          base 6
-//   then:   L0 ─────────────────► L5 ─► L6          base 5, L5 = L6 / 10
-//   then:   L0 ───────────► L4 ─► L5 ─► L6          base 4, L4 = L6 / 100
+// The last level has no target. Each level above it targets 1 / `levelRatio` of the level below, up to the first that
+// fits in `levelBytesBase`. That is the base level, into which L0 is compacted. Levels between L0 and the base level
+// stay empty. With a ratio of 10, space amplification stays near 1.11 at any data size.
 //
-// A tree that was filled from the top (earlier versions), or has shrunk, has tables above its base. Those levels drain:
-// their target is 0, and L0 is compacted into the uppermost of them until it is empty, so that newer stays above older.
+//   small:   L0 ───────────────────────► L6     base 6
+//   larger:  L0 ─────────────────► L5 ─► L6     base 5, L5 = L6 / 10
+//   larger:  L0 ───────────► L4 ─► L5 ─► L6     base 4, L4 = L6 / 100
+//
+// A database that has shrunk, or that an earlier version filled from the top, has tables above its base level. Those
+// levels drain: their target is 0. Until they are empty, L0 is compacted into the highest of them, which keeps newer
+// entries above older ones.
 import { LAST_LEVEL, LEVELS } from '../base/limits.js';
 import type { Version } from '../manifest/version.js';
 
@@ -20,17 +22,16 @@ export interface TreeShape {
   readonly levelRatio: number;
 }
 
-/** What {@link levelTargets} finds. */
 export interface LevelTargets {
-  /** Where L0 is compacted to. */
+  /** The level that L0 is compacted into. */
   readonly base: number;
-  /** The level that would be the base if nothing lay above it. */
+  /** The base level once all levels above it have drained. */
   readonly settledBase: number;
-  /** Bytes each level should hold at most; 0: it is to be empty; infinite for the last level and for L0, which counts tables. */
+  /** Target size per level. 0: the level should be empty. Infinite for L0, which counts tables, and the last level. */
   readonly bytes: readonly number[];
 }
 
-/** Targets for a tree as it is now. */
+/** Computes the targets for a version. */
 export const levelTargets = (version: Version, { levelBytesBase, levelRatio }: TreeShape): LevelTargets => {
   let first = 1;
   while (first < LAST_LEVEL && version.tablesIn(first).length === 0) first++;
@@ -42,7 +43,7 @@ export const levelTargets = (version: Version, { levelBytesBase, levelRatio }: T
     settledBase--;
     size /= levelRatio;
   }
-  // A tree about to need one level less keeps it for a while: it must not fill and drain a level by turns.
+  // Hysteresis: keep a level that is barely unnecessary, so that it is not filled and drained in turn.
   if (first === settledBase - 1 && size / levelRatio > levelBytesBase / levelRatio / 2) {
     settledBase--;
     size /= levelRatio;
@@ -56,20 +57,20 @@ export const levelTargets = (version: Version, { levelBytesBase, levelRatio }: T
   return { base: Math.min(first, settledBase), settledBase, bytes };
 };
 
-/** How full each level is; from 1 on it is to be compacted. */
+/** The compaction score of each level. A level is due at 1 or more. */
 export const levelScores = (version: Version, shape: TreeShape, targets: LevelTargets): number[] => {
   const scores = targets.bytes.map((target, level) => {
     const bytes = version.bytesIn(level);
-    // A level that drains is in nobody's way: it goes after everything that is.
+    // Draining is not urgent, so it ranks below every level that exceeds its target.
     return target > 0 ? bytes / target : bytes > 0 ? 1 : 0;
   });
   const count = version.tablesIn(0).length;
-  // Below the stop, whatever is most over its target costs most to leave. At the stop writers wait.
+  // L0 competes on equal terms until it reaches l0Stop and stalls writes.
   scores[0] = (count / shape.l0Trigger) * (count >= shape.l0Stop ? 2 : 1);
   return scores;
 };
 
-/** About how many bytes compactions have to write until every level meets its target: what stands between now and rest. */
+/** Estimates the compaction debt: the bytes to write until every level meets its target. */
 export const pendingCompactionBytes = (version: Version, shape: TreeShape, targets: LevelTargets): number => {
   let pending = 0;
   let arriving = 0;

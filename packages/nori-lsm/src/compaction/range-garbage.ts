@@ -1,22 +1,23 @@
-// How much of a table range tombstones hide from every reader, for those who choose what to compact.
+// Estimates how much of a table range tombstones cover, for the compaction picker.
 
 import type { FragmentedRangeTombstones } from '../base/range-tombstones.js';
 import { stripeOf } from '../base/snapshot-stripes.js';
 import type { Table } from '../table/table.js';
 
-/** From this part of its data on a table is worth being rewritten. */
+/** A table is rewritten once this fraction of its data is covered. */
 const SHARE_MIN = 0.25;
-/** Each range counts as so many blocks at least: tombstones that wait for tables to be rewritten cost every read a little. */
+/** Each range counts as at least this many blocks, because every remaining tombstone slows reads slightly. */
 const BLOCKS_MIN = 4;
 
 /**
- * `all`: everything in the table is hidden from everyone; `much`: enough to rewrite it; `held`: so much, but an open snapshot sees
- * some of it; `none`: little or nothing.
- * @param snapshots sequence numbers of the open snapshots, ascending
+ * - `all`: the whole table is covered for every reader.
+ * - `much`: enough is covered to rewrite it.
+ * - `held`: as `much`, but an open snapshot still sees some of it.
+ * - `none`: too little is covered.
  */
 export type RangeGarbage = 'all' | 'much' | 'held' | 'none';
 
-/** See {@link RangeGarbage}. */
+/** @param snapshots sequence numbers of the open snapshots, ascending */
 export const rangeGarbage = (
   ranges: FragmentedRangeTombstones,
   snapshots: readonly number[],
@@ -42,7 +43,7 @@ export const rangeGarbage = (
   return isHeld ? 'held' : 'much';
 };
 
-/** About how many bytes go if the table is compacted for what range tombstones hide; 0 if that is not worth it, or not possible. */
+/** Estimates the bytes that compacting the table's covered ranges would free; 0 if it would not be picked. */
 export const reclaimableBytes = (
   ranges: FragmentedRangeTombstones,
   snapshots: readonly number[],
@@ -61,7 +62,7 @@ export const reclaimableBytes = (
   return bytes;
 };
 
-/** True if some range tombstone may hide something in the table. */
+/** True if a range tombstone may cover an entry of the table. */
 export const mayHide = (ranges: FragmentedRangeTombstones, { meta }: Table): boolean => {
   const { smallestSeq, cleanSeq, smallestKey, largestKey } = meta;
   if (ranges.newestSeq <= Math.max(smallestSeq, cleanSeq)) return false;
@@ -72,7 +73,7 @@ export const mayHide = (ranges: FragmentedRangeTombstones, { meta }: Table): boo
   return false;
 };
 
-/** About how many bytes of the table's data lie in an interval. */
+/** Estimates the table's data bytes in an interval. */
 const bytesIn = (ranges: FragmentedRangeTombstones, interval: number, table: Table): number => {
   const from = interval < 0 ? 0 : table.approximateOffset(ranges.startOf(interval));
   const end = ranges.endOf(interval);

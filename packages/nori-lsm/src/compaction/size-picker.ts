@@ -1,7 +1,7 @@
-// Chooses what to compact next by size: the level that is most over its target, and in it the table that drags along least.
+// Picks compactions by level size: the level with the highest score, and in it the table with the least overlap below.
 //
-// L0 counts tables, because every read asks each of them; other levels count bytes (level-targets.ts). Tables that
-// cannot be compacted for now are passed over: what does not touch them goes on.
+// L0 is scored by its number of tables, because every read checks each of them. Other levels are scored by bytes
+// (level-targets.ts). Blocked tables are skipped.
 import { compareKeys } from '../base/bytes.js';
 import { LAST_LEVEL, LEVELS } from '../base/limits.js';
 import type { Version } from '../manifest/version.js';
@@ -9,24 +9,24 @@ import type { Table } from '../table/table.js';
 import { type Compaction, keyRange, nextLevelWith, pickInto } from './compaction.js';
 import { type LevelTargets, levelScores, levelTargets, type TreeShape } from './level-targets.js';
 
-/** L0 is merged within itself while merging it into the base level would rewrite so many times its own bytes. */
+/** Prefer an intra-L0 compaction if the base level overlap exceeds this multiple of L0's size. */
 const INTRA_L0_RATIO = 2;
-/** Fewest tables worth merging within L0; fewer only where nothing else can be done. */
+/** Minimum inputs of an intra-L0 compaction, unless nothing else can be done. */
 const INTRA_L0_TABLES = 4;
 
 const BYTES_PER_LOOKUP = 16 * 1024;
-/** Fewer are not worth a compaction, however small. */
+/** Fewer L0 seeks never trigger a compaction, however small. */
 export const LOOKUPS_MIN = 4096;
 
-/** What the picker looks at. */
+/** Inputs of the picker. */
 export interface PickerView {
   readonly version: Version;
   readonly shape: TreeShape;
-  /** True for a table whose compaction failed a short while ago. */
+  /** True for a table that is backing off after a failed compaction. */
   readonly isBlocked: (table: Table) => boolean;
 }
 
-/** The compaction that the sizes of levels ask for most; undefined if none does. */
+/** Picks the most urgent size compaction; undefined if all levels are within their targets. */
 export const pickBySize = (view: PickerView): Compaction | undefined => {
   const { version, shape } = view;
   const targets = levelTargets(version, shape);
@@ -43,8 +43,8 @@ export const pickBySize = (view: PickerView): Compaction | undefined => {
 };
 
 /**
- * A whole level that has nothing but empty levels between itself and where it belongs: a change of the list of tables is
- * enough. That is how a tree that an earlier version filled from the top comes to stand on the last level.
+ * Moves a whole level down through empty levels, which takes only a manifest edit. This is how the data of a database
+ * that an earlier version filled from the top reaches the last level.
  */
 const pickLevelMove = ({ version }: PickerView, { settledBase }: LevelTargets): Compaction | undefined => {
   const { deepestLevel } = version;
@@ -60,8 +60,8 @@ const pickLevelMove = ({ version }: PickerView, { settledBase }: LevelTargets): 
 };
 
 /**
- * L0, though it has fewer tables than its trigger, once cursors have paid for it. `lookups` counts the tables that seeks have looked into, but one
- * for each seek. A look is taken to cost as much as rewriting {@link BYTES_PER_LOOKUP}: LevelDB's rule for seeks.
+ * Picks a read-triggered compaction of L0 before it reaches `l0Trigger`. `lookups` counts L0 table seeks beyond one per
+ * cursor seek. As in LevelDB, one seek is assumed to cost as much as compacting {@link BYTES_PER_LOOKUP}.
  */
 export const pickForReads = (view: PickerView, lookups: number): Compaction | undefined => {
   const { version, shape } = view;
@@ -72,11 +72,11 @@ export const pickForReads = (view: PickerView, lookups: number): Compaction | un
   return { ...pick, reason: 'reads' };
 };
 
-/** All of L0, which overlaps itself, into the base level; or only within itself, while that is much cheaper. */
+/** Compacts all of L0 into the base level, or within L0 if that is much cheaper. */
 export const pickL0 = (view: PickerView, base: number): Compaction | undefined => {
   const { version, isBlocked } = view;
   const tables = version.tablesIn(0);
-  // What is newer than a table that must stay has to stay above it.
+  // Tables that are newer than a blocked table must stay above it.
   const upper = tables.slice(tables.findLastIndex(isBlocked) + 1);
   const down = upper.length === 0 ? undefined : pickInto(version, 'l0', 0, upper, base);
   if (down === undefined || down.lower.some(isBlocked)) return pickIntraL0(view, 2);
@@ -84,7 +84,7 @@ export const pickL0 = (view: PickerView, base: number): Compaction | undefined =
   return down;
 };
 
-/** The newest tables of L0, as long as each more makes it cheaper to have one table less. */
+/** Takes the newest L0 tables for as long as each one lowers the bytes rewritten per table eliminated. */
 const pickIntraL0 = ({ version, shape, isBlocked }: PickerView, tablesMin: number): Compaction | undefined => {
   const tables = version.tablesIn(0);
   let from = 0;
@@ -103,7 +103,7 @@ const pickIntraL0 = ({ version, shape, isBlocked }: PickerView, tablesMin: numbe
   return { reason: 'intra-l0', kind: 'merge', level: 0, outputLevel: 0, upper: tables.slice(from, end), lower: [] };
 };
 
-/** The table of a level that is cheapest to move down. */
+/** Picks the table of a level that is cheapest to compact into the next level. */
 const pickFrom = (view: PickerView, level: number, isDraining: boolean): Compaction | undefined => {
   const { version, isBlocked } = view;
   const below = isDraining ? nextLevelWith(version, level, version.tablesIn(level)) : level + 1;
@@ -120,12 +120,12 @@ interface Order {
   readonly tables: readonly Table[];
 }
 
-/** The order of a level by overlap, for as long as neither it nor the level below has changed. */
+/** Caches {@link byOverlap} until either level changes. */
 const orders = new WeakMap<readonly Table[], Order>();
 
 /**
- * The tables of a level by how many bytes of a level below each drags along for each byte of its own, fewest first. One
- * walk along both levels; versions share the lists of levels that did not change.
+ * Sorts the tables of a level by overlap ratio, lowest first: overlapping bytes in `belowLevel` per byte of their own.
+ * Takes one pass over both levels. The cache works because versions share the arrays of unchanged levels.
  */
 export const byOverlap = (version: Version, level: number, belowLevel: number): readonly Table[] => {
   const upper = version.tablesIn(level);
@@ -148,7 +148,7 @@ export const byOverlap = (version: Version, level: number, belowLevel: number): 
   return tables;
 };
 
-/** Keys at which a merge into `outputLevel` should cut its tables: the ends of the tables they will next be merged with. */
+/** Preferred split points for the output: the largest keys of the grandparent tables. */
 export const outputBoundaries = (
   version: Version,
   { outputLevel, upper, lower }: Compaction,

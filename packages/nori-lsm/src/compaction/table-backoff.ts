@@ -1,5 +1,3 @@
-// Tables whose compaction failed for good, as far as one can tell: they are left alone for a while, longer each time, and the
-// others are compacted meanwhile. Whoever mends the cause (restores a file) need not open the database again.
 import { basename } from 'node:path';
 import type { LsmError } from '../base/errors.js';
 import { tableNumber } from '../base/table-meta.js';
@@ -14,11 +12,14 @@ interface Blocked {
   readonly delayMs: number;
 }
 
-/** See the top of the file. Times are monotonic. */
+/**
+ * Excludes tables from compaction after a non-retryable failure, with exponential backoff, so that other tables are
+ * still compacted. An operator can restore the file without reopening the database. Times are monotonic.
+ */
 export class TableBackoff {
   readonly #tables = new Map<number, Blocked>();
 
-  /** Leaves the culprits alone from now on: the table that the error names, or all that took part. */
+  /** Blocks the table that the error names, or else all inputs. */
   add(tables: readonly Table[], error: LsmError, nowMs: number): void {
     const named = error.file === undefined ? undefined : tableNumber(basename(error.file));
     const numbers = tables.map(({ meta }) => meta.number);
@@ -29,12 +30,12 @@ export class TableBackoff {
     }
   }
 
-  /** Forgets tables that were compacted after all, or are gone. */
+  /** Removes tables that were compacted or deleted. */
   delete(numbers: Iterable<number>): void {
     for (const number of numbers) this.#tables.delete(number);
   }
 
-  /** Forgets tables whose next try is due but that nothing asks for. Returns true if there were any. */
+  /** Removes tables whose backoff has ended but that no compaction picked. Returns true if there were any. */
   forgetDue(nowMs: number): boolean {
     const due = [...this.#tables].filter(([, { untilMs }]) => untilMs <= nowMs);
     this.delete(due.map(([number]) => number));
@@ -46,12 +47,12 @@ export class TableBackoff {
     return blocked !== undefined && blocked.untilMs > nowMs;
   }
 
-  /** The trouble of the table that failed last; undefined if there is none. */
+  /** The error of the most recently blocked table, if any. */
   get error(): LsmError | undefined {
     return [...this.#tables.values()].at(-1)?.error;
   }
 
-  /** When the first table is to be tried again. */
+  /** When the earliest backoff ends. */
   get nextMs(): number {
     let next = Number.POSITIVE_INFINITY;
     for (const { untilMs } of this.#tables.values()) next = Math.min(next, untilMs);

@@ -1,4 +1,3 @@
-// What flushes and compactions share: the database they work for, and its trouble.
 import type { Clock } from 'nori-io';
 import { callbackError, type LsmError, toLsmError } from '../base/errors.js';
 import type { RangeTombstone } from '../base/range-tombstones.js';
@@ -12,15 +11,17 @@ import type { LsmMetrics } from './metrics.js';
 import type { ResolvedOptions } from './options.js';
 import { Retrier } from './retry.js';
 
-/** Tables are synced in steps of so many bytes: larger ones cost nothing more, but make the log wait longer. */
+/** Tables are synced every this many bytes. Larger steps would delay the WAL's syncs for longer. */
 const SYNC_STEP_BYTES = 8 * 1024 * 1024;
-/** The same where background work is paced: many short syncs, with those of the log between them. */
+/** The step with `paceBackground`: many short syncs, which interleave with those of the WAL. */
 const PACED_SYNC_STEP_BYTES = 512 * 1024;
 
-/** More tables than a merge usually reads at once, which are all of L0 and one of each level. */
+/** Open file limit of a task. A merge usually reads fewer at once: all of L0 and one table per level. */
 const TASK_FILES_MAX = 32;
 
-/** Shared state of background work. */
+/**
+ * The state that flushes, compactions, ingestion and export share: dependencies, task settings and background errors.
+ */
 export class BackgroundContext {
   readonly options: ResolvedOptions;
   readonly clock: Clock;
@@ -29,21 +30,21 @@ export class BackgroundContext {
   readonly metrics: LsmMetrics;
   readonly ranges: LiveRangeTombstones;
   readonly retrier: Retrier;
-  /** Set to 1 when running tasks are to stop. */
+  /** Set to 1 to cancel running tasks. */
   readonly cancel = new Int32Array(new SharedArrayBuffer(4));
-  /** Set to 1 while writers wait: budgets do not hold then. */
+  /** Set to 1 during a write stall, which lifts the compaction rate limit. */
   readonly hurry = new Int32Array(new SharedArrayBuffer(4));
-  /** Shares of the time for flushes and compactions; undefined: all of it. */
+  /** Undefined unless `paceBackground` is set. */
   readonly pace: PaceController | undefined;
-  /** Why flushes do not get on for now; tries go on. */
+  /** Why the last flush attempt failed. The flush is being retried. */
   flushError: LsmError | undefined;
-  /** Why a compaction does not get on for now; tries go on, and so do compactions that the cause does not touch. */
+  /** Why a compaction failed. It is being retried, and compactions of other tables may continue. */
   compactionError: LsmError | undefined;
-  /** True while no compaction gets on: who waits for one waits in vain. */
+  /** True while no compaction can make progress, so that waiting for one is pointless. */
   isCompactionStuck = false;
-  /** What `expiry.durableNowMs` threw, if it did when it was last asked: nothing is dropped as expired then. */
+  /** What the last call of `expiry.durableNowMs` threw. No expired entries are dropped while this is set. */
   expiryError: LsmError | undefined;
-  /** Called when stalls may have begun or ended, after flushes, compactions and changes of the errors. */
+  /** Called after flushes, compactions and changes of the errors: whenever a write stall may begin or end. */
   changed: () => void = () => {};
   constructor(
     options: ResolvedOptions,
@@ -66,19 +67,19 @@ export class BackgroundContext {
     return this.retrier.stopped;
   }
 
-  /** Asks running tasks to stop and ends all waiting. */
+  /** Cancels running tasks and pending retries. */
   stop(): void {
     this.retrier.stop();
     Atomics.store(this.cancel, 0, 1);
     Atomics.notify(this.cancel, 0);
   }
 
-  /** What keeps background work from getting on, if anything. */
+  /** The current background error, if any. */
   get error(): LsmError | undefined {
     return this.flushError ?? this.compactionError ?? this.expiryError;
   }
 
-  /** The horizon for a task that starts now, as plain data of its own. What the caller's function throws is no reason to stop. */
+  /** Returns a copy of the expiry horizon for a task that starts now. If the callback throws, nothing expires. */
   horizon(): ExpiryHorizon {
     try {
       const horizon = this.options.expiry.durableNowMs();
@@ -95,8 +96,8 @@ export class BackgroundContext {
   }
 
   /**
-   * What every task that writes tables of this level carries, sampled now. Range tombstones must be as durable as what the
-   * task writes is going to be.
+   * Samples the settings for a task that writes tables for `level`. `ranges` must be at least as durable as the task's
+   * output will be.
    */
   taskSettings(level: number, ranges: readonly RangeTombstone[], rangesSeq: number): TaskSettings {
     const { options, snapshots, cancel, versions } = this;
@@ -118,7 +119,10 @@ export class BackgroundContext {
     };
   }
 
-  /** Runs a task. If it finds no descriptor left, it gets those of the tables here, which no other thread can take. */
+  /**
+   * Runs a task. If it runs out of file descriptors, closes cached table files, which a worker cannot do, and retries
+   * once.
+   */
   async run(task: Task): Promise<TaskResult> {
     const { executor, openFiles } = this.options;
     try {
@@ -131,8 +135,8 @@ export class BackgroundContext {
   }
 
   /**
-   * Takes range tombstones out of the manifest that have nothing left to hide. Never fails, and tries once: those that stay do no harm,
-   * and whoever calls this has done what was asked for.
+   * Removes range tombstones from the manifest that no longer cover any entry. Makes one attempt and never rejects:
+   * leftover tombstones are harmless, and the caller's own work has succeeded.
    */
   async dropObsoleteRanges(): Promise<void> {
     const { versions, ranges, clock } = this;
@@ -148,7 +152,10 @@ export class BackgroundContext {
     }
   }
 
-  /** A try of a compaction failed. @param isStuck no other compaction gets on either */
+  /**
+   * Records a failed compaction attempt.
+   * @param isStuck no other compaction can make progress either
+   */
   compactionFailed(error: LsmError, isStuck: boolean): void {
     this.compactionError = error;
     this.isCompactionStuck = isStuck;
@@ -157,14 +164,17 @@ export class BackgroundContext {
     this.changed();
   }
 
-  /** A compaction got on. @param left trouble of other tables */
+  /**
+   * Records a successful compaction.
+   * @param left the error of other tables that are still backing off
+   */
   compactionSucceeded(left: LsmError | undefined): void {
     this.compactionError = left;
     this.isCompactionStuck = false;
     this.changed();
   }
 
-  /** Tells the world about trouble. */
+  /** Emits `lsm.background_error`. */
   report(error: LsmError): void {
     const { meter } = this.metrics;
     if (!meter.wantsEvents) return;

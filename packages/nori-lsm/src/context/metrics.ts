@@ -1,4 +1,3 @@
-// What the engine measures, bound once. Names and labels are those of the metrics reference.
 import type { Counter, Gauge, Histogram, Meter } from 'nori-observe';
 import { LEVELS } from '../base/limits.js';
 import type { TaskResult } from '../base/task.js';
@@ -12,7 +11,7 @@ interface FinishedCompaction {
   readonly upper: readonly unknown[];
 }
 
-/** Handles of all metrics of one database, and the counts behind `stats()`. */
+/** The metrics of one database, and the counters behind `stats()`. */
 export class LsmMetrics {
   readonly meter: Meter;
   readonly memtableBytes: Gauge;
@@ -94,19 +93,19 @@ export class LsmMetrics {
     return histogram;
   }
 
-  /** Counts and tells a snapshot or cursor that was collected without having been closed. */
+  /** Reports a snapshot or cursor that was garbage-collected without being closed. */
   leaked({ kind, seq }: Pick<Pin, 'kind' | 'seq'>, openMs: number, atMs: number): void {
     const { meter } = this;
     meter.counter('lsm_leaked_total', { kind }, { help: 'Snapshots and cursors dropped without being closed.' }).inc();
     if (meter.wantsEvents) meter.event({ type: 'lsm.snapshot_leaked', atMs, held: kind, sequence: seq, openMs });
   }
 
-  /** Tells that the database was closed while snapshots were open. */
+  /** Reports that the database was closed with open snapshots. */
   closedWithSnapshots(snapshots: number, atMs: number): void {
     if (this.meter.wantsEvents) this.meter.event({ type: 'lsm.closed_with_snapshots', atMs, snapshots });
   }
 
-  /** Counts a compaction that is done. */
+  /** Records a finished compaction. */
   compacted(pick: FinishedCompaction, { bytesRead, bytesWritten }: TaskResult, durationMs: number, atMs: number): void {
     const { counts, meter } = this;
     counts.compactions++;
@@ -130,7 +129,7 @@ export class LsmMetrics {
     });
   }
 
-  /** Tells the sizes of a new version. */
+  /** Updates the level gauges. */
   recordVersion(version: Version): void {
     for (let level = 0; level < LEVELS; level++) {
       this.#tables[level]!.set(version.tablesIn(level).length);

@@ -1,4 +1,3 @@
-// Options with their defaults, checked once.
 import { resolve } from 'node:path';
 import { type Clock, type Compression, codecFor, type FileSystem, nodeFileSystem, systemClock } from 'nori-io';
 import { type Meter, noopMeter } from 'nori-observe';
@@ -14,7 +13,7 @@ const KIB = 1024;
 const MIB = 1024 * KIB;
 const DURABILITIES: readonly Durability[] = ['sync', 'batch', 'os', 'none'];
 
-/** Complete options. */
+/** Validated options, with defaults applied. */
 export interface ResolvedOptions {
   readonly dir: string;
   readonly fs: FileSystem;
@@ -33,7 +32,7 @@ export interface ResolvedOptions {
   readonly tableBytes: number;
   readonly compactionBytesPerSecond: number | undefined;
   readonly paceBackground: boolean;
-  /** For each level. */
+  /** By level. */
   readonly compression: readonly Compression[];
   readonly blockBytes: number;
   readonly bloomBitsPerKey: number;
@@ -47,11 +46,11 @@ export interface ResolvedOptions {
   readonly expiry: ExpirySource;
   readonly compactionFilter: CompactionFilterSpec | undefined;
   readonly lock: boolean;
-  /** Those of tables. */
+  /** Limits the open table files. */
   readonly openFiles: FileCache;
 }
 
-/** @throws LsmError `LSM_INVALID_OPTIONS` naming the option and what is allowed */
+/** @throws LsmError `LSM_INVALID_OPTIONS` naming the option and its allowed values */
 export const resolveOptions = (options: LsmOptions, workerExecutor: () => TaskExecutor): ResolvedOptions => {
   if (typeof options !== 'object' || options === null) throw invalid('options must be an object with a dir');
   const fs = options.fs ?? nodeFileSystem;
@@ -103,7 +102,7 @@ export const resolveOptions = (options: LsmOptions, workerExecutor: () => TaskEx
   });
 };
 
-/** Other file systems have no limit that could be known. */
+/** Only the real file system has a known descriptor limit. */
 const openFilesOf = (options: LsmOptions, fs: FileSystem): FileCache => {
   if (options.maxOpenFiles !== undefined) {
     return new FileCache(integer(options, 'maxOpenFiles', 0, 1, Number.MAX_SAFE_INTEGER));
@@ -111,11 +110,11 @@ const openFilesOf = (options: LsmOptions, fs: FileSystem): FileCache => {
   return fs === nodeFileSystem ? sharedFileCache() : new FileCache(Number.POSITIVE_INFINITY);
 };
 
-/** The path as it is meant now: the process may change its working directory before it is used. What names nothing stays as it is. */
+/** Resolves a path now, because the working directory may change later. Invalid paths are returned unchanged. */
 export const absolutePath = (fs: FileSystem, path: string): string =>
   fs === nodeFileSystem && typeof path === 'string' && path !== '' ? resolve(path) : path;
 
-/** @throws LsmError if there is no such mode, or the database has no log that could keep it */
+/** @throws LsmError if the mode is unknown, or needs a WAL that the database does not have */
 export const checkDurability = (
   durability: Durability,
   wal: boolean,
@@ -130,7 +129,7 @@ export const checkDurability = (
   return durability;
 };
 
-/** Refused here rather than by the first flush. */
+/** Rejects an unavailable codec at open, instead of failing the first flush. */
 const resolveCompression = (choice: Compression | readonly Compression[]): readonly Compression[] => {
   const choices = Array.isArray(choice) ? (choice as readonly Compression[]) : [choice as Compression];
   if (choices.length === 0 || choices.length > LEVELS) {
@@ -148,7 +147,7 @@ const resolveCompression = (choice: Compression | readonly Compression[]): reado
   return Array.from({ length: LEVELS }, (_, level) => choices[Math.min(level, choices.length - 1)]!);
 };
 
-/** What is never written cannot be asked for what writing gives. */
+/** Rejects options that only make sense for a writer. */
 const checkReadOnly = (options: LsmOptions): void => {
   for (const name of ['errorIfExists', 'collectMarks', 'onDurable'] as const) {
     const value = options[name];

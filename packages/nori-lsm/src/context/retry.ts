@@ -1,11 +1,10 @@
-// Background work is tried until it succeeds, the trouble is no passing one, or the database closes.
 import type { Clock, TimerHandle } from 'nori-io';
 import { isRetryable, LsmError, toLsmError } from '../base/errors.js';
 
 const MIN_DELAY_MS = 20;
 const MAX_DELAY_MS = 2_000;
 
-/** Waits between tries through the clock, without keeping the process alive for it; `wake` and `stop` end the waiting. */
+/** Retries background work with exponential backoff. Its timers do not keep the process alive. */
 export class Retrier {
   readonly #clock: Clock;
   #stopped = false;
@@ -21,8 +20,8 @@ export class Retrier {
 
   /**
    * Runs `step` until it succeeds.
-   * @param failed told of each failure before it is retried; what it throws ends the tries
-   * @throws LsmError the first failure that retrying cannot help; `LSM_CANCELLED` once stopped
+   * @param failed called before each retry; an exception from it ends the retries
+   * @throws LsmError the first non-retryable error; `LSM_CANCELLED` once stopped
    */
   async run<T>(operation: string, step: () => Promise<T>, failed: (error: LsmError) => void): Promise<T> {
     for (let delayMs = MIN_DELAY_MS; ; delayMs = Math.min(delayMs * 2, MAX_DELAY_MS)) {
@@ -39,7 +38,7 @@ export class Retrier {
     }
   }
 
-  /** Makes the tries that wait now at once. */
+  /** Ends all current delays early. */
   wake(): void {
     for (const [wake, timer] of this.#waiting) {
       timer.cancel();
@@ -48,13 +47,13 @@ export class Retrier {
     this.#waiting.clear();
   }
 
-  /** Ends all waiting, now and later. */
+  /** Ends all current and future delays. */
   stop(): void {
     this.#stopped = true;
     this.wake();
   }
 
-  /** Waits, until the time is over or {@link Retrier.wake} or {@link Retrier.stop} is called. */
+  /** Waits for `delayMs`, or until {@link Retrier.wake} or {@link Retrier.stop} is called. */
   pause(delayMs: number): Promise<void> {
     if (this.#stopped) return Promise.resolve();
     return new Promise((resolve) => {

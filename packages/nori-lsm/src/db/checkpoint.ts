@@ -1,9 +1,3 @@
-// A copy of a database as it is at one moment, made while it is in use. Tables never change, so that they are linked rather than
-// copied; what is copied is the list of them.
-//
-//   hold the version ─ make the directory ─ link its tables ─ sync their names ─ manifest, then CURRENT
-//
-// Only CURRENT, which comes last, makes a database of the directory: what a crash leaves before it is refused when opened.
 import { type FileSystem, syncParents } from 'nori-io';
 import { codeOf, invalid, LsmError } from '../base/errors.js';
 import { tableName } from '../base/table-meta.js';
@@ -14,14 +8,18 @@ import type { VersionEdit } from '../manifest/version-edit.js';
 const LINKS_AT_ONCE = 8;
 const COPY_BYTES = 1024 * 1024;
 
-/** What is to be in the copy: all that a version has, which the caller holds on to until this is done. */
+/** The version to copy. The caller retains it until the checkpoint is done. */
 export interface CheckpointSource {
   readonly dir: string;
-  /** The one edit that makes a manifest of it. */
+  /** A snapshot edit that describes the whole version. */
   readonly edit: VersionEdit;
 }
 
-/** @throws LsmError `LSM_EXISTS` if there is something in `dir` already; `LSM_NO_SPACE`, `LSM_IO_FAILED`: what was made is removed again */
+/**
+ * Creates a checkpoint: hard-links the tables into `dir`, syncs the directory, then writes the manifest and CURRENT.
+ * CURRENT comes last, so a checkpoint that a crash interrupted cannot be opened.
+ * @throws LsmError `LSM_EXISTS` if `dir` is not empty; `LSM_NO_SPACE` or `LSM_IO_FAILED`, after removing partial output
+ */
 export const writeCheckpoint = async (fs: FileSystem, source: CheckpointSource, dir: string): Promise<void> => {
   await makeEmptyDirectory(fs, dir);
   const linked: string[] = [];
@@ -29,7 +27,7 @@ export const writeCheckpoint = async (fs: FileSystem, source: CheckpointSource, 
     const tables = source.edit.added ?? [];
     for (let i = 0; i < tables.length; i += LINKS_AT_ONCE) {
       const names = tables.slice(i, i + LINKS_AT_ONCE).map(({ meta }) => tableName(meta.number));
-      // All of them are waited for: one that came after the clean-up would stay.
+      // Wait for all links. One that finished after the cleanup would be left behind.
       const made = await Promise.allSettled(
         names.map(async (name) => {
           await linkOrCopy(fs, `${source.dir}/${name}`, `${dir}/${name}`);
@@ -42,7 +40,7 @@ export const writeCheckpoint = async (fs: FileSystem, source: CheckpointSource, 
     const manifest = await Manifest.create(fs, dir, source.edit);
     await manifest.close();
   } catch (error) {
-    // All that counts in it was made here, unless a name was taken: then another checkpoint is being made there, whose files stay.
+    // Remove everything, unless a name was taken: then a concurrent checkpoint uses the directory, and its files stay.
     const isShared = codeOf(error) === 'IO_EXISTS';
     const names = isShared ? linked : (await fs.readdir(dir).catch(() => [])).filter((name) => !isIgnorable(name));
     for (const name of names) await fs.unlink(`${dir}/${name}`).catch(() => {});
@@ -50,7 +48,10 @@ export const writeCheckpoint = async (fs: FileSystem, source: CheckpointSource, 
   }
 };
 
-/** Makes a directory that is there and empty, but for what systems leave in one. @throws LsmError `LSM_EXISTS`, `LSM_INVALID_ARGUMENT` */
+/**
+ * Creates `dir`, or checks that it holds only ignorable system files.
+ * @throws LsmError `LSM_EXISTS`, `LSM_INVALID_ARGUMENT`
+ */
 export const makeEmptyDirectory = async (fs: FileSystem, dir: string): Promise<void> => {
   if (typeof dir !== 'string' || dir === '') throw invalid('dir must name a directory');
   const found = await fs.stat(dir);
@@ -64,7 +65,7 @@ export const makeEmptyDirectory = async (fs: FileSystem, dir: string): Promise<v
 const notEmpty = (dir: string): LsmError =>
   new LsmError('LSM_EXISTS', `${dir} is there already, and is no empty directory. Nothing was changed.`);
 
-/** Links a table; copies it where that cannot be, as from one file system to another. */
+/** Hard-links a file, or copies it if that fails, for example across file systems. */
 export const linkOrCopy = async (fs: FileSystem, from: string, to: string): Promise<void> => {
   try {
     await fs.link(from, to);
@@ -73,7 +74,7 @@ export const linkOrCopy = async (fs: FileSystem, from: string, to: string): Prom
   }
 };
 
-/** Copies a file, data durable. What was made is removed again if it fails. */
+/** Copies a file and syncs its data. Removes the copy on failure. */
 export const copyFile = async (fs: FileSystem, from: string, to: string): Promise<void> => {
   const source = await fs.open(from, 'read');
   let isMade = false;

@@ -1,5 +1,3 @@
-// An open database, beneath its public surface: writes on their way through the log or straight into the memtable, the work that callers
-// ask for, and closing. Keys are as they are stored (key-map.ts).
 import type { Clock, DirectoryLock, IoError } from 'nori-io';
 import type { Wal } from 'nori-wal';
 import { copyOf } from '../base/bytes.js';
@@ -35,39 +33,40 @@ import { type IngestTarget, ingest } from './ingest.js';
 import { verifyTree } from './verify.js';
 import { WalTrimmer } from './wal-trimmer.js';
 
-/** Calls of one turn go to the log together, up to so many bytes. */
+/** Size limit of a write group. */
 const GROUP_BYTES_MAX = 1024 * 1024;
 
-/** What a database is made of. */
 export interface DatabaseDependencies {
   readonly options: ResolvedOptions;
   readonly engine: Engine;
   readonly versions: VersionSet;
-  /** The own log, if there is one and it may be written. */
+  /** Undefined with `wal: false` or `readOnly`. */
   readonly wal: Wal | undefined;
   readonly lock: DirectoryLock;
 }
 
-/** See the top of the file. */
+/**
+ * An open database behind `Lsm` and its keyspaces. Routes writes through the `WritePipeline`, or straight to the
+ * `Engine` if there is no WAL. Coordinates flush, checkpoint, ingestion, export and close. All keys are stored keys.
+ */
 export class Database {
   readonly options: ResolvedOptions;
   readonly engine: Engine;
   readonly versions: VersionSet;
-  /** The keyspaces, and the default one. */
   readonly keyspaces: KeyspaceRegistry;
   readonly #wal: Wal | undefined;
   readonly #pipeline: WritePipeline | undefined;
   readonly #trimmer: WalTrimmer | undefined;
   readonly #lock: DirectoryLock;
-  /** Set once the directory is no longer in its place: files that are open take writes all the same, and nobody finds these again. */
+  /** Set once the directory has been removed or replaced. Open files would still accept writes, which would be lost. */
   #directoryLost: IoError | undefined;
-  /** The next sequence number of a write that goes through the log. */
+  /** The next sequence number for a write through the WAL. */
   #nextSeq: number;
-  /** Writes without log that wait for room, in order. */
+  /** Without a WAL: the chain of writes that wait for a stall to end. */
   #waiting: Promise<void> = Promise.resolve();
   #waitingCount = 0;
   #closing: Promise<void> | undefined;
-  /** What is under way beside flushes and compactions: closing waits for it. */
+  /** Checkpoints, exports and other operations in flight. Closing waits for them. */
   readonly #activeOperations = new Set<Promise<unknown>>();
   /** Aborted when the database closes. */
   readonly #closer = new AbortController();
@@ -105,7 +104,7 @@ export class Database {
     throw new LsmError('LSM_READ_ONLY', `${dir} is open with readOnly: open it without that to write to it.`);
   }
 
-  /** Resolves as soon as writers need not wait. */
+  /** Resolves when writes are not stalled. */
   whenWritable(): Promise<void> {
     try {
       this.assertWritable();
@@ -115,7 +114,7 @@ export class Database {
     }
   }
 
-  /** Writes one entry or tombstone of a keyspace, under its stored key. */
+  /** Writes one put or tombstone under a stored key. */
   write(
     kind: number,
     key: Uint8Array,
@@ -140,7 +139,10 @@ export class Database {
     return pipeline.addConditional(durability, record, [condition]);
   }
 
-  /** Writes operations that happen together or not at all. @param scope of those that name no keyspace */
+  /**
+   * Writes an atomic batch.
+   * @param scope the keyspace of operations that name none
+   */
   writeBatch(
     operations: readonly BatchOperation[],
     options: WriteOptions | undefined,
@@ -163,7 +165,8 @@ export class Database {
       const isEmpty = batch.count === 0 && conditions === undefined;
       return isEmpty ? Promise.resolve() : this.#applyWhenWritable(batch, conditions);
     }
-    // Into a record of its own, that becomes the group's if no group is open: an operation that is refused leaves nothing.
+    // Encode into a separate record, so that an invalid operation leaves the open group untouched. If no group is open,
+    // the record becomes the next group's without a copy.
     const record = pipeline.takeRecord();
     try {
       const conditions = addOperations(operations, record, context);
@@ -177,7 +180,10 @@ export class Database {
     return Promise.resolve();
   }
 
-  /** Applies a batch of stored keys at once. @throws LsmError `LSM_BUSY`, `LSM_INVALID_ARGUMENT` if the database has its own log */
+  /**
+   * Applies a batch of stored keys synchronously.
+   * @throws LsmError `LSM_BUSY`; `LSM_INVALID_ARGUMENT` if the database has a WAL
+   */
   apply(batch: WriteBatch): void {
     this.assertWritable();
     if (this.#pipeline !== undefined) {
@@ -208,9 +214,9 @@ export class Database {
     await this.engine.releaseMemory(() => this.#flush());
   }
 
-  /** Begins to give back space that is not needed, while others go on. To be called once, after the database was opened. */
+  /** Starts the flushes that reclaim space in the background. Call it once, after opening. */
   startMaintenance(): void {
-    // What keeps a flush from getting on is reported by the flusher, which goes on trying.
+    // The flusher reports and retries its own failures.
     const flush = (): void => {
       if (this.#directoryLost === undefined) this.#track(this.#flush()).catch(() => {});
     };
@@ -234,7 +240,10 @@ export class Database {
     }
   }
 
-  /** Takes tables in. @param also what else changes in the manifest in the same moment */
+  /**
+   * Ingests tables.
+   * @param extraEdit further manifest changes that are applied atomically with the ingestion
+   */
   async ingest(
     paths: readonly string[],
     options: IngestOptions,
@@ -259,7 +268,7 @@ export class Database {
     }
   }
 
-  /** Writes a range of stored keys as tables with the keys that callers have. */
+  /** Exports a range of stored keys as tables that hold the caller's keys. */
   async exportTables(
     path: string,
     range: KeyRange,
@@ -272,10 +281,10 @@ export class Database {
       throw invalid(`${name} must be a number above 0, not ${JSON.stringify(value)}`);
     }
     const dir = absolutePath(this.options.fs, path);
-    // One of its own: the owner of the given one may close it as soon as this has returned.
+    // Open a separate snapshot, because the caller may close theirs as soon as this method returns.
     const snapshot = this.engine.reader.snapshot(this.engine.reader.seqOf(given));
     try {
-      // Not for each part of a long range: what a snapshot holds is in tables from the first one on.
+      // An export in parts flushes only once: after that, all of its snapshot is in tables.
       if (snapshot.seq > this.versions.flushedSeq) await this.flush();
       this.assertOpen();
       const version = this.versions.current;
@@ -300,7 +309,7 @@ export class Database {
     }
   }
 
-  /** About how many bytes the tables have of a range of stored keys. */
+  /** Estimates the table bytes in a range of stored keys. */
   approximateSize({ lower, upper }: KeyRange): number {
     this.assertOpen();
     const end = upper ?? new Uint8Array(0);
@@ -314,13 +323,18 @@ export class Database {
     return bytes;
   }
 
-  /** Reads and checks every table. @throws LsmError `LSM_CLOSED`, also if the database closes meanwhile */
+  /**
+   * Verifies every table.
+   * @throws LsmError `LSM_CLOSED`, also if the database closes meanwhile
+   */
   verify(): Promise<VerifyReport> {
     this.assertOpen();
     return this.#track(verifyTree(this.versions.current, this.#closer.signal));
   }
 
-  /** Makes a change of the manifest durable. If it fails, a crash before the next change may yet bring it about. */
+  /**
+   * Makes a manifest edit durable. If this fails, the edit may still take effect after a crash before the next edit.
+   */
   async changeManifest(edit: VersionEdit): Promise<void> {
     this.assertWritable();
     try {
@@ -330,16 +344,13 @@ export class Database {
     }
   }
 
-  /** Resolves once everything written so far is settled, whether it succeeded or not. */
+  /** Resolves once all earlier writes have succeeded or failed. */
   async settled(): Promise<void> {
     await this.#pipeline?.settled();
     await this.#waiting;
   }
 
-  /**
-   * Closes the database; again gives the same promise. In order: new calls are refused, writes in flight are settled,
-   * what a large log holds is flushed, background work stops, the log is synced and closed, cursors and tables are closed, the lock is given up.
-   */
+  /** See `Lsm.close`. */
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
@@ -363,7 +374,7 @@ export class Database {
     }
   }
 
-  /** Before the database closes: gives back space that takes no long work. What fails leaves all as it is. */
+  /** Reclaims space that is cheap to reclaim before closing. Failures are ignored. */
   async #reclaimOnClose(): Promise<void> {
     const { background, deletions, compactor } = this.engine;
     if (this.#trimmer === undefined || this.#directoryLost !== undefined || background.flushError !== undefined) return;
@@ -371,7 +382,7 @@ export class Database {
       if (this.#trimmer.isDue || deletions.shouldFlush()) await this.#trimmer.flush();
       await compactor.dropped();
     } catch {
-      // The next opening finds the same to do.
+      // The next open does this work.
     }
   }
 
@@ -407,7 +418,7 @@ export class Database {
     };
   }
 
-  /** Takes the next sequence numbers and tells the first. */
+  /** Allocates `count` sequence numbers and returns the first. */
   #takeSequence(count: number): number {
     if (this.#wal === undefined) return this.engine.lastSeq + 1;
     const first = this.#nextSeq;
@@ -415,13 +426,13 @@ export class Database {
     return first;
   }
 
-  /** Applies at once if writes go on and nobody waits before, else in turn; in either case if the conditions hold then. */
+  /** Checks the conditions and applies the batch: immediately, or after a stall and the writes queued behind it. */
   #applyWhenWritable(batch: WriteBatch, conditions: readonly Condition[] | undefined): Promise<void> {
     if (this.#waitingCount === 0 && !this.engine.writeController.isStalled) {
       this.#applyIf(batch, conditions);
       return Promise.resolve();
     }
-    // The bytes are the caller's, who may change them from now on.
+    // Copy the bytes, because the caller may modify them once this method returns.
     for (let i = 0; i < batch.count; i++) {
       batch.keys[i] = copyOf(batch.keys[i]!);
       batch.values[i] = copyOf(batch.values[i]!);

@@ -1,6 +1,3 @@
-// Memtables and tables together: applies, looks up, opens cursors, seals, flushes, compacts. Knows nothing of a log.
-//
-//   active memtable ─ full: sealed ─ flushed: L0 ─ compacted: L1 … L6         reads ask them in this order
 import { mustAscend } from 'nori-observe/invariants';
 import type { BlockCache } from 'nori-sstable';
 import { compareRange, copyOf } from '../base/bytes.js';
@@ -36,7 +33,6 @@ import {
 import type { WriteBatch } from '../write/write-batch.js';
 import { WriteController } from '../write/write-controller.js';
 
-/** What an engine is made of. */
 export interface EngineDependencies {
   readonly options: ResolvedOptions;
   readonly versions: VersionSet;
@@ -44,10 +40,21 @@ export interface EngineDependencies {
   readonly metrics: LsmMetrics;
 }
 
-/** How often the pace of background work is looked at while a memtable fills. */
+/** How many times the background pace is updated while a memtable fills. */
 const REPACED_TIMES = 16;
 
-/** See the top of the file. */
+/**
+ * Owns the memtables and connects the subsystems: reader, flusher, compactor and write controller. It does not access
+ * the WAL.
+ *
+ * A write is inserted into the active memtable and becomes visible when `lastSeq` advances past it. A full memtable is
+ * sealed and handed to the flusher. It stays readable until its L0 table is installed.
+ *
+ * Invariants:
+ * - `lastSeq` only grows, and by whole batches, so readers see all of a batch or none of it.
+ * - A batch goes into a single memtable.
+ * - Entries above `lastSeq` exist only in the active memtable. Sealing rolls them back first.
+ */
 export class Engine {
   readonly reader: Reader;
   readonly background: BackgroundContext;
@@ -63,14 +70,14 @@ export class Engine {
   readonly #snapshots: SnapshotList;
   readonly #ranges: LiveRangeTombstones;
   readonly #pool: ArenaPool;
-  /** Size of a memtable's memory. */
+  /** Full size of a memtable's arena. */
   readonly #arenaBytes: number;
   readonly #state: ReadState;
-  /** Records in the active memtable that are not applied yet, oldest first. */
+  /** Records that are inserted in the active memtable but not yet visible, oldest first. */
   #ahead: Uint8Array[] = [];
   #logPosition: number | undefined;
   #hasPrepared = false;
-  /** How full the active memtable is when the pace of background work is looked at again. */
+  /** The fill ratio of the active memtable at which to update the background pace. */
   #repaceAt = 0;
 
   constructor({ options, versions, cache, metrics }: EngineDependencies) {
@@ -117,7 +124,7 @@ export class Engine {
     return this.#state.active.number;
   }
 
-  /** After the log was replayed: goes on behind all sequence numbers that were ever used. */
+  /** Called after WAL replay. Continues after every sequence number that the manifest records as used. */
   replayed(): void {
     this.#state.lastSeq = Math.max(this.#state.lastSeq, this.#versions.manifest.state.usedSeq);
   }
@@ -143,7 +150,7 @@ export class Engine {
     this.#applied(bytes);
   }
 
-  /** Applies a record of the log, whose operations have their sequence numbers. */
+  /** Applies a WAL record, which already has its sequence numbers. */
   applyRecord(record: Uint8Array, header: LogRecordHeader, position: number | undefined): void {
     if (this.#ahead[0] === record) this.#ahead.shift();
     else applyLogRecord(record, header, this.#memtableFor(header.footprint));
@@ -155,8 +162,8 @@ export class Engine {
   }
 
   /**
-   * Inserts a record whose sequence numbers follow those of all that was applied or inserted: nobody sees it until it is
-   * applied. Does nothing if the active memtable has no room: what is not applied must not be in a sealed one.
+   * Inserts the next record invisibly while the WAL writes it. Does nothing if the active memtable is full, because a
+   * sealed memtable must not hold unapplied records.
    */
   insertAhead(record: Uint8Array): void {
     const header = readLogHeader(record);
@@ -166,7 +173,7 @@ export class Engine {
     applyLogRecord(record, header, this.#state.active);
   }
 
-  /** Takes out a record that was inserted ahead, if it is still there. */
+  /** Removes a record that was inserted ahead, if it is still in the memtable. */
   rollBack(record: Uint8Array): void {
     const index = this.#ahead.indexOf(record);
     if (index < 0) return;
@@ -174,7 +181,7 @@ export class Engine {
     rollBackLogRecord(record, readLogHeader(record), this.#state.active);
   }
 
-  /** True if a memtable has a key of the range, both ends included; an empty `end` stands for all keys from `start` on. */
+  /** True if a memtable has a key from `start` to `end`, inclusive. An empty `end` means no upper bound. */
   memtablesHold(start: Uint8Array, end: Uint8Array): boolean {
     return [this.#state.active, ...this.#state.sealed].some((memtable) => {
       const source = new MemtableIterator(memtable.entries);
@@ -186,12 +193,12 @@ export class Engine {
     });
   }
 
-  /** True if all that was applied is in tables. */
+  /** True if all applied writes are in tables. */
   get isFlushed(): boolean {
     return this.#state.active.isEmpty && this.#state.sealed.length === 0;
   }
 
-  /** In the moment in which the tree changed by more than a flush or compaction: takes note of what came with it. */
+  /** Publishes the sequence number and range tombstones of an ingestion, at the moment its tables become visible. */
   ingested(seq: number, ranges: readonly RangeTombstone[]): void {
     globalThis.NORI_CHECKS && mustAscend('sequence numbers only grow', this.#state.lastSeq, seq);
     this.#state.lastSeq = seq;
@@ -199,13 +206,14 @@ export class Engine {
   }
 
   /**
-   * Ends the active memtable and hands it to the flusher. Without entries it is handed on only if there are marks, or a segment to tell of.
-   * @param segmentStart position at which the own log has begun a segment just now, behind all that was applied
-   * @throws LsmError `LSM_INTERNAL` if `collectMarks` throws; nothing has changed then
+   * Seals the active memtable and queues it for flushing. An empty one is queued only to record marks or a WAL segment.
+   * @param segmentStart position of a WAL segment that was just started, after all applied writes
+   * @throws LsmError `LSM_INTERNAL` if `collectMarks` throws; nothing is changed then
    */
   seal(segmentStart?: number): void {
     const memtable = this.#state.active;
-    // All that can fail comes before the first change, and collectMarks last: its owner takes what it gave as kept.
+    // Do everything that can fail before the first change. collectMarks comes last, because its owner assumes that the
+    // marks it returned are kept.
     const next = new Memtable(memtable.number + 1, this.#pool, this.#arenaBytes);
     let marks: SealedMemtable['marks'];
     try {
@@ -214,7 +222,7 @@ export class Engine {
       next.release();
       throw error;
     }
-    // What is not logged yet must not come into a table: it is inserted anew when it is applied.
+    // Records that are not logged yet must not reach a table. They are inserted again when they are applied.
     for (const record of this.#ahead.splice(0)) rollBackLogRecord(record, readLogHeader(record), memtable);
     if (memtable.isEmpty && marks.length === 0 && segmentStart === undefined) {
       next.release();
@@ -238,15 +246,21 @@ export class Engine {
     this.#repace();
   }
 
-  /** Makes everything applied so far durable in tables. Fails with the first try that fails; tries go on. @param segmentStart see {@link Engine.seal} */
+  /**
+   * Flushes all applied writes. Rejects when an attempt fails; the flush is then retried in the background.
+   * @param segmentStart see {@link Engine.seal}
+   */
   async flush(segmentStart?: number): Promise<void> {
-    // While flushes fail, calls of this must not pile up memtables without entries.
+    // While flushes fail, repeated calls must not queue up empty memtables.
     const isStuck = this.background.flushError !== undefined && this.flusher.sealed.length > 0;
     if (!isStuck || !this.#state.active.isEmpty) this.seal(segmentStart);
     return this.flusher.whenDurable(this.#state.active.number - 1);
   }
 
-  /** See `Lsm.releaseMemory`. @param flush makes everything applied so far durable in tables */
+  /**
+   * See `Lsm.releaseMemory`.
+   * @param flush flushes all applied writes
+   */
   async releaseMemory(flush: () => Promise<void>): Promise<void> {
     this.#pool.clear();
     if (this.#state.active.isFullSize) await flush();
@@ -276,7 +290,7 @@ export class Engine {
     };
   }
 
-  /** Stops background work and closes cursors; the tree is the caller's. */
+  /** Stops background work and closes cursors. The caller closes the version set. */
   async stop(): Promise<void> {
     this.deletions.stop();
     this.background.stop();
@@ -297,7 +311,7 @@ export class Engine {
     }
   }
 
-  /** Takes note of range tombstones that are applied now. */
+  /** Registers range tombstones that are being applied. */
   #addRanges(memtable: Memtable, ranges: readonly RangeTombstone[]): void {
     memtable.addRanges(ranges, this.#snapshots.sequences());
     this.#ranges.add(ranges);
@@ -314,7 +328,7 @@ export class Engine {
     if (this.#state.active.reserve(footprint) && !this.#hasPrepared) this.#prepare();
   }
 
-  /** Begins the active memtable anew, after all that was inserted was taken back. */
+  /** Replaces an active memtable whose entries were all rolled back. */
   #renewActive(): void {
     const { number } = this.#state.active;
     const renewed = new Memtable(number, this.#pool, this.#arenaBytes);
@@ -322,7 +336,10 @@ export class Engine {
     this.#state.active = renewed;
   }
 
-  /** The memtable is growing: starts the thread of the flush to come, between the writes rather than in one. */
+  /**
+   * Starts the flush thread early, once the memtable grows. This runs in its own event loop iteration, outside any
+   * write.
+   */
   #prepare(): void {
     this.#hasPrepared = true;
     const { clock, executor } = this.#options;
@@ -330,7 +347,7 @@ export class Engine {
       try {
         executor.prepare?.();
       } catch {
-        // Nobody asked for it. The flush is going to fail as well, and tells.
+        // The flush will hit the same error and report it.
       }
     });
   }
@@ -346,7 +363,7 @@ export class Engine {
     this.deletions.changed();
   }
 
-  /** Tells the threads of flushes and compactions how much presses, if they are paced. */
+  /** Updates the duty cycles of flushes and compactions, if they are paced. */
   #repace(): void {
     const { pace } = this.background;
     if (pace === undefined) {
@@ -366,7 +383,7 @@ export class Engine {
     });
   }
 
-  /** In the turn in which a flush became visible. */
+  /** Removes flushed memtables from the read state, as soon as their tables are installed. */
   #dropFlushed(): void {
     const waiting = new Set(this.flusher.sealed.map(({ memtable }) => memtable));
     this.#state.sealed = this.#state.sealed.filter((memtable) => waiting.has(memtable));
@@ -392,7 +409,7 @@ type TreeStats = Pick<
   | 'writeAmplification'
 >;
 
-/** Looks at every table once. */
+/** The part of `stats()` that describes the levels. Takes one pass over the tables. */
 const treeStats = (
   version: Version,
   shape: TreeShape,

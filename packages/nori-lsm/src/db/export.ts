@@ -1,5 +1,5 @@
-// Writes what a range of keys holds as tables of a directory: each key once, nothing that is deleted or has expired. The work is a task of
-// the executor, like a compaction that reads everything and leaves the tree as it is.
+// Exports a key range as tables: each key once, without deleted or expired entries. It runs as a task on the executor
+// and does not change the database.
 import { type FileSystem, syncParents } from 'nori-io';
 import { type KeyCodec, PLAIN_KEYS } from '../base/key-codec.js';
 import type { KeyRange } from '../base/key-range.js';
@@ -12,24 +12,25 @@ import type { BackgroundContext } from '../context/background.js';
 import type { Version } from '../manifest/version.js';
 import { makeEmptyDirectory } from './checkpoint.js';
 
-/** What is to be exported. */
 export interface ExportSource {
   readonly background: BackgroundContext;
-  /** Held by the caller. */
+  /** Retained by the caller. */
   readonly version: Version;
   /** The range tombstones that belong to the version. */
   readonly ranges: readonly RangeTombstone[];
-  /** Of stored keys. */
+  /** In stored keys. */
   readonly range: KeyRange;
-  /** The keyspace: its keys are written as callers have them. */
+  /** Decodes the stored keys for the output. */
   readonly keys: KeyCodec;
-  /** As a reader at this sequence number sees it. */
+  /** The export contains what is visible at this sequence number. */
   readonly seq: number;
   readonly tableBytes: number;
   readonly bytesMax: number;
 }
 
-/** @throws LsmError `LSM_EXISTS` if there is something in `dir`; `LSM_NO_SPACE`, `LSM_IO_FAILED`: what was written is removed again */
+/**
+ * @throws LsmError `LSM_EXISTS` if `dir` is not empty; `LSM_NO_SPACE` or `LSM_IO_FAILED`, after removing partial output
+ */
 export const exportTables = async (fs: FileSystem, source: ExportSource, dir: string): Promise<ExportReport> => {
   await makeEmptyDirectory(fs, dir);
   const task = exportTask(source, dir);

@@ -1,7 +1,7 @@
-// The tables of an ingestion (ingest.ts): how they come into the directory, what is refused, which change of the tree takes them in.
+// Validates the tables of an ingestion, links them into the directory and chooses their levels.
 //
-// All entries of an ingested table have one sequence number, which the manifest keeps (`sequence` of TableMeta): they are newer than
-// everything before, so that a table may lie only above all that overlaps it. The lowest such level is where it goes.
+// All entries of an ingested table share one sequence number, which the manifest stores (`TableMeta.sequence`). They
+// are newer than all existing entries, so the table goes to the deepest level that is above every overlapping table.
 import type { FileSystem } from 'nori-io';
 import { SSTableReader, type TableProperties } from 'nori-sstable';
 import { compareKeys } from '../base/bytes.js';
@@ -15,23 +15,22 @@ import type { VersionEdit } from '../manifest/version-edit.js';
 import type { VersionSet } from '../manifest/version-set.js';
 import { linkOrCopy } from './checkpoint.js';
 
-/** A table that is in the directory but not yet in the tree. */
+/** A table that is in the directory but not yet in a version. */
 export interface PreparedTable {
   readonly number: number;
   readonly properties: TableProperties;
 }
 
-/** What tables are to become tables of. */
 export interface Destination {
   readonly background: BackgroundContext;
-  /** The keyspace that the keys are to be of. */
+  /** The target keyspace. */
   readonly keys: KeyCodec;
   readonly isVerified: boolean;
 }
 
 /**
- * Links tables into the directory of the database and looks at them; in key order. Tables of a keyspace whose keys are stored in another
- * form are written anew. Nothing is left if it fails.
+ * Links tables into the database directory, validates them and returns them in key order. Rewrites tables whose keys
+ * need encoding for the keyspace. Removes the files on failure.
  */
 export const prepareTables = async (paths: readonly string[], destination: Destination): Promise<PreparedTable[]> => {
   const { options, versions } = destination.background;
@@ -57,7 +56,7 @@ export const prepareTables = async (paths: readonly string[], destination: Desti
   }
 };
 
-/** The tables with their keys as the database stores them. */
+/** Returns the tables with stored keys. */
 const mapped = async (prepared: readonly PreparedTable[], destination: Destination): Promise<PreparedTable[]> => {
   const { background, keys } = destination;
   const { fs, dir } = background.options;
@@ -65,7 +64,7 @@ const mapped = async (prepared: readonly PreparedTable[], destination: Destinati
   try {
     for (const table of prepared) {
       const { largestKey } = table.properties;
-      // If the largest key is stored as it is, so are all.
+      // If the largest key needs no encoding, none does.
       const stored = keys.toStored(largestKey);
       if (stored.length === largestKey.length) found.push(table);
       else found.push(...(await rewritten(table, destination)));
@@ -87,7 +86,7 @@ const mapped = async (prepared: readonly PreparedTable[], destination: Destinati
   return found;
 };
 
-/** The table written anew, in a thread of its own. */
+/** Rewrites a table with encoded keys, as a task on the executor. */
 const rewritten = async (
   { number, properties }: PreparedTable,
   { background, keys }: Destination,
@@ -118,12 +117,12 @@ const rewritten = async (
   );
 };
 
-/** Removes tables that are not in the tree. */
+/** Deletes tables that are not in a version. */
 export const removeFiles = async (fs: FileSystem, dir: string, numbers: readonly number[]): Promise<void> => {
   for (const number of numbers) await fs.unlink(`${dir}/${tableName(number)}`).catch(() => {});
 };
 
-/** Undefined if the table has no entries: then it is not taken. */
+/** Links and validates one table. Returns undefined, and skips the table, if it is empty. */
 const takeTable = async (
   fs: FileSystem,
   path: string,
@@ -159,7 +158,7 @@ const takeTable = async (
 
 const openForeign = async (fs: FileSystem, own: string, path: string): Promise<SSTableReader> => {
   try {
-    // Whoever wrote it may not have synced it.
+    // The program that wrote the file may not have synced it.
     const file = await fs.open(own, 'read');
     try {
       await file.datasync();
@@ -183,18 +182,21 @@ const checkDisjoint = (prepared: readonly PreparedTable[]): void => {
   }
 };
 
-/** What is decided while nothing else may change the tree. */
+/** Decided while writes and compactions are paused. */
 export interface IngestPlan {
   readonly tables: readonly PreparedTable[];
   /** The sequence number of all entries. */
   readonly sequence: number;
-  /** A range that is deleted in the same moment; its sequence number is below that of the entries. */
+  /** A range that is deleted atomically with the ingestion. Its sequence number is below that of the entries. */
   readonly replaced: RangeTombstone | undefined;
-  /** Undefined: the lowest level that each table can be in. */
+  /** Undefined: the deepest possible level for each table. */
   readonly level: number | undefined;
 }
 
-/** The change of the tree that takes the tables in. @throws LsmError `LSM_TABLES_OVERLAP` if they cannot be in the level asked for */
+/**
+ * Builds the version edit of an ingestion.
+ * @throws LsmError `LSM_TABLES_OVERLAP` if a table cannot go to the requested level
+ */
 export const ingestEdit = (versions: VersionSet, plan: IngestPlan): VersionEdit => {
   const added = plan.tables.map((table) => {
     const lowest = lowestLevel(versions, table.properties);
@@ -207,16 +209,16 @@ export const ingestEdit = (versions: VersionSet, plan: IngestPlan): VersionEdit 
   return {
     usedSeq: plan.sequence,
     added,
-    // What it hides is not dropped here: a snapshot may be opened until the edit is there.
+    // The covered tables are not dropped here, because a snapshot may still be opened before the edit is installed.
     ...(plan.replaced === undefined || !isNeeded(versions, plan.replaced) ? {} : { addedRanges: [plan.replaced] }),
   };
 };
 
-/** True if a table has something in the range. */
+/** True if any table overlaps the range. */
 const isNeeded = (versions: VersionSet, { start, end }: RangeTombstone): boolean =>
   versions.current.levels.some((_, level) => versions.current.overlappingRange(level, start, end).length > 0);
 
-/** Whether one of the tables would come into L0 now. */
+/** Whether any of the tables would go to L0 now. */
 export const entersL0 = (versions: VersionSet, tables: readonly PreparedTable[], level: number | undefined): boolean =>
   level === undefined ? tables.some(({ properties }) => lowestLevel(versions, properties) === 0) : level === 0;
 

@@ -1,10 +1,3 @@
-// Takes prebuilt tables into the tree, in one moment, without writing their entries anew.
-//
-//   tables linked into the directory, looked at ─ compactions wait ─ writes wait ─ memtables in the way are flushed ─
-//   one sequence number for all ─ manifest edit: tables, replaced range, marks ─ visible ─ writes and compactions go on
-//
-// What fails leaves nothing. If it is the write of the manifest, what that has left on the disk is not known until the next one: then the
-// files stay, and a crash before it may bring the tables about, all or none.
 import type { Wal } from 'nori-wal';
 import { invalid, LsmError } from '../base/errors.js';
 import type { KeyCodec } from '../base/key-codec.js';
@@ -18,24 +11,35 @@ import type { WritePipeline } from '../write/write-pipeline.js';
 import type { Engine } from './engine.js';
 import { entersL0, ingestEdit, type PreparedTable, prepareTables, removeFiles } from './ingest-tables.js';
 
-/** The database that takes the tables. */
+/** The database that ingests the tables. */
 export interface IngestTarget {
-  /** The keyspace that takes them. */
+  /** The target keyspace. */
   readonly keys: KeyCodec;
-  /** Throws if nobody wants the tables any more. */
+  /** Throws if the keyspace has been dropped meanwhile. */
   assertKeyspaceExists?(): void;
-  /** What else is to change in the manifest in the same moment. */
+  /** Further manifest changes, applied atomically with the ingestion. */
   readonly extraEdit?: VersionEdit;
   readonly options: ResolvedOptions;
   readonly versions: VersionSet;
   readonly engine: Engine;
   readonly wal: Wal | undefined;
   readonly pipeline: WritePipeline | undefined;
-  /** Takes the next sequence numbers and tells the first. */
+  /** Allocates `count` sequence numbers and returns the first. */
   takeSequence(count: number): number;
 }
 
-/** See the top of the file, and `Lsm.ingest`. */
+/**
+ * Adds prebuilt tables to the database atomically. See `Lsm.ingest`.
+ *
+ * 1. Link the tables into the directory and validate them.
+ * 2. Pause compactions, then writes.
+ * 3. Flush the memtables if they conflict with the ingestion.
+ * 4. Allocate one sequence number for all entries, and one for the replaced range.
+ * 5. Install one version edit with the tables, the range tombstone and the marks.
+ *
+ * A failure before step 5 removes the files. If step 5 fails, the edit may be on disk, so the files stay. A crash
+ * before the next edit then recovers either all of the tables or none.
+ */
 export const ingest = async (
   target: IngestTarget,
   paths: readonly string[],
@@ -76,14 +80,14 @@ export const ingest = async (
 
 interface IngestStep {
   readonly tables: readonly PreparedTable[];
-  /** First and end key, as stored. */
+  /** Start and end, as stored keys. */
   readonly replace: readonly [start: Uint8Array, end: Uint8Array] | undefined;
   readonly level: number | undefined;
   readonly marks: readonly (readonly [number, Uint8Array])[];
   isInstalling: boolean;
 }
 
-/** Runs `work` while nothing is written. */
+/** Runs `work` with writes paused. */
 const withoutWrites = async ({ pipeline, engine }: IngestTarget, work: () => Promise<void>): Promise<void> => {
   if (pipeline !== undefined) return pipeline.exclusive(work);
   engine.writeController.hold(true);
@@ -101,11 +105,11 @@ const install = async (target: IngestTarget, step: IngestStep): Promise<IngestRe
   const overlapsMemtable = tables.some(({ properties }) =>
     engine.memtablesHold(properties.smallestKey, properties.largestKey),
   );
-  // Marks tell of all that was applied.
+  // Marks describe all applied writes, so those must be durable first.
   if (replace !== undefined || marks.length > 0 || overlapsMemtable) await engine.flush();
-  // A crash must not lose what was written before, and leave this.
+  // A crash must not keep the ingestion and lose earlier writes.
   else await wal?.sync();
-  // L0 is in the order of sequence numbers, and tables next to each other are merged: nothing that is older may come between them later.
+  // L0 is ordered by sequence number and adjacent tables are merged, so no older data may be flushed afterwards.
   if (!engine.isFlushed && entersL0(versions, tables, step.level)) await engine.flush();
   const first = target.takeSequence(2);
   const sequence = first + 1;

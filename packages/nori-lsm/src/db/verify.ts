@@ -1,4 +1,4 @@
-// The online check: every block of every table, and the order of tables in their levels.
+// Online verification: checks every block of every table, and the order of the tables in each level.
 import { compareKeys } from '../base/bytes.js';
 import { LsmError, toLsmError } from '../base/errors.js';
 import { LEVELS } from '../base/limits.js';
@@ -6,7 +6,10 @@ import { tableName } from '../base/table-meta.js';
 import type { VerifyReport } from '../base/types.js';
 import type { Version } from '../manifest/version.js';
 
-/** Checks the tables of a version, which is held meanwhile. @throws the signal's reason, if it is aborted */
+/**
+ * Verifies the tables of a version, which it retains meanwhile.
+ * @throws the signal's reason, if it is aborted
+ */
 export const verifyTree = async (version: Version, signal: AbortSignal): Promise<VerifyReport> => {
   version.retain();
   const problems: LsmError[] = [];

@@ -1,25 +1,25 @@
-// Keeps the own log small: once it holds much, a flush lets it begin anew, and all that was in it goes, with the files that it keeps for
-// new segments.
-//
-//   nothing is in flight ─ a segment begins ─ memtable sealed ─ writes go on ─ flushed: the manifest names the segment ─ older ones dropped
-//
-// A crash before the manifest names the segment finds the whole log; after that, whatever is left of it holds nothing that is needed.
 import type { Wal } from 'nori-wal';
 import type { WritePipeline } from '../write/write-pipeline.js';
 import type { Engine } from './engine.js';
 
-/** A log that holds no more is not worth a new segment. */
+/** A WAL up to this size is never worth a new segment. */
 const SMALL_LOG_BYTES = 4096;
-/** A log is left alone while it holds no more than this part of a memtable's size. */
+/** The WAL is trimmed once it exceeds this fraction of `memtableBytes`. */
 const MEMTABLE_SHARE = 1 / 8;
 
-/** See the top of the file. */
+/**
+ * Frees the space of a large WAL during a flush, including its spare segment files.
+ *
+ * It waits for the writes in flight, starts a new segment and seals the memtable. Writes then resume. The flush records
+ * the new segment in the manifest and deletes the older ones. A crash before that edit finds the whole WAL. After it,
+ * the older segments hold nothing that is needed.
+ */
 export class WalTrimmer {
   readonly #wal: Wal;
   readonly #pipeline: WritePipeline;
   readonly #engine: Engine;
   readonly #bytesMax: number;
-  /** Settled once no segment is being begun. */
+  /** Settles once no segment is being started. */
   #beginning: Promise<unknown> = Promise.resolve();
 
   constructor(wal: Wal, pipeline: WritePipeline, engine: Engine, memtableBytes: number) {
@@ -29,15 +29,18 @@ export class WalTrimmer {
     this.#bytesMax = memtableBytes * MEMTABLE_SHARE;
   }
 
-  /** True if the log takes so much space that it should begin anew. */
+  /** True if the WAL is large enough to be trimmed. */
   get isDue(): boolean {
     return this.#holdsMoreThan(this.#bytesMax);
   }
 
-  /** As `Engine.flush`. @param isThorough the log begins anew even if it holds only a little */
+  /**
+   * As `Engine.flush`, and trims the WAL if that is due.
+   * @param force trim a smaller WAL too
+   */
   async flush(force = false): Promise<void> {
     const isWorthwhile = force ? this.#holdsMoreThan(SMALL_LOG_BYTES) : this.isDue;
-    // What keeps flushes from getting on is told by the flush itself.
+    // If flushes are failing, a plain flush reports the error.
     if (!isWorthwhile || this.#engine.background.flushError !== undefined) return this.#engine.flush();
     let flushed: Promise<void> | undefined;
     const begun = this.#pipeline.exclusive(async () => {
@@ -45,12 +48,12 @@ export class WalTrimmer {
       flushed.catch(() => {});
     });
     this.#beginning = begun.catch(() => {});
-    // A log that cannot begin anew, as on a full disk, stays as it is.
+    // If no segment can be started, for example on a full disk, flush without trimming.
     await this.#beginning;
     return flushed ?? this.#engine.flush();
   }
 
-  /** Resolves once writes are not held up by what was begun here. */
+  /** Resolves once the trimmer no longer blocks writes. */
   async settled(): Promise<void> {
     await this.#beginning;
   }

@@ -1,7 +1,3 @@
-// Notices deletions that hide much of what is in tables. Compactions give its space back, but know only of deletions that were flushed; and
-// a memtable of little else than deletions may not fill for days. So it is flushed early, if that frees much more than it writes.
-//
-//   deletions applied ─ a moment later, all that came meanwhile together: how much do they hide? ─ much: flush ─ compaction
 import { hashKey, KeyHash } from 'nori-sstable';
 import { compareKeys } from '../base/bytes.js';
 import { LEVELS } from '../base/limits.js';
@@ -11,16 +7,19 @@ import type { Memtable } from '../memtable/memtable.js';
 import { MemtableIterator } from '../memtable/memtable-iterator.js';
 import type { Table } from '../table/table.js';
 
-/** Shortest time between two looks; and they take no more than this part of the time. */
+/** Minimum delay between checks, and the largest fraction of time that they may take. */
 const DELAY_MS = 200;
 const TIME_SHARE = 1 / 50;
-/** A flush has to free so many bytes for each that it writes, and such a part of a memtable's size. */
+/** A flush must free this many bytes per byte that it writes, and this fraction of `memtableBytes`. */
 const FREED_PER_WRITTEN = 1 / 8;
 const MEMTABLE_SHARE = 1 / 32;
-/** Single deletions are worth a flush if they hide such a part of the entries around them: then a compaction finds them worth its work. */
+/** Point deletes must cover this fraction of the surrounding entries. Otherwise compaction would not pick them up. */
 const ENTRIES_SHARE = 1 / 4;
 
-/** See the top of the file. */
+/**
+ * Flushes the active memtable early if its deletes cover a lot of table data. Compactions see only flushed deletes, and
+ * a memtable of mostly deletes may take days to fill. The check runs on a timer shortly after a delete.
+ */
 export class DeleteFlushTrigger {
   readonly #background: BackgroundContext;
   readonly #active: () => Memtable;
@@ -29,20 +28,23 @@ export class DeleteFlushTrigger {
   #timer: { cancel(): void } | undefined;
   #delayMs = DELAY_MS;
 
-  /** @param active the memtable that is written to */
+  /** @param active returns the active memtable */
   constructor(background: BackgroundContext, active: () => Memtable) {
     this.#background = background;
     this.#active = active;
   }
 
-  /** Begins to look. @param found called when a flush is worth it */
+  /**
+   * Enables the trigger.
+   * @param requestFlush called when a flush is worthwhile
+   */
   begin(requestFlush: () => void): void {
     if (!this.#background.options.autoCompact) return;
     this.#requestFlush = requestFlush;
     this.changed();
   }
 
-  /** To be called when something was deleted, or a snapshot closed. */
+  /** Schedules a check. Call it after a delete, or when a snapshot closes. */
   changed(): void {
     if (this.#requestFlush === undefined || this.#timer !== undefined) return;
     const { clock } = this.#background;
@@ -61,7 +63,7 @@ export class DeleteFlushTrigger {
     this.#timer?.cancel();
   }
 
-  /** True if the deletions of the active memtable hide so much that it should be flushed. */
+  /** True if flushing the deletes of the active memtable would free enough space. */
   shouldFlush(): boolean {
     const memtable = this.#active();
     if (memtable.ranges.length === 0 && memtable.deleted.count === 0) return false;
@@ -70,7 +72,7 @@ export class DeleteFlushTrigger {
     return this.#hiddenByRanges(memtable) + this.#hiddenByKeys(memtable) >= bytesMin;
   }
 
-  /** What compactions would free but for the ranges not being flushed yet. */
+  /** Bytes that compactions could free once the memtable's range tombstones are flushed. */
   #hiddenByRanges(memtable: Memtable): number {
     const { versions, snapshots, ranges, options } = this.#background;
     if (memtable.ranges.length === 0) return 0;
@@ -88,15 +90,15 @@ export class DeleteFlushTrigger {
       const all = reclaimableBytes(ranges.set, sequences, table);
       if (all > 0) bytes += Math.max(0, all - reclaimableBytes(flushed, sequences, table));
     }
-    // What was deleted before it came into tables takes space in the own log.
+    // Entries that were deleted before being flushed still take space in the WAL.
     return options.wal && isCovered(memtable) ? bytes + memtable.entries.usedBytes : bytes;
   }
 
-  /** An estimate by a sample: the filters of the tables tell which of the deleted keys they have. */
+  /** Estimates the bytes covered by point deletes, by checking the sampled keys against the tables' bloom filters. */
   #hiddenByKeys({ deleted }: Memtable): number {
     const { versions, snapshots } = this.#background;
     const { keys, count } = deleted;
-    // Compactions leave alone what an open snapshot may see.
+    // Compactions keep whatever an open snapshot may see.
     if (keys.length === 0 || snapshots.size > 0) return 0;
     const version = versions.current;
     let bytes = 0;
@@ -124,7 +126,7 @@ export class DeleteFlushTrigger {
   }
 }
 
-/** True if one of a memtable's ranges covers all of its entries. */
+/** True if one of a memtable's range tombstones spans all of its keys. */
 const isCovered = ({ entries, ranges }: Memtable): boolean => {
   const source = new MemtableIterator(entries);
   const keyOf = (): Uint8Array => source.keyBytes.slice(source.keyStart, source.keyStart + source.keyLength);

@@ -1,13 +1,3 @@
-// Makes tables of sealed memtables, one after the other, in the order in which they were sealed.
-//
-//   sealed ─ sync the own log ─ task: write the table, sync its data ─ manifest edit (table, marks, log position) ─
-//   installed ─ onDurable ─ own log cut below it
-//
-// A memtable may be sealed in the moment in which the own log begins a new segment: then all before that segment goes, and who waits
-// for the flush waits for that, too.
-//
-// Trouble is retried, whatever it is: what passes (no space, I/O) soon, the rest with growing delays. Until it has passed,
-// memtables pile up and writes stall. Who waits for a flush is told of the first try that fails; the tries go on without them.
 import { mustAscend } from 'nori-observe/invariants';
 import { callbackError, closedError, type LsmError, toLsmError } from '../base/errors.js';
 import type { FlushTask } from '../base/task.js';
@@ -18,26 +8,44 @@ import type { Memtable } from '../memtable/memtable.js';
 const MIN_DELAY_MS = 1_000;
 const MAX_DELAY_MS = 60_000;
 
-/** A memtable that waits for its flush. */
+/** A memtable in the flush queue. */
 export interface SealedMemtable {
   readonly memtable: Memtable;
   readonly sealedAtMs: number;
-  /** Everything up to here is in this memtable or before it. */
+  /** All writes up to this sequence number are in this memtable or an earlier one. */
   readonly lastSeq: number;
-  /** Position in the own log of the last record it contains, or of the segment that begins behind it; undefined: none, or no own log. */
+  /** WAL position of its last record, or of the segment that starts after it. Undefined if there is none, or no WAL. */
   readonly logPosition: number | undefined;
-  /** A segment of the own log begins behind it. */
+  /** A new WAL segment starts after this memtable. */
   readonly endsSegment: boolean;
   readonly marks: readonly (readonly [id: number, mark: Uint8Array])[];
 }
 
-/** What the flusher needs of the own log. */
+/** The WAL operations that the flusher uses. */
 export interface FlushLog {
   sync(): Promise<void>;
   truncateBefore(position: number, options?: { readonly keepSpares: boolean }): Promise<void>;
 }
 
-/** See the top of the file. */
+/**
+ * Writes sealed memtables to L0, one at a time, in the order in which they were sealed.
+ *
+ * 1. Sync the WAL.
+ * 2. Write the table and sync its data, as a task on the executor.
+ * 3. Install one version edit with the table, the range tombstones, the marks, `flushedSeq` and the WAL position.
+ * 4. Release the memtable, resolve the waiters and call `onDurable`.
+ * 5. Truncate the WAL before that position. If the memtable was sealed at a segment boundary, the waiters also wait for
+ *    this step.
+ *
+ * Every failure is retried: I/O errors and a full disk quickly, others with a longer backoff. Meanwhile sealed
+ * memtables accumulate and writes stall. Waiters are rejected at the first failed attempt.
+ *
+ * Invariants:
+ * - Flushes finish in order, so the tables hold every write up to `flushedSeq`.
+ * - The WAL is synced first, so a crash cannot keep a flushed write and lose an earlier logged one.
+ * - Marks become durable atomically with the data that they describe.
+ * - The WAL is truncated only after the edit is durable.
+ */
 export class Flusher {
   /** Oldest first. */
   readonly #queue: SealedMemtable[] = [];
@@ -49,13 +57,13 @@ export class Flusher {
   #waiters: { readonly number: number; readonly resolve: () => void; readonly reject: (error: LsmError) => void }[] =
     [];
 
-  /** @param installed called after each flush, in the turn in which it became visible */
+  /** @param installed called as soon as each flush is installed */
   constructor(background: BackgroundContext, installed: () => void) {
     this.#background = background;
     this.#installed = installed;
   }
 
-  /** Lets flushes begin. What is handed over before waits: it comes from a log that may yet be refused. */
+  /** Enables flushing. Memtables sealed during WAL replay wait for this call, because the WAL may still be rejected. */
   begin(log: FlushLog | undefined): void {
     this.#log = log;
     this.#hasBegun = true;
@@ -67,12 +75,12 @@ export class Flusher {
     return this.#queue;
   }
 
-  /** Somebody waits for a flush. */
+  /** True while a caller waits for a flush. */
   get isAwaited(): boolean {
     return this.#waiters.length > 0;
   }
 
-  /** Hands over a sealed memtable. */
+  /** Queues a sealed memtable. */
   add(sealed: SealedMemtable): void {
     globalThis.NORI_CHECKS && mustFollow(this.#queue.at(-1), sealed);
     this.#queue.push(sealed);
@@ -80,8 +88,8 @@ export class Flusher {
   }
 
   /**
-   * Resolves once memtable `number` and all before it are durable; fails with the first try that fails. A try that was put
-   * off is made at once.
+   * Resolves once memtable `number` and all earlier ones are durable. Rejects when an attempt fails. Cuts a pending
+   * retry delay short.
    */
   whenDurable(number: number): Promise<void> {
     if (this.#queue.every(({ memtable }) => memtable.number > number)) return Promise.resolve();
@@ -92,7 +100,7 @@ export class Flusher {
     return done;
   }
 
-  /** Resolves once no flush runs; to be called after the background was told to stop. */
+  /** Resolves once no flush is running. Call it after `BackgroundContext.stop`. */
   async stopped(): Promise<void> {
     await this.#running;
     this.#fail(closedError());
@@ -140,8 +148,8 @@ export class Flusher {
     const startedMs = clock.monotonic();
     const failed = (error: LsmError): void => this.#failed(error);
     const log = this.#log;
-    // Tables must not hold what the log could still lose: else a crash could leave later writes without earlier ones. Before the table is
-    // written: a log that has failed for good would leave one with each try.
+    // Tables must not hold writes that the WAL could still lose. Sync before writing the table, or a permanently failed
+    // WAL would leave an orphan table per attempt.
     if (log !== undefined) await retrier.run('Cannot sync the log', () => log.sync(), failed);
     const result =
       sealed.memtable.entries.count === 0
@@ -156,7 +164,7 @@ export class Flusher {
       ...(sealed.logPosition === undefined ? {} : { logPosition: sealed.logPosition }),
     };
     const install = (): Promise<void> => {
-      // While a memtable without entries waits for its turn, tables may be ingested: all is flushed then up to these.
+      // An ingestion can advance flushedSeq while an empty memtable is queued.
       return versions.install({ ...edit, flushedSeq: Math.max(sealed.lastSeq, versions.flushedSeq) });
     };
     await retrier.run('Cannot write the manifest', install, failed);
@@ -174,7 +182,7 @@ export class Flusher {
     if (!sealed.endsSegment) await this.#truncateLog(sealed);
   }
 
-  /** What the tables contain may go from the log. If it cannot, it is tried again after the next flush. */
+  /** Deletes flushed WAL segments. After a failure, the next flush tries again. */
   async #truncateLog({ logPosition, endsSegment }: SealedMemtable): Promise<void> {
     if (logPosition === undefined) return;
     await this.#log?.truncateBefore(logPosition, { keepSpares: !endsSegment }).catch((thrown: unknown) => {
@@ -182,7 +190,7 @@ export class Flusher {
     });
   }
 
-  /** What the caller's function throws must not stop flushing. */
+  /** An exception from `onDurable` must not stop flushing. */
   #notifyDurable(number: number): void {
     const { options } = this.#background;
     try {
@@ -196,7 +204,7 @@ export class Flusher {
     const background = this.#background;
     return {
       kind: 'flush',
-      // Not those of newer memtables, which a crash may lose.
+      // Exclude the range tombstones of newer memtables, which a crash may lose.
       ...background.taskSettings(0, [...background.versions.ranges.values(), ...memtable.ranges], lastSeq),
       ...(background.pace === undefined ? {} : { shares: background.pace.shares }),
       arena: memtable.entries.memory,
@@ -229,7 +237,7 @@ export class Flusher {
   }
 }
 
-/** Memtables are sealed in order, and flushed so. */
+/** Asserts that memtables are queued in order. */
 const mustFollow = (last: SealedMemtable | undefined, { memtable, lastSeq }: SealedMemtable): void => {
   if (last === undefined) return;
   mustAscend('memtables are flushed in order', last.memtable.number + 1, memtable.number);

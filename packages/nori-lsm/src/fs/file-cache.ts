@@ -1,33 +1,32 @@
-// Bounds how many table files are open. Tables that are in use stay ready to be read, with what they pin in memory; of their files, the one that was
-// not read for longest gives up its descriptor when another one is to be opened, and is opened again by its path when it is read.
-//
-//   a read ─► RestingFile ─► its descriptor, or a new one ◄─ room made by a clock's hand, which passes files read since it last came
-//
-// Only for files that never change and keep their names while they are in use. That another file stands under the name is noticed.
 import { type File, type FileSystem, IoError, nodeFileSystem, type OpenMode } from 'nori-io';
 import { codeOf, type LsmError } from '../base/errors.js';
 import { withOpening } from './with-opening.js';
 
-/** Makes the error for a file that is no longer at its path when it is to be opened again. */
+/** Creates the error for a file that is gone or replaced when it is reopened. */
 export type MissingFileError = (path: string, cause: unknown) => LsmError;
 
-/** See the top of the file. */
+/**
+ * Limits the number of open table files. Unlike LevelDB's table cache it evicts only the descriptor: a table's index
+ * and filter stay in memory. Eviction uses the clock algorithm, and the next read reopens the file by its path.
+ *
+ * Files must be immutable and keep their names while in use. A replaced file is detected by its modification time.
+ */
 export class FileCache {
   readonly max: number;
-  /** Files that have a descriptor, in no order. */
+  /** Files that have a descriptor, in no particular order. */
   readonly #open: CachedFile[] = [];
   #hand = 0;
-  /** Those being opened now. */
+  /** Opens in flight. */
   #opening = 0;
-  /** How many descriptors were given up so far. */
+  /** Total number of evictions. */
   #evictions = 0;
 
-  /** @param max so many at a time; more only while awaited reads hold them */
+  /** @param max the limit. It is exceeded only while asynchronous reads use the descriptors. */
   constructor(max: number) {
     this.max = max;
   }
 
-  /** `fs`, but where the system has no descriptor left, opening a file takes some from tables. */
+  /** Wraps `fs` so that an open evicts table files and retries if the process is out of descriptors. */
   withEviction(fs: FileSystem): FileSystem {
     return withOpening(fs, {
       open: (path, mode) => this.#tryOpen(fs, path, mode),
@@ -35,7 +34,7 @@ export class FileCache {
     });
   }
 
-  /** As {@link OpenFiles.withRoom}; and files that are opened with `read` are bounded. */
+  /** As {@link FileCache.withEviction}. In addition, files opened with `read` join the cache. */
   bounded(fs: FileSystem, missing: MissingFileError): FileSystem {
     return withOpening(fs, {
       open: async (path, mode) => {
@@ -55,24 +54,24 @@ export class FileCache {
     });
   }
 
-  /** Closes such a share of the files, of those that can be spared, for others to be opened. Returns whether there were any. */
+  /** Evicts this fraction of the open files. Returns whether any were evicted. */
   evict(share = 0.5): boolean {
     return this.#closeUnused(Math.ceil(this.#open.length * share)) > 0;
   }
 
-  /** For a {@link RestingFile}: its new descriptor. */
+  /** Opens a descriptor for a {@link CachedFile}. */
   openSync(fs: FileSystem, path: string): File {
     this.makeRoom(1);
     return this.#tryOpenSync(fs, path, 'read');
   }
 
-  /** For a {@link RestingFile} that has a descriptor. */
+  /** Registers a file that has a descriptor. */
   add(file: CachedFile): void {
     file.index = this.#open.length;
     this.#open.push(file);
   }
 
-  /** For a {@link RestingFile} that is to have none. */
+  /** Unregisters a file that gives up its descriptor. */
   remove(file: CachedFile): void {
     const last = this.#open.pop()!;
     if (last === file) return;
@@ -86,16 +85,16 @@ export class FileCache {
     return added;
   }
 
-  /** Closes what is too much, if `more` are to be opened. */
+  /** Evicts files until `more` can be opened within the limit. */
   makeRoom(more: number): void {
     const count = this.#open.length + this.#opening + more;
     if (count > this.max) this.#closeUnused(count - this.max);
   }
 
-  /** Closes up to `count` files and returns how many. */
+  /** Evicts up to `count` files and returns how many. */
   #closeUnused(count: number): number {
     let closed = 0;
-    // The first round may only find files that were read since the last one.
+    // Two rounds, because the first may only clear reference bits.
     for (let steps = 2 * this.#open.length; steps > 0 && closed < count; steps--) {
       if (this.#hand >= this.#open.length) this.#hand = 0;
       const file = this.#open[this.#hand]!;
@@ -113,7 +112,7 @@ export class FileCache {
         return await fs.open(path, mode);
       } catch (error) {
         if (!isOutOfDescriptors(error)) throw error;
-        // Of several that fail at once, the first makes room for all.
+        // If several opens fail together, the first one evicts for all.
         if (this.#evictions === evictionsBefore && !this.evict()) throw error;
       }
     }
@@ -130,7 +129,7 @@ export class FileCache {
   }
 }
 
-/** True if the process, or the system, has as many files open as it may. */
+/** True if the process or the system has reached its limit of open files. */
 export const isOutOfDescriptors = (error: unknown): boolean => codeOf(error) === 'IO_TOO_MANY_FILES';
 
 interface Origin {
@@ -139,16 +138,16 @@ interface Origin {
   readonly missing: MissingFileError;
 }
 
-/** An open file that may be without a descriptor between two reads. */
+/** A file whose descriptor may be closed between reads. */
 class CachedFile implements File {
   readonly path: string;
-  /** Where {@link OpenFiles} has it. */
+  /** Its index in the cache's list. */
   index = 0;
   readonly #origin: Origin;
-  /** Undefined while it rests, and once it is closed. */
+  /** Undefined while evicted, and once closed. */
   #file: File | undefined;
   #isReferenced = true;
-  /** Awaited calls that use the descriptor. */
+  /** Asynchronous calls in flight on the descriptor. */
   #uses = 0;
   #modifiedMs: number | undefined;
   #isClosed = false;
@@ -159,7 +158,7 @@ class CachedFile implements File {
     this.#origin = origin;
   }
 
-  /** Gives up the descriptor, unless it is in use or was used since this was last asked. */
+  /** Closes the descriptor, unless it is in use or was read since the last attempt. */
   tryEvict(): boolean {
     const file = this.#file!;
     if (this.#uses > 0) return false;
@@ -173,7 +172,7 @@ class CachedFile implements File {
       this.#modifiedMs = file.modifiedMsSync?.();
       file.closeSync();
     } catch {
-      // Nothing was written that could be lost.
+      // The file is read-only, so a failed close loses nothing.
     }
     return true;
   }
@@ -232,7 +231,7 @@ class CachedFile implements File {
     try {
       return await work(file);
     } finally {
-      // Tables are opened several at once, and none can rest meanwhile.
+      // Tables are opened concurrently and cannot be evicted while in use, so enforce the limit now.
       if (--this.#uses === 0) this.#origin.files.makeRoom(0);
     }
   }
@@ -252,7 +251,7 @@ class CachedFile implements File {
     } catch (error) {
       throw codeOf(error) === 'IO_NOT_FOUND' ? missing(path, error) : error;
     }
-    // Who puts another database in the place of this one has tables of the same names, which may even be of the same shape.
+    // If the database was replaced by another, its tables have the same names and may have the same sizes.
     if (file.modifiedMsSync?.() !== this.#modifiedMs) {
       file.closeSync();
       throw missing(path, undefined);
@@ -264,18 +263,21 @@ class CachedFile implements File {
 }
 
 const LIMITS = '/proc/self/limits';
-/** That of Windows; macOS allows more. */
+/** The limit on Windows. macOS allows more. */
 const LIMIT_ELSEWHERE = 8192;
-/** What Node, its threads, the log and background work have open. */
+/** Descriptors reserved for Node, its threads, the WAL and background tasks. */
 const OTHERS = 64;
 const TABLES_MIN = 8;
 
 let shared: FileCache | undefined;
 
-/** The bound that all databases share which have none of their own. */
+/** The cache shared by all databases in the process that do not set `maxOpenFiles`. */
 export const sharedFileCache = (): FileCache => (shared ??= new FileCache(tableFileLimit(readLimits())));
 
-/** Half of what is left is the application's. @param limits the text of /proc/self/limits; undefined: there is none */
+/**
+ * Leaves half of the remaining descriptors to the application.
+ * @param limits the contents of /proc/self/limits, if it exists
+ */
 export const tableFileLimit = (limits: string | undefined): number => {
   const soft = /^Max open files +(\d+|unlimited) /m.exec(limits ?? '')?.[1];
   if (soft === 'unlimited') return Number.POSITIVE_INFINITY;
@@ -283,7 +285,7 @@ export const tableFileLimit = (limits: string | undefined): number => {
   return Math.max(TABLES_MIN, Math.floor((limit - OTHERS) / 2));
 };
 
-/** Node has raised the limit as far as it may by the time this runs. */
+/** Node raises the soft limit at startup, before this runs. */
 const readLimits = (): string | undefined => {
   try {
     const file = nodeFileSystem.openSync(LIMITS, 'read');

@@ -1,6 +1,6 @@
-// Files in a directory that are not of a database of ours: those that do no harm, and those by which other stores are known.
+// Recognizes files that do not belong to a nori-lsm database: system files, and those of other stores.
 
-/** What systems and tools leave in a folder that people call empty, beside files whose names begin with a dot. */
+/** Files that operating systems and tools leave in an otherwise empty directory, besides dotfiles. */
 const LEFT_BY_SYSTEMS = new Set([
   'lost+found',
   'thumbs.db',
@@ -11,7 +11,7 @@ const LEFT_BY_SYSTEMS = new Set([
   '@eadir',
 ]);
 
-/** True of a file that is no content of a folder: a database, or a copy of one, can be made beside it. */
+/** True for a file that does not make a directory count as non-empty. */
 export const isIgnorable = (name: string): boolean => name.startsWith('.') || LEFT_BY_SYSTEMS.has(name.toLowerCase());
 
 const LEVELDB_CURRENT = /^MANIFEST-\d+\s*$/;
@@ -19,8 +19,8 @@ const LEVELDB_FILES = /^(LOG|LOG\.old|\d+\.(ldb|log))$/;
 const ROCKSDB_FILES = /^(IDENTITY|OPTIONS-\d+|\d+\.blob)$/;
 
 /**
- * What other store a directory is of, and what to do; undefined if it is known for none.
- * @param current what its file CURRENT says, if it has one
+ * Returns a message that names the store a directory belongs to and what to do; undefined if none is recognized.
+ * @param current the contents of its CURRENT file, if any
  */
 export const describeForeignStore = (
   dir: string,

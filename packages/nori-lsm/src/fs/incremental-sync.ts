@@ -1,10 +1,10 @@
-// Spreads the write-back of tables: a file system that data-syncs each file it creates every so many bytes. Else a table's
-// bytes gather in the page cache until the table is complete, and its one long sync holds up the log's, which shares the disk.
-// Only for the synchronous calls of a worker thread; a failed sync fails the write that ran into it, and with it the table.
+// Syncs tables incrementally while they are written, like RocksDB's bytes_per_sync. Otherwise a table accumulates in
+// the page cache, and its one long sync delays the WAL's syncs on the same disk. Only synchronous writes are covered. A
+// failed sync fails the write that triggered it, and so the table.
 import type { File, FileSystem } from 'nori-io';
 import { withOpening } from './with-opening.js';
 
-/** `fs`, but files opened with `create` are synced in steps. */
+/** Wraps `fs` so that files opened with `create` are synced every `stepBytes`. */
 export const withIncrementalSync = (fs: FileSystem, stepBytes: number): FileSystem =>
   withOpening(fs, {
     openSync: (path, mode) => {

@@ -1,7 +1,6 @@
-// A file system that is another one but for how it opens files.
 import type { FileSystem } from 'nori-io';
 
-/** `fs` with these methods in place of its own. */
+/** Wraps `fs`, overriding how it opens files. */
 export const withOpening = (fs: FileSystem, opening: Partial<Pick<FileSystem, 'open' | 'openSync'>>): FileSystem => ({
   open: (path, mode) => fs.open(path, mode),
   openSync: (path, mode) => fs.openSync(path, mode),

@@ -1,13 +1,14 @@
-// A chained batch of abstract-level that has the bytes of each call at once, as that of classic-level has: callers use one Buffer for many keys.
 import { AbstractChainedBatch } from 'abstract-level';
 import type { BatchOperation } from '../base/types.js';
 import { ownBytes, type Stored } from './encoding.js';
 import { deletionOf, putOf } from './plain-batch.js';
 
-/** Writes operations together. */
+/** Writes operations atomically. */
 type Write<Options> = (operations: readonly BatchOperation[], options: Options) => Promise<void>;
 
-/** See the top of the file. */
+/**
+ * A chained batch that copies its arguments immediately, as classic-level does. Callers reuse one Buffer for many keys.
+ */
 export class LevelChainedBatch<TDatabase, K, V, Options> extends AbstractChainedBatch<TDatabase, K, V> {
   readonly #writeAll: Write<Options>;
   #operations: BatchOperation[] = [];

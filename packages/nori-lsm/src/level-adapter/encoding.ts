@@ -1,17 +1,17 @@
-// What abstract-level hands over and takes back: strings, Buffers or Uint8Arrays, as its encodings ask for.
+// Converts between bytes and the formats of abstract-level: strings, Buffers and Uint8Arrays.
 import { Buffer } from 'node:buffer';
 import { isBytes } from 'nori-io';
 import type { Bytes } from '../base/types.js';
 
-/** The formats that the store takes as they are; abstract-level makes all its encodings of these. */
+/** The formats that the store supports natively. abstract-level transcodes all other encodings to these. */
 export type Format = 'utf8' | 'buffer' | 'view';
 
 /** A key or value in one of the formats. */
 export type Stored = string | Buffer | Uint8Array;
 
 /**
- * A key or value in a format, as the caller's own: `bytes` may be shared with others. Its memory is its own, too, not that of a pool: callers
- * give it to streams and threads, which take all of it.
+ * Converts possibly shared `bytes` to a private copy in `format`. The copy does not come from a pool, because callers
+ * may transfer its whole buffer to a stream or thread.
  */
 export const decode = (bytes: Uint8Array, format: Format): Stored => {
   if (format === 'utf8') return asBuffer(bytes).toString();
@@ -19,23 +19,23 @@ export const decode = (bytes: Uint8Array, format: Format): Stored => {
   return format === 'view' ? own : asBuffer(own);
 };
 
-/** As {@link decode}, of bytes that nobody else has. */
+/** As {@link decode}, without a copy, for bytes that are not shared. */
 export const decodeOwn = (bytes: Uint8Array, format: Format): Stored => {
   if (format === 'view') return bytes;
   return format === 'utf8' ? asBuffer(bytes).toString() : asBuffer(bytes);
 };
 
 /**
- * A key, in which half a character becomes U+FFFD as it does in all stores of abstract-level: who cuts texts to make keys of them finds them again, here
- * and in a database that was imported.
+ * Replaces lone surrogates in a string key with U+FFFD, as other abstract-level stores do. Keys made from truncated
+ * strings therefore stay readable, also in an imported database.
  */
 export const keyOf = <T extends Bytes>(key: T): T =>
   typeof key === 'string' ? ((key as string & { toWellFormed(): string }).toWellFormed() as T) : key;
 
-/** What a caller has given, with a copy of it if it is bytes, which he may change or transfer. */
+/** Copies an argument if it is bytes, which the caller may modify or transfer. */
 export const ownBytes = <T>(given: T): T => (isBytes(given) ? (Uint8Array.prototype.slice.call(given) as T) : given);
 
-/** As {@link ownBytes}, of the key and the value of each operation of a batch. */
+/** As {@link ownBytes}, for the keys and values of a batch. */
 export const ownOperations = (given: unknown): unknown =>
   Array.isArray(given)
     ? given.map((each) => {
@@ -45,7 +45,7 @@ export const ownOperations = (given: unknown): unknown =>
       })
     : given;
 
-/** As {@link ownBytes}, of what a read or `clear` is given first: a key, keys, or options with bounds. */
+/** As {@link ownBytes}, for the first argument of a read or `clear`: a key, keys, or options with bounds. */
 export const ownArgument = (given: unknown): unknown => {
   if (typeof given !== 'object' || given === null || isBytes(given)) return ownBytes(given);
   if (Array.isArray(given)) return given.map(ownBytes);

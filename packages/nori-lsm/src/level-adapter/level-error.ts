@@ -1,4 +1,4 @@
-// Errors as users of abstract-level know them: the codes of classic-level where there is one, else those of nori-lsm.
+// Translates errors for users of abstract-level. Uses the code of classic-level if there is one, else that of nori-lsm.
 import type { LsmErrorCode } from '../base/errors.js';
 import { LsmError } from '../base/errors.js';
 
@@ -15,7 +15,7 @@ const CODES: Partial<Record<LsmErrorCode, string>> = {
   LSM_CLOSED: 'LEVEL_DATABASE_NOT_OPEN',
 };
 
-/** An error with a code of the family; `cause` is the {@link LsmError}, which tells more. */
+/** An error with a `LEVEL_` code. Its `cause` is the original {@link LsmError}, if any. */
 class LevelError extends Error {
   readonly code: string;
 
@@ -25,7 +25,7 @@ class LevelError extends Error {
   }
 }
 
-/** Named as the platform's. */
+/** Has the same name as the platform's abort error. */
 class AbortError extends LevelError {
   constructor(cause: unknown) {
     super('LEVEL_ABORTED', 'Operation has been aborted', { cause });
@@ -36,10 +36,10 @@ class AbortError extends LevelError {
 export const levelError = (code: string, message: string, cause?: unknown): Error =>
   new LevelError(code, message, cause === undefined ? undefined : { cause });
 
-/** The error of an operation that a signal ended. */
+/** The error of an aborted operation. */
 export const abortError = (signal: AbortSignal): Error => new AbortError(signal.reason);
 
-/** What the store threw, for users of abstract-level. */
+/** Translates an `LsmError`. Other values are returned unchanged. */
 export const levelErrorOf = (thrown: unknown): unknown => {
   if (!(thrown instanceof LsmError)) return thrown;
   return new LevelError(CODES[thrown.code] ?? thrown.code, thrown.message, { cause: thrown });

@@ -1,8 +1,3 @@
-// An iterator of abstract-level over a cursor. It sees the database as it was when it was made, and reads in slices: long reads give
-// others their turn, and look at the signal, every few milliseconds.
-//
-// `for await` of abstract-level goes through its `next`, which costs more than the entry it fetches. Where that has nothing to look after (a
-// limit, a signal, an explicit snapshot, another read that is under way) it is left out: see `#walk`.
 import { AbstractIterator } from 'abstract-level';
 import type { Clock } from 'nori-io';
 import { compareKeys, toBytes } from '../base/bytes.js';
@@ -13,10 +8,10 @@ import type { DbCursor } from '../read/db-cursor.js';
 import { decode, decodeOwn, type Format, keyOf, type Stored } from './encoding.js';
 import { abortError, levelError, levelErrorOf } from './level-error.js';
 
-/** Bounds, in whichever of the formats, and the direction. */
+/** Bounds, in any format, and the direction. */
 export type LevelRange = Pick<RangeOptions, 'gte' | 'gt' | 'lte' | 'lt' | 'reverse'>;
 
-/** As abstract-level hands them over. */
+/** Iterator options as abstract-level passes them. */
 export interface LevelIteratorOptions extends LevelRange {
   readonly limit: number;
   readonly keys: boolean;
@@ -27,19 +22,19 @@ export interface LevelIteratorOptions extends LevelRange {
   readonly snapshot?: object | undefined;
 }
 
-/** What an iterator reads from; the cursor is its own, and stands nowhere yet. */
+/** The iterator takes ownership of the cursor, which is unpositioned. */
 export interface LevelIteratorSource {
   readonly cursor: DbCursor;
   readonly range: KeyRange;
   readonly clock: Clock;
 }
 
-/** An encoding of abstract-level, as far as it is needed here. */
+/** The part of an abstract-level encoding that is used here. */
 interface Decoder<T> {
   decode(stored: Stored): T;
 }
 
-/** Where abstract-level puts the encodings of an iterator among its options; its types do not tell. */
+/** The symbols under which abstract-level passes an iterator's encodings. Its types do not declare them. */
 const { keyEncoding: KEY_ENCODING, valueEncoding: VALUE_ENCODING } = AbstractIterator as unknown as {
   readonly keyEncoding: unique symbol;
   readonly valueEncoding: unique symbol;
@@ -47,7 +42,13 @@ const { keyEncoding: KEY_ENCODING, valueEncoding: VALUE_ENCODING } = AbstractIte
 
 type Entry = [key: Stored | undefined, value: Stored | undefined];
 
-/** See the top of the file. */
+/**
+ * An abstract-level iterator over a cursor. It sees the database as of its creation. Long reads yield to the event loop
+ * and check the abort signal every few milliseconds.
+ *
+ * The inherited `for await` calls `next`, which costs more than fetching the entry. `#walk` bypasses it if there is no
+ * limit, signal, explicit snapshot or concurrent read.
+ */
 export class LevelIterator<TDatabase, K, V> extends AbstractIterator<TDatabase, K, V> {
   readonly #clock: Clock;
   readonly #cursor: DbCursor;
@@ -57,13 +58,13 @@ export class LevelIterator<TDatabase, K, V> extends AbstractIterator<TDatabase, 
   readonly #signal: AbortSignal | undefined;
   readonly #keyDecoder: Decoder<K> | undefined;
   readonly #valueDecoder: Decoder<V> | undefined;
-  /** No call needs looking after: see the top of the file. */
+  /** True if `for await` can take the fast path. */
   readonly #isPlain: boolean;
-  /** Entries that `#walk` gave, which abstract-level does not know of. */
+  /** Entries returned by `#walk`, which abstract-level has not counted. */
   #walked = 0;
   #isReading = false;
   #isClosing = false;
-  /** The cursor has yet to go to its first entry: an iterator that seeks at once never has to. */
+  /** The cursor is not positioned yet. An iterator that seeks first never pays for `first`. */
   #isFresh = true;
   /** The target of the last seek lies outside the range. */
   #isOutside = false;
@@ -141,7 +142,7 @@ export class LevelIterator<TDatabase, K, V> extends AbstractIterator<TDatabase, 
     this.#cursor.close();
   }
 
-  /** What `for await` gives. Each step is as one of `next`, which is left what it refuses, and what takes longer. */
+  /** The fast path of `for await`. Falls back to `next` for calls that must be rejected or that have to wait. */
   async *#walk(): AsyncGenerator<[K, V], void, unknown> {
     try {
       const slice = new TimeSlice(this.#clock);
@@ -162,7 +163,7 @@ export class LevelIterator<TDatabase, K, V> extends AbstractIterator<TDatabase, 
     if (entry === undefined) return undefined;
     const [key, value] = entry;
     try {
-      // Encodings give keys and values of other types than the store's: the entry is that of abstract-level from here on.
+      // Decode in place. From here on the entry holds the caller's types.
       if (key !== undefined) entry[0] = this.#keyDecoder!.decode(key) as Stored;
       if (value !== undefined) entry[1] = this.#valueDecoder!.decode(value) as Stored;
     } catch (error) {
@@ -183,7 +184,7 @@ export class LevelIterator<TDatabase, K, V> extends AbstractIterator<TDatabase, 
     }
   }
 
-  /** True if the cursor has come to its next entry, or to the end. */
+  /** True if the cursor has reached its next entry or the end. */
   #isPositioned(): boolean {
     if (this.#isFresh) {
       this.#isFresh = false;
@@ -192,7 +193,7 @@ export class LevelIterator<TDatabase, K, V> extends AbstractIterator<TDatabase, 
     return !this.#cursor.isUnderWay;
   }
 
-  /** Brings the cursor to its next entry: past all that is deleted before that, which may be much. */
+  /** Resumes the cursor until its move is complete. It may have to skip many deleted entries. */
   async #finishMove(slice: TimeSlice): Promise<void> {
     while (this.#cursor.isUnderWay) {
       if (slice.isOver()) await this.#pause(slice);
@@ -230,7 +231,7 @@ export class LevelIterator<TDatabase, K, V> extends AbstractIterator<TDatabase, 
     }
   }
 
-  /** Gives whoever aborts right after the call the chance to. */
+  /** Waits one microtask, so that an abort immediately after the call is noticed. */
   async #checkSignal(signal: AbortSignal): Promise<void> {
     await undefined;
     if (signal.aborted) throw abortError(signal);

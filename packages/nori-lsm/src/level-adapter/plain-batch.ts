@@ -1,14 +1,14 @@
-// Most batches hold puts and deletes of the database's own, in its own encodings. abstract-level clones each operation twice, for hooks,
-// listeners and sublevels that are not there: such batches are turned into the store's here instead.
+// The fast path for batches without hooks, listeners, sublevels or per-operation encodings. abstract-level would clone
+// each operation twice to support those.
 import type { BatchOperation } from '../base/types.js';
 import { keyOf, type Stored } from './encoding.js';
 
-/** An encoding of abstract-level, as far as it is needed here. */
+/** The part of an abstract-level encoding that is used here. */
 interface Encoder {
   encode(data: unknown): Stored;
 }
 
-/** What a caller may have put into an operation. */
+/** An operation before validation. */
 interface GivenOperation {
   readonly type: unknown;
   readonly key: unknown;
@@ -18,10 +18,10 @@ interface GivenOperation {
 
 const OTHERS = ['sublevel', 'keyEncoding', 'valueEncoding'] as const;
 
-/** True if options of a batch ask for nothing that abstract-level has to see to. */
+/** True if the options name no sublevel or encoding. */
 export const arePlainOptions = (options: object): boolean => !OTHERS.some((name) => name in options);
 
-/** The store's operations; undefined if one of the caller's is not plain, or not right: abstract-level is to see to all of them. */
+/** Converts the operations. Returns undefined if any is invalid or not plain; abstract-level then handles the batch. */
 export const plainBatch = (
   operations: readonly unknown[],
   keyEncoding: Encoder,
@@ -40,11 +40,11 @@ export const plainBatch = (
   return batch;
 };
 
-/** A put for the store, which knows more that an operation can say than callers of abstract-level mean by the same names. */
+/** Builds a put from known fields only, so that a caller's extra fields are not read as nori-lsm options. */
 export const putOf = (key: Stored, value: Stored, ttlMs: number | undefined): BatchOperation => {
   const put = { type: 'put', key: keyOf(key), value } as const;
   return ttlMs === undefined ? put : { ...put, ttlMs };
 };
 
-/** A delete, as {@link putOf}. */
+/** Builds a delete; see {@link putOf}. */
 export const deletionOf = (key: Stored): BatchOperation => ({ type: 'delete', key: keyOf(key) });

@@ -1,8 +1,11 @@
-// The directory of a database and the file CURRENT, which names the manifest.
+// The database directory and its CURRENT file, which names the manifest.
 //
-//   CURRENT          "nori-lsm <format version>\n" "MANIFEST-000001\n" "<CRC32C of the lines before, 8 hex digits>\n"
-//   MANIFEST-000001  see manifest-records.ts        000002.sst …  tables        wal/  the own log        LOCK  while open
-//   lost/            what a repair has replaced or given up, see repair.ts
+//   CURRENT          "nori-lsm <format version>\n" "MANIFEST-000001\n" "<CRC32C of those lines, 8 hex digits>\n"
+//   MANIFEST-000001  see manifest-records.ts
+//   000002.sst …     tables
+//   wal/             the write-ahead log
+//   LOCK             exists while the database is open
+//   lost/            files that a repair replaced or could not salvage
 //
 // CURRENT is replaced by writing CURRENT.tmp, syncing it, renaming it and syncing the directory.
 import { crc32c, type FileSystem } from 'nori-io';
@@ -13,18 +16,18 @@ import { FORMAT_VERSION } from './manifest-records.js';
 
 const CURRENT = 'CURRENT';
 const CURRENT_TMP = 'CURRENT.tmp';
-/** Name of the lock file; nori-io puts its helpers beside it under longer names. */
+/** Name of the lock file. nori-io creates auxiliary files whose names start with it. */
 export const LOCK_FILE = 'LOCK';
-/** Name of the folder of the own log. */
+/** Name of the WAL directory. */
 export const LOG_DIR = 'wal';
 
-/** How CURRENT begins. */
+/** The first line of CURRENT. */
 const OURS = /^nori-lsm (\d{1,9})\n/;
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder('utf-8', { fatal: true });
 
-/** Name of the folder for what a repair has replaced or given up, see repair.ts. */
+/** Name of the directory for files that a repair replaced or could not salvage. */
 export const LOST_DIR = 'lost';
 
 /** File name of a manifest. */
@@ -36,14 +39,14 @@ export const manifestNumber = (name: string): number | undefined =>
 
 const isLockName = (name: string): boolean => name === LOCK_FILE || name.startsWith(`${LOCK_FILE}.`);
 
-/** What a directory is, found without changing anything in it. */
+/** The result of {@link inspectDirectory}. */
 export type DirectoryState =
   | { readonly kind: 'missing' }
   | { readonly kind: 'empty'; readonly names: readonly string[] }
   | { readonly kind: 'database'; readonly names: readonly string[]; readonly manifest: number };
 
 /**
- * Looks at a directory.
+ * Classifies a directory without changing it.
  * @throws LsmError `LSM_NOT_A_DATABASE`, `LSM_CORRUPT_MANIFEST`, `LSM_UNSUPPORTED_VERSION`
  */
 export const inspectDirectory = async (fs: FileSystem, dir: string): Promise<DirectoryState> => {
@@ -54,7 +57,7 @@ export const inspectDirectory = async (fs: FileSystem, dir: string): Promise<Dir
   }
   const names = await fs.readdir(dir);
   if (names.includes(CURRENT)) return { kind: 'database', names, manifest: await readCurrent(fs, dir) };
-  // A crash while the database was being created leaves a first manifest at most: nothing was ever acknowledged.
+  // A crash during creation leaves at most the first manifest, and no write was acknowledged.
   const others = names.filter(
     (name) =>
       !isLockName(name) && name !== CURRENT_TMP && name !== manifestName(1) && name !== LOG_DIR && !isIgnorable(name),
@@ -79,17 +82,17 @@ export const inspectDirectory = async (fs: FileSystem, dir: string): Promise<Dir
   throw new LsmError('LSM_NOT_A_DATABASE', what, { file: dir });
 };
 
-/** @throws LsmError `LSM_NOT_A_DATABASE` if a directory is known for one of another store */
+/** @throws LsmError `LSM_NOT_A_DATABASE` if the directory is recognized as that of another store */
 export const rejectForeignStore = async (fs: FileSystem, dir: string): Promise<void> => {
   const names = await fs.readdir(dir);
-  // One that cannot be read may be ours, and damaged.
+  // An unreadable CURRENT may be a corrupt one of ours.
   const current = names.includes(CURRENT) ? await readWhole(fs, `${dir}/${CURRENT}`).then(decode, () => '') : undefined;
   if (current !== undefined && OURS.test(current)) return;
   const what = describeForeignStore(dir, names, current);
   if (what !== undefined) throw new LsmError('LSM_NOT_A_DATABASE', what, { file: dir });
 };
 
-/** Writes the next CURRENT, which is to name manifest `number`, beside the one in force. */
+/** Writes and syncs CURRENT.tmp, naming manifest `number`. */
 export const prepareCurrent = async (fs: FileSystem, dir: string, number: number): Promise<void> => {
   const lines = `nori-lsm ${FORMAT_VERSION}\n${manifestName(number)}\n`;
   const text = encoder.encode(`${lines}${checksumOf(lines)}\n`);
@@ -104,7 +107,7 @@ export const prepareCurrent = async (fs: FileSystem, dir: string, number: number
   }
 };
 
-/** Puts the prepared CURRENT in force, durably. If it fails, either may be in force. */
+/** Durably replaces CURRENT with CURRENT.tmp. After a failure either one may be in effect. */
 export const switchCurrent = async (fs: FileSystem, dir: string): Promise<void> => {
   await fs.rename(`${dir}/${CURRENT_TMP}`, `${dir}/${CURRENT}`);
   await fs.syncDir(dir);

@@ -1,4 +1,4 @@
-// What the manifest knows of keyspaces: named sets of keys of one database, with settings of their own (docs/formats/manifest.md, "Keys").
+// Keyspaces as the manifest records them (docs/formats/manifest.md, "Keys").
 import { type Compression, codecFor } from 'nori-io';
 import { LONE_SURROGATE } from '../base/bytes.js';
 import { LsmError } from '../base/errors.js';
@@ -10,7 +10,7 @@ const NAME_BYTES_MAX = 255;
 
 /** One keyspace. */
 export interface KeyspaceMeta {
-  /** From 1 on; never used twice. */
+  /** Starts at 1 and is never reused. */
   readonly id: number;
   readonly name: string;
   readonly settings: KeyspaceSettings;
@@ -27,7 +27,7 @@ export const checkKeyspaceName = (name: string): string => {
   );
 };
 
-/** @throws LsmError `LSM_INVALID_OPTIONS` naming the setting and what is allowed */
+/** @throws LsmError `LSM_INVALID_OPTIONS` naming the setting and its allowed values */
 export const checkKeyspaceSettings = (settings: KeyspaceSettings): KeyspaceSettings => {
   const { compression, blockBytes, bloomBitsPerKey, ttlMs } = settings;
   if (compression !== undefined) checkCompression(compression);
@@ -42,7 +42,7 @@ export const checkKeyspaceSettings = (settings: KeyspaceSettings): KeyspaceSetti
   };
 };
 
-/** How tables of keyspaces are written whose settings make others than `base`. */
+/** The table settings of those keyspaces that differ from `base`. */
 export const keyspaceTables = (
   keyspaces: Iterable<KeyspaceMeta>,
   base: TableSettings,
@@ -58,7 +58,10 @@ export const keyspaceTables = (
     return isBase ? [] : [[id, { blockBytes, bloomBitsPerKey, compression }] as const];
   });
 
-/** The number of the next keyspace. @throws LsmError `LSM_INVALID_ARGUMENT` if there is none left */
+/**
+ * The next keyspace ID.
+ * @throws LsmError `LSM_INVALID_ARGUMENT` if the IDs are exhausted
+ */
 export const nextKeyspaceId = (last: number): number => {
   if (last < KEYSPACE_ID_MAX) return last + 1;
   const message = `A database can have had ${KEYSPACE_ID_MAX} keyspaces in its life, and this one has. Copy it into a new one.`;

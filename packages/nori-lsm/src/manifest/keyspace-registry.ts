@@ -1,5 +1,3 @@
-// The keyspaces of an open database by name, and what each means for those who read and write: how its keys are stored, how long its
-// entries live.
 import { LsmError } from '../base/errors.js';
 import { type KeyCodec, namedKeys } from '../base/key-codec.js';
 import type { KeyspaceSettings } from '../base/types.js';
@@ -7,16 +5,16 @@ import type { KeyspaceMeta } from './keyspace-meta.js';
 
 /** One keyspace of an open database. */
 export interface KeyspaceState {
-  /** Empty: the default keyspace. */
+  /** Empty for the default keyspace. */
   readonly name: string;
   readonly keys: KeyCodec;
-  /** As the database keeps them; replaced when they change. */
+  /** Replaced when the settings change. */
   settings: KeyspaceSettings;
-  /** It was dropped, or is being dropped: whoever still has it is refused. */
+  /** Set once a drop has started. Operations on the keyspace are then rejected. */
   isDropped: boolean;
 }
 
-/** See the top of the file. */
+/** The keyspaces of an open database, by name. */
 export class KeyspaceRegistry {
   readonly default: KeyspaceState;
   readonly #named = new Map<string, KeyspaceState>();
@@ -44,13 +42,13 @@ export class KeyspaceRegistry {
     return scope;
   }
 
-  /** @throws LsmError `LSM_UNKNOWN_KEYSPACE` if the keyspace was dropped, or is of another database */
+  /** @throws LsmError `LSM_UNKNOWN_KEYSPACE` if the keyspace was dropped or belongs to another database */
   assertKnown(scope: KeyspaceState): void {
     const isKnown = scope === this.default || this.#named.get(scope.name) === scope;
     if (!isKnown || scope.isDropped) throw unknownKeyspace(scope.name);
   }
 
-  /** Takes note of a keyspace, or of its new settings. */
+  /** Adds a keyspace or updates its settings. */
   set({ id, name, settings }: KeyspaceMeta): KeyspaceState {
     const known = this.#named.get(name);
     if (known?.keys.id === id) {
@@ -62,15 +60,14 @@ export class KeyspaceRegistry {
     return scope;
   }
 
-  /** Forgets a keyspace that is dropped. */
+  /** Removes a dropped keyspace. */
   forget(scope: KeyspaceState): void {
     this.#named.delete(scope.name);
   }
 }
 
-/** What callers have of keyspaces, and what it stands for. */
+/** Maps public `Keyspace` objects to their state. */
 export const scopes = new WeakMap<object, KeyspaceState>();
 
-/** The error for whoever names a keyspace that is not there. */
 const unknownKeyspace = (name: string | undefined): LsmError =>
   new LsmError('LSM_UNKNOWN_KEYSPACE', `There is no keyspace ${JSON.stringify(name)}. openKeyspace creates it.`);

@@ -1,12 +1,12 @@
-// The file of the manifest: header and framed records, and how a reader tells a torn tail from lost data.
+// The framing of the manifest file.
 //
-//   header, 32 bytes:  "NORILSMM" | version u32 | flags u32 | number u64 | 4 bytes 0 | CRC32C of bytes 0–27
-//   record:            kind u8 | 3 bytes 0 | payload length u32 | payload CRC32C | CRC32C of the header | payload
+//   header, 32 bytes:  "NORILSMM" | version u32 | flags u32 | number u64 | 4 zero bytes | CRC32C of bytes 0–27
+//   record:            kind u8 | 3 zero bytes | payload length u32 | payload CRC32C | header CRC32C | payload
 //
-// Checksums of a record are salted with the number of the manifest and the record's offset. Records are written one at a
-// time, each made durable before it counts; then an acknowledgement record follows, not synced. So a bad record that
-// any valid record follows was once durable: that is corruption. One that nothing valid follows was never
-// acknowledged: it is cut off.
+// Record checksums are salted with the manifest's number and the record's offset. Each record is synced before it takes
+// effect, and is followed by an unsynced acknowledgement record. So an invalid record that is followed by a valid one
+// was once durable, and is corruption. An invalid record with no valid one after it is treated as a torn write and
+// discarded.
 import { crc32c, readU32LE, readU64LE, writeU32LE, writeU64LE } from 'nori-io';
 import { LsmError } from '../base/errors.js';
 
@@ -15,14 +15,13 @@ export const FORMAT_VERSION = 1;
 export const FILE_HEADER_BYTES = 32;
 export const RECORD_HEADER_BYTES = 16;
 
-/** Kinds of records: a change; the whole state; "all before is durable"; the same, and the database was closed. */
+/** Record kinds: a version edit; the whole state; "all earlier records are durable"; the same, on a clean close. */
 export const RECORD = { edit: 1, snapshot: 2, acknowledged: 3, closed: 4 } as const;
 const KIND_MAX = 4;
 
 const MAGIC = new TextEncoder().encode('NORILSMM');
 const NO_PAYLOAD = new Uint8Array(0);
 
-/** The first bytes of manifest `number`. */
 export const encodeFileHeader = (number: number): Uint8Array => {
   const header = new Uint8Array(FILE_HEADER_BYTES);
   header.set(MAGIC);
@@ -32,7 +31,6 @@ export const encodeFileHeader = (number: number): Uint8Array => {
   return header;
 };
 
-/** Checks the first bytes of manifest `number`. */
 const checkFileHeader = (bytes: Uint8Array, number: number, file: string): void => {
   const isMagic = bytes.length >= FILE_HEADER_BYTES && MAGIC.every((byte, i) => bytes[i] === byte);
   if (!isMagic || crc32c(bytes, 0, 28) !== readU32LE(bytes, 28) || readU64LE(bytes, 16) !== number) {
@@ -48,7 +46,7 @@ const checkFileHeader = (bytes: Uint8Array, number: number, file: string): void 
   }
 };
 
-/** A record for `offset` in manifest `number`. */
+/** Encodes a record for `offset` in manifest `number`. */
 export const encodeRecord = (
   number: number,
   offset: number,
@@ -72,14 +70,14 @@ export interface ManifestRecord {
   readonly payload: Uint8Array;
 }
 
-/** What is in the file of a manifest. */
+/** The records of a manifest file. */
 export interface ManifestScan {
   readonly records: readonly ManifestRecord[];
   /** Where the valid records end. */
   readonly end: number;
-  /** Bytes behind `end` that were never acknowledged. */
+  /** Length of the torn tail after `end`. */
   readonly tornBytes: number;
-  /** True if the last record says that the database was closed. */
+  /** True if the last record marks a clean close. */
   readonly isClosed: boolean;
 }
 
@@ -91,7 +89,10 @@ export const scanManifest = (bytes: Uint8Array, number: number, file: string): M
   return scan;
 };
 
-/** Reads the records from offset `from` on, where one began or the valid ones ended. @throws LsmError `LSM_CORRUPT_MANIFEST` */
+/**
+ * Reads the records from `from`, which must be a record boundary.
+ * @throws LsmError `LSM_CORRUPT_MANIFEST`
+ */
 export const scanRecords = (bytes: Uint8Array, number: number, from: number, file: string): ManifestScan => {
   const records: ManifestRecord[] = [];
   let offset = from;
@@ -124,8 +125,8 @@ const recordAt = (bytes: Uint8Array, number: number, offset: number): ManifestRe
 };
 
 /**
- * Acknowledgements are not synced: when one lies across two pages, a crash can keep of it only the part that shares a page
- * with the record behind it. A record without payload says nothing that the next one does not say too.
+ * Acknowledgements are not synced. If one spans two pages, a crash can keep only the part that shares a page with the
+ * next record. Skipping it is safe, because it has no payload.
  */
 const isLostAcknowledgement = (bytes: Uint8Array, number: number, offset: number): boolean =>
   offset > FILE_HEADER_BYTES && recordAt(bytes, number, offset + RECORD_HEADER_BYTES) !== undefined;

@@ -1,6 +1,3 @@
-// The log of the tree's changes. One change at a time: append, data sync, acknowledgement record, then it counts. When the
-// file has grown large, or a write to it failed, the next change goes into a new file as part of the whole state, and
-// CURRENT is switched. A file whose sync failed is never synced again: what the system then believes is unknown.
 import type { File, FileSystem } from 'nori-io';
 import { codeOf, LsmError } from '../base/errors.js';
 import { manifestName, prepareCurrent, readWhole, switchCurrent } from './directory.js';
@@ -19,22 +16,28 @@ import { decodeEdit, encodeEdit } from './version-edit-codec.js';
 const REWRITE_BYTES_MIN = 1024 * 1024;
 const REWRITE_RATIO = 4;
 
-/** The open manifest; one user at a time. */
+/**
+ * The append-only log of version edits. Edits are serialized: append, sync, apply, then write an acknowledgement.
+ *
+ * When the file has grown large, or a write to it failed, the next edit goes into a new file as part of a full
+ * snapshot, and CURRENT is switched. A file whose sync failed is never synced again, because the state of its cached
+ * pages is unknown.
+ */
 export class Manifest {
   readonly state: ManifestState;
   readonly #fs: FileSystem;
   readonly #dir: string;
   #number: number;
-  /** Largest number tried so far: a file that CURRENT might name is never touched again. */
+  /** The largest file number tried. A file that CURRENT might name is never overwritten. */
   #lastTried: number;
   #file: File | undefined;
   #end = 0;
-  /** Size of the file when it was begun. */
+  /** Size of the header and the initial snapshot. */
   #firstBytes = 0;
   #mustRewrite = false;
-  /** Files that CURRENT named once or may name after a failed switch; they go when the next switch is durable. */
+  /** Files that CURRENT named, or may name after a failed switch. They are deleted after the next durable switch. */
   readonly #obsolete: number[] = [];
-  /** Tables that records of a manifest that is not settled have removed. */
+  /** Tables removed by edits that are not yet known to be durable. */
   readonly #removed = new Set<number>();
   #queue: Promise<void> = Promise.resolve();
 
@@ -45,7 +48,7 @@ export class Manifest {
     this.state = state;
   }
 
-  /** Creates the first manifest of a database; or, for a repair, one in the place of manifest `before`, the newest there is. */
+  /** Creates the first manifest of a database or, in a repair, the successor of the newest manifest `before`. */
   static async create(fs: FileSystem, dir: string, edit: VersionEdit, before = 0): Promise<Manifest> {
     const state = new ManifestState();
     state.apply(edit);
@@ -55,9 +58,9 @@ export class Manifest {
   }
 
   /**
-   * Reads manifest `number` and makes it ready for changes. Unless the database was closed in order, that is a new file;
-   * there must be no manifests with higher numbers. If there is no space for a new file, the manifest is not
-   * {@link Manifest.isSettled settled}: it can be read, and the next change, or {@link Manifest.settle}, tries again.
+   * Opens manifest `number` for writing. No manifest with a higher number may exist. After an unclean shutdown it is
+   * rewritten to a new file. If there is no space for that, it is readable but not {@link Manifest.isSettled settled},
+   * and the next edit or {@link Manifest.settle} tries again.
    * @throws LsmError `LSM_CORRUPT_MANIFEST` with file and offset, `LSM_UNSUPPORTED_VERSION`
    */
   static async open(fs: FileSystem, dir: string, number: number): Promise<Manifest> {
@@ -76,8 +79,8 @@ export class Manifest {
   }
 
   /**
-   * As {@link Manifest.open}, changing nothing: what is read is all there is to it, and it takes no changes.
-   * @param known what an earlier call gave; it is brought up to date if it is of the same file. Not to be used any more if this fails
+   * Reads a manifest without changing anything. The result must not be appended to.
+   * @param known an earlier result, which is updated in place if it is of the same file. Discard it if this call fails.
    */
   static async read(fs: FileSystem, dir: string, number: number, known?: Manifest): Promise<Manifest> {
     if (known?.number !== number) return (await Manifest.#load(fs, dir, number)).manifest;
@@ -103,22 +106,25 @@ export class Manifest {
     return this.#number;
   }
 
-  /** False while it is not known that what was found when it was opened is durable. */
+  /** False until the state found at open is known to be durable. */
   get isSettled(): boolean {
     return this.#file !== undefined;
   }
 
-  /** True if a write failed since the last change: until the next one succeeds, opening may find what {@link Manifest.state} does not have. */
+  /**
+   * True after a failed write. Until the next write succeeds, the disk may hold an edit that {@link Manifest.state}
+   * lacks.
+   */
   get isIndeterminate(): boolean {
     return this.#mustRewrite;
   }
 
-  /** True if a crash may bring back the state in which this table was listed: then it must not be removed. */
+  /** True if a crash could restore a state that lists this table, so that it must not be deleted. */
   mayStillList(table: number): boolean {
     return this.#removed.has(table);
   }
 
-  /** Makes sure that what was found is durable, if there is space for it. */
+  /** Makes the state found at open durable, if there is space. */
   async settle(): Promise<void> {
     if (this.#file !== undefined) return;
     try {
@@ -129,8 +135,8 @@ export class Manifest {
   }
 
   /**
-   * Makes a change durable, then applies it to {@link Manifest.state}. If it fails, the state is as it was, and the change may be tried
-   * again; a crash before the next change succeeds may bring it about.
+   * Makes an edit durable, then applies it to {@link Manifest.state}. After a failure the state is unchanged and the
+   * edit may be retried. A crash before the next successful edit may still recover it.
    */
   append(edit: VersionEdit): Promise<void> {
     const done = this.#queue.then(() => this.#append(edit));
@@ -138,7 +144,7 @@ export class Manifest {
     return done;
   }
 
-  /** Notes that the database was closed in order, then closes the file. */
+  /** Records a clean close and closes the file. */
   async close(): Promise<void> {
     await this.#queue;
     const file = this.#file;
@@ -150,7 +156,7 @@ export class Manifest {
         await file.datasync();
       }
     } catch {
-      // Only spares the next open a rewrite.
+      // The record only saves the next open a rewrite.
     } finally {
       await file.close();
     }
@@ -159,7 +165,7 @@ export class Manifest {
   async #append(edit: VersionEdit): Promise<void> {
     const isLarge = this.#end > Math.max(REWRITE_BYTES_MIN, this.#firstBytes * REWRITE_RATIO);
     const file = this.#file;
-    // Nothing is written that could not be read again.
+    // Never write an edit that recovery would reject.
     this.state.check(edit);
     if (file === undefined || this.#mustRewrite || isLarge) return this.#rewrite(edit);
     const record = encodeRecord(this.#number, this.#end, RECORD.edit, encodeEdit(edit));
@@ -178,12 +184,12 @@ export class Manifest {
       await file.write([record], this.#end);
       this.#end += record.length;
     } catch {
-      // Not needed for safety of what is written; the next change goes to a new file.
+      // The edit is already durable. The next one goes to a new file.
       this.#mustRewrite = true;
     }
   }
 
-  /** Writes the whole state, with a change, to a new file and makes CURRENT name it. The state is changed once that has succeeded. */
+  /** Writes the state plus `edit` to a new file and switches CURRENT to it. Updates the state only on success. */
   async #rewrite(edit: VersionEdit = {}): Promise<void> {
     const fs = this.#fs;
     const number = ++this.#lastTried;
@@ -195,7 +201,7 @@ export class Manifest {
     const file = await fs.open(path, 'create');
     let maybeNamed = false;
     try {
-      // Neither counts before CURRENT is switched; by then both, and the name of this one, are durable.
+      // Neither file has any effect until CURRENT is switched, and by then both are durable.
       const written = writeDurably(file, [encodeFileHeader(number), record]);
       for (const each of await Promise.allSettled([written, prepareCurrent(fs, this.#dir, number)])) {
         if (each.status === 'rejected') throw each.reason;
@@ -205,7 +211,7 @@ export class Manifest {
       await switchCurrent(fs, this.#dir);
     } catch (error) {
       await file.close().catch(() => {});
-      // Tries must not fill a disk that is full already.
+      // Delete the file unless CURRENT may name it, so that retries do not use up more space.
       if (maybeNamed) this.#obsolete.push(number);
       else await fs.unlink(path).catch(() => {});
       throw error;
@@ -220,7 +226,7 @@ export class Manifest {
     this.#removed.clear();
     await this.#acknowledge(file);
     for (const old of this.#obsolete.splice(0)) {
-      // What cannot be removed now is removed when the database is next opened.
+      // If this fails, the next open deletes the file.
       await fs.unlink(`${this.#dir}/${manifestName(old)}`).catch(() => {});
     }
   }

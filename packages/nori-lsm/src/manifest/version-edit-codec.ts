@@ -1,5 +1,5 @@
-// Bytes of manifest records, as docs/formats/manifest.md lays them down. An edit is a list of fields, each
-// `id varint | length varint | bytes`. A reader skips an unknown field with an even id and refuses one with an odd id.
+// Encoding of version edits (docs/formats/manifest.md). An edit is a list of fields, each `id varint | length varint |
+// bytes`. A reader skips an unknown field with an even ID and rejects one with an odd ID.
 
 import type { Compression } from 'nori-io';
 import { readVarint, VarintCursor, varintSize, writeVarint } from 'nori-io';
@@ -10,7 +10,7 @@ import type { KeyspaceSettings } from '../base/types.js';
 import type { KeyspaceMeta } from './keyspace-meta.js';
 import type { AddedTable, RemovedTable, VersionEdit } from './version-edit.js';
 
-/** Field ids. Reserved for later versions: 21 removed mark. Never used again: `unused`. */
+/** Field IDs. 21 is reserved for removing a mark. */
 const FIELD = {
   nextNumber: 1,
   flushedSeq: 3,
@@ -19,7 +19,7 @@ const FIELD = {
   added: 9,
   removed: 11,
   mark: 13,
-  /** Where compaction of a level went last: was written, never needed. Skipped. */
+  /** Earlier versions stored a level's compaction pointer here. It is skipped, and the ID must not be reused. */
   unused: 15,
   keyspace: 17,
   range: 19,
@@ -30,18 +30,18 @@ const FIELD = {
   removedKeyspace: 31,
 } as const;
 
-/** Ids of further fields of a table. */
+/** IDs of the trailing fields of a table. */
 const TABLE_FIELD = { sequence: 1, cleanSeq: 2 } as const;
-/** Ids of the settings of a keyspace: a reader need not know them. */
+/** IDs of keyspace settings. They are even, so a reader may skip them. */
 const SETTING = { compression: 2, blockBytes: 4, bloomBitsPerKey: 6, ttlMs: 8 } as const;
 const COMPRESSIONS: readonly Compression[] = ['none', 'lz4', 'deflate', 'zstd'];
 
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 
-/** The only keyspace of this version. */
+/** The keyspace field of tables and range tombstones is always 0. Keyspaces are encoded in the keys. */
 const KEYSPACE_DEFAULT = 0;
 
-/** Appends bytes to a buffer that grows. */
+/** Appends to a growing buffer. */
 class Encoder {
   #buffer = new Uint8Array(256);
   #length = 0;
@@ -133,12 +133,12 @@ const encodeTable = (level: number, meta: TableMeta): Encoder => {
     .sized(meta.smallestKey)
     .sized(meta.largestKey);
   if (meta.sequence !== 0) out.number(TABLE_FIELD.sequence, meta.sequence);
-  // What is not newer than all entries says nothing.
+  // A cleanSeq at or below the oldest entry carries no information.
   if (meta.cleanSeq > meta.smallestSeq) out.number(TABLE_FIELD.cleanSeq, meta.cleanSeq);
   return out;
 };
 
-/** Reads bytes front to back; what does not fit is corruption. */
+/** Reads fields in order. Truncated input is corruption. */
 class Decoder {
   readonly #bytes: Uint8Array;
   readonly #cursor = new VarintCursor();
@@ -180,8 +180,8 @@ class Decoder {
 }
 
 /**
- * The edit in a record's payload.
- * @throws LsmError `LSM_CORRUPT_MANIFEST`, or `LSM_UNSUPPORTED_VERSION` for an unknown field that must be understood
+ * Decodes a record's payload.
+ * @throws LsmError `LSM_CORRUPT_MANIFEST`; `LSM_UNSUPPORTED_VERSION` for an unknown required field
  */
 export const decodeEdit = (payload: Uint8Array): VersionEdit => {
   const edit: { -readonly [Name in keyof VersionEdit]: VersionEdit[Name] } = {};
@@ -257,7 +257,7 @@ const decodeTable = (field: Decoder): AddedTable => {
     sequence: 0,
     cleanSeq: 0,
   };
-  // Later versions may append more fields, under the same rule.
+  // Trailing fields follow the same odd and even rule.
   while (!field.atEnd) {
     const id = field.varint();
     const further = new Decoder(field.sized());

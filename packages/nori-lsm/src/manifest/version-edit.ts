@@ -1,4 +1,4 @@
-// What one record of the manifest says, and the state that all of them make together. Encoding: manifest-codec.ts.
+// Version edits, and the state that results from applying them.
 import { checkBytes, copyOf } from '../base/bytes.js';
 import { invalid, LsmError } from '../base/errors.js';
 import { LEVELS } from '../base/limits.js';
@@ -6,7 +6,6 @@ import type { RangeTombstone } from '../base/range-tombstones.js';
 import type { TableMeta } from '../base/table-meta.js';
 import type { KeyspaceMeta } from './keyspace-meta.js';
 
-/** Where a table came to or went from. */
 export interface AddedTable {
   readonly level: number;
   readonly meta: TableMeta;
@@ -16,25 +15,25 @@ export interface RemovedTable {
   readonly number: number;
 }
 
-/** A change of the tree. What is left out stays as it is. */
+/** One atomic change of the manifest. Omitted fields keep their values. */
 export interface VersionEdit {
-  /** Numbers from here on have never been used for a file. */
+  /** The next unused file number. */
   readonly nextNumber?: number;
   /** Every entry up to this sequence number is in a table. */
   readonly flushedSeq?: number;
-  /** Sequence numbers up to this one have been used, perhaps beyond the last entry. */
+  /** The highest sequence number used. It may exceed `flushedSeq` after an ingestion. */
   readonly usedSeq?: number;
-  /** Position in the own log of the last record that is wholly in tables, or at which the segment behind it begins. */
+  /** WAL position of the last flushed record, or of the segment that starts after it. */
   readonly logPosition?: number;
-  /** Whether keys are stored so that there can be keyspaces, see key-map.ts. */
+  /** Whether keys use the keyspace encoding (base/key-codec.ts). */
   readonly mappedKeys?: boolean;
-  /** Largest number that a keyspace has ever had. */
+  /** The largest keyspace ID ever used. */
   readonly lastKeyspace?: number;
-  /** New keyspaces, and those whose settings are new. */
+  /** Keyspaces that are new or have new settings. */
   readonly keyspaces?: readonly KeyspaceMeta[];
-  /** Numbers of keyspaces that are no more. */
+  /** IDs of dropped keyspaces. */
   readonly removedKeyspaces?: readonly number[];
-  /** Whether the database keeps its own log. */
+  /** Whether the database has a WAL. */
   readonly ownLog?: boolean;
   readonly added?: readonly AddedTable[];
   readonly removed?: readonly RemovedTable[];
@@ -44,7 +43,7 @@ export interface VersionEdit {
   readonly removedRanges?: readonly number[];
 }
 
-/** Everything the manifest says. */
+/** The result of applying all edits of a manifest. */
 export class ManifestState {
   nextNumber = 1;
   flushedSeq = 0;
@@ -53,15 +52,18 @@ export class ManifestState {
   ownLog = true;
   mappedKeys = false;
   lastKeyspace = 0;
-  /** Number → keyspace. */
+  /** By ID. */
   readonly keyspaces = new Map<number, KeyspaceMeta>();
   readonly marks = new Map<number, Uint8Array>();
-  /** Sequence number → range tombstone. */
+  /** By sequence number. */
   readonly ranges = new Map<number, RangeTombstone>();
-  /** Per level: number → table. */
+  /** For each level, its tables by file number. */
   readonly levels: readonly Map<number, TableMeta>[] = Array.from({ length: LEVELS }, () => new Map());
 
-  /** Applies an edit. @throws LsmError `LSM_CORRUPT_MANIFEST` if it contradicts the state; nothing is changed then */
+  /**
+   * Applies an edit.
+   * @throws LsmError `LSM_CORRUPT_MANIFEST` if it contradicts the state, which is then unchanged
+   */
   apply(edit: VersionEdit): void {
     this.check(edit);
     if (edit.nextNumber !== undefined) this.nextNumber = Math.max(this.nextNumber, edit.nextNumber);
@@ -86,7 +88,7 @@ export class ManifestState {
     return copy;
   }
 
-  /** The one edit that makes this state out of nothing. */
+  /** An edit that recreates this state from an empty one. */
   snapshot(): VersionEdit {
     const added: AddedTable[] = [];
     this.levels.forEach((tables, level) => {
@@ -129,7 +131,10 @@ export class ManifestState {
   }
 }
 
-/** Copies of marks that callers give. @throws LsmError `LSM_INVALID_ARGUMENT` for what the manifest could not hold */
+/**
+ * Validates and copies the caller's marks.
+ * @throws LsmError `LSM_INVALID_ARGUMENT`
+ */
 export const copiedMarks = (marks: Iterable<readonly [id: number, mark: Uint8Array]>): [number, Uint8Array][] =>
   Array.from(marks, ([id, mark]) => {
     if (!Number.isSafeInteger(id) || id < 0) throw invalid(`The id of a mark must be a whole number, not ${id}`);

@@ -1,5 +1,3 @@
-// The tables of the database and the manifest that lists them: opens tables, changes the list durably, lets go of tables.
-
 import type { FileSystem } from 'nori-io';
 import type { Meter } from 'nori-observe';
 import { mustAscend } from 'nori-observe/invariants';
@@ -15,22 +13,37 @@ import { ManifestState, type VersionEdit } from './version-edit.js';
 const OPEN_AT_ONCE = 16;
 const INSTALL_AT_ONCE = 2;
 
-/** What a tree needs. */
 export interface VersionSetOptions {
   readonly fs: FileSystem;
   readonly dir: string;
   readonly cache: BlockCache;
   readonly meter: Meter;
-  /** Told of a table that is damaged: it stays in the tree, reads that touch it fail. */
+  /** Called for a table that is corrupt at open. It stays in the version, and reads that need it fail. */
   readonly onCorruptTable: (error: LsmError) => void;
 }
 
-/** See the top of the file. */
+/**
+ * The current `Version`, its open tables, and the manifest that makes changes to it durable.
+ *
+ * Flushes, compactions, ingestions and keyspace changes all go through `install`:
+ *
+ * 1. Open and validate the added tables.
+ * 2. Sync the directory, so that their names are durable.
+ * 3. Append the edit to the manifest and sync it.
+ * 4. In one synchronous step, switch to the new version, range tombstones, marks and `flushedSeq`.
+ * 5. Release the previous version.
+ *
+ * Invariants:
+ * - A table is durable before the manifest lists it, and an edit is durable before readers see it.
+ * - A table file is deleted only when the manifest no longer lists it and no version refers to it.
+ * - The number of a table that was ever listed is not reused.
+ * - After a failed `install` the visible state is unchanged, and the edit may be retried.
+ */
 export class VersionSet {
   readonly manifest: Manifest;
   readonly #options: VersionSetOptions;
   #current: Version = Version.empty();
-  /** What the manifest said when the current version came: the manifest itself may be a change ahead. */
+  /** The manifest state that matches the current version. `manifest.state` may be an edit ahead. */
   readonly #installed = new ManifestState();
   #rangeSet: FragmentedRangeTombstones | undefined;
   #nextNumber: number;
@@ -46,7 +59,7 @@ export class VersionSet {
 
   /**
    * Opens every table that the manifest lists.
-   * @throws LsmError `LSM_MISSING_TABLE` if one is not there
+   * @throws LsmError `LSM_MISSING_TABLE`
    */
   static async open(manifest: Manifest, options: VersionSetOptions): Promise<VersionSet> {
     const versions = new VersionSet(manifest, options);
@@ -59,7 +72,7 @@ export class VersionSet {
     return versions;
   }
 
-  /** The newest version; retain it to use it beyond the current turn. */
+  /** The newest version. Retain it to use it after yielding. */
   get current(): Version {
     return this.#current;
   }
@@ -69,44 +82,46 @@ export class VersionSet {
     return this.#installed.ranges;
   }
 
-  /** As {@link Tree.ranges}, for looking up. @param snapshots sequence numbers of the open ones, ascending */
+  /**
+   * {@link VersionSet.ranges} as a searchable set.
+   * @param snapshots sequence numbers of the open snapshots, ascending
+   */
   rangeSet(snapshots: readonly number[]): FragmentedRangeTombstones {
-    // A snapshot that is opened later is newer than all that is in the manifest: it sees the newest of each.
+    // The cache stays valid for later snapshots, because they are newer than every tombstone in the manifest.
     this.#rangeSet ??= FragmentedRangeTombstones.of([...this.#installed.ranges.values()], snapshots);
     return this.#rangeSet;
   }
 
-  /** Newest mark of each id. */
+  /** The newest mark for each ID. */
   get marks(): ReadonlyMap<number, Uint8Array> {
     return this.#installed.marks;
   }
 
-  /** Every entry, and every range tombstone, up to this sequence number is in the tables and the manifest. */
+  /** Every write up to this sequence number is in the tables or the manifest. */
   get flushedSeq(): number {
     return this.#installed.flushedSeq;
   }
 
-  /** Takes `count` consecutive file numbers and returns the first. */
+  /** Allocates `count` consecutive file numbers and returns the first. */
   allocate(count = 1): number {
     const first = this.#nextNumber;
     this.#nextNumber += count;
     return first;
   }
 
-  /** Gives back numbers, from `number` on, of those that were taken last, if no others were taken since. */
+  /** Returns the unused numbers in [`number`, `end`), unless others were allocated since. */
   returnUnused(number: number, end: number): void {
     if (this.#nextNumber === end) this.#nextNumber = number;
   }
 
   /**
-   * Makes a change durable, then visible. Added tables must be complete and their data durable; their names are made
-   * durable here. If it fails, it may be tried again.
-   * @param visible called in the moment in which the change becomes visible
+   * Makes an edit durable, then visible. The data of added tables must already be synced.
+   * @param onVisible called synchronously when the edit becomes visible
    */
   async install(edit: VersionEdit, onVisible?: () => void): Promise<void> {
     const added: { readonly level: number; readonly table: Table }[] = [];
     const tables = edit.added ?? [];
-    // A few at a time: decoding what an open table pins takes the thread for a moment, and others want their turn.
+    // Open a few at a time, because decoding a table's index and filter blocks the event loop.
     for (let i = 0; i < tables.length; i += INSTALL_AT_ONCE) {
       const some = tables.slice(i, i + INSTALL_AT_ONCE);
       added.push(
@@ -125,16 +140,16 @@ export class VersionSet {
     before.release();
   }
 
-  /** The one edit that makes a manifest of the current version. */
+  /** An edit that recreates the current state in an empty manifest. */
   snapshotEdit(): VersionEdit {
     return this.#installed.snapshot();
   }
 
-  /** Closes tables; versions still held keep theirs open until they are let go. */
+  /** Closes the tables and the manifest. Tables of retained versions stay open until those are released. */
   async close(): Promise<void> {
     this.#current.release();
     await Promise.all(this.#closing);
-    // Of changes that never came about.
+    // Tables of edits that failed.
     for (const table of this.#open.values()) if (!table.isHeld) await table.close();
     await this.manifest.close();
   }
@@ -143,7 +158,7 @@ export class VersionSet {
     const { levels } = this.manifest.state;
     const listed = levels.flatMap((tables) => [...tables.values()]);
     for (let i = 0; i < listed.length; i += OPEN_AT_ONCE) {
-      // All of them, even if one fails: those still being opened then could not be closed.
+      // Wait for all, even after a failure. Tables that are still being opened could not be closed.
       const opened = await Promise.allSettled(listed.slice(i, i + OPEN_AT_ONCE).map((meta) => this.#table(meta)));
       for (const result of opened) if (result.status === 'rejected') throw result.reason;
     }
@@ -157,9 +172,9 @@ export class VersionSet {
     );
   }
 
-  /** A table that was just written: unlike one found at open, it must not come into the tree if it is damaged. */
+  /** Opens a table for `install`. Unlike a table found at open, a corrupt one is rejected. */
   async #openNewTable(meta: TableMeta): Promise<Table> {
-    // A table that only changes its level is known.
+    // A table in a trivial move is already open.
     const known = this.#open.get(meta.number);
     if (known !== undefined) return known;
     const table = await this.#table(meta);
@@ -212,14 +227,14 @@ export class VersionSet {
     const { fs, dir } = this.#options;
     const { number } = table.meta;
     this.#open.delete(number);
-    // At close tables go out of use but stay in the database.
+    // Closing the database also releases tables, which must stay on disk.
     const isObsolete = !this.manifest.state.levels.some((tables) => tables.has(number));
-    // One after the other: removing many large files at once would hold up the log's writes, which share the thread pool.
+    // One at a time. Deleting many large files at once would delay WAL writes, which share the thread pool.
     const closing = this.#lastClosing
       .then(() => table.close())
       .then(() => (isObsolete ? fs.unlink(`${dir}/${tableName(number)}`) : undefined))
       .catch(() => {
-        // An obsolete table that could not be removed now is removed when the database is next opened.
+        // If this fails, the next open deletes the table as an orphan.
       })
       .finally(() => this.#closing.delete(closing));
     this.#closing.add(closing);

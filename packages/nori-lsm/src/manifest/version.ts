@@ -1,6 +1,3 @@
-// The tables of the tree at one moment: an immutable list per level. L0 holds flushed memtables, newest first, which may
-// overlap; every other level is disjoint and in key order. Cursors hold the version they began with. Versions share
-// the lists of levels that did not change, and what was computed of them.
 import { mustAscend, mustHold } from 'nori-observe/invariants';
 import { compareKeys } from '../base/bytes.js';
 import type { KeyRange } from '../base/key-range.js';
@@ -9,14 +6,19 @@ import { SortedRun } from '../table/sorted-run.js';
 import type { Table } from '../table/table.js';
 import { firstEndingAtOrAfter } from '../table/table-iterator.js';
 
-/** One state of the tree. Made with one reference; the last {@link Version.release} lets its tables go. */
+/**
+ * An immutable list of tables per level. L0 tables may overlap and are ordered newest first. The tables of every other
+ * level are disjoint and in key order. Successive versions share the arrays of unchanged levels.
+ *
+ * A version starts with one reference. The last {@link Version.release} releases its tables.
+ */
 export class Version {
   readonly levels: readonly (readonly Table[])[];
   readonly #bytes: readonly number[];
   #references = 1;
   #runs: readonly SortedRun[] | undefined;
 
-  /** @param bytes of the tables of each level, as far as known */
+  /** @param bytes the size of each level, where already known */
   constructor(levels: readonly (readonly Table[])[], bytes: readonly (number | undefined)[] = []) {
     this.levels = levels;
     this.#bytes = levels.map((tables, level) => bytes[level] ?? sumOf(tables));
@@ -41,7 +43,7 @@ export class Version {
     return this.levels[level]!;
   }
 
-  /** The levels below L0 that have tables, from the top. */
+  /** The non-empty levels below L0, from the top. */
   get runs(): readonly SortedRun[] {
     this.#runs ??= this.levels.slice(1).flatMap((tables) => (tables.length > 0 ? [new SortedRun(tables)] : []));
     return this.#runs;
@@ -63,7 +65,7 @@ export class Version {
     return level;
   }
 
-  /** The tables of a level that hold keys from `smallest` to `largest`, both included. */
+  /** The tables of a level that overlap an inclusive key range. */
   overlapping(level: number, smallest: Uint8Array, largest: Uint8Array): readonly Table[] {
     const tables = this.levels[level]!;
     if (tables.length === 0) return tables;
@@ -78,7 +80,7 @@ export class Version {
     return tables.slice(first, end);
   }
 
-  /** The tables of a level that hold keys from `start` on, and before `end`; an empty `end`: to the last key. */
+  /** The tables of a level that overlap [`start`, `end`). An empty `end` means no upper bound. */
   overlappingRange(level: number, start: Uint8Array, end: Uint8Array): readonly Table[] {
     const tables = this.levels[level]!;
     const isBefore = ({ smallestKey }: Table): boolean => end.length === 0 || compareKeys(smallestKey, end) < 0;
@@ -90,8 +92,8 @@ export class Version {
   }
 
   /**
-   * A key at which a part of a range may end that has about `bytes` in one level: for those who open all tables of a part.
-   * Undefined: the range is not so large.
+   * A key at which to split a range so that its first part has about `bytes` in one level. This limits the tables that
+   * a partial export opens. Undefined if the range is smaller.
    */
   endOfPart({ lower, upper }: KeyRange, bytes: number): Uint8Array | undefined {
     for (let level = LEVELS - 1; level > 0; level--) {
@@ -104,7 +106,7 @@ export class Version {
     return undefined;
   }
 
-  /** The version that follows when tables go and others come, each to its level. */
+  /** Returns the next version, with tables removed and added. */
   edited(removed: ReadonlySet<number>, added: readonly { readonly level: number; readonly table: Table }[]): Version {
     const bytes: (number | undefined)[] = [...this.#bytes];
     const levels = this.levels.map((tables, level) => {
@@ -123,15 +125,15 @@ export class Version {
   }
 }
 
-/** Orders tables as their level wants them: L0 newest first, others by key. */
+/** Sorts L0 newest first, and other levels by key. */
 export const sortLevel = (level: number, tables: Table[]): void => {
-  // Tables of one ingestion end with the same number; one that was merged with older tables begins earlier.
+  // The tables of one ingestion share their largestSeq. One that was merged with older tables has a lower smallestSeq.
   if (level === 0) {
     tables.sort((a, b) => b.meta.largestSeq - a.meta.largestSeq || b.meta.smallestSeq - a.meta.smallestSeq);
   } else tables.sort((a, b) => compareKeys(a.smallestKey, b.smallestKey));
 };
 
-/** Below L0 no key is in two tables of a level. */
+/** Asserts that the tables of a level below L0 are disjoint. */
 const mustBeDisjoint = (level: number, tables: readonly Table[]): void => {
   for (let i = 1; level > 0 && i < tables.length; i++) {
     const [before, table] = [tables[i - 1]!, tables[i]!];

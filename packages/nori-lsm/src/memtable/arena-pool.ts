@@ -1,42 +1,44 @@
-// Memory of memtables. A memtable begins small, so that opening many databases costs little, and soon takes its full size:
-// what is not yet used of that is not yet real memory, while every step copies what there is on the event loop. Memory
-// of full size is used again, so that it need not be mapped and zeroed for each memtable.
-
 const FIRST_BYTES = 64 * 1024;
-/** The only other size below the full one: no more than this is copied. */
+/** The only intermediate size, and so the most that growing up to the full size copies. */
 const SECOND_BYTES = 1024 * 1024;
 
-/** Hands out and takes back memory for memtables of one size. */
+/**
+ * Allocates and recycles the arenas of memtables.
+ *
+ * An arena starts small, so that opening many databases is cheap, and reaches its full size in two steps. Each step
+ * copies the arena on the event loop, whereas untouched pages of a large arena cost no physical memory. Full-size
+ * arenas are reused, which saves mapping and zeroing one for each memtable.
+ */
 export class ArenaPool {
   readonly #fullBytes: number;
   readonly #freeMax: number;
   readonly #free: SharedArrayBuffer[] = [];
 
-  /** @param keptMax how many returned arenas to keep */
+  /** @param freeMax how many returned arenas to keep for reuse */
   constructor(fullBytes: number, freeMax: number) {
     this.#fullBytes = fullBytes;
     this.#freeMax = freeMax;
   }
 
-  /** Memory for a new memtable that will hold at least `needBytes`. */
+  /** Returns an arena of at least `needBytes` for a new memtable. */
   take(needBytes: number): SharedArrayBuffer {
     const kept = needBytes <= this.#fullBytes ? this.#free.pop() : undefined;
     return kept ?? new SharedArrayBuffer(this.#fitting(FIRST_BYTES, needBytes));
   }
 
-  /** The next larger memory for a memtable that needs `needBytes`. */
+  /** Returns the next larger arena that holds `needBytes`. */
   grow(currentBytes: number, needBytes: number): SharedArrayBuffer {
     return new SharedArrayBuffer(
       this.#fitting(currentBytes < SECOND_BYTES ? SECOND_BYTES : this.#fullBytes, needBytes),
     );
   }
 
-  /** Takes back memory nobody reads any more. */
+  /** Takes back an arena that has no readers left. */
   give(memory: SharedArrayBuffer): void {
     if (memory.byteLength === this.#fullBytes && this.#free.length < this.#freeMax) this.#free.push(memory);
   }
 
-  /** Lets go of what is kept. */
+  /** Releases the arenas kept for reuse. */
   clear(): void {
     this.#free.length = 0;
   }

@@ -1,14 +1,3 @@
-// The entries of a memtable, in one block of shared memory. Nothing in it is a JavaScript object, so that a worker thread can read it
-// without a copy. Words are 32 bits; memory is taken from the front in the order of need and never given back. Keys stay as and where they are; an
-// entry may get a newer version of its key, whose value is written over the old one if it fits.
-// Word 0 stands for "none". The first words are a header, of which this file knows the first free word; the rest, and how entries are found
-// again, is the tree's (memtable-tree.ts).
-//
-//   entry:  +0 sequence number, low 32 bits
-//           +1 sequence number, high 21 bits << 8 | bytes left free behind the value << 5 | has expiry << 4 | kind
-//           (7: so many or more; how many there are stands in the first four of them)
-//           +2 key length   +3 value length   +4 where the key's bytes begin; the value follows the key
-//           then, if it has an expiry: low and high word of the time in ms
 import { copyOut, placeAlike } from 'nori-sstable';
 import { compareRange, copyBytes } from '../base/bytes.js';
 
@@ -18,20 +7,34 @@ const EXPIRY_WORDS = 2;
 const HAS_EXPIRY = 0x10;
 const KIND_MASK = 0x0f;
 const FREE_SHIFT = 5;
-/** From so many free bytes on their number stands in them. */
+/** A slack of this many bytes or more is stored in the slack itself. */
 const FREE_SPILLED = 7;
 const TWO_32 = 0x1_0000_0000;
 
-/** The header's word that says where free memory begins. */
+/** The header word that holds the first free word. */
 export const END = 5;
 
-/** Left free before a key and its value, at most (see placeAlike). */
+/** Maximum alignment padding before a key and value (see `placeAlike`). */
 export const PADDING_BYTES = 7;
 
-/** Gives a larger memory, of at least `needBytes`, to a tree that runs out of it. */
+/** Returns a larger buffer, of at least `needBytes`. */
 export type Grow = (needBytes: number) => SharedArrayBuffer;
 
-/** Memory with entries in it; see the top of the file. */
+/**
+ * The entries of a memtable in one SharedArrayBuffer, which a worker thread can read without a copy.
+ *
+ * Memory is bump-allocated in 32-bit words and never freed. Word offset 0 means "none". The first words are a header,
+ * which belongs to the B+ tree except for {@link END}. A key's bytes never change. An entry can be overwritten with a
+ * newer version of its key, and the value is replaced in place if it fits.
+ *
+ *   entry  +0 sequence number, low 32 bits
+ *          +1 sequence number, high 21 bits << 8 | slack after the value << 5 | has expiry << 4 | kind
+ *             (slack 7: at least 7 bytes, and the first four of them hold the exact number)
+ *          +2 key length
+ *          +3 value length
+ *          +4 byte offset of the key, which the value follows
+ *          +5, +6 expiry in milliseconds, low and high word, if it has one
+ */
 export class Arena {
   words: Int32Array;
   bytes: Uint8Array;
@@ -50,7 +53,6 @@ export class Arena {
     return this.#memory;
   }
 
-  /** A view of the memory. */
   get view(): DataView {
     this.#view ??= new DataView(this.#memory);
     return this.#view;
@@ -61,7 +63,7 @@ export class Arena {
     return this.words[END]! * 4;
   }
 
-  /** Moves everything to a larger memory; all keep their word numbers. */
+  /** Copies the contents to a larger buffer. Offsets stay the same. */
   moveTo(memory: SharedArrayBuffer): void {
     const words = new Int32Array(memory);
     words.set(this.words.subarray(0, this.words[END]));
@@ -71,13 +73,13 @@ export class Arena {
     this.#view = undefined;
   }
 
-  /** Makes sure that so many words are free behind the last one used. */
+  /** Ensures that `count` words are free. */
   protected reserve(count: number): void {
     const need = (this.words[END]! + count) * 4;
     if (need > this.#memory.byteLength) this.moveTo(this.#grow(need));
   }
 
-  /** Copies bytes into the memory, and returns where they begin. */
+  /** Copies bytes into the arena and returns their offset. */
   copyIn(source: Uint8Array, start: number, length: number): number {
     this.reserve((PADDING_BYTES + length + 3) >>> 2);
     const at = placeAlike(this.words[END]! * 4, source, start);
@@ -86,7 +88,7 @@ export class Arena {
     return at;
   }
 
-  /** Copies a key and, behind it, its value into the memory, and returns where they begin. */
+  /** Copies a key and its value into the arena, contiguously, and returns their offset. */
   protected copyPairIn(key: Uint8Array, value: Uint8Array): number {
     const keyLength = key.length;
     const valueLength = value.length;
@@ -98,7 +100,7 @@ export class Arena {
     return at;
   }
 
-  /** Makes the entry of a key and value that lie at `dataStart`. */
+  /** Allocates an entry for the key and value at `dataStart`. */
   protected addEntry(
     dataStart: number,
     keyLength: number,
@@ -125,8 +127,8 @@ export class Arena {
   }
 
   /**
-   * Gives an entry the next version of its key, in the place of the one it has if that is large enough. Returns false, and changes nothing, if
-   * the entry has no room for an expiry.
+   * Overwrites an entry with a newer version of its key, reusing the value's space if it is large enough. Returns false
+   * without a change if the new version has an expiry and the entry has no room for one.
    */
   protected overwrite(
     entry: number,
@@ -162,7 +164,7 @@ export class Arena {
     return true;
   }
 
-  /** Bytes behind an entry's value that an older and longer one of its key has left. */
+  /** Slack after an entry's value, left by a longer earlier value. */
   #freeBehind(entry: number): number {
     const { words } = this;
     const free = (words[entry + 1]! >>> FREE_SHIFT) & FREE_SPILLED;
@@ -192,7 +194,7 @@ export class Arena {
     return this.words[entry + 3]!;
   }
 
-  /** Where the key's bytes begin in {@link EntryMemory.bytes}; the value follows the key. */
+  /** Offset of the key in {@link Arena.bytes}. The value follows the key. */
   keyStartOf(entry: number): number {
     return this.words[entry + 4]!;
   }
@@ -203,7 +205,7 @@ export class Arena {
     return compareRange(this.bytes, this.words[entry + 4]!, length, key, 0, length, 0) === 0;
   }
 
-  /** Order of an entry and (key, `seq`) whose first `from` bytes, as far as they have them, are equal. */
+  /** Compares an entry with (`key`, `seq`). The first `from` bytes of both keys, as far as they exist, are equal. */
   protected compareEntry(
     entry: number,
     key: Uint8Array,

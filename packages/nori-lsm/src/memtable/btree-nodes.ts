@@ -1,14 +1,7 @@
-// The nodes of a memtable's tree, leaves and inner ones alike: sorted entries, and 8 bytes of each key beside them, so that a search seldom
-// looks at an entry itself. How nodes hang together is in memtable-tree.ts.
-//
-//   +0 count   +1 skip   +2 prefix   and, at `columns`: high words, low words, entries, a column each
-//
-// A pair of words holds 8 bytes of the key (big-endian, sign bit flipped: signed order is byte order). Which 8 bytes: those behind the
-// node's `skip` first ones, which all keys of the node have in common, and which lie at `prefix` in the memory.
 import { prefixHigh, prefixLow } from '../base/bytes.js';
 import { Arena, END } from './arena.js';
 
-/** Entries of a node, at most. */
+/** Maximum entries per node. */
 export const SLOTS = 64;
 /** Words of a node's columns. */
 export const COLUMNS_WORDS = 3 * SLOTS;
@@ -16,14 +9,14 @@ export const COLUMNS_WORDS = 3 * SLOTS;
 export const SKIP = 1;
 const PREFIX = 2;
 
-/** Words of a line of the processor's cache. */
+/** Words per CPU cache line. */
 const LINE_WORDS = 16;
-/** Takes what was read for the sake of reading: V8 leaves out what nothing comes of. */
+/** Receives the results of prefetch reads, which V8 would otherwise eliminate. */
 const sink = new Int32Array(1);
 
 /**
- * Reads a word of each cache line of a node's columns. An insert needs most of them, one after the other, and in a large tree none is in
- * the processor's cache; this way they are fetched side by side.
+ * Prefetches a node's columns by reading one word per cache line. An insert needs most of the lines, and in a large
+ * tree none is cached. This fetches them in parallel instead of one by one.
  */
 export const prefetchLines = (words: Int32Array, columns: number): void => {
   let sum = 0;
@@ -31,15 +24,23 @@ export const prefetchLines = (words: Int32Array, columns: number): void => {
   sink[0] = sum;
 };
 
-/** Of an entry's key and value, at most so much is read ahead: the processor goes on by itself. */
+/** Prefetch at most this much of an entry. The hardware prefetcher continues from there. */
 const AHEAD_BYTES_MAX = 2048;
 
-/** Memory with nodes in it; see the top of the file. */
+/**
+ * Operations on B+ tree nodes, for both leaves and inner nodes. A node stores 8 bytes of each key next to the entry's
+ * offset, so a search rarely reads the entry itself.
+ *
+ *   +0 count   +1 skip   +2 prefix   and at `columns`: high words, low words, entry offsets, SLOTS of each
+ *
+ * All keys of a node share their first `skip` bytes, which are at offset `prefix` in the arena. The high and low words
+ * hold the next 8 bytes, big-endian with the sign bit flipped, so that signed order equals byte order.
+ */
 export class BTreeNodes extends Arena {
-  /** Of the key that was last compared with what a node's keys begin with: how many bytes are the same, if not all; else -1. */
+  /** After a mismatch in {@link comparePrefix}: the number of matching bytes. Otherwise -1. */
   protected common = -1;
 
-  /** The first slot whose entry is at or after the key, all of whose first `skip` bytes are those of the node, and `seq`. */
+  /** The first slot at or after (`key`, `seq`). The key must start with the node's prefix. */
   protected search(
     columns: number,
     count: number,
@@ -76,7 +77,7 @@ export class BTreeNodes extends Arena {
     return from;
   }
 
-  /** Order of the key and the `skip` bytes that a node's keys begin with, `from` of which are known equal; notes how many are. */
+  /** Compares the key with the node's prefix, starting at byte `from`. Sets {@link common} on a mismatch. */
   protected comparePrefix(
     node: number,
     key: Uint8Array,
@@ -95,7 +96,7 @@ export class BTreeNodes extends Arena {
     return at === keyLength ? -1 : key[keyStart + at]! - bytes[start + at]!;
   }
 
-  /** Puts an entry into the columns of a node that has room. */
+  /** Inserts an entry into a node that has room. */
   protected putIn(node: number, columns: number, slot: number, entry: number): void {
     const { words } = this;
     const count = words[node]!;
@@ -115,7 +116,7 @@ export class BTreeNodes extends Arena {
     words[node] = count + 1;
   }
 
-  /** Moves the slots of a full node from `from` on to an empty one. */
+  /** Moves the slots of a full node, starting at `from`, to an empty node. */
   protected moveColumns(node: number, columns: number, from: number, right: number, rightColumns: number): void {
     const { words } = this;
     for (let column = 0; column < COLUMNS_WORDS; column += SLOTS) {
@@ -125,7 +126,7 @@ export class BTreeNodes extends Arena {
     words[node] = from;
   }
 
-  /** @param like a node whose keys begin as those of the new one will; 0: none */
+  /** @param like a node whose prefix the new one inherits; 0 for none */
   protected newNode(size: number, like: number): number {
     const { words } = this;
     const node = words[END]!;
@@ -136,7 +137,7 @@ export class BTreeNodes extends Arena {
     return node;
   }
 
-  /** Skips what all keys of a node have in common, if its words do not tell many of them apart. */
+  /** Lengthens a node's prefix if too many of its keys have equal prefix words. */
   protected chooseSkip(node: number, columns: number): void {
     const { words } = this;
     const last = words[node]! - 1;
@@ -161,7 +162,7 @@ export class BTreeNodes extends Arena {
     this.takeWords(node, columns, skip);
   }
 
-  /** Takes the words of a node's keys from behind their first `skip` bytes. */
+  /** Sets a node's prefix length to `skip` and recomputes its prefix words. */
   protected takeWords(node: number, columns: number, skip: number): void {
     const { words, bytes } = this;
     words[node + SKIP] = skip;
@@ -174,10 +175,7 @@ export class BTreeNodes extends Arena {
     }
   }
 
-  /**
-   * Reads a little of each cache line of a node's entries, for who is going to copy all of them: they lie in the order in which they came,
-   * so that each would be waited for by itself.
-   */
+  /** Prefetches a node's entries before they are copied. They lie in insertion order, so each would be a cache miss. */
   protected prefetchEntriesOf(node: number, columns: number): void {
     const { words } = this;
     const column = columns + 2 * SLOTS;

@@ -1,37 +1,21 @@
-// The sorted entries of a memtable: a B+ tree in the memory that they lie in (entry-memory.ts). One thread inserts, and only while no
-// other thread reads; a sealed tree is immutable. Why a tree: docs/decisions.md.
-//
-// The header:
-//
-//   1 root   2 levels of inner nodes   3 last leaf   4 entries   5 first free word       the first leaf is at word 8
-//
-//   leaf:   +0 count   +1 skip   +2 prefix   +3 next leaf   +4 previous leaf   then the columns of its entries
-//   inner:  +0 count   +1 skip   +2 prefix   then the columns of its entries, and count + 1 children
-//
-// How entries are found within a node is in tree-nodes.ts. The entries of an inner node part its children: each is between all that was
-// to its left and all that was to its right when it was made, and holds no more of a key than that takes. Leaves are split where keys have
-// little in common, so that keys that begin alike, as those of a shard do, get leaves of their own whose words tell them apart.
-//
-// Order: key ascending, then sequence number descending, so that the newest version of a key comes first. A leaf can be
-// empty: entries that were taken back leave their nodes behind.
 import { compareRange, prefixHigh, prefixLow } from '../base/bytes.js';
 import { END, ENTRY_WORDS, type Grow, PADDING_BYTES } from './arena.js';
 import { BTreeNodes, COLUMNS_WORDS, prefetchLines, SKIP, SLOTS } from './btree-nodes.js';
 
 const HALF = SLOTS / 2;
-/** How far from its middle a leaf may be split. */
+/** Maximum distance of a split point from the middle of a leaf. */
 const SPLIT_RANGE = SLOTS / 4;
-/** Bytes of two keys' words. */
+/** Key bytes in a pair of prefix words. */
 const WORD_PAIR_BYTES = 8;
 
-// The header, but for the first free word.
+// Header words, other than END.
 const ROOT = 1;
 const LEVELS = 2;
 const LAST_LEAF = 3;
 const COUNT = 4;
 const FIRST_LEAF = 8;
 
-// Nodes.
+// Word offsets in nodes.
 const NEXT = 3;
 const PREVIOUS = 4;
 const LEAF_COLUMNS = 5;
@@ -39,41 +23,54 @@ const LEAF_WORDS = LEAF_COLUMNS + COLUMNS_WORDS;
 const INNER_COLUMNS = 3;
 const CHILDREN = INNER_COLUMNS + COLUMNS_WORDS;
 const INNER_WORDS = CHILDREN + SLOTS + 1;
-/** What splitting a leaf takes, without inner nodes: the new one, and a separator. */
+/** Words that a leaf split allocates, excluding inner nodes: the new leaf and a separator. */
 const SPLIT_WORDS = LEAF_WORDS + ENTRY_WORDS;
-/** Levels of inner nodes, at most: more than 2^32 entries need. */
+/** Maximum levels of inner nodes, enough for 2^32 entries. */
 const LEVELS_MAX = 8;
 
 /** Bytes an empty tree uses. */
 export const EMPTY_BYTES = (FIRST_LEAF + LEAF_WORDS) * 4;
 /**
- * Bytes an entry takes beyond its key and value: its own words, and its share of leaves that are a third full (random
- * inserts leave them two thirds full). An estimate: a tree that runs out of memory asks for more.
+ * Estimated bytes per entry beyond its key and value: its own words, plus its share of a leaf that is a third full.
+ * Random inserts leave leaves two thirds full. The arena grows if the estimate is too low.
  */
 export const ENTRY_OVERHEAD = (ENTRY_WORDS + 2) * 4 + 3 + PADDING_BYTES + Math.ceil((LEAF_WORDS * 4 * 3) / SLOTS);
 
-/** A place in a tree: moved by the tree's methods, void once the tree changes (see {@link MemtableTree.changes}). */
+/** A position in the tree. Any insert or removal invalidates it; see {@link BTree.changes}. */
 export class BTreePosition {
   leaf = 0;
   slot = 0;
-  /** The entry there; 0: behind the last, or before the first. */
+  /** The current entry; 0 past either end. */
   entry = 0;
 }
 
-/** The tree; see the top of the file. */
+/**
+ * The index of a memtable: a B+ tree in the same arena as its entries. docs/decisions.md compares it with a skip list.
+ * Entries are ordered by key ascending, then by sequence number descending.
+ *
+ *   header  1 root   2 levels of inner nodes   3 last leaf   4 entry count   5 first free word   8 first leaf
+ *   leaf    +0 count   +1 skip   +2 prefix   +3 next leaf   +4 previous leaf   then the columns
+ *   inner   +0 count   +1 skip   +2 prefix   then the columns and count + 1 children
+ *
+ * `BTreeNodes` describes the columns. Inner nodes hold the shortest separators. A leaf is split where neighbouring keys
+ * share the least, so keys with a common prefix get leaves of their own, in which the prefix words distinguish them. A
+ * leaf can be empty after a rollback.
+ *
+ * Only one thread writes, and only while no other thread reads. A sealed tree is immutable.
+ */
 export class BTree extends BTreeNodes {
-  /** Grows with each change of the tree: positions found before it are void. */
+  /** Incremented by each insert and removal, which invalidate positions. */
   changes = 0;
-  /** The inner nodes and slots of the last descent, by level, and the leaf and slot it ended at. */
+  /** The path of the last descent: inner nodes and slots by level, then the leaf and slot. */
   readonly #path = new Int32Array(LEVELS_MAX);
   readonly #pathSlots = new Int32Array(LEVELS_MAX);
   #leaf = 0;
   #slot = 0;
   #lastInserted = 0;
-  /** The last insert went behind all entries: the next one is likely to. */
+  /** The last insert was at the end, so the next one probably is too. */
   #isAscending = false;
 
-  /** Makes an empty tree; whatever `memory` held is ignored. */
+  /** Creates an empty tree. `memory` need not be zeroed. */
   static create(memory: SharedArrayBuffer, grow: Grow): BTree {
     const tree = new BTree(memory, grow);
     const { words } = tree;
@@ -83,7 +80,7 @@ export class BTree extends BTreeNodes {
     return tree;
   }
 
-  /** A tree that another thread has filled and sealed: for reading only. */
+  /** Attaches to a sealed tree from another thread, for reading only. */
   static attach(memory: SharedArrayBuffer): BTree {
     return new BTree(memory, () => {
       throw new Error('An attached tree cannot grow.');
@@ -96,8 +93,8 @@ export class BTree extends BTreeNodes {
   }
 
   /**
-   * Inserts an entry whose `seq` is the highest there is. The version of the key before it gives up its place if it is newer than `keptSeq`:
-   * nobody can ask for it any more. Positions stay good then.
+   * Inserts an entry with the highest `seq` so far. If the key's previous version is newer than `pinnedSeq`, no reader
+   * can need it, so it is overwritten in place where possible. An overwrite keeps positions valid.
    */
   put(key: Uint8Array, seq: number, kind: number, expiresAtMs: number, value: Uint8Array, pinnedSeq: number): void {
     this.#findPlace(key, 0, key.length, seq);
@@ -109,8 +106,8 @@ export class BTree extends BTreeNodes {
   }
 
   /**
-   * Inserts an entry whose key, followed by its value, already lies at `dataStart` of the tree's memory; `key` is the same
-   * key elsewhere, to search with. No other entry may have both this key and `seq`.
+   * Inserts an entry whose key and value are already in the arena at `dataStart`. `key` is another copy of the key,
+   * used for the search. No other entry may have the same key and `seq`.
    */
   insertAt(
     dataStart: number,
@@ -126,13 +123,13 @@ export class BTree extends BTreeNodes {
     this.#insertHere(this.addEntry(dataStart, keyLength, seq, kind, expiresAtMs, valueLength));
   }
 
-  /** Finds where an entry belongs that is to be inserted. */
+  /** Finds the insert position of a key. */
   #findPlace(key: Uint8Array, keyStart: number, keyLength: number, seq: number): void {
     if (this.#isAscending && this.#findEnd(key, keyStart, keyLength)) return;
     this.#descend(key, keyStart, keyLength, seq, true);
   }
 
-  /** Puts an entry into the tree where the last descent ended. */
+  /** Inserts an entry where the last descent ended. */
   #insertHere(entry: number): void {
     if (this.words[this.#leaf] === SLOTS) this.reserve(SPLIT_WORDS + (this.words[LEVELS]! + 1) * INNER_WORDS);
     this.#addToLeaf(entry);
@@ -141,7 +138,7 @@ export class BTree extends BTreeNodes {
     this.changes++;
   }
 
-  /** Takes the version `seq` of a key out again, if it is there; its memory stays used. */
+  /** Removes version `seq` of a key, if present. Its memory is not reclaimed. */
   remove(key: Uint8Array, keyStart: number, keyLength: number, seq: number): void {
     this.#descend(key, keyStart, keyLength, seq);
     const { words } = this;
@@ -158,7 +155,7 @@ export class BTree extends BTreeNodes {
     this.changes++;
   }
 
-  /** The newest version of `key` not above `seq`; 0 if there is none. */
+  /** The newest version of `key` at or below `seq`; 0 if there is none. */
   find(key: Uint8Array, seq: number): number {
     if (this.words[COUNT] === 0) return 0;
     this.#descend(key, 0, key.length, seq);
@@ -166,7 +163,7 @@ export class BTree extends BTreeNodes {
     return entry !== 0 && this.keyEquals(entry, key) ? entry : 0;
   }
 
-  /** Moves `position` to the first entry at or after the key and `seq`: the newest version not above `seq`, or a later key. */
+  /** Moves `position` to the first entry at or after (`key`, `seq`). */
   seek(position: BTreePosition, key: Uint8Array, keyStart: number, keyLength: number, seq: number): void {
     this.#descend(key, keyStart, keyLength, seq);
     const { leaf, slot, entry } = this.#placeHere();
@@ -222,12 +219,12 @@ export class BTree extends BTreeNodes {
     position.entry = words[leaf + LEAF_COLUMNS + 2 * SLOTS + slot]!;
   }
 
-  /** For who is going to copy all entries of a leaf. */
+  /** Prefetches the entries of a leaf into the CPU cache. */
   prefetchEntries(leaf: number): void {
     this.prefetchEntriesOf(leaf, leaf + LEAF_COLUMNS);
   }
 
-  /** The entry at which the last descent ended, or the next one there is; 0 if there is none. */
+  /** The first entry at or after the end of the last descent; 0 if there is none. */
   #entryHere(): number {
     const { words } = this;
     let leaf = this.#leaf;
@@ -240,7 +237,7 @@ export class BTree extends BTreeNodes {
     return words[leaf + LEAF_COLUMNS + 2 * SLOTS + slot]!;
   }
 
-  /** Where the last descent ended, moved on to the next leaf if it ended behind a leaf's last entry. */
+  /** As `#entryHere`, but returns the position. */
   #placeHere(): BTreePosition {
     place.leaf = this.#leaf;
     place.slot = this.#slot - 1;
@@ -249,7 +246,7 @@ export class BTree extends BTreeNodes {
     return place;
   }
 
-  /** If the key belongs behind all entries, makes that the place of the last descent. */
+  /** Fast path for ascending inserts: if the key sorts after all entries, sets the descent path to the end. */
   #findEnd(key: Uint8Array, keyStart: number, keyLength: number): boolean {
     const { words } = this;
     const leaf = words[LAST_LEAF]!;
@@ -272,11 +269,13 @@ export class BTree extends BTreeNodes {
     return true;
   }
 
-  /** Finds the leaf and slot of the first entry at or after the key and `seq`; the slot may be behind the leaf's last one. */
+  /**
+   * Finds the leaf and slot of the first entry at or after (`key`, `seq`). The slot may be one past the leaf's last.
+   */
   #descend(key: Uint8Array, keyStart: number, keyLength: number, seq: number, isInsert = false): void {
     const { words } = this;
     let node = words[ROOT]!;
-    // Bytes of the key known to begin every key below the node; where the prefix words were taken.
+    // matched: key bytes known to be shared by all keys below the node. taken: the offset of `high` and `low`.
     let matched = 0;
     let taken = -1;
     let high = 0;
@@ -312,7 +311,7 @@ export class BTree extends BTreeNodes {
     }
   }
 
-  /** Puts an entry where the last descent ended. */
+  /** Adds an entry to the leaf of the last descent, and splits the leaf if it is full. */
   #addToLeaf(entry: number): void {
     const { words } = this;
     let leaf = this.#leaf;
@@ -325,7 +324,7 @@ export class BTree extends BTreeNodes {
       return;
     }
     const right = this.newNode(LEAF_WORDS, leaf);
-    // Ascending inserts leave full leaves behind.
+    // For ascending inserts, leave the old leaf full instead of splitting it in half.
     const isRun =
       slot === count &&
       (this.#isAscending || words[leaf + LEAF_COLUMNS + 2 * SLOTS + count - 1] === this.#lastInserted);
@@ -343,10 +342,7 @@ export class BTree extends BTreeNodes {
     this.#addToParent(this.#separatorOf(left, right), left, right);
   }
 
-  /**
-   * Where to split a full leaf: near its middle, where neighbours have the least in common. Keys that begin alike then lie in leaves of their own,
-   * whose words tell them apart.
-   */
+  /** Chooses a split point near the middle of a full leaf, where neighbouring keys share the shortest prefix. */
   #splitPoint(leaf: number): number {
     const { words } = this;
     const highs = leaf + LEAF_COLUMNS;
@@ -368,10 +364,7 @@ export class BTree extends BTreeNodes {
     return best;
   }
 
-  /**
-   * An entry between two neighbouring leaves, as short as can be: only the bytes that part them. What comes later then goes to where keys begin
-   * like it.
-   */
+  /** Creates the shortest separator between two leaves. Later keys then go to the leaf whose prefix they share. */
   #separatorOf(left: number, right: number): number {
     const { words, bytes } = this;
     const last = words[left + LEAF_COLUMNS + 2 * SLOTS + words[left]! - 1]!;
@@ -381,12 +374,12 @@ export class BTree extends BTreeNodes {
     const common = Math.min(words[last + 2]!, words[first + 2]!);
     let shared = 0;
     while (shared < common && bytes[lastStart + shared] === bytes[firstStart + shared]) shared++;
-    // Two versions of a key. Only the newest is ever replaced, so that the other one parts them for good.
+    // Two versions of one key. Only the newest is ever overwritten, so the older one is a stable separator.
     if (shared === words[first + 2]!) return first;
     return this.addEntry(firstStart, shared + 1, Number.MAX_SAFE_INTEGER, 0, 0, 0);
   }
 
-  /** Links a new child to the right of the one the last descent went through, all the way up as nodes overflow. */
+  /** Links a new right sibling into the parent, and splits ancestors that overflow. */
   #addToParent(separator: number, left: number, right: number): void {
     const { words } = this;
     const levels = words[LEVELS]!;
@@ -404,7 +397,7 @@ export class BTree extends BTreeNodes {
         words[next + SKIP] = 0;
         words[next + CHILDREN] = child;
       } else {
-        // The separator in the middle moves up.
+        // Promote the middle separator.
         const promoted = words[node + INNER_COLUMNS + 2 * SLOTS + HALF]!;
         this.moveColumns(node, node + INNER_COLUMNS, HALF + 1, next, next + INNER_COLUMNS);
         words.copyWithin(next + CHILDREN, node + CHILDREN + HALF + 1, node + CHILDREN + SLOTS + 1);
@@ -455,5 +448,5 @@ export class BTree extends BTreeNodes {
   }
 }
 
-/** Reused: methods do not call each other while they use it. */
+/** A scratch position, reused to avoid allocation. Its users are not reentrant. */
 const place = new BTreePosition();

@@ -1,12 +1,10 @@
-// A memtable as a source. The memtable may grow, and take entries, while the source stands in it: it then finds its place
-// again by the entry it stands on.
 import { prefixHigh, prefixLow } from '../base/bytes.js';
 import type { InternalIterator } from '../base/internal-iterator.js';
 import { type BTree, BTreePosition } from './btree.js';
 
 const NO_BYTES = new Uint8Array(0);
 
-/** {@link Source} over the entries of a memtable. */
+/** Iterates over a memtable. If the memtable changes meanwhile, the iterator seeks back to its current entry. */
 export class MemtableIterator implements InternalIterator {
   valid = false;
   high = 0;
@@ -19,16 +17,16 @@ export class MemtableIterator implements InternalIterator {
   readonly #entries: BTree;
   readonly #readsAhead: boolean;
   readonly #position = new BTreePosition();
-  /** The tree's count of changes when the position was found. */
+  /** The tree's change count when the position was found. */
   #changes = 0;
 
-  /** @param readsAhead for who walks through all of it: entries are fetched into the processor's cache a leaf at a time */
+  /** @param readsAhead prefetch each leaf's entries into the CPU cache, for a full scan */
   constructor(entries: BTree, readsAhead = false) {
     this.#entries = entries;
     this.#readsAhead = readsAhead;
   }
 
-  /** It takes entries while it is read. */
+  /** Unbounded, because the memtable may receive writes. */
   readonly newestSeq = Number.POSITIVE_INFINITY;
 
   get expiresAtMs(): number {
@@ -69,7 +67,7 @@ export class MemtableIterator implements InternalIterator {
   next(): void {
     const { entry } = this.#position;
     if (this.#changes !== this.#entries.changes) this.#reseek();
-    // If the entry was taken out meanwhile, the position is already on the one behind it.
+    // If the entry was rolled back meanwhile, the seek has already landed on its successor.
     if (this.#position.entry === entry) this.#entries.next(this.#position);
     this.#load();
   }
@@ -81,7 +79,7 @@ export class MemtableIterator implements InternalIterator {
   }
 
   #reseek(): void {
-    // The entry may have got a newer version of its key meanwhile.
+    // The entry may have been overwritten with a newer version of its key.
     const seq = this.#entries.seqOf(this.#position.entry);
     this.#entries.seek(this.#position, this.keyBytes, this.keyStart, this.keyLength, seq);
   }

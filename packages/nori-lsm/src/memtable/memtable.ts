@@ -1,48 +1,56 @@
-// The newest entries, sorted, in memory. A memtable is active (the one that is written to), then sealed (immutable,
-// waiting for its flush), then released once its table is installed and no cursor reads it any more.
-
 import { copyOf } from '../base/bytes.js';
 import { FragmentedRangeTombstones, notSupersededBy, type RangeTombstone } from '../base/range-tombstones.js';
 import type { ArenaPool } from './arena-pool.js';
 import { BTree, EMPTY_BYTES, ENTRY_OVERHEAD } from './btree.js';
 
-/** What is kept free of a memtable, at most: how much memory the splits of a batch need is estimated, not known. */
+/** Maximum headroom kept free in a memtable, because the memory for a batch's node splits is only estimated. */
 const SPARE_BYTES_MAX = 64 * 1024;
 
 /**
- * So many times its size is written to a memtable at most. New versions take the place of old ones, so that it may never get full; but what was
- * written has to be kept in the log, and read from there after a crash, until it is in a table.
+ * A memtable is sealed after this multiple of its size was written to it. With overwrites in place it might never fill,
+ * but the log must keep every unflushed write and replay it after a crash.
  */
 const WRITTEN_SIZES_MAX = 4;
 
-/** What a split at each level of the tree takes, at most. */
+/** Upper bound of the bytes for one split at every level of the tree. */
 const SPLITS_BYTES = 8 * 1024;
-/** What splits of leaves take for each byte of a batch's footprint, if every entry goes to a full one. */
+/** Bytes of leaf splits per byte of a batch's footprint, if every entry goes to a full leaf. */
 const SPLITS_SHARE = 12;
 
-/** From so many at once on it is looked at all of them together which are needless. */
+/** When more range tombstones than this are added at once, superseded ones are pruned in one pass. */
 const FEW_RANGES = 8;
-/** About the bytes that a range tombstone takes beside its keys. */
+/** Estimated bytes of a range tombstone, excluding its keys. */
 const RANGE_OVERHEAD = 256;
 
-/** About the bytes that a batch takes in a memtable. */
+/** Estimated size of a batch in a memtable. */
 export const batchFootprint = (operations: number, bytes: number): number => operations * ENTRY_OVERHEAD + bytes;
 
-/** One memtable. */
+/**
+ * The newest writes, sorted in memory: a B+ tree of point entries in a shared arena, and a list of range tombstones.
+ *
+ * 1. Active: the writer checks `hasRoom`, calls `reserve` and inserts. The arena grows as needed.
+ * 2. Sealed: immutable and still readable. The flush thread reads the arena without a copy.
+ * 3. Released: once its table is installed and its last cursor is closed, the arena returns to the pool.
+ *
+ * Invariants:
+ * - Only the event loop thread writes, and only to the active memtable.
+ * - An entry is overwritten in place only if no snapshot or cursor can see it.
+ * - An unused memtable accepts a batch of any size, so a batch is never split.
+ * - Values are copied out on read, because the arena is overwritten and reused.
+ */
 export class Memtable {
-  /** Seal sequence: grows by one with each memtable. */
+  /** The seal sequence: increases by one per memtable. */
   readonly number: number;
   readonly entries: BTree;
-  /** Range tombstones that came with its entries, oldest first. */
+  /** Its range tombstones, oldest first. */
   ranges: readonly RangeTombstone[] = [];
-  /** Keys that were deleted one by one. */
   readonly deleted = new DeletedKeySample();
   #rangeBytes = 0;
   readonly #pool: ArenaPool;
   readonly #fullBytes: number;
   readonly #spareBytes: number;
   #references = 1;
-  /** About what all that was written to it would take, each version in its own place. */
+  /** Total footprint of all writes, as if none had been overwritten in place. */
   #writtenBytes = 0;
 
   constructor(number: number, pool: ArenaPool, fullBytes: number) {
@@ -57,7 +65,7 @@ export class Memtable {
     return this.entries.count === 0 && this.ranges.length === 0;
   }
 
-  /** True if it has all the memory that a memtable may have, however little of it is used. */
+  /** True if the arena has grown to its full size, however little of it is used. */
   get isFullSize(): boolean {
     return this.entries.memory.byteLength >= this.#fullBytes;
   }
@@ -67,19 +75,22 @@ export class Memtable {
     return this.entries.usedBytes === EMPTY_BYTES && this.ranges.length === 0;
   }
 
-  /** True if a batch with this footprint may go in; an unused memtable takes any batch. */
+  /** True if a batch with this footprint fits. An unused memtable accepts any batch. */
   hasRoom(footprint: number): boolean {
     if (this.isUnused) return true;
     if (this.#writtenBytes + footprint > WRITTEN_SIZES_MAX * this.#fullBytes) return false;
     return this.entries.usedBytes + this.#rangeBytes + footprint + this.#spareBytes <= this.#fullBytes;
   }
 
-  /** How near it is to being sealed: 1 when it is full. */
+  /** The fill ratio; 1 when full. */
   get filled(): number {
     return Math.max(this.entries.usedBytes, this.#writtenBytes / WRITTEN_SIZES_MAX) / this.#fullBytes;
   }
 
-  /** Adds range tombstones; older ones that they make needless go. @param snapshots sequence numbers of the open ones, ascending */
+  /**
+   * Adds range tombstones and removes those that they supersede.
+   * @param snapshots sequence numbers of the open snapshots, ascending
+   */
   addRanges(added: readonly RangeTombstone[], snapshots: readonly number[]): void {
     if (added.length > FEW_RANGES)
       this.ranges = FragmentedRangeTombstones.of([...this.ranges, ...added], snapshots).prunedList;
@@ -88,9 +99,9 @@ export class Memtable {
     for (const { start, end } of this.ranges) this.#rangeBytes += RANGE_OVERHEAD + start.length + end.length;
   }
 
-  /** Makes sure that `footprint` bytes can be inserted. Returns whether the memtable had to be moved for that. */
+  /** Grows the arena if needed to fit `footprint` more bytes. Returns whether it grew. */
   reserve(footprint: number): boolean {
-    // With what splits take beyond the estimate: memory that cannot be had should be missed before the first entry is overwritten.
+    // Include room for splits, so that an allocation failure happens before the first entry is overwritten.
     const splitsBytes = Math.min(this.#spareBytes, SPLITS_BYTES + SPLITS_SHARE * footprint);
     const need = this.entries.usedBytes + footprint + splitsBytes;
     const isMoved = need > this.entries.memory.byteLength;
@@ -99,7 +110,7 @@ export class Memtable {
     return isMoved;
   }
 
-  /** Keeps the memory from being used again until {@link Memtable.release}. */
+  /** Prevents reuse of the arena until {@link Memtable.release}. */
   retain(): void {
     this.#references++;
   }
@@ -109,23 +120,23 @@ export class Memtable {
   }
 
   #larger(needBytes: number): SharedArrayBuffer {
-    // What goes beyond the full size is one large batch, and its splits must not each ask anew.
+    // Only one oversized batch exceeds the full size. Add slack, so that its splits do not each grow the arena.
     const spare = needBytes <= this.#fullBytes ? 0 : needBytes >>> 3;
     return this.#pool.grow(this.entries.memory.byteLength, needBytes + spare);
   }
 }
 
-/** Keys in the sample, at most: half of them go when it is full. */
+/** Maximum sample size. A full sample is halved. */
 const KEYS_MAX = 64;
 
-/** See the top of the file. */
+/** A sample of the point deletes in a memtable, used to estimate how much table data they cover. */
 class DeletedKeySample {
-  /** Deletions so far. */
+  /** Total number of deletes. */
   count = 0;
-  /** Some came since this was last set to false. */
+  /** Set by each delete and cleared by the engine. */
   hasChanged = false;
   keys: Uint8Array[] = [];
-  /** One key of so many is taken: a power of two. */
+  /** The sampling interval, a power of two. */
   #interval = 1;
 
   add(bytes: Uint8Array, start: number, length: number): void {

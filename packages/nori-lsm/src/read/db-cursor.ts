@@ -1,8 +1,3 @@
-// The cursor of the public surface: over a merge of everything that was there when it was opened, it shows each key once,
-// in its newest version visible to it, and hides deleted and (unless asked to show them) expired ones.
-//
-// Going up, the merge stands on the current entry. Going down, versions of a key come oldest first, so that the merge has
-// moved past all of them before the newest is known: the entry is kept aside. Turning round seeks anew from the key.
 import { isTaken } from 'nori-io';
 import { compareKeys, compareRange, copyBytes, keyAfter } from '../base/bytes.js';
 import type { InternalIterator } from '../base/internal-iterator.js';
@@ -16,31 +11,31 @@ import { Pin, type PinList } from './pins.js';
 
 const NO_BYTES = new Uint8Array(0);
 const NEWEST = Number.MAX_SAFE_INTEGER;
-/** After so many entries in a row that a range tombstone hides it is worth a search to get behind all of them. */
+/** After this many consecutive entries covered by a range tombstone, seek past the range. */
 const SKIP_AFTER = 16;
 
-/** What a cursor needs of the engine. */
+/** What a cursor needs from the reader. */
 export interface CursorContext {
-  /** How the keys shown are stored. */
+  /** Converts between stored keys and the caller's keys. */
   readonly keys: KeyCodec;
-  /** What hides entries by range; undefined: nothing does. */
+  /** Undefined if there are no range tombstones. */
   readonly ranges: FragmentedRangeTombstones | undefined;
-  /** The time at which a key is read; undefined: expired entries are shown. */
+  /** Returns the time against which a key's expiry is checked. Undefined: expired entries are returned. */
   readonly readNowMs: ((key: Uint8Array) => number) | undefined;
-  /** Turns what reading threw into the engine's error. */
+  /** Converts a read failure to an `LsmError`. */
   readonly failed: (error: unknown) => Error;
-  /** What keeps the sources of the merge: once it is closed, by whomever, so is the cursor. */
+  /** Keeps the merge's sources alive. Closing it closes the cursor. */
   readonly pin: Pin;
   /** See `CursorOptions`. */
   readonly stepsMax?: number | undefined;
 }
 
-/** Keeps what a cursor reads from being reclaimed. */
+/** Keeps the version and memtables of a cursor from being released. */
 export class CursorPin extends Pin {
   readonly kind = 'cursor';
   readonly #held: readonly { release(): void }[];
 
-  /** @param held retained for the cursor; released when it is closed */
+  /** @param held already retained; released when the pin is closed */
   constructor(list: PinList, seq: number, held: readonly { release(): void }[]) {
     super(list, seq);
     this.#held = held;
@@ -51,7 +46,16 @@ export class CursorPin extends Pin {
   }
 }
 
-/** {@link Cursor} over a merge; not positioned until its first move. */
+/**
+ * The public {@link Cursor}, like LevelDB's DBIter. It turns the merged internal entries into one entry per key: the
+ * newest visible version, unless that is deleted or expired. It is unpositioned until its first move.
+ *
+ * - Moving forward, the merging iterator is positioned on the current entry.
+ * - Moving backward, the versions of a key arrive oldest first. The iterator has passed all of them by the time the
+ *   newest is known, so the entry is saved.
+ * - A change of direction seeks to the current key again.
+ * - A move that examines `stepsMax` entries is suspended. `resume` continues it.
+ */
 export class DbCursor implements Cursor {
   readonly #merge: MergingIterator;
   readonly #range: KeyRange;
@@ -60,30 +64,33 @@ export class DbCursor implements Cursor {
   readonly #context: CursorContext;
   readonly #pin: Pin;
   readonly #rangeCursor: RangeTombstoneCursor | undefined;
-  /** The range as it is until the next positioning: its end in the cursor's direction may be nearer. */
+  /** The effective bounds. `seek` can narrow the one in the cursor's direction until the next positioning. */
   #lower: Uint8Array;
   #upper: Uint8Array | undefined;
-  /** What the last seek was given as its end. */
+  /** Buffer for the `end` argument of the last seek. */
   #end: Uint8Array = NO_BYTES;
   #valid = false;
-  /** True while the merge goes up and stands on the current entry. */
+  /** True while the iterator moves forward and is positioned on the current entry. */
   #isForward = true;
-  /** Key of the current entry, or of the one whose older versions are to be skipped. */
+  /** The saved key: that of the current entry, or the one whose older versions are being skipped. */
   #key: Uint8Array = NO_BYTES;
   #keyLength = 0;
   #value: Uint8Array | undefined;
   #expiresAtMs = 0;
-  /** Entries in a row that a range tombstone has hidden. */
+  /** Consecutive entries covered by a range tombstone. */
   #hidden = 0;
   #version = 0;
   #keyCopy: Uint8Array | undefined;
-  /** Entries that may still be looked at in this go; below 0: there is no bound. */
+  /** Entries that this move may still examine. Negative: unlimited. */
   #stepsLeft = -1;
   #isSuspended = false;
-  /** Of a move that is under way: the merge may still stand on versions of the key kept, and whether the last one is to be shown. */
+  /**
+   * State of a suspended move: whether the iterator may still be on the saved key, and whether its last version was
+   * live.
+   */
   #isAtKey = false;
   #isAtLive = false;
-  /** Going down: the last hidden key of which this move has seen all versions. Its length is -1 if there is none. */
+  /** Moving backward: the last hidden key whose versions this move has all seen. Length -1: none. */
   #passed: Uint8Array = NO_BYTES;
   #passedLength = -1;
 
@@ -103,7 +110,7 @@ export class DbCursor implements Cursor {
     return this.#valid && this.#pin.isOpen;
   }
 
-  /** False once it was closed, be it by the database. */
+  /** False once the cursor or its database is closed. */
   get isOpen(): boolean {
     return this.#pin.isOpen;
   }
@@ -119,7 +126,7 @@ export class DbCursor implements Cursor {
   get passedKey(): Uint8Array | undefined {
     if (!this.isUnderWay) return undefined;
     const { keys } = this.#context;
-    // Going up, the first visible version of a key decides. Going down, the last one does.
+    // Moving forward, the first visible version of a key decides. Moving backward, the last one does.
     if (this.#isForward) return this.#isAtKey ? keys.toKey(this.#key, this.#keyLength) : undefined;
     return this.#passedLength < 0 ? undefined : keys.toKey(this.#passed, this.#passedLength);
   }
@@ -187,7 +194,7 @@ export class DbCursor implements Cursor {
         end === undefined || (upper !== undefined && compareKeys(upper, end) < 0) ? upper : this.#copyEnd(end);
   }
 
-  /** A copy of an end, in memory of the cursor's own that the next one takes again. */
+  /** Copies `end` into a buffer that the next seek reuses. */
   #copyEnd(end: Uint8Array): Uint8Array {
     if (this.#end.length !== end.length) this.#end = new Uint8Array(end.length);
     copyBytes(end, 0, end.length, this.#end, 0);
@@ -235,7 +242,7 @@ export class DbCursor implements Cursor {
     this.#findPreviousVisible();
   }
 
-  /** Puts the merge, which has gone down past the current entry, back on it. */
+  /** Repositions the iterator on the current entry, which it passed while moving backward. */
   #returnToEntry(): void {
     try {
       this.#merge.seek(this.#key.subarray(0, this.#keyLength), this.#version, this.#upper);
@@ -251,7 +258,7 @@ export class DbCursor implements Cursor {
       this.#merge.advance();
       this.#findNextVisible(true);
     } else {
-      // No entry has sequence number 0, so that this lands behind every version of the key.
+      // No entry has sequence number 0, so this seeks past every version of the key.
       this.#merge.seek(this.#key.subarray(0, this.#keyLength), 0, this.#upper);
       this.#findNextVisible(false);
     }
@@ -276,7 +283,7 @@ export class DbCursor implements Cursor {
     this.#isAtLive = isAtLive;
   }
 
-  /** Moves up to the next entry to show; `skip`: past further versions of the key kept. */
+  /** Moves forward to the next visible entry. With `skip`, first passes the remaining versions of the saved key. */
   #findNextVisible(skip: boolean): void {
     this.#isForward = true;
     const merge = this.#merge;
@@ -308,7 +315,7 @@ export class DbCursor implements Cursor {
     }
   }
 
-  /** Moves down to the next entry to show and keeps it; the merge then stands below all its versions. */
+  /** Moves backward to the next visible entry and saves it. The iterator ends up before all its versions. */
   #findPreviousVisible(): void {
     this.#passedLength = -1;
     this.#continueBackward(false, false);
@@ -345,7 +352,7 @@ export class DbCursor implements Cursor {
     this.#valid = live;
   }
 
-  /** One entry on; within a range that is deleted, where the current source has nothing newer, behind all of it. */
+  /** Advances one entry, or skips a deleted range in which the current source has nothing newer than the tombstone. */
   #advance(): void {
     if (this.#hidden < SKIP_AFTER || !this.#skipRange()) this.#merge.advance();
   }
@@ -384,7 +391,7 @@ export class DbCursor implements Cursor {
     this.#keyLength = keyLength;
   }
 
-  /** Makes the kept key the passed one by swapping their buffers. */
+  /** Makes the saved key the passed key by swapping their buffers. */
   #passSavedKey(): void {
     const free = this.#passed;
     this.#passed = this.#key;

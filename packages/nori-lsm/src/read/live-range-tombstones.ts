@@ -1,23 +1,24 @@
-// The range tombstones of an open database: those in the manifest, and those that are still with their memtables. Knows which of them
-// are needed: a tombstone can go once there is nothing left for it to hide, or newer ones hide it all as well.
 import { FragmentedRangeTombstones, overlaps, type RangeTombstone } from '../base/range-tombstones.js';
 import type { TableMeta } from '../base/table-meta.js';
 import type { Version } from '../manifest/version.js';
 import type { SnapshotList } from './snapshots.js';
 
-/** From so many on it is looked which of them newer ones make needless. */
+/** Lists of this length or more are pruned of superseded tombstones. */
 const PRUNE_FROM = 1024;
-/** So many at once are put into the set that is there; for more a set is made anew. */
+/** Up to this many are added incrementally. For more, the set is rebuilt. */
 const FEW = 8;
-/** Tombstones looked at without letting others in between: about a millisecond. */
+/** Tombstones checked before yielding to the event loop: about a millisecond of work. */
 const CHECKS_PER_SLICE = 500;
 
-/** See the top of the file. */
+/**
+ * All range tombstones of an open database, from the manifest and from memtables. A tombstone is obsolete once no entry
+ * is left for it to cover, or newer tombstones supersede it.
+ */
 export class LiveRangeTombstones {
   readonly #snapshots: SnapshotList;
-  /** Undefined while nobody has asked for it since many were added. */
+  /** Built lazily after bulk changes. */
   #set: FragmentedRangeTombstones | undefined;
-  /** All of them, in the order of their sequence numbers, while there is no set. */
+  /** The tombstones in sequence order. Current only while `#set` is undefined. */
   #list: RangeTombstone[];
 
   constructor(durable: Iterable<RangeTombstone>, snapshots: SnapshotList) {
@@ -25,13 +26,13 @@ export class LiveRangeTombstones {
     this.#snapshots = snapshots;
   }
 
-  /** All of them, as they are now. */
+  /** The current set. */
   get set(): FragmentedRangeTombstones {
     this.#set ??= this.#make();
     return this.#set;
   }
 
-  /** Takes note of tombstones that are newer than all. */
+  /** Adds tombstones that are newer than all existing ones. */
   add(added: readonly RangeTombstone[]): void {
     const set = this.#set;
     if (set !== undefined && added.length <= FEW) {
@@ -45,15 +46,15 @@ export class LiveRangeTombstones {
   }
 
   /**
-   * Those of a memtable that the manifest must list: some table, of the version or beside it, has something for them to hide. What newer
-   * memtables have does not count: a crash may lose it.
+   * Selects the tombstones of a memtable that must go into the manifest, because they cover entries in `version` or
+   * `tables`. Tombstones of newer memtables cannot supersede them, because a crash may lose those.
    */
   needed(of: readonly RangeTombstone[], version: Version, tables: readonly TableMeta[]): RangeTombstone[] {
     const needed = this.#needed(of);
     return of.filter((tombstone) => needed(tombstone) && !isObsolete(tombstone, version, tables));
   }
 
-  /** Forgets some: there is nothing left for them to hide. */
+  /** Removes obsolete tombstones. */
   remove(gone: readonly RangeTombstone[]): void {
     if (gone.length === 0) return;
     const sequences = new Set(gone.map(({ seq }) => seq));
@@ -61,7 +62,7 @@ export class LiveRangeTombstones {
     this.#set = undefined;
   }
 
-  /** After a flush: of those up to its last sequence number only those in the manifest are left. */
+  /** After a flush, removes the tombstones up to `lastSeq` that did not go into the manifest. */
   flushed(lastSeq: number, durable: ReadonlyMap<number, RangeTombstone>): void {
     const list = this.#set?.list ?? this.#list;
     const left = list.filter(({ seq }) => seq > lastSeq || durable.has(seq));
@@ -70,7 +71,7 @@ export class LiveRangeTombstones {
     this.#set = undefined;
   }
 
-  /** Those in the manifest that are not needed any more. Lets others in between by `pause`; `current` is the version then. */
+  /** Finds the obsolete tombstones among `durable`. Yields through `pause`, and rereads `current` afterwards. */
   async findObsolete(
     durable: readonly RangeTombstone[],
     current: () => Version,
@@ -92,7 +93,7 @@ export class LiveRangeTombstones {
     return this.#list.length < PRUNE_FROM ? set : FragmentedRangeTombstones.of(set.prunedList, snapshots);
   }
 
-  /** Tells those of which newer ones of the same list do not hide everything from everyone; of a short list, all. */
+  /** Returns a test for "not superseded by newer tombstones of `list`". Short lists are not pruned. */
   #needed(list: readonly RangeTombstone[]): (tombstone: RangeTombstone) => boolean {
     if (list.length < PRUNE_FROM) return () => true;
     const { needed } = FragmentedRangeTombstones.of(list, this.#snapshots.sequences());
@@ -100,7 +101,7 @@ export class LiveRangeTombstones {
   }
 }
 
-/** True if no table has anything that the tombstone hides. */
+/** True if no table has an entry that the tombstone covers. */
 const isObsolete = (tombstone: RangeTombstone, version: Version, tables: readonly TableMeta[]): boolean => {
   const { seq, start, end } = tombstone;
   const isClean = (meta: TableMeta): boolean => meta.smallestSeq >= seq || meta.cleanSeq >= seq;

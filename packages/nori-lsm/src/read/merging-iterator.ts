@@ -1,9 +1,7 @@
-// Merges sources into one run: key ascending, then sequence number descending, in either direction. A binary heap of
-// source numbers; while one source keeps winning, a step costs one or two comparisons.
 import { compareRange, prefixHigh, prefixLow } from '../base/bytes.js';
 import type { InternalIterator } from '../base/internal-iterator.js';
 
-/** Order of the current entries of two valid sources. */
+/** Compares the current entries of two valid iterators. */
 const compareSources = (a: InternalIterator, b: InternalIterator): number => {
   const order = compareSourceKeys(a, b);
   // Sequence numbers are unique, so that two entries are never equal.
@@ -17,7 +15,7 @@ const compareSourceKeys = (a: InternalIterator, b: InternalIterator): number => 
   return compareRange(a.keyBytes, a.keyStart, a.keyLength, b.keyBytes, b.keyStart, b.keyLength, 8);
 };
 
-/** Whether the current entry of a valid source lies below a key with these prefix words. */
+/** Whether the current key of a valid iterator is below `key`, whose prefix words are `high` and `low`. */
 const isBelow = (source: InternalIterator, key: Uint8Array, high: number, low: number): boolean => {
   if (source.high !== high) return source.high < high;
   if (source.low !== low) return source.low < low;
@@ -25,14 +23,17 @@ const isBelow = (source: InternalIterator, key: Uint8Array, high: number, low: n
   return compareRange(source.keyBytes, source.keyStart, source.keyLength, key, 0, key.length, 8) < 0;
 };
 
-/** The merge. `top` is the source that holds the current entry. */
+/**
+ * Merges iterators with a binary heap, in either direction. The order is key ascending, then sequence number
+ * descending. While the same source stays on top, a step costs one or two comparisons.
+ */
 export class MergingIterator {
   readonly #sources: readonly InternalIterator[];
   /** The valid sources as a heap, the current one first. */
   readonly #heap: InternalIterator[] = [];
-  /** 1 going up, -1 going down. */
+  /** 1 forward, -1 backward. */
   #direction = 1;
-  /** How often each source was asked for a key. */
+  /** Number of seeks. Each one seeks every source. */
   lookups = 0;
 
   constructor(sources: readonly InternalIterator[]) {
@@ -43,7 +44,7 @@ export class MergingIterator {
     return this.#heap.length > 0;
   }
 
-  /** The source that holds the current entry; only while {@link MergingCursor.valid}. */
+  /** The source of the current entry, while {@link MergingIterator.valid}. */
   get top(): InternalIterator {
     return this.#heap[0]!;
   }
@@ -59,8 +60,8 @@ export class MergingIterator {
   }
 
   /**
-   * Moves to the first entry at or after (`key`, `seq`), going up. With an `end`, what lies at or behind it may or may not be shown:
-   * sources that stand there are left out.
+   * Moves forward to the first entry at or after (`key`, `seq`). Sources that land at or after `end` are left out of
+   * the heap, so entries from `end` on may be incomplete.
    */
   seek(key: Uint8Array, seq: number, end?: Uint8Array): void {
     this.lookups++;
@@ -82,7 +83,7 @@ export class MergingIterator {
     this.#order();
   }
 
-  /** Moves to the last entry whose key is below `key`, going down. */
+  /** Moves to the last entry whose key is below `key`, and sets the direction to backward. */
   seekBefore(key: Uint8Array): void {
     this.lookups++;
     for (const source of this.#sources) {
@@ -94,8 +95,8 @@ export class MergingIterator {
   }
 
   /**
-   * Moves the current source to its first entry at or behind `key` in the direction of the merge, which must lie ahead: going
-   * down, to the last entry whose key is below `key`.
+   * Skips the top source ahead to `key`. Forward, it lands on the first entry at or after `key`. Backward, it lands on
+   * the last entry below `key`.
    */
   skipTop(key: Uint8Array): void {
     const top = this.#heap[0]!;
@@ -107,7 +108,7 @@ export class MergingIterator {
     this.#settleTop(top);
   }
 
-  /** One entry on in the direction of the last positioning: up after `first` and `seek`, else down. */
+  /** Moves one entry: forward after `first` and `seek`, otherwise backward. */
   advance(): void {
     const top = this.#heap[0]!;
     if (this.#direction > 0) top.next();

@@ -1,24 +1,18 @@
-// What callers hold open: snapshots and cursors. A hold is what the database knows of one: what it keeps from being reclaimed. The handle
-// is what the caller has. The database must not keep handles, so that one that is dropped without having been closed is collected,
-// reported as a leak, and what it held is let go:
-//
-//   opened ─► young: handle kept ─ within half a second ─► watched: a FinalizationRegistry has the handle ─ collected ─► leaked
-//     └─ closed ◄─┴──────────────────────────────────────────┘
-//
-// Watching costs more than opening and closing a snapshot, and most are closed at once. So handles are watched from the next sweep on.
-// Holds are linked in the order of their opening: the first is the oldest, and the young ones are at the end.
 import type { Clock, TimerHandle } from 'nori-io';
 
-/** Handles are kept for no longer than this. */
+/** Maximum delay until a handle is registered for leak detection. */
 const REGISTER_AFTER_MS = 500;
 
-/** One open snapshot or cursor; see the top of the file. Must not refer to its handle but for {@link Hold.handle}. */
+/**
+ * The database's record of an open snapshot or cursor. The caller's object is its handle. A pin must not refer to its
+ * handle except through {@link Pin.handle}, or the handle could never be garbage-collected.
+ */
 export abstract class Pin {
   abstract readonly kind: 'snapshot' | 'cursor';
   readonly seq: number;
   readonly sinceMs: number;
   isOpen = true;
-  /** While it is young. */
+  /** Set until the handle is registered for leak detection. */
   handle: object | undefined;
   isRegistered = false;
   previous: Pin | undefined;
@@ -31,7 +25,7 @@ export abstract class Pin {
     this.sinceMs = list.nowMs();
   }
 
-  /** Lets go of what it holds; again does nothing. */
+  /** Releases the pinned resources. Idempotent. */
   close(): void {
     if (!this.isOpen) return;
     this.isOpen = false;
@@ -39,11 +33,16 @@ export abstract class Pin {
     this.releaseResources();
   }
 
-  /** What closing it means. */
   protected abstract releaseResources(): void;
 }
 
-/** The holds of one database. */
+/**
+ * The pins of a database, linked from oldest to newest, with leak detection.
+ *
+ * If a handle is garbage-collected without being closed, a FinalizationRegistry closes its pin and reports the leak.
+ * Registering costs more than opening and closing a snapshot, and most are closed immediately. So a timer registers
+ * only those handles that are still open, within half a second.
+ */
 export class PinList {
   readonly #clock: Clock;
   readonly #registry: FinalizationRegistry<Pin>;
@@ -53,7 +52,7 @@ export class PinList {
   #isStopped = false;
   #newestSeq = 0;
 
-  /** @param leaked told of a hold whose handle was collected */
+  /** @param leaked called for a pin whose handle was garbage-collected */
   constructor(clock: Clock, leaked: (pin: Pin, openMs: number) => void) {
     this.#clock = clock;
     this.#registry = new FinalizationRegistry((pin) => {
@@ -64,7 +63,7 @@ export class PinList {
     });
   }
 
-  /** No open hold asks for what is newer than this sequence number; 0 if none is open. */
+  /** An upper bound of the sequence numbers of all open pins; 0 if none is open. */
   get newestSeq(): number {
     return this.#newestSeq;
   }
@@ -77,7 +76,7 @@ export class PinList {
     return Math.max(0, this.nowMs() - pin.sinceMs);
   }
 
-  /** From the oldest on. */
+  /** Oldest first. */
   *[Symbol.iterator](): Iterator<Pin> {
     for (let pin = this.#first; pin !== undefined; ) {
       const next: Pin | undefined = pin.next;
@@ -86,7 +85,7 @@ export class PinList {
     }
   }
 
-  /** Takes a hold that was just opened for `handle`. */
+  /** Adds the pin of a newly opened `handle`. */
   add(pin: Pin, handle: object): void {
     if (pin.seq > this.#newestSeq) this.#newestSeq = pin.seq;
     pin.handle = handle;
@@ -97,7 +96,7 @@ export class PinList {
     this.#timer ??= this.#clock.setTimer(REGISTER_AFTER_MS, () => this.#sweep(), { unref: true });
   }
 
-  /** Forgets a hold that is closed. */
+  /** Removes a closed pin. */
   remove(pin: Pin): void {
     const { previous, next } = pin;
     if (previous === undefined) this.#first = next;
@@ -109,7 +108,7 @@ export class PinList {
     if (pin.isRegistered) this.#registry.unregister(pin);
   }
 
-  /** Ends watching: the database closes. */
+  /** Stops leak detection when the database closes. */
   stop(): void {
     this.#isStopped = true;
     this.#timer?.cancel();

@@ -18,7 +18,7 @@ import { MergingIterator } from './merging-iterator.js';
 import type { PinList } from './pins.js';
 import type { SnapshotList } from './snapshots.js';
 
-/** What a reader sees of a key. */
+/** The result of a point read. */
 type VisibleEntry = Pick<TableEntry, 'value' | 'expiresAtMs' | 'seq'>;
 
 /** The in-memory state that reads start from. The engine updates it; the reader only reads it. */
@@ -81,7 +81,7 @@ export class Reader {
     this.#onL0Seeks = onL0Seeks;
   }
 
-  /** What a reader at `seq` sees of `key`; its version is the sequence number. */
+  /** Returns the entry of `key` that is visible at `seq`. */
   get(key: Uint8Array, seq = this.#state.lastSeq): VisibleEntry | undefined {
     let { entries } = this.#state.active;
     let entry = entries.find(key, seq);
@@ -98,17 +98,17 @@ export class Reader {
     return { value: entries.copyValue(entry), expiresAtMs, seq: entries.seqOf(entry) };
   }
 
-  /** Version of what a reader of `key` sees now; 0 if that is nothing. */
+  /** The current version of `key`; 0 if it is absent. */
   versionOf(key: Uint8Array): number {
     return this.get(key)?.seq ?? 0;
   }
 
-  /** Whether an entry with this expiry is hidden from readers of `key`. */
+  /** Whether an entry of `key` with this expiry has expired. */
   isExpired(key: Uint8Array, expiresAtMs: number): boolean {
     return expiresAtMs !== 0 && expiresAtMs <= this.#readNowMs(key);
   }
 
-  /** Opens a cursor over what there is now in a range of stored keys, which it shows as the keyspace's callers have them. */
+  /** Opens a cursor over a range of stored keys. It returns them decoded by `keys`. */
   cursor(options: CursorOptions, range: KeyRange, keys: KeyCodec): DbCursor {
     const version = this.#versions.current;
     const memtables = [this.#state.active, ...this.#state.sealed].filter((memtable) => !memtable.isEmpty);
@@ -141,12 +141,15 @@ export class Reader {
     return cursor;
   }
 
-  /** The sequence number of a snapshot. @throws LsmError `LSM_INVALID_ARGUMENT` if it is closed, or of another database */
+  /**
+   * The sequence number of a snapshot.
+   * @throws LsmError `LSM_INVALID_ARGUMENT` if it is closed or belongs to another database
+   */
   seqOf(snapshot: Snapshot | undefined): number | undefined {
     return snapshot === undefined ? undefined : this.#snapshots.seqOf(snapshot);
   }
 
-  /** Opens a snapshot: of now, or of a sequence number that an open one has. */
+  /** Opens a snapshot at the current sequence number, or at one that is known to be still readable. */
   snapshot(seq = this.#state.lastSeq): Snapshot {
     return this.#snapshots.open(seq);
   }
@@ -167,7 +170,11 @@ export class Reader {
 
 const hash = new KeyHash();
 
-/** The newest version of `key` not above `seq`, tombstones included. @throws SSTableError, IoError */
+/**
+ * The newest version of `key` at or below `seq` in the tables, tombstones included. Bloom filters skip most tables. The
+ * deepest level probably has the key, so it is searched before its filter if that needs no disk read.
+ * @throws SSTableError, IoError
+ */
 const findInTables = (version: Version, key: Uint8Array, seq: number): TableEntry | undefined => {
   const level0 = version.levels[0]!;
   const { runs } = version;
@@ -188,7 +195,7 @@ const findInTables = (version: Version, key: Uint8Array, seq: number): TableEntr
   return lastRun < 0 ? undefined : runs[lastRun]!.tableFor(key)?.getExpected(key, seq);
 };
 
-/** Everything that may hold entries in a range that are not all hidden, as sources of a merge. */
+/** Creates iterators over the memtables and tables that may hold visible entries in a range. */
 const sourcesOf = (
   memtables: readonly Memtable[],
   version: Version,
@@ -212,7 +219,7 @@ const sourcesOf = (
   return { sources, l0Count };
 };
 
-/** The time by which a stored key is read. */
+/** Adapts `expiry.readNowMs`, which takes the caller's key, to stored keys. */
 const readNowOf = (expiry: ExpirySource, hasMappedKeys: boolean): ((stored: Uint8Array) => number) => {
   const readNowMs = (key: Uint8Array): number => {
     try {

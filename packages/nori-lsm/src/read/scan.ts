@@ -1,11 +1,11 @@
-// Scans: cursors as iterators. The asynchronous one works in slices and gives up the thread between them.
+// Scans: iterators over a cursor. The asynchronous one yields to the event loop between time slices.
 import type { Clock } from 'nori-io';
 import { assertObject, closedError, LsmError } from '../base/errors.js';
 import { TimeSlice } from '../base/time-slice.js';
 import type { CursorOptions, ScanOptions } from '../base/types.js';
 import type { DbCursor } from './db-cursor.js';
 
-/** Entries that a cursor looks at between two looks at the slice: all of them may be deleted. */
+/** Entries examined between two checks of the time slice, which bounds the time spent skipping deleted entries. */
 export const STEPS_MAX = 64;
 
 type OpenCursor = (options: CursorOptions) => DbCursor;
@@ -59,7 +59,7 @@ export async function* scanEntries(
   }
 }
 
-/** A database that is closed closes its cursors: what is missing then must not look like the end. */
+/** Closing the database closes its cursors. That must not look like the end of the range. */
 const assertOpen = (cursor: DbCursor): void => {
   if (!cursor.isOpen) throw closedError();
 };

@@ -1,14 +1,13 @@
-// Open snapshots: sequence numbers whose visible versions flushes and compactions must keep.
 import { invalid } from '../base/errors.js';
 import type { Snapshot } from '../base/types.js';
 import { Pin, type PinList } from './pins.js';
 
-/** The snapshots of one database. */
+/** The open snapshots of a database. Flushes and compactions must keep the versions that they can see. */
 export class SnapshotList {
   readonly #pins: PinList;
   readonly #counts = new Map<number, number>();
   #size = 0;
-  /** Called when no snapshot of a sequence number is left. */
+  /** Called when the last snapshot at some sequence number closes. */
   closed: () => void = () => {};
 
   constructor(pins: PinList) {
@@ -30,7 +29,7 @@ export class SnapshotList {
     return handle;
   }
 
-  /** What a snapshot shows ends here. @throws LsmError `LSM_INVALID_ARGUMENT` if it is closed, or of another database */
+  /** @throws LsmError `LSM_INVALID_ARGUMENT` if the snapshot is closed or belongs to another database */
   seqOf(snapshot: Snapshot): number {
     if (snapshot instanceof SnapshotHandle && snapshot.isOpenIn(this)) return snapshot.seq;
     throw invalid('A snapshot must be open, and of this database');
@@ -43,7 +42,7 @@ export class SnapshotList {
     return 0;
   }
 
-  /** The smallest sequence number of any; infinite if none is open. */
+  /** The smallest sequence number; infinite if no snapshot is open. */
   get oldest(): number {
     let oldest = Number.POSITIVE_INFINITY;
     for (const seq of this.#counts.keys()) oldest = Math.min(oldest, seq);
@@ -55,7 +54,7 @@ export class SnapshotList {
     return [...this.#counts.keys()].sort((a, b) => a - b);
   }
 
-  /** A snapshot of `seq` was closed. */
+  /** Called when a snapshot at `seq` closes. */
   release(seq: number): void {
     this.#size--;
     const left = this.#counts.get(seq)! - 1;
@@ -82,7 +81,7 @@ class SnapshotPin extends Pin {
   }
 }
 
-/** What the caller has. */
+/** The caller's object. */
 class SnapshotHandle implements Snapshot {
   readonly seq: number;
   readonly #pin: SnapshotPin;

@@ -1,14 +1,17 @@
-// Opening and creating the directory of a database: looks before it touches, locks, sweeps what a crash has left.
+// Opens or creates the directory of a database.
 //
-//   create   mkdir ─ names above synced, lock taken ─ manifest and CURRENT.tmp written, both synced ─ names in it synced ─ CURRENT ─ synced
-//   open     lock taken ─ names in it synced ─ manifests that CURRENT does not name removed ─ manifest read
+// Create: make the directory; sync its parents and take the lock; write and sync the manifest and CURRENT.tmp; sync the
+// directory; rename to CURRENT; sync the directory.
 //
-// That this is enough, whenever a crash comes:
-//   - What is acknowledged is in a directory with a CURRENT, and CURRENT is put in force (by a rename) only after the names above the
-//     directory, the manifest, its name and CURRENT's own bytes are durable. So whoever finds a CURRENT, finds what it names, and need not
-//     sync the names above again. The manifest and CURRENT.tmp may become durable in either order: without a CURRENT neither counts.
-//   - Without a CURRENT nothing was acknowledged, and nothing that is removed can be missed. With one, what it makes obsolete is removed
-//     only after it is durable that it is this one: hence the sync before.
+// Open: take the lock; sync the directory; delete manifests that CURRENT does not name; read the manifest.
+//
+// Crash safety:
+// - Writes are acknowledged only in a directory that has a CURRENT. The rename happens only after the parent
+//   directories, the manifest, its directory entry and the contents of CURRENT are durable. So whatever CURRENT names
+//   exists, and the parents need not be synced again. The manifest and CURRENT.tmp may become durable in either order,
+//   because neither counts without CURRENT.
+// - Without a CURRENT no write was acknowledged, so leftover files can be deleted. With one, obsolete files are deleted
+//   only after the directory sync has made that CURRENT durable.
 import { type DirectoryLock, type LockHolder, syncParents } from 'nori-io';
 import { codeOf, LsmError } from '../base/errors.js';
 import { tableNumber } from '../base/table-meta.js';
@@ -16,7 +19,7 @@ import type { ResolvedOptions } from '../context/options.js';
 import { type DirectoryState, inspectDirectory, LOCK_FILE, manifestNumber } from '../manifest/directory.js';
 import { Manifest } from '../manifest/manifest.js';
 
-/** For who needs none. */
+/** For `lock: false` and read-only views. */
 export const NO_LOCK: DirectoryLock = { release: async () => {} };
 
 /** An open directory. */
@@ -25,13 +28,16 @@ export interface OpenDirectory {
   readonly lock: DirectoryLock;
 }
 
-/** @throws LsmError `LSM_NOT_A_DATABASE`, `LSM_NOT_FOUND`, `LSM_EXISTS`, `LSM_LOCKED`, `LSM_UNSUPPORTED_VERSION`, `LSM_CORRUPT_MANIFEST` */
+/**
+ * @throws LsmError `LSM_NOT_A_DATABASE`, `LSM_NOT_FOUND`, `LSM_EXISTS`, `LSM_LOCKED`, `LSM_UNSUPPORTED_VERSION`,
+ *   `LSM_CORRUPT_MANIFEST`
+ */
 export const openDirectory = async (options: ResolvedOptions): Promise<OpenDirectory> => {
   const { fs, dir } = options;
-  // Refusals come before the first change: a directory that is not ours, or of a newer version, stays as it is.
+  // Validate before the first change, so that a foreign directory, or one of a newer version, is left untouched.
   const seen = await inspectWanted(options);
   if (seen.kind === 'missing') await fs.mkdir(dir);
-  // Side by side, and both waited for: what fails leaves nothing under way.
+  // Run both concurrently and wait for both, so that a failure leaves nothing in flight.
   const [named, locked] = await Promise.allSettled([
     seen.kind === 'database' ? undefined : syncParents(fs, dir),
     options.lock ? takeLock(options) : NO_LOCK,
@@ -40,9 +46,9 @@ export const openDirectory = async (options: ResolvedOptions): Promise<OpenDirec
   const lock = locked.value;
   try {
     if (named.status === 'rejected') throw named.reason;
-    // Another process may have created it, or have gone on, until the lock was taken.
+    // Another process may have created or changed the database before the lock was taken.
     const state = await inspectWanted(options);
-    // What CURRENT says now is durable before anything that it makes obsolete is removed.
+    // Make CURRENT durable before deleting the manifests that it makes obsolete.
     if (state.kind === 'database') await fs.syncDir(dir);
     const number = state.kind === 'database' ? state.manifest : 0;
     for (const name of state.kind === 'missing' ? [] : state.names) {
@@ -65,7 +71,7 @@ export const openDirectory = async (options: ResolvedOptions): Promise<OpenDirec
   }
 };
 
-/** @throws LsmError `LSM_NOT_FOUND`, `LSM_EXISTS`, and as `inspectDirectory` does */
+/** @throws LsmError `LSM_NOT_FOUND`, `LSM_EXISTS`, or an error of `inspectDirectory` */
 const inspectWanted = async ({ fs, dir, createIfMissing, errorIfExists }: ResolvedOptions): Promise<DirectoryState> => {
   const seen = await inspectDirectory(fs, dir);
   if (seen.kind === 'database' && errorIfExists)
@@ -77,8 +83,8 @@ const inspectWanted = async ({ fs, dir, createIfMissing, errorIfExists }: Resolv
 };
 
 /**
- * Removes tables that no version lists: outputs of tasks that a crash cut off, and tables that were about to go. What they
- * took may be the space that the manifest was short of.
+ * Deletes tables that the manifest does not list: outputs of interrupted tasks, and obsolete inputs. If the manifest
+ * could not be rewritten for lack of space, tries that again afterwards.
  */
 export const removeOrphans = async (options: ResolvedOptions, manifest: Manifest): Promise<void> => {
   await removeUnlisted(options, manifest);
@@ -105,7 +111,7 @@ export const takeLock = async ({ fs, dir }: Pick<ResolvedOptions, 'fs' | 'dir'>)
     const { holder } = error as { holder?: LockHolder };
     const who =
       holder === undefined ? 'another process' : `process ${holder.pid} on ${holder.hostname} (${holder.command})`;
-    // Servers that reload modules evaluate them again, and other threads have modules of their own.
+    // This happens when a server reloads its modules, or when another thread opens the database.
     const what = holder?.isOwn
       ? `${dir} is open in this very process. Use what is open, or close it first`
       : `${dir} is in use by ${who}. End it first, or use another directory`;

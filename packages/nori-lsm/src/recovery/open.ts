@@ -1,4 +1,3 @@
-// Opening a database: lock, manifest, tables, log; in this order, so that what is refused has changed nothing.
 import type { DirectoryLock } from 'nori-io';
 import { BlockCache } from 'nori-sstable';
 import { Wal } from 'nori-wal';
@@ -17,7 +16,24 @@ import { NO_LOCK, openDirectory, removeOrphans } from './open-directory.js';
 import { openReadOnlyView } from './read-only.js';
 import { checkLogContinuity, checkManifestNotStale, LogReplay } from './replay.js';
 
-/** See `Lsm.open`. */
+/**
+ * Opens a database and recovers it from a crash. See `Lsm.open`.
+ *
+ * 1. Validate the directory, take the lock and read the manifest (open-directory.ts).
+ * 2. Open every table that the manifest lists (`VersionSet.open`).
+ * 3. Replay the WAL records above `flushedSeq` into memtables (replay.ts).
+ * 4. Check that the WAL continues where the tables end, and that the manifest is not stale.
+ * 5. Delete orphan tables.
+ * 6. Enable flushes and compactions.
+ *
+ * Invariants:
+ * - No table is written or deleted before step 4 has passed. If the manifest has lost records, an unlisted table may
+ *   hold the only copy of its data, and `repair` needs it.
+ * - The recovered state is a prefix of the writes, made of whole batches.
+ * - New sequence numbers start above all that the manifest or the WAL records.
+ *
+ * A read-only open takes a different route: see read-only.ts.
+ */
 export const openDatabase = async (options: LsmOptions, workerExecutor: () => TaskExecutor): Promise<Database> => {
   const resolved = resolveOptions(options, workerExecutor);
   try {
@@ -38,7 +54,9 @@ export const openDatabase = async (options: LsmOptions, workerExecutor: () => Ta
   }
 };
 
-/** Whether a database is there that could only not be written to: it is another user's, or on a file system mounted for reading. */
+/**
+ * True if opening failed only for lack of write permission: the database is another user's, or on a read-only mount.
+ */
 const isReadable = async (error: LsmError, { fs, dir, readOnly }: ResolvedOptions): Promise<boolean> => {
   if (readOnly || codeOf(error.cause) !== 'IO_PERMISSION') return false;
   const seen = await inspectDirectory(fs, dir).catch(() => undefined);
@@ -90,13 +108,13 @@ const recover = async (options: ResolvedOptions, manifest: Manifest, lock: Direc
         onRecordsFrom: manifest.state.logPosition ?? 0,
       });
       await lock.watch?.add(`${dir}/${LOG_DIR}`);
-      // A manifest and a log that do not meet have lost something: what is unlisted may be what is missing.
+      // Check before deleting orphans. If the manifest and the WAL do not match, an unlisted table may hold the gap.
       checkLogContinuity(wal.recovery, manifest.state, replay);
       checkManifestNotStale(replay, manifest.state, `${dir}/${manifestName(manifest.number)}`);
     }
     engine.replayed();
     await removeOrphans(options, manifest);
-    // Nothing was flushed before: a log that is refused must leave the directory as it is.
+    // Flushes start only now, so that a rejected WAL leaves the tables as they were.
     engine.flusher.begin(wal);
     if (autoCompact) engine.compactor.maybeSchedule();
     engine.writeController.update();

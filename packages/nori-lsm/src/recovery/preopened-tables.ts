@@ -1,6 +1,3 @@
-// Descriptors of tables that are about to be read, taken as soon as their names are known: a file that is open stays readable when
-// another process removes it. They are kept from one try to the next, so that each try has only to open what is new, however fast
-// tables come and go. Numbers of tables are used once: a file that was opened under a name is what the name stands for.
 import type { File, FileSystem } from 'nori-io';
 import { codeOf, LsmError } from '../base/errors.js';
 import { tableName } from '../base/table-meta.js';
@@ -8,7 +5,11 @@ import { withOpening } from '../fs/with-opening.js';
 
 const OPEN_AT_ONCE = 64;
 
-/** See the top of the file. */
+/**
+ * Opens table files as soon as a read-only view knows their names, because an open file stays readable after the writer
+ * deletes it. Files stay open between attempts, so each attempt opens only new tables. That is safe because table
+ * numbers are never reused.
+ */
 export class PreopenedTables {
   readonly #fs: FileSystem;
   readonly #dir: string;
@@ -20,8 +21,8 @@ export class PreopenedTables {
   }
 
   /**
-   * Opens these tables, all that can be, and closes others.
-   * @throws LsmError `LSM_MISSING_TABLE`, or what opening one threw
+   * Opens as many of these tables as possible and closes all others.
+   * @throws LsmError `LSM_MISSING_TABLE`, or the first error from opening
    */
   async open(numbers: readonly number[]): Promise<void> {
     const paths = new Set(numbers.map((number) => `${this.#dir}/${tableName(number)}`));
@@ -34,13 +35,13 @@ export class PreopenedTables {
     if (failures.length > 0) throw failures[0];
   }
 
-  /** The file system with the held files in it: who opens one takes it over. */
+  /** A file system that returns the preopened files. Opening one transfers its ownership. */
   get fs(): FileSystem {
     const fs = this.#fs;
     return withOpening(fs, { open: (path, mode) => this.#take(path) ?? fs.open(path, mode) });
   }
 
-  /** Closes what nobody took. */
+  /** Closes the files that were not taken. */
   async close(): Promise<void> {
     const files = [...this.#files.values()];
     this.#files.clear();

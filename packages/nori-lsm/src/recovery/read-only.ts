@@ -1,31 +1,30 @@
-// Opening a database for reading alone: the state it had at one moment between the call and its return, taken without lock and
-// without changing anything, also while another process writes to it.
+// Opens a read-only view: the state of the database at one moment during the call. It takes no lock, changes nothing
+// and works while another process writes.
 //
-//   CURRENT ─► manifest ─► tables opened ─► log read into memtables ─► the two meet ─► the view
-//      ▲                                                                   │ a file was gone, a part was newer than another
-//      └───────────────────────────────────────────────────────────────────┘ anew, a bounded number of times
+// Each attempt reads CURRENT and the manifest, opens the tables, replays the WAL and checks that they fit together. If
+// a file has disappeared or the parts do not fit, it retries a limited number of times.
 //
-// The log is read after the manifest, so that it is as new or newer, and the view is "tables of moment A, and what the log of moment B
-// holds beyond them". That is the state at moment B, because:
+// The manifest is read at time A and the WAL at a later time B. The tables of A plus the WAL of B equal the state at B:
 //
-// - Tables are immutable, their numbers are used once, and a table that the manifest of A lists was complete and durable before it was
-//   listed. A merge of tables does not change what they hold. So tables of A hold just what was flushed until A; if one was merged
-//   away and removed before it could be opened, that is noticed. One that is open stays readable: removing a file takes its name, and descriptors are held from the first try on.
-//   Beyond `maxOpenFiles` tables some have none: if a writer removes those, reads that need them fail.
-// - What the tables of A hold and the log of B holds too is told apart by sequence number (`flushedSeq`).
-// - What is not in the tables of A is in the log of B, unless a flush after A let the log be cut: then the log begins behind the
-//   `logPosition` of A, which `checkLogMeetsTables` sees.
-// - One kind of write reaches tables without the log: with durability `none`, when the log refused the record after it had been visible.
-//   It leaves a gap of sequence numbers in the log, as does every write that failed, and its flush is durable before anything else is
-//   logged. So if the log goes on behind a gap and the manifest of a moment after B does not reach the gap, those writes failed. If it
-//   does, the gap may be of such a flush, or of tables that were ingested, and a view of A and B would lack it: anew, from the newer manifest.
-// - A keyspace that was created after A takes no sequence number, and the log of B may have writes to it: the manifest of a moment after B tells.
-// - CURRENT is replaced by a rename, and the manifest it names was durable before. An edit that is half written is a torn tail: then A is
-//   the moment before it. One that is torn in the middle of the file, because it was being read when two edits were written, or a
-//   manifest that was removed between the two reads, is noticed.
-// - The log is read as of one moment by `readLog`, which has its own reasoning.
+// - Tables are immutable, their numbers are never reused, and they are durable before the manifest lists them.
+//   Compaction does not change their logical contents. A table that is deleted before it is opened fails the attempt.
+//   One that is open stays readable. Beyond `maxOpenFiles` some have no descriptor, and reads fail if the writer
+//   deletes those.
+// - `flushedSeq` separates the WAL records that the tables of A already contain.
+// - Everything else is in the WAL of B, unless a flush after A truncated it. The WAL then starts after the
+//   `logPosition` of A, which `checkLogContinuity` detects.
+// - Ingested tables bypass the WAL. So does a write with durability `none` whose append failed after it became visible;
+//   it is flushed before anything else is logged. Both leave a gap in the WAL's sequence numbers, as failed writes do.
+//   The manifest is therefore read again after B. If it does not reach the gap, the gap is from failed writes. If it
+//   does, the view may lack data, and the attempt is retried.
+// - A keyspace created after A uses no sequence number, but the WAL of B may hold writes to it. The second read of the
+//   manifest detects this too.
+// - CURRENT is replaced by a rename, after its manifest is durable. A half-written edit is a torn tail, and A is then
+//   the moment before it. An edit that appears torn in mid-file because of concurrent appends, or a manifest that is
+//   deleted between the two reads, fails the attempt.
+// - `readLog` of nori-wal returns the WAL as of one moment.
 //
-// What was noticed because of a writer is different the next time; what is found twice in a row, in files read anew, is damage.
+// An error caused by the writer differs on the next attempt. The same error twice in a row is real corruption.
 import { BlockCache } from 'nori-sstable';
 import { readLog } from 'nori-wal';
 import { codeOf, LsmError, type LsmErrorCode, toLsmError } from '../base/errors.js';
@@ -41,7 +40,7 @@ import { checkLogContinuity, checkManifestNotStale, LogReplay } from './replay.j
 
 const ATTEMPTS_MAX = 10;
 
-/** What a writer can make a reader believe for a moment. */
+/** Errors that a concurrent writer can cause temporarily. */
 const RETRYABLE: readonly LsmErrorCode[] = [
   'LSM_CHANGED',
   'LSM_CORRUPT_MANIFEST',
@@ -50,16 +49,16 @@ const RETRYABLE: readonly LsmErrorCode[] = [
   'LSM_NOT_A_DATABASE',
 ];
 
-/** A database as it was at one moment. */
+/** A point-in-time view of a database. */
 export interface View {
   readonly versions: VersionSet;
   readonly engine: Engine;
 }
 
 /**
- * Opens a database for reading alone; see the top of this file.
- * @param wal the log mode that the caller expects; undefined: whichever it has
- * @throws LsmError `LSM_NOT_FOUND`, `LSM_CHANGED` and whatever opening throws
+ * Runs attempts until one yields a consistent view.
+ * @param wal the WAL mode that the caller expects; undefined accepts either
+ * @throws LsmError `LSM_NOT_FOUND`, `LSM_CHANGED`, or another error of `Lsm.open`
  */
 export const openReadOnlyView = async (options: ResolvedOptions, wal: boolean | undefined): Promise<View> => {
   const opening = new ViewOpener(options, wal);
@@ -83,14 +82,14 @@ export const openReadOnlyView = async (options: ResolvedOptions, wal: boolean | 
   }
 };
 
-/** The error, if another try may show that it was none. */
+/** Returns the error if a concurrent writer may have caused it. */
 const asRetryable = (thrown: unknown, dir: string): LsmError | undefined => {
   const error = toLsmError(thrown, `Cannot open ${dir}`);
   const isGone = codeOf(thrown) === 'IO_NOT_FOUND' || codeOf(error.cause) === 'IO_NOT_FOUND';
   return isGone || RETRYABLE.includes(error.code) ? error : undefined;
 };
 
-/** For a table of which the file was closed, as many others were open. */
+/** The error for a table that the writer deleted after its descriptor was evicted. */
 const removedSince = (file: string, cause: unknown): LsmError => {
   const what = `${file} was removed by the writer of the database since this view was opened. Open it again; with a larger maxOpenFiles views keep more.`;
   return new LsmError('LSM_CHANGED', what, { file, cause });
@@ -105,7 +104,7 @@ const changing = (dir: string, cause: LsmError): LsmError =>
     },
   );
 
-/** The tries to open one view, and what of a try is of use to the next. */
+/** Keeps the manifest and the open table files between attempts. */
 class ViewOpener {
   readonly #options: ResolvedOptions;
   readonly #wal: boolean | undefined;
@@ -144,7 +143,7 @@ class ViewOpener {
     }
   }
 
-  /** Lets go of what the view did not take. */
+  /** Closes the files that the view did not take. */
   end(): Promise<void> {
     return this.#preopened.close();
   }
@@ -164,7 +163,7 @@ class ViewOpener {
     throw new LsmError('LSM_NOT_FOUND', `A database does not exist in ${dir}, and readOnly creates none.`);
   }
 
-  /** Reads what the log has beyond the tables into memtables. */
+  /** Replays the unflushed WAL records into memtables. */
   async #replayLog({ state }: Manifest, engine: Engine): Promise<void> {
     const { fs, dir, clock } = this.#options;
     const replay = new LogReplay(state, engine, clock);

@@ -1,4 +1,4 @@
-// Puts the records of the own log that are not yet in tables back into memtables when a database is opened.
+// Replays unflushed WAL records into memtables, and checks that the WAL and the manifest fit together.
 import type { Clock } from 'nori-io';
 import type { WalRecord } from 'nori-wal';
 import { LsmError } from '../base/errors.js';
@@ -7,14 +7,14 @@ import type { Engine } from '../db/engine.js';
 import type { ManifestState } from '../manifest/version-edit.js';
 import { largestKeyspaceOf, readLogHeader } from '../write/log-record.js';
 
-/** What is known of a log that was read. */
+/** The extent of a WAL that was read. */
 export interface LogExtent {
   readonly start: number;
   readonly end: number;
   readonly records: number;
 }
 
-/** @throws LsmError `LSM_CORRUPT_LOG` if the log does not go on where the tables end */
+/** @throws LsmError `LSM_CORRUPT_LOG` if the WAL does not continue where the tables end */
 export const checkLogContinuity = (
   log: LogExtent,
   { logPosition, flushedSeq }: ManifestState,
@@ -25,10 +25,10 @@ export const checkLogContinuity = (
   if (gap !== undefined) throw new LsmError('LSM_CORRUPT_LOG', `${gap} Restore the database from a backup.`);
 };
 
-/** What is wrong if the log does not go on where the tables end. */
+/** Describes the gap between the tables and the WAL, if there is one. */
 export const gapBeforeLog = (log: LogExtent, logPosition: number | undefined): string | undefined => {
   const { start, end, records } = log;
-  // Only what is in tables leaves the log, and with it the manifest names a position.
+  // The WAL is truncated only after a flush, and a flush records a position.
   if (logPosition === undefined) return start > 0 && records === 0 ? lostBefore(log) : undefined;
   if (start <= logPosition && end > logPosition) return undefined;
   return `The tables contain the log up to position ${logPosition}, but the log goes from ${start} to ${end}: a part of it is lost.`;
@@ -38,8 +38,8 @@ const lostBefore = ({ start }: LogExtent): string =>
   `The tables contain nothing of the log, but the log begins at ${start}: what was before is lost, or the manifest's last records are.`;
 
 /**
- * Refuses a manifest that has lost its last records: it reads as an older one, and tables that it does not list would be removed. The
- * log tells, if it speaks of keyspaces that were made since.
+ * Rejects a manifest that has lost its last records. It looks like a valid older one, and recovery would delete the
+ * tables that it omits. A write in the WAL to an unknown keyspace reveals this.
  * @throws LsmError `LSM_CORRUPT_MANIFEST`
  */
 export const checkManifestNotStale = (
@@ -52,17 +52,17 @@ export const checkManifestNotStale = (
   throw new LsmError('LSM_CORRUPT_MANIFEST', `${what} Repair the database, or restore it from a backup.`, { file });
 };
 
-/** Takes the records of a log, as they are found when it is opened, into memtables. */
+/** Applies WAL records to the memtables while the WAL is being opened. */
 export class LogReplay {
   readonly #flushedSeq: number;
-  /** Up to here gaps are known: ingested tables have sequence numbers too. */
+  /** Gaps up to here are expected, because ingestions use sequence numbers too. */
   readonly #usedSeq: number;
   readonly #engine: Engine;
   readonly #slice: TimeSlice;
   readonly #hasMappedKeys: boolean;
-  /** The first sequence number that neither the tables nor the log have, though the log goes on behind it. */
+  /** The first sequence number that is in neither the tables nor the WAL, although later ones are. */
   firstMissing: number | undefined;
-  /** Largest number of a keyspace in what was taken, if keys are mapped. */
+  /** The largest keyspace ID in the replayed records. */
   largestKeyspace = 0;
 
   constructor({ flushedSeq, usedSeq, mappedKeys }: ManifestState, engine: Engine, clock: Clock) {
@@ -73,7 +73,7 @@ export class LogReplay {
     this.#slice = new TimeSlice(clock);
   }
 
-  /** @throws LsmError `LSM_CORRUPT_LOG` if the records are not in order */
+  /** @throws LsmError `LSM_CORRUPT_LOG` if the records are out of order */
   async take(records: readonly WalRecord[]): Promise<void> {
     const engine = this.#engine;
     for (const { position, data } of records) {

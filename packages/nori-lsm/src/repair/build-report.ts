@@ -1,4 +1,4 @@
-// Puts the report of a repair together.
+// Builds the report of a repair.
 import { type Examination, hasLostEntries } from './examine.js';
 import type { TableFinding } from './examine-tables.js';
 import type { LostFolder } from './lost-folder.js';
@@ -14,8 +14,8 @@ const OLDER_MANIFEST =
   'ones, or hide newer ones: they count by the sequence numbers in their files.';
 
 /**
- * @param lost the folder with all that was replaced; undefined if nothing was damaged
- * @param keyspaces those that were made because their names are lost
+ * @param lost undefined if nothing was corrupt
+ * @param keyspaces those recreated under generated names
  */
 export const buildReport = (
   found: Examination,
@@ -53,7 +53,7 @@ const repairedLog = (found: Examination): RepairedLog => {
   };
 };
 
-/** What the loss may mean. */
+/** Describes the possible consequences of the data loss. */
 const notesOf = (found: Examination): string[] => {
   const { mustRebuild, manifest, log } = found;
   const notes: string[] = [];

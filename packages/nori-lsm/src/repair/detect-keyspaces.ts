@@ -1,9 +1,3 @@
-// What stored keys tell of a database whose manifest is lost: whether they are mapped (docs/formats/manifest.md, "Keys"), and of which keyspaces
-// there are any. Skips from one keyspace to the next, so that it reads a few blocks of each.
-//
-// Mapped keys that begin with FF go on with 00, or with 01 and the number of a keyspace, from 1 on. A key that does not is proof
-// that they are not mapped. Without proof they are taken to be: databases of earlier versions alone have keys that are not, and of those only
-// keys that begin with FF 00 or FF 01 are told apart by that.
 import type { FileSystem } from 'nori-io';
 import { SSTableReader } from 'nori-sstable';
 import { KEYSPACE_ID_MAX, KEYSPACE_PREFIX_BYTES, keyspaceOf } from '../base/key-codec.js';
@@ -11,14 +5,21 @@ import { type TableMeta, tableName } from '../base/table-meta.js';
 
 const MAPPED = Uint8Array.of(0xff);
 
-/** See the top of the file. */
 export interface KeyFinding {
   readonly hasMappedKeys: boolean;
-  /** Numbers of keyspaces, ascending. */
+  /** Keyspace IDs, ascending. */
   readonly keyspaces: readonly number[];
 }
 
-/** @param tables sound ones of the database, in key order */
+/**
+ * Infers from the stored keys whether a database uses the keyspace encoding, and which keyspaces exist. It seeks from
+ * one keyspace to the next, so it reads only a few blocks of each.
+ *
+ * In an encoded key, FF is followed by 00, or by 01 and a nonzero keyspace ID. Any other key that starts with FF proves
+ * that the keys are not encoded. Without such proof they are assumed to be. That misreads only databases created before
+ * keyspaces existed, and only their keys that start with FF 00 or FF 01.
+ * @param tables intact tables, in key order
+ */
 export const detectKeyspaces = async (
   fs: FileSystem,
   dir: string,
@@ -43,14 +44,14 @@ export const detectKeyspaces = async (
   return { hasMappedKeys: true, keyspaces: [...found].sort((a, b) => a - b) };
 };
 
-/** Number of the keyspace of a stored key that begins with FF; undefined: it is none of a mapped database. */
+/** The keyspace ID of a stored key that starts with FF; undefined if it is not a valid encoding. */
 const idOf = (key: Uint8Array): number | undefined => {
   if (key[1] === 0) return 0;
   const id = key.length >= KEYSPACE_PREFIX_BYTES ? keyspaceOf(key, 0, key.length) : 0;
   return id > 0 ? id : undefined;
 };
 
-/** What all keys of a keyspace lie before. */
+/** Exclusive upper bound of a keyspace. */
 const behind = (id: number): Uint8Array => {
   if (id === 0) return Uint8Array.of(0xff, 1);
   return id === KEYSPACE_ID_MAX ? Uint8Array.of(0xff, 2) : Uint8Array.of(0xff, 1, (id + 1) >>> 8, (id + 1) & 0xff);

@@ -1,4 +1,4 @@
-// Checks the own log: all of it, and whether it goes on where the tables end. Changes nothing.
+// Checks the whole WAL, and that it continues where the tables end. Changes nothing.
 import type { FileSystem } from 'nori-io';
 import { readLog, salvageLog, type WalRecord } from 'nori-wal';
 import { codeOf, LsmError, toLsmError } from '../base/errors.js';
@@ -7,30 +7,30 @@ import { LOG_DIR } from '../manifest/directory.js';
 import { gapBeforeLog } from '../recovery/replay.js';
 import { LogScan } from './log-scan.js';
 
-/** The log, as it was found. */
+/** The condition of the WAL. */
 export interface LogFinding {
-  /** `apart`: it is sound, but does not go on where the tables end. */
+  /** `apart`: it is intact, but does not continue where the tables end. */
   readonly state: 'none' | 'sound' | 'damaged' | 'apart';
   readonly problems: readonly LsmError[];
   readonly segments: number;
   readonly records: number;
-  /** Position of its beginning, if that is known. */
+  /** Its start position, if known. */
   readonly start: number | undefined;
-  /** Operations that are in the log alone. */
+  /** Operations that are not in tables yet. */
   readonly operations: number;
   readonly missing: number;
-  /** Largest sequence number in it. */
+  /** Sequence number of its last operation. */
   readonly endSeq: number;
-  /** Largest number of a keyspace in operations that are in the log alone, if keys are mapped. */
+  /** The largest keyspace ID in the unflushed operations. */
   readonly largestKeyspace: number;
   /**
-   * If the log is sound and holds everything from some operation on that tables hold too: what the manifest may say instead of
-   * what it says that tables hold, so that all of that is taken again. What tables have lost of it comes back, and nothing else changes.
+   * Set if the WAL is intact and also holds a complete suffix of the flushed writes. Lowering the manifest's
+   * `flushedSeq` to this value replays that suffix, which restores entries lost from tables and changes nothing else.
    */
   readonly wholeLog: { readonly flushedSeq: number; readonly operations: number } | undefined;
 }
 
-/** What the tables are known to hold, by a manifest. */
+/** What the manifest records about the tables' contents. */
 export interface TablesKnown {
   readonly flushedSeq: number;
   readonly usedSeq: number;
@@ -51,7 +51,7 @@ export const NO_LOG: LogFinding = {
 };
 
 /**
- * @param tables undefined: nothing is known of them
+ * @param tables undefined without a manifest
  * @throws LsmError `LSM_UNSUPPORTED_VERSION`, `LSM_IO_FAILED`
  */
 export const examineLog = async (fs: FileSystem, dir: string, tables: TablesKnown | undefined): Promise<LogFinding> => {
@@ -94,8 +94,8 @@ const countsOf = ({ operations, missing, endSeq, largestKeyspace }: LogScan) => 
 });
 
 /**
- * Only from where on the log holds every change, up to the last one, may it be taken again: what is taken hides what tables have, and
- * a change that came into them by another way (as tables that were ingested do) would be hidden by an older one, or undone.
+ * Only a suffix without gaps may be replayed. Replayed entries take precedence over tables, so they would undo a later
+ * change that bypassed the WAL, such as an ingestion.
  */
 const wholeOf = (
   { runSeq, endSeq, runOperations }: LogScan,

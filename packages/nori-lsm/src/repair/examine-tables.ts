@@ -1,37 +1,36 @@
-// Checks table files: all of each, every block, and counts what can be read of those that are damaged. Changes nothing.
+// Checks every block of a table, and counts the salvageable entries of a corrupt one. Changes nothing.
 import type { FileSystem } from 'nori-io';
 import { SSTableReader, salvageTable, type TableProperties } from 'nori-sstable';
 import { codeOf, LsmError, toLsmError } from '../base/errors.js';
 import { isDescribedBy, type TableMeta, tableName } from '../base/table-meta.js';
 import type { LostRange } from './report.js';
 
-/** One table file, as it was found. */
+/** The condition of one table file. */
 export interface TableFinding {
   readonly number: number;
   readonly file: string;
-  /** Level and description, if a manifest lists it. */
+  /** Set, with `meta`, if the manifest lists the table. */
   readonly level: number | undefined;
   readonly meta: TableMeta | undefined;
-  /** `damaged`: some entries can be read; `unreadable`: none. */
+  /** `damaged`: some entries are readable. `unreadable`: none are. */
   readonly state: 'sound' | 'damaged' | 'unreadable' | 'missing';
   readonly problems: readonly LsmError[];
   readonly entriesKept: number;
   readonly entriesLost: number | undefined;
   readonly blocksLost: number;
   readonly lost: readonly LostRange[];
-  /** Largest sequence number of an entry that can be read, as the file has it. */
+  /** The largest sequence number stored in a readable entry. */
   readonly largestSeq: number;
-  /** The sequence number of all entries, whatever the file says, if a manifest knows that it was ingested; else 0. */
+  /** See {@link TableMeta.sequence}. 0 unless a manifest records that the table was ingested. */
   readonly sequence: number;
   readonly properties: TableProperties | undefined;
 }
 
-/** A table to look at. */
 export interface TableToExamine {
   readonly number: number;
   readonly level?: number;
   readonly meta?: TableMeta;
-  /** See {@link TableFinding}; default that of `meta`, else 0. */
+  /** See {@link TableFinding}. Default: that of `meta`, or 0. */
   readonly sequence?: number;
 }
 
@@ -76,7 +75,7 @@ export const examineTable = async (fs: FileSystem, dir: string, table: TableToEx
 const differs = (properties: TableProperties | undefined, meta: TableMeta | undefined): boolean =>
   meta !== undefined && properties !== undefined && !isDescribedBy(properties, meta);
 
-/** What a reader of the table says: the first damage, if any. */
+/** Verifies a table and returns the first problem, if any. */
 const check = async (fs: FileSystem, path: string): Promise<{ properties?: TableProperties; problem?: LsmError }> => {
   let reader: SSTableReader;
   try {
@@ -95,7 +94,7 @@ const check = async (fs: FileSystem, path: string): Promise<{ properties?: Table
   }
 };
 
-/** Counts what {@link salvageTable} gives. */
+/** Counts what {@link salvageTable} can recover. */
 const dryRun = async (fs: FileSystem, path: string, first: LsmError) => {
   const problems: LsmError[] = [];
   const lost: LostRange[] = [];
@@ -116,14 +115,14 @@ const dryRun = async (fs: FileSystem, path: string, first: LsmError) => {
   } catch (error) {
     problems.push(damageOf(error, path, true));
   }
-  // What only a comparison of all parts shows is no damage of one of them.
+  // Verification also finds inconsistencies between parts that are each valid.
   if (problems.length === 0) problems.push(first);
   return { problems, lost, blocksLost: lost.length, properties, entriesKept, largestSeq };
 };
 
 /**
- * The damage that an error tells of. What is no damage is thrown: a file that may not be opened, or of a later version (which a
- * salvage tells from damage that looks like one).
+ * Converts an error to a corruption finding. Rethrows other errors, such as denied access. An unsupported version is
+ * rethrown only from a salvage, which can distinguish it from corruption.
  */
 const damageOf = (error: unknown, path: string, isSalvage = false): LsmError => {
   const code = codeOf(error);

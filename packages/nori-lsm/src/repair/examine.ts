@@ -1,8 +1,6 @@
-// Looks at all of a database without opening it, and without changing anything: what is damaged, what can be read of it, and
-// whether the list of tables has to be made anew.
-//
-//   manifest ─ readable: the tables that it lists, then the log
-//            └ lost, or older than the rest: all tables that are there, then the log
+// Examines a database without opening or changing it: what is corrupt, what is salvageable, and whether the manifest
+// must be rebuilt. With a usable manifest it checks the listed tables, otherwise all table files. It also checks the
+// WAL.
 import type { FileSystem } from 'nori-io';
 import { compareKeys } from '../base/bytes.js';
 import { LsmError } from '../base/errors.js';
@@ -17,15 +15,15 @@ import type { RepairProgress } from './report.js';
 
 const OURS = ['NORILSMM', 'nori-lsm'];
 
-/** A database, as it was found. */
+/** The condition of a database. */
 export interface Examination {
   readonly names: readonly string[];
   readonly manifest: ManifestFinding;
-  /** The list of tables is lost, or older than the tables: it has to be made of the tables that are there. */
+  /** The manifest is lost or stale, and must be rebuilt from the table files. */
   readonly mustRebuild: boolean;
-  /** The tables that the manifest lists; if it must be rebuilt, all that are there. */
+  /** The listed tables, or all table files if the manifest must be rebuilt. */
   readonly tables: readonly TableFinding[];
-  /** Names of tables that an older manifest lists, and that are not there. */
+  /** Names of missing tables that a stale manifest lists. */
   readonly absent: readonly string[];
   /** Names of table files that the manifest does not list. */
   readonly unlisted: readonly string[];
@@ -34,7 +32,8 @@ export interface Examination {
 }
 
 /**
- * @throws LsmError `LSM_NOT_FOUND` if there is no database, `LSM_NOT_A_DATABASE`, `LSM_UNSUPPORTED_VERSION`, `LSM_IO_FAILED`
+ * @throws LsmError `LSM_NOT_FOUND` if there is no database, `LSM_NOT_A_DATABASE`, `LSM_UNSUPPORTED_VERSION`,
+ *   `LSM_IO_FAILED`
  */
 export const examine = async (
   fs: FileSystem,
@@ -52,7 +51,7 @@ export const examine = async (
   const sequences = new Map(listedIn(manifest).map(({ number, sequence }) => [number, sequence]));
   const toExamine = numbers.map((number) => ({ number, sequence: sequences.get(number) ?? 0 }));
   const all = await examineAll(fs, dir, toExamine, onProgress);
-  // Tables may hold more than an older manifest knows of, and the log then goes on behind where it has them end.
+  // Ignore the WAL position of a stale manifest: later flushes may have truncated the WAL beyond it.
   const known = old && { flushedSeq: old.flushedSeq, usedSeq: old.usedSeq, logPosition: undefined };
   const hasLog = old?.ownLog !== false && (await fs.stat(`${dir}/${LOG_DIR}`))?.kind === 'directory';
   const log = hasLog ? await examineLog(fs, dir, known) : NO_LOG;
@@ -65,11 +64,11 @@ export const examine = async (
 const listedIn = ({ found }: ManifestFinding): TableMeta[] =>
   (found?.state.levels ?? []).flatMap((tables) => [...tables.values()]);
 
-/** True if entries of a table are lost. */
+/** True if any table has lost entries. */
 export const hasLostEntries = ({ tables }: Examination): boolean =>
   tables.some(({ state, lost }) => state !== 'sound' && (state !== 'damaged' || lost.length > 0));
 
-/** All that a manifest lists; undefined if it is older than the other files. */
+/** Examines what the manifest lists. Returns undefined if the manifest is stale. */
 const examineListed = async (
   fs: FileSystem,
   dir: string,
@@ -88,11 +87,11 @@ const examineListed = async (
   const unlisted = numbers.filter((number) => !isListed.has(number));
   const tables = await examineAll(fs, dir, listed, onProgress);
   const seen = { tables, unlisted: unlisted.map((number) => tableName(number)), log };
-  // A manifest that has lost its last records reads as an older one. Then tables that it does not list hold what is missing,
-  // or the log speaks of keyspaces that it does not know.
+  // A manifest that has lost its last records looks like a valid older one. The signs are unknown keyspaces in the WAL,
+  // or unlisted tables that hold missing data.
   if (state.mappedKeys && log.largestKeyspace > state.lastKeyspace) return undefined;
   const missing = tables.filter(({ state }) => state === 'missing');
-  // What the log has lost, at its beginning or elsewhere, may be in tables that the manifest has forgotten.
+  // Data that is missing from the WAL may be in unlisted tables.
   const isBehind = log.missing > 0 || log.state === 'damaged' || log.state === 'apart';
   if (missing.length === 0 && !isBehind) return seen;
   const others = await examineAll(
@@ -104,11 +103,11 @@ const examineListed = async (
   if (others.some((other) => missing.some((table) => mayReplace(other, table)))) return undefined;
   const newer = others.filter(({ largestSeq }) => largestSeq > flushedSeq);
   if (newer.length === 0) return seen;
-  // Writes that failed and tables that were ingested leave gaps in a log too, and a crash leaves tables of an unfinished flush.
+  // Failed writes and ingestions also leave gaps in the WAL, and an interrupted flush also leaves unlisted tables.
   return state.ownLog && (await areCrashOrphans(fs, dir, newer, state)) ? seen : undefined;
 };
 
-/** True if the table can have been written in the place of one that is missing: it holds keys of the same range. */
+/** True if the first table may have replaced the missing second one, because their key ranges overlap. */
 const mayReplace = ({ state, properties }: TableFinding, { meta }: TableFinding): boolean => {
   if (properties === undefined) return state === 'damaged';
   return (
@@ -142,7 +141,7 @@ const complete = (dir: string, found: Omit<Examination, 'problems'>): Examinatio
   return { ...found, problems };
 };
 
-/** Another program's files are not to be taken for damaged ones of ours: one of them at least must be ours beyond doubt. */
+/** Requires at least one file that is certainly ours, so that another program's files are never "repaired". */
 const rejectForeign = async (
   fs: FileSystem,
   dir: string,
@@ -159,7 +158,7 @@ const rejectForeign = async (
       await file.read(bytes, 0);
       if (OURS.includes(new TextDecoder().decode(bytes))) return;
     } catch {
-      // Not to be read: it proves nothing.
+      // An unreadable file proves nothing.
     } finally {
       await file.close();
     }

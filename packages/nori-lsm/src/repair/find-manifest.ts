@@ -1,4 +1,4 @@
-// Finds the manifest that is in force, or the newest one if CURRENT cannot tell. Changes nothing.
+// Finds the manifest that CURRENT names, or the newest readable one if CURRENT is corrupt. Changes nothing.
 import type { FileSystem } from 'nori-io';
 import { codeOf, LsmError, toLsmError } from '../base/errors.js';
 import { inspectDirectory, LOST_DIR, manifestName, manifestNumber } from '../manifest/directory.js';
@@ -7,11 +7,11 @@ import type { ManifestState } from '../manifest/version-edit.js';
 
 const CURRENT = 'CURRENT';
 
-/** The manifest, as it was found. */
+/** The condition of the manifest. */
 export interface ManifestFinding {
-  /** Undefined: it cannot be read. */
+  /** Undefined if it is unreadable. */
   readonly found: { readonly number: number; readonly state: ManifestState } | undefined;
-  /** CURRENT does not name it. */
+  /** CURRENT is missing or corrupt. */
   readonly isCurrentDamaged: boolean;
   readonly problems: readonly LsmError[];
 }
@@ -25,8 +25,8 @@ export const findManifest = async (fs: FileSystem, dir: string): Promise<Manifes
       return { found: { number: current, state }, isCurrentDamaged: false, problems: [] };
     return { found: undefined, isCurrentDamaged: false, problems: [state] };
   }
-  // The newest manifest is as CURRENT had it: an older one is removed once CURRENT names its successor. One that cannot be read may be
-  // what a crash has left of a successor that CURRENT never named; whether the one before it is too old, the tables and the log show.
+  // CURRENT named the newest manifest, because older ones are deleted after a switch. An unreadable newest one may be
+  // from an interrupted switch. The tables and the WAL show whether its predecessor is stale.
   const problems = [current];
   const numbers = (await fs.readdir(dir)).map(manifestNumber).filter((number) => number !== undefined);
   for (const number of numbers.sort((a, b) => b - a)) {
@@ -37,7 +37,7 @@ export const findManifest = async (fs: FileSystem, dir: string): Promise<Manifes
   return { found: undefined, isCurrentDamaged: true, problems };
 };
 
-/** The number in CURRENT, or what is wrong with it. */
+/** The manifest number in CURRENT, or the problem with the file. */
 const readCurrent = async (fs: FileSystem, dir: string): Promise<number | LsmError> => {
   const file = `${dir}/${CURRENT}`;
   const missing = new LsmError('LSM_CORRUPT_MANIFEST', `${file} is missing.`, { file, offset: 0 });
@@ -51,7 +51,7 @@ const readCurrent = async (fs: FileSystem, dir: string): Promise<number | LsmErr
     return missing;
   } catch (thrown) {
     const error = damageOf(thrown, file);
-    // What is no text of ours may be damage, and other files may be anything: whether this is a database, the rest shows.
+    // An unrecognized CURRENT may be corrupt or foreign. The other files decide that later.
     if (error.code === 'LSM_NOT_A_DATABASE' && (await fs.stat(dir))?.kind === 'directory') {
       const what = (await fs.stat(file)) === undefined ? 'missing' : 'damaged, or not of this kind';
       return new LsmError('LSM_CORRUPT_MANIFEST', `${file} is ${what}.`, { file, offset: 0 });
@@ -61,7 +61,7 @@ const readCurrent = async (fs: FileSystem, dir: string): Promise<number | LsmErr
   }
 };
 
-/** What manifest `number` says, or why it cannot be read. */
+/** The state in manifest `number`, or the problem with the file. */
 const readState = async (fs: FileSystem, dir: string, number: number): Promise<ManifestState | LsmError> => {
   const file = `${dir}/${manifestName(number)}`;
   try {
@@ -73,7 +73,7 @@ const readState = async (fs: FileSystem, dir: string, number: number): Promise<M
   }
 };
 
-/** A disk that cannot read a file has damaged it. */
+/** Treats an I/O error while reading as corruption. */
 const damageOf = (thrown: unknown, file: string): LsmError => {
   const error = toLsmError(thrown, `Cannot read ${file}`);
   if (codeOf(error.cause) !== 'IO_FAILED') return error;

@@ -1,39 +1,41 @@
-// Looks at the records of an own log one by one: which of them are to be kept, and which cannot be.
 import type { WalRecord } from 'nori-wal';
 import { LsmError } from '../base/errors.js';
 import { checkLogRecord, type LogRecordHeader, largestKeyspaceOf, readLogHeader } from '../write/log-record.js';
 
-/** See the top of the file. Records come in the order of the log. */
+/** Validates WAL records in order and selects those to keep. */
 export class LogScan {
   readonly problems: LsmError[] = [];
-  /** Operations of the records to be kept. */
+  /** Operations in the records to keep. */
   operations = 0;
-  /** Sequence numbers missing between those. */
+  /** Sequence numbers that are missing between those records. */
   missing = 0;
   /**
-   * The last sequence numbers of the log without a gap between them, from and to, and how many operations that are; 0 if it holds none.
-   * From the first of them on the log has every change: tables that were ingested, and what they replaced, leave a gap.
+   * The WAL's last run of consecutive sequence numbers: first, last and count, or 0 if it is empty. The run holds every
+   * change since its start, because an ingestion leaves a gap.
    */
   runSeq = 0;
   endSeq = 0;
   runOperations = 0;
-  /** Largest sequence number of the log: that of its last record, unless records go back. */
+  /** Equals `endSeq` unless records are out of order. */
   largestSeq = 0;
-  /** Largest number of a keyspace in a record to be kept, if keys are mapped. */
+  /** The largest keyspace ID in the records to keep. */
   largestKeyspace = 0;
   readonly #file: string;
   readonly #flushedSeq: number;
-  /** Sequence number before the next one expected; undefined: it is not known where what is to be kept begins. */
+  /** The last sequence number kept or flushed; undefined if not known yet. */
   #lastSeq: number | undefined;
 
-  /** @param flushedSeq everything up to here is in tables, and not to be kept; undefined: that is not known, and everything is */
+  /** @param flushedSeq records up to here are in tables and are skipped; undefined keeps all */
   constructor(file: string, flushedSeq: number | undefined) {
     this.#file = file;
     this.#flushedSeq = flushedSeq ?? 0;
     this.#lastSeq = flushedSeq;
   }
 
-  /** The header of the record if it is to be taken. @throws LsmError `LSM_UNSUPPORTED_VERSION` */
+  /**
+   * Returns the header of a record that should be kept.
+   * @throws LsmError `LSM_UNSUPPORTED_VERSION`
+   */
   take({ position, data }: WalRecord): LogRecordHeader | undefined {
     const header = this.#headerOf(position, data);
     if (header === undefined) return undefined;

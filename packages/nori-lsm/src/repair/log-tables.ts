@@ -1,4 +1,4 @@
-// Writes what is to be kept of an own log as tables, and gathers the range tombstones in it, through memtables as they are. The log stays.
+// Writes the salvageable WAL records as tables and collects their range tombstones. The WAL is not changed.
 import type { FileSystem } from 'nori-io';
 import { salvageLog } from 'nori-wal';
 import { LOG_RECORD_BYTES_MAX } from '../base/limits.js';
@@ -16,18 +16,18 @@ import { taskSettings, writerSettings } from './rewrite-table.js';
 
 const MEMTABLE_BYTES = 8 * 1024 * 1024;
 
-/** What a log held. */
+/** The salvaged contents of a WAL. */
 export interface LogTables {
-  /** Of L0, the oldest first; in the database, their names not yet durable. */
+  /** L0 tables, oldest first. They are in the database directory, which is not synced yet. */
   readonly tables: readonly TableMeta[];
   readonly ranges: readonly RangeTombstone[];
-  /** Largest sequence number in the log, of whatever record. */
+  /** The largest sequence number in any valid record. */
   readonly largestSeq: number;
 }
 
 /**
- * @param flushedSeq operations up to this sequence number are left out; undefined: none are
- * @param firstNumber the tables take numbers from here on
+ * @param flushedSeq skip operations up to this sequence number; undefined keeps all
+ * @param firstNumber the first file number for the tables
  */
 export const writeLogTables = async (
   fs: FileSystem,

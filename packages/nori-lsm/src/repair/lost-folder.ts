@@ -1,26 +1,28 @@
-// The folder in which everything ends up that a repair replaces or gives up. Nothing is deleted; each repair has a folder of its own.
-//
-//   lost/001/CURRENT, MANIFEST-000007   copies            lost/001/000042.sst   the damaged table
-//   lost/001/wal/000000000001.wal       the damaged log   lost/unfinished/      tables that a repair is writing
-//
-// A file that is to be replaced gets its second name, here, before that; it loses the first one only when what replaces
-// it is in force. A file that is in nobody's way is renamed.
 import type { FileSystem } from 'nori-io';
 import { copyFile, linkOrCopy } from '../db/checkpoint.js';
 import { LOG_DIR, LOST_DIR } from '../manifest/directory.js';
 
 const UNFINISHED = 'unfinished';
 
-/** See the top of the file. */
+/**
+ * Preserves every file that a repair replaces or cannot salvage. Each repair gets a numbered directory.
+ *
+ *   lost/001/CURRENT, MANIFEST-000007   as they were before the repair
+ *   lost/001/000042.sst                 a corrupt table
+ *   lost/001/wal/000000000001.wal       a corrupt WAL segment
+ *   lost/unfinished/                    tables that a repair is writing
+ *
+ * A file to be replaced is first hard-linked here, and unlinked from the database only after its replacement has taken
+ * effect. An unreferenced file is moved.
+ */
 export class LostFolder {
-  /** Its path. */
   readonly path: string;
-  /** Where tables are written before they get their names in the database. */
+  /** Tables are written here and then renamed into the database. */
   readonly staging: string;
   readonly #fs: FileSystem;
   readonly #dir: string;
   readonly #moved = new Set<string>();
-  /** Names in the database that are to go, now that the files are here. */
+  /** Files that are linked here and still have to be unlinked from the database. */
   readonly #replaced = new Set<string>();
 
   private constructor(fs: FileSystem, dir: string, number: number) {
@@ -30,7 +32,7 @@ export class LostFolder {
     this.staging = `${dir}/${LOST_DIR}/${UNFINISHED}`;
   }
 
-  /** Makes the next folder. What an earlier repair did not finish writing is removed. */
+  /** Creates the next numbered directory, and deletes the unfinished tables of an earlier repair. */
   static async open(fs: FileSystem, dir: string): Promise<LostFolder> {
     const parent = `${dir}/${LOST_DIR}`;
     await fs.mkdir(parent);
@@ -44,7 +46,7 @@ export class LostFolder {
     return folder;
   }
 
-  /** The file system, but what is created in the database, or removed there, is in the staging folder. For whoever writes tables. */
+  /** A file system for tasks that redirects creating and deleting files to the staging directory. */
   get staged(): FileSystem {
     const fs = this.#fs;
     const inStaging = (path: string): string => `${this.staging}${path.slice(this.#dir.length)}`;
@@ -63,24 +65,24 @@ export class LostFolder {
     };
   }
 
-  /** What is in it, relative to it. */
+  /** The preserved files, relative to {@link path}. */
   get moved(): readonly string[] {
     return [...this.#moved].sort();
   }
 
-  /** Copies a file that may be written to in its place. */
+  /** Copies a file that may be modified in place. */
   async copy(name: string): Promise<void> {
     if ((await this.#fs.stat(`${this.#dir}/${name}`)) === undefined) return;
     await copyFile(this.#fs, `${this.#dir}/${name}`, `${this.path}/${name}`);
     this.#moved.add(name);
   }
 
-  /** Gives CURRENT a second name here: it is never written to, but replaced, and may be what the disk cannot read. */
+  /** Hard-links CURRENT here. It is only ever replaced, never modified, and may be unreadable. */
   async keepCurrent(): Promise<void> {
     if ((await this.#fs.stat(`${this.#dir}/CURRENT`)) !== undefined) await this.#link('CURRENT');
   }
 
-  /** Gives a file that is to be replaced its name here; {@link dropReplaced} takes the other one away. */
+  /** Hard-links a file that will be replaced. {@link dropReplaced} unlinks the original. */
   async keep(name: string): Promise<void> {
     await this.#link(name);
     this.#replaced.add(name);
@@ -91,13 +93,13 @@ export class LostFolder {
     this.#moved.add(name);
   }
 
-  /** Moves a file that nothing refers to. */
+  /** Moves an unreferenced file here. */
   async move(name: string): Promise<void> {
     await this.#fs.rename(`${this.#dir}/${name}`, `${this.path}/${name}`);
     this.#moved.add(name);
   }
 
-  /** Makes all that was copied, kept and moved so far durable. */
+  /** Makes all earlier copies, links and moves durable. */
   async sync(): Promise<void> {
     // A rename is durable once both directories are.
     for (const dir of [this.path, this.staging, this.#dir]) await this.#fs.syncDir(dir);
@@ -108,14 +110,14 @@ export class LostFolder {
     await this.#fs.rename(`${this.staging}/${name}`, `${this.#dir}/${name}`);
   }
 
-  /** Takes the names of what was {@link keep kept} out of the database. */
+  /** Unlinks the files passed to {@link keep} from the database. */
   async dropReplaced(): Promise<void> {
     for (const name of this.#replaced) await this.#fs.unlink(`${this.#dir}/${name}`).catch(ignoreMissing);
     this.#replaced.clear();
     await this.#fs.syncDir(this.#dir);
   }
 
-  /** Moves all files of the own log. */
+  /** Moves all WAL files here. */
   async moveLog(): Promise<void> {
     const from = `${this.#dir}/${LOG_DIR}`;
     if ((await this.#fs.stat(from)) === undefined) return;

@@ -1,5 +1,5 @@
-// Tells what a crash has left of an unfinished flush or compaction from tables that the manifest has forgotten: the former hold nothing but
-// what the log, or the tables that they were made of, have too.
+// Distinguishes the orphans of an interrupted flush or compaction from tables that a stale manifest omits. Orphans hold
+// only entries that are also in the WAL or in listed tables.
 import type { FileSystem } from 'nori-io';
 import { salvageTable } from 'nori-sstable';
 import { salvageLog } from 'nori-wal';
@@ -11,7 +11,7 @@ import { visitEntries } from '../write/log-record.js';
 import type { TableFinding } from './examine-tables.js';
 import { LogScan } from './log-scan.js';
 
-/** True if all that these tables, which the manifest does not list, have beyond `flushedSeq` is elsewhere as well. */
+/** True if every entry above `flushedSeq` in these unlisted tables also exists elsewhere. */
 export const areCrashOrphans = async (
   fs: FileSystem,
   dir: string,
@@ -24,14 +24,14 @@ export const areCrashOrphans = async (
       ({ sequence, smallestKey, largestKey }) =>
         sequence === seq && compareKeys(smallestKey, key) <= 0 && compareKeys(key, largestKey) <= 0,
     );
-  /** Sequence number → key, of what was not found elsewhere yet. */
+  /** Keys by sequence number, for the entries not yet found elsewhere. */
   const sought = new Map<number, Uint8Array>();
   for (const { file } of tables) {
     for await (const item of salvageTable(fs, `${dir}/${file}`)) {
       if (item.type !== 'block') continue;
       for (const { key, seq } of item.entries) {
         if (seq <= flushedSeq || isIngested(key, seq)) continue;
-        // No two writes share a sequence number: one of them is of another database.
+        // Writes never share a sequence number, so one of these is from another database.
         if (compareKeys(sought.get(seq) ?? key, key) !== 0) return false;
         sought.set(seq, key);
       }

@@ -1,12 +1,12 @@
-// Makes a database of the tables that are there, and of the log, without a manifest or with one that is older than they are. Which level a
-// table was in, and which of two is newer, is not known: entries are. So all that can be read is merged, by sequence numbers, into one
-// level of disjoint tables. What the new manifest says beside that: recovered-state.ts.
+// Rebuilds a database whose manifest is lost or stale. The levels and order of the tables are unknown, but entries have
+// sequence numbers. So everything readable is merged into one level. recovered-state.ts supplies the rest of the
+// manifest.
 //
-//   everything gets a second name in the lost folder ─ damaged tables are rewritten, the log is written as tables ─ merge ─ manifest,
-//   then CURRENT ─ the old files lose their first name, the log moves
+// Steps: link all files into the lost folder; rewrite corrupt tables and write the WAL as tables; merge; write the
+// manifest and switch CURRENT; unlink the old files and move the WAL.
 //
-// Until CURRENT is switched a crash leaves all that was there, and perhaps tables that repeat it; the next repair merges those too. After
-// that it leaves a log of which nothing is taken any more.
+// A crash before the switch leaves all the original files, and perhaps duplicate tables that the next repair merges
+// too. A crash after it leaves a WAL with nothing to replay.
 import type { FileSystem } from 'nori-io';
 import { LAST_LEVEL } from '../base/limits.js';
 import { type TableMeta, tableName } from '../base/table-meta.js';
@@ -28,7 +28,7 @@ const TABLE_BYTES = 8 * 1024 * 1024;
 
 type OnProgress = ((progress: RepairProgress) => void) | undefined;
 
-/** Leaves a manifest, closed, that lists the merged tables; returns the keyspaces that were made because their names are lost. */
+/** Writes a closed manifest that lists the merged tables. Returns the keyspaces recreated under generated names. */
 export const rebuild = async (
   fs: FileSystem,
   dir: string,
@@ -66,11 +66,11 @@ export const rebuild = async (
 interface Gathered {
   readonly inputs: readonly TaskInput[];
   readonly log: LogTables | undefined;
-  /** Names of tables that were written to be merged. */
+  /** Names of the tables that were written only as merge inputs. */
   readonly temporary: readonly string[];
 }
 
-/** All that is to be merged, as sound tables. */
+/** Collects all merge inputs as intact tables. */
 const gather = async (
   fs: FileSystem,
   dir: string,

@@ -1,11 +1,9 @@
-// What the manifest of a rebuilt database says beside its tables: what an older one said, as far as there is one, and what tables and log
-// still tell of the rest.
+// Reconstructs the rest of a rebuilt manifest from the stale manifest, if any, the tables and the WAL.
 //
-// - Sequence numbers go on behind the largest one that was found anywhere, and one more is left out: it marks the place in a log that a
-//   crash may leave here, so that nothing of it is taken again.
-// - Range tombstones: those of the older manifest, and those in the log.
-// - Keyspaces: those of the older manifest. A number that it does not know of and that is larger than all it has known, or any if there is
-//   none, becomes a keyspace named `recovered-N`.
+// - Sequence numbers continue after the largest one found, plus a gap of one. The gap prevents any replay of a WAL that
+//   a crash leaves in place.
+// - Range tombstones come from the stale manifest and the WAL.
+// - Keyspaces come from the stale manifest. Any ID above its `lastKeyspace` becomes a keyspace named `recovered-N`.
 import { LOG_DIR } from '../manifest/directory.js';
 import type { KeyspaceMeta } from '../manifest/keyspace-meta.js';
 import type { ManifestState, VersionEdit } from '../manifest/version-edit.js';
@@ -13,13 +11,13 @@ import type { KeyFinding } from './detect-keyspaces.js';
 import type { Examination } from './examine.js';
 import type { LogTables } from './log-tables.js';
 
-/** What was found on the way. */
+/** What the rebuild found in the tables and the WAL. */
 export interface Recovered {
   readonly keys: KeyFinding;
   readonly log: LogTables | undefined;
 }
 
-/** All of the manifest but tables and file numbers, and the keyspaces whose names are lost. */
+/** Returns the manifest without tables and file numbers, and the keyspaces recreated under generated names. */
 export const recoveredState = (
   found: Examination,
   { keys, log }: Recovered,
@@ -56,7 +54,7 @@ const withoutTables = (state: ManifestState): VersionEdit => {
   return rest;
 };
 
-/** Keyspaces for numbers whose names are lost. What the older manifest has known and has no more was dropped. */
+/** Names the unknown keyspace IDs. An ID that the stale manifest has used but no longer lists was dropped. */
 const recoveredKeyspaces = (old: ManifestState | undefined, numbers: readonly number[]): KeyspaceMeta[] => {
   if (old?.mappedKeys === false) return [];
   const taken = new Set([...(old?.keyspaces.values() ?? [])].map(({ name }) => name));

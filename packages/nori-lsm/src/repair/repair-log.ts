@@ -1,9 +1,8 @@
-// Takes what can be read of a damaged log into tables, and puts the log's files into the lost folder. What comes next begins a new log.
+// Salvages a corrupt WAL: writes its readable records as L0 tables, lists them in a new manifest without a WAL
+// position, and moves the segments to the lost folder. The next open starts a new WAL.
 //
-//   tables of L0 ─ a manifest that lists them, and knows of no log position ─ the files move
-//
-// A crash before the files have moved leaves a log of which everything is in tables: it is refused and repaired again, or read and
-// found to hold nothing new.
+// A crash before the move leaves a WAL whose contents are all in tables. The next open either finds nothing new in it,
+// or rejects it, and the repair is run again.
 import type { FileSystem } from 'nori-io';
 import { Manifest } from '../manifest/manifest.js';
 import { ManifestState } from '../manifest/version-edit.js';
@@ -12,7 +11,7 @@ import type { LostFolder } from './lost-folder.js';
 import { nextTableNumber } from './repair-tables.js';
 import type { RepairProgress } from './report.js';
 
-/** @param number of the manifest in force, of which all tables are sound */
+/** @param number the current manifest, whose tables must all be intact */
 export const repairLog = async (
   fs: FileSystem,
   dir: string,

@@ -1,8 +1,8 @@
-// Repairs a database whose manifest can be read: what is missing or unreadable is taken off its list, damaged tables are replaced
-// by what can be read of them. All else that the manifest says stays as it is.
+// Repairs a database whose manifest is usable. Missing and unreadable tables are removed from the manifest, and corrupt
+// ones are replaced by their readable entries. The rest of the manifest is kept.
 //
-//   settle the manifest ─ unlisted files to the lost folder ─ damaged tables get a second name there ─ write the new ones ─
-//   one edit of the manifest ─ the damaged tables lose their first name
+// Steps: settle the manifest; move unlisted tables to the lost folder; link the corrupt ones there; write the
+// replacements; append one edit; unlink the corrupt tables.
 import type { FileSystem } from 'nori-io';
 import { LsmError } from '../base/errors.js';
 import { tableNumber } from '../base/table-meta.js';
@@ -14,7 +14,7 @@ import type { LostFolder } from './lost-folder.js';
 import type { RepairProgress } from './report.js';
 import { rewriteTable } from './rewrite-table.js';
 
-/** Leaves a manifest, closed, that lists sound tables only; returns its number. */
+/** Returns the number of the resulting manifest, which is closed and lists only intact tables. */
 export const repairTables = async (
   fs: FileSystem,
   dir: string,
@@ -34,7 +34,7 @@ export const repairTables = async (
     for (const table of damaged) {
       const { level, meta } = table as { level: number; meta: NonNullable<typeof table.meta> };
       const written = await rewriteTable(fs, dir, table, firstNumber + added.length, lost);
-      // Sequence numbers stay as they were: they order the tables of a level, and are those of all entries if the table was ingested.
+      // Keep the sequence numbers: they order L0, and for an ingested table they apply to all entries.
       const { smallestSeq, largestSeq, sequence, cleanSeq } = meta;
       added.push({ level, meta: { ...written, smallestSeq, largestSeq, sequence, cleanSeq } });
       onProgress?.({ phase: 'rewrite', done: added.length, total: damaged.length });
@@ -56,8 +56,8 @@ export const repairTables = async (
 };
 
 /**
- * Makes a change in a new manifest that has the log taken again from an earlier place when the database is opened: the log may hold
- * what tables have lost. Range tombstones of that part come from there as well, each in its turn. Numbers that were used stay used.
+ * Applies `edit` in a new manifest with a lower `flushedSeq`, so that the next open replays WAL records that may
+ * restore lost entries. Range tombstones above it are replayed too. Used sequence numbers stay reserved.
  */
 const rewindLogPosition = async (
   fs: FileSystem,
@@ -76,7 +76,7 @@ const rewindLogPosition = async (
   return Manifest.create(fs, dir, { ...whole, flushedSeq, usedSeq, addedRanges }, manifest.number);
 };
 
-/** The first number that no table file there has. */
+/** One more than the largest table number in `names`. */
 export const nextTableNumber = (names: readonly string[]): number =>
   Math.max(0, ...names.map((name) => tableNumber(name) ?? 0)) + 1;
 
@@ -87,7 +87,7 @@ const openManifest = async (
   lost: LostFolder,
 ): Promise<Manifest> => {
   const { number } = found!;
-  // What CURRENT says now is durable before anything that it makes obsolete goes.
+  // Make CURRENT durable before moving the manifests that it makes obsolete.
   await fs.syncDir(dir);
   await lost.keepCurrent();
   await lost.copy(manifestName(number));
@@ -102,6 +102,6 @@ const openManifest = async (
   }
   const manifest = await Manifest.open(fs, dir, number);
   if (manifest.isSettled) return manifest;
-  // Until then a crash could bring back an older list, and tables that it has would be in the lost folder.
+  // With an unsettled manifest, a crash could restore an older state whose tables are in the lost folder.
   throw new LsmError('LSM_NO_SPACE', `Cannot repair ${dir}: no space is left on the device. Free some and try again.`);
 };

@@ -1,94 +1,94 @@
-// What a repair found and did, for programs and for the command line.
+// The result types of a repair.
 import type { LsmError } from '../base/errors.js';
 
-/** A range of keys whose entries are lost, both ends included; undefined: it is not known how far it goes. */
+/** An inclusive key range whose entries are lost. An undefined bound is unknown. */
 export interface LostRange {
   readonly from: Uint8Array | undefined;
   readonly to: Uint8Array | undefined;
 }
 
-/** A table that is damaged or missing. */
+/** A table that was corrupt or missing. */
 export interface RepairedTable {
-  /** Name of its file. */
+  /** File name. */
   readonly file: string;
-  /** Level it was in; undefined if the manifest that knew it is lost. */
+  /** Its level; undefined if the manifest was lost. */
   readonly level: number | undefined;
   /**
-   * - `rewritten`: what could be read is in the database, the damaged file in the lost folder
-   * - `given-up`: nothing could be read; the file is in the lost folder
-   * - `missing`: there is no such file
+   * - `rewritten`: its readable entries are in the database, and the original is in the lost folder.
+   * - `given-up`: nothing was readable. The file is in the lost folder.
+   * - `missing`: the file does not exist.
    */
   readonly outcome: 'rewritten' | 'given-up' | 'missing';
   readonly problems: readonly LsmError[];
   readonly entriesKept: number;
-  /** Undefined: it is not known how many there were. */
+  /** Undefined if the original entry count is unknown. */
   readonly entriesLost: number | undefined;
   readonly blocksLost: number;
-  /** Where lost entries may have been. */
+  /** Key ranges that may have lost entries. */
   readonly lost: readonly LostRange[];
 }
 
-/** The own log. */
+/** What happened to the WAL. */
 export interface RepairedLog {
   /**
-   * - `none`: the database keeps no own log
-   * - `kept`: it is sound, and stays as it is
-   * - `salvaged`: what could be read is in tables now, the files of the log are in the lost folder
+   * - `none`: the database has no WAL.
+   * - `kept`: it is intact and unchanged.
+   * - `salvaged`: its readable records are now in tables, and its files are in the lost folder.
    */
   readonly outcome: 'none' | 'kept' | 'salvaged';
   readonly problems: readonly LsmError[];
   /**
-   * Writes of the log that are kept: those that no table had, and, if tables have lost entries, all others too if that is safe. Without a
-   * manifest all of them: it is not known what tables had.
+   * Writes kept from the WAL: the unflushed ones, plus flushed ones if tables lost entries and replaying is safe.
+   * Without a manifest, all of them.
    */
   readonly operationsKept: number;
   /**
-   * Sequence numbers missing between those that are kept: writes that are lost, but also ingestions and writes that had failed. What is
-   * missing at the end cannot be known.
+   * Sequence numbers missing between the kept writes. These are lost writes, but also ingestions and failed writes.
+   * Writes lost from the end cannot be detected.
    */
   readonly operationsMissing: number;
 }
 
-/** A keyspace whose name is lost. */
+/** A keyspace whose name was lost. */
 export interface RecoveredKeyspace {
-  /** Its number in the database, by which its keys were found. */
+  /** Its ID, found in its stored keys. */
   readonly id: number;
-  /** The name that it was given: `recovered-` and the number. */
+  /** The generated name, `recovered-` followed by the ID. */
   readonly name: string;
 }
 
 /** What {@link repair} found and did. */
 export interface RepairReport {
-  /** False: nothing was damaged, and nothing was changed. */
+  /** False if the database was intact and nothing was changed. */
   readonly damaged: boolean;
   /**
-   * - `kept`: CURRENT and the manifest were sound
-   * - `current-mended`: CURRENT was not, and names the newest manifest again: nothing is lost by that
-   * - `rebuilt`: the list of tables was made anew of the tables that were found, which were merged, with the log, into one level
+   * - `kept`: CURRENT and the manifest were intact.
+   * - `current-mended`: CURRENT was corrupt and now names the newest manifest. This loses no data.
+   * - `rebuilt`: all table files and the WAL were merged into one level under a new manifest.
    */
   readonly manifest: 'kept' | 'current-mended' | 'rebuilt';
-  /** Every damage that was found, with file and offset. */
+  /** Every problem found, with file and offset. */
   readonly problems: readonly LsmError[];
-  /** Tables that were sound. */
+  /** Number of intact tables. */
   readonly tablesSound: number;
-  /** The others. */
+  /** The corrupt and missing tables. */
   readonly tables: readonly RepairedTable[];
   readonly log: RepairedLog;
-  /** Keyspaces that were found by their keys alone. They have no settings. */
+  /** Keyspaces that were recovered from their keys alone. They have no settings. */
   readonly recoveredKeyspaces: readonly RecoveredKeyspace[];
-  /** The folder with all that was replaced or given up; undefined if nothing was. */
+  /** The directory that holds the replaced files; undefined if nothing was changed. */
   readonly lostDir: string | undefined;
-  /** The files in it, relative to it. */
+  /** The files in `lostDir`, as relative paths. */
   readonly moved: readonly string[];
-  /** What the loss may mean for what is read from now on, a sentence each. */
+  /** Possible consequences of the data loss for later reads, as text. */
   readonly notes: readonly string[];
 }
 
-/** How far a repair or a check is. */
+/** Progress of a repair or verification. */
 export interface RepairProgress {
-  /** `tables`: check; `rewrite`: damaged tables; `merge`: all tables into one level; `log`: take over. */
+  /** `tables`: checking. `rewrite`: rewriting corrupt tables. `merge`: merging all tables. `log`: salvaging the WAL. */
   readonly phase: 'tables' | 'rewrite' | 'merge' | 'log';
   readonly done: number;
-  /** Undefined: not known beforehand. */
+  /** Undefined if not known in advance. */
   readonly total: number | undefined;
 }

@@ -1,4 +1,4 @@
-// Writes what can be read of a damaged table as a new one.
+// Helpers for the tables that a repair writes.
 import type { FileSystem } from 'nori-io';
 import { SSTableWriter, salvageTable, type TableProperties } from 'nori-sstable';
 import { metaOf, type TableMeta, tableName } from '../base/table-meta.js';
@@ -6,7 +6,7 @@ import type { TableSettings, TaskSettings } from '../base/task.js';
 import type { TableFinding } from './examine-tables.js';
 import type { LostFolder } from './lost-folder.js';
 
-/** Writes the entries of a damaged table as table `number`, data durable, under its name in the database. */
+/** Writes the readable entries of a corrupt table to table `number` in the database, and syncs its data. */
 export const rewriteTable = async (
   fs: FileSystem,
   dir: string,
@@ -38,14 +38,14 @@ export const rewriteTable = async (
   return metaOf(number, properties);
 };
 
-/** How a table was written, as far as its properties can tell. */
+/** Infers the settings that a table was written with. */
 export const writerSettings = (properties: TableProperties | undefined) => {
   if (properties === undefined) return { blockBytes: 4096, bloomBitsPerKey: 10 };
   const { blockBytes, bloomBitsPerKey, compression } = properties;
   return { blockBytes: blockBytes || 4096, bloomBitsPerKey, compression };
 };
 
-/** Properties that are not the format's. */
+/** Properties other than those that the format defines. */
 const userProperties = ({ extra }: TableProperties): [string, Uint8Array][] =>
   [...extra].filter(([name]) => !name.startsWith('nori.'));
 
@@ -54,9 +54,9 @@ export const taskSettings = (dir: string, tables: TableSettings): TaskSettings =
   tables,
   hasMappedKeys: true,
   snapshots: [],
-  // By whose time expiry is judged is not known here.
+  // The owner may use its own clock for expiry, so drop no expired entries.
   horizon: 0,
-  // Range tombstones stay: the database carries them out.
+  // Range tombstones stay in the manifest, and the database applies them later.
   ranges: [],
   rangesSeq: 0,
   cancel: new Int32Array(new SharedArrayBuffer(4)),

@@ -1,5 +1,3 @@
-// A sample of when the bytes of a table expire. A table's properties give only the number of expiring entries and the
-// first and last expiry. That misleads when TTLs or value sizes differ widely, or each key prefix has its own time.
 import type { ExpiryHorizon } from '../base/task.js';
 
 export interface SampledEntry {
@@ -7,7 +5,12 @@ export interface SampledEntry {
   readonly expiresAtMs: number;
 }
 
-/** Entries of one table, each chosen with a probability proportional to its size. */
+/**
+ * A sample of the expiry times in a table. Each entry is chosen with a probability proportional to its size.
+ *
+ * Table properties give only the number of expiring entries and the first and last expiry. Those mislead when TTLs or
+ * value sizes vary widely, or when each key prefix has its own horizon.
+ */
 export class ExpirySample {
   /** Entries that were sampled, expiring or not. */
   readonly size: number;

@@ -1,9 +1,3 @@
-// Writes a sorted run of entries as one table or several, cutting between keys only: all versions of a key stay together.
-//
-// A table is ended at the first new key once it is as large as it should be. If the tables are to be merged further down
-// later, it is better ended where a table of the level below ends, for then fewer of those overlap it: from 0.8 of
-// its size on such a place is taken (a little later if many were passed), and up to 1.5 times its size it is waited for.
-// That saves an eighth of all that compactions write.
 import type { FileSystem } from 'nori-io';
 import { SSTableWriter } from 'nori-sstable';
 import { compareRange, prefixHigh } from '../base/bytes.js';
@@ -19,39 +13,46 @@ const CUT_FROM = 0.8;
 const CUT_STEP = 0.05;
 const CUT_FROM_MAX = 0.95;
 const WAIT_FOR_CUT = 1.5;
-/** First words of keys from here on begin with 0xff, as those of keyspaces do. */
+/** Keys that start with 0xff, as those of named keyspaces do, have at least this prefix word. */
 const MAPPED_FROM = 0x7f00_0000;
 
-/** Where and how to write. */
 export interface OutputSettings {
   readonly dir: string;
   readonly tables: TableSettings;
-  /** Keyspaces that get tables of their own, and the settings of these. Default: none. */
+  /** Keyspaces that get their own tables, with their settings. Default: none. */
   readonly keyspaces?: readonly (readonly [id: number, tables: TableSettings])[];
   readonly level: number;
   readonly firstNumber: number;
   readonly numbers: number;
   readonly tableBytes: number;
-  /** Keys after which a table is best ended, ascending. */
+  /** Preferred split points, ascending. A table may end after each of these keys. */
   readonly cuts?: readonly Uint8Array[];
 }
 
-/** See the top of the file. Synchronous but for {@link TableOutput.abandon}. */
+/**
+ * Writes sorted entries as one or more tables. All versions of a key stay in one table. Only
+ * {@link OutputWriter.abandon} is asynchronous.
+ *
+ * A table normally ends at the first new key after it reaches its target size. If `cuts` are given, it ends at one of
+ * these grandparent boundaries instead, so that it overlaps fewer tables in its next compaction. A boundary is taken
+ * from 0.8 of the target size (slightly later if many were passed) and awaited up to 1.5 times that size. This saves an
+ * eighth of the bytes that compactions write.
+ */
 export class OutputWriter {
   readonly #fs: FileSystem;
   readonly #settings: OutputSettings;
   readonly #done: TableMeta[] = [];
   readonly #cuts: readonly Uint8Array[];
   #nextCut = 0;
-  /** Prefix word of the next cut: larger than any word if there is none. */
+  /** Prefix word of the next cut; infinite if there is none. */
   #cutHigh = 0;
-  /** Cuts passed since the table was begun. */
+  /** Cuts passed since the current table started. */
   #cutsPassed = 0;
   #writer: SSTableWriter | undefined;
   #used = 0;
   #doneBytes = 0;
   readonly #keyspaces: ReadonlyMap<number, TableSettings>;
-  /** Keyspace of the current key, as far as keyspaces have tables of their own. */
+  /** The keyspace of the current key if it has its own tables, otherwise 0. */
   #keyspace = 0;
 
   constructor(fs: FileSystem, settings: OutputSettings) {
@@ -62,7 +63,7 @@ export class OutputWriter {
     this.#loadCut();
   }
 
-  /** Bytes written so far, about. */
+  /** Approximate bytes written so far. */
   get bytes(): number {
     return this.#doneBytes + (this.#writer?.estimatedFileBytes ?? 0);
   }
@@ -72,7 +73,9 @@ export class OutputWriter {
     return this.#doneBytes;
   }
 
-  /** To be called before the first entry of each key: here a table may end. `high` is the key's first prefix word. */
+  /**
+   * Call this before the first entry of each key. It may end the current table. `high` is the key's first prefix word.
+   */
   beginKey(high: number, keyBytes: Uint8Array, keyStart: number, keyLength: number): void {
     if (this.#keyspaces.size > 0 && high >= MAPPED_FROM) this.#enter(keyspaceOf(keyBytes, keyStart, keyLength));
     let isCut = false;
@@ -96,13 +99,13 @@ export class OutputWriter {
     }
   }
 
-  /** Adds the entry that `source` stands on, whose key is `key`, behind all before. */
+  /** Appends the current entry of `source` under `key`. */
   addPut(key: Uint8Array, source: InternalIterator, expiresAtMs: number): void {
     const writer = this.#writer ?? this.#begin();
     writer.addFrom(key, source.seq, KIND_PUT, expiresAtMs, source.valueMemory, source.valueStart, source.valueLength);
   }
 
-  /** As {@link TableOutput.addPut}, with another value. */
+  /** As {@link OutputWriter.addPut}, with another value. */
   addValue(key: Uint8Array, seq: number, expiresAtMs: number, value: Uint8Array): void {
     const writer = this.#writer ?? this.#begin();
     writer.add(key, seq, KIND_PUT, expiresAtMs, value);
@@ -113,7 +116,7 @@ export class OutputWriter {
     writer.add(key, seq, KIND_TOMBSTONE, 0, NO_VALUE);
   }
 
-  /** Ends the last table and tells of all. */
+  /** Finishes the last table and returns all of them. */
   finish(): readonly TableMeta[] {
     this.#finishTable();
     return this.#done;

@@ -1,14 +1,15 @@
-// The tables of one level below L0, which are disjoint and in key order, and the search for the one that may hold a key: by four
-// bytes of the tables' largest keys, those behind what all of these keys share, so that a look-up seldom compares whole keys.
 import { compareKeys, compareRange, prefixHigh } from '../base/bytes.js';
 import type { Table } from './table.js';
 
-/** One level; see the top of the file. */
+/**
+ * The disjoint, ordered tables of a level below L0. The search for a key's table compares the four bytes that follow
+ * the common prefix of the tables' largest keys, and rarely whole keys.
+ */
 export class SortedRun {
   readonly tables: readonly Table[];
-  /** Bytes that all largest keys begin with. */
+  /** The common prefix of the largest keys. */
   readonly #common: Uint8Array;
-  /** Of each largest key the word behind these bytes, see `prefixHigh`. */
+  /** The next four bytes of each largest key; see `prefixHigh`. */
   readonly #words: Int32Array;
 
   /** @param tables at least one */
@@ -17,7 +18,7 @@ export class SortedRun {
     const first = tables[0]!.largestKey;
     const last = tables.at(-1)!.largestKey;
     let common = 0;
-    // They are in order: what the first and the last share, all share.
+    // The keys are sorted, so all share the common prefix of the first and the last.
     while (common < first.length && common < last.length && first[common] === last[common]) common++;
     this.#common = first.subarray(0, common);
     this.#words = Int32Array.from(tables, ({ largestKey }) =>

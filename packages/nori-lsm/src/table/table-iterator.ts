@@ -1,15 +1,14 @@
-// Tables as sources of a merge: one table, or a run of disjoint tables in key order (a level) of which one is open at a time.
 import type { TableCursor } from 'nori-sstable';
 import { compareKeys, prefixHigh, prefixLow } from '../base/bytes.js';
 import type { InternalIterator } from '../base/internal-iterator.js';
 
 const NO_BYTES = new Uint8Array(0);
 
-/** What a source needs of a table. */
+/** What an iterator needs from a table. */
 export interface IterableTable {
   readonly smallestKey: Uint8Array;
   readonly largestKey: Uint8Array;
-  /** The sequence number that all of its entries have, whatever the file says; 0: each has its own. */
+  /** See `TableMeta.sequence`. */
   readonly sequence: number;
   /** Sequence number of its newest entry. */
   readonly largestSeq: number;
@@ -17,7 +16,9 @@ export interface IterableTable {
   openCursor(): TableCursor;
 }
 
-/** {@link Source} over tables that are disjoint and in key order; opens a table when it comes to it. */
+/**
+ * Iterates over one table, or concatenates the disjoint, ordered tables of a level. Opens one table cursor at a time.
+ */
 export class TableIterator implements InternalIterator {
   valid = false;
   high = 0;
@@ -31,7 +32,7 @@ export class TableIterator implements InternalIterator {
   #newestSeq = -1;
   #index = -1;
   #cursor: TableCursor | undefined;
-  /** That of the open table, see {@link SourceTable}. */
+  /** The global sequence number of the current table. */
   #sequence = 0;
 
   constructor(tables: readonly IterableTable[]) {
@@ -73,7 +74,7 @@ export class TableIterator implements InternalIterator {
     if (this.#sequence === 0) cursor.seek(key, seq);
     else {
       cursor.seek(key, Number.MAX_SAFE_INTEGER);
-      // The only version of the key is newer than what is sought.
+      // The key's only version is newer than `seq`.
       if (seq < this.#sequence && cursor.valid && compareKeys(cursor.key, key) === 0) cursor.next();
     }
     this.#skipForward();
@@ -145,7 +146,7 @@ export class TableIterator implements InternalIterator {
   }
 }
 
-/** Index of the first of these disjoint, ordered tables whose largest key is at or after `key`; their number if none. */
+/** Index of the first of these disjoint, ordered tables whose largest key is at or after `key`; else their count. */
 export const firstEndingAtOrAfter = (tables: readonly IterableTable[], key: Uint8Array): number => {
   let low = 0;
   let high = tables.length;

@@ -1,6 +1,3 @@
-// An open table of the tree. Versions hold references; when the last one goes, the file is closed, and removed if no
-// version lists the table any more. A table that cannot be opened because it is damaged stays in the tree: what
-// does not touch it can be read, what does fails with the error that names file and offset.
 import type { KeyHash, SSTableReader, TableCursor, TableCursorOptions, TableEntry } from 'nori-sstable';
 import type { LsmError } from '../base/errors.js';
 import type { TableMeta } from '../base/table-meta.js';
@@ -9,18 +6,23 @@ import type { IterableTable } from './table-iterator.js';
 
 const NEWEST = Number.MAX_SAFE_INTEGER;
 
-/** One table; see the top of the file. */
+/**
+ * An open table, reference-counted by versions. When the last reference is released the file is closed, and deleted if
+ * the manifest no longer lists it.
+ *
+ * A table that is too corrupt to open stays in the version. Reads that need it fail with its error; other reads work.
+ */
 export class Table implements IterableTable {
   readonly meta: TableMeta;
   readonly #reader: SSTableReader | LsmError;
   readonly #unused: (table: Table) => void;
   #references = 0;
-  /** Undefined until the database's owner asks for it: see `Lsm.sampleExpiries`. */
+  /** Undefined until `Lsm.sampleExpiries` samples the table. */
   expirySample: ExpirySample | undefined;
 
   /**
-   * @param reader the open table, or why it could not be opened
-   * @param unused called when the last reference goes
+   * @param reader the open table, or the error from opening it
+   * @param unused called when the last reference is released
    */
   constructor(meta: TableMeta, reader: SSTableReader | LsmError, unused: (table: Table) => void) {
     this.meta = meta;
@@ -44,12 +46,12 @@ export class Table implements IterableTable {
     return latestExpiryMs >= earliestExpiryMs ? latestExpiryMs : Number.POSITIVE_INFINITY;
   }
 
-  /** About how many bytes of its data lie before `key`: see `SSTableReader.approximateOffset`. 0 if it is damaged. */
+  /** Approximate bytes of data before `key`; 0 if the table is corrupt. See `SSTableReader.approximateOffset`. */
   approximateOffset(key: Uint8Array): number {
     return this.#reader instanceof Error ? 0 : this.#reader.approximateOffset(key);
   }
 
-  /** Size of its data blocks, and the size each of them should have. */
+  /** Total size of its data blocks. */
   get dataBytes(): number {
     return this.#reader instanceof Error ? this.meta.fileBytes : this.#reader.properties.dataBytes;
   }
@@ -63,7 +65,7 @@ export class Table implements IterableTable {
     return this.#reader instanceof Error ? 0 : this.#reader.stats().pinnedBytes;
   }
 
-  /** @throws the error of opening the table, if it is damaged */
+  /** @throws the error from opening the table, if it is corrupt */
   get reader(): SSTableReader {
     const reader = this.#reader;
     if (reader instanceof Error) throw reader;
@@ -79,7 +81,10 @@ export class Table implements IterableTable {
     return this.meta.sequence;
   }
 
-  /** The newest version of `key` not above `seq`, tombstones included. @throws SSTableError, IoError */
+  /**
+   * The newest version of `key` at or below `seq`, tombstones included.
+   * @throws SSTableError, IoError
+   */
   get(key: Uint8Array, seq: number, hash: KeyHash): TableEntry | undefined {
     const { sequence } = this.meta;
     return sequence === 0
@@ -95,7 +100,7 @@ export class Table implements IterableTable {
       : this.#renumbered(seq, () => this.reader.getExpected(key, NEWEST));
   }
 
-  /** What `find` finds, under the one sequence number that all entries of this table have. */
+  /** Applies the table's global sequence number to the result of `find`. */
   #renumbered(seq: number, find: () => TableEntry | undefined): TableEntry | undefined {
     const { sequence } = this.meta;
     if (seq < sequence) return undefined;
@@ -103,7 +108,7 @@ export class Table implements IterableTable {
     return entry && { ...entry, seq: sequence };
   }
 
-  /** False if it is known that no version of the key with this hash is here. Reads nothing. */
+  /** Checks the bloom filter, without a disk read. False means that the key is absent, or the table corrupt. */
   mayContain(hash: KeyHash): boolean {
     return !(this.#reader instanceof Error) && this.#reader.mayContain(hash);
   }
@@ -112,7 +117,7 @@ export class Table implements IterableTable {
     return this.reader.cursor(options);
   }
 
-  /** False of one that has not come into a version. */
+  /** True while a version refers to the table. */
   get isHeld(): boolean {
     return this.#references > 0;
   }

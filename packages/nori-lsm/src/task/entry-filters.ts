@@ -1,9 +1,4 @@
-// Decides which versions of a key a flush or compaction keeps. Fed with entries in order (key ascending, sequence number
-// descending), it keeps, for each open snapshot and for the present, the one version that is visible to it.
-//
-// Sequence numbers fall into stripes, divided by the snapshots: a stripe holds what one more snapshot than the next can
-// see. Of each stripe only the newest entry of a key can ever be seen. A tombstone in the oldest stripe hides only
-// what lies in older tables: where there is none, it goes, and with it everything it hid.
+// The filters that decide which entries a flush or compaction keeps.
 
 import { compareKeys } from '../base/bytes.js';
 import type { InternalIterator } from '../base/internal-iterator.js';
@@ -13,10 +8,16 @@ import { stripeOf } from '../base/snapshot-stripes.js';
 /** What to do with an entry. */
 export const DECISION = { keep: 0, drop: 1, makeTombstone: 2 } as const;
 
-/** See the top of the file. */
+/**
+ * Keeps the one version of each key that is visible to each snapshot and to current readers. Entries must arrive by key
+ * ascending, then sequence number descending.
+ *
+ * Snapshots divide the sequence numbers into stripes. Within a stripe only the newest entry of a key is visible. A
+ * tombstone in the oldest stripe is needed only to cover older tables, so it is dropped if none can hold the key.
+ */
 export class SnapshotStripeFilter {
   readonly #snapshots: readonly number[];
-  /** Stripe of the entry of the current key that was last kept or dropped as its stripe's newest; -1: none yet. */
+  /** Stripe of the previous entry of the current key; -1 before its first entry. */
   #stripe = -1;
 
   /** @param snapshots sequence numbers of open snapshots, ascending */
@@ -24,20 +25,19 @@ export class SnapshotStripeFilter {
     this.#snapshots = snapshots;
   }
 
-  /** Begins the next key. */
+  /** Starts the next key. */
   nextKey(): void {
     this.#stripe = -1;
   }
 
-  /** True if the next entry is the newest of its key here, and no snapshot sees it. */
+  /** True if the entry is the first of its key and no snapshot sees it. */
   isNewestUnpinned(seq: number): boolean {
     return this.#stripe === -1 && stripeOf(this.#snapshots, seq) === this.#snapshots.length;
   }
 
   /**
-   * @param isTombstone the entry is a tombstone
-   * @param isExpired the entry is a put that expired for good
-   * @param isBottom nothing older than these entries can hold this key
+   * @param isExpired the entry is a put that is past the expiry horizon, or that the compaction filter dropped
+   * @param isBottommost no older table can hold this key
    */
   decide(seq: number, isTombstone: boolean, isExpired: boolean, isBottommost: boolean): number {
     const stripe = stripeOf(this.#snapshots, seq);
@@ -49,7 +49,10 @@ export class SnapshotStripeFilter {
   }
 }
 
-/** Fed with entries in key order; see the top of the file. */
+/**
+ * Drops entries that a range tombstone covers for every reader. Entries must arrive in key order. The tombstones
+ * themselves stay in the manifest until they are obsolete (`LiveRangeTombstones`).
+ */
 export class RangeTombstoneFilter {
   readonly #set: FragmentedRangeTombstones;
   readonly #probe: RangeTombstoneCursor;
@@ -57,8 +60,8 @@ export class RangeTombstoneFilter {
   #cleanSeq: number;
 
   /**
-   * @param ranges all that may concern the entries, up to sequence number `rangesSeq`
-   * @param snapshots sequence numbers of open snapshots, ascending
+   * @param ranges all tombstones up to `rangesSeq` that may overlap the entries
+   * @param snapshots sequence numbers of the open snapshots, ascending
    */
   constructor(ranges: readonly RangeTombstone[], rangesSeq: number, snapshots: readonly number[]) {
     this.#set = FragmentedRangeTombstones.of(ranges, snapshots);
@@ -67,24 +70,24 @@ export class RangeTombstoneFilter {
     this.#cleanSeq = rangesSeq;
   }
 
-  /** Nothing that was kept is hidden by a range tombstone up to this sequence number. */
+  /** No range tombstone up to this sequence number covers an entry that was kept. */
   get cleanSeq(): number {
     return this.#cleanSeq;
   }
 
-  /** True if nobody can see the current entry. */
+  /** True if no reader can see the current entry. */
   drops({ keyBytes, keyStart, keyLength, seq }: InternalIterator): boolean {
     if (seq >= this.#set.newestSeq) return false;
     const hiddenFrom = this.#set.oldestAbove(this.#probe.moveTo(keyBytes, keyStart, keyLength), seq);
     if (hiddenFrom === 0) return false;
-    // No snapshot lies between the entry and what hides it.
+    // No snapshot lies between the entry and the tombstone.
     if (stripeOf(this.#snapshots, seq) === stripeOf(this.#snapshots, hiddenFrom)) return true;
     this.#cleanSeq = Math.min(this.#cleanSeq, hiddenFrom - 1);
     return false;
   }
 }
 
-/** A set of inclusive key ranges, merged and ordered. */
+/** A union of inclusive key ranges, queried with ascending keys. */
 export class KeyRanges {
   readonly #smallest: Uint8Array[] = [];
   readonly #largest: Uint8Array[] = [];

@@ -1,5 +1,3 @@
-// Runs background tasks on the calling thread, in slices: between them the event loop gets its turn. For file systems that
-// live in this thread only (tests, simulation), and for places without worker threads.
 import type { Clock, FileSystem } from 'nori-io';
 import type { Task, TaskExecutor, TaskResult } from '../base/task.js';
 import { taskClock } from './pacing.js';
@@ -7,11 +5,16 @@ import { runTask } from './run-task.js';
 
 /** Options of {@link inlineExecutor}. */
 export interface InlineExecutorOptions {
-  /** Gives turns between slices. Default: none; slices are then separated by microtasks only, without any timer. */
+  /**
+   * Used to yield to the event loop between slices. Without a clock, tasks yield only to microtasks and never pause.
+   */
   readonly clock?: Clock;
 }
 
-/** Makes an executor that works on the calling thread with this file system. */
+/**
+ * Creates an executor that runs tasks on the calling thread, in slices. Use it for file systems that exist only in this
+ * thread, as in tests and simulations, or where worker threads are unavailable.
+ */
 export const inlineExecutor = (fs: FileSystem, options: InlineExecutorOptions = {}): TaskExecutor => {
   const { clock } = options;
   const pause = (): Promise<void> =>

@@ -1,31 +1,33 @@
-// How much of the time flushes and compactions may work, for databases that pace them: little while nothing presses, and more the
-// nearer writers are to having to wait. So they take the disk and the processor from whoever shares them thinly and all the time, not
-// in bursts of all there is. Main thread and workers share the words; workers look again after every rest.
+// Pacing and rate limiting of background tasks.
 import type { Clock } from 'nori-io';
 
-/** Where a kind of task finds its share. */
+/** Index of each task kind in {@link PaceController.shares}. */
 export const PACED = { flush: 0, compact: 1 } as const;
 
-/** Of the time, while nothing presses. */
+/** Duty cycles without pressure. */
 const FLUSH_PERCENT_MIN = 20;
 const COMPACT_PERCENT_MIN = 25;
-/** A flush need not hurry while the memtable that is written to is no fuller than that. */
+/** Flushes run at the minimum duty cycle until the active memtable is this full. */
 const FILLED_MIN = 0.2;
 
-/** What presses. */
+/** How close writes are to a stall. */
 export interface Pressure {
-  /** How full the memtable is that is written to, 0 to 1. */
+  /** Fill ratio of the active memtable, 0 to 1. */
   readonly filled: number;
-  /** Memtables that wait for their flush, the one being flushed among them. */
+  /** Sealed memtables, including the one being flushed. */
   readonly sealed: number;
   readonly l0Tables: number;
   readonly l0Trigger: number;
   readonly l0Stop: number;
-  /** Somebody waits for a flush itself. */
+  /** A caller is waiting for a flush. */
   readonly isAwaited: boolean;
 }
 
-/** The shares, in percent, by {@link PACED}. */
+/**
+ * Sets the duty cycles of flushes and compactions for `paceBackground`. They are low without pressure and rise to 100%
+ * as a write stall approaches, which spreads disk and CPU use evenly instead of in bursts. The percentages are in
+ * shared memory, so running tasks see each update.
+ */
 export class PaceController {
   readonly shares = new Int32Array(new SharedArrayBuffer(8)).fill(100);
 
@@ -44,23 +46,26 @@ const compactPercent = ({ l0Tables, l0Trigger, l0Stop }: Pressure): number =>
 const between = (least: number, pressure: number): number =>
   Math.round(least + (100 - least) * Math.min(1, Math.max(0, pressure)));
 
-/** Unused time that may be made up for. */
+/** Maximum unused time that the rate limiter carries over. */
 const CREDIT_MS = 250;
-/** Longest single wait: then urgency is looked at again. */
+/** Longest single wait, after which the limits are read again. */
 const WAIT_MS_MAX = 50;
 
-/** Time as a throttle needs it: how late it is, and how to let time pass (undefined: it has passed on the spot). */
+/** The clock of a task. `wait` returns undefined if the time has passed synchronously. */
 export interface TaskClock {
   monotonic(): number;
   wait(ms: number): Promise<void> | undefined;
 }
 
-/** See the top of the file. */
+/**
+ * Limits the average write rate of a compaction, with a small burst credit. During a write stall the limit is lifted
+ * and its debt is forgiven, because pausing would prolong the stall.
+ */
 export class RateLimiter {
   readonly #bytesPerMs: number;
   readonly #hurry: Int32Array | undefined;
   readonly #clock: TaskClock;
-  /** The time at which what was written so far should have been written. */
+  /** The time at which the bytes written so far are within the rate. */
   #paidUntilMs: number;
   #bytes = 0;
 
@@ -71,7 +76,7 @@ export class RateLimiter {
     this.#paidUntilMs = clock.monotonic();
   }
 
-  /** How long to wait now, 0 for not at all, when `bytes` have been written since the beginning. */
+  /** How long to wait now, given the total `bytes` written; 0 for no wait. */
   dueMs(bytes: number): number {
     const nowMs = this.#clock.monotonic();
     const paid = this.#paidUntilMs + (bytes - this.#bytes) / this.#bytesPerMs;
@@ -82,11 +87,11 @@ export class RateLimiter {
   }
 }
 
-/** Work between two rests, and what counts of it: a thread that had to wait for the processor has rested already. */
+/** Minimum work between pauses, and the most that counts. A thread that waited for a CPU has already paused. */
 const WORK_MS_MIN = 4;
 const WORK_MS_MAX = 16;
 
-/** Rests of a task that may work for a share of the time (see pace.ts). */
+/** Pauses a task so that it works for its share of the time. See {@link PaceController}. */
 export class DutyCycle {
   readonly #shares: Int32Array;
   readonly #at: number;
@@ -94,7 +99,7 @@ export class DutyCycle {
   #workingSinceMs: number;
   #pausedSinceMs: number | undefined;
 
-  /** @param at which of `shares`, in percent, counts */
+  /** @param at the task's index in `shares` */
   constructor(shares: Int32Array, at: number, clock: TaskClock) {
     this.#shares = shares;
     this.#at = at;
@@ -102,7 +107,7 @@ export class DutyCycle {
     this.#workingSinceMs = clock.monotonic();
   }
 
-  /** How long to rest now, 0 for not at all. */
+  /** How long to pause now; 0 for no pause. */
   dueMs(): number {
     const nowMs = this.#clock.monotonic();
     const pausedSinceMs = this.#pausedSinceMs ?? nowMs;
@@ -119,7 +124,7 @@ export class DutyCycle {
   }
 }
 
-/** Waits by timers: others get their turn meanwhile. */
+/** Waits on timers, so that other tasks on the thread can run. */
 export const taskClock = (clock: Clock): TaskClock => ({
   monotonic: () => clock.monotonic(),
   wait: (ms) => new Promise((resolve) => clock.setTimer(ms, resolve)),

@@ -1,4 +1,5 @@
-// The work of a flush or compaction, on whatever thread it runs: walk the input in order, judge each version, write tables.
+// Executes a flush, compaction or export on the current thread: merges the inputs in order, filters each entry and
+// writes tables. `writeMerged` is the loop that flushes and compactions share.
 import type { FileSystem } from 'nori-io';
 import { SSTableReader } from 'nori-sstable';
 import { compareRange, prefixHigh } from '../base/bytes.js';
@@ -20,22 +21,24 @@ import { type IterableTable, TableIterator } from '../table/table-iterator.js';
 import { DECISION, KeyRanges, RangeTombstoneFilter, SnapshotStripeFilter } from './entry-filters.js';
 import { DutyCycle, PACED, RateLimiter, type TaskClock } from './pacing.js';
 
-/** Of each table. What a merge of a dozen works on fits the processor's cache then, and slows down others less. */
+/**
+ * Per input table. Small enough that a merge of a dozen tables fits in the CPU cache and disturbs other threads less.
+ */
 const READ_AHEAD_BYTES = 64 * 1024;
-/** Entries between two looks at the cancel flag and the caller's clock. */
+/** Entries between two yield points. */
 const STRIDE = 512;
-/** Up to here a loop copies faster than the call that does. */
+/** Up to this length a loop copies faster than `set`. */
 const SHORT_KEY_BYTES = 24;
 
-/** What the thread lends to a task. */
+/** What the executor provides to a task. */
 export interface TaskHost {
-  /** Called now and then: a promise makes the task wait. Absent: it holds the thread. */
+  /** Called at each yield point. The task awaits a returned promise. Absent: the task does not yield. */
   readonly pause?: (() => Promise<void> | undefined) | undefined;
-  /** For tasks with a budget; absent: budgets do not hold. */
+  /** Absent: rate limits and pacing are ignored. */
   readonly clock?: TaskClock | undefined;
 }
 
-/** Runs a task to its end; what it began is removed if it fails. */
+/** Runs a task to completion. Removes its output on failure. */
 export const runTask = async (fs: FileSystem, task: Task, host: TaskHost = {}): Promise<TaskResult> => {
   const files = new FileCache(task.openFilesMax ?? Number.POSITIVE_INFINITY).bounded(fs, missingTableError);
   const target = task.syncStepBytes === undefined ? files : withIncrementalSync(files, task.syncStepBytes);
@@ -51,12 +54,12 @@ const runFlush = async (fs: FileSystem, task: FlushTask, host: TaskHost): Promis
   const source = new MemtableIterator(BTree.attach(task.arena), true);
   const merge = new MergingIterator([source]);
   const settings = { ...outputSettings(task), level: 0, firstNumber: task.number, numbers: 1, tableBytes: Infinity };
-  // Older tables may hold any key: nothing that hides may go.
+  // Older tables may hold any key, so a flush keeps its tombstones.
   const tables = await writeMerged(new OutputWriter(fs, settings), merge, task, () => false, host);
   return { tables, bytesRead: 0, bytesWritten: sumBytes(tables) };
 };
 
-/** Opens the tables of a task for the time of `work`. */
+/** Opens the input tables of a task for the duration of `work`. */
 const withInputs = async (
   fs: FileSystem,
   task: CompactTask | ExportTask,
@@ -142,7 +145,7 @@ const runExport = async (
       const source = merge.top;
       const { keyBytes, keyStart, keyLength } = source;
       if (upper !== undefined && compareRange(keyBytes, keyStart, keyLength, upper, 0, upper.length, 0) >= 0) break;
-      // The first version that the reader sees is the only one that counts.
+      // Only the newest visible version of a key counts.
       if (source.seq > seq || previous.equals(source)) continue;
       previous.set(source);
       const { expiresAtMs } = source;
@@ -217,7 +220,7 @@ const writeMerged = async (
   }
 };
 
-/** Asks the caller's filter about an entry; undefined: there is none. */
+/** Loads the caller's compaction filter, if any, and adapts it to stored keys. */
 const deciderOf = async (task: Task): Promise<((source: InternalIterator) => CompactionFilterDecision) | undefined> => {
   if (task.kind !== 'compact' || task.filter === undefined) return undefined;
   const filter = await loadFilter(task.filter, task.outputLevel);
@@ -227,7 +230,7 @@ const deciderOf = async (task: Task): Promise<((source: InternalIterator) => Com
     const stored = keyOf(source);
     const id = hasMappedKeys ? keyspaceOf(stored, 0, stored.length) : 0;
     const keyspace = id === 0 ? '' : keyspaces.get(id);
-    // Left from a keyspace that was dropped.
+    // The entry belongs to a dropped keyspace.
     if (keyspace === undefined) return 'drop';
     const key = keyCodecOf(hasMappedKeys ? id : -1).toKey(stored, stored.length);
     return filter({ key, value: source.value(), expiresAtMs: source.expiresAtMs, keyspace });
@@ -239,7 +242,7 @@ const checkedValue = (value: Uint8Array): Uint8Array => {
   return value;
 };
 
-/** What a running task does every few hundred entries: looks whether to stop, to give others their turn, or to wait. */
+/** Checked every {@link STRIDE} entries: cancels the task, yields, or pauses for the rate limit and duty cycle. */
 class YieldPoint {
   readonly #output: OutputWriter;
   readonly #task: Task;
@@ -295,7 +298,7 @@ const hasExpired = (
   let start = source.keyStart;
   let length = source.keyLength;
   if (hasMappedKeys && key[start] === 0xff && length > 1) {
-    // The prefix is one of the key as the caller has it.
+    // Horizons are indexed by the prefix of the caller's key, not of the stored key.
     key = keyCodecOf(keyspaceOf(key, start, length)).toKey(keyOf(source), length);
     start = 0;
     length = key.length;
@@ -324,7 +327,7 @@ const sumBytes = (tables: readonly { readonly fileBytes: number }[]): number =>
 /** Remembers the key last seen. */
 class PreviousKey {
   #bytes = new Uint8Array(256);
-  /** A view of the key, good until the next one is set. */
+  /** A view of the key, valid until the next `set`. */
   key = this.#bytes.subarray(0, 0);
   #length = -1;
   #high = 0;
@@ -334,7 +337,7 @@ class PreviousKey {
     if (source.high !== this.#high || source.low !== this.#low || source.keyLength !== this.#length) return false;
     const { keyBytes, keyStart, keyLength } = source;
     const bytes = this.#bytes;
-    // Neighbours differ at the end first.
+    // Adjacent keys usually differ near the end.
     for (let i = keyLength - 1; i >= 0; i--) if (bytes[i] !== keyBytes[keyStart + i]) return false;
     return true;
   }

@@ -1,5 +1,4 @@
-// Conditions of writes: a key must be absent, or its entry must have been made by a certain write. They are judged in the order of the
-// calls, at the moment at which a call's operations would be applied, against all that was written before.
+// Conditional writes (`ifAbsent`, `ifVersion`). Conditions are evaluated in call order, against all earlier writes.
 import { copyOf } from '../base/bytes.js';
 import { assertObject, invalid, LsmError } from '../base/errors.js';
 import type { KeyCodec } from '../base/key-codec.js';
@@ -7,34 +6,40 @@ import { KIND_PUT } from '../base/limits.js';
 import type { WriteConditions } from '../base/types.js';
 import type { LogRecord } from './log-record.js';
 
-/** What a condition asks for is a version: the sequence number of the write that made an entry; 0: there is no entry. */
+/**
+ * Requires a key to have a version: the sequence number of the write that created its entry, or 0 for an absent key.
+ */
 export interface Condition {
-  /** As it is stored. */
+  /** The stored key. */
   readonly key: Uint8Array;
   readonly version: number;
-  /** Of its keyspace: what the caller calls the key. */
+  /** Decodes the key for error messages. */
   readonly keys: KeyCodec;
 }
 
-/** What judging needs of the engine. */
+/** The reads that evaluating a condition needs. */
 export interface ConditionSource {
-  /** Version of what a reader of `key` finds now; 0 if that is nothing. */
+  /** The current version of `key`; 0 if it is absent. */
   versionOf(key: Uint8Array): number;
-  /** Whether an entry of `key` with this expiry (0: never) is expired for a reader. */
+  /** Whether an entry of `key` with this expiry (0: never) has expired. */
   isExpired(key: Uint8Array, expiresAtMs: number): boolean;
 }
 
 const latin1 = new TextDecoder('latin1');
 const SHOWN_BYTES_MAX = 40;
 
-/** The condition that a write to `key` (as stored) states; undefined if it states none. @throws LsmError `LSM_INVALID_ARGUMENT` */
+/**
+ * Parses the condition of a write to the stored `key`; undefined if it has none.
+ * @throws LsmError `LSM_INVALID_ARGUMENT`
+ */
 export const conditionOf = (key: Uint8Array, conditions: WriteConditions, keys: KeyCodec): Condition | undefined => {
   assertObject(conditions, 'options');
   const { ifAbsent, ifVersion } = conditions;
   if (ifAbsent !== undefined && typeof ifAbsent !== 'boolean')
     throw invalid(`ifAbsent must be a boolean, not ${ifAbsent}`);
   if (ifVersion === undefined && 'ifVersion' in conditions) {
-    // From an entry that was not there, as a rule: a write without condition is the last thing that is wanted then.
+    // Usually the result of `getEntry(key)?.version` for an absent key. The caller does not want an unconditional
+    // write.
     throw invalid('ifVersion is given, but undefined. 0 stands for a key that is absent');
   }
   if (ifVersion === undefined) return ifAbsent ? { key, version: 0, keys } : undefined;
@@ -45,19 +50,19 @@ export const conditionOf = (key: Uint8Array, conditions: WriteConditions, keys: 
   return { key, version: ifVersion, keys };
 };
 
-/** Judges calls one after the other, of which some may write to what others ask for before anything is applied. */
+/** Evaluates the calls of one write group in order. Each call sees the pending writes of the earlier ones. */
 export class ConditionEvaluator {
   readonly #state: ConditionSource;
-  /** What the calls so far that may go on are going to write. */
+  /** Writes of the calls that have passed so far. */
   readonly #pending = new Map<string, { readonly version: number; readonly expiresAtMs: number }>();
-  /** Whether the last condition was judged by such a write. */
+  /** Whether the last condition was evaluated against a pending write. */
   foundPending = false;
 
   constructor(state: ConditionSource) {
     this.#state = state;
   }
 
-  /** @throws LsmError `LSM_CONDITION_FAILED` with the first key whose condition does not hold; whatever reading throws */
+  /** @throws LsmError `LSM_CONDITION_FAILED` for the first condition that does not hold, or a read error */
   check(conditions: readonly Condition[]): void {
     for (const { key, version, keys } of conditions) {
       const found = this.#versionOf(key);
@@ -66,8 +71,8 @@ export class ConditionEvaluator {
   }
 
   /**
-   * Counts the operations of a call that may go on; the first of them gets sequence number `firstSeq`. Behind ranges that it deletes
-   * nothing must be judged.
+   * Records the writes of a call that passed, numbered from `firstSeq`. Range deletes are not tracked, so no call may
+   * be evaluated after one.
    */
   count(record: LogRecord, firstSeq: number): void {
     let seq = firstSeq;
@@ -92,7 +97,7 @@ const conditionFailed = (key: Uint8Array, version: number, found: number): LsmEr
   return new LsmError('LSM_CONDITION_FAILED', message, { key });
 };
 
-/** A key in a message: as text if it is plain, else in hexadecimal digits. */
+/** Formats a key for a message: as text if it is printable ASCII, otherwise as hex. */
 const shown = (key: Uint8Array): string => {
   const begin = key.subarray(0, SHOWN_BYTES_MAX);
   const isPlain = begin.every((byte) => byte >= 0x20 && byte < 0x7f);

@@ -1,9 +1,9 @@
-// Records of the own log: one atomic group of operations each. Layout: docs/formats/lsm-wal-records.md.
+// WAL records. Each holds one atomic group of operations. See docs/formats/lsm-wal-records.md.
 //
-//   version u8 | flags u8 (1: has range tombstones) | 2 bytes 0 | operation count u32 | first sequence number u64 | operations
-//   operation: kind u8 (+ 0x10: has expiry) | key length varint | value length varint | [expiry varint] | key | value
+//   record:     version u8 | flags u8 | 2 zero bytes | operation count u32 | first sequence number u64 | operations
+//   operation:  kind u8 (+ 0x10: has expiry) | key length varint | value length varint | [expiry varint] | key | value
 //
-// Operation i of a record has sequence number first + i. The log's own checksums guard the bytes.
+// Operation i has sequence number first + i. nori-wal checksums the bytes.
 import {
   readU32LE,
   readU64LE,
@@ -23,17 +23,17 @@ import { batchFootprint, type Memtable } from '../memtable/memtable.js';
 
 const VERSION = 1;
 const HAS_EXPIRY = 0x10;
-/** Flag of a record with operations that older versions do not know. */
+/** Flags a record with range tombstones, which older versions cannot read. */
 const HAS_RANGES = 1;
 
 /** Bytes before the first operation. */
 const LOG_HEADER_BYTES = 16;
 /** A kind and two lengths. */
 const OPERATION_BYTES_MIN = 3;
-/** Most bytes an operation takes beside its key and value. */
+/** Maximum encoded size of an operation, excluding its key and value. */
 export const LOG_OPERATION_OVERHEAD_MAX = 20;
 
-/** A record being filled; its buffer can be used again. */
+/** A record builder with a reusable buffer. */
 export class LogRecord {
   #buffer: Uint8Array;
   #size = LOG_HEADER_BYTES;
@@ -62,7 +62,7 @@ export class LogRecord {
     return this.#dataBytes;
   }
 
-  /** True if it deletes ranges. */
+  /** True if it contains range tombstones. */
   get hasRanges(): boolean {
     return this.#flags !== 0;
   }
@@ -94,7 +94,7 @@ export class LogRecord {
     if (kind === KIND_RANGE_TOMBSTONE) this.#flags = HAS_RANGES;
   }
 
-  /** Copies all operations of another record into this one, behind its own. */
+  /** Appends all operations of another record. */
   addAll(other: LogRecord): void {
     const bytes = other.#size - LOG_HEADER_BYTES;
     this.#reserve(bytes);
@@ -105,7 +105,7 @@ export class LogRecord {
     this.#flags |= other.#flags;
   }
 
-  /** Calls `each` for every operation, in order. The key is good until the record changes. */
+  /** Calls `each` for every operation, in order. The key is valid until the record changes. */
   visit(each: (key: Uint8Array, kind: number, expiresAtMs: number) => void): void {
     const buffer = this.#buffer;
     buffer[1] = this.#flags;
@@ -117,7 +117,7 @@ export class LogRecord {
     }
   }
 
-  /** Completes the record: its first operation gets `firstSeq`. The bytes are good until {@link LogRecord.clear}. */
+  /** Writes the header and returns the encoded record, which is valid until {@link LogRecord.clear}. */
   seal(firstSeq: number): Uint8Array {
     const buffer = this.#buffer;
     buffer[0] = VERSION;
@@ -137,17 +137,17 @@ export class LogRecord {
   }
 }
 
-/** Room an operation takes in a record, at most. */
+/** Upper bound of an operation's encoded size. */
 export const operationBytes = (keyLength: number, valueLength: number): number =>
   varintSize(keyLength) + keyLength + varintSize(valueLength) + valueLength + 9;
 
-/** What the header of a record says. */
+/** The decoded header of a record. */
 export interface LogRecordHeader {
   readonly count: number;
   readonly firstSeq: number;
   /** Sequence number of the last operation. */
   readonly lastSeq: number;
-  /** Bytes its operations take in a memtable, at most. */
+  /** Estimated size of its operations in a memtable. */
   readonly footprint: number;
   /** Some operations are range tombstones: see {@link rangesOf}. */
   readonly hasRanges: boolean;
@@ -165,17 +165,20 @@ export const readLogHeader = (record: Uint8Array): LogRecordHeader => {
   const count = readU32LE(record, 4);
   const firstSeq = readU64LE(record, 8);
   const lastSeq = firstSeq + count - 1;
-  // The count decides how much memory is asked for: it is not believed beyond what the record has room for.
+  // The count determines an allocation, so check it against the record's length.
   const isPossible = count > 0 && count <= (record.length - LOG_HEADER_BYTES) / OPERATION_BYTES_MIN;
   if (!isPossible || firstSeq === 0 || !Number.isSafeInteger(lastSeq)) throw malformed('its header is not possible');
   const hasRanges = record[1] === HAS_RANGES;
   return { count, firstSeq, lastSeq, footprint: batchFootprint(count, record.length), hasRanges };
 };
 
-/** Inserts all entries of a record (not its range tombstones) into a memtable that has room. @throws LsmError `LSM_CORRUPT_LOG` */
+/**
+ * Inserts the point entries of a record into a memtable that has room.
+ * @throws LsmError `LSM_CORRUPT_LOG`
+ */
 export const applyLogRecord = (record: Uint8Array, header: LogRecordHeader, memtable: Memtable): void => {
   const { entries, deleted } = memtable;
-  // All of the record in one copy: the entries refer to their keys and values in it.
+  // Copy the whole record once. The entries point at their keys and values inside it.
   const base = entries.copyIn(record, 0, record.length);
   let at = LOG_HEADER_BYTES;
   for (let i = 0; i < header.count; i++) {
@@ -208,14 +211,20 @@ export const rangesOf = (record: Uint8Array, header: LogRecordHeader): RangeTomb
   return found;
 };
 
-/** Reads all operations of a record, to see that it can be applied. @throws LsmError `LSM_CORRUPT_LOG` */
+/**
+ * Validates all operations of a record.
+ * @throws LsmError `LSM_CORRUPT_LOG`
+ */
 export const checkLogRecord = (record: Uint8Array, header: LogRecordHeader): void => {
   let at = LOG_HEADER_BYTES;
   for (let i = 0; i < header.count; i++) at = operationAt(record, at, i).end;
   if (at !== record.length) throw malformed('bytes follow its last operation');
 };
 
-/** The largest number of a keyspace in a record, of a database with mapped keys. @throws LsmError `LSM_CORRUPT_LOG` */
+/**
+ * The largest keyspace ID in a record of a database with keyspaces.
+ * @throws LsmError `LSM_CORRUPT_LOG`
+ */
 export const largestKeyspaceOf = (record: Uint8Array, header: LogRecordHeader): number => {
   let largest = 0;
   let at = LOG_HEADER_BYTES;
@@ -227,7 +236,10 @@ export const largestKeyspaceOf = (record: Uint8Array, header: LogRecordHeader): 
   return largest;
 };
 
-/** Calls `each` for every entry of a record, not for its range tombstones. @throws LsmError `LSM_CORRUPT_LOG` */
+/**
+ * Calls `each` for every point entry of a record.
+ * @throws LsmError `LSM_CORRUPT_LOG`
+ */
 export const visitEntries = (
   record: Uint8Array,
   header: LogRecordHeader,
@@ -241,7 +253,7 @@ export const visitEntries = (
   }
 };
 
-/** Takes all operations of a record out of a memtable again. */
+/** Removes the entries of a record from a memtable. */
 export const rollBackLogRecord = (record: Uint8Array, header: LogRecordHeader, memtable: Memtable): void => {
   let at = LOG_HEADER_BYTES;
   for (let i = 0; i < header.count; i++) {
@@ -252,10 +264,10 @@ export const rollBackLogRecord = (record: Uint8Array, header: LogRecordHeader, m
 };
 
 const cursor = new VarintCursor();
-/** Where {@link operationAt} leaves what it read. */
+/** The result of {@link operationAt}, reused to avoid allocation. */
 const operation = { kind: 0, expiresAtMs: 0, keyStart: 0, keyLength: 0, valueLength: 0, end: 0 };
 
-/** Reads the operation at `start`, the record's `index`-th. */
+/** Decodes the operation at offset `start`. `index` is for error messages. */
 const operationAt = (record: Uint8Array, start: number, index: number): Readonly<typeof operation> => {
   const head = record[start]!;
   const kind = head & ~HAS_EXPIRY;

@@ -1,4 +1,4 @@
-// Turns what callers give to `put`, `delete` and `batch` into checked bytes, operations and conditions.
+// Validates and encodes the arguments of `put`, `delete` and `batch`.
 import { checkBytes, toBytes, valueToBytes } from '../base/bytes.js';
 import { assertObject, invalid } from '../base/errors.js';
 import type { KeyCodec } from '../base/key-codec.js';
@@ -19,7 +19,7 @@ import { WriteBatch } from './write-batch.js';
 /** The value of a delete. */
 export const NO_VALUE = new Uint8Array(0);
 
-/** What the operations of a batch are gathered in. */
+/** Receives the operations of a batch: a WAL record, or a `WriteBatch`. */
 export interface OperationSink {
   readonly count: number;
   /** Sum of the lengths of keys and values. */
@@ -27,17 +27,20 @@ export interface OperationSink {
   add(kind: number, key: Uint8Array, value: Uint8Array, expiresAtMs: number): void;
 }
 
-/** What gathering needs of the database. */
+/** What encoding a batch needs from the database. */
 export interface BatchContext {
   /** The absolute expiry of a put with this `ttlMs`, in a keyspace with these settings. */
   expiryOf(ttlMs: number | undefined, settings: KeyspaceSettings): number;
-  /** The keyspace that an operation names; undefined: that of the batch. @throws LsmError `LSM_UNKNOWN_KEYSPACE` */
+  /**
+   * Resolves an operation's keyspace, by default that of the batch.
+   * @throws LsmError `LSM_UNKNOWN_KEYSPACE`
+   */
   scopeOf(keyspace: BatchOperation['keyspace']): KeyspaceState;
 }
 
 /**
- * Adds operations to what is going to be applied together.
- * @returns what is asked for before any of them is applied; undefined if nothing is
+ * Validates operations and adds them to `target`.
+ * @returns their conditions; undefined if there are none
  */
 export const addOperations = (
   operations: readonly BatchOperation[],
@@ -90,22 +93,23 @@ const conditionIn = (key: Uint8Array, operation: KeyOperation, keys: KeyCodec): 
   return undefined;
 };
 
-/** @throws LsmError `LSM_INVALID_ARGUMENT` if conditions are stated where they mean nothing */
+/** @throws LsmError `LSM_INVALID_ARGUMENT` if `from` has conditions */
 export const refuseConditions = (from: object, what: string): void => {
   assertObject(from, 'options');
   if ('ifAbsent' in from || 'ifVersion' in from)
     throw invalid(`${what} takes no conditions; state them with operations`);
 };
 
-/** Adds a delete of a range; an empty range adds nothing. */
+/** Adds a range delete, unless the range is empty. */
 const addRangeDelete = (bounds: KeyBounds, keys: KeyCodec, target: OperationSink): void => {
   const range = deletedRange(bounds, keys);
   if (range !== undefined) target.add(KIND_RANGE_TOMBSTONE, ...range, 0);
 };
 
 /**
- * First and end key of a range that is to be deleted, as they are stored (an empty end: there is none); undefined if the range is empty.
- * @throws LsmError `LSM_INVALID_ARGUMENT` if it has no bound
+ * Returns the stored start and end key of a range delete, or undefined for an empty range. An empty end key means no
+ * upper bound.
+ * @throws LsmError `LSM_INVALID_ARGUMENT` if no bound is given
  */
 export const deletedRange = (
   bounds: KeyBounds,
@@ -116,15 +120,15 @@ export const deletedRange = (
     throw invalid("A delete of a range needs a bound or a prefix; { gte: '' } deletes everything");
   }
   const range = rangeOf(bounds);
-  // Nothing comes before the empty key; behind the last one, an empty end stands for "none".
+  // An empty upper bound means an empty range here, but "unbounded" in the result.
   if (range.upper?.length === 0) return undefined;
   const { lower, upper = NO_VALUE } = keys.toStoredRange(range);
   return clampRange(lower, upper);
 };
 
 /**
- * The batch with its keys as they are stored: itself if they are stored as they are.
- * @throws LsmError `LSM_INVALID_ARGUMENT` if bytes of it have gone since they were added
+ * Converts a batch to stored keys. Returns the same batch if no key changes.
+ * @throws LsmError `LSM_INVALID_ARGUMENT` if its buffers were detached or resized
  */
 export const storedBatch = (batch: WriteBatch, keys: KeyCodec): WriteBatch => {
   assertWhole(batch);
@@ -153,7 +157,7 @@ const assertWhole = ({ keys, values, count, bytes }: WriteBatch): void => {
 const isStored = ({ keys, kinds }: WriteBatch, row: number, map: KeyCodec): boolean =>
   kinds[row] !== KIND_RANGE_TOMBSTONE && map.toStored(keys[row]!) === keys[row];
 
-/** Gathers in a batch. */
+/** Adapts a `WriteBatch`. */
 export const sinkOf = (batch: WriteBatch): OperationSink => ({
   get count() {
     return batch.count;

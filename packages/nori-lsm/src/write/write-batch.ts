@@ -1,18 +1,23 @@
-// Operations that are applied together or not at all. Holds references, column by column, so that filling one
-// allocates nothing per operation. The owner must not change keys and values before the batch has been applied.
 import { checkBytes } from '../base/bytes.js';
 import { LsmError } from '../base/errors.js';
 import { checkEntrySize, clampRange, KIND_PUT, KIND_RANGE_TOMBSTONE, KIND_TOMBSTONE } from '../base/limits.js';
 
 const NO_VALUE = new Uint8Array(0);
-/** Text, which other methods take, would be stored as zeros. */
+/** Strings, which other methods accept, would be stored as zeros. */
 const BYTES = 'a Uint8Array';
-/** Columns up to this long stay when a batch is cleared: V8 would make new ones for the next operation, four times 150 bytes. */
+/**
+ * `clear` keeps columns up to this length. Otherwise V8 would allocate four new arrays of 150 bytes for the next use.
+ */
 const KEPT_MAX = 64;
 
-/** A reusable list of puts, deletes and deletes of ranges; within one batch the last operation on a key wins. */
+/**
+ * A reusable atomic batch of puts, deletes and range deletes for `Lsm.apply`. The last operation on a key wins.
+ *
+ * The batch stores references in columns, so adding an operation allocates nothing. Do not modify keys or values until
+ * the batch has been applied.
+ */
 export class WriteBatch {
-  /** Columns, of which the first `count` rows count; for the engine and for tests. */
+  /** The columns, for the engine and for tests. Only the first `count` rows are valid. */
   readonly keys: Uint8Array[] = [];
   readonly values: Uint8Array[] = [];
   readonly kinds: number[] = [];
@@ -20,7 +25,7 @@ export class WriteBatch {
   #count = 0;
   #bytes = 0;
 
-  /** How many operations it holds. */
+  /** Number of operations. */
   get count(): number {
     return this.#count;
   }
@@ -48,7 +53,7 @@ export class WriteBatch {
     return this;
   }
 
-  /** Adds a delete of `key`, whether it exists or not. */
+  /** Adds a delete of `key`, which need not exist. */
   delete(key: Uint8Array): this {
     checkBytes(key, 'A key of a WriteBatch', BYTES);
     checkEntrySize(key.length, 0);
@@ -56,7 +61,7 @@ export class WriteBatch {
     return this;
   }
 
-  /** Adds a delete of all keys from `start` on and before `end` (empty: to the last key). An empty range adds nothing. */
+  /** Adds a delete of [`start`, `end`). An empty `end` means no upper bound. An empty range adds nothing. */
   deleteRange(start: Uint8Array, end: Uint8Array): this {
     checkBytes(start, 'The start of a range', BYTES);
     checkBytes(end, 'The end of a range', BYTES);
@@ -65,7 +70,7 @@ export class WriteBatch {
     return this;
   }
 
-  /** Empties it, keeping its memory for the next use. */
+  /** Empties the batch for reuse. */
   clear(): void {
     if (this.#count <= KEPT_MAX) {
       for (let i = 0; i < this.#count; i++) this.keys[i] = this.values[i] = NO_VALUE;

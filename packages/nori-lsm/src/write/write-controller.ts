@@ -1,6 +1,3 @@
-// Back-pressure: writes wait while too many memtables wait for their flush, or L0 has too many tables. Who waits is told of
-// the end, or of why there will be none for now.
-
 import { LsmError } from '../base/errors.js';
 import type { LsmStats } from '../base/types.js';
 import type { BackgroundContext } from '../context/background.js';
@@ -10,12 +7,14 @@ interface Waiter {
   readonly reject: (error: LsmError) => void;
 }
 
-/** See the top of the file. */
+/**
+ * Backpressure. Stalls writes while too many memtables are sealed, L0 has too many tables, or an ingestion runs.
+ * Waiting writers resume when the stall ends, or are rejected if the flush or compaction that would end it is failing.
+ */
 export class WriteController {
   readonly #background: BackgroundContext;
   readonly #sealedCount: () => number;
   #reason: LsmStats['stalled'];
-  /** True while nothing may be written for another reason than a lack of room. */
   #isHeld = false;
   #sinceMs = 0;
   #waiters: Waiter[] = [];
@@ -25,28 +24,27 @@ export class WriteController {
     this.#sealedCount = sealedCount;
   }
 
-  /** True while writers should wait. */
   get isStalled(): boolean {
     return this.#reason !== undefined;
   }
 
-  /** What writers wait for, if they do. */
+  /** The cause of the current stall, if any. */
   get reason(): LsmStats['stalled'] {
     return this.#reason;
   }
 
-  /** True while nothing may be written, not even by those who do not wait. */
+  /** True during an ingestion. Even `apply`, which ignores other stalls, is then rejected. */
   get isHeld(): boolean {
     return this.#isHeld;
   }
 
-  /** Lets writes wait until it is called with false. */
+  /** Starts or ends the stall for an ingestion. */
   hold(isHeld: boolean): void {
     this.#isHeld = isHeld;
     this.update();
   }
 
-  /** Looks again; to be called after everything that changes the answer. */
+  /** Reevaluates the stall. Call it after any change to its inputs. */
   update(): void {
     const before = this.#reason;
     this.#reason = this.#find();
@@ -57,7 +55,7 @@ export class WriteController {
     if (error !== undefined) this.fail(error);
   }
 
-  /** Resolves when writes may go on; fails if they cannot for now. */
+  /** Resolves when the stall ends. Rejects if background errors prevent that. */
   wait(): Promise<void> {
     const error = this.#blockingError();
     if (error !== undefined) return Promise.reject(error);
@@ -65,11 +63,11 @@ export class WriteController {
     return new Promise((resolve, reject) => this.#waiters.push({ resolve, reject }));
   }
 
-  /** Why writes cannot go on, if waiting does not help. */
+  /** The error that prevents the current stall from ending, if any. */
   #blockingError(): LsmError | undefined {
     const { flushError, compactionError, isCompactionStuck } = this.#background;
     if (this.#reason === undefined || this.#reason === 'ingest') return undefined;
-    // While L0 is compacted a flush that fails keeps nobody from writing: there is still room in memory.
+    // Only the error behind the stall's cause counts. During an L0 stall, a failing flush still leaves room in memory.
     const error = this.#reason === 'memtables' ? flushError : isCompactionStuck ? compactionError : undefined;
     if (error === undefined) return undefined;
     if (error.code === 'LSM_NO_SPACE') return error;
@@ -86,7 +84,7 @@ export class WriteController {
     );
   }
 
-  /** Ends all waiting with an error. */
+  /** Rejects all waiters. */
   fail(error: LsmError): void {
     const waiters = this.#waiters;
     this.#waiters = [];

@@ -1,24 +1,3 @@
-// Writes with an own log: calls of one turn are gathered into groups, a group is one record of the log, and groups enter
-// the memtable in the order of the log. All callers of a group share its promise.
-//
-//   put/delete/batch ─ open group ─ (end of turn, writes not stalled) ─ sealed, appended ─ logged ─ applied ─ resolved
-//                                                                          └ inserted ┘
-//
-// While the log writes a group, its operations are inserted into the memtable, where nobody sees them: they become visible
-// when the group is applied, after it was logged. A group that the log refuses is taken out again.
-//
-// `none` is the exception: such a group is applied as soon as all before it are, without waiting for its own record. If the log
-// then refuses that record, the memtable has what the log has not: writing goes on only after it was flushed, and fails
-// while that cannot be.
-//
-// Calls with conditions gather in groups of their own, which calls without conditions that come behind them join:
-//
-//   ─ open group ─ (nothing is in flight) ─ judged, call by call ─ the calls that passed: sealed, appended ─ …
-//                                             └ the others fail, and leave nothing
-//
-// What was called before has been applied by then, or has failed, and what is called later comes later: so each is judged by what
-// is there at the moment it is applied. What earlier calls of the group are going to write counts: all of the group is one record.
-
 import { copyOf } from '../base/bytes.js';
 import { closedError, type LsmError, toLsmError } from '../base/errors.js';
 import type { Durability } from '../base/types.js';
@@ -29,44 +8,44 @@ const GROUP_BYTES_FIRST = 512;
 const SPARE_RECORDS_MAX = 4;
 const SPARE_BYTES_MAX = 256 * 1024;
 const NO_CONDITIONS: readonly Condition[] = [];
-/** Calls with conditions that are judged in one go. */
+/** Maximum number of calls in a conditional group. */
 const CONDITIONAL_CALLS_MAX = 1000;
 
-/** What the queue needs of the log. */
+/** What the pipeline needs from the WAL. */
 export interface RecordLog {
   append(record: Uint8Array, options: { readonly durability: 'sync' | 'batch' | 'os' }): Promise<number>;
 }
 
-/** What the queue needs of the engine. */
+/** What the pipeline needs from the engine. */
 export interface WriteTarget extends ConditionSource {
-  /** The sequence number that is taken next. */
+  /** The next sequence number to be allocated. */
   readonly nextSequence: number;
-  /** Takes the next `count` sequence numbers and tells the first. */
+  /** Allocates `count` sequence numbers and returns the first. */
   takeSequence(count: number): number;
-  /** Calls back once what was begun in this turn is under way. */
+  /** Runs `callback` in the next event loop iteration, after the I/O of this one has started. */
   nextTurn(callback: () => void): void;
-  /** Puts a record into the memtable, if that can be now, where nobody sees it until it is applied. */
+  /** Inserts a record into the memtable, if there is room, without making it visible. */
   insertAhead(record: Uint8Array): void;
-  /** Takes such a record out again. */
+  /** Removes a record that was inserted ahead. */
   rollBack(record: Uint8Array): void;
-  /** Makes a record visible, and puts it into the memtable if need be. `position` in the log; undefined if not yet known. */
+  /** Makes a record visible, inserting it first if necessary. `position` is its WAL position, if already known. */
   applyRecord(record: Uint8Array, position: number | undefined): void;
-  /** Undefined if writes may go on, else resolves when they may, and fails with why they cannot. */
+  /** Returns undefined if writes are not stalled, else a promise for the end of the stall. */
   waitWritable(): Promise<void> | undefined;
-  /** Makes all that was applied durable without the log; fails with why that cannot be for now. */
+  /** Flushes all applied writes to tables. */
   flushApplied(): Promise<void>;
 }
 
-/** One call with conditions: its operations, if it may go on. */
+/** One call in a conditional group. */
 interface ConditionalCall {
   readonly conditions: readonly Condition[];
   readonly record: LogRecord;
   readonly reject: (error: LsmError) => void;
-  /** What to fail with once the group has succeeded: it was judged by what others of the group write. */
+  /** A condition failure that depends on a pending write of the group. It is reported only if the group succeeds. */
   error: LsmError | undefined;
 }
 
-/** One group of operations. */
+/** Operations that share one WAL record and one promise. */
 class WriteGroup {
   readonly durability: Durability;
   record: LogRecord;
@@ -79,9 +58,9 @@ class WriteGroup {
   isApplied = false;
   position: number | undefined;
   error: LsmError | undefined;
-  /** Of a group of calls with conditions, until they are judged. */
+  /** Set in a conditional group until its calls are evaluated. */
   calls: ConditionalCall[] | undefined;
-  /** Bytes of the records of these calls. */
+  /** Total record size of `calls`. */
   callBytes = 0;
 
   constructor(durability: Durability, record: LogRecord) {
@@ -94,38 +73,59 @@ class WriteGroup {
   }
 }
 
-/** See the top of the file. */
+/**
+ * The write path of a database with a WAL: group commit, with the memtable insert overlapping the WAL write.
+ *
+ * 1. Group. A write is copied into the open group. Writes in the same tick with the same durability share a group, up
+ *    to a size limit.
+ * 2. Append. In a microtask, once writes are not stalled, the group gets its sequence numbers and is appended to the
+ *    WAL as one record.
+ * 3. Insert. While the WAL writes, the record is inserted into the memtable above the visible sequence number.
+ * 4. Apply. When the WAL acknowledges the record, it becomes visible and the group's promise resolves. If the WAL
+ *    fails, the insert is rolled back and the promise rejects.
+ *
+ * Invariants:
+ * - Call order, WAL order, sequence number order and visibility order are the same.
+ * - A group is atomic, because it is one record.
+ * - A write is visible only after it is logged, unless its durability is `none`. Such a group is applied as soon as all
+ *   earlier ones are. If its append then fails, no further group is appended until the memtable has been flushed.
+ *   Writes fail while that flush fails.
+ *
+ * Conditional writes form their own groups, which later unconditional writes may join. Such a group waits until nothing
+ * is in flight, so all earlier writes have been applied or have failed. Its calls are then evaluated in order, each
+ * seeing the writes of the calls before it. Those that pass continue at step 2 as one record.
+ */
 export class WritePipeline {
   readonly #log: RecordLog;
   readonly #groupBytesMax: number;
   readonly #target: WriteTarget;
-  /** Not yet handed to the log; the last one may be open. */
+  /** Groups not yet appended to the WAL. The last one may be open. */
   readonly #unsent: WriteGroup[] = [];
-  /** Handed to the log, in its order, not yet finished. */
+  /** Appended groups that have not settled, in WAL order. */
   readonly #inFlight: WriteGroup[] = [];
   readonly #spares: LogRecord[] = [];
   #isScheduled = false;
   #isInsertScheduled = false;
-  /** What sending waits for. */
+  /** Appending is paused while this is above zero. */
   #blocks = 0;
-  /** The next group to be sent waits until nothing is in flight. */
+  /** The next group is conditional and waits until nothing is in flight. */
   #awaitsDrain = false;
-  /** Groups applied that the log refused, and how many of them have been flushed since. */
+  /** Groups that were applied but whose append failed. `#unloggedFlushed` counts those flushed since. */
   #unlogged = 0;
   #unloggedFlushed = 0;
   #isClosing = false;
   #idle: (() => void) | undefined;
-  /** Who waits until nothing is in flight. */
+  /** Callers of `exclusive` that wait until nothing is in flight. */
   #drained: (() => void)[] = [];
 
-  /** @param groupBytesMax a group of several calls does not grow beyond this */
+  /** @param groupBytesMax the size limit of a group with more than one call */
   constructor(log: RecordLog, target: WriteTarget, groupBytesMax: number) {
     this.#groupBytesMax = groupBytesMax;
     this.#log = log;
     this.#target = target;
   }
 
-  /** Adds one operation; the promise is shared with others of its group. Bytes are copied before it returns. */
+  /** Copies one operation into a group and returns the group's promise. */
   add(durability: Durability, kind: number, key: Uint8Array, value: Uint8Array, expiresAtMs: number): Promise<void> {
     const bytes = operationBytes(key.length, value.length);
     const last = this.#unsent.at(-1);
@@ -139,12 +139,14 @@ export class WritePipeline {
     return group.done;
   }
 
-  /** An empty record to gather operations in that go together: give it to {@link addRecord} or {@link dropRecord}. */
+  /**
+   * Returns an empty record for a batch. Pass it to {@link addRecord}, {@link addConditional} or {@link dropRecord}.
+   */
   takeRecord(): LogRecord {
     return this.#spares.pop() ?? new LogRecord(GROUP_BYTES_FIRST);
   }
 
-  /** As {@link add}, for all operations of a record that was taken in this turn. */
+  /** As {@link add}, for all operations of a record from {@link takeRecord}. */
   addRecord(durability: Durability, record: LogRecord): Promise<void> {
     const open = this.#unsent.at(-1);
     if (open?.calls !== undefined && this.#acceptsCall(open, durability, record.size)) {
@@ -158,8 +160,8 @@ export class WritePipeline {
   }
 
   /**
-   * Adds what is written only if all conditions hold: the operations, maybe none, of a record that was taken in this turn. The promise is
-   * the call's own. Keys of conditions are copied before it returns.
+   * Adds a record, possibly empty, that is written only if all conditions hold. Copies the keys of the conditions. The
+   * returned promise is not shared.
    */
   addConditional(durability: Durability, record: LogRecord, conditions: readonly Condition[]): Promise<void> {
     const copies = conditions.map((condition) => ({ ...condition, key: copyOf(condition.key) }));
@@ -168,7 +170,7 @@ export class WritePipeline {
 
   #addCall(group: WriteGroup, record: LogRecord, conditions: readonly Condition[]): Promise<void> {
     group.callBytes += record.size;
-    // What comes after a deleted range is judged once that has been applied.
+    // The evaluator does not track range deletes, so later calls must go to a new group.
     if (record.hasRanges) group.isOpen = false;
     return new Promise((resolve, reject) => {
       const call: ConditionalCall = { conditions, record, reject, error: undefined };
@@ -177,24 +179,24 @@ export class WritePipeline {
     });
   }
 
-  /** Takes back a record that is not used after all. */
+  /** Recycles a record that is no longer needed. */
   dropRecord(record: LogRecord): void {
     if (record.capacity > SPARE_BYTES_MAX || this.#spares.length >= SPARE_RECORDS_MAX) return;
     record.clear();
     this.#spares.push(record);
   }
 
-  /** Resolves once everything added so far is settled, whether it succeeded or not. */
+  /** Resolves once all earlier writes have succeeded or failed. */
   async settled(): Promise<void> {
     await (this.#unsent.at(-1) ?? this.#inFlight.at(-1))?.done.catch(() => {});
   }
 
-  /** Runs `work` once everything handed to the log so far is settled; what is added meanwhile waits. */
+  /** Runs `work` once nothing is in flight, and pauses appending until it is done. */
   async exclusive(work: () => Promise<void>): Promise<void> {
     this.#blocks++;
     try {
       if (this.#inFlight.length > 0) await new Promise<void>((resolve) => this.#drained.push(resolve));
-      // What is visible but was refused by the log comes first, as for every write.
+      // As before any append, first flush the writes that are visible but not logged.
       while (this.#mustFlush) await this.#flushUnlogged();
       await work();
     } finally {
@@ -204,14 +206,14 @@ export class WritePipeline {
   }
 
   /**
-   * Fails what waits for room, then resolves once the log has answered for the rest, and what it refused after that was applied is flushed,
-   * if that can be. Nothing may be added any more.
+   * Rejects stalled writes, waits for the rest, and tries to flush writes that are visible but not logged. Nothing may
+   * be added afterwards.
    */
   async close(): Promise<void> {
     if (this.#blocks > 0 || this.#mustFlush) this.#failUnsent(closedError());
     this.#isClosing = true;
     if (this.#unsent.length + this.#inFlight.length > 0) await new Promise<void>((resolve) => (this.#idle = resolve));
-    // What the log refused is lost if this fails: it was never promised to outlive the process.
+    // If this fails, those writes are lost. They had durability `none`, which allows that.
     if (this.#mustFlush) await this.#flushUnlogged().catch(() => {});
   }
 
@@ -219,7 +221,7 @@ export class WritePipeline {
     return this.#joinable(durability, bytes) ?? this.#begin(durability, this.takeRecord());
   }
 
-  /** The last group, if `bytes` more may join it. */
+  /** The open group, if it accepts `bytes` more. */
   #joinable(durability: Durability, bytes: number): WriteGroup | undefined {
     const last = this.#unsent.at(-1);
     const isFitting = last?.isOpen && last.durability === durability && last.record.size + bytes <= this.#groupBytesMax;
@@ -234,7 +236,7 @@ export class WritePipeline {
     return group;
   }
 
-  /** True if a call may join this group of calls that are judged one by one. */
+  /** True if a call may join this conditional group. */
   #acceptsCall(
     { isOpen, calls, callBytes, durability: of }: WriteGroup,
     durability: Durability,
@@ -256,7 +258,7 @@ export class WritePipeline {
   #schedule(): void {
     if (this.#isScheduled || this.#blocks > 0) return;
     this.#isScheduled = true;
-    // After the callers of this turn had their say.
+    // A microtask lets the other writes of this tick join the group.
     Promise.resolve().then(() => {
       this.#isScheduled = false;
       this.#send();
@@ -276,7 +278,7 @@ export class WritePipeline {
     }
   }
 
-  /** Judges the calls of a group, and appends what those that passed write. */
+  /** Evaluates the calls of a conditional group and appends those that pass. */
   #appendPassed(group: WriteGroup): void {
     const target = this.#target;
     const evaluator = new ConditionEvaluator(target);
@@ -285,7 +287,7 @@ export class WritePipeline {
     for (const call of calls) {
       try {
         evaluator.check(call.conditions);
-        // A call that is alone keeps its record: it may be large.
+        // A single call keeps its record, which saves copying a large one.
         if (calls.length === 1) group.record = call.record;
         else {
           evaluator.count(call.record, target.nextSequence + record.count);
@@ -293,7 +295,7 @@ export class WritePipeline {
         }
       } catch (thrown) {
         const error = toLsmError(thrown, 'Cannot write');
-        // If the log refuses the group, what was found there never was.
+        // The failure depends on a pending write, so it is valid only if the group succeeds.
         if (evaluator.foundPending) call.error = error;
         else call.reject(error);
       }
@@ -325,7 +327,7 @@ export class WritePipeline {
     this.#unloggedFlushed = unlogged;
   }
 
-  /** Stops sending until `wait` resolves; if it fails, so does all that waits. */
+  /** Pauses appending until `wait` resolves. If it rejects, all unsent groups fail. */
   #block(wait: Promise<void>): void {
     this.#blocks++;
     wait.then(
@@ -376,7 +378,7 @@ export class WritePipeline {
     else this.#scheduleInsert();
   }
 
-  /** Inserts what is in flight once the log is at work, so that the two go on side by side. */
+  /** Inserts the groups in flight in the next event loop iteration, while the WAL is writing them. */
   #scheduleInsert(): void {
     if (this.#isInsertScheduled) return;
     this.#isInsertScheduled = true;
@@ -392,12 +394,12 @@ export class WritePipeline {
     try {
       this.#target.insertAhead(record);
     } catch {
-      // Applying it is going to fail as well, and tells the caller.
+      // The apply step inserts the record again and reports the error.
       this.#target.rollBack(record);
     }
   }
 
-  /** Applies and settles what is ready, in order. */
+  /** Applies and settles the groups that are ready, in order. */
   #advance(): void {
     for (const group of this.#inFlight) {
       if (group.isApplied) continue;

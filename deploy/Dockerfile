@@ -1,20 +1,18 @@
-# A node in a container. In the root of a clone:
+# A NoriKV node in a container. Build it in the root of a clone:
 #
 #   npm run pack
 #   docker build --file deploy/Dockerfile --tag norikv .
-#
-# From npm instead of the tarball: --build-arg PACKAGE=norikv
 FROM node:24-slim
 
 ARG PACKAGE=/tmp/norikv/norikv-*.tgz
-# LICENSE: something must be there to copy, also without a tarball.
+# LICENSE keeps COPY from failing when there is no tarball and PACKAGE names another source.
 COPY LICENSE norikv-*.tgz /tmp/norikv/
 RUN npm install --global $PACKAGE \
   && npm cache clean --force \
   && rm -r /tmp/norikv \
   && install --directory --owner=node --group=node --mode=700 /data
 
-# Whoever reaches these ports can read and write everything: publish them with care.
+# Anyone who can reach these ports can read and write all keys. Publish them with care.
 ENV NORIKV_DATA_DIR=/data \
   NORIKV_RPC_ADDR=0.0.0.0:7447 \
   NORIKV_PEER_ADDR=0.0.0.0:7448 \
@@ -28,6 +26,6 @@ USER node
 
 HEALTHCHECK --interval=10s --timeout=5s --start-period=60s \
   CMD ["node", "-e", "fetch(`http://127.0.0.1:${process.env.NORIKV_HTTP_ADDR.split(':').pop()}/readyz`).then(({ ok }) => process.exit(ok ? 0 : 1), () => process.exit(1))"]
-# Without a shell: SIGTERM reaches the node.
+# Exec form, so that SIGTERM reaches the node.
 ENTRYPOINT ["node", "--min-semi-space-size=8", "--max-semi-space-size=32", "/usr/local/bin/norikv"]
 CMD ["start"]

@@ -4,8 +4,8 @@
 #   docker compose --file deploy/compose.yaml up --detach --build
 #   docker compose --file deploy/compose.yaml exec db1 norikv put user:42 alice
 #
-# Programs in containers of this file reach the nodes as db1:7447, db2:7457 and db3:7467. So do programs on the machine, with the line
-# "127.0.0.1 db1 db2 db3" in /etc/hosts.
+# Containers in this file reach the nodes at db1:7447, db2:7457 and db3:7467. Programs on the host can use the same
+# addresses after you add "127.0.0.1 db1 db2 db3" to /etc/hosts.
 name: norikv
 
 x-node: &node
@@ -20,7 +20,7 @@ x-node: &node
 x-cluster: &cluster
   NORIKV_JOIN: db1:7449,db2:7449,db3:7449
   NORIKV_EXPECT: 3
-  # For `norikv put` and the like in the containers.
+  # The default endpoints of `norikv` commands in the containers.
   NORIKV_ENDPOINTS: db1:7447,db2:7457,db3:7467
 
 services:

@@ -1,4 +1,4 @@
-// For users: a node inside a process of one's own, as the `norikv` command runs it.
+// Runs a node inside your own process, as `norikv start` does.
 export {
   ConfigError,
   type ConfigErrorCode,

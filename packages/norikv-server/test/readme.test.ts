@@ -1,4 +1,4 @@
-// The example for tests in the README, as a reader tries it: in a file of its own, run by node alone. It ends by itself, and leaves nothing.
+// Runs the README's test example as a reader would: in its own file, with plain node.
 import { execFile } from 'node:child_process';
 import { mkdir, mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -9,7 +9,7 @@ import { expect, test } from 'vitest';
 
 const folder = fileURLToPath(new URL('..', import.meta.url));
 
-test('the example for tests runs, ends by itself and leaves nothing behind', async () => {
+test('the test example passes, exits and leaves no files behind', async () => {
   const readme = await readFile(join(folder, 'README.md'), 'utf8');
   const example = /```js\n(.*?)```/s.exec(readme)![1]!;
   const scratch = await mkdtemp(join(tmpdir(), 'norikv-readme-'));

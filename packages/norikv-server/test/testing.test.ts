@@ -1,5 +1,5 @@
-// The cluster that users test their programs against: what is done to its nodes has the effects that it has on processes. All of it on one
-// cluster, and on keys of one shard, so that one node leads them.
+// Faults injected into a test cluster have the effects that they have on processes. All tests share one cluster and use
+// keys of one shard, so that one node leads them.
 
 import { NoriClient } from 'norikv-client';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -8,7 +8,7 @@ import { startTestCluster, type TestCluster } from '../src/testing.js';
 const HOUR_MS = 3_600_000;
 /** Longer than anything takes here. */
 const PATIENCE = { timeoutMs: 60_000 };
-/** Long enough for a node that runs to answer, as a rule; what does not answer at all, does not in any time. */
+/** Long enough for a running node to respond, usually. A paused node never does. */
 const SILENCE_MS = 300;
 const PATIENCE_OF_POLL = { timeout: 60_000, interval: 50 };
 const text = (value: Uint8Array | undefined) => value && new TextDecoder().decode(value);
@@ -30,7 +30,7 @@ interface View {
   readonly shardTerms: readonly number[];
 }
 
-/** Who leads the only shard that is used. */
+/** The leader of the only shard in use. */
 const leader = async (): Promise<string> => {
   for (;;) {
     const { stores, shardLeaders, shardTerms } = (await (
@@ -43,7 +43,7 @@ const leader = async (): Promise<string> => {
 };
 const positionOf = (id: string) => Number(id.slice(1)) - 1;
 
-/** What one node says about a key. */
+/** Reads a key through one node. */
 const ask = (id: string, key: string, timeoutMs = PATIENCE.timeoutMs) =>
   fetch(`${cluster.httpEndpoints[positionOf(id)]}/kv/${encodeURIComponent(`{t}${key}`)}`, {
     signal: AbortSignal.timeout(timeoutMs),
@@ -57,7 +57,7 @@ test('any client can use the endpoints', async () => {
   for (const id of ['n1', 'n2', 'n3']) expect(await (await ask(id, 'shared')).text()).toBe('by all');
 });
 
-test('time that is advanced lets keys expire on all nodes, and elects nobody', async () => {
+test('advanceTime expires keys on all nodes without causing an election', async () => {
   await cluster.client.put('{t}short', 'lived', { ttlMs: HOUR_MS, ...PATIENCE });
   const { term } = (await write('lasting', '1')).version;
   cluster.advanceTime(HOUR_MS / 2);
@@ -69,7 +69,7 @@ test('time that is advanced lets keys expire on all nodes, and elects nobody', a
   expect((await write('lasting', '2')).version.term).toBe(term);
 });
 
-test('a paused node holds its connections and answers nothing, and others lead', async () => {
+test('a paused leader keeps its connections, does not respond, and is replaced', async () => {
   const paused = await leader();
   await cluster.pause(paused);
   await expect(ask(paused, 'shared', SILENCE_MS)).rejects.toThrow('timeout');
@@ -79,33 +79,33 @@ test('a paused node holds its connections and answers nothing, and others lead',
   expect(await (await late).text()).toBe('without the paused node');
 });
 
-test('a killed node is gone, and finds what it had written when it is back', async () => {
+test('a killed node is unreachable, and recovers its data on restart', async () => {
   const killed = await leader();
   await cluster.kill(killed);
   await expect(ask(killed, 'shared')).rejects.toThrow('fetch failed');
   await write('shared', 'without the killed node');
-  // All that there is comes from disks now.
+  // After this, all data must come from disk.
   await Promise.all(['n1', 'n2', 'n3'].map((id) => cluster.kill(id)));
   await Promise.all(['n1', 'n2', 'n3'].map((id) => cluster.restart(id)));
   expect(await read('shared')).toBe('without the killed node');
   cluster.advanceTime(0);
 });
 
-test('a leader that is cut off serves nothing fresh while the others go on, and follows them once it is back', async () => {
+test('a partitioned leader serves no fresh reads, and catches up after the partition heals', async () => {
   await write('shared', 'whole');
   const cut = await leader();
   await cluster.partition([cut]);
   await write('shared', 'without the one cut off');
-  // Clients reach it; it knows of no majority.
+  // The node is reachable by clients but has no quorum.
   expect((await ask(cut, 'shared')).status).toBe(503);
   await cluster.heal();
   await expect.poll(async () => (await ask(cut, 'shared')).text(), PATIENCE_OF_POLL).toBe('without the one cut off');
 });
 
-test('what makes no sense is refused in words', async () => {
+test('rejects invalid arguments with a clear message', async () => {
   await expect(cluster.kill('n4')).rejects.toThrow('There is no node n4: the cluster has n1, n2, n3.');
-  expect(() => cluster.advanceTime(-1)).toThrow('ms is -1: give a whole number of milliseconds, 0 or more.');
-  await expect(startTestCluster({ nodes: 0 })).rejects.toThrow('nodes is 0: give a number from 1 to 9.');
+  expect(() => cluster.advanceTime(-1)).toThrow('ms must be a non-negative integer, but is -1.');
+  await expect(startTestCluster({ nodes: 0 })).rejects.toThrow('nodes must be from 1 to 9, but is 0.');
   await cluster.kill('n3');
-  await expect(cluster.pause('n3')).rejects.toThrow("n3 cannot be paused: it does not run. Call restart('n3') first.");
+  await expect(cluster.pause('n3')).rejects.toThrow('n3 cannot be paused because it is not running.');
 });

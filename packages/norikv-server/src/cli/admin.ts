@@ -1,10 +1,10 @@
-// How commands ask the Admin service of nodes, and the Meta service for the view that one node has of the cluster.
+// Calls to the Admin and Meta services, which the SDK does not cover.
 import type { Client } from '@connectrpc/connect';
 import type { Admin, ClusterView, Meta } from 'norikv-protocol';
 import { CommandFailure } from './failure.js';
 import type { SessionOptions } from './session.js';
 
-/** Calls one node. The libraries are loaded only here. @throws CommandFailure with the code of what went wrong */
+/** Calls one node. The RPC libraries are loaded on first use. @throws CommandFailure with the RPC status as its code */
 export const askAdmin = async <T>(
   endpoint: string,
   ask: (admin: Client<typeof Admin>, meta: Client<typeof Meta>) => Promise<T>,
@@ -50,7 +50,7 @@ export const readView = (session: SessionOptions): Promise<ClusterView> => {
   );
 };
 
-/** The shards that a node has replicas of, each as the nodes that have one. */
+/** For each shard that has a replica on `nodeId`, the IDs of all nodes with a replica. */
 export const shardsOf = ({ stores, shardReplicas, shardReplicaCounts }: ClusterView, nodeId: string): string[][] => {
   let end = 0;
   return shardReplicaCounts

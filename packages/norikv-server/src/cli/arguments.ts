@@ -1,4 +1,4 @@
-// Reads what stands on the command line. Every refusal names the option, what was given, and what is allowed.
+// Parsers for command line values. Every error names the option, the given value and the allowed values.
 import { parseAddress } from '../config/address.js';
 import { asWord, pathProblem, shown, trimmed } from '../config/text.js';
 import { usageFailure } from './failure.js';
@@ -20,56 +20,53 @@ export const parseEndpoints = (text: string): string[] => {
 };
 
 /**
- * Takes the text of a key or value. Node has put U+FFFD in the place of bytes that are no UTF-8 by now, so that different keys would
- * become one.
+ * Validates a key or value argument. Node.js has already replaced invalid UTF-8 with U+FFFD, which would make different
+ * keys equal.
  */
 export const takeText =
   (name: string) =>
   (text: string): string => {
     if (!text.includes('\ufffd')) return text;
     throw usageFailure(
-      `${name}: ${shown(text)} is not allowed; allowed: UTF-8 without U+FFFD (values of other bytes: from stdin; keys: by HTTP, /kv/%FF)`,
+      `${name}: ${shown(text)} is not allowed; allowed: UTF-8 without U+FFFD ` +
+        '(pass binary values on stdin, and binary keys over HTTP, as in /kv/%FF)',
     );
   };
 
-/** A whole number of an option. */
 export const parseInteger = (option: string, text: string, min: number, max: number): number => {
   const value = /^\d{1,16}$/.test(trimmed(text)) ? Number(trimmed(text)) : Number.NaN;
   if (value >= min && value <= max) return value;
   throw usageFailure(`${option}: ${shown(text)} is not allowed; allowed: a whole number from ${min} to ${max}`);
 };
 
-/** A number of an option. */
 export const parseNumber = (option: string, text: string, min: number, max: number): number => {
   const value = /^\d+(\.\d+)?$/.test(trimmed(text)) ? Number(trimmed(text)) : Number.NaN;
   if (value >= min && value <= max) return value;
   throw usageFailure(`${option}: ${shown(text)} is not allowed; allowed: a number from ${min} to ${max}`);
 };
 
-/** The path of a directory. */
 export const parsePath = (option: string, text: string): string => {
   const path = trimmed(text);
-  const problem = path === '' ? 'name a directory' : pathProblem(path);
+  const problem = path === '' ? 'the path is empty' : pathProblem(path);
   if (problem === undefined) return path;
   throw usageFailure(`${option}: ${shown(text)} is not allowed: ${problem}`);
 };
 
-/** One of several words. */
 export const parseChoice = <T extends string>(option: string, text: string, choices: readonly T[]): T => {
   const choice = choices.find((candidate) => candidate === asWord(text));
   if (choice !== undefined) return choice;
   throw usageFailure(`${option}: ${shown(text)} is not allowed; allowed: ${choices.join(', ')}`);
 };
 
-/** `500`, `500ms`, `30s`, `5m`, `2h`, `1d`: milliseconds, at least 1. */
+/** Parses `500`, `500ms`, `30s`, `5m`, `2h` or `1d` into at least 1 millisecond. */
 export const parseDurationMs = (option: string, text: string): number => {
   const match = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)?$/.exec(asWord(text));
   const durationMs =
     match === null ? Number.NaN : Number(match[1]) * UNITS_MS[(match[2] ?? 'ms') as keyof typeof UNITS_MS];
   if (durationMs >= 1 && durationMs <= Number.MAX_SAFE_INTEGER) return Math.round(durationMs);
   throw usageFailure(
-    `${option}: ${shown(text)} is not allowed; allowed: a time above zero such as 500ms, 30s, 5m, 2h, 1d ` +
-      '(a bare number: milliseconds)',
+    `${option}: ${shown(text)} is not allowed; allowed: a positive duration such as 500ms, 30s, 5m, 2h, 1d ` +
+      '(milliseconds if there is no unit)',
   );
 };
 

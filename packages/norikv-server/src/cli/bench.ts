@@ -1,4 +1,4 @@
-// norikv bench: load on a running node, from this process, with the latencies it saw.
+// norikv bench: generates load from this process and reports throughput and latency.
 import { Command } from 'commander';
 import { parseChoice, parseInteger, parseNumber } from './arguments.js';
 import { type BenchPlan, DISTRIBUTIONS, parseMix } from './bench/plan.js';
@@ -28,21 +28,21 @@ const PREFIX_LENGTH_MAX = 200;
 
 export const benchCommand = (): Command =>
   new Command('bench')
-    .description('put load on a node and print throughput and latencies; the keys stay, unless --clean is given')
-    .option('--mix <SHARES>', 'operations and their shares', 'put=50,get=50')
-    .option('--keys <N>', 'number of different keys', '100000')
-    .option('--value-bytes <N>', 'size of a value', '1024')
-    .option('--callers <N>', 'operations in flight; with --rate: at most', '256')
-    .option('--duration-s <N>', 'how long to measure; 0: only write the keys', '10')
-    .option('--warmup-s <N>', 'how long to run before that', '3')
-    .option('--rate <N>', 'operations a second, each timed from its planned start; default: as fast as answers come')
-    .option('--distribution <NAME>', `which keys: ${DISTRIBUTIONS.join(', ')}`, 'uniform')
-    .option('--key-prefix <TEXT>', 'what keys begin with', 'bench:')
-    .option('--seed <N>', 'of the random choices', '1')
-    .option('--preload', 'write every key once first (default if the mix has gets, or the duration is 0)')
+    .description('Measure throughput and latency; leaves its keys unless --clean is given')
+    .option('--mix <SHARES>', 'relative weights of the operations', 'put=50,get=50')
+    .option('--keys <N>', 'number of distinct keys', '100000')
+    .option('--value-bytes <N>', 'value size in bytes', '1024')
+    .option('--callers <N>', 'operations in flight; with --rate, the maximum', '256')
+    .option('--duration-s <N>', 'seconds to measure; 0 only preloads the keys', '10')
+    .option('--warmup-s <N>', 'seconds of warm-up before measuring', '3')
+    .option('--rate <N>', 'start this many operations per second (default: closed loop)')
+    .option('--distribution <NAME>', `key distribution: ${DISTRIBUTIONS.join(', ')}`, 'uniform')
+    .option('--key-prefix <TEXT>', 'prefix of the keys', 'bench:')
+    .option('--seed <N>', 'random seed', '1')
+    .option('--preload', 'write every key first (default if the mix has gets or the duration is 0)')
     .option('--no-preload', 'do not write the keys first')
     .option('--clean', 'delete the keys at the end')
-    .option('--quiet', 'no progress on stderr')
+    .option('--quiet', 'print no progress on stderr')
     .action(async (flags: BenchFlags, command: Command) => {
       const session = sessionOptions(command);
       const plan = readPlan(flags);
@@ -54,7 +54,7 @@ export const benchCommand = (): Command =>
       else await writeOut(formatReport(report));
       const results = Object.values(report.operations);
       if (results.some((result) => result.count === 0 && Object.keys(result.errors).length > 0)) {
-        throw new CommandFailure('BENCH_FAILED', 'No operation of one kind succeeded; see its errors.');
+        throw new CommandFailure('BENCH_FAILED', 'All operations of one kind failed. The report lists the errors.');
       }
     });
 

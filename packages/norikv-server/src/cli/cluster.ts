@@ -1,10 +1,10 @@
-// norikv cluster: several nodes on this machine, each a process of its own, for trying things out. They form a cluster the first time
-// and find each other again later; their data stays.
+// norikv cluster: runs a local cluster for development, with one process per node. The nodes bootstrap on the first run
+// and reuse their data afterwards.
 //
 //   starting ──all ready──▶ serving ──Ctrl-C──▶ stopping ──▶ exit 0
 //                              │
-//                              ├── a node ends by itself: said so, the others go on
-//                              └── the last one does ──▶ exit 1
+//                              ├── a node exits: reported, the others keep running
+//                              └── the last node exits ──▶ exit 1
 import { type ChildProcess, spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { Command, Option } from 'commander';
@@ -16,7 +16,7 @@ import { surviveBrokenPipe, writeOut } from './output.js';
 import { StopSignal } from './stop-signal.js';
 
 const NODES_MAX = 9;
-/** Ports of neighbours are so far apart. */
+/** The distance between the port ranges of consecutive nodes. */
 const PORT_STEP = 10;
 /** Offsets of a node's ports from its first one. */
 const PORTS = { rpc: 0, peer: 1, gossip: 2, http: 3 } as const;
@@ -28,26 +28,25 @@ interface ClusterFlags {
   readonly basePort: string;
 }
 
-/** A node of the cluster while it runs. */
 interface Member {
   readonly id: string;
   readonly process: ChildProcess;
-  /** Resolves with the line that says it is ready, or with undefined when it has ended before. */
+  /** Resolves with the ready line, or with undefined if the node exits first. */
   readonly ready: Promise<string | undefined>;
   readonly ended: Promise<number | null>;
-  /** What starts it again, as one would type it. */
+  /** The shell command that restarts the node. */
   readonly command: string;
-  /** The last lines of its log. */
+  /** The last line of its log. */
   readonly lastWords: () => string;
 }
 
 export const clusterCommand = (): Command =>
   new Command('cluster')
-    .description('run a cluster of local nodes until a signal ends them; the data stays for the next time')
-    .addOption(new Option('--nodes <N>', 'how many nodes; the same each time').default('3'))
-    .addOption(new Option('--data-dir <DIR>', 'a directory for each node is made in it').default('./norikv-cluster'))
+    .description('Run a local cluster until interrupted; its data is kept between runs')
+    .addOption(new Option('--nodes <N>', 'number of nodes, 1 to 9; must be the same on every run').default('3'))
+    .addOption(new Option('--data-dir <DIR>', "parent of the nodes' data directories").default('./norikv-cluster'))
     .addOption(
-      new Option('--base-port <PORT>', 'client port of the first node; others follow in steps of ten').default('7447'),
+      new Option('--base-port <PORT>', 'client port of the first node; each further node adds 10').default('7447'),
     )
     .action(async (flags: ClusterFlags) => {
       const nodes = parseInteger('--nodes', flags.nodes, 1, NODES_MAX);
@@ -70,9 +69,9 @@ const runCluster = async (nodes: number, basePort: number, dataDir: string): Pro
     members.map(async (member) => {
       const line = await member.ready;
       if (line === undefined && !isStopping) {
-        // The ports follow from one setting here.
-        const why = member.lastWords().replace(/another address with --\S+$/, 'other ports with --base-port');
-        throw new CommandFailure('NODE_FAILED', `Node ${member.id} did not start: ${why}`);
+        const why = member.lastWords();
+        const hint = /: (SERVER_PORT|ADDRESS)_IN_USE: /.test(why) ? ' (for a local cluster: --base-port)' : '';
+        throw new CommandFailure('NODE_FAILED', `Node ${member.id} did not start: ${why}${hint}`);
       }
       return line;
     }),
@@ -85,7 +84,7 @@ const runCluster = async (nodes: number, basePort: number, dataDir: string): Pro
       await writeOut(`norikv cluster ready: --endpoints ${endpoints}; Ctrl-C stops all nodes\n`);
       const allEnded = Promise.all(members.map((member) => tellEnd(member, () => isStopping)));
       if (typeof (await Promise.race([stop.received, allEnded])) !== 'string') {
-        throw new CommandFailure('NODE_FAILED', 'All nodes have ended');
+        throw new CommandFailure('NODE_FAILED', 'All nodes have exited.');
       }
     }
   } finally {
@@ -96,7 +95,7 @@ const runCluster = async (nodes: number, basePort: number, dataDir: string): Pro
 const tellEnd = async (member: Member, isStopping: () => boolean): Promise<void> => {
   await member.ended;
   if (isStopping()) return;
-  process.stderr.write(`norikv: node ${member.id} has ended. To start it again: ${member.command}\n`);
+  process.stderr.write(`norikv: node ${member.id} exited. To restart it: ${member.command}\n`);
 };
 
 const startMember = (at: number, nodes: number, basePort: number, dataDir: string): Member => {
@@ -117,7 +116,8 @@ const startMember = (at: number, nodes: number, basePort: number, dataDir: strin
       trimmed(process.env.NORIKV_LOG_LEVEL ?? '') || 'warn',
     ],
   ];
-  // In a group of its own: a Ctrl-C at the terminal comes from here, once. The channel tells it when this process is gone.
+  // A separate process group keeps the terminal's Ctrl-C from reaching the node directly. The IPC channel closes when
+  // this process dies, which stops the node.
   const child = spawn(process.execPath, [...memoryOptions(process.execArgv), process.argv[1]!, ...args], {
     stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
     detached: true,
@@ -142,10 +142,10 @@ const startMember = (at: number, nodes: number, basePort: number, dataDir: strin
   };
 };
 
-/** As a shell takes it for one word. */
+/** Quotes a word for the shell. */
 const quoted = (word: string): string => (/^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
 
-/** Settings of this process' environment are meant for one node, and would make all alike. */
+/** Drops NORIKV_* variables, which would give every node the same settings. */
 const environment = (): Record<string, string | undefined> =>
   Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('NORIKV_')));
 

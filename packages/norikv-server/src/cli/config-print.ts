@@ -1,15 +1,15 @@
-// norikv config print: what a node started with these flags, here, would run with, and where each value is from.
+// norikv config print: the effective configuration and the source of each value.
 import { Command } from 'commander';
 import { addSettingOptions, loadNodeConfig } from './node-options.js';
 import { formatTable, writeJson, writeOut } from './output.js';
 import { sessionOptions } from './session.js';
 
 export const configCommand = (): Command =>
-  new Command('config').description('configuration of a node').addCommand(printCommand());
+  new Command('config').description('Inspect the node configuration').addCommand(printCommand());
 
 const printCommand = (): Command =>
   addSettingOptions(new Command('print'))
-    .description('show each setting, its value, and where that is from')
+    .description('Show the effective value and source of every setting')
     .action(async (flags: Readonly<Record<string, unknown>>, command: Command) => {
       const { output } = sessionOptions(command);
       const loaded = await loadNodeConfig(flags);

@@ -1,4 +1,4 @@
-// norikv debug bundle: one file to send with a report of a fault, of all nodes that answer. Nothing of users' data is in it.
+// norikv debug bundle: collects diagnostics from all reachable nodes into one archive, without keys or values.
 import { writeFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { promisify } from 'node:util';
@@ -10,17 +10,17 @@ import { loadNodeConfig } from './node-options.js';
 import { formatTable, writeJson, writeOut } from './output.js';
 import { sessionOptions } from './session.js';
 
-/** Settings whose values nobody else is to see. */
+/** Settings with matching names are omitted from the bundle. */
 const SECRET = /key|password|secret|token/;
 
 export const debugCommand = (): Command =>
-  new Command('debug').description('help with finding a fault').addCommand(bundleCommand());
+  new Command('debug').description('Troubleshooting tools').addCommand(bundleCommand());
 
 const bundleCommand = (): Command =>
   new Command('bundle')
-    .description('write what the nodes of the cluster say of themselves into one file, without keys and values')
-    .argument('[file]', 'a new file; default: norikv-debug-TIME.tar.gz')
-    .option('--config <FILE>', 'YAML file of settings of the node on this machine (env: NORIKV_CONFIG)')
+    .description('Collect diagnostics from all nodes into an archive, without keys or values')
+    .argument('[file]', 'archive to create (default: norikv-debug-TIME.tar.gz)')
+    .option('--config <FILE>', 'YAML configuration of the node on this machine (env: NORIKV_CONFIG)')
     .action(async (given: string | undefined, flags: { readonly config?: string }, command: Command) => {
       const session = sessionOptions(command);
       const [{ askCluster }, { describeMachine }, { tarOf }] = await Promise.all([
@@ -48,7 +48,7 @@ const bundleCommand = (): Command =>
         await writeOut(formatTable([['NODE', 'MISSING'], ...nodes.map((node) => [node.name, missingOf(node) ?? '-'])]));
       } else await writeOut(`OK ${file}\n${missingText(nodes)}`);
       if (nodes.every((node) => node.files.size === 0)) {
-        throw new CommandFailure('UNAVAILABLE', `No node has answered: ${file} tells of this machine only.`);
+        throw new CommandFailure('UNAVAILABLE', `No node responded. ${file} describes only this machine.`);
       }
     });
 
@@ -57,27 +57,27 @@ const save = async (file: string, bytes: Uint8Array): Promise<void> => {
     await writeFile(file, bytes, { flag: 'wx', mode: 0o600 });
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error;
-    throw new CommandFailure('ALREADY_EXISTS', `${file} is there already: name another file.`);
+    throw new CommandFailure('ALREADY_EXISTS', `${file} already exists. Choose another file name.`);
   }
 };
 
-/** As `norikv config print` shows them. What is wrong with a file could quote it, so that is not told here. */
+/** The output of `norikv config print`. Errors are omitted, because they can quote the configuration file. */
 const settings = async (flags: { readonly config?: string }): Promise<unknown> => {
   try {
     const loaded = await loadNodeConfig(flags);
     const { configObject } = await import('../config/print.js');
     return Object.fromEntries(Object.entries(configObject(loaded)).filter(([key]) => !SECRET.test(key)));
   } catch {
-    return { error: 'The configuration is not valid; `norikv config print` says why.' };
+    return { error: 'The configuration is invalid. Run `norikv config print` for details.' };
   }
 };
 
 const jsonText = (value: unknown): string => `${JSON.stringify(value, undefined, 2)}\n`;
 
-/** Names come from the cluster, and are to stay below their folder. */
+/** Node names come from the network and must not escape their folder. */
 const folderOf = (name: string): string => name.replace(/^\.|[^\w.-]/g, '_').slice(0, 63);
 
-/** What a node has not said; each reason stands once. */
+/** Lists a node's missing files, grouped by reason. */
 const missingOf = ({ files, missing }: NodeAnswers): string | undefined => {
   if (missing.size === 0) return undefined;
   const reasons = [...new Set(missing.values())];
@@ -89,22 +89,20 @@ const missingOf = ({ files, missing }: NodeAnswers): string | undefined => {
 const missingText = (nodes: readonly NodeAnswers[]): string =>
   nodes
     .filter(({ missing }) => missing.size > 0)
-    .map((node) => `missing of ${node.name}: ${missingOf(node)}\n`)
+    .map((node) => `missing from ${node.name}: ${missingOf(node)}\n`)
     .join('');
 
-const readme = (
-  nodes: readonly NodeAnswers[],
-): string => `What the nodes of a NoriKV cluster have said of themselves, for whoever looks for a fault.
-There are no keys, values or passwords in it; names and addresses of nodes are.
+const readme = (nodes: readonly NodeAnswers[]): string => `NoriKV debug bundle.
+It contains node names and addresses, but no keys, values or passwords.
 
-machine.json         versions, platform and limits where the command ran
-config.json          settings of a node that is started there
-last-hour.json       what the dashboard shows of all nodes: measurements, incidents
+machine.json         versions, platform and limits of the machine that ran the command
+config.json          effective settings for a node on that machine
+last-hour.json       the dashboard's metrics and events for all nodes
 nodes/NAME/
-  health.json        /health: whether it is ready, what is wrong, its storage
-  status.json        the same as clients are told it, on their port
-  cluster.json       /meta/cluster: the nodes it knows, and who leads which shard
+  health.json        /health: readiness, problems and storage statistics
+  status.json        the Admin.Status response from the client port
+  cluster.json       /meta/cluster: members, and the leader of each shard
   metrics.txt        /metrics
-  events.json        its last events, oldest first
+  events.json        recent events, oldest first
 
-${missingText(nodes) || 'All nodes have answered.\n'}`;
+${missingText(nodes) || 'All nodes responded.\n'}`;

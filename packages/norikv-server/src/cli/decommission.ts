@@ -7,15 +7,15 @@ import { CommandFailure } from './failure.js';
 import { formatTable, writeJson, writeOut } from './output.js';
 import { type SessionOptions, sessionOptions, withClient } from './session.js';
 
-const LOOK_INTERVAL_MS = 500;
-/** By their numbers, so that commands which ask no node do not load the protocol. */
+const POLL_INTERVAL_MS = 500;
+/** Numeric literals, so that commands which contact no node do not load the protocol package. */
 const [DEAD, LEFT]: readonly [NodeState.DEAD, NodeState.LEFT] = [3, 4];
 
 export const decommissionCommand = (): Command =>
   new Command('decommission')
-    .description('have a node leave the cluster for good; waits until others have what it had')
-    .argument('<node-id>', 'the node, running or lost')
-    .option('--cancel', 'it stays after all')
+    .description('Permanently remove a node and wait for its replicas to move')
+    .argument('<node-id>', 'node to remove; it may be running or down')
+    .option('--cancel', 'cancel the removal and keep the node')
     .action(async (nodeId: string, flags: { readonly cancel?: true }, command: Command) => {
       const session = sessionOptions(command);
       const isCancelled = flags.cancel === true;
@@ -40,7 +40,7 @@ const ask = (session: SessionOptions, nodeId: string, cancel: boolean): Promise<
   );
 };
 
-/** The nodes that were named, and then all others: one that has left does not answer any more. */
+/** Adds all members to the endpoints, because the removed node stops responding. */
 const withAllNodes = (session: SessionOptions): Promise<SessionOptions> =>
   withClient(session, async (client) => {
     for await (const { stores } of client.watchCluster()) {
@@ -51,8 +51,8 @@ const withAllNodes = (session: SessionOptions): Promise<SessionOptions> =>
   });
 
 /**
- * The cluster goes on with it by itself, also when nobody looks any more. Once a node is leaving it is not told so again: somebody may have
- * told it to stay.
+ * Starts the removal and polls its progress. The cluster continues even if this command exits. The request is not
+ * repeated while the node is leaving, because that would undo a concurrent `--cancel`.
  */
 const untilRemoved = async (session: SessionOptions, nodeId: string): Promise<DecommissionResponse> => {
   let answer = await ask(session, nodeId, false);
@@ -61,10 +61,10 @@ const untilRemoved = async (session: SessionOptions, nodeId: string): Promise<De
   /** Epoch of the newest view in which the node is leaving. */
   let leavingEpoch: bigint | undefined;
   while (!answer.removed) {
-    const state = `${nodeId} still has ${answer.replicas} replicas${obstacle}\n`;
+    const state = `${nodeId} still holds replicas of ${answer.replicas} shards${obstacle}\n`;
     if (state !== told) process.stderr.write(state);
     told = state;
-    await sleep(LOOK_INTERVAL_MS);
+    await sleep(POLL_INTERVAL_MS);
     const view = await readView(session);
     obstacle = obstacleOf(view, nodeId);
     const node = view.nodes.find((each) => each.nodeId === nodeId);
@@ -72,12 +72,14 @@ const untilRemoved = async (session: SessionOptions, nodeId: string): Promise<De
       if (leavingEpoch === undefined || view.epoch > leavingEpoch) leavingEpoch = view.epoch;
       answer = { ...answer, replicas: shardsOf(view, nodeId).length };
     } else if (node === undefined || leavingEpoch === undefined) answer = await ask(session, nodeId, false);
-    else if (view.epoch > leavingEpoch) throw new CommandFailure('CANCELLED', `${nodeId} stays: it was told to.`);
+    else if (view.epoch > leavingEpoch) {
+      throw new CommandFailure('CANCELLED', `The removal of ${nodeId} was cancelled.`);
+    }
   }
   return answer;
 };
 
-/** Why replicas stay where they are, as the end of a sentence. The cluster decides what moves in domain/cluster/placement-plan.ts. */
+/** Why replicas cannot move, as the end of a sentence. Mirrors the rules of domain/cluster/placement-plan.ts. */
 export const obstacleOf = (view: ClusterView, nodeId: string): string => {
   const isGone = (state: NodeState): boolean => state === DEAD || state === LEFT;
   const up = view.nodes.filter(({ state }) => !isGone(state));
@@ -87,11 +89,11 @@ export const obstacleOf = (view: ClusterView, nodeId: string): string => {
   );
   if (awaited.length > 0) {
     const names = awaited.map((node) => node.nodeId).join(', ');
-    return `; nothing moves while others are down: start ${names} again, or decommission what is lost`;
+    return `; replicas do not move while other nodes are down: restart or decommission ${names}`;
   }
-  // A shard changes its replicas only while most of them are there.
+  // A membership change needs a quorum.
   const stuck = shardsOf(view, nodeId).filter((nodeIds) => 2 * nodeIds.filter(isDown).length >= nodeIds.length);
   if (stuck.length === 0) return '';
   const down = [...new Set(stuck.flat().filter(isDown))].sort();
-  return `; ${stuck.length} of them cannot leave before more nodes are back: ${down.join(', ')}`;
+  return `; ${stuck.length} shards have no quorum and cannot move until more of these nodes return: ${down.join(', ')}`;
 };

@@ -17,27 +17,23 @@ const CONCURRENCY = 256;
 
 export const deleteCommand = (): Command =>
   new Command('delete')
-    .description('delete a key, exit 3 if there is no such key; or all keys that begin with a prefix')
+    .description('Delete a key (exit code 3 if it does not exist), or all keys with a prefix')
     .argument('[key]', 'key, 1 to 1024 bytes', takeText('key'))
-    .option('--if-version <TERM.INDEX>', 'only if the key has this version')
-    .option(
-      '--prefix <TEXT>',
-      'all keys that begin with this, and how many there were; asks nothing',
-      takeText('--prefix'),
-    )
-    .option('--all', 'all keys of the store')
+    .option('--if-version <TERM.INDEX>', 'delete only if the key has this version')
+    .option('--prefix <TEXT>', 'delete all keys with this prefix, without confirmation', takeText('--prefix'))
+    .option('--all', 'delete all keys, without confirmation')
     .action(async (key: string | undefined, flags: DeleteFlags, command: Command) => {
       const session = sessionOptions(command);
       const ways = [key, flags.prefix, flags.all].filter((way) => way !== undefined).length;
       if (ways === 0) throw usageFailure("missing required argument 'key', or --prefix");
-      if (ways > 1) throw usageFailure('a key, --prefix and --all exclude each other');
+      if (ways > 1) throw usageFailure('a key, --prefix and --all are mutually exclusive');
       if (key !== undefined) {
         await deleteKey(session, key, flags.ifVersion);
         return;
       }
-      if (flags.ifVersion !== undefined) throw usageFailure('--if-version goes with a key only');
-      // What a variable that is not set leaves of a command must not empty the store.
-      if (flags.prefix === '') throw usageFailure('--prefix: all keys begin with ""; if you mean that, say --all');
+      if (flags.ifVersion !== undefined) throw usageFailure('--if-version requires a key');
+      // An unset shell variable must not empty the store.
+      if (flags.prefix === '') throw usageFailure('--prefix is empty; to delete all keys, use --all');
       await deleteKeys(session, flags.prefix ?? '');
     });
 
@@ -64,7 +60,7 @@ const deleteKeys = async (session: SessionOptions, prefix: string): Promise<void
     const { code, message } = error as { readonly code?: string; readonly message: string };
     throw new CommandFailure(
       code ?? 'INTERNAL',
-      `${message} ${progress.deleted} keys were deleted; the same command goes on.`,
+      `${message} ${progress.deleted} keys were deleted. Run the command again to continue.`,
     );
   }
   const { deleted } = progress;

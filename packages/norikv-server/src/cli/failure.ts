@@ -1,17 +1,17 @@
-// How commands end: exit codes, and the one line on stderr that says why. Service managers go by them: `deploy/norikv.service` starts a node
-// again that ended with 1, and leaves it alone after 2 and 4.
+// Exit codes and the one-line error on stderr. Service managers rely on the codes: `deploy/norikv.service` restarts a
+// node after 1, but not after 2 or 4.
 import { ConfigError } from '../config/config-error.js';
 import { StartupError, type StartupErrorCode } from '../domain/startup-error.js';
 
-/** Exit codes of the norikv command. `needsHelp`: starting the node again does not help, somebody has to do something first. */
+/** Exit codes of the norikv command. `needsHelp`: an operator must act before the node is restarted. */
 export const EXIT = { done: 0, failed: 1, usage: 2, notFound: 3, needsHelp: 4 } as const;
 
 /** One of {@link EXIT}. */
 export type ExitCode = (typeof EXIT)[keyof typeof EXIT];
 
 /**
- * How a node ends that is refused. `failed`: the reason may pass, or is mended on another machine. `needsHelp`: it stays, or, with
- * `DATA_DIR_LOST`, the next start would begin with an empty directory.
+ * The exit code of each startup error. `failed`: the cause may be transient, or is fixed on another machine.
+ * `needsHelp`: a restart would fail again or, after `DATA_DIR_LOST`, start with an empty directory.
  */
 export const STARTUP_EXIT: Readonly<Record<StartupErrorCode, ExitCode>> = {
   DATA_DIR_LOCKED: EXIT.failed,
@@ -46,7 +46,7 @@ export class CommandFailure extends Error {
   }
 }
 
-/** Wrong usage: exit 2. */
+/** A usage error, with exit code 2. */
 export const usageFailure = (message: string): CommandFailure => new CommandFailure('USAGE', message, EXIT.usage);
 
 /** The exit code and line of any error. Errors with a `code` of their own keep it. */

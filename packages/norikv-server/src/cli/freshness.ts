@@ -1,26 +1,24 @@
-// --consistency and --max-staleness, for commands that read.
+// The --consistency and --max-staleness options of `get` and `scan`.
 import type { Command } from 'commander';
 import { parseChoice, parseDurationMs } from './arguments.js';
 import { usageFailure } from './failure.js';
 
 const CONSISTENCIES = ['lease', 'linearizable', 'stale_ok'] as const;
 
-/** What the options give. */
 export interface FreshnessFlags {
   readonly consistency: string;
   readonly maxStaleness?: string;
 }
 
-/** Adds the options to a command. */
 export const addFreshness = (command: Command): Command =>
   command
-    .option('--consistency <LEVEL>', CONSISTENCIES.join(', '), 'lease')
-    .option('--max-staleness <TIME>', 'with stale_ok: how old the answer may be: 500ms, 30s; default: any age');
+    .option('--consistency <LEVEL>', `read consistency: ${CONSISTENCIES.join(', ')}`, 'lease')
+    .option('--max-staleness <TIME>', 'maximum staleness with stale_ok, such as 500ms or 30s (default: unbounded)');
 
-/** The options of the client that they stand for. */
+/** Converts the flags to SDK read options. */
 export const parseFreshness = ({ consistency: level, maxStaleness }: FreshnessFlags) => {
   const consistency = parseChoice('--consistency', level, CONSISTENCIES);
   if (maxStaleness === undefined) return { consistency };
-  if (consistency !== 'stale_ok') throw usageFailure('--max-staleness goes with --consistency stale_ok only');
+  if (consistency !== 'stale_ok') throw usageFailure('--max-staleness requires --consistency stale_ok');
   return { consistency, maxStalenessMs: parseDurationMs('--max-staleness', maxStaleness) };
 };

@@ -9,13 +9,13 @@ import { sessionOptions, withClient } from './session.js';
 
 export const getCommand = (): Command =>
   addFreshness(new Command('get'))
-    .description('read a value: its bytes and one newline; exit 3 if there is no such key')
-    .option('--raw', 'the bytes alone, without a newline: for files')
+    .description('Print the value of a key and a newline (exit code 3 if it does not exist)')
+    .option('--raw', 'omit the trailing newline')
     .argument('<key>', 'key, 1 to 1024 bytes', takeText('key'))
     .action(async (key: string, flags: FreshnessFlags & { readonly raw?: true }, command: Command) => {
       const session = sessionOptions(command);
       const freshness = parseFreshness(flags);
-      if (flags.raw && session.output !== 'plain') throw usageFailure('--raw goes with --output plain only');
+      if (flags.raw && session.output !== 'plain') throw usageFailure('--raw requires --output plain');
       const found = await withClient(session, (client) => client.get(key, freshness));
       if (found === undefined) {
         if (session.output === 'json') await writeJson({ key, found: false });

@@ -1,5 +1,5 @@
-// Whether this process was told to outlive its terminal. nohup says so by having SIGHUP ignored, which Node.js resets as it starts; what is left to
-// see is that the shell names the command it ran, and that nohup takes the terminal away from stdin in a way that nothing else does.
+// Detects nohup. nohup sets SIGHUP to be ignored, but Node.js resets that at startup. Two traces remain: the shell
+// records the command it ran in `$_`, and nohup reopens a terminal stdin as write-only.
 import { readFileSync } from 'node:fs';
 
 /** Whether a file that /proc describes was opened for writing only. */

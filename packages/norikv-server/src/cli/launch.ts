@@ -1,25 +1,25 @@
-// What `norikv` runs first. A node wants its memory in a way that has to be said when its process starts, so on Linux, where Node.js can, the
-// process becomes another one of the same number, with these options. Elsewhere a node runs without them, unless whoever starts it
-// says them: scripts/start.sh, the systemd unit and the container do.
+// The entry point of `norikv`. A node's memory options can only be set at process start, so on Linux the process
+// re-executes itself with them, keeping its PID. Where that is not possible, the caller must pass the options, as
+// scripts/start.sh, the systemd unit and the container image do.
 import { isHangupIgnored } from './hangup.js';
 import { hasMemoryOptions, memoryEnvironment, memoryOptions } from './memory-options.js';
 
-/** Of Node.js 22.15 and later. */
+/** Available from Node.js 22.15. */
 type Execve = (file: string, args: readonly string[], env: NodeJS.ProcessEnv) => never;
 
 const becomeNode = (): void => {
   const { execve } = process as { readonly execve?: Execve };
   if (process.platform !== 'linux' || execve === undefined) return;
-  // Already said; or the channel to whoever started this process would be cut.
+  // Skip if the options are already set, or if execve would close the IPC channel to the parent.
   if (hasMemoryOptions(process.execArgv) || process.send !== undefined) return;
   const [node, ...args] = process.argv;
   execve(process.execPath, [node!, ...memoryOptions(process.execArgv), ...args], memoryEnvironment(process.env));
 };
 
 if (process.argv[2] === 'start' || process.argv[2] === 'cluster') {
-  // Before anything else is loaded: the terminal may be closed at once.
+  // Before loading anything else, because the terminal may be closed at once.
   if (isHangupIgnored(process.env)) process.on('SIGHUP', () => {});
   becomeNode();
 }
-// What is heavy is loaded once, by the process that stays: a name that no bundler follows.
+// The computed URL keeps bundlers from inlining the CLI, so that it is loaded only after the re-execution.
 await import(new URL('cli.js', import.meta.url).href);

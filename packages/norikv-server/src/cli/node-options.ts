@@ -1,4 +1,4 @@
-// The flags of a node, made from the table of settings, for the commands that start a node or show its configuration.
+// The node flags of `start` and `config print`, generated from `SETTINGS`.
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Command, Option } from 'commander';
@@ -6,9 +6,9 @@ import type { LoadedConfig } from '../config/load.js';
 import { allowedOf, environmentOf, flagOf, SETTINGS } from '../config/settings.js';
 import { IDENTITY_FILE } from '../domain/cluster/identity-file.js';
 
-/** Adds one flag a setting, and `--config`. */
+/** Adds `--config` and one flag per setting. */
 export const addSettingOptions = (command: Command): Command => {
-  command.addOption(new Option('--config <FILE>', 'YAML file of settings (env: NORIKV_CONFIG)'));
+  command.addOption(new Option('--config <FILE>', 'YAML configuration file (env: NORIKV_CONFIG)'));
   for (const setting of SETTINGS) {
     const value = setting.placeholder === undefined ? '[true|false]' : `<${setting.placeholder}>`;
     const initial = Array.isArray(setting.default) || setting.default === '' ? '' : `, default: ${setting.default}`;
@@ -27,10 +27,10 @@ export const loadNodeConfig = async (options: Readonly<Record<string, unknown>>)
   return loadConfig({ flags: settingFlags(options), env: process.env, readText, defaults: { 'data-dir': dataDir() } });
 };
 
-/** Where `npm start` in a checkout keeps the data of its node. */
+/** The data directory of `npm start` in a clone. */
 const DATA_DIR_OF_CHECKOUT = './data';
 
-/** The default directory, unless only the other one holds the data of a node. */
+/** Returns the default directory, unless only `./data` holds a node's data. */
 const dataDir = (): string => {
   const usual = SETTINGS.find(({ key }) => key === 'data-dir')!.default as string;
   const holdsData = (dir: string): boolean => existsSync(join(dir, IDENTITY_FILE));

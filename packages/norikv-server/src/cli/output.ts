@@ -1,15 +1,12 @@
-// What commands write: results on stdout with back-pressure, as JSON or as tables.
+// Writes results to stdout with backpressure, and formats JSON and tables.
 import { once } from 'node:events';
 import { fstatSync, writeSync } from 'node:fs';
 import { bytesField } from '../adapters/http/bytes-field.js';
 
-/** How results are shown. `plain` is the default: made for shells. */
+/** `plain`, the default, is meant for shell scripts. */
 export type OutputFormat = 'plain' | 'json' | 'table';
 
-/**
- * Decides what happens when nobody reads stdout or stderr any more. At first a command ends, quietly and without
- * failure: in `norikv scan | head` the reader has seen enough.
- */
+/** Exits quietly with 0 when stdout is closed, as in `norikv scan | head`. */
 export const endOnBrokenPipe = (): void => {
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {
     if (error.code === 'EPIPE') process.exit(0);
@@ -17,7 +14,7 @@ export const endOnBrokenPipe = (): void => {
   process.stderr.on('error', () => undefined);
 };
 
-/** From now on a broken pipe is ignored: a node goes on when nobody reads what it says. */
+/** Overrides {@link endOnBrokenPipe}: a node keeps running when its stdout is closed. */
 export const surviveBrokenPipe = (): void => {
   process.stdout.removeAllListeners('error').on('error', () => undefined);
 };
@@ -30,7 +27,7 @@ export const writeOut = async (data: string | Uint8Array): Promise<void> => {
   else if (!process.stdout.write(data)) await once(process.stdout, 'drain');
 };
 
-/** Node's own stream takes a write that a full disk has cut short for a whole one. */
+/** Loops over short writes. Node.js's stdout stream ignores a write that a full disk has truncated. */
 const writeFile = (data: string | Uint8Array): void => {
   const bytes = typeof data === 'string' ? Buffer.from(data) : data;
   for (let at = 0; at < bytes.length; ) at += writeSync(STDOUT, bytes, at);
@@ -39,10 +36,10 @@ const writeFile = (data: string | Uint8Array): void => {
 /** Writes a line of JSON. */
 export const writeJson = (value: unknown): Promise<void> => writeOut(`${JSON.stringify(value)}\n`);
 
-/** Lets everything written to stdout reach its reader. */
+/** Resolves when stdout has been flushed. */
 export const flushOut = (): Promise<void> => new Promise((resolve) => process.stdout.write('', () => resolve()));
 
-/** Columns, each as wide as its widest cell; the first row is the header. */
+/** Aligns the rows in columns. */
 export const formatTable = (rows: readonly (readonly string[])[]): string => {
   const widths: number[] = [];
   for (const row of rows) {
@@ -52,10 +49,10 @@ export const formatTable = (rows: readonly (readonly string[])[]): string => {
   return lines.map((line) => `${line.trimEnd()}\n`).join('');
 };
 
-/** Bytes as a table cell: text without control characters, others escaped, shortened to `lengthMax`. */
+/** Formats bytes as a table cell, with control characters escaped, truncated to `lengthMax`. */
 export const bytesCell = (bytes: Uint8Array, lengthMax = 60): string => {
   let end = Math.min(bytes.length, lengthMax * 4);
-  // Not in the middle of a character.
+  // Do not cut a UTF-8 sequence.
   while (end > 0 && end < bytes.length && (bytes[end]! & 0xc0) === 0x80) end--;
   const text = Object.values(bytesField('', bytes.subarray(0, end)))[0] ?? '';
   const clean = JSON.stringify(text)

@@ -1,11 +1,11 @@
-// For commands that write many keys: a cluster that has just begun, or a node that is busy, takes them a moment later.
+// Retries and bounded concurrency for commands that write many keys.
 import type { Clock } from 'nori-io';
 
 const ATTEMPTS_MAX = 100;
 const PAUSE_MS = 100;
 const PASSING: ReadonlySet<unknown> = new Set(['RESOURCE_EXHAUSTED', 'QUORUM_UNAVAILABLE', 'NOT_LEADER']);
 
-/** Repeats `work` while it fails for a reason that passes. @throws its last error */
+/** Retries transient errors, as from a busy node or a cluster that has just started. @throws the last error */
 export const patiently = async <T>(work: () => Promise<T>, clock: Clock): Promise<T> => {
   for (let attempt = 1; ; attempt++) {
     try {
@@ -17,7 +17,7 @@ export const patiently = async <T>(work: () => Promise<T>, clock: Clock): Promis
   }
 };
 
-/** Runs `work` for each item, so many at a time. */
+/** Runs `work` for each item, at most `concurrency` at a time. */
 export const forEachOf = async <T>(
   items: AsyncIterator<T> | Iterator<T>,
   concurrency: number,

@@ -13,16 +13,16 @@ interface PutFlags {
 
 export const putCommand = (): Command =>
   new Command('put')
-    .description('write a value')
+    .description('Write a value and print its version')
     .argument('<key>', 'key, 1 to 1024 bytes', takeText('key'))
-    .argument('<value>', 'value; -: all of stdin', takeText('value'))
-    .option('--ttl <TIME>', 'forget the key after this time: 500ms, 30s, 5m, 2h, 1d; a bare number: milliseconds')
-    .option('--if-absent', 'only if there is no such key')
-    .option('--if-version <TERM.INDEX>', 'only if the key has this version')
+    .argument('<value>', 'value, or - to read it from stdin', takeText('value'))
+    .option('--ttl <TIME>', 'expire the key after 500ms, 30s, 5m, 2h, 1d, ...; milliseconds if there is no unit')
+    .option('--if-absent', 'write only if the key does not exist')
+    .option('--if-version <TERM.INDEX>', 'write only if the key has this version')
     .action(async (key: string, value: string, flags: PutFlags, command: Command) => {
       const session = sessionOptions(command);
       if (flags.ifAbsent && flags.ifVersion !== undefined) {
-        throw usageFailure('--if-absent and --if-version exclude each other');
+        throw usageFailure('--if-absent and --if-version are mutually exclusive');
       }
       const conditions = {
         ...(flags.ttl === undefined ? {} : { ttlMs: parseDurationMs('--ttl', flags.ttl) }),
@@ -49,9 +49,9 @@ const readStdin = async (): Promise<Uint8Array> => {
   for await (const chunk of process.stdin as AsyncIterable<Uint8Array>) {
     chunks.push(chunk);
     bytes += chunk.length;
-    // It may have no end.
+    // Check while reading, because the input may be endless.
     if (bytes > LIMITS.valueBytesMax) {
-      throw new CommandFailure('INVALID_ARGUMENT', `The value has more than ${LIMITS.valueBytesMax} bytes, the limit.`);
+      throw new CommandFailure('INVALID_ARGUMENT', `The value exceeds the limit of ${LIMITS.valueBytesMax} bytes.`);
     }
   }
   return Buffer.concat(chunks);

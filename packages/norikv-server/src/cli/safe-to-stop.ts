@@ -5,7 +5,7 @@ import { askAdmin, readView, shardsOf } from './admin.js';
 import { CommandFailure, usageFailure } from './failure.js';
 import type { SessionOptions } from './session.js';
 
-/** Of each member; undefined if it did not respond. */
+/** The status of each member; undefined if it did not respond. */
 export type MemberStatuses = ReadonlyMap<string, Pick<StatusResponse, 'ready' | 'problems'> | undefined>;
 
 /** Why stopping the node would make data unavailable, as sentences. Empty: it is safe to stop. */

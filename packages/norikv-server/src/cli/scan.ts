@@ -25,12 +25,12 @@ const PLAIN_CHUNK_BYTES = 64 * 1024;
 
 export const scanCommand = (): Command =>
   addFreshness(new Command('scan'))
-    .description('list keys and values in byte order, key<TAB>value a line')
-    .option('--prefix <TEXT>', 'only keys that begin with this', takeText('--prefix'))
+    .description('List keys in byte order, one key<TAB>value per line')
+    .option('--prefix <TEXT>', 'list only keys with this prefix', takeText('--prefix'))
     .option('--limit <N>', 'stop after this many keys')
     .option('--reverse', 'descending order')
-    .option('--keys-only', 'leave the values out: a key a line')
-    .option('--count', 'print how many keys there are, and nothing else')
+    .option('--keys-only', 'omit the values')
+    .option('--count', 'print only the number of keys')
     .action(async (flags: ScanFlags, command: Command) => {
       const session = sessionOptions(command);
       const limit =
@@ -41,7 +41,7 @@ export const scanCommand = (): Command =>
         ...(limit === undefined ? {} : { limit }),
         ...(flags.reverse ? { reverse: true } : {}),
       };
-      if (flags.count && flags.keysOnly) throw usageFailure('--count and --keys-only exclude each other');
+      if (flags.count && flags.keysOnly) throw usageFailure('--count and --keys-only are mutually exclusive');
       const write = flags.count
         ? (entries: AsyncIterable<Entry>) => writeCount(entries, session.output)
         : { plain: writePlain, json: writeArray, table: writeTable }[session.output];
@@ -72,7 +72,7 @@ const writePlain = async (entries: AsyncIterable<Entry>, keysOnly: boolean): Pro
   await writeOut(Buffer.concat(parts));
 };
 
-/** One JSON array, one entry a line. */
+/** Streams one JSON array, with one entry per line. */
 const writeArray = async (entries: AsyncIterable<Entry>, keysOnly: boolean): Promise<void> => {
   let opening = '[\n';
   for await (const { key, value, version } of entries) {

@@ -1,4 +1,4 @@
-// What commands that talk to a node share: the options that may stand anywhere on the line, and a connected client.
+// The global options, and a client connected with them.
 import { type Command, Option } from 'commander';
 import type { NoriClient } from 'norikv-client';
 import { trimmed } from '../config/text.js';
@@ -8,27 +8,29 @@ import type { OutputFormat } from './output.js';
 const TIMEOUT_DEFAULT_MS = 10_000;
 const TIMEOUT_MAX_MS = 3_600_000;
 
-/** The options of every command. */
 export interface SessionOptions {
   readonly endpoints: readonly string[];
   readonly output: OutputFormat;
-  /** How long one operation may take. */
+  /** The timeout of one operation. */
   readonly timeoutMs: number;
 }
 
-/** Adds the options of every command to the program; commander takes them before and after the command's name. */
+/** Adds the global options. Commander accepts them before and after the command name. */
 export const addSessionOptions = (program: Command): Command => {
-  // Empty variables count as not set; commander takes them as they are.
+  // An empty variable counts as unset. Commander would use it as the value.
   if (trimmed(process.env.NORIKV_ENDPOINTS ?? '') === '') delete process.env.NORIKV_ENDPOINTS;
   return program
     .addOption(
-      new Option('--endpoints <HOST:PORT,...>', 'nodes to talk to').default('127.0.0.1:7447').env('NORIKV_ENDPOINTS'),
+      new Option('--endpoints <HOST:PORT,...>', 'client addresses of the nodes to contact')
+        .default('127.0.0.1:7447')
+        .env('NORIKV_ENDPOINTS'),
     )
-    .addOption(new Option('-o, --output <FORMAT>', 'plain, json or table').default('plain'))
-    .addOption(new Option('--timeout-ms <N>', 'how long one operation may take').default(String(TIMEOUT_DEFAULT_MS)));
+    .addOption(new Option('-o, --output <FORMAT>', 'output format: plain, json or table').default('plain'))
+    .addOption(
+      new Option('--timeout-ms <N>', 'timeout of one operation in milliseconds').default(String(TIMEOUT_DEFAULT_MS)),
+    );
 };
 
-/** Reads the options of every command. */
 export const sessionOptions = (command: Command): SessionOptions => {
   const given = command.optsWithGlobals<{ endpoints: string; output: string; timeoutMs: string }>();
   return {
@@ -38,11 +40,11 @@ export const sessionOptions = (command: Command): SessionOptions => {
   };
 };
 
-/** Connects, runs `use`, and closes. The SDK is loaded only here: help and wrong usage answer at once. */
+/** Connects, runs `use`, and closes. The SDK is loaded only here, so that help and usage errors are fast. */
 export const withClient = async <T>(options: SessionOptions, use: (client: NoriClient) => Promise<T>): Promise<T> => {
   const { NoriClient } = await import('norikv-client');
   const { endpoints, timeoutMs } = options;
-  // The default is the SDK's, too, which does not wait so long for a node that does not listen unless it is told to.
+  // The SDK has the same default. Without an explicit timeout it gives up sooner on a node that is not listening.
   const client = await NoriClient.connect({ endpoints, ...(timeoutMs === TIMEOUT_DEFAULT_MS ? {} : { timeoutMs }) });
   try {
     return await use(client);

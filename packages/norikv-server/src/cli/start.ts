@@ -4,7 +4,7 @@
 //      │                        │                            │
 //      └── cannot start: 1, 4   └── node failed: 1, 4        └── second signal: 1
 //
-// 4 if starting it again does not help (failure.ts).
+// Exit code 4 means that a restart would not help (see failure.ts).
 // stdout carries the ready line and nothing else; the log goes to stderr.
 import { Command } from 'commander';
 import { version } from '../../package.json';
@@ -17,7 +17,7 @@ import { StopSignal } from './stop-signal.js';
 
 export const startCommand = (): Command =>
   addSettingOptions(new Command('start'))
-    .description('run a node until a signal ends it; prints one line once it serves')
+    .description('Run a node in the foreground; prints one line when it is ready')
     .action(async (flags: Readonly<Record<string, unknown>>) => {
       const { config, file } = await loadNodeConfig(flags);
       surviveBrokenPipe();
@@ -50,7 +50,7 @@ const runNode = async (config: NodeConfig, dependencies: NodeDependencies, file:
   try {
     node = await startNode(config, { ...dependencies, signal: giveUp.signal });
   } catch (error) {
-    // Stopped while it waited for other nodes.
+    // A signal arrived while the node was waiting for its peers.
     if (giveUp.signal.aborted && error === giveUp.signal.reason) return;
     throw error;
   }
@@ -60,7 +60,7 @@ const runNode = async (config: NodeConfig, dependencies: NodeDependencies, file:
   releaseMemoryWhenIdle(() => node.releaseMemory());
   const failure = await Promise.race([stop.received, node.failed]);
   if (typeof failure !== 'string') {
-    logger.error({ err: failure }, 'The node failed and ends');
+    logger.error({ err: failure }, 'The node failed and is exiting');
     throw failure;
   }
   logger.info({ signal: failure, drainTimeoutMs: config.drainTimeoutMs }, 'Stopping');
@@ -71,5 +71,6 @@ const runNode = async (config: NodeConfig, dependencies: NodeDependencies, file:
 /** `norikv ready pid=1234 node=n1 rpc=127.0.0.1:7447 http=http://127.0.0.1:8080 data=./data`. */
 const readyLine = (config: NodeConfig, node: RunningNode): string => {
   const data = /\s/.test(config.dataDir) ? JSON.stringify(config.dataDir) : config.dataDir;
-  return `norikv ready pid=${process.pid} node=${node.nodeId} rpc=${node.rpcAddress} http=http://${node.httpAddress} data=${data}\n`;
+  const addresses = `rpc=${node.rpcAddress} http=http://${node.httpAddress}`;
+  return `norikv ready pid=${process.pid} node=${node.nodeId} ${addresses} data=${data}\n`;
 };

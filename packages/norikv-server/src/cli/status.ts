@@ -1,4 +1,4 @@
-// norikv status: what each named node says of itself, and what is wrong.
+// norikv status: the state and health problems of the nodes at --endpoints.
 import { Command, InvalidArgumentError, Option } from 'commander';
 import type { StatusResponse } from 'norikv-protocol';
 import { trimmed } from '../config/text.js';
@@ -11,7 +11,7 @@ import { checkSafeToStop } from './safe-to-stop.js';
 import { type SessionOptions, sessionOptions } from './session.js';
 import { formatBytes, formatDuration } from './units.js';
 
-/** One node's answer, or why there is none. */
+/** A node's status, or the error of the request. */
 type NodeAnswer = { readonly endpoint: string } & (
   | { readonly status: StatusResponse }
   | { readonly code: string; readonly message: string }
@@ -30,12 +30,12 @@ const onlyOnce = (nodeId: string, previous: string | undefined): string => {
 
 export const statusCommand = (): Command =>
   new Command('status')
-    .description('show the state of each node of --endpoints; exit 1 if one does not answer or is not ready')
-    .option('--fail-on-critical', 'also exit 1 if a node reports a critical problem')
+    .description('Show node status and health problems (exit code 1 if a node is unreachable or not ready)')
+    .option('--fail-on-critical', 'also exit with 1 if a node reports a critical problem')
     .addOption(
       new Option(
         '--safe-to-stop <node-id>',
-        'instead, exit 0 only if every Raft group keeps a caught-up majority without this node',
+        'exit with 0 only if every Raft group keeps a caught-up majority without this node',
       )
         .conflicts('failOnCritical')
         .argParser(onlyOnce),
@@ -79,7 +79,7 @@ const askAll = async (session: SessionOptions): Promise<NodeAnswer[]> => {
   return Promise.all(endpoints.map(ask));
 };
 
-/** The problems of all nodes, the worst first, each naming its node. */
+/** The problems of all nodes, critical ones first. */
 const problemsOf = (answers: readonly NodeAnswer[]): Problem[] => {
   const statuses = answers.flatMap((answer) => ('status' in answer ? [answer.status] : []));
   const found = statuses.map(({ nodeId, problems }): [string, Problem[]] => [
@@ -92,9 +92,9 @@ const problemsOf = (answers: readonly NodeAnswer[]): Problem[] => {
 const problemsText = (answers: readonly NodeAnswer[]): string =>
   problemsOf(answers)
     .map(({ isCritical, sinceMs, message, advice }) => {
-      const since = new Date(sinceMs);
+      const since = new Date(sinceMs).toLocaleTimeString('en-GB');
       const lasted = formatDuration(Math.max(0, Date.now() - sinceMs));
-      return `\n${isCritical ? 'WRONG' : 'WARNING'}, since ${since.toLocaleTimeString('en-GB')} (${lasted}): ${message}\n  ${advice}\n`;
+      return `\n${isCritical ? 'CRITICAL' : 'WARNING'}, since ${since} (${lasted}): ${message}\n  ${advice}\n`;
     })
     .join('');
 
@@ -134,7 +134,7 @@ const answerText = (answer: NodeAnswer): string => {
     ['version', status.version],
     ['uptime', formatDuration(Number(status.uptimeMs))],
     ['cluster', Buffer.from(status.clusterId).toString('hex')],
-    ['shards', `${status.activeShards} written to, of ${status.shardCount}`],
+    ['shards', `${status.activeShards} of ${status.shardCount} are in Raft groups with data on this node`],
     ['memtables', `${storage?.memtables ?? 0}, ${formatBytes(Number(storage?.memtableBytes ?? 0))}`],
     ['tables', `${sum(storage?.levelTables)}, ${formatBytes(Number(storage?.tableBytes ?? 0))}`],
     ['block cache', formatBytes(Number(storage?.blockCacheBytes ?? 0))],
@@ -142,7 +142,7 @@ const answerText = (answer: NodeAnswer): string => {
   ]);
 };
 
-/** Plain data for JSON: 64-bit numbers as numbers (they stay below 2^53), the cluster id in hex. */
+/** Converts a status to JSON: 64-bit integers (all below 2^53) as numbers, and the cluster ID in hex. */
 const answerObject = (answer: NodeAnswer): Record<string, unknown> => {
   if ('code' in answer) return { ...answer };
   const { $typeName: _, clusterId, storage, log, problems, ...status } = answer.status;

@@ -1,14 +1,14 @@
-// Waits for a signal that ends a node in order. One Ctrl-C can arrive twice (from the terminal, and handed on by npm), so signals that
-// follow at once count as the same wish; a later one ends the process on the spot, for those who do not want to wait.
+// Waits for a signal that starts a graceful shutdown.
 //
-//   SIGTERM, SIGINT, SIGQUIT, SIGBREAK   a wish
-//   SIGHUP                               the terminal is gone: a wish, but never a second one, since it comes as often as shells and
-//                                        kernel like. Under nohup it is ignored
-//   SIGUSR2                              ignored: programs that rotate logs send it, and it would end the process
+// - SIGTERM, SIGINT, SIGQUIT and SIGBREAK request a shutdown. A second request exits at once, unless it arrives within
+//   a second: one Ctrl-C can be delivered twice, by the terminal and by npm.
+// - SIGHUP requests a shutdown but never forces an exit, because shells and the kernel may each send it. It is ignored
+//   under nohup.
+// - SIGUSR2 is ignored. Log rotation tools send it, and by default it would terminate the process.
 import { EXIT } from './failure.js';
 import { isHangupIgnored } from './hangup.js';
 
-/** A signal later than this after the first is a second wish, milliseconds. */
+/** Signals within this time of the first are duplicates. */
 const SAME_WISH_MS = 1000;
 
 const WISHES: readonly NodeJS.Signals[] =
@@ -32,7 +32,7 @@ export class StopSignal {
       for (const wish of WISHES) process.on(wish, onSignal);
       process.on('SIGHUP', isHangupIgnored(process.env) ? () => {} : onSignal);
       if (process.platform !== 'win32') process.on('SIGUSR2', () => {});
-      // Started by a process that keeps a channel to its nodes (`norikv cluster`): when that one is gone, so are its nodes.
+      // A node that `norikv cluster` started stops when the IPC channel to its parent closes.
       if (process.connected) {
         process.once('disconnect', () => onSignal('SIGTERM'));
         process.channel?.unref();

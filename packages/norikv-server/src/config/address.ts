@@ -1,9 +1,9 @@
 // Addresses to listen on or connect to: `HOST:PORT`, with an IPv6 host in brackets (`[::1]:7447`).
 
-/** Where a socket listens. `host` has no brackets. */
+/** A socket address. `host` has no brackets. */
 export interface Address {
   readonly host: string;
-  /** 0 to 65535; 0: the system chooses a free one. */
+  /** 0 to 65535. 0 selects a free port. */
   readonly port: number;
 }
 
@@ -13,7 +13,7 @@ const IPV4_SHAPE = /^[\d.]+$/;
 const IPV6_SHAPE = /^[0-9a-fA-F:.]+(%[\w.-]+)?$/;
 const HOST_NAME = /^[a-zA-Z0-9_]([a-zA-Z0-9_-]*[a-zA-Z0-9_])?(\.[a-zA-Z0-9_]([a-zA-Z0-9_-]*[a-zA-Z0-9_])?)*\.?$/;
 
-/** Reads `HOST:PORT`; undefined if it is none. */
+/** Parses `HOST:PORT`. Returns undefined if the text is not an address. */
 export const parseAddress = (text: string): Address | undefined => {
   const split = text.lastIndexOf(':');
   if (split < 1) return undefined;
@@ -38,13 +38,13 @@ const isIpv4 = (text: string): boolean => {
   return parts.length === 4 && parts.every((part) => /^(0|[1-9]\d{0,2})$/.test(part) && Number(part) <= 255);
 };
 
-/** As the system writes it: addresses are compared, and the same one must not differ in its letters. */
+/** Returns the canonical form, so that equal addresses compare equal as strings. */
 const parseIpv6 = (text: string): string | undefined => {
   if (!IPV6_SHAPE.test(text)) return undefined;
   const [address, ...zone] = text.split('%');
   try {
     const short = new URL(`http://[${address}]/`).hostname.slice(1, -1);
-    // An IPv4 address in it would become hexadecimal.
+    // URL would rewrite an embedded IPv4 address in hexadecimal.
     return [address!.includes('.') ? address!.toLowerCase() : short, ...zone].join('%');
   } catch {
     return undefined;
@@ -55,7 +55,7 @@ const parseIpv6 = (text: string): string | undefined => {
 export const formatAddress = (address: Address): string =>
   address.host.includes(':') ? `[${address.host}]:${address.port}` : `${address.host}:${address.port}`;
 
-/** True for hosts that only this machine reaches. Names other than `localhost` count as reachable. */
+/** Whether the host is a loopback address. Host names other than `localhost` count as non-loopback. */
 export const isLoopback = (host: string): boolean => {
   const name = host.toLowerCase();
   if (name === 'localhost' || name === '::1' || name === '0:0:0:0:0:0:0:1') return true;

@@ -1,9 +1,10 @@
-// What is wrong with a configuration. A node with one of these does not start.
-
-/** `INVALID_CONFIG`: a value or name that is not allowed. */
+/** `INVALID_CONFIG`: an unknown setting or an invalid value. */
 export type ConfigErrorCode = 'INVALID_CONFIG';
 
-/** All problems found, each naming the setting, where it was set, and what is allowed; one line. */
+/**
+ * An invalid configuration. Each of `problems` names a setting, its source and the allowed values. The message joins
+ * them into one line.
+ */
 export class ConfigError extends Error {
   override readonly name = 'ConfigError';
 

@@ -1,6 +1,6 @@
-// Text files as editors save them.
+// Decodes configuration files.
 
-/** The text of a file in UTF-8, or in UTF-16 as Windows tools write it; bytes that are neither become U+FFFD. */
+/** Decodes UTF-8, or UTF-16 as Windows tools write it. Invalid bytes become U+FFFD. */
 export const decodeText = (bytes: Uint8Array): string => new TextDecoder(encodingOf(bytes)).decode(bytes);
 
 const encodingOf = ([first, second]: Uint8Array): string => {

@@ -1,4 +1,4 @@
-// Configuration of a node: flags over NORIKV_* environment variables over a YAML file over defaults.
+// Node configuration.
 export { formatAddress, isLoopback, parseAddress } from './address.js';
 export { ConfigError, type ConfigErrorCode } from './config-error.js';
 export { type ConfigSources, type LoadedConfig, loadConfig } from './load.js';

@@ -1,5 +1,3 @@
-// Loads the configuration of a node: flags over NORIKV_* environment variables over a YAML file over defaults. Every
-// source is checked by the same schema, all problems are reported together, and each value remembers where it is from.
 import type { z } from 'zod';
 import { type Address, formatAddress, isLoopback } from './address.js';
 import { ConfigError } from './config-error.js';
@@ -9,32 +7,32 @@ import { environmentOf, SETTINGS, type Setting } from './settings.js';
 import { pathProblem, shown, trimmed } from './text.js';
 import type { ConfigFile } from './yaml-file.js';
 
-/** Where settings come from. */
+/** The inputs of {@link loadConfig}. */
 export interface ConfigSources {
-  /** Flags that were given, by key (`data-dir`); `config` names the file. */
+  /** Command line flags by setting name, such as `data-dir`. `config` is the path of the YAML file. */
   readonly flags: Readonly<Record<string, unknown>>;
-  /** Environment variables. Empty ones, and those of white space, count as not set; `NORIKV_CONFIG` names the file. */
+  /** Environment variables. Blank ones count as unset. `NORIKV_CONFIG` is the path of the YAML file. */
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** Defaults that depend on where the command runs, by key. */
+  /** Overrides of the built-in defaults, by setting name. */
   readonly defaults?: Readonly<Record<string, unknown>>;
   /** Reads a text file; called at most once. */
   readonly readText: (path: string) => Promise<string>;
 }
 
-/** Where a value is from. `name`: the flag, the variable, or `FILE:LINE`; empty for defaults. */
+/** The source of a value. `name` is the flag, the variable or `FILE:LINE`, and is empty for a default. */
 export interface SettingSource {
   readonly kind: 'flag' | 'env' | 'file' | 'default';
   readonly name: string;
 }
 
-/** One setting with its value as it would be written in YAML, and where that is from. */
+/** A setting with its effective value, in YAML form, and the source of that value. */
 export interface ResolvedSetting {
   readonly setting: Setting;
   readonly value: string | number | boolean | readonly string[];
   readonly source: SettingSource;
 }
 
-/** A checked configuration. */
+/** A validated configuration, with the source of each value. */
 export interface LoadedConfig {
   readonly config: NodeConfig;
   /** In the order of `SETTINGS`. */
@@ -43,7 +41,16 @@ export interface LoadedConfig {
   readonly file: string | undefined;
 }
 
-/** @throws ConfigError with everything that is wrong. */
+/**
+ * Loads and validates a node's configuration.
+ *
+ * 1. Reads the YAML file, if one is named.
+ * 2. Validates every source with the same schema, including values that another source overrides.
+ * 3. Takes each setting from the first source that has it: flags, `NORIKV_*` variables, the file, defaults.
+ * 4. Checks the rules that span settings (addresses, `join` and `expect`) and freezes the result.
+ *
+ * @throws ConfigError with all problems of the first step that failed
+ */
 export const loadConfig = async (sources: ConfigSources): Promise<LoadedConfig> => {
   const file = await readConfigFile(sources);
   const problems: string[] = [];
@@ -69,7 +76,7 @@ export const loadConfig = async (sources: ConfigSources): Promise<LoadedConfig> 
   return { config: checked, resolved, file: file?.path };
 };
 
-/** The values of one source that were given and are allowed. */
+/** The valid values of one source. */
 interface Layer {
   readonly values: ReadonlyMap<string, unknown>;
   readonly sourceOf: (key: string) => SettingSource;
@@ -83,7 +90,7 @@ const readConfigFile = async (sources: ConfigSources): Promise<ConfigFile | unde
   if (typeof given !== 'string') return undefined;
   const path = trimmed(given);
   if (path === '' && sources.flags.config === undefined) return undefined;
-  const problem = path === '' ? 'name a file' : pathProblem(path);
+  const problem = path === '' ? 'the path is empty' : pathProblem(path);
   if (problem !== undefined)
     throw new ConfigError('INVALID_CONFIG', [`config (${name}): ${shown(given)} is not allowed: ${problem}`]);
   let text: string;
@@ -93,7 +100,7 @@ const readConfigFile = async (sources: ConfigSources): Promise<ConfigFile | unde
     const reason = error instanceof Error ? error.message : String(error);
     throw new ConfigError('INVALID_CONFIG', [`config: the file ${path} cannot be read: ${reason}`]);
   }
-  // Most nodes have no file, and start without what reads one.
+  // Most nodes have no configuration file and need not load the YAML parser.
   const { parseConfigFile } = await import('./yaml-file.js');
   return parseConfigFile(path, text);
 };
@@ -103,7 +110,7 @@ const flagValues = (flags: Readonly<Record<string, unknown>>): Record<string, un
   return settings;
 };
 
-// Only the variables of settings are looked at: others that begin with NORIKV_ are set by container platforms.
+// Unknown NORIKV_* variables are ignored, because container platforms set such names themselves.
 const environmentValues = (env: Readonly<Record<string, string | undefined>>): Record<string, unknown> => {
   const values: Record<string, unknown> = {};
   for (const setting of SETTINGS) {
@@ -147,7 +154,7 @@ const describeIssue = (issue: z.core.$ZodIssue, sourceOf: (key: string) => Setti
   return [`${key} (${sourceOf(key).name}): ${issue.message}`];
 };
 
-/** A checked value as it would be written in YAML. */
+/** Converts a validated value back to its YAML form. */
 const written = (setting: Setting, value: unknown): ResolvedSetting['value'] => {
   if (setting.kind.type === 'address') return formatAddress(value as Address);
   if (setting.kind.type === 'integer') return (value as number) / (setting.kind.scale ?? 1);
@@ -166,8 +173,8 @@ const checkAddresses = (config: NodeConfig): void => {
   for (const [at, { setting, address }] of addresses.entries()) {
     if (!config.insecure && !isLoopback(address.host)) {
       problems.push(
-        `${setting.key}: other machines can reach ${formatAddress(address)}, and nothing there is encrypted or ` +
-          'authenticated; listen on a loopback address, or allow it with --insecure',
+        `${setting.key}: ${formatAddress(address)} is not a loopback address, and NoriKV has no encryption or ` +
+          'authentication; listen on a loopback address, or allow this one with --insecure',
       );
     }
     const twin = addresses
@@ -183,15 +190,13 @@ const checkAddresses = (config: NodeConfig): void => {
 const checkJoin = ({ join, expect, gossipAddr }: NodeConfig): void => {
   const problems: string[] = [];
   const twice = join.find((address, at) => join.indexOf(address) < at);
-  if (twice !== undefined) problems.push(`join: ${twice} is named twice`);
-  // A node that is not among those named joins a cluster that is there, however many have formed it.
+  if (twice !== undefined) problems.push(`join: ${twice} is listed twice`);
+  // A node that is not listed joins an existing cluster, so `expect` does not apply to it.
   const isNamed = join.includes(formatAddress(gossipAddr));
   if (join.length === 0 && expect > 1) {
-    problems.push(`expect: ${expect} nodes are to form a cluster, and --join names none; give their --gossip-addr`);
+    problems.push(`expect: ${expect} initial members are expected, but --join is empty; list their gossip addresses`);
   } else if (join.length > 0 && (isNamed || expect > 1) && expect !== join.length) {
-    problems.push(
-      `expect: ${expect} is not the number of nodes that --join names, which is ${join.length}; make them equal`,
-    );
+    problems.push(`expect: ${expect} differs from the number of addresses in --join, which is ${join.length}`);
   }
   if (problems.length > 0) throw new ConfigError('INVALID_CONFIG', problems);
 };

@@ -1,68 +1,70 @@
-// What a node is told before it starts. Built by `loadConfig`, checked as a whole, frozen, and never changed after.
 import type { Address } from './address.js';
 
-/** How verbose the node's log is. `silent` writes nothing. */
+/** The minimum severity that is logged. `silent` disables the log. */
 export type LogLevel = 'trace' | 'debug' | 'info' | 'warn' | 'error' | 'silent';
 
-/** `json`: one JSON object a line. `text`: for people. `auto`: `text` on a terminal, else `json`. */
+/** `json`: one JSON object per line. `text`: human-readable. `auto`: `text` on a terminal, otherwise `json`. */
 export type LogFormat = 'auto' | 'json' | 'text';
 
-/** `norikv`: each name begins with that of the product. `all`: they are there without it, too, as dashboards may know them. */
+/** `norikv`: only the current metric names. `all`: also their legacy aliases. */
 export type MetricNames = 'all' | 'norikv';
 
-/** When a write is acknowledged: see the setting `fsync`. */
+/** `batch` and `always` acknowledge a write after fsync; `batch` shares one fsync among writes. `os` does not wait. */
 export type FsyncPolicy = 'batch' | 'always' | 'os';
 
-/** The checked configuration of one node. Settings and their units: `SETTINGS`. */
+/** The validated configuration of one node. `loadConfig` builds and freezes it. */
 export interface NodeConfig {
-  /** Name of the node, unique in its cluster and stable for the life of its data. */
+  /** The node ID. It must be unique in the cluster and cannot change for a data directory. */
   readonly nodeId: string;
-  /** Directory of the log and the tables, as it was given: relative ones start at the working directory. */
+  /** The data directory. A relative path is resolved against the working directory. */
   readonly dataDir: string;
-  /** Clients: Connect, gRPC and gRPC-web over HTTP/1.1 and h2c. Port 0: any free port. */
+  /** The client port: Connect, gRPC and gRPC-web over HTTP/1.1 and h2c. Port 0 selects a free port. */
   readonly rpcAddr: Address;
-  /** Other nodes. */
+  /** The peer port, for Raft and forwarded requests. */
   readonly peerAddr: Address;
-  /** Membership, UDP and TCP. */
+  /** The gossip port, UDP and TCP. */
   readonly gossipAddr: Address;
-  /** Dashboard, REST, health, metrics. Port 0: any free port. */
+  /** The HTTP port: dashboard, REST, health and metrics. Port 0 selects a free port. */
   readonly httpAddr: Address;
-  /** Given to clients in place of `rpcAddr`, as `host:port`; empty: `rpcAddr` itself. */
+  /** The `host:port` advertised to clients instead of `rpcAddr`; empty for none. */
   readonly rpcAdvertise: string;
-  /** Given to other nodes in place of `peerAddr`. */
+  /** The `host:port` advertised to other nodes instead of `peerAddr`; empty for none. */
   readonly peerAdvertise: string;
-  /** Shown in place of `httpAddr`. */
+  /** The `host:port` advertised instead of `httpAddr`; empty for none. */
   readonly httpAdvertise: string;
-  /** Gossip addresses of the nodes that form the cluster, or of some that this one joins, as `host:port`. Empty: a single node. */
+  /**
+   * Gossip addresses (`host:port`) of all initial members, or of some members of the cluster to join. Empty for a
+   * single node.
+   */
   readonly join: readonly string[];
-  /** How many nodes form the cluster. */
+  /** The number of initial members. */
   readonly expect: number;
-  /** Allows listening on addresses that other machines reach, without TLS. */
+  /** Allows listening on non-loopback addresses. There is no TLS or authentication. */
   readonly insecure: boolean;
-  /** Operations that take as long are told of in the log, milliseconds; 0: none are. Default: 0. */
+  /** Operations that take at least this long are logged. Default: 0, which disables the slow log. */
   readonly slowOperationMs?: number;
   readonly logLevel: LogLevel;
   readonly logFormat: LogFormat;
-  /** How long a stopping node waits for running requests, milliseconds. */
+  /** How long a stopping node waits for requests in flight. */
   readonly drainTimeoutMs: number;
-  /** How long a node may be away before its replicas are given to others, milliseconds. */
+  /** How long a node may be down before its replicas move to other nodes. */
   readonly replaceAfterMs: number;
   /** Percentage of the earlier write rate that pacing always admits; 100 disables pacing. Default: 25. */
   readonly pacingFloorPercent?: number;
   /** Largest tolerated clock difference from the majority, milliseconds; 0 disables the check. Default: 2,000. */
   readonly maxClockSkewMs?: number;
-  /** Raft groups that the shards share, if this node forms a cluster. Default: each shard has its own. */
+  /** The number of Raft groups, used only when the cluster is bootstrapped. Default: one per shard. */
   readonly replicationGroups?: number;
   readonly memtableBytes: number;
   readonly blockCacheBytes: number;
   readonly logSegmentBytes: number;
-  /** Space put aside for the moment when the disk is full; 0: none. */
+  /** Disk space that is reserved, and released when the disk is full. 0 disables the ballast. */
   readonly ballastBytes: number;
   readonly fsync: FsyncPolicy;
-  /** Names at `/metrics`. Default: `all`. */
+  /** The names served at `/metrics`. Default: `all`. */
   readonly metricNames?: MetricNames;
-  /** Host names accepted in `Host` and `Origin` beside the addresses listened on. Lower case, without port. */
+  /** Host names accepted in `Host` and `Origin` besides the listen addresses. Lower case, without a port. */
   readonly allowedHosts: readonly string[];
-  /** Origins of pages that may use the node, as browsers send them: `https://app.example`. Default: only the node's own. */
+  /** Origins allowed by CORS, such as `https://app.example`. Default: only the node's own. */
   readonly allowedOrigins?: readonly string[];
 }

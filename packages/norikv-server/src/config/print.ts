@@ -1,4 +1,4 @@
-// Shows a configuration: each setting, its value, and where that is from.
+// Formats a configuration for `norikv config print`.
 import type { LoadedConfig, ResolvedSetting } from './load.js';
 import { environmentOf, flagOf } from './settings.js';
 
@@ -16,7 +16,7 @@ const describeValue = ({ value, setting }: ResolvedSetting): string => {
 export const configRows = (loaded: LoadedConfig): string[][] =>
   loaded.resolved.map((resolved) => [resolved.setting.key, describeValue(resolved), describeSource(resolved)]);
 
-/** The same as plain data, with the names under which each setting can be given. */
+/** The configuration as JSON, with the flag and variable of each setting. */
 export const configObject = (loaded: LoadedConfig): Record<string, unknown> =>
   Object.fromEntries(
     loaded.resolved.map(({ setting, value, source }) => [

@@ -1,5 +1,5 @@
-// The zod schema of a configuration, made from the table of settings. It takes values as YAML has them and as text, so
-// that one check serves files, environment variables and flags, and yields what `NodeConfig` holds.
+// The zod schema, generated from `SETTINGS`. It accepts both YAML values and strings, so one schema validates files,
+// environment variables and flags.
 import { z } from 'zod';
 import { formatAddress, parseAddress } from './address.js';
 import { originProblem, parseOrigin } from './origin.js';
@@ -17,7 +17,7 @@ const problemOf = (kind: SettingKind, value: unknown): string | undefined => {
   return kind.type === 'text' && kind.isPath && typeof value === 'string' ? pathProblem(trimmed(value)) : undefined;
 };
 
-/** The items of a list, which may be written as one text. */
+/** Returns the items of an array or of a comma-separated string. */
 const listOf = (value: unknown): unknown[] | undefined => {
   const items = typeof value === 'string' ? value.split(',') : value;
   return Array.isArray(items) ? items : undefined;
@@ -34,10 +34,10 @@ const SWITCH_WORDS: Readonly<Record<string, boolean>> = {
   '0': false,
 };
 
-/** The checked value, or undefined if it is not allowed. */
+/** Returns the value as `NodeConfig` holds it, or undefined if it is invalid. */
 const convert = (kind: SettingKind, given: unknown): unknown => {
   const text = typeof given === 'string' ? trimmed(given) : given;
-  // Keyboards for Chinese and Japanese write letters and digits as wide as their signs.
+  // Chinese and Japanese input methods produce full-width letters and digits.
   const value = typeof text === 'string' && kind.type !== 'text' ? text.normalize('NFKC') : text;
   switch (kind.type) {
     case 'text': {
@@ -101,7 +101,7 @@ const settingSchema = (setting: Setting) =>
     return z.NEVER;
   });
 
-/** Checks the settings of one source: known names only, allowed values only; all are optional. */
+/** Validates one source. All settings are optional, and unknown names are rejected. */
 export const partialConfigSchema = z.strictObject(
   Object.fromEntries(SETTINGS.map((setting) => [setting.key, settingSchema(setting).optional()])),
 );

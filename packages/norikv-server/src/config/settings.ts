@@ -1,14 +1,14 @@
-// The table of settings: the one place that says what can be configured. Flags, environment variables, YAML keys, help,
-// `norikv config print` and the check of values are all made from it; a test holds docs/configuration.md to it.
+// The table of settings. Flags, environment variables, YAML keys, help, `norikv config print` and validation are all
+// generated from it. A test compares it with docs/configuration.md.
 import type { NodeConfig } from './node-config.js';
 
-/** What values a setting takes. */
+/** The type of a setting's value. */
 export type SettingKind =
-  /** `isPath`: what a shell would have replaced is refused. */
+  /** `isPath` rejects unexpanded `~` and variables. */
   | { readonly type: 'text'; readonly pattern: RegExp; readonly allowed: string; readonly isPath?: true }
   | { readonly type: 'address' }
   | { readonly type: 'addresses' }
-  /** An address to give to others; none by default. */
+  /** An optional address to advertise. */
   | { readonly type: 'advertised' }
   | { readonly type: 'hosts' }
   | { readonly type: 'origins' }
@@ -24,15 +24,15 @@ export type SettingKind =
   | { readonly type: 'choice'; readonly choices: readonly string[] }
   | { readonly type: 'switch' };
 
-/** One setting. Its flag is `--key`, its environment variable `NORIKV_KEY` with underscores, its YAML key `key`. */
+/** A setting. Its flag is `--key`, its variable `NORIKV_KEY` with underscores, and its YAML key `key`. */
 export interface Setting {
   readonly key: string;
   readonly field: keyof NodeConfig;
   readonly kind: SettingKind;
-  /** As it would be written in YAML. */
+  /** In YAML form. */
   readonly default: string | number | boolean | readonly string[];
   readonly unit?: string;
-  /** What stands for the value in help; none for switches. */
+  /** The value's name in help output. Switches have none. */
   readonly placeholder?: string;
   readonly description: string;
 }
@@ -51,7 +51,7 @@ export const SETTINGS: readonly Setting[] = [
     },
     default: 'n1',
     placeholder: 'NAME',
-    description: 'Name of the node, unique in its cluster and stable for the life of its data',
+    description: 'Node ID; unique in the cluster and fixed for a data directory',
   },
   {
     key: 'data-dir',
@@ -59,7 +59,7 @@ export const SETTINGS: readonly Setting[] = [
     kind: { type: 'text', pattern: /./, allowed: 'the path of a directory', isPath: true },
     default: './norikv-data',
     placeholder: 'DIR',
-    description: 'Directory of the data; made if missing; relative to the working directory',
+    description: 'Data directory, created if missing; relative to the working directory',
   },
   {
     key: 'rpc-addr',
@@ -67,7 +67,7 @@ export const SETTINGS: readonly Setting[] = [
     kind: { type: 'address' },
     default: '127.0.0.1:7447',
     placeholder: 'HOST:PORT',
-    description: 'Where clients connect: Connect, gRPC and gRPC-web',
+    description: 'Listen address for clients (Connect, gRPC and gRPC-web)',
   },
   {
     key: 'peer-addr',
@@ -75,7 +75,7 @@ export const SETTINGS: readonly Setting[] = [
     kind: { type: 'address' },
     default: '127.0.0.1:7448',
     placeholder: 'HOST:PORT',
-    description: 'Where other nodes connect; a node without others does not listen on it',
+    description: 'Listen address for Raft and forwarded requests; not opened by a standalone node',
   },
   {
     key: 'gossip-addr',
@@ -83,7 +83,7 @@ export const SETTINGS: readonly Setting[] = [
     kind: { type: 'address' },
     default: '127.0.0.1:7449',
     placeholder: 'HOST:PORT',
-    description: 'Where gossip arrives, UDP and TCP; a node without others does not listen on it',
+    description: 'Listen address for gossip (UDP and TCP); not opened by a standalone node',
   },
   {
     key: 'http-addr',
@@ -91,7 +91,7 @@ export const SETTINGS: readonly Setting[] = [
     kind: { type: 'address' },
     default: '127.0.0.1:8080',
     placeholder: 'HOST:PORT',
-    description: 'REST, health and metrics',
+    description: 'Listen address for the dashboard, REST API, health checks and metrics',
   },
   {
     key: 'rpc-advertise',
@@ -99,7 +99,7 @@ export const SETTINGS: readonly Setting[] = [
     kind: { type: 'advertised' },
     default: '',
     placeholder: 'HOST:PORT',
-    description: 'Where clients reach this node, if not at rpc-addr: behind NAT, in a container',
+    description: 'Address advertised to clients instead of rpc-addr, for NAT or containers',
   },
   {
     key: 'peer-advertise',
@@ -107,7 +107,7 @@ export const SETTINGS: readonly Setting[] = [
     kind: { type: 'advertised' },
     default: '',
     placeholder: 'HOST:PORT',
-    description: 'Where other nodes reach this one, if not at peer-addr',
+    description: 'Address advertised to other nodes instead of peer-addr',
   },
   {
     key: 'http-advertise',
@@ -115,7 +115,7 @@ export const SETTINGS: readonly Setting[] = [
     kind: { type: 'advertised' },
     default: '',
     placeholder: 'HOST:PORT',
-    description: 'Where dashboard and metrics of this node are reached, if not at http-addr',
+    description: 'Address advertised for the dashboard and metrics instead of http-addr',
   },
   {
     key: 'join',
@@ -123,7 +123,7 @@ export const SETTINGS: readonly Setting[] = [
     kind: { type: 'addresses' },
     default: [],
     placeholder: 'HOST:PORT,...',
-    description: 'Gossip addresses of the nodes that form the cluster, this one among them, or of nodes of one to join',
+    description: 'Gossip addresses of all initial members, including this node, or of members of a cluster to join',
   },
   {
     key: 'expect',
@@ -132,14 +132,14 @@ export const SETTINGS: readonly Setting[] = [
     default: 1,
     unit: 'nodes',
     placeholder: 'N',
-    description: 'How many nodes form the cluster: as many as --join names',
+    description: 'Number of initial members; must equal the number of addresses in --join',
   },
   {
     key: 'insecure',
     field: 'insecure',
     kind: { type: 'switch' },
     default: false,
-    description: 'Allow addresses that other machines reach, without encryption or authentication',
+    description: 'Allow listening on non-loopback addresses; there is no encryption or authentication',
   },
   {
     key: 'allowed-hosts',
@@ -147,8 +147,7 @@ export const SETTINGS: readonly Setting[] = [
     kind: { type: 'hosts' },
     default: [],
     placeholder: 'HOST,...',
-    description:
-      'Names under which this node is reached, beside the addresses listened on and localhost; other sites stay shut out',
+    description: 'Host names accepted in the Host header, besides localhost and the listen addresses',
   },
   {
     key: 'allowed-origins',
@@ -156,7 +155,7 @@ export const SETTINGS: readonly Setting[] = [
     kind: { type: 'origins' },
     default: [],
     placeholder: 'ORIGIN,...',
-    description: 'Web pages that may use this node from a browser, by CORS, beside its own',
+    description: 'Web origins that may call this node from a browser (CORS), besides its own',
   },
   {
     key: 'fsync',
@@ -165,7 +164,8 @@ export const SETTINGS: readonly Setting[] = [
     default: 'batch',
     placeholder: 'POLICY',
     description:
-      'When a write is acknowledged: batch and always after it is on disk (batch shares one sync among writers), os before',
+      'Durability of writes: batch and always acknowledge after fsync (batch shares one fsync among writes), ' +
+      'os before it',
   },
   {
     key: 'memtable-mb',
@@ -175,7 +175,7 @@ export const SETTINGS: readonly Setting[] = [
     unit: 'MiB',
     placeholder: 'N',
     description:
-      'Size at which writes held in memory become a table, or up to a quarter less; at most a 16th of the memory there is',
+      'Memtable size that triggers a flush; capped at 1/16 of memory, and reduced by up to 25% to stagger nodes',
   },
   {
     key: 'block-cache-mb',
@@ -184,7 +184,7 @@ export const SETTINGS: readonly Setting[] = [
     default: 128,
     unit: 'MiB',
     placeholder: 'N',
-    description: 'Memory for blocks read from tables',
+    description: 'Size of the SSTable block cache',
   },
   {
     key: 'log-segment-mb',
@@ -193,7 +193,7 @@ export const SETTINGS: readonly Setting[] = [
     default: 128,
     unit: 'MiB',
     placeholder: 'N',
-    description: 'Size of one file of the write-ahead log',
+    description: 'Size of a write-ahead log segment',
   },
   {
     key: 'ballast-mb',
@@ -202,8 +202,7 @@ export const SETTINGS: readonly Setting[] = [
     default: 64,
     unit: 'MiB',
     placeholder: 'N',
-    description:
-      'Space put aside for the moment when the disk is full; less on a small disk (a sixteenth of what is free), 0 for none',
+    description: 'Disk space reserved for recovery from a full disk, at most 1/16 of the free space; 0 disables it',
   },
   {
     key: 'drain-timeout-ms',
@@ -212,7 +211,7 @@ export const SETTINGS: readonly Setting[] = [
     default: 5_000,
     unit: 'ms',
     placeholder: 'N',
-    description: 'How long a stopping node waits for requests that are being served',
+    description: 'How long a stopping node waits for requests in flight',
   },
   {
     key: 'replace-after-s',
@@ -221,7 +220,7 @@ export const SETTINGS: readonly Setting[] = [
     default: 300,
     unit: 's',
     placeholder: 'N',
-    description: 'How long a node may be away before its replicas are given to others; the same on all nodes',
+    description: 'How long a node may be down before its replicas move; must be the same on all nodes',
   },
   {
     key: 'pacing-floor-percent',
@@ -231,8 +230,8 @@ export const SETTINGS: readonly Setting[] = [
     unit: '%',
     placeholder: 'N',
     description:
-      'Percentage of the earlier write rate that is still admitted while a lagging node catches up. ' +
-      '100 disables write pacing.',
+      'Percentage of the earlier write rate that is still admitted while a lagging node catches up; ' +
+      '100 disables write pacing',
   },
   {
     key: 'max-clock-skew-ms',
@@ -242,8 +241,8 @@ export const SETTINGS: readonly Setting[] = [
     unit: 'ms',
     placeholder: 'N',
     description:
-      "Largest tolerated difference between this node's clock and the majority's. " +
-      'Beyond it the node gives up leadership. 0 disables the check.',
+      'Largest tolerated clock skew from the majority, beyond which the node gives up leadership; ' +
+      '0 disables the check',
   },
   {
     key: 'replication-groups',
@@ -251,8 +250,7 @@ export const SETTINGS: readonly Setting[] = [
     kind: { type: 'integer', min: 1, max: 1024 },
     default: 24,
     placeholder: 'N',
-    description:
-      'Raft groups that the shards share, decided when the cluster is formed; the same on all nodes that form it',
+    description: 'Number of Raft groups; fixed at bootstrap, and must be the same on all initial members',
   },
   {
     key: 'metric-names',
@@ -260,7 +258,7 @@ export const SETTINGS: readonly Setting[] = [
     kind: { type: 'choice', choices: ['all', 'norikv'] },
     default: 'all',
     placeholder: 'NAMES',
-    description: 'Names at /metrics: norikv for those that begin with norikv_, all for the older ones, too',
+    description: 'Names served at /metrics: norikv for the current names only, all to add their legacy aliases',
   },
   {
     key: 'slow-operation-ms',
@@ -269,7 +267,7 @@ export const SETTINGS: readonly Setting[] = [
     default: 500,
     unit: 'ms',
     placeholder: 'N',
-    description: 'How long an operation takes that is told of in the log as slow; 0 for none',
+    description: 'Log operations that take at least this long; 0 disables the slow log',
   },
   {
     key: 'log-level',
@@ -277,7 +275,7 @@ export const SETTINGS: readonly Setting[] = [
     kind: { type: 'choice', choices: ['trace', 'debug', 'info', 'warn', 'error', 'silent'] },
     default: 'info',
     placeholder: 'LEVEL',
-    description: 'Least severity that is logged',
+    description: 'Minimum severity that is logged',
   },
   {
     key: 'log-format',
@@ -285,7 +283,7 @@ export const SETTINGS: readonly Setting[] = [
     kind: { type: 'choice', choices: ['auto', 'json', 'text'] },
     default: 'auto',
     placeholder: 'FORMAT',
-    description: 'Form of the log on stderr: auto is text on a terminal, else json',
+    description: 'Format of the log on stderr; auto is text on a terminal and json otherwise',
   },
 ];
 
@@ -295,7 +293,7 @@ export const flagOf = (setting: Setting): string => `--${setting.key}`;
 /** The environment variable of a setting. */
 export const environmentOf = (setting: Setting): string => `NORIKV_${setting.key.toUpperCase().replaceAll('-', '_')}`;
 
-/** What a setting takes, in words, for help and messages. */
+/** Describes the allowed values of a setting, for help and error messages. */
 export const allowedOf = (setting: Setting): string => {
   const { kind } = setting;
   switch (kind.type) {
@@ -310,7 +308,7 @@ export const allowedOf = (setting: Setting): string => {
     case 'hosts':
       return 'a list of host names or addresses without port';
     case 'origins':
-      return 'a list of scheme, host and port, such as https://app.example or http://localhost:3000';
+      return 'a list of origins, such as https://app.example or http://localhost:3000';
     case 'integer': {
       const unit = setting.unit === undefined ? '' : ` (${setting.unit})`;
       return `${kind.zeroDisables ? '0, or ' : ''}a whole number from ${kind.min} to ${kind.max}${unit}`;

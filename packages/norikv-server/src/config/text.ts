@@ -1,13 +1,13 @@
-// Text as it comes: from files with Windows line ends, secrets that end with a newline, copies from a chat. Settings of all sources, and
-// options of the command line, are read by these rules.
+// Normalizes settings and command line options. Real input has Windows line endings, trailing newlines from secret
+// files, and invisible characters from copy and paste.
 
-/** What nobody sees: white space of all kinds, byte order marks, zero-width and control characters. */
+/** Invisible characters: white space, byte order marks, and zero-width and control characters. */
 const UNSEEN = '[\\s\\p{Cc}\\p{Cf}]+';
 const UNSEEN_ENDS = new RegExp(`^${UNSEEN}|${UNSEEN}$`, 'gu');
 const QUOTED = /^(?:"(.*)"|'(.*)'|“(.*)”|‘(.*)’)$/su;
 const SHOWN_CHARS_MAX = 80;
 
-/** The text without what nobody sees at its ends, and without the quotes that tools such as `docker --env-file` leave around it. */
+/** Strips invisible characters from both ends, and the quotes that tools such as `docker --env-file` leave. */
 export const trimmed = (text: string): string => {
   const bare = text.replace(UNSEEN_ENDS, '');
   const inner = QUOTED.exec(bare)
@@ -16,10 +16,10 @@ export const trimmed = (text: string): string => {
   return inner === undefined ? bare : inner.replace(UNSEEN_ENDS, '');
 };
 
-/** A word that has one meaning in any case. */
+/** Normalizes a case-insensitive keyword. */
 export const asWord = (text: string): string => trimmed(text).toLowerCase();
 
-/** A value as it stands in messages: quoted, shortened, with escapes for what nobody would see. */
+/** Formats a value for a message: quoted, truncated, and with invisible characters escaped. */
 export const shown = (value: unknown): string => {
   const text = (JSON.stringify(value) ?? String(value)).replace(
     /(?! )[\p{Cc}\p{Cf}\p{Z}]/gu,
@@ -28,13 +28,13 @@ export const shown = (value: unknown): string => {
   return text.length > SHOWN_CHARS_MAX ? `${text.slice(0, SHOWN_CHARS_MAX - 3)}...` : text;
 };
 
-/** Why `path` would name something else than was meant; undefined if nothing speaks against it. */
+/** Explains why `path` is probably not what the user meant. Returns undefined if it is acceptable. */
 export const pathProblem = (path: string): string | undefined => {
   const [first] = path.split('/');
   if (/^(~|\$[{\w(]|%\w+%)/.test(path)) {
-    return `no shell has replaced ${first}; name the whole path, or ./${first} if you mean that`;
+    return `${first} was not expanded by a shell; use the full path, or ./${first} for a literal name`;
   }
-  if (/\p{Cc}/u.test(path)) return 'there are control characters in it; name the path without them';
-  if (path.includes('\ufffd')) return 'it is not in UTF-8; save it as UTF-8';
+  if (/\p{Cc}/u.test(path)) return 'the path contains control characters';
+  if (path.includes('\ufffd')) return 'the path is not valid UTF-8';
   return undefined;
 };

@@ -1,4 +1,4 @@
-// Reads a YAML configuration file into values by key, each with the line it stands on.
+// Parses a YAML configuration file, keeping the line of each key for error messages.
 import { isMap, isScalar, LineCounter, parseDocument } from 'yaml';
 import { ConfigError } from './config-error.js';
 import { asWord } from './text.js';
@@ -11,14 +11,14 @@ export interface ConfigFile {
   readonly lines: ReadonlyMap<string, number>;
 }
 
-/** Spaces that YAML does not take for such, as copies from documents and chats have them; those without width, and those with one. */
+/** Zero-width and wide Unicode spaces. Pasted text contains them, and YAML does not treat them as white space. */
 const WIDTHLESS = '\\u200b\\u2060\\ufeff';
 const WIDE = '\\u00a0\\u2000-\\u200a\\u202f\\u205f\\u3000';
 const SPACES = `[ \\t${WIDE}${WIDTHLESS}]+`;
 const BEFORE_KEY = new RegExp(`^${SPACES}`, 'gmu');
 const BEHIND_KEY = new RegExp(`(?<=^[\\w -]+:)${SPACES}`, 'gmu');
 
-/** The text with line ends and spaces that YAML knows; lines stay lines. */
+/** Normalizes line endings and the spaces around keys, preserving line numbers. */
 const tidied = (text: string): string => {
   const plain = (spaces: string): string =>
     spaces.replace(new RegExp(`[${WIDTHLESS}]`, 'gu'), '').replace(new RegExp(`[${WIDE}]`, 'gu'), ' ');
@@ -26,18 +26,18 @@ const tidied = (text: string): string => {
   return lines.replace(BEFORE_KEY, plain).replace(BEHIND_KEY, plain);
 };
 
-/** What the parser says, in words that help whoever wrote the line. */
+/** Adds a hint for common mistakes to a parser error. */
 const explained = (message: string, line: string): string => {
   if (message.includes('multiple documents'))
-    return 'a second document begins here (---); a configuration file has one';
+    return 'a second document begins here (---); a configuration file must have only one';
   const text = message.replace(/\s+/g, ' ');
   if (/\[[0-9a-f:]*:/i.test(line)) return `${text}; put addresses that begin with [ in quotes`;
-  if (/^\s*[\w-]+:[^\s]/.test(line)) return `${text}; a space belongs behind the colon`;
+  if (/^\s*[\w-]+:[^\s]/.test(line)) return `${text}; add a space after the colon`;
   if (message.includes('escape')) return `${text}; put text with backslashes in single quotes`;
   return text;
 };
 
-/** @throws ConfigError for text that is no YAML, or no mapping of names to values; names file and line. */
+/** @throws ConfigError with file and line if the text is not a YAML mapping */
 export const parseConfigFile = (path: string, text: string): ConfigFile => {
   const tidy = tidied(text);
   const lineCounter = new LineCounter();
@@ -51,9 +51,7 @@ export const parseConfigFile = (path: string, text: string): ConfigFile => {
   const root = document.contents;
   if (root === null || (isScalar(root) && root.value === null)) return { path, values: {}, lines: new Map() };
   if (!isMap(root)) {
-    throw new ConfigError('INVALID_CONFIG', [
-      `${path}:1: a configuration file is a mapping of settings to values, one "name: value" a line`,
-    ]);
+    throw new ConfigError('INVALID_CONFIG', [`${path}:1: the file must be a mapping, with one "name: value" per line`]);
   }
   const lines = new Map<string, number>();
   const values: Record<string, unknown> = Object.create(null);
@@ -66,7 +64,7 @@ export const parseConfigFile = (path: string, text: string): ConfigFile => {
     }
     lines.set(name, lineCounter.linePos(key.range?.[0] ?? 0).line);
     if (isScalar(value) && typeof value.value === 'number' && String(value.value) !== value.source) {
-      // As it stands there: a node may be called 007.
+      // Keep the source text: a node may be named 007.
       values[name] = value.source;
     } else values[name] = value === null ? null : (value as { toJS(doc: unknown): unknown }).toJS(document);
   }

@@ -1,14 +1,14 @@
-// Ports for nodes that must know each other's before any of them runs.
+// Picks ports in advance, because the nodes must know each other's addresses before they start.
 import { randomInt } from 'node:crypto';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 
 export const HOST = '127.0.0.1';
-/** Below those that systems hand out by themselves: a connection would take one while its node is away. */
+/** Below the ephemeral range, where an outgoing connection could take the port of a node that is down. */
 const [FIRST_PORT, END_PORT] = [16_384, 32_768];
 
-/** As many different ports, each free for TCP and UDP at this moment. */
+/** Returns `count` distinct ports that are currently free for both TCP and UDP. */
 export const freePorts = async (count: number): Promise<readonly number[]> => {
   const found = new Set<number>();
   while (found.size < count) {

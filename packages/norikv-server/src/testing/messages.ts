@@ -1,8 +1,8 @@
-// What the process of a test and the threads of its nodes tell each other.
+// Messages between the test's thread and the node threads.
 import type { NodeConfig } from '../config/node-config.js';
 import type { SharedState } from './shared-state.js';
 
-/** Ports of a node, on loopback. They stay the same when it comes back. */
+/** A node's loopback ports, which do not change when it restarts. */
 export interface NodePorts {
   readonly rpc: number;
   readonly http: number;
@@ -10,28 +10,27 @@ export interface NodePorts {
   readonly gossip: number;
 }
 
-/** What a thread is started with. */
+/** The `workerData` of a node thread. */
 export interface ThreadData {
-  /** As hex. */
+  /** In hex. */
   readonly clusterId: string;
-  /** Position of the node among all. */
+  /** The node's index in `ports`. */
   readonly index: number;
   readonly config: NodeConfig;
-  /** Of all nodes. */
   readonly ports: readonly NodePorts[];
   readonly shared: SharedState;
 }
 
 /** To the thread. */
 export type ThreadCommand =
-  /** Look at the shared state, answer, and then do as it says. */
+  /** Apply the shared state and acknowledge, then block if paused. */
   | 'look'
-  /** End at once. */
+  /** Exit at once. */
   | 'end';
 
 /** From the thread. */
 export type ThreadReport =
   | { readonly type: 'ready' }
   | { readonly type: 'looked' }
-  /** It cannot start, or not go on. */
+  /** The node could not start, or has failed. */
   | { readonly type: 'failed'; readonly code: string | undefined; readonly message: string };

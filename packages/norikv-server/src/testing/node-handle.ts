@@ -1,11 +1,11 @@
-// One life of a node of a test cluster, as the process of the test sees it: a thread that runs node-thread.ts.
+// Controls the thread of one test node, from its start to its exit. The thread runs node-thread.ts.
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
 import type { ThreadCommand, ThreadData, ThreadReport } from './messages.js';
 import { TestClusterError } from './test-cluster-error.js';
 
-/** Beside this module once it is built; in the build's folder while it is not. */
+/** The thread's script is beside this module in a build, and in dist/ when this module runs from source. */
 const threadFile = (): string => {
   const places = ['./test-node.cjs', '../../dist/test-node.cjs'].map((place) =>
     fileURLToPath(new URL(place, import.meta.url)),
@@ -14,18 +14,18 @@ const threadFile = (): string => {
 };
 
 /**
- * Instead of those of the process: hooks and loaders of a test would only hold a node up. Node takes the CommonJS modules of packages that have
- * both kinds then; ES modules take twice as long to load.
+ * Replaces the process's options, because the hooks and loaders of a test runner only slow a node down. The flag makes
+ * Node.js choose the CommonJS build of dual packages, which loads twice as fast.
  */
 const THREAD_OPTIONS = ['--no-experimental-require-module'];
 
-/** Longer than a thread needs to hear that it is to end, on any machine. */
+/** A thread that has not exited this long after the request is terminated. */
 const STUCK_MS = 10_000;
 
 export class NodeHandle {
   /** Resolves when the node serves. @throws TestClusterError `NODE_FAILED` */
   readonly ready: Promise<void>;
-  /** Resolves once the thread is gone, with the reason if it ended by itself. */
+  /** Resolves when the thread has exited, with an error if the exit was unexpected. */
   readonly ended: Promise<TestClusterError | undefined>;
   readonly #data: ThreadData;
   readonly #worker: Worker;
@@ -41,7 +41,8 @@ export class NodeHandle {
     let failure: TestClusterError | undefined;
     const fail = (why: string, code?: string) => {
       const cause = code === undefined ? undefined : Object.assign(new Error(why), { code });
-      failure ??= new TestClusterError('NODE_FAILED', `Node ${id} of the test cluster ended by itself: ${why}`, {
+      const message = `Node ${id} of the test cluster exited unexpectedly: ${why}`;
+      failure ??= new TestClusterError('NODE_FAILED', message, {
         cause,
       });
     };
@@ -64,7 +65,7 @@ export class NodeHandle {
         }
       }),
     );
-    const killed = new TestClusterError('NODE_FAILED', `Node ${id} of the test cluster was killed before it served.`);
+    const killed = new TestClusterError('NODE_FAILED', `Node ${id} of the test cluster was killed during startup.`);
     this.ready = this.#keepAlive(Promise.race([serves, this.ended.then((reason) => Promise.reject(reason ?? killed))]));
     this.ready.catch(() => {});
   }
@@ -73,7 +74,7 @@ export class NodeHandle {
     return this.#isWanted && !this.#hasEnded;
   }
 
-  /** Has the node take notice of the shared state. Resolves when it has, or has ended. */
+  /** Makes the node apply the shared state. Resolves when it has done so, or has exited. */
   async look(): Promise<void> {
     if (this.#hasEnded) return;
     const looked = new Promise<void>((resolve) => this.#looking.push(resolve));
@@ -81,11 +82,11 @@ export class NodeHandle {
     await this.#keepAlive(looked);
   }
 
-  /** Ends it at once, whatever it is doing. */
+  /** Ends the thread without a shutdown. */
   async kill(): Promise<void> {
     this.#isWanted = false;
     if (this.#hasEnded) return;
-    // It ends itself: Node can end the whole process when a thread is terminated while it takes datagrams.
+    // The thread exits by itself: Node.js can abort the process if a thread is terminated while receiving datagrams.
     this.#worker.postMessage('end' satisfies ThreadCommand);
     const { shared, index } = this.#data;
     Atomics.store(shared.paused, index, 0);
@@ -95,7 +96,7 @@ export class NodeHandle {
     clearTimeout(stuck);
   }
 
-  /** A test that forgets its cluster must be able to end: a thread keeps the process alive only while something is awaited of it. */
+  /** The thread keeps the process alive only during `work`, so that a test which forgets its cluster can exit. */
   async #keepAlive<T>(work: Promise<T>): Promise<T> {
     if (this.#awaited++ === 0) this.#worker.ref();
     try {

@@ -1,5 +1,5 @@
-// Entry of the thread of one node of a test cluster: starts the node, and does to it what the test asks for. The end of the thread is to the
-// node what SIGKILL is to a process.
+// The thread of one test node. Starts the node and injects the faults that the test requests. Exiting the thread has
+// the effect of SIGKILL on a process.
 import { parentPort, workerData } from 'node:worker_threads';
 import { type Clock, systemClock } from 'nori-io';
 import { inlineExecutor } from 'nori-lsm';
@@ -31,12 +31,12 @@ port.on('message', (command: ThreadCommand) => {
   ways.look();
   tell({ type: 'looked' });
   if (Atomics.load(shared.paused, index) === 0) return;
-  // Nothing of this thread moves: systems go on accepting connections and bytes for it, as for a process that is stopped.
+  // Block the whole thread. The kernel keeps accepting connections and bytes, as for a process after SIGSTOP.
   while (Atomics.load(shared.paused, index) === 1) Atomics.wait(shared.paused, index, 1);
   ways.look();
 });
 
-/** Only the wall clock is ahead, by which keys expire: elections and timeouts go by the other one. */
+/** Only the wall clock, which expires keys, is advanced. Elections and timeouts use the monotonic clock. */
 const clock: Clock = { ...systemClock, now: () => systemClock.now() + Number(Atomics.load(shared.aheadMs, 0)) };
 
 const fail = (error: unknown) => {
@@ -44,7 +44,7 @@ const fail = (error: unknown) => {
   tell({ type: 'failed', code, message });
 };
 
-/** The cluster is founded before it starts: nodes that look for each other first take as long as all the rest. */
+/** Writes the cluster identity in advance. Bootstrapping by discovery would double the startup time. */
 const found = async (): Promise<void> => {
   const { dataDir: dir, nodeId } = config;
   const { identity, saveIdentity, lock } = await openDataDir({ fs, dir, nodeId, nowMs: clock.now() });

@@ -1,23 +1,23 @@
-// The network between the nodes of a test cluster, as one node's thread sees it: what it sends to nodes on the other side of a partition gets
-// lost without a word. Each node does so for the connections that it dials and the datagrams that it sends, which together are all there is.
+// Simulates a network partition inside one node's thread. Each node blocks the connections that it dials and the
+// datagrams that it sends, which together cover all traffic.
 //
-// As on a real network, connections stand: what was written to them waits, arrives when the partition is healed in time, and is lost when one
-// side gives the connection up. The parts of a node open their sockets themselves, so these are held where Node opens them, in this thread alone.
+// As on a real network, connections stay open: written data is delivered if the partition heals in time, and lost if
+// one side closes first. A node's components open their own sockets, so this module patches the socket prototypes, in
+// this thread only.
 import { Socket as UdpSocket } from 'node:dgram';
 import { subscribe } from 'node:diagnostics_channel';
 import { Socket } from 'node:net';
 
-/** Ways to other nodes. */
 export interface Ways {
-  /** Opens and cuts what has changed. */
+  /** Blocks or unblocks connections according to the current partition. */
   look(): void;
   /** Stops receiving. Node aborts the process if datagrams or HTTP/2 frames reach a thread that is exiting. */
   end(): void;
 }
 
-/** @param isCut whether nothing gets through to a port of this machine now */
+/** @param isCut whether a local port is currently on the other side of the partition */
 export const watchWays = (isCut: (port: number) => boolean): Ways => {
-  /** Connections to ports that could be cut, and whether they are held. */
+  /** Outgoing connections, and whether each is blocked. */
   const connections = new Map<Socket, { readonly port: number; isHeld: boolean; dial: (() => void) | undefined }>();
 
   const { connect } = Socket.prototype;
@@ -76,7 +76,7 @@ export const watchWays = (isCut: (port: number) => boolean): Ways => {
   };
 };
 
-/** Of the arguments of `connect`, which come as a list of their own from `net.connect`. */
+/** Extracts the port from the arguments of `connect`. `net.connect` passes them as a nested array. */
 const portOf = ([first]: readonly unknown[]): number | undefined => {
   const options = Array.isArray(first) ? first[0] : first;
   const port = typeof options === 'object' ? (options as { readonly port?: unknown } | null)?.port : options;

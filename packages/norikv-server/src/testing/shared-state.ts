@@ -1,12 +1,10 @@
-// What the threads of a test cluster share, so that a change holds for all nodes at once, also for one that stands still.
-
-/** See the top of this file. It can be sent to threads: what it is made of is shared, not copied. */
+/** State in shared memory, so that a change applies to all node threads at once, including paused ones. */
 export interface SharedState {
-  /** One number: by how many milliseconds the wall clock of all nodes is ahead. */
+  /** One element: the offset of every node's wall clock. */
   readonly aheadMs: BigInt64Array;
-  /** Of each node: 1 while it stands still. */
+  /** Per node: 1 while it is paused. */
   readonly paused: Int32Array;
-  /** Of each node: on which side of a partition it is. */
+  /** Per node: its side of the partition. */
   readonly sides: Int32Array;
 }
 

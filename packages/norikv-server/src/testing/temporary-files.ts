@@ -1,5 +1,5 @@
-// The file system of a node of a test cluster. What it writes has to outlive its thread, and not the machine: nothing is synced, which saves some
-// forty waits for the disk at a start.
+// The file system of a test node. Its data must survive the thread but not the machine, so nothing is synced. That
+// saves about forty fsyncs at startup.
 import { type File, type FileSystem, nodeFileSystem, type OpenMode } from 'nori-io';
 
 const withoutSync = (file: File): File => Object.assign(file, { datasync: async () => {}, datasyncSync: () => {} });
@@ -10,6 +10,6 @@ export const temporaryFiles: FileSystem = {
   open: async (path, mode) => withoutSync(await nodeFileSystem.open(path, modeOf(mode))),
   openSync: (path, mode) => withoutSync(nodeFileSystem.openSync(path, modeOf(mode))),
   syncDir: async () => {},
-  // Nobody else knows the directory, and the thread of a node that was killed has left its lock behind.
+  // The directory is private, and a killed thread would leave its lock behind.
   lock: async () => ({ release: async () => {} }),
 };

@@ -1,14 +1,13 @@
-// What goes wrong with a test cluster.
-
 /** Codes of {@link TestClusterError}. */
 export type TestClusterErrorCode =
   | 'INVALID_ARGUMENT'
-  /** What was asked for needs a node that runs. */
+  /** The operation needs a running node. */
   | 'NODE_NOT_RUNNING'
-  /** A node cannot start, or ended by itself. */
+  /** A node could not start, or exited unexpectedly. */
   | 'NODE_FAILED'
   | 'CLOSED';
 
+/** An error of {@link TestCluster} or {@link startTestCluster}. */
 export class TestClusterError extends Error {
   override readonly name = 'TestClusterError';
 

@@ -1,5 +1,3 @@
-// A cluster for tests of programs that use NoriKV: real nodes, each in a thread of its own, on loopback ports that any client can use. Their
-// data are in a temporary directory, as written: what a killed node had written is there when it comes back.
 import { randomBytes } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -15,26 +13,26 @@ import { testConfig } from './test-config.js';
 
 /** Options of {@link startTestCluster}. */
 export interface TestClusterOptions {
-  /** How many nodes, 1 to 9. Default: 3. */
+  /** The number of nodes, 1 to 9. Default: 3. */
   readonly nodes?: number;
 }
 
 const NODES_MAX = 9;
-/** Somebody may take a port between the look at it and the start of its node. */
+/** Another process may take a port between the check and the node's start. */
 const START_TRIES = 3;
-/** Directories of clusters that nobody has closed yet. */
+/** Directories of open clusters, which are removed when the process exits. */
 const directories = new Set<string>();
 const removeDirectories = () => {
   for (const dir of directories) rmSync(dir, { recursive: true, force: true, maxRetries: 3 });
 };
 
 /**
- * Starts a cluster of real nodes in this process. Resolves when all of them serve.
+ * Starts a cluster of real nodes in this process. Resolves when all nodes are ready.
  * @throws TestClusterError
  */
 export const startTestCluster = async ({ nodes = 3 }: TestClusterOptions = {}): Promise<TestCluster> => {
   if (!Number.isInteger(nodes) || nodes < 1 || nodes > NODES_MAX) {
-    throw new TestClusterError('INVALID_ARGUMENT', `nodes is ${String(nodes)}: give a number from 1 to ${NODES_MAX}.`);
+    throw new TestClusterError('INVALID_ARGUMENT', `nodes must be from 1 to ${NODES_MAX}, but is ${String(nodes)}.`);
   }
   for (let tries = 1; ; tries++) {
     try {
@@ -54,9 +52,13 @@ const portsOf = async (nodes: number): Promise<readonly NodePorts[]> => {
   });
 };
 
-/** A running cluster. Nodes are named `n1`, `n2`, …; all that is done to them is done once the promise resolves. */
+/**
+ * A cluster for testing programs that use NoriKV. Each node runs in its own thread, listens on loopback ports and keeps
+ * its data in a temporary directory. Nodes are named `n1`, `n2` and so on. A fault is in effect once the method's
+ * promise resolves. Every shard has its own Raft group, unlike in a default cluster.
+ */
 export class TestCluster {
-  /** `host:port` of all nodes, for clients. They stay the same when a node comes back. */
+  /** The client address (`host:port`) of each node. It does not change when the node restarts. */
   readonly endpoints: readonly string[];
   /** `http://host:port` of all nodes: REST, metrics and the dashboard. */
   readonly httpEndpoints: readonly string[];
@@ -91,37 +93,37 @@ export class TestCluster {
     }
   }
 
-  /** A client of all nodes. It ends with the cluster. */
+  /** A client connected to all nodes. It is closed with the cluster. */
   get client(): NoriClient {
     return this.#client!;
   }
 
-  /** Ends a node as SIGKILL ends a process. Its data stay. */
+  /** Ends a node as SIGKILL would. Its data is kept. */
   async kill(id: string): Promise<void> {
     await this.#nodes[this.#indexOf(id)]!.kill();
   }
 
-  /** Starts a node again with its data, after a kill if it runs. Resolves when it serves. */
+  /** Restarts a node with its data, killing it first if it is running. Resolves when it is ready. */
   async restart(id: string): Promise<void> {
     const index = this.#indexOf(id);
     await this.#nodes[index]!.kill();
     await this.#startNode(index);
   }
 
-  /** Has a node stand still, as SIGSTOP does with a process: connections to it stand, and nothing is answered. */
+  /** Freezes a node as SIGSTOP would. Its connections stay open, but it does not respond. */
   async pause(id: string): Promise<void> {
     const index = this.#indexOf(id);
     const node = this.#nodes[index]!;
     if (!node.isRunning) {
       throw new TestClusterError(
         'NODE_NOT_RUNNING',
-        `${id} cannot be paused: it does not run. Call restart('${id}') first.`,
+        `${id} cannot be paused because it is not running. Call restart('${id}') first.`,
       );
     }
     if (Atomics.exchange(this.#shared.paused, index, 1) === 0) await node.look();
   }
 
-  /** Has a paused node go on where it was. */
+  /** Resumes a paused node. */
   async resume(id: string): Promise<void> {
     const index = this.#indexOf(id);
     if (Atomics.exchange(this.#shared.paused, index, 0) === 0) return;
@@ -130,8 +132,8 @@ export class TestCluster {
   }
 
   /**
-   * Cuts these nodes off from the others, but not from each other: what is sent between the two sides gets lost. Clients reach all nodes. A
-   * further partition takes the place of the one before.
+   * Separates these nodes from the others. Nodes on the same side can still communicate, and clients can reach all
+   * nodes. Replaces any earlier partition.
    */
   async partition(ids: readonly string[]): Promise<void> {
     const cutOff = new Set(ids.map((id) => this.#indexOf(id)));
@@ -144,19 +146,16 @@ export class TestCluster {
     await this.#setSides(() => 0);
   }
 
-  /** Sets the clocks of all nodes forward, at once: keys expire that would have expired by then. Elections and timeouts go on as before. */
+  /** Advances the wall clock of all nodes at once, which expires keys. Elections and timeouts are not affected. */
   advanceTime(ms: number): void {
     this.#assertOpen();
     if (!Number.isSafeInteger(ms) || ms < 0) {
-      throw new TestClusterError(
-        'INVALID_ARGUMENT',
-        `ms is ${String(ms)}: give a whole number of milliseconds, 0 or more.`,
-      );
+      throw new TestClusterError('INVALID_ARGUMENT', `ms must be a non-negative integer, but is ${String(ms)}.`);
     }
     Atomics.add(this.#shared.aheadMs, 0, BigInt(ms));
   }
 
-  /** Ends the client and all nodes, and removes their data. Idempotent. */
+  /** Closes the client, stops all nodes and removes their data. Idempotent. */
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
@@ -187,7 +186,7 @@ export class TestCluster {
     await node.ready;
   }
 
-  /** Of all nodes; those that stand still take notice when they go on. */
+  /** Paused nodes apply the change when they resume. */
   async #setSides(sideOf: (index: number) => number): Promise<void> {
     const { sides, paused } = this.#shared;
     for (const index of this.#nodes.keys()) Atomics.store(sides, index, sideOf(index));

@@ -1,4 +1,4 @@
-// The settings of a node of a test cluster. Written out instead of loaded: each thread would need its own copy of what checks them.
+// The configuration of a test node. It is written out because every thread would otherwise load the validator.
 import type { NodeConfig } from '../config/node-config.js';
 import { HOST } from './free-ports.js';
 import type { NodePorts } from './messages.js';
@@ -33,7 +33,7 @@ export const testConfig = (ports: readonly NodePorts[], index: number, nodeId: s
     blockCacheBytes: 16 * MIB,
     logSegmentBytes: 16 * MIB,
     ballastBytes: 0,
-    // What was written is there after the end of a thread, as after that of a process, whether it was synced or not.
+    // Unsynced data survives the end of a thread, as it survives the end of a process.
     fsync: 'os',
     allowedHosts: [],
   };

@@ -11,8 +11,8 @@ import {
 } from '../../src/cli/arguments.js';
 import { parseMix } from '../../src/cli/bench/plan.js';
 
-describe('what the command line takes', () => {
-  test('times in several units', () => {
+describe('accepts', () => {
+  test('durations in several units', () => {
     const times = ['500', '500ms', '30s', '5m', '2h', '1d', '1.5s'].map((text) => parseDurationMs('--ttl', text));
     expect(times).toEqual([500, 500, 30_000, 300_000, 7_200_000, 86_400_000, 1500]);
   });
@@ -26,23 +26,23 @@ describe('what the command line takes', () => {
     expect(parseEndpoints('http://a:1/, HTTP://[::1]:2')).toEqual(['a:1', '[::1]:2']);
   });
 
-  test('with white space that nobody sees, and words in any case', () => {
+  test('invisible white space, and words in any case', () => {
     expect(parseEndpoints('\ufeffa:1,\u00a0b:2\r\n')).toEqual(['a:1', 'b:2']);
     expect(parseInteger('--limit', ' 7\r', 1, 10)).toBe(7);
     expect(parseChoice('-o', 'JSON ', ['json', 'table'])).toBe('json');
     expect(parsePath('--data-dir', './data\r')).toBe('./data');
   });
 
-  test('shares of operations, as weights of any size', () => {
+  test('operation weights of any size', () => {
     expect(parseMix('put=50,get=50')).toEqual({ put: 0.5, get: 0.5 });
     expect(parseMix('get=3, put=1')).toEqual({ put: 0.25, get: 0.75 });
     expect(parseMix('put=1')).toEqual({ put: 1, get: 0 });
   });
 });
 
-describe('what it refuses, naming the option and what is allowed', () => {
+describe('rejects with the option and the allowed values', () => {
   const cases: [() => unknown, RegExp][] = [
-    [() => parseDurationMs('--ttl', '-5'), /^--ttl: "-5" is not allowed; allowed: a time above zero/],
+    [() => parseDurationMs('--ttl', '-5'), /^--ttl: "-5" is not allowed; allowed: a positive duration/],
     [() => parseDurationMs('--ttl', '0'), /^--ttl/],
     [() => parseDurationMs('--ttl', '5y'), /^--ttl/],
     [() => parseDurationMs('--ttl', '99999999999999d'), /^--ttl/],

@@ -22,7 +22,7 @@ const PLAN: BenchPlan = {
   preload: true,
 };
 
-/** A clock on which a turn of the event loop takes a quarter of a millisecond, and time moves by itself. */
+/** A virtual clock that advances by itself. One event loop iteration takes 0.25 ms. */
 const movingClock = (): { clock: Clock; run<T>(work: Promise<T>): Promise<T> } => {
   const virtual = new VirtualClock();
   const clock: Clock = {
@@ -36,7 +36,7 @@ const movingClock = (): { clock: Clock; run<T>(work: Promise<T>): Promise<T> } =
     const settled = work.finally(() => {
       running = false;
     });
-    // A failure is the caller's, who sees it once time has moved on.
+    // The caller handles the rejection after the loop.
     settled.catch(() => undefined);
     while (running) await virtual.advanceAsync(50);
     return settled;
@@ -81,13 +81,13 @@ describe('a run', () => {
     expect([get?.misses, get?.errors]).toEqual([0, {}]);
   });
 
-  test('at a fixed rate counts the time an operation waited for its turn', async () => {
+  test('at a fixed rate includes queueing time in the latency', async () => {
     const { clock, run } = movingClock();
-    // Every operation started in the sixth second is answered at its end: the node stood still.
+    // The node stalls for one second.
     const { client } = fakeClient(clock, (now) => (now >= 6000 && now < 7000 ? 7000 - now : 1));
     const plan: BenchPlan = { ...PLAN, ratePerS: 100, callers: 1, preload: false, mix: { put: 1, get: 0 } };
     const { operations, unstarted } = await run(runBench(client, plan, quiet, clock));
-    // One operation hit the standstill, 100 waited behind it: a closed loop would have seen a single slow one.
+    // One operation hit the stall and 100 queued behind it. A closed loop would record a single slow one.
     expect(operations.put?.count).toBeCloseTo(1000, -1);
     expect(operations.put?.latencyMs.p50).toBeLessThan(2);
     expect(operations.put?.latencyMs.p95).toBeGreaterThan(300);
@@ -95,7 +95,7 @@ describe('a run', () => {
     expect(unstarted).toBe(0);
   });
 
-  test('at a rate that the node cannot keep says how many operations never started', async () => {
+  test('at a rate that the node cannot sustain counts the operations that never started', async () => {
     const { clock, run } = movingClock();
     const { client } = fakeClient(clock, () => 100);
     const plan: BenchPlan = { ...PLAN, ratePerS: 100, callers: 1, preload: false };
@@ -104,7 +104,7 @@ describe('a run', () => {
     expect(unstarted).toBeGreaterThan(900);
   });
 
-  test('counts errors by code and does not hammer a node that refuses', async () => {
+  test('counts errors by code and backs off', async () => {
     const { clock, run } = movingClock();
     const { client } = fakeClient(
       clock,
@@ -118,7 +118,7 @@ describe('a run', () => {
     expect(operations.put?.count).toBe(0);
   });
 
-  test('of no length only writes the keys', async () => {
+  test('of duration 0 only preloads the keys', async () => {
     const { clock, run } = movingClock();
     const { client, stored } = fakeClient(clock, () => 1);
     const report = await run(runBench(client, { ...PLAN, durationS: 0, keys: 2000 }, quiet, clock));
@@ -127,7 +127,7 @@ describe('a run', () => {
     expect(report.operations).toEqual({});
   });
 
-  test('waits with writing keys while the node is out of resources, and gives up on other errors', async () => {
+  test('retries RESOURCE_EXHAUSTED during the preload, and fails on other errors', async () => {
     const { clock, run } = movingClock();
     const busy = fakeClient(
       clock,
@@ -144,7 +144,7 @@ describe('a run', () => {
     await expect(run(runBench(broken.client, { ...PLAN, durationS: 0 }, quiet, clock))).rejects.toThrow('CORRUPTION');
   });
 
-  test('waits for a cluster that has just begun, and leaves nothing behind if told so', async () => {
+  test('waits for a quorum during the preload, and deletes its keys with --clean', async () => {
     const { clock, run } = movingClock();
     const young = fakeClient(
       clock,
@@ -218,7 +218,7 @@ describe('the operations', () => {
   });
 });
 
-test('the report names what a reader should not miss', () => {
+test('the report shows the preload, errors, unstarted operations and generator load', () => {
   const text = formatReport({
     plan: PLAN,
     preload: { keys: 100_000, seconds: 2, throughputPerS: 50_000 },
@@ -241,7 +241,7 @@ test('the report names what a reader should not miss', () => {
   expect(text).toContain('97 % of a core');
 });
 
-test('each rank has a key of its own, also with very many keys', () => {
+test('ranks map to keys without overflow for large key counts', () => {
   for (const [rank, keys] of [
     [5_000_001, 10_000_000],
     [99_999_999, 100_000_000],

@@ -6,7 +6,7 @@ import { obstacleOf } from '../../src/cli/decommission.js';
 const { ALIVE, SUSPECT, DEAD, LEFT } = NodeState;
 
 /**
- * @param leaving nodes that are to leave, n1 being 1
+ * @param leaving the nodes being decommissioned; 1 is n1
  * @param shards the nodes of each shard's replicas
  */
 const viewOf = (states: readonly NodeState[], leaving: readonly number[], shards: readonly number[][]): ClusterView =>
@@ -24,15 +24,15 @@ const SHARDS = [
   [2, 4, 1],
 ];
 
-describe('what keeps a leaving node', () => {
-  it('is nothing while its replicas can move, be it up or down', () => {
+describe('the obstacle to a decommission', () => {
+  it('is empty while the replicas can move, whether the node is up or down', () => {
     expect(obstacleOf(viewOf([ALIVE, ALIVE, ALIVE, ALIVE, SUSPECT], [2], SHARDS), 'n2')).toBe('');
     expect(obstacleOf(viewOf([ALIVE, DEAD, ALIVE, ALIVE, ALIVE], [2], SHARDS), 'n2')).toBe('');
   });
 
-  it('is another node that is down and may come back', () => {
+  it('is another node that is down and may return', () => {
     const view = viewOf([ALIVE, DEAD, LEFT, ALIVE, ALIVE], [2], SHARDS);
-    expect(obstacleOf(view, 'n2')).toContain('start n3 again, or decommission');
+    expect(obstacleOf(view, 'n2')).toContain('restart or decommission n3');
   });
 
   it('is not a node that is down and has no replicas', () => {
@@ -40,8 +40,8 @@ describe('what keeps a leaving node', () => {
     expect(obstacleOf(view, 'n2')).toBe('');
   });
 
-  it('is that too many replicas of its shards are lost', () => {
+  it('is a lost quorum', () => {
     const view = viewOf([ALIVE, DEAD, DEAD, ALIVE, ALIVE], [2, 3], SHARDS);
-    expect(obstacleOf(view, 'n2')).toBe('; 2 of them cannot leave before more nodes are back: n2, n3');
+    expect(obstacleOf(view, 'n2')).toMatch(/^; 2 shards have no quorum .*: n2, n3$/);
   });
 });

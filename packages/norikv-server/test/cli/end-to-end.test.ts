@@ -56,7 +56,7 @@ describe('commands', () => {
     expect(await run('delete', 'user:42')).toMatchObject({ code: 3, text: '' });
   });
 
-  test('an empty value and one of arbitrary bytes come back as they went in', async () => {
+  test('empty and binary values round-trip', async () => {
     expect((await run('put', 'empty', '')).code).toBe(0);
     expect(await run('get', 'empty')).toMatchObject({ code: 0, text: '\n' });
     const input = Uint8Array.from({ length: 100_000 }, (_, at) => (at * 31) % 256);
@@ -66,7 +66,7 @@ describe('commands', () => {
     expect(stdout.equals(Buffer.concat([input, Buffer.from('\n')]))).toBe(true);
   });
 
-  test('conditions hold or fail with the code of the protocol', async () => {
+  test('conditional writes fail with the error code of the protocol', async () => {
     const { version } = JSON.parse((await run('put', 'cas', '1', '-o', 'json')).text);
     const current = `${version.term}.${version.index}`;
     expect(await run('put', 'cas', '2', '--if-absent')).toMatchObject({
@@ -82,7 +82,7 @@ describe('commands', () => {
     expect((await run('get', 'cas', '--consistency', 'linearizable')).text).toBe('2\n');
   });
 
-  test('a key with a time to live goes away', async () => {
+  test('a key with a TTL expires', async () => {
     expect((await run('put', 'brief', 'x', '--ttl', '1ms')).code).toBe(0);
     expect((await run('get', 'brief')).code).toBe(3);
     expect((await run('put', 'lasting', 'x', '--ttl', '1h')).code).toBe(0);
@@ -106,7 +106,7 @@ describe('commands', () => {
     expect(JSON.parse((await run('scan', '--prefix', 'none:', '-o', 'json')).text)).toEqual([]);
   });
 
-  test('get --raw gives the bytes of a value, and no more', async () => {
+  test('get --raw prints exactly the value', async () => {
     const bytes = Buffer.from([0, 10, 255, 13, 10]);
     await norikv(['put', 'raw', '-'], { env: { NORIKV_ENDPOINTS: node.rpc }, input: bytes });
     expect((await run('get', 'raw', '--raw')).stdout).toEqual(bytes);
@@ -129,7 +129,7 @@ describe('commands', () => {
     await client.close();
   });
 
-  test('a prefix that is empty by mistake deletes nothing', async () => {
+  test('an empty prefix deletes nothing', async () => {
     await run('put', 'survivor', 'x');
     for (const args of [['--prefix', ''], [], ['survivor', '--prefix', 'a'], ['--all', '--if-version', '1.1']]) {
       expect((await run('delete', ...args)).code, args.join(' ')).toBe(2);
@@ -137,7 +137,7 @@ describe('commands', () => {
     expect((await run('get', 'survivor')).code).toBe(0);
   });
 
-  test('scan ends quietly when its reader has seen enough', async () => {
+  test('scan exits quietly when its stdout is closed', async () => {
     const value = 'x'.repeat(100_000);
     const db = await NoriClient.connect({ endpoints: [node.rpc] });
     for (let at = 0; at < 20; at++) await db.put(`cut:${at}`, value);
@@ -145,7 +145,7 @@ describe('commands', () => {
     expect(await norikvCutOff(['scan', '--prefix', 'cut:', '--endpoints', node.rpc])).toEqual({ code: 0, stderr: '' });
   });
 
-  test('a result that does not fit its file is a failure', async () => {
+  test('a truncated write to the output file fails the command', async () => {
     const input = new Uint8Array(40_000).fill(120);
     await norikv(['put', 'long:1', '-'], { env: { NORIKV_ENDPOINTS: node.rpc }, input });
     await withDirectory(async (dir) => {
@@ -159,7 +159,7 @@ describe('commands', () => {
     });
   });
 
-  test('input without end is not waited for', async () => {
+  test('put rejects endless input without waiting for its end', async () => {
     const options = { env: { NORIKV_ENDPOINTS: node.rpc }, input: new Uint8Array(2 * 1024 * 1024), isEndless: true };
     expect(await norikv(['put', 'endless', '-'], options)).toMatchObject({
       code: 1,
@@ -167,7 +167,7 @@ describe('commands', () => {
     });
   });
 
-  test('get answers as JSON and as a table, found or not', async () => {
+  test('get prints JSON and tables, for present and missing keys', async () => {
     await run('put', 'shown', 'héllo');
     expect(JSON.parse((await run('get', 'shown', '-o', 'json')).text)).toMatchObject({
       key: 'shown',
@@ -179,7 +179,7 @@ describe('commands', () => {
     expect([absent.code, JSON.parse(absent.text)]).toEqual([3, { key: 'not shown', found: false }]);
   });
 
-  test('limits are told with their size', async () => {
+  test('size errors state the limit', async () => {
     expect(await run('put', '', 'x')).toMatchObject({
       code: 1,
       stderr: expect.stringMatching(/^norikv: INVALID_ARGUMENT: .*key/i),
@@ -196,7 +196,7 @@ describe('commands', () => {
     });
   });
 
-  test('status tells the state of each endpoint', async () => {
+  test('status shows the state of each endpoint', async () => {
     expect((await run('status')).text).toMatch(/^node +n1\nendpoint +127\.0\.0\.1:\d+\nstate +ready\n/);
     const [status] = JSON.parse((await run('status', '-o', 'json')).text);
     expect(status).toMatchObject({ endpoint: node.rpc, nodeId: 'n1', ready: true, shardCount: 1024 });
@@ -204,7 +204,7 @@ describe('commands', () => {
     expect((await run('status', '-o', 'table')).text).toMatch(/^ENDPOINT .*\n127\.0\.0\.1:\d+ +n1 +ready /);
   });
 
-  test('bench of no length writes the keys, whatever the mix', async () => {
+  test('bench of duration 0 preloads the keys, whatever the mix', async () => {
     const flags = ['--mix', 'put=1', '--duration-s', '0', '--keys', '3', '--value-bytes', '1', '--key-prefix', 'only:'];
     expect((await run('bench', ...flags)).text).toMatch(/^wrote 3 keys /);
     expect((await run('scan', '--prefix', 'only:')).text.match(/only:/g)).toHaveLength(3);
@@ -227,14 +227,14 @@ describe('commands', () => {
   });
 });
 
-/** A command line of the README, and what follows it. */
+/** A command line of docs/cli.md, and its output. */
 interface Example {
   readonly args: string[];
   readonly answer: string;
 }
 
 const readmeExamples = async (): Promise<Example[]> => {
-  const text = await readFile(new URL('../../README.md', import.meta.url), 'utf8');
+  const text = await readFile(new URL('../../../../docs/cli.md', import.meta.url), 'utf8');
   const block = text.split('```console\n')[1]?.split('```')[0] ?? '';
   return block
     .split(/^\$ norikv /m)
@@ -245,7 +245,7 @@ const readmeExamples = async (): Promise<Example[]> => {
     });
 };
 
-test('the commands of the README answer as it says', async () => {
+test('the example session of docs/cli.md prints what the page shows', async () => {
   const examples = await readmeExamples();
   expect(examples.length).toBeGreaterThan(5);
   await withDirectory(async (dir) => {
@@ -259,7 +259,7 @@ test('the commands of the README answer as it says', async () => {
 });
 
 describe('start', () => {
-  test('ends when the process that started it was gone before it could listen for that', async ({ onTestFinished }) => {
+  test('exits if its parent disconnected during startup', async ({ onTestFinished }) => {
     await withDirectory(async (dir) => {
       const ports = ['--rpc-addr', '127.0.0.1:0', '--http-addr', '127.0.0.1:0'];
       const node = spawn(ENTRY, ['start', '--data-dir', dir, ...ports], {
@@ -284,25 +284,22 @@ describe('start', () => {
     });
   });
 
-  test('takes the two SIGINT of one Ctrl-C below npm as one wish', async () => {
+  test('treats the two SIGINTs of one Ctrl-C under npm as one', async () => {
     await withDirectory(async (dir) => {
       const node = await NodeProcess.start(dir);
       expect(await node.end('SIGINT', 'SIGINT')).toBe(0);
     });
   });
 
-  test.skipIf(process.platform === 'win32')(
-    'ends in order when its terminal is closed, however often it is told',
-    async () => {
-      await withDirectory(async (dir) => {
-        const node = await NodeProcess.start(dir, ['--log-format', 'json']);
-        expect(await node.end('SIGUSR2', 'SIGHUP', 'SIGHUP')).toBe(0);
-        expect(node.stderr).toContain('"Stopped"');
-      });
-    },
-  );
+  test.skipIf(process.platform === 'win32')('shuts down gracefully on repeated SIGHUP', async () => {
+    await withDirectory(async (dir) => {
+      const node = await NodeProcess.start(dir, ['--log-format', 'json']);
+      expect(await node.end('SIGUSR2', 'SIGHUP', 'SIGHUP')).toBe(0);
+      expect(node.stderr).toContain('"Stopped"');
+    });
+  });
 
-  test('goes on when nobody reads its stdout and stderr any more', async () => {
+  test('keeps running when its stdout and stderr are closed', async () => {
     await withDirectory(async (dir) => {
       const node = await NodeProcess.start(dir, ['--log-level', 'trace']);
       node.stopReading();
@@ -322,7 +319,7 @@ describe('start', () => {
     });
   });
 
-  test('refuses a path that is no directory', async () => {
+  test('rejects a data directory that is a file', async () => {
     await withDirectory(async (dir) => {
       const file = join(dir, 'file');
       await writeFile(file, '');
@@ -347,13 +344,13 @@ describe('start', () => {
       server.close();
     });
 
-    test('a local cluster says so, also with an empty NORIKV_LOG_LEVEL', async () => {
+    test('a local cluster reports it, also with an empty NORIKV_LOG_LEVEL', async () => {
       await withDirectory(async (dir) => {
         const args = ['cluster', '--nodes', '1', '--base-port', String(port), '--data-dir', dir];
         const { code, stderr } = await norikv(args, { env: { NORIKV_LOG_LEVEL: '' } });
         expect(code).toBe(1);
         expect(stderr.trimEnd().split('\n').at(-1)).toMatch(
-          /^norikv: NODE_FAILED: .*SERVER_PORT_IN_USE.*; stop it or choose other ports with --base-port$/,
+          /^norikv: NODE_FAILED: .*SERVER_PORT_IN_USE.*--base-port\)$/,
         );
       });
     });
@@ -363,7 +360,7 @@ describe('start', () => {
         await withDirectory(async (dir) => {
           const { code, text, stderr } = await startFailure(dir, [flag, `127.0.0.1:${port}`]);
           expect([code, text]).toEqual([1, '']);
-          // What the log says of the steps before comes first.
+          // Log lines precede the error.
           const line = stderr.trimEnd().split('\n').at(-1);
           expect(line).toMatch(/^norikv: SERVER_PORT_IN_USE: /);
           expect(line).toContain(String(port));

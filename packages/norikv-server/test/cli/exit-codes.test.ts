@@ -1,11 +1,11 @@
-// The manual says how each refused start ends; service managers are set up by it.
+// Service managers are configured from the documented exit codes.
 import { readFile } from 'node:fs/promises';
 import { expect, test } from 'vitest';
 import { EXIT, STARTUP_EXIT } from '../../src/cli/failure.js';
 
 const MANUAL = new URL('../../../../docs/operations/troubleshooting.md', import.meta.url);
 
-test('docs/operations/troubleshooting.md has each code of a refused start with its exit code', async () => {
+test('docs/operations/troubleshooting.md lists each startup error with its exit code', async () => {
   const table = (await readFile(MANUAL, 'utf8')).split('<!-- startup errors -->')[1]!.split('<!--')[0]!;
   const rows = [...table.matchAll(/^\| `(\w+)` \| (\d) \|/gm)].map(([, code, exit]) => [code, Number(exit)]);
   expect(Object.fromEntries(rows)).toEqual(STARTUP_EXIT);

@@ -1,4 +1,4 @@
-// How the command becomes the process of a node.
+// How the command re-executes itself with the memory options of a node.
 import { execFile } from 'node:child_process';
 import { mkdtemp, readFile, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -10,21 +10,18 @@ import { ENTRY, NodeProcess, norikv, withDirectory } from './norikv.js';
 const run = promisify(execFile);
 const canBecomeAnother = process.platform === 'linux' && 'execve' in process;
 
-test.skipIf(!canBecomeAnother)(
-  'a node is the process that was started, with large pages and room for bursts',
-  async () => {
-    await withDirectory(async (dir) => {
-      const node = await NodeProcess.start(dir);
-      expect(node.ready.pid).toBe(String(node.pid));
-      const environment = await readFile(`/proc/${node.pid}/environ`, 'utf8');
-      expect(environment.split('\0')).toContain('GLIBC_TUNABLES=glibc.malloc.hugetlb=1');
-      expect(await readFile(`/proc/${node.pid}/cmdline`, 'utf8')).toContain('--max-semi-space-size=32\0');
-      expect(await node.end('SIGTERM')).toBe(0);
-    });
-  },
-);
+test.skipIf(!canBecomeAnother)('a node keeps its PID and gets huge pages and a larger young generation', async () => {
+  await withDirectory(async (dir) => {
+    const node = await NodeProcess.start(dir);
+    expect(node.ready.pid).toBe(String(node.pid));
+    const environment = await readFile(`/proc/${node.pid}/environ`, 'utf8');
+    expect(environment.split('\0')).toContain('GLIBC_TUNABLES=glibc.malloc.hugetlb=1');
+    expect(await readFile(`/proc/${node.pid}/cmdline`, 'utf8')).toContain('--max-semi-space-size=32\0');
+    expect(await node.end('SIGTERM')).toBe(0);
+  });
+});
 
-test.skipIf(process.platform === 'win32')('a node under nohup stays when the terminal is closed', async () => {
+test.skipIf(process.platform === 'win32')('a node under nohup ignores SIGHUP', async () => {
   await withDirectory(async (dir) => {
     const node = await NodeProcess.start(dir, [], ['bash', '-c', 'nohup "$@"', 'bash']);
     node.signal('SIGHUP');
@@ -44,7 +41,7 @@ test.skipIf(process.platform === 'win32')('the command needs no shell', async ()
   }
 });
 
-test('a node opens ./data if only that holds the data of one, else ./norikv-data', async () => {
+test('the default data directory is ./data if only that holds a node, else ./norikv-data', async () => {
   await withDirectory(async (dir) => {
     const dataDir = async (): Promise<string> => {
       const { stdout } = await run(ENTRY, ['config', 'print', '-o', 'json'], { cwd: dir });

@@ -1,4 +1,4 @@
-// Runs the norikv command as users do: the published entry point, in a process of its own. Needs the package built.
+// Runs the published entry point of the norikv command in a child process. Needs a built package.
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url';
 /** The published entry point. */
 export const ENTRY = fileURLToPath(new URL('../../bin/norikv.js', import.meta.url));
 
-/** The environment of commands: nothing of the caller's NORIKV_* variables. */
+/** The environment for commands, without the caller's NORIKV_* variables. */
 const environment = (extra: Readonly<Record<string, string>>): NodeJS.ProcessEnv => ({
   ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('NORIKV_'))),
   ...extra,
@@ -37,9 +37,9 @@ export interface Finished {
 export interface RunOptions {
   readonly env?: Readonly<Record<string, string>>;
   readonly input?: Uint8Array;
-  /** More input could follow: it never ends. */
+  /** Leaves stdin open after the input. */
   readonly isEndless?: boolean;
-  /** Where stdout goes instead: a file that cannot have more than 16 KiB. */
+  /** Redirects stdout to this file, which is limited to 16 KiB. */
   readonly smallFile?: string;
 }
 
@@ -91,7 +91,7 @@ export class NodeProcess {
     });
   }
 
-  /** Starts a node on free ports and waits for its ready line. @param by a command that becomes the node, such as nohup */
+  /** Starts a node on free ports and waits for its ready line. @param by a wrapper command, such as nohup */
   static async start(dataDir: string, flags: readonly string[] = [], by: readonly string[] = []): Promise<NodeProcess> {
     const ports = ['--rpc-addr', '127.0.0.1:0', '--http-addr', '127.0.0.1:0'];
     const node = new NodeProcess(launch(['start', '--data-dir', dataDir, ...ports, ...flags], {}, by));

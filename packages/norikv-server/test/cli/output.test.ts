@@ -21,13 +21,13 @@ test('bytes are text in JSON where they are UTF-8, base64 otherwise', () => {
   expect(bytesField('value', Uint8Array.of(0xff, 0))).toEqual({ valueBase64: '/wA=' });
 });
 
-test('cells of tables hold no control characters and end', () => {
+test('table cells escape control characters and are truncated', () => {
   expect(bytesCell(new TextEncoder().encode('a\n\tb'))).toBe('a\\n\\tb');
   expect(bytesCell(new TextEncoder().encode('x'.repeat(100)))).toHaveLength(60);
   expect(bytesCell(new TextEncoder().encode('a\u007f\u009b2J'))).toBe('a\\u007f\\u009b2J');
 });
 
-test('cells of tables show long text as text, wherever its characters end', () => {
+test('truncating a table cell does not split a UTF-8 sequence', () => {
   for (const start of ['', 'x', 'xx']) {
     expect(bytesCell(new TextEncoder().encode(start + '€'.repeat(100)))).toBe(
       `${start}${'€'.repeat(57 - start.length)}...`,
@@ -35,7 +35,7 @@ test('cells of tables show long text as text, wherever its characters end', () =
   }
 });
 
-test('versions are written as they are read', () => {
+test('versions are formatted as TERM.INDEX', () => {
   expect(formatVersion({ term: 1, index: 42 })).toBe('1.42');
 });
 

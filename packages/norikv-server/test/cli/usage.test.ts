@@ -1,11 +1,20 @@
-// What the command answers without a node: help, wrong usage, wrong configuration. Runs the built command.
+// The built command without a node: help, usage errors and configuration errors.
 import { writeFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { norikv, withDirectory } from './norikv.js';
 
-describe('wrong usage ends with exit code 2, one line on stderr and nothing on stdout', () => {
+/** The address of a server that has been stopped. */
+const deadEndpoint = async (): Promise<string> => {
+  const server = createServer();
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+  const { port } = server.address() as { port: number };
+  await new Promise((resolve) => server.close(resolve));
+  return `127.0.0.1:${port}`;
+};
+
+describe('a usage error exits with 2, one line on stderr and nothing on stdout', () => {
   const cases: [args: string[], message: RegExp][] = [
     [[], /^norikv: USAGE: a command is missing/],
     [['frobnicate'], /^norikv: USAGE: unknown command 'frobnicate'/],
@@ -19,31 +28,31 @@ describe('wrong usage ends with exit code 2, one line on stderr and nothing on s
     [['get', 'a', '--consistency', 'eventual'], /--consistency: "eventual" .*lease, linearizable, stale_ok$/],
     [
       ['get', 'a', '--consistency', 'stale_ok', '--max-staleness', 'old'],
-      /--max-staleness: "old" is not allowed; allowed: a time above zero/,
+      /--max-staleness: "old" is not allowed; allowed: a positive duration/,
     ],
-    [['get', 'a', '--max-staleness', '5s'], /--max-staleness goes with --consistency stale_ok only$/],
-    [['scan', '--max-staleness', '5s'], /--max-staleness goes with --consistency stale_ok only$/],
-    [['put', 'a', 'b', '--ttl', '-1'], /--ttl: "-1" is not allowed; allowed: a time above zero/],
+    [['get', 'a', '--max-staleness', '5s'], /--max-staleness requires --consistency stale_ok$/],
+    [['scan', '--max-staleness', '5s'], /--max-staleness requires --consistency stale_ok$/],
+    [['put', 'a', 'b', '--ttl', '-1'], /--ttl: "-1" is not allowed; allowed: a positive duration/],
     [['put', 'a', 'b', '--if-version', '7'], /--if-version: "7" .*TERM\.INDEX/],
-    [['put', 'a', 'b', '--if-version', '1.7', '--if-absent'], /exclude each other/],
+    [['put', 'a', 'b', '--if-version', '1.7', '--if-absent'], /are mutually exclusive/],
     [['scan', '--limit', '0'], /--limit: "0" is not allowed; allowed: a whole number/],
     [['status', '-o', 'xml'], /--output: "xml" is not allowed; allowed: plain, json, table/],
-    [['--endpoints', 'nowhere', 'status'], /--endpoints: "nowhere" is not allowed; allowed: HOST:PORT/],
+    [['--endpoints', 'nowhere', 'config', 'print'], /--endpoints: "nowhere" is not allowed; allowed: HOST:PORT/],
     [['bench', '--mix', 'delete=1'], /--mix: "delete=1" is not allowed/],
     [['start', '--rpc-adr', 'x'], /unknown option '--rpc-adr' \(Did you mean --rpc-addr\?\)/],
     [['start', '--rpc-addr', 'x'], /^norikv: INVALID_CONFIG: rpc-addr \(--rpc-addr\): "x" is not allowed/],
-    [['start', '--http-addr', '0.0.0.0:0'], /^norikv: INVALID_CONFIG: http-addr: .*--insecure$/],
+    [['config', 'print', '--http-addr', '0.0.0.0:0'], /^norikv: INVALID_CONFIG: http-addr: .*--insecure$/],
     [
-      ['start', '--join', '10.0.0.1:7449', '--expect', '3'],
-      /^norikv: INVALID_CONFIG: expect: 3 is not the number of nodes/,
+      ['config', 'print', '--join', '10.0.0.1:7449', '--expect', '3'],
+      /^norikv: INVALID_CONFIG: expect: 3 differs from the number of addresses/,
     ],
     [
       ['start', '--data-dir=~/kv'],
-      /^norikv: INVALID_CONFIG: data-dir .*name the whole path, or \.\/~ if you mean that$/,
+      /^norikv: INVALID_CONFIG: data-dir .*use the full path, or \.\/~ for a literal name$/,
     ],
     [
       ['cluster', '--data-dir=~/kv'],
-      /^norikv: USAGE: --data-dir: "~\/kv" .*name the whole path, or \.\/~ if you mean that$/,
+      /^norikv: USAGE: --data-dir: "~\/kv" .*use the full path, or \.\/~ for a literal name$/,
     ],
     [['cluster', '--nodes', '0'], /--nodes: "0" is not allowed; allowed: a whole number from 1 to 9/],
     [
@@ -53,7 +62,7 @@ describe('wrong usage ends with exit code 2, one line on stderr and nothing on s
   ];
   for (const [args, message] of cases) {
     test(`norikv ${args.join(' ')}`, async () => {
-      const { code, text, stderr } = await norikv(args);
+      const { code, text, stderr } = await norikv(args, { env: { NORIKV_ENDPOINTS: await deadEndpoint() } });
       expect(stderr.trimEnd()).toMatch(message);
       expect(stderr.trimEnd().split('\n')).toHaveLength(1);
       expect([code, text]).toEqual([2, '']);
@@ -62,7 +71,7 @@ describe('wrong usage ends with exit code 2, one line on stderr and nothing on s
 });
 
 describe('help and version', () => {
-  test('are answered on stdout with exit code 0', async () => {
+  test('are printed on stdout with exit code 0', async () => {
     const help = await norikv(['--help']);
     expect([help.code, help.stderr]).toEqual([0, '']);
     for (const command of [
@@ -84,7 +93,7 @@ describe('help and version', () => {
     expect([version.code, version.text]).toEqual([0, expect.stringMatching(/^\d+\.\d+\.\d+\n$/)]);
   });
 
-  test('of a command show its own options and those of every command', async () => {
+  test('of a command show its own and the global options', async () => {
     const { text } = await norikv(['put', '--help']);
     for (const option of ['--ttl', '--if-absent', '--if-version', '--endpoints', '--output']) {
       expect(text).toContain(option);
@@ -107,7 +116,7 @@ describe('norikv config print', () => {
     });
   });
 
-  test('shows the same as JSON, wherever -o stands', async () => {
+  test('prints JSON, with -o before or after the command', async () => {
     const before = await norikv(['-o', 'json', 'config', 'print', '--node-id', 'n2']);
     const after = await norikv(['config', 'print', '--node-id', 'n2', '--output=json']);
     expect(before.text).toBe(after.text);
@@ -126,7 +135,7 @@ describe('norikv config print', () => {
     ]);
   });
 
-  test('refuses unknown fields of a file with their line', async () => {
+  test('rejects unknown settings in a file with their line', async () => {
     await withDirectory(async (dir) => {
       const file = join(dir, 'norikv.yaml');
       await writeFile(file, 'node-id: a\ndata_dir: /tmp\n');
@@ -138,22 +147,13 @@ describe('norikv config print', () => {
 });
 
 test('an empty NORIKV_ENDPOINTS counts as not set', async () => {
-  const { stderr } = await norikv(['get', 'a', '--timeout-ms', '1'], { env: { NORIKV_ENDPOINTS: '' } });
-  expect(stderr).not.toContain('USAGE');
+  const { code, stderr } = await norikv(['config', 'print'], { env: { NORIKV_ENDPOINTS: '' } });
+  expect([code, stderr]).toEqual([0, '']);
 });
 
-describe('a node that is not there', () => {
-  /** A port on which nobody listens: it was free a moment ago. */
-  const unusedPort = async (): Promise<number> => {
-    const server = createServer();
-    await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-    const { port } = server.address() as { port: number };
-    await new Promise((resolve) => server.close(resolve));
-    return port;
-  };
-
+describe('a node that is down', () => {
   test('makes commands fail with exit code 1 and one line', async () => {
-    const endpoint = `127.0.0.1:${await unusedPort()}`;
+    const endpoint = await deadEndpoint();
     for (const args of [['get', 'a'], ['put', 'a', 'b'], ['status']]) {
       const { code, text, stderr } = await norikv([...args, '--endpoints', endpoint, '--timeout-ms', '500']);
       expect([code, text]).toEqual([1, '']);

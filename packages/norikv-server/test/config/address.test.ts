@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { formatAddress, isLoopback, parseAddress } from '../../src/config/index.js';
 
-test('addresses are read and written alike', () => {
+test('addresses round-trip', () => {
   for (const text of ['127.0.0.1:7447', '[::1]:0', '[fe80::1%eth0]:1', 'localhost:65535', 'a-b.example.org:80']) {
     const address = parseAddress(text);
     expect(address, text).toBeDefined();
@@ -9,7 +9,7 @@ test('addresses are read and written alike', () => {
   }
 });
 
-test('an IPv6 address is the same in whatever letters it is written', () => {
+test('IPv6 addresses are canonicalized', () => {
   for (const [text, short] of [
     ['[0:0:0:0:0:0:0:1]:1', '[::1]:1'],
     ['[FD00:0:0::02]:1', '[fd00::2]:1'],
@@ -20,7 +20,7 @@ test('an IPv6 address is the same in whatever letters it is written', () => {
   }
 });
 
-test('what is no address is refused', () => {
+test('rejects invalid addresses', () => {
   for (const text of [
     '',
     ':1',
@@ -42,7 +42,7 @@ test('what is no address is refused', () => {
   }
 });
 
-test('loopback is what only this machine reaches', () => {
+test('recognizes loopback hosts', () => {
   for (const host of ['127.0.0.1', '127.9.9.9', '::1', 'localhost', 'LOCALHOST', '::ffff:127.0.0.1']) {
     expect(isLoopback(host), host).toBe(true);
   }

@@ -44,7 +44,7 @@ const samples = (setting: Setting): [string, string, string] => {
       return ['aa', 'bb', 'cc'];
     case 'address':
       return ['127.0.0.1:0', '[::1]:0', 'localhost:0'];
-    // Not this node's own: then their number would have to be that of `expect`.
+    // Never the node's own address, which would require `expect` to match the count.
     case 'addresses':
       return ['10.0.0.1:7449', 'db2.example:7449', '10.0.0.1:7449,[::1]:7450'];
     case 'advertised':
@@ -110,7 +110,7 @@ describe('values', () => {
     expect(problem).toContain('allowed: 0, or a whole number from 100');
   });
 
-  test('become what the node works with', async () => {
+  test('are converted to the types and units of NodeConfig', async () => {
     const { config } = await load({
       yaml: [
         'node-id: node-7',
@@ -141,16 +141,16 @@ describe('values', () => {
     });
   });
 
-  test('are taken from YAML as they stand there, also where they look like numbers', async () => {
+  test('keep their YAML source text when they look like numbers', async () => {
     const { config } = await load({ yaml: 'node-id: 007\ndata-dir: 1.10\nmemtable-mb: 16\n' });
     expect(config).toMatchObject({ nodeId: '007', dataDir: '1.10', memtableBytes: 16 * 1024 * 1024 });
   });
 
-  test('leave a node half of the 10 s that containers get to stop for its tables, by default', async () => {
+  test("limit the default drain to half of a container's 10 s stop timeout", async () => {
     expect((await load({})).config.drainTimeoutMs).toBeLessThanOrEqual(5_000);
   });
 
-  test('origins are those that browsers send, however they are typed', async () => {
+  test('origins are canonicalized as browsers send them', async () => {
     const given = ' HTTPS://App.Example:443/ ,http://LOCALHOST:3000, https://bücher.example,"Tauri://Localhost"';
     const { config } = await load({ env: { NORIKV_ALLOWED_ORIGINS: given } });
     expect(config.allowedOrigins).toEqual([
@@ -174,48 +174,44 @@ describe('values', () => {
   });
 });
 
-describe('refusals', () => {
+describe('rejects', () => {
   const cases: [what: string, given: Given, message: RegExp][] = [
     [
-      'an unknown field, with what is allowed',
+      'an unknown setting, listing the known ones',
       { yaml: 'node-id: a\nrpc-adr: 1\n' },
       /^rpc-adr \(norikv\.yaml:2\): unknown setting; allowed: node-id, data-dir, rpc-addr, .*log-format$/,
     ],
-    ['a port that is none', { flags: { 'rpc-addr': '127.0.0.1:70000' } }, /^rpc-addr \(--rpc-addr\): .*0 to 65535/],
+    ['a port out of range', { flags: { 'rpc-addr': '127.0.0.1:70000' } }, /^rpc-addr \(--rpc-addr\): .*0 to 65535/],
     ['an address without port', { env: { NORIKV_HTTP_ADDR: '127.0.0.1' } }, /^http-addr \(NORIKV_HTTP_ADDR\): "127/],
     ['an IPv6 address without brackets', { flags: { 'rpc-addr': '::1:7447' } }, /an IPv6 host in brackets/],
-    ['an IPv4 address that is none', { flags: { 'rpc-addr': '300.1.1.1:1' } }, /^rpc-addr/],
+    ['an invalid IPv4 address', { flags: { 'rpc-addr': '300.1.1.1:1' } }, /^rpc-addr/],
     ['a broken IPv6 address', { flags: { 'rpc-addr': '[::1::2]:1' } }, /^rpc-addr/],
     ['an empty value in YAML', { yaml: '\n\nrpc-addr:\n' }, /^rpc-addr \(norikv\.yaml:3\): null is not allowed/],
     ['a list where a word belongs', { yaml: 'node-id: [a]' }, /^node-id \(norikv\.yaml:1\): \["a"\] is not allowed/],
     ['a number out of range', { yaml: 'memtable-mb: 2' }, /whole number from 4 to 1024 \(MiB\)/],
     ['a fraction', { yaml: 'memtable-mb: 8.5' }, /^memtable-mb .* 8\.5 is not allowed/],
     ['a negative number', { flags: { 'drain-timeout-ms': '-1' } }, /^drain-timeout-ms .*"-1" is not allowed/],
-    ['all origins', { env: { NORIKV_ALLOWED_ORIGINS: '*' } }, /^allowed-origins .*"\*" is not allowed: any page/],
-    ['an origin of many pages', { yaml: 'allowed-origins: ["https://*.example"]' }, /name each origin$/],
+    ['all origins', { env: { NORIKV_ALLOWED_ORIGINS: '*' } }, /^allowed-origins .*"\*" is not allowed: a wildcard/],
+    ['a wildcard origin', { yaml: 'allowed-origins: ["https://*.example"]' }, /list each origin$/],
     ['the origin of files', { flags: { 'allowed-origins': 'null' } }, /pages of any site can have this origin/],
-    [
-      'an origin without scheme',
-      { flags: { 'allowed-origins': 'localhost:3000' } },
-      /write https:\/\/localhost:3000 or/,
-    ],
-    ['a page for an origin', { yaml: 'allowed-origins: https://a.example/b?c' }, /write https:\/\/a\.example$/],
-    ['an origin that is none', { yaml: 'allowed-origins: ["https://"]' }, /write it like https:\/\/app\.example$/],
+    ['an origin without scheme', { flags: { 'allowed-origins': 'localhost:3000' } }, /use https:\/\/localhost:3000 or/],
+    ['an origin with a path', { yaml: 'allowed-origins: https://a.example/b?c' }, /use https:\/\/a\.example$/],
+    ['an origin without a host', { yaml: 'allowed-origins: ["https://"]' }, /use the form https:\/\/app\.example$/],
     ['an unknown word', { yaml: 'fsync: sometimes' }, /^fsync .*allowed: batch, always, os$/],
-    ['a switch that is none', { env: { NORIKV_INSECURE: 'maybe' } }, /^insecure .*allowed: true, false$/],
+    ['an invalid boolean', { env: { NORIKV_INSECURE: 'maybe' } }, /^insecure .*allowed: true, false$/],
     ['a node name with a slash', { flags: { 'node-id': 'a/b' } }, /^node-id .*1 to 63 letters/],
     ['a key given twice', { yaml: 'node-id: a\nnode-id: b\n' }, /^norikv\.yaml:2:1: /],
     ['broken YAML, with its line', { yaml: 'node-id: a\njoin: [\n' }, /^norikv\.yaml:\d+:\d+: /],
-    ['a file that is no mapping', { yaml: '- a\n- b\n' }, /^norikv\.yaml:1: .*mapping/],
+    ['a file that is not a mapping', { yaml: '- a\n- b\n' }, /^norikv\.yaml:1: .*mapping/],
     ['two listeners on one address', { flags: { 'http-addr': '127.0.0.1:7447' } }, /^http-addr: .*taken by rpc-addr/],
     ['an open address without --insecure', { flags: { 'rpc-addr': '0.0.0.0:7447' } }, /^rpc-addr: .*--insecure$/],
     ['an open IPv6 address without --insecure', { flags: { 'http-addr': '[::]:8080' } }, /^http-addr: .*--insecure$/],
     ['a host name without --insecure', { flags: { 'rpc-addr': 'db.example:1' } }, /^rpc-addr: .*--insecure$/],
-    ['more nodes than are named', { flags: { join: 'a:1,b:1', expect: '3' } }, /^expect: 3 .*names, which is 2; make/],
+    ['expect above the length of join', { flags: { join: 'a:1,b:1', expect: '3' } }, /^expect: 3 .*which is 2$/],
     ['this node among two, and one expected', { flags: { join: 'a:1,127.0.0.1:7449' } }, /^expect: 1 .*which is 2/],
-    ['more nodes, and none named', { flags: { expect: '3' } }, /^expect: 3 .*--join names none/],
+    ['expect without join', { flags: { expect: '3' } }, /^expect: 3 .*--join is empty/],
     ['a node without port', { flags: { join: 'a:0' } }, /^join .*ports from 1 to 65535$/],
-    ['a node named twice', { flags: { join: 'a:1,a:1', expect: '2' } }, /^join: a:1 is named twice/],
+    ['a node named twice', { flags: { join: 'a:1,a:1', expect: '2' } }, /^join: a:1 is listed twice/],
   ];
   for (const [what, given, message] of cases) {
     test(`${what}`, async () => {
@@ -225,7 +221,7 @@ describe('refusals', () => {
     });
   }
 
-  test('all problems of all sources are told at once', async () => {
+  test('the problems of all sources in one error', async () => {
     const problems = await problemsOf({
       flags: { fsync: 'x' },
       env: { NORIKV_EXPECT: 'y' },
@@ -234,7 +230,7 @@ describe('refusals', () => {
     expect(problems.map((problem) => problem.split(' ')[0]).sort()).toEqual(['expect', 'fsync', 'join', 'one', 'two']);
   });
 
-  test('a value that another source hides is checked all the same', async () => {
+  test('an invalid value even if another source overrides it', async () => {
     expect(await problemsOf({ flags: { fsync: 'os' }, yaml: 'fsync: nope' })).toHaveLength(1);
   });
 
@@ -249,36 +245,33 @@ describe('refusals', () => {
     expect(config.rpcAddr).toEqual({ host: '0.0.0.0', port: 7447 });
   });
 
-  test('this node alone may be named as its cluster', async () => {
+  test('join may list only this node', async () => {
     const { config } = await load({ flags: { join: '127.0.0.1:7449', expect: '1' } });
     expect(config.join).toEqual(['127.0.0.1:7449']);
   });
 
-  test('nodes of a cluster to join may be named without how many formed it', async () => {
+  test('joining an existing cluster does not need expect', async () => {
     const { config } = await load({ yaml: 'join: [n1.example:7449, "[::1]:7450"]\n' });
     expect(config.join).toEqual(['n1.example:7449', '[::1]:7450']);
   });
 });
 
-describe('settings as people and their tools write them', () => {
+describe('untidy input', () => {
   const unseen = ['\r', '\n', ' ', '\t', '\u00a0', '\ufeff', '\u200b'];
-  test.each(SETTINGS)(
-    '$key may have white space that nobody sees at its ends, and quotes around it',
-    async (setting) => {
-      const [value] = samples(setting);
-      const read = async (given: Given) => (await load(given)).config[setting.field];
-      const clean = await read({ flags: { [setting.key]: value } });
-      for (const text of [`"${value}"`, `'${value}' `, ...unseen.flatMap((one) => [one + value, value + one])]) {
-        expect(await read({ flags: { [setting.key]: text } }), JSON.stringify(text)).toEqual(clean);
-        expect(await read({ env: { [environmentOf(setting)]: text } }), JSON.stringify(text)).toEqual(clean);
-        const yaml = `${setting.key}: ${JSON.stringify(text)}`;
-        expect(await read({ yaml }), JSON.stringify(text)).toEqual(clean);
-      }
-      expect(await read({ env: { [environmentOf(setting)]: ' \r' } })).toEqual(await read({}));
-    },
-  );
+  test.each(SETTINGS)('$key may be quoted or surrounded by invisible characters', async (setting) => {
+    const [value] = samples(setting);
+    const read = async (given: Given) => (await load(given)).config[setting.field];
+    const clean = await read({ flags: { [setting.key]: value } });
+    for (const text of [`"${value}"`, `'${value}' `, ...unseen.flatMap((one) => [one + value, value + one])]) {
+      expect(await read({ flags: { [setting.key]: text } }), JSON.stringify(text)).toEqual(clean);
+      expect(await read({ env: { [environmentOf(setting)]: text } }), JSON.stringify(text)).toEqual(clean);
+      const yaml = `${setting.key}: ${JSON.stringify(text)}`;
+      expect(await read({ yaml }), JSON.stringify(text)).toEqual(clean);
+    }
+    expect(await read({ env: { [environmentOf(setting)]: ' \r' } })).toEqual(await read({}));
+  });
 
-  test('words stand in any case, switches for yes and no', async () => {
+  test('keywords are case-insensitive, and switches accept synonyms', async () => {
     const { config } = await load({ yaml: 'LOG-LEVEL: WARN\nFsync: Always\ninsecure: Yes\n' });
     expect(config).toMatchObject({ logLevel: 'warn', fsync: 'always', insecure: true });
     const words = ['True', 'on', '1', 'False', 'NO', 'off', '０'];
@@ -286,7 +279,7 @@ describe('settings as people and their tools write them', () => {
     expect(await Promise.all(switches)).toEqual([true, true, true, false, false, false, false]);
   });
 
-  test('files have any line ends, and odd spaces', async () => {
+  test('files may have any line endings and Unicode spaces', async () => {
     const lines = ['node-id: db1', 'fsync: os', 'data-dir: /a b', ''];
     for (const end of ['\r\n', '\r', '\u2028', ' \r\n']) {
       const { config } = await load({ yaml: lines.join(end) });
@@ -301,32 +294,32 @@ describe('settings as people and their tools write them', () => {
   test.each([
     [
       { flags: { 'data-dir': '~/kv' } },
-      'data-dir (--data-dir): "~/kv" is not allowed: no shell has replaced ~; name the whole path, or ./~ if you mean that',
+      'data-dir (--data-dir): "~/kv" is not allowed: ~ was not expanded by a shell; use the full path, or ./~ for',
     ],
-    [{ yaml: 'data-dir: ~me/kv' }, 'or ./~me if you mean that'],
+    [{ yaml: 'data-dir: ~me/kv' }, 'or ./~me for a literal name'],
     [
       { env: { NORIKV_DATA_DIR: '$HOME/kv\r' } },
-      'data-dir (NORIKV_DATA_DIR): "$HOME/kv\\r" is not allowed: no shell has replaced $HOME;',
+      'data-dir (NORIKV_DATA_DIR): "$HOME/kv\\r" is not allowed: $HOME was not expanded',
     ],
     [{ env: { NORIKV_DATA_DIR: '/a\n/b' } }, 'control characters'],
-    [{ yaml: 'data-dir: /m\ufffdller' }, 'not in UTF-8'],
-    [{ env: { NORIKV_CONFIG: '~/norikv.yaml' } }, 'config (NORIKV_CONFIG): "~/norikv.yaml" is not allowed: no shell'],
+    [{ yaml: 'data-dir: /m\ufffdller' }, 'not valid UTF-8'],
+    [{ env: { NORIKV_CONFIG: '~/norikv.yaml' } }, 'config (NORIKV_CONFIG): "~/norikv.yaml" is not allowed: ~ was not'],
     [{ env: { NORIKV_FSYNC: 'o\u00a0s\u200b' } }, 'fsync (NORIKV_FSYNC): "o\\u00a0s\\u200b" is not allowed'],
     [{ yaml: 'node-id: a\n\tfsync: os' }, 'norikv.yaml:2:1: Tabs are not allowed as indentation'],
-    [{ yaml: 'node-id: a\nfsync:os' }, 'a space belongs behind the colon'],
+    [{ yaml: 'node-id: a\nfsync:os' }, 'add a space after the colon'],
     [{ yaml: 'node-id: a\n---\nfsync: os' }, 'norikv.yaml:2:1: a second document begins here (---)'],
     [{ yaml: 'data-dir: "C:\\data"' }, 'put text with backslashes in single quotes'],
     [{ yaml: 'node-id: a\nNode-Id: b' }, 'norikv.yaml:2:1: node-id is given twice'],
-  ] as [Given, string][])('%j is refused, with why', async (given, why) => {
+  ] as [Given, string][])('%j is rejected with a reason', async (given, why) => {
     const problems = await problemsOf(given);
     expect(problems).toEqual([expect.stringContaining(why)]);
   });
 
-  test('a path that begins with ~ can be meant', async () => {
+  test('a literal ~ can be written as ./~', async () => {
     expect((await load({ flags: { 'data-dir': './~' } })).config.dataDir).toBe('./~');
   });
 
-  test('files are in UTF-8 or UTF-16, with and without a mark', () => {
+  test('files may be UTF-8 or UTF-16, with or without a byte order mark', () => {
     const text = 'data-dir: /müller\n';
     const swapped = (bytes: Buffer): Buffer => Buffer.from(bytes).swap16();
     const utf16 = Buffer.from(text, 'utf16le');
@@ -345,7 +338,7 @@ describe('settings as people and their tools write them', () => {
 });
 
 test.each(['rpc-addr: [::1]:7447', 'join: [[::1]:7449, [::1]:7459]'])(
-  'a file that says %s is told of quotes',
+  'the error for %s suggests quotes',
   async (yaml) => {
     expect(await problemsOf({ yaml })).toEqual([
       expect.stringMatching(/^norikv.yaml:1:\d+: .*; put addresses that begin with \[ in quotes$/),

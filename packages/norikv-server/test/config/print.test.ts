@@ -9,7 +9,7 @@ const loaded = () =>
     readText: async () => '# a comment\nallowed-hosts:\n  - a.example\n  - b.example\n',
   });
 
-test('each row tells value, unit and origin', async () => {
+test('each row has the value, unit and source', async () => {
   const rows = configRows(await loaded());
   expect(rows.find(([key]) => key === 'node-id')).toEqual(['node-id', 'n7', 'flag --node-id']);
   expect(rows.find(([key]) => key === 'memtable-mb')).toEqual(['memtable-mb', '8 MiB', 'env NORIKV_MEMTABLE_MB']);

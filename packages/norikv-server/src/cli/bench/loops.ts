@@ -1,13 +1,12 @@
-// How operations are started. Closed loop: each caller starts its next operation when it has the answer to the last, so
-// a slow node gets less load. Open loop: operations start at fixed times whatever the node does, and their latency counts
-// from the planned start, so that waiting behind a slow answer is seen ("coordinated omission" is avoided).
+// The two load models. In a closed loop, each caller starts an operation when its previous one completes, so a slow
+// node receives less load. In an open loop, operations start on a fixed schedule and latency is measured from the
+// scheduled start, which avoids coordinated omission.
 import type { Clock } from 'nori-io';
 import type { NoriClient } from 'norikv-client';
 import type { OperationName } from './plan.js';
 import type { Recorder } from './recorder.js';
 import type { Workload } from './workload.js';
 
-/** What both loops work with. */
 export interface LoopContext {
   readonly client: NoriClient;
   readonly workload: Workload;
@@ -17,9 +16,9 @@ export interface LoopContext {
   readonly endMs: number;
 }
 
-/** How long a caller waits after an error, so that a node that refuses at once is not hammered. */
+/** A caller backs off after an error, so that it does not spin on a node that rejects requests. */
 const PAUSE_AFTER_ERROR_MS = 10;
-/** Waits shorter than this are spent turning the event loop: timers come up to a millisecond late. */
+/** Shorter waits spin on the event loop, because timers fire up to a millisecond late. */
 const TIMER_WORTH_MS = 2;
 
 /** Performs one operation and records it. */
@@ -37,7 +36,7 @@ const perform = async (context: LoopContext, operation: OperationName, plannedMs
   }
 };
 
-/** Runs `callers` callers until the end; resolves when the last answer has come. */
+/** Runs `callers` callers until `endMs`, and resolves when the last operation completes. */
 export const runClosedLoop = async (context: LoopContext, callers: number): Promise<void> => {
   const call = async (): Promise<void> => {
     for (;;) {
@@ -54,8 +53,8 @@ const pause = (clock: Clock): Promise<void> =>
   new Promise((resolve) => clock.setTimer(PAUSE_AFTER_ERROR_MS, () => resolve()));
 
 /**
- * Starts `ratePerS` operations a second until the end, with at most `inFlightMax` unanswered; resolves when the last
- * answer has come, to the number of operations whose time came while no more could be started until the end.
+ * Starts `ratePerS` operations per second until `endMs`, with at most `inFlightMax` in flight. Resolves, once all have
+ * completed, with the number of scheduled operations that were never started.
  */
 export const runOpenLoop = (context: LoopContext, ratePerS: number, inFlightMax: number): Promise<number> =>
   new Promise((resolve) => {

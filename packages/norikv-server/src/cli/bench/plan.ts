@@ -1,7 +1,7 @@
-// What a bench run does.
+// The parameters of a benchmark run.
 import { usageFailure } from '../failure.js';
 
-/** How keys are chosen: all alike, few of them most of the time (Zipf, 0.99), or one after the other. */
+/** Key distributions. `zipf` uses the exponent 0.99. */
 export const DISTRIBUTIONS = ['uniform', 'zipf', 'sequential'] as const;
 
 /** One of {@link DISTRIBUTIONS}. */
@@ -13,19 +13,18 @@ export const OPERATIONS = ['put', 'get'] as const;
 /** One of {@link OPERATIONS}. */
 export type OperationName = (typeof OPERATIONS)[number];
 
-/** Shares of the operations; they add up to 1. */
+/** The fraction of each operation. The fractions add up to 1. */
 export type Mix = Readonly<Record<OperationName, number>>;
 
-/** A checked bench run. */
 export interface BenchPlan {
   readonly mix: Mix;
   readonly keys: number;
   readonly valueBytes: number;
-  /** Closed loop: operations in flight. Open loop: at most so many. */
+  /** Operations in flight in a closed loop, or their maximum in an open loop. */
   readonly callers: number;
   readonly durationS: number;
   readonly warmupS: number;
-  /** Operations a second in an open loop; undefined: a closed loop. */
+  /** Operations per second in an open loop; undefined for a closed loop. */
   readonly ratePerS: number | undefined;
   readonly distribution: Distribution;
   readonly keyPrefix: string;
@@ -36,7 +35,7 @@ export interface BenchPlan {
   readonly clean?: boolean;
 }
 
-/** Reads `put=50,get=50`: weights of any size, a name left out has none. */
+/** Parses weights such as `put=50,get=50`. An omitted operation has weight 0. */
 export const parseMix = (text: string): Mix => {
   const weights: Record<OperationName, number> = { put: 0, get: 0 };
   for (const part of text.split(',')) {
@@ -51,6 +50,4 @@ export const parseMix = (text: string): Mix => {
 };
 
 const mixFailure = (text: string) =>
-  usageFailure(
-    `--mix: ${JSON.stringify(text)} is not allowed; allowed: shares of ${OPERATIONS.join(' and ')} such as put=50,get=50`,
-  );
+  usageFailure(`--mix: ${JSON.stringify(text)} is not allowed; allowed: weights of put and get, such as put=50,get=50`);

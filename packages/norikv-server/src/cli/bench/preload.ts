@@ -1,4 +1,4 @@
-// Writes every key of a bench run once, in order, before anything is measured; and deletes them all afterwards.
+// Writes the keys of a run before it is measured, and deletes them afterwards.
 import type { Clock } from 'nori-io';
 import type { NoriClient } from 'norikv-client';
 import { forEachOf, patiently } from '../patience.js';
@@ -11,7 +11,7 @@ export interface PreloadProgress {
   written: number;
 }
 
-/** @throws the error of a key that could not be written, after many attempts where that may pass */
+/** @throws the error of a key that could not be written, after retrying transient errors */
 export const preload = (
   client: NoriClient,
   workload: Workload,
@@ -25,7 +25,7 @@ export const preload = (
     progress.written++;
   });
 
-/** Deletes the keys of a run, whether it has written them or not. */
+/** Deletes every key of the plan, whether or not this run wrote it. */
 export const deleteKeys = (client: NoriClient, workload: Workload, keys: number, clock: Clock): Promise<void> =>
   forEachOf(keysOf(workload, keys), CALLERS, async (key) => {
     await patiently(() => client.delete(key), clock);

@@ -1,9 +1,9 @@
-// What a bench run saw: for each kind of operation a histogram of latencies in microseconds, counts, and errors by code.
+// Latency histograms (in microseconds), counts and errors for each kind of operation.
 //
-//   warm-up ──── from ════════ measured ════════ to ──── late answers
+//   warm-up ──── from ════════ measured ════════ to ──── late responses
 //
-// Throughput counts answers that came in the measured time. Latency is that of operations that were to start in it,
-// however late their answer came: leaving the slowest out would flatter.
+// Throughput counts the responses in the measured interval. Latency covers the operations scheduled in it, however late
+// they complete, because dropping the slowest would bias the result.
 import { build, type Histogram } from 'hdr-histogram-js';
 import { OPERATIONS, type OperationName } from './plan.js';
 
@@ -23,7 +23,7 @@ class OperationRecord {
 
 /** Latencies in milliseconds, count and errors of one kind of operation. */
 export interface OperationResult {
-  /** Answers in the measured time. */
+  /** Responses in the measured interval. */
   readonly count: number;
   readonly throughputPerS: number;
   /** Gets that found no key, among `count`. */
@@ -41,7 +41,7 @@ export class Recorder {
   };
   readonly #fromMs: number;
   readonly #toMs: number;
-  /** Answers since the run began, warm-up and errors included. */
+  /** Responses since the run began, including warm-up and errors. */
   total = 0;
 
   constructor(fromMs: number, toMs: number) {
@@ -49,7 +49,7 @@ export class Recorder {
     this.#toMs = toMs;
   }
 
-  /** An operation was answered. `plannedMs`: when it was to start. `found`: false for a get without a value. */
+  /** Records a success. @param plannedMs the scheduled start @param found false for a get of a missing key */
   done(operation: OperationName, plannedMs: number, nowMs: number, found: boolean): void {
     this.total++;
     const record = this.#records[operation];
@@ -72,7 +72,7 @@ export class Recorder {
     errors.set(name, (errors.get(name) ?? 0) + 1);
   }
 
-  /** Results of the kinds of operations in `shares` that have any. */
+  /** Results for the operations whose share is not 0. */
   results(shares: Readonly<Record<OperationName, number>>): Partial<Record<OperationName, OperationResult>> {
     const seconds = (this.#toMs - this.#fromMs) / 1000;
     const results: Partial<Record<OperationName, OperationResult>> = {};

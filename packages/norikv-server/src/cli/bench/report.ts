@@ -5,7 +5,7 @@ import { type BenchReport, formatCount } from './run.js';
 const HEADER = ['OPERATION', 'COUNT', 'PER SECOND', 'P50', 'P95', 'P99', 'P99.9', 'MAX', 'ERRORS'];
 const GENERATOR_BUSY_PERCENT = 90;
 
-/** A table of operations, and a line each for what else there is to know. */
+/** Formats a table of operations, followed by any warnings. */
 export const formatReport = (report: BenchReport): string => {
   const lines: string[] = [];
   if (report.preload !== undefined) {
@@ -24,16 +24,16 @@ export const formatReport = (report: BenchReport): string => {
   });
   if (rows.length > 0) lines.push(formatTable([HEADER, ...rows]).trimEnd());
   if (report.unstarted > 0) {
-    lines.push(`${formatCount(report.unstarted)} operations were not started: too many were unanswered`);
+    lines.push(`${formatCount(report.unstarted)} operations were not started: too many were in flight`);
   }
   if (report.generatorCpuPercent > GENERATOR_BUSY_PERCENT) {
-    lines.push(`this process used ${Math.round(report.generatorCpuPercent)} % of a core and may have been the limit`);
+    lines.push(`the benchmark used ${Math.round(report.generatorCpuPercent)} % of a core and may be the bottleneck`);
   }
   const { plan } = report;
   if (!plan.clean && (plan.preload || plan.mix.put > 0)) {
     const prefix = JSON.stringify(plan.keyPrefix);
     lines.push(
-      `up to ${formatCount(plan.keys)} keys that begin with ${prefix} stay; --clean deletes those of a run at its end`,
+      `up to ${formatCount(plan.keys)} keys with the prefix ${prefix} remain; --clean deletes them after a run`,
     );
   }
   return `${lines.join('\n')}\n`;

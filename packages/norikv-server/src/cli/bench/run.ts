@@ -7,22 +7,21 @@ import { deleteKeys, type PreloadProgress, preload } from './preload.js';
 import { type OperationResult, Recorder } from './recorder.js';
 import { Workload } from './workload.js';
 
-/** What a run found. Times in seconds and milliseconds as the names say. */
 export interface BenchReport {
   readonly plan: BenchPlan;
   readonly preload: { readonly keys: number; readonly seconds: number; readonly throughputPerS: number } | undefined;
-  /** Answers a second over all kinds of operations in the measured time. */
+  /** Successful operations per second, of all kinds. */
   readonly throughputPerS: number;
-  /** Open loop only: operations that could not be started because too many were unanswered. */
+  /** Open loop only: operations that were not started because too many were in flight. */
   readonly unstarted: number;
-  /** Load of this process while it measured, percent of one core: above 90, it measured itself. */
+  /** CPU usage of this process, in percent of one core. Above 90, the generator may be the bottleneck. */
   readonly generatorCpuPercent: number;
   readonly operations: Partial<Record<OperationName, OperationResult>>;
 }
 
 const PROGRESS_INTERVAL_MS = 1000;
 
-/** Runs a plan; `say` gets a line of progress a second. */
+/** Runs a plan. `say` receives one progress line per second. */
 export const runBench = async (
   client: NoriClient,
   plan: BenchPlan,

@@ -1,5 +1,5 @@
-// The operations of a bench run: which kind, which key, which value. Keys are encoded ahead where they fit in memory,
-// values are made once, so that choosing an operation costs next to nothing.
+// Generates the operations of a run. Values, and keys if there are few enough, are encoded in advance to keep the
+// generator cheap.
 import type { BenchPlan, OperationName } from './plan.js';
 import { FastRandom, ZipfRanks } from './random.js';
 
@@ -7,15 +7,15 @@ const KEY_DIGITS = 12;
 const PREPARED_KEYS_MAX = 262_144;
 const VALUE_POOL = 64;
 const DIGIT_ZERO = 48;
-/** Spreads the ranks of Zipf's law over the keys: a prime that no number of keys below 2^31 shares a factor with. */
+/** Spreads Zipf ranks over the keys. This prime is coprime to every allowed key count. */
 const RANK_SPREAD = 2_147_483_647;
 const HALF = 2 ** 15;
 
-/** The key of a rank, another one for each. In two steps: the product has more digits than a number. */
+/** Maps ranks to keys one to one. The product is computed in two parts to stay below 2^53. */
 export const keyOfRank = (rank: number, keys: number): number =>
   (((Math.floor(rank / HALF) * RANK_SPREAD) % keys) * HALF + (rank % HALF) * RANK_SPREAD) % keys;
 
-/** Endless operations of one plan, the same for the same seed. */
+/** An endless, deterministic sequence of operations for one plan and seed. */
 export class Workload {
   readonly #plan: BenchPlan;
   readonly #random: FastRandom;

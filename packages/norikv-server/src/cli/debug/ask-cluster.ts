@@ -1,4 +1,4 @@
-// Asks all nodes of a cluster what they say of themselves, each in several ways: what does not answer is told, and keeps nothing else waiting.
+// Collects diagnostics from every node in parallel. A failed request is recorded and does not delay the others.
 import { toJson } from '@bufbuild/protobuf';
 import { type ClusterView, NodeState, StatusResponseSchema } from 'norikv-protocol';
 import { WebSocket } from 'ws';
@@ -6,13 +6,12 @@ import { askAdmin } from '../admin.js';
 import { wholeFrame } from '../cluster-frames.js';
 import type { SessionOptions } from '../session.js';
 
-/** What one node has said. */
 export interface NodeAnswers {
-  /** Its name, or the endpoint of a node that has not told it. */
+  /** The node ID, or the endpoint if the node did not respond. */
   readonly name: string;
-  /** Text by the name of a file. */
+  /** File contents by file name. */
   readonly files: ReadonlyMap<string, string>;
-  /** What it has not said, by the name of the file, and why. */
+  /** The error for each file that could not be fetched. */
   readonly missing: ReadonlyMap<string, string>;
 }
 
@@ -22,14 +21,13 @@ interface NodeAddresses {
   readonly http: string | undefined;
 }
 
-/** What there is to tell of a cluster. */
 export interface ClusterAnswers {
   readonly nodes: readonly NodeAnswers[];
-  /** The last hour of all nodes as one of them has gathered it, in JSON; undefined: none has told. */
+  /** The cluster report of the last hour as JSON; undefined if no node provided it. */
   readonly lastHour: string | undefined;
 }
 
-/** Asks the nodes of `endpoints`, and those that they know of. */
+/** Queries the nodes at `endpoints` and all members that they know. */
 export const askCluster = async ({ endpoints, timeoutMs }: SessionOptions): Promise<ClusterAnswers> => {
   const nodes = new Map<string, NodeAddresses>();
   const silent = new Map<string, NodeAnswers>();
@@ -42,7 +40,7 @@ export const askCluster = async ({ endpoints, timeoutMs }: SessionOptions): Prom
   for (const { rpc } of nodes.values()) silent.delete(rpc ?? '');
   const [answers, lastHour] = await Promise.all([
     Promise.all(Array.from(nodes.values(), (node) => askNode(node, timeoutMs))),
-    // Each would say the same, and at length: the first that answers is enough.
+    // Every node has the same large report, so the first one is enough.
     Promise.any(Array.from(nodes.values(), ({ http }) => lastHourOf(http))).catch(() => undefined),
   ]);
   return { nodes: [...answers, ...silent.values()], lastHour };
@@ -51,7 +49,7 @@ export const askCluster = async ({ endpoints, timeoutMs }: SessionOptions): Prom
 const viewOf = (endpoint: string, timeoutMs: number): Promise<ClusterView> =>
   askAdmin(endpoint, async (_, meta) => {
     for await (const { view } of meta.watchCluster({}, { timeoutMs })) if (view !== undefined) return view;
-    throw new Error('it does not say how the cluster is');
+    throw new Error('it sent no cluster view');
   });
 
 const nodesOf = ({ nodes, stores }: ClusterView): NodeAddresses[] =>
@@ -88,18 +86,18 @@ const askNode = async ({ name, rpc, http }: NodeAddresses, timeoutMs: number): P
 };
 
 const statusOf = async (endpoint: string | undefined, timeoutMs: number): Promise<string> => {
-  if (endpoint === undefined) throw new Error('the others do not know its address');
+  if (endpoint === undefined) throw new Error('its address is unknown');
   const status = await askAdmin(endpoint, (admin) => admin.status({}, { timeoutMs }));
   return JSON.stringify(toJson(StatusResponseSchema, status), undefined, 2);
 };
 
 const lastHourOf = async (http: string | undefined): Promise<string> => {
   const frame = http === undefined ? undefined : await wholeFrame(http);
-  if (frame?.type !== 'cluster') throw new Error('it does not answer, or is of an earlier version');
+  if (frame?.type !== 'cluster') throw new Error('it did not respond, or runs an older version');
   return JSON.stringify(frame.report);
 };
 
-/** `/health` of a node that is not ready has the status 503, and is what is looked for. */
+/** Accepts 503, the status of `/health` on a node that is not ready. */
 const fetchText = async (url: string, timeoutMs: number): Promise<string> => {
   const response = await fetch(url, { signal: AbortSignal.timeout(timeoutMs), redirect: 'error' });
   const text = await response.text();
@@ -115,16 +113,16 @@ const firstFrame = (url: string, timeoutMs: number): Promise<string> =>
       settle();
       socket.terminate();
     };
-    const timer = setTimeout(() => end(() => reject(new Error('no answer in time'))), timeoutMs);
-    // Not once: it says so again when it is ended before it was open.
+    const timer = setTimeout(() => end(() => reject(new Error('timed out'))), timeoutMs);
+    // `on`, not `once`: terminating a socket that is not open yet emits another error.
     socket.on('error', (error) => end(() => reject(error)));
     socket.once('message', (frame) => end(() => resolve(String(frame))));
-    socket.once('close', () => end(() => reject(new Error('closed without an answer'))));
+    socket.once('close', () => end(() => reject(new Error('the connection closed without a response'))));
   });
 
 const reasonOf = (error: unknown): string => {
   const { name, message, code, cause } = error as Error & { readonly code?: unknown };
-  if (name === 'TimeoutError') return 'no answer in time';
+  if (name === 'TimeoutError') return 'timed out';
   if (cause instanceof Error) return reasonOf(cause);
   return message || String(code ?? name);
 };

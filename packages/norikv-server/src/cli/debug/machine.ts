@@ -1,4 +1,4 @@
-// What there is to say of the machine and the process in which a command runs, without anything of its environment variables.
+// Describes the local machine for a debug bundle. Environment variables are left out.
 import { availableParallelism, cpus, freemem, loadavg, release, version as systemVersion, totalmem } from 'node:os';
 import { version } from '../../../package.json';
 import { usableMemoryBytes } from '../../adapters/process/usable-memory.js';
@@ -17,7 +17,7 @@ export const describeMachine = (): Record<string, unknown> => ({
 
 /** As `ulimit -a` shows them. */
 const userLimits = (): unknown => {
-  // Else it asks name servers who is connected.
+  // Otherwise the report does reverse DNS lookups for open sockets.
   Object.assign(process.report, { excludeNetwork: true });
   return (process.report.getReport() as { readonly userLimits?: unknown }).userLimits;
 };

@@ -1,22 +1,22 @@
-// Writes tar archives (POSIX ustar), as every `tar` reads them: a header of 512 bytes before each file, and files filled up to whole blocks.
+// Writes POSIX ustar archives: a 512-byte header before each file, with contents padded to whole blocks.
 //
-//   0 name 100 | 100 mode 8 | 108 uid 8 | 116 gid 8 | 124 size 12 | 136 mtime 12 | 148 checksum 8 | 156 type 1 | 257 "ustar\0" "00" | 345 prefix 155
+//   0 name 100 | 100 mode 8 | 108 uid 8 | 116 gid 8 | 124 size 12 | 136 mtime 12 | 148 checksum 8 | 156 type 1
+//   257 "ustar\0" "00" | 345 prefix 155
 import { Buffer } from 'node:buffer';
 
 const BLOCK_BYTES = 512;
 const NAME_BYTES_MAX = 100;
 const PREFIX_BYTES_MAX = 155;
 
-/** A file of an archive. */
 export interface TarFile {
-  /** With `/`; at most 100 bytes. */
+  /** Separated by `/`; at most 100 bytes. */
   readonly path: string;
   readonly content: string | Uint8Array;
 }
 
 /**
- * @param folder in which everything lies; at most 155 bytes
- * @param timeMs when the files were written
+ * @param folder the top-level folder; at most 155 bytes
+ * @param timeMs the modification time of all files
  */
 export const tarOf = (folder: string, files: readonly TarFile[], timeMs: number): Uint8Array => {
   const blocks: Uint8Array[] = [];
@@ -24,7 +24,7 @@ export const tarOf = (folder: string, files: readonly TarFile[], timeMs: number)
     const bytes = Buffer.from(content);
     blocks.push(header(folder, path, bytes.length, timeMs), bytes, Buffer.alloc(-bytes.length & (BLOCK_BYTES - 1)));
   }
-  // Two empty blocks end it.
+  // Two empty blocks end the archive.
   return Buffer.concat([...blocks, Buffer.alloc(2 * BLOCK_BYTES)]);
 };
 
@@ -45,7 +45,7 @@ const header = (folder: string, path: string, size: number, timeMs: number): Uin
   block.write('0', 156);
   block.write('ustar\0' + '00', 257, 'latin1');
   block.write(folder, 345);
-  // Of the header with spaces in the place of its checksum.
+  // The checksum is computed with spaces in its own field.
   block.fill(' ', 148, 156);
   octal(
     block.reduce((sum, byte) => sum + byte, 0),

@@ -1,0 +1,58 @@
+// The commands of norikv. Each loads its heavy dependencies (the SDK, the node) only when it runs.
+import { Command } from 'commander';
+import { version } from '../../package.json';
+import { benchCommand } from './bench.js';
+import { clusterCommand } from './cluster.js';
+import { configCommand } from './config-print.js';
+import { debugCommand } from './debug.js';
+import { decommissionCommand } from './decommission.js';
+import { deleteCommand } from './delete.js';
+import { getCommand } from './get.js';
+import { putCommand } from './put.js';
+import { scanCommand } from './scan.js';
+import { addSessionOptions } from './session.js';
+import { startCommand } from './start.js';
+import { statusCommand } from './status.js';
+import { topCommand } from './top.js';
+
+const EXIT_CODES = `Exit codes:
+  0  success
+  1  failure
+  2  invalid usage or configuration
+  3  key not found
+  4  operator action needed before the node is restarted`;
+
+export const buildProgram = (): Command => {
+  const program = addSessionOptions(new Command('norikv'))
+    .description('NoriKV, a sharded, Raft-replicated key-value store')
+    .version(version, '-V, --version')
+    .addHelpText('after', `\n${EXIT_CODES}`);
+  const commands = [
+    startCommand(),
+    clusterCommand(),
+    putCommand(),
+    getCommand(),
+    deleteCommand(),
+    scanCommand(),
+    statusCommand(),
+    topCommand(),
+    decommissionCommand(),
+    benchCommand(),
+    configCommand(),
+    debugCommand(),
+  ];
+  for (const command of commands) program.addCommand(command);
+  forEachCommand(program, (command) =>
+    command
+      .exitOverride()
+      .showSuggestionAfterError(true)
+      .configureHelp({ showGlobalOptions: command !== program })
+      .configureOutput({ writeErr: () => undefined }),
+  );
+  return program;
+};
+
+const forEachCommand = (command: Command, visit: (command: Command) => void): void => {
+  visit(command);
+  for (const child of command.commands) forEachCommand(child, visit);
+};

@@ -1,8 +1,8 @@
-// The body of a batch: a JSON list of operations, each with the parameters that it has in a URL.
+// Parses the body of a batch: a JSON array of operations, with the parameters of single requests as fields.
 //
-//   [{"op":"put","key":"a","value":"1","ttlMs":5000}, {"op":"get","keyBase64":"/w=="}, {"op":"delete","key":"b","ifVersion":"2.1"}]
+//   [{"op":"put","key":"a","value":"1","ttlMs":5000}, {"op":"get","keyBase64":"/w=="}]
 //
-// Names are understood as JSON has them (ttlMs) and as URLs have them (ttl_ms). All is checked before anything is done.
+// Field names may be in JSON style (ttlMs) or URL style (ttl_ms). The whole batch is validated before any of it runs.
 import { LIMITS } from 'norikv-protocol';
 import { NodeError } from '../../domain/node-error.js';
 import type { ReadFreshness } from '../../ports/kv.js';
@@ -21,7 +21,7 @@ const PARAMETERS = { get: KEY_ROUTE.GET, put: KEY_ROUTE.PUT, delete: KEY_ROUTE.D
 
 const invalid = (message: string): NodeError => new NodeError('INVALID_ARGUMENT', message);
 
-/** `ttl_ms` as `ttlMs`. */
+/** Converts `ttl_ms` to `ttlMs`. */
 const jsonName = (name: string): string => name.replace(/_([a-z])/g, (_, letter: string) => letter.toUpperCase());
 
 const shown = (value: unknown): string => {
@@ -38,7 +38,7 @@ const parseJson = (body: Uint8Array): unknown => {
     text = decoder.decode(body);
   } catch (cause) {
     const isWide = (body[0] === 0xff && body[1] === 0xfe) || (body[0] === 0xfe && body[1] === 0xff);
-    const more = isWide ? ': it looks like UTF-16' : '; bytes that are no text go into keyBase64 and valueBase64';
+    const more = isWide ? ': it looks like UTF-16' : '; send binary data as keyBase64 and valueBase64';
     throw new NodeError('INVALID_ARGUMENT', `The body is not UTF-8${more}`, { cause });
   }
   try {
@@ -49,15 +49,15 @@ const parseJson = (body: Uint8Array): unknown => {
   }
 };
 
-/** The bytes of `name`, which is text, or base64 under `nameBase64`. */
+/** Reads the field `name` as text, or `nameBase64` as base64. */
 const bytesOf = (fields: ReadonlyMap<string, unknown>, name: 'key' | 'value'): Uint8Array => {
   const text = fields.get(name);
   const base64 = fields.get(`${name}Base64`);
-  if (text !== undefined && base64 !== undefined) throw invalid(`${name} and ${name}Base64 exclude each other`);
-  if (text === undefined && base64 === undefined) throw invalid(`${name} is missing; or ${name}Base64`);
+  if (text !== undefined && base64 !== undefined) throw invalid(`${name} and ${name}Base64 are mutually exclusive`);
+  if (text === undefined && base64 === undefined) throw invalid(`${name} or ${name}Base64 is required`);
   if (text !== undefined) {
     if (typeof text === 'string' && !/\p{Surrogate}/u.test(text)) return new Uint8Array(Buffer.from(text));
-    throw invalid(`${name} is ${shown(text)}: must be text in quotes`);
+    throw invalid(`${name} is ${shown(text)}: must be a string of valid Unicode`);
   }
   if (typeof base64 === 'string' && /^[\w+/-]*={0,2}$/.test(base64) && base64.replace(/=+$/, '').length % 4 !== 1) {
     return new Uint8Array(Buffer.from(base64, 'base64'));
@@ -65,13 +65,13 @@ const bytesOf = (fields: ReadonlyMap<string, unknown>, name: 'key' | 'value'): U
   throw invalid(`${name}Base64 is ${shown(base64)}: must be base64`);
 };
 
-/** A parameter as it would stand in a URL. */
+/** Converts a field to its form as a URL parameter. */
 const parameterText = (name: string, value: unknown): string => {
   if (typeof value === 'string' || typeof value === 'number' || typeof value === 'boolean') return String(value);
-  // Versions are so in answers.
+  // Accept a version in the form that responses use.
   const { term, index } = (value ?? {}) as { readonly term?: unknown; readonly index?: unknown };
   if (name === 'ifVersion' && term !== undefined && index !== undefined) return `${term}.${index}`;
-  throw invalid(`${name} is ${shown(value)}: must be text, a number, true or false`);
+  throw invalid(`${name} is ${shown(value)}: must be a string, number or boolean`);
 };
 
 const toOperation = (given: unknown): BatchOperation => {
@@ -102,10 +102,10 @@ const toOperation = (given: unknown): BatchOperation => {
   return kind === 'delete' ? write : { ...write, value: bytesOf(fields, 'value'), ttlMs: ttlOf(parameters) };
 };
 
-/** Reads a batch. @throws NodeError `INVALID_ARGUMENT`, with the number of the operation, from 0 */
+/** Parses a batch. @throws NodeError `INVALID_ARGUMENT`, with the operation's 0-based index */
 export const parseBatch = (body: Uint8Array): BatchOperation[] => {
   const list = parseJson(body);
-  if (!Array.isArray(list)) throw invalid(`The body is ${shown(list)}: must be a list of operations, in [ ]`);
+  if (!Array.isArray(list)) throw invalid(`The body is ${shown(list)}: must be an array of operations`);
   if (list.length > LIMITS.frameRowsMax) {
     throw invalid(`The batch has ${list.length} operations: the limit is ${LIMITS.frameRowsMax}`);
   }

@@ -1,7 +1,5 @@
-// Batches over HTTP: `POST /kv/`. The answer is a list, too: for each operation the status and body that it would have had alone. With
-// `atomic=true` all writes happen, or none, and a refusal is that of the whole request.
-//
-// What concerns one key is done in the order of the list; all else at the same time.
+// Runs the batches of `POST /kv/`. Each result has the status and body of the equivalent single request. Operations on
+// the same key run in order, and all others concurrently.
 import type { Clock } from 'nori-io';
 import { ERROR_TABLE, LIMITS } from 'norikv-protocol';
 import { NodeError } from '../../domain/node-error.js';
@@ -10,10 +8,9 @@ import type { BatchOperation } from './batch-body.js';
 import { bytesField } from './bytes-field.js';
 import { errorBody, NOT_FOUND } from './reply.js';
 
-/** Operations started in one turn of the event loop: a long batch keeps nobody else waiting. */
+/** Operations started per event loop iteration, so that a long batch does not block other requests. */
 const STARTED_PER_TURN = 64;
 
-/** What a batch needs. */
 export interface BatchContext {
   readonly operations: SingleOperations;
   readonly clock: Clock;
@@ -21,13 +18,13 @@ export interface BatchContext {
   readonly defect: (error: unknown) => void;
 }
 
-/** The body of an answer to a write. */
+/** The response body for a write. */
 export const writtenBody = (kind: 'put' | 'delete', { version, existed }: Written) => {
   if (kind === 'put') return { version };
   return existed ? { deleted: true, version } : { ...NOT_FOUND, deleted: false, version };
 };
 
-/** The status of an answer to a write. */
+/** The HTTP status for a write. */
 export const writtenStatus = ({ existed }: Written): number => (existed ? 200 : 404);
 
 /** Runs operations; resolves with a result for each, in order. */
@@ -48,7 +45,7 @@ export const runBatch = async (
     if (valueBytes + found.value.length > LIMITS.responseBytesMax) {
       throw new NodeError(
         'RESOURCE_EXHAUSTED',
-        'The values of this batch exceed one response; ask for fewer keys at once',
+        'The values of this batch exceed the response size limit; request fewer keys',
       );
     }
     valueBytes += found.value.length;
@@ -73,7 +70,7 @@ export const runBatch = async (
   return Promise.all(results);
 };
 
-/** Runs writes that happen together or not at all. @throws NodeError what stood in the way; nothing was written then */
+/** Applies all writes or none. @throws NodeError for the batch as a whole */
 export const runAtomicBatch = async (
   batch: readonly BatchOperation[],
   { operations }: BatchContext,
@@ -82,7 +79,7 @@ export const runAtomicBatch = async (
 ): Promise<object[]> => {
   const read = batch.findIndex(({ kind }) => kind === 'get');
   if (read >= 0)
-    throw new NodeError('INVALID_ARGUMENT', `Operation ${read} is a get: an atomic batch holds writes only`);
+    throw new NodeError('INVALID_ARGUMENT', `Operation ${read} is a get: an atomic batch may contain only writes`);
   const writes = batch as readonly SingleWrite[];
   const written = await operations.writeTogether(writes, deadlineMs, signal);
   return writes.map(({ kind }, at) => ({ status: writtenStatus(written[at]!), ...writtenBody(kind, written[at]!) }));

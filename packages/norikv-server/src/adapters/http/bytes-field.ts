@@ -1,7 +1,7 @@
-// Keys and values in JSON, alike on the command line and over HTTP: text where the bytes are some, else base64 under a name that says so.
+// The JSON encoding of keys and values, shared by the REST API and the CLI.
 import { isUtf8 } from 'node:buffer';
 
-/** Bytes as a JSON field: `{ key: 'text' }`, or `{ keyBase64: '…' }` for bytes that are no UTF-8. */
+/** Returns `{ key: 'text' }`, or `{ keyBase64: '…' }` if the bytes are not valid UTF-8. */
 export const bytesField = (name: string, bytes: Uint8Array): Record<string, string> =>
   isUtf8(bytes)
     ? { [name]: Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('utf8') }

@@ -1,4 +1,4 @@
-// The page at `/`, see dashboard/: one document that needs nothing from elsewhere but the node's own data.
+// Serves the dashboard at `/`: one self-contained document, built from dashboard/.
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import type { IncomingMessage, ServerResponse } from 'node:http';
@@ -12,13 +12,17 @@ interface Page {
 }
 
 /**
- * What the page may load and do: its own script and no other, calls of its node, and a look whether others answer, so that it can move there. Its charts
- * set styles.
+ * The content security policy. It allows only the page's own script, connections to any node for failover, and the
+ * inline styles that the charts set.
  */
 const policyOf = (html: string): string => {
   const script = /<script>([\s\S]*?)<\/script>/.exec(html)![1]!;
   const hash = createHash('sha256').update(script).digest('base64');
-  return `default-src 'none'; connect-src 'self' ws: wss: http: https:; img-src data:; script-src 'sha256-${hash}'; style-src 'unsafe-inline'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'`;
+  return (
+    "default-src 'none'; connect-src 'self' ws: wss: http: https:; img-src data:; " +
+    `script-src 'sha256-${hash}'; style-src 'unsafe-inline'; ` +
+    "base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+  );
 };
 
 export class DashboardPage {
@@ -51,7 +55,7 @@ export class DashboardPage {
   }
 
   #load(): Page {
-    if (this.#file === undefined) throw new Error('There is no file');
+    if (this.#file === undefined) throw new Error('No dashboard file is configured');
     const plain = readFileSync(this.#file);
     return { plain, zipped: gzipSync(plain, { level: 9 }), policy: policyOf(plain.toString()) };
   }

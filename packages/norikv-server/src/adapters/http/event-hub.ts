@@ -1,10 +1,10 @@
-// The latest events of the node, for those who watch it live. A bounded ring: what a watcher missed is counted, not kept.
+// A ring buffer of the node's recent events for live subscribers. Events that a subscriber misses are only counted.
 import type { Counter, Gauge, Histogram, HistogramOptions, Labels, Meter, MetricOptions, VizEvent } from 'nori-observe';
 
-/** Events kept for watchers that come later or fall behind. */
+/** Events kept for subscribers that connect later or fall behind. */
 const RING_EVENTS = 1024;
 
-/** Events after a position, and how many before them are lost. */
+/** The events since a position, and the number that had already been overwritten. */
 export interface EventSlice {
   /** Position after the last event. */
   readonly next: number;
@@ -27,7 +27,7 @@ export class EventHub {
     this.#next++;
   }
 
-  /** What was published from `position` on, as far as it is kept. */
+  /** Returns the retained events from `position` on. */
   since(position: number): EventSlice {
     const oldest = Math.max(0, this.#next - RING_EVENTS);
     const from = Math.max(position, oldest);
@@ -36,7 +36,7 @@ export class EventHub {
     return { next: this.#next, dropped: from - position, events };
   }
 
-  /** A meter that measures through `meter` and publishes its events here too. */
+  /** Wraps `meter` so that its events are also published here. */
   tap(meter: Meter): Meter {
     return new TappedMeter(meter, this);
   }

@@ -1,15 +1,14 @@
-// `/ws/events`: live events and status over WebSocket, one binary MessagePack map a frame (`?format=json`: JSON text).
+// `/ws/events`: live events and status over WebSocket. A frame is a MessagePack map, or JSON with `?format=json`.
 //
-//   { type: 'snapshot', status, dropped, events }   at once, and after a client fell behind
-//   { type: 'events', dropped, events }             every 50 ms in which there were any
+//   { type: 'snapshot', status, dropped, events }   on connect, and after a client fell behind
+//   { type: 'events', dropped, events }             every 50 ms, if there are new events
 //   { type: 'status', status }                      every second
 //
-// With `?scope=cluster` it is about the whole cluster instead:
+// With `?scope=cluster`:
 //
-//   { type: 'cluster', isWhole, report }            at once, with the last hour, and every second with what is new
+//   { type: 'cluster', isWhole, report }            on connect with the last hour, then every second with the changes
 //
-// `dropped` counts events lost since the frame before. A frame is encoded once for all clients of a format. A client with
-// over 256 KiB unsent gets no frames until that is gone, then a snapshot; one with over 4 MiB, or behind for 10 s, is cut.
+// `dropped` counts the events lost since the previous frame.
 import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { encode } from '@msgpack/msgpack';
@@ -20,14 +19,16 @@ import type { EventHub } from './event-hub.js';
 
 const BATCH_INTERVAL_MS = 50;
 const STATUS_INTERVAL_MS = 1_000;
-/** Clients say nothing; a control frame has at most 125 bytes. */
+/** Clients send only control frames, which have at most 125 bytes. */
 const PAYLOAD_BYTES_MAX = 1_024;
 const CLIENTS_MAX = 64;
 const GOING_AWAY = 1001;
-/** How long a client may take to answer the goodbye. */
+/** How long a client may take to complete the closing handshake. */
 const GOODBYE_MS = 1_000;
 
-/** When a client is behind, and when it is given up. */
+/**
+ * A client is skipped above `skipAboveBytes` of backlog, and disconnected above `cutAboveBytes` or after `cutAfterMs`.
+ */
 export interface EventsLimits {
   /** Default 256 KiB. */
   readonly skipAboveBytes: number;
@@ -43,35 +44,33 @@ const LIMITS_DEFAULT: EventsLimits = Object.freeze({
   cutAfterMs: 10_000,
 });
 
-/** What a frame's encoding is called in the query. */
+/** The `format` parameter. */
 export type EventsFormat = 'msgpack' | 'json';
-/** What frames are about. */
+/** The `scope` parameter. */
 export type EventsScope = 'node' | 'cluster';
 
-/** What somebody has asked for. */
 export interface EventsWish {
   readonly format: EventsFormat;
   readonly scope: EventsScope;
 }
 
-/** What there is to tell. */
 export interface EventsSources {
   readonly hub: EventHub;
   readonly clock: Clock;
-  /** Of the node. */
+  /** Returns the node's health report. */
   readonly status: () => unknown;
   readonly watch: ClusterWatch;
 }
 
 interface Client extends EventsWish {
   readonly socket: WebSocket;
-  /** Monotonic time since when the client is behind; undefined: it is not. */
+  /** Monotonic time at which the client fell behind; undefined if it is keeping up. */
   behindSinceMs: number | undefined;
-  /** Position of the first event it did not get, while it is behind. */
+  /** While it is behind: the position of the first event that it missed. */
   missedFrom: number;
 }
 
-/** Frames encoded once for each format, at their first use. */
+/** A frame that is encoded lazily, once per format. */
 class Frame {
   readonly #content: unknown;
   #msgpack: Uint8Array | undefined;
@@ -87,7 +86,10 @@ class Frame {
   }
 }
 
-/** Sends the hub's events to WebSocket clients. */
+/**
+ * Broadcasts events and reports to WebSocket clients. A slow client never causes unbounded buffering: it gets no frames
+ * while its backlog is over the limit, then one snapshot to catch up, and it is disconnected if the backlog persists.
+ */
 export class EventsSocket {
   readonly #sources: EventsSources;
   readonly #clock: Clock;
@@ -101,7 +103,7 @@ export class EventsSocket {
   readonly #clients = new Set<Client>();
   /** Events before this position have been sent to the clients that are not behind. */
   #sent = 0;
-  /** Likewise of what is told of the cluster. */
+  /** The same position for cluster reports. */
   #told = 0;
   #statusAtMs = 0;
   #timer: TimerHandle | undefined;
@@ -112,22 +114,22 @@ export class EventsSocket {
     this.#limits = { ...LIMITS_DEFAULT, ...limits };
   }
 
-  /** Clients now. */
+  /** The number of connected clients. */
   get clients(): number {
     return this.#clients.size;
   }
 
-  /** True if no more clients are taken. */
+  /** Whether the client limit has been reached. */
   get full(): boolean {
     return this.#clients.size >= CLIENTS_MAX;
   }
 
-  /** Takes over a connection that asked for the upgrade. */
+  /** Completes the WebSocket handshake of a connection. */
   upgrade(request: IncomingMessage, socket: Duplex, head: Buffer, wish: EventsWish): void {
     this.#server.handleUpgrade(request, socket, head, (webSocket) => this.#open(webSocket, wish));
   }
 
-  /** Says goodbye to all clients. */
+  /** Closes all clients with the status "going away". */
   close(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
@@ -147,7 +149,7 @@ export class EventsSocket {
     const client: Client = { socket, ...wish, behindSinceMs: undefined, missedFrom: 0 };
     if (this.#clients.size === 0) this.#sent = this.#sources.hub.next;
     else this.#flush();
-    // What was lost before it came is no loss to a client that is new.
+    // Events that were overwritten before a client connected do not count as dropped.
     const first = wish.scope === 'cluster' ? this.#wholeCluster() : { ...this.#snapshot(0), dropped: 0 };
     this.#clients.add(client);
     socket.on('error', () => socket.terminate());
@@ -176,7 +178,7 @@ export class EventsSocket {
 
   #wholeCluster() {
     const { next, report } = this.#sources.watch.since(0);
-    // Nobody else waits for what was new before.
+    // No other subscriber needs the earlier changes.
     if (!this.#hasClientFor('cluster')) this.#told = next;
     return { type: 'cluster', isWhole: true, report };
   }
@@ -214,7 +216,7 @@ export class EventsSocket {
     }
   }
 
-  /** False if a client gets nothing now; one that is too far behind is cut. */
+  /** Returns whether a client can take frames now, and disconnects one that is too far behind. */
   #isReady(client: Client, nowMs: number, from: number): boolean {
     const { socket } = client;
     if (socket.readyState !== WebSocket.OPEN) return false;

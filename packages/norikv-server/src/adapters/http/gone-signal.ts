@@ -1,11 +1,11 @@
-// Clients that go away: what was begun for them is given up.
+// Cancels the work of a request whose client has disconnected.
 import { setMaxListeners } from 'node:events';
 import type { ServerResponse } from 'node:http';
 
-/** Aborted when the client goes away before it is answered. */
+/** Returns a signal that aborts if the client disconnects before the response is complete. */
 export const goneSignal = (response: ServerResponse): AbortSignal => {
   const controller = new AbortController();
-  // Each operation of a batch listens.
+  // Each operation of a batch adds a listener.
   setMaxListeners(0, controller.signal);
   response.once('close', () => {
     if (!response.writableFinished) controller.abort();

@@ -1,5 +1,3 @@
-// The HTTP port: health, metrics, REST on keys, the status page and live events. See kv-routes.ts, node-routes.ts and
-// events-socket.ts for what each path does; this file listens, checks who asks, finds the route and shuts down.
 import http, { type IncomingMessage, type ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
@@ -34,10 +32,8 @@ import { sendError, sendHttpError, sendJson } from './reply.js';
 import { EVENTS_ROUTE, KEY_ROUTE, KEYS_ROUTE, type Methods, methodsOf, NODE_ROUTES } from './routes.js';
 import { isWebSocket, OFFER_OPTIONS, serveWithoutOffer } from './upgrade-offer.js';
 
-/** Where whoever asks is in a trace. */
 const traceparentOf = ({ headers }: IncomingMessage) => headers.traceparent as string | undefined;
 
-/** What the HTTP port is made of. */
 export interface HttpPortOptions {
   readonly node: KvNode;
   readonly clock: Clock;
@@ -49,18 +45,18 @@ export interface HttpPortOptions {
   readonly events: EventHub;
   readonly watch: ClusterWatch;
   readonly metricsPage: MetricsPage;
-  /** Where the page is that is served at `/`. Default: there is none. */
+  /** The dashboard to serve at `/`. Default: none. */
   readonly dashboardFile?: URL | undefined;
   readonly address: ListenAddress;
-  /** Host names accepted beside the address; lower case. Default: none. */
+  /** Accepted host names besides the listen address, in lower case. Default: none. */
   readonly allowedHosts?: readonly string[];
-  /** Origins of pages that may use the port. Default: none but its own. */
+  /** Origins allowed by CORS. Default: only the node's own. */
   readonly allowedOrigins?: readonly string[];
-  /** Connections; more are refused. Default 1,024. */
+  /** Further connections are rejected. Default 1,024. */
   readonly connectionsMax?: number;
   /** How long a request may take to arrive. Default 30 s. */
   readonly requestTimeoutMs?: number;
-  /** As `heldBytesMax` of the client port, for values. */
+  /** The limit of `BufferBudget`. Default: an eighth of memory. */
   readonly heldBytesMax?: number;
   readonly eventsLimits?: Partial<EventsLimits>;
 }
@@ -81,9 +77,11 @@ const EVENTS_FORMATS: readonly EventsFormat[] = ['msgpack', 'json'];
 const EVENTS_SCOPES: readonly EventsScope[] = ['node', 'cluster'];
 
 /**
- * Paths that are served under any host name: probes and scrapes come by those of services and DNS, which nobody has configured. A page that has its own
- * name resolve to this node (DNS rebinding) can read them, too. It learns how the node is doing and what the nodes are called, but no key and no value, and
- * can change nothing. It cannot be told from a scraper: over plain HTTP a browser sends neither `Origin` nor `Sec-Fetch-Site` then.
+ * Paths that accept any `Host`, because probes and scrapers use service and DNS names that are not configured here.
+ *
+ * A page can therefore read them through DNS rebinding. It learns the node's health and the node IDs, but no keys or
+ * values, and it cannot change anything. Such a request is indistinguishable from a scrape: over plain HTTP, a browser
+ * sends neither `Origin` nor `Sec-Fetch-Site` with it.
  */
 const OPEN_PATHS: ReadonlySet<string> = new Set<NodePath>([
   '/livez',
@@ -93,7 +91,19 @@ const OPEN_PATHS: ReadonlySet<string> = new Set<NodePath>([
   '/openapi.json',
 ]);
 
-/** Serves people, probes and scripts. */
+/**
+ * The HTTP port: REST, health checks, metrics, the dashboard and live events.
+ *
+ * A request passes these steps:
+ *
+ * 1. `RequestTracker` delays it until the earlier responses on its connection are complete.
+ * 2. `HostPolicy` checks `Host` and `Origin`, and CORS preflights are handled.
+ * 3. The path and method are matched against routes.ts.
+ * 4. `KvRoutes` serves `/kv/`, node-routes.ts the node's own paths, and `EventsSocket` the WebSocket upgrades.
+ *
+ * A request body is not read before steps 2 and 3 have passed. `BufferBudget` bounds the memory of unread responses and
+ * incomplete requests. A drain closes idle connections at once and the others after their response.
+ */
 export class HttpPort implements Transport {
   readonly #options: HttpPortOptions;
   readonly #logger: Logger;
@@ -104,10 +114,10 @@ export class HttpPort implements Transport {
   readonly #held: HeldMemory;
   readonly #connections: Gauge;
   readonly #sockets = new Set<Socket>();
-  /** Those of the sockets that speak WebSocket now. */
+  /** The sockets that have been upgraded to WebSocket. */
   readonly #upgraded = new Set<Duplex>();
   readonly #requests = new RequestTracker();
-  /** The latest answer on each connection. */
+  /** The latest response on each connection. */
   readonly #answers = new WeakMap<Socket, ServerResponse>();
   #hosts: HostPolicy;
   #onEmpty: (() => void) | undefined;
@@ -137,7 +147,9 @@ export class HttpPort implements Transport {
 
   async listen(): Promise<ListenAddress> {
     const address = await listenOn(this.#server, this.#options.address, '--http-addr');
-    this.#server.on('error', (error) => this.#logger.error({ err: error }, 'The HTTP port failed to accept'));
+    this.#server.on('error', (error) =>
+      this.#logger.error({ err: error }, 'The HTTP port failed to accept a connection'),
+    );
     this.#hosts = new HostPolicy(
       address.host,
       [...(this.#options.allowedHosts ?? []), this.#options.address.host.toLowerCase()],
@@ -185,13 +197,13 @@ export class HttpPort implements Transport {
       connectionsCheckingInterval: Math.min(10_000, requestTimeoutMs),
       noDelay: true,
     });
-    // Whoever does not read an answer is let go; WebSockets are not subject to it.
+    // Closes connections that do not read their response. WebSockets are exempt.
     server.timeout = IDLE_TIMEOUT_MS;
     server.maxConnections = this.#options.connectionsMax ?? CONNECTIONS_MAX;
-    server.on('drop', () => this.#logger.warn({}, 'An HTTP connection was refused: there are too many'));
+    server.on('drop', () => this.#logger.warn({}, 'Rejected an HTTP connection: the connection limit is reached'));
     server.on('connection', (socket) => this.#track(socket));
     server.on('request', (request, response) => this.#serve(request, response));
-    // Nothing is read before the request has been looked at: see KvRoutes.
+    // `KvRoutes` sends 100 Continue only after it has validated the request.
     server.on('checkContinue', (request, response) => this.#serve(request, response));
     server.on('checkExpectation', (request, response) => {
       const refuse = () =>
@@ -199,7 +211,7 @@ export class HttpPort implements Transport {
           response,
           417,
           'EXPECTATION_FAILED',
-          `Expect is '${request.headers.expect}': only 100-continue is met`,
+          `Expect is '${request.headers.expect}': only 100-continue is supported`,
         );
       this.#requests.take(request, response, refuse);
     });
@@ -219,7 +231,7 @@ export class HttpPort implements Transport {
   }
 
   #refuseMalformed(error: ClientError, socket: Socket): void {
-    // Nothing can be said in the middle of an answer.
+    // An error response cannot be inserted into a response that has started.
     const answer = this.#answers.get(socket);
     if (answer?.headersSent && !answer.writableEnded) socket.destroy();
     else answerClientError(error, socket, this.#options.clock, { code: 'MALFORMED_REQUEST', message: causeOf(error) });
@@ -238,7 +250,6 @@ export class HttpPort implements Transport {
     });
   }
 
-  /** Connections, and what each holds. */
   #holders(): Holder[] {
     return Array.from(this.#sockets, (socket) => ({
       client: socket.remoteAddress,
@@ -272,7 +283,7 @@ export class HttpPort implements Transport {
     const target = splitTarget(request.url ?? '/');
     const { search, host = request.headers.host } = target;
     const { origin } = request.headers;
-    // Load balancers that are given no path ask for `/` or `*`.
+    // Load balancers without a configured path send OPTIONS for `/` or `*`.
     const isGeneral = request.method === 'OPTIONS' && (target.path === '/' || target.path === '*');
     const path = isGeneral ? READINESS_PATH : target.path;
     const refused = OPEN_PATHS.has(path) ? this.#hosts.refuseBrowser(host, origin) : this.#hosts.refuse(host, origin);
@@ -283,7 +294,7 @@ export class HttpPort implements Transport {
     if (answerCrossOrigin(this.#hosts, response)) return;
     if (path.startsWith(KV_PREFIX) || `${path}/` === KV_PREFIX) {
       const keyPath = path.slice(KV_PREFIX.length);
-      // A write without a key is told so.
+      // A PUT or DELETE without a key gets the error for an empty key, not 405.
       const isAboutKeys = keyPath === '' && !(request.method === 'PUT' || request.method === 'DELETE');
       if (!allows(isAboutKeys ? KEYS_ROUTE : KEY_ROUTE, request, response)) return;
       void this.#kv.within(traceparentOf(request)).serve(request, response, keyPath, search);
@@ -295,8 +306,8 @@ export class HttpPort implements Transport {
     if (path === EVENTS_PATH) {
       response.setHeader('upgrade', 'websocket');
       response.setHeader('connection', 'upgrade');
-      sendHttpError(response, 426, 'UPGRADE_REQUIRED', 'This path speaks WebSocket only');
-    } else sendHttpError(response, 404, 'NO_SUCH_PATH', `There is nothing at ${path}; keys are at /kv/{key}`);
+      sendHttpError(response, 426, 'UPGRADE_REQUIRED', 'This path requires a WebSocket connection');
+    } else sendHttpError(response, 404, 'NO_SUCH_PATH', `Unknown path ${path}; keys are at /kv/{key}`);
   }
 
   #send(path: NodePath, response: ServerResponse, search: string): void {
@@ -309,14 +320,15 @@ export class HttpPort implements Transport {
   }
 
   #upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
-    // From here on Node has no timeout for it: whoever does not close after the last answer is cut.
+    // Node.js no longer times this socket out, so close it if the client does not.
     socket.on('finish', () => letGo(socket, this.#options.clock));
     const { path, search, host = request.headers.host } = splitTarget(request.url ?? '/');
     const refused = this.#hosts.refuse(host, request.headers.origin);
     if (refused !== undefined) refuseUpgrade(socket, '403 Forbidden', refused);
     else if (path !== EVENTS_PATH) refuseUpgrade(socket, '404 Not Found', `WebSockets are at ${EVENTS_PATH}`);
     else if (this.#draining) refuseUpgrade(socket, '503 Service Unavailable', 'The node is shutting down');
-    else if (this.#events.full) refuseUpgrade(socket, '503 Service Unavailable', 'There are too many watchers');
+    else if (this.#events.full)
+      refuseUpgrade(socket, '503 Service Unavailable', 'Too many WebSocket clients are connected');
     else {
       try {
         const query = parseQuery(search, EVENTS_ROUTE.GET);
@@ -343,13 +355,14 @@ const allows = (route: Methods, { method = '' }: IncomingMessage, response: Serv
 
 const causeOf = ({ code, message, reason = message }: ClientError): string => {
   if (code === 'HPE_INVALID_URL')
-    return 'The address has characters that must be percent-encoded: ü is %C3%BC, a space %20';
-  return `The request cannot be read: ${reason}`;
+    return 'The URL has characters that must be percent-encoded: ü is %C3%BC, a space is %20';
+  return `Malformed request: ${reason}`;
 };
 
 const refuseUpgrade = (socket: Duplex, status: string, message: string): void => {
   const text = `${message}\n`;
   socket.end(
-    `HTTP/1.1 ${status}\r\nConnection: close\r\nContent-Type: text/plain; charset=utf-8\r\nContent-Length: ${Buffer.byteLength(text)}\r\n\r\n${text}`,
+    `HTTP/1.1 ${status}\r\nConnection: close\r\nContent-Type: text/plain; charset=utf-8\r\n` +
+      `Content-Length: ${Buffer.byteLength(text)}\r\n\r\n${text}`,
   );
 };

@@ -1,4 +1,4 @@
-// Bytes in URLs, where %XX is any byte and every other character is itself: keys in paths and parameters, and the lines of a scan.
+// Percent-encoding of binary keys and values, for paths, parameters and the text format of scans.
 import { isUtf8 } from 'node:buffer';
 import { NodeError } from '../../domain/node-error.js';
 
@@ -11,9 +11,11 @@ const hexDigit = (code: number): number => {
 };
 
 /**
- * @param path one character a byte, as Node hands it on
- * @param name of what it is, for the error
- * @throws NodeError `INVALID_ARGUMENT`: a % is not followed by two hex digits
+ * Decodes percent-encoded bytes.
+ *
+ * @param path one character per byte, as Node.js provides it
+ * @param name the subject of the error message
+ * @throws NodeError `INVALID_ARGUMENT` if a % is not followed by two hex digits
  */
 export const decodeKey = (path: string, name = 'The key'): Uint8Array => {
   const key = new Uint8Array(path.length);
@@ -35,7 +37,7 @@ export const decodeKey = (path: string, name = 'The key'): Uint8Array => {
   return key.subarray(0, length);
 };
 
-/** For each byte whether it stands for itself. */
+/** A table of the bytes that need no escaping. */
 const plainBytes = (isPlain: (code: number) => boolean): readonly boolean[] =>
   Array.from({ length: 256 }, (_, code) => isPlain(code));
 
@@ -60,9 +62,9 @@ const percentEncode = (bytes: Uint8Array, isPlain: readonly boolean[]): Buffer =
   return escaped;
 };
 
-/** A key as it can stand anywhere in a URL. */
+/** Encodes a key for use anywhere in a URL. */
 export const encodeKey = (key: Uint8Array): Buffer => percentEncode(key, PLAIN_IN_URL);
 
-/** Any bytes as a part of a line: text stays as it is, but for % and control characters. */
+/** Encodes a value for a line of text. Valid UTF-8 is kept, except for % and control characters. */
 export const encodeLine = (bytes: Uint8Array): Buffer =>
   percentEncode(bytes, isUtf8(bytes) ? PLAIN_IN_TEXT : PLAIN_IN_BINARY);

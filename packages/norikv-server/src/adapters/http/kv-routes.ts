@@ -1,7 +1,8 @@
-// REST on keys: `PUT | GET | HEAD | DELETE /kv/{key}`, values as raw bodies, versions as headers. `/kv/` is about many: see scan-route.ts.
+// The REST routes for keys: `PUT`, `GET`, `HEAD` and `DELETE` on `/kv/{key}`, and scans and batches on `/kv/`.
 //
-// Conditions come as parameters, or as the headers HTTP has for them: see preconditions.ts. The node itself checks one version, or that there is
-// no such key. For all else (If-Match: *, lists) the version is read, judged here, and the write made on condition that it is still that.
+// Conditions are parameters or conditional headers. The store can check only one version, or absence. For any other
+// condition (`If-Match: *`, lists), the route reads the version, evaluates the headers, and writes on condition that
+// the version is unchanged.
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { LIMITS } from 'norikv-protocol';
@@ -22,21 +23,20 @@ import { KEY_ROUTE, KEYS_ROUTE } from './routes.js';
 import { sendScan } from './scan-route.js';
 import { formatVersion } from './version-text.js';
 
-/** How long a request may take; HTTP has no deadlines of its own. */
+/** The deadline of every request. HTTP has no way to send one. */
 const TIMEOUT_MS = 30_000;
-const NO_DOTS = 'URLs swallow the keys . and .., which can be reached by the client port only';
+const NO_DOTS = 'The keys . and .. are removed from URLs, and are reachable only on the client port';
 
-/** What the routes need. */
 export interface KvRouteContext extends BatchContext {
-  /** Told of each value that is sent, and of values while they arrive. */
+  /** Accounts for the request and response bodies. */
   readonly held: HeldMemory;
-  /** Cuts a connection in a moment: the client shall see its answer before. */
+  /** Destroys a connection after the client has had time to read the response. */
   readonly letGo: (socket: Socket) => void;
 }
 
 const invalid = (message: string): NodeError => new NodeError('INVALID_ARGUMENT', message);
 
-/** What a write asks of its key: something the node checks, or headers that are judged here. */
+/** A condition that the store checks, or headers that the route evaluates. */
 type Condition = NodeCondition | Preconditions;
 
 const headerTags = (request: IncomingMessage, name: 'if-match' | 'if-none-match'): Tags | undefined => {
@@ -45,7 +45,7 @@ const headerTags = (request: IncomingMessage, name: 'if-match' | 'if-none-match'
   const tags = parseTags(header);
   if (tags !== undefined) return tags;
   const title = name === 'if-match' ? 'If-Match' : 'If-None-Match';
-  throw invalid(`${title} is '${header}': must be * or versions, "term.index" in quotes, with commas between them`);
+  throw invalid(`${title} is '${header}': must be * or a comma-separated list of quoted versions, such as "2.1"`);
 };
 
 const conditionOf = (query: ReadonlyMap<string, string>, request: IncomingMessage): Condition => {
@@ -55,7 +55,7 @@ const conditionOf = (query: ReadonlyMap<string, string>, request: IncomingMessag
   if (ifMatch === undefined && ifNoneMatch === undefined) return { ifAbsent, ifVersion };
   const saysTheSame = ifVersion === undefined && ifMatch === undefined && ifNoneMatch === '*';
   if ((ifAbsent || ifVersion !== undefined) && !saysTheSame) {
-    throw invalid('Give conditions as parameters or as If-Match and If-None-Match, not as both');
+    throw invalid('Use either parameters or If-Match and If-None-Match for conditions, not both');
   }
   if (saysTheSame && request.method === 'PUT') return { ifAbsent: true, ifVersion };
   const only = ifMatch === undefined || ifNoneMatch !== undefined ? undefined : onlyVersion(ifMatch);
@@ -65,18 +65,19 @@ const conditionOf = (query: ReadonlyMap<string, string>, request: IncomingMessag
 const preconditionFailed = (header: string, current: Version | undefined): NodeError =>
   new NodeError(
     'VERSION_MISMATCH',
-    `${header} does not hold: ${current === undefined ? 'there is no such key' : `the key has version ${formatVersion(current)}`}`,
+    `${header} failed: ` +
+      (current === undefined ? 'the key does not exist' : `the key has version ${formatVersion(current)}`),
     { current },
   );
 
 const PRECONDITION_FAILED = 412;
-/** Codes of a write whose condition did not hold. */
+/** The codes of a failed condition. */
 const CHANGED: ReadonlySet<string> = new Set(['VERSION_MISMATCH', 'ALREADY_EXISTS']);
 
-/** What a batch may say that it is: JSON, or what clients say that were told nothing. */
+/** Accepted content types of a batch: JSON, and the defaults that clients send if none is set. */
 const BATCH_TYPE = /^(application|text)\/((.*\+)?json|plain|octet-stream|x-www-form-urlencoded)\s*(;|$)/i;
 
-/** Why the body of a batch is not even read. */
+/** Returns why the headers of a batch are unacceptable, if they are. */
 const unreadableBatch = ({ headers }: IncomingMessage): string | undefined => {
   const { 'content-type': type, 'content-encoding': encoding } = headers;
   if (encoding !== undefined && encoding.toLowerCase() !== 'identity') {
@@ -99,7 +100,7 @@ export class KvRoutes {
     this.#context = context;
   }
 
-  /** The same for a caller that is in a trace. */
+  /** Returns routes whose operations continue the caller's trace. */
   within(traceparent: string | undefined): KvRoutes {
     const operations = this.#context.operations.within(traceparent);
     return operations === this.#context.operations ? this : new KvRoutes({ ...this.#context, operations });
@@ -126,7 +127,7 @@ export class KvRoutes {
       else {
         if (!(error instanceof NodeError)) this.#context.defect(error);
         if (response.headersSent) return;
-        // That the key exists is a conflict, unless the client has asked for it as a precondition.
+        // An existing key is 409, or 412 if the condition came from If-None-Match.
         const isPrecondition = request.headers['if-none-match'] !== undefined && isChanged(error);
         sendError(response, error, this.#context.httpAddress, isPrecondition ? PRECONDITION_FAILED : undefined);
       }
@@ -135,7 +136,7 @@ export class KvRoutes {
 
   async #get(request: IncomingMessage, response: ServerResponse, key: Uint8Array, search: string): Promise<void> {
     const freshness = freshnessOf(parseQuery(search, KEY_ROUTE.GET));
-    // What is no tag at all names no version that the client has.
+    // A malformed If-None-Match matches no version.
     const known = request.headers['if-none-match'];
     const ifNoneMatch = known === undefined ? undefined : parseTags(known);
     const conditions = { ifMatch: headerTags(request, 'if-match'), ifNoneMatch };
@@ -163,7 +164,8 @@ export class KvRoutes {
 
   async #put(request: IncomingMessage, response: ServerResponse, key: Uint8Array, search: string): Promise<void> {
     const query = parseQuery(search, KEY_ROUTE.PUT);
-    if (request.headers['content-range'] !== undefined) throw invalid('A value is written whole: no Content-Range');
+    if (request.headers['content-range'] !== undefined)
+      throw invalid('Content-Range is not supported: a value is written whole');
     const ttlMs = ttlOf(query);
     const condition = conditionOf(query, request);
     const value = await this.#readBody(request, response, 'The value', LIMITS.valueBytesMax);
@@ -200,7 +202,10 @@ export class KvRoutes {
     sendJson(response, writtenStatus(written), writtenBody('delete', written));
   }
 
-  /** Writes if `condition` holds; undefined: there was nothing to delete. @throws NodeError also if it does not hold */
+  /**
+   * Writes if `condition` holds. Returns undefined for a delete that was skipped because the key does not exist.
+   * @throws NodeError also if the condition fails
+   */
   async #write(write: SingleWrite, condition: Condition, response: ServerResponse): Promise<Written | undefined> {
     const { operations } = this.#context;
     const deadlineMs = operations.deadline(TIMEOUT_MS);
@@ -215,7 +220,7 @@ export class KvRoutes {
       try {
         return await operations.write({ ...write, ...unchanged }, deadlineMs, signal);
       } catch (error) {
-        // Somebody else was quicker: what is there now is judged anew.
+        // A concurrent write changed the key. Evaluate the headers again.
         if (!isChanged(error)) throw error;
       }
     }
@@ -227,16 +232,16 @@ export class KvRoutes {
     return readBody(request, name, bytesMax, this.#context.held.arriving(request.socket));
   }
 
-  /** Answers 413 and reads on for a moment: a client that is still sending must not find the connection cut before it has seen that. */
+  /** Responds with 413 and keeps reading briefly, so that a client that is still sending sees the response. */
   #cutOff(request: IncomingMessage, response: ServerResponse, message: string): void {
     response.shouldKeepAlive = false;
     response.write(beginJson(response, 413, { code: 'INVALID_ARGUMENT', message }));
-    // The end of the answer cuts the connection.
+    // Ending the response closes the connection.
     if (request.readableEnded) response.end();
     else request.once('end', () => response.end()).resume();
     this.#context.letGo(request.socket);
   }
 }
 
-/** True if a write failed since its key is not as it was to be. */
+/** Whether a write failed on its condition. */
 const isChanged = (error: unknown): boolean => error instanceof NodeError && CHANGED.has(error.code);

@@ -1,5 +1,5 @@
-// The metrics of a node, in the format that whoever asks prefers. Metrics of packages that others use alone carry the name of the product here;
-// so do those of the node, where `kv_` and `nori_` stand for it.
+// Renders `/metrics`. Metrics of the standalone packages get the prefix `norikv_`, which also replaces the node's
+// legacy prefixes `kv_` and `nori_`.
 import type { MetricRegistry } from 'nori-observe';
 import {
   OPENMETRICS_CONTENT_TYPE,
@@ -10,13 +10,13 @@ import {
 } from 'nori-observe/prometheus';
 import type { MetricNames } from '../../config/node-config.js';
 
-/** Renders the metrics for whoever sent this `Accept` header. */
+/** Renders the metrics in the format that an `Accept` header prefers. */
 export type MetricsPage = (accept: string | undefined) => { readonly contentType: string; readonly text: string };
 
-/** Of every process, and of every program in Node: dashboards of others look for these names. */
+/** Names that are kept: already prefixed, or conventional ones that third-party dashboards expect. */
 const GENERAL = /^(process|nodejs|norikv)_/;
 
-/** A metric's name with that of the product. */
+/** Returns a metric's current name, given its legacy name. */
 export const productName = (name: string): string =>
   GENERAL.test(name) ? name : `norikv_${name.replace(/^(kv|nori)_/, '')}`;
 

@@ -1,4 +1,4 @@
-// What the HTTP port says of the node itself: liveness, readiness, health, metrics, the cluster.
+// The routes that describe the node: liveness, readiness, health, metrics and the cluster view.
 import type { ServerResponse } from 'node:http';
 import { toHex } from '../../domain/codec/hex.js';
 import type { KvNode } from '../../ports/kv.js';
@@ -6,11 +6,11 @@ import type { Readiness } from '../requests/readiness.js';
 import type { MetricsPage } from './metrics-page.js';
 import { sendJson, sendText } from './reply.js';
 
-/** 200 as long as the process answers: whoever restarts on failure must not restart for a lost quorum. */
+/** Always 200. A supervisor that restarts on a failed liveness check must not restart a node for a lost quorum. */
 export const sendLiveness = (response: ServerResponse, verbose: boolean): void =>
   sendText(response, 200, verbose ? '[+]process ok\nlivez check passed\n' : 'ok\n');
 
-/** 200 if the node takes requests, else 503 with the reasons. */
+/** 200 if the node is ready, otherwise 503 with the reasons. */
 export const sendReadiness = (response: ServerResponse, readiness: Readiness, verbose: boolean): void => {
   const { ready, reasons } = readiness.verdict();
   const lines = reasons.map((reason) => (verbose ? `[-]node failed: ${reason}` : reason));
@@ -58,7 +58,6 @@ export const sendCluster = (response: ServerResponse, node: KvNode): void => {
   sendJson(response, 200, { clusterId: toHex(clusterId), ...cluster });
 };
 
-/** The metrics page. */
 export const sendMetrics = (response: ServerResponse, page: MetricsPage): void => {
   const { contentType, text } = page(response.req.headers.accept);
   response.appendHeader('vary', 'accept');

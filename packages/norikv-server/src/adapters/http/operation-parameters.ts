@@ -1,4 +1,4 @@
-// What parameters say of an operation on a key, alike in a URL and in a batch.
+// Parses the parameters of an operation, from a URL or a batch.
 
 import type { Version } from '../../domain/kv/version.js';
 import { NodeError } from '../../domain/node-error.js';
@@ -6,15 +6,15 @@ import type { ReadConsistency, ReadFreshness } from '../../ports/kv.js';
 import { choiceParameter, durationParameter } from './query.js';
 import { parseVersion } from './version-text.js';
 
-/** Conditions that the node itself checks. */
+/** The conditions that the store checks atomically. */
 export interface NodeCondition {
   readonly ifAbsent: boolean;
   readonly ifVersion: Version | undefined;
 }
 
 const CONSISTENCIES: readonly ReadConsistency[] = ['lease', 'linearizable', 'stale_ok'];
-const FRESHEST = 'for the freshest value leave it out, and consistency=stale_ok too';
-const FOR_EVER = 'leave it out for a key that does not expire';
+const FRESHEST = 'to read the latest value, omit it and consistency=stale_ok';
+const FOR_EVER = 'omit it for a key that does not expire';
 
 /** `consistency` and `max_staleness_ms`. @throws NodeError `INVALID_ARGUMENT` */
 export const freshnessOf = (parameters: ReadonlyMap<string, string>): ReadFreshness => ({

@@ -1,5 +1,5 @@
-// If-Match and If-None-Match as RFC 9110 wants them evaluated (sections 13.1 and 13.2.2): `*`, lists, weak tags, both at once. A key's tag is
-// its version in quotes. Keys have no dates, so conditions on these do not count.
+// Evaluates If-Match and If-None-Match according to RFC 9110, sections 13.1 and 13.2.2. A key's entity tag is its
+// quoted version. Keys have no modification date, so date conditions are ignored.
 import type { Version } from '../../domain/kv/version.js';
 import { formatVersion, parseVersion } from './version-text.js';
 
@@ -8,13 +8,13 @@ interface Tag {
   readonly text: string;
 }
 
-/** What one of the headers names: `*` for any version. */
+/** The value of one header. `*` matches any version. */
 export type Tags = '*' | readonly Tag[];
 
 const LIST = /^(?:(?:W\/)?"[^"]*"\s*(?:,\s*|$))+$/i;
 const TAG = /(W\/)?"([^"]*)"/gi;
 
-/** Reads the value of If-Match or If-None-Match; undefined if it is none. */
+/** Parses If-Match or If-None-Match. Returns undefined if the value is malformed. */
 export const parseTags = (header: string): Tags | undefined => {
   const text = header.trim();
   if (text === '*') return '*';
@@ -29,13 +29,12 @@ const names = (tags: Tags, version: Version | undefined, isWeakEnough: boolean):
   return tags.some((tag) => tag.text === text && (isWeakEnough || !tag.isWeak));
 };
 
-/** What must hold of a key's version. */
 export interface Preconditions {
   readonly ifMatch: Tags | undefined;
   readonly ifNoneMatch: Tags | undefined;
 }
 
-/** The first header that does not hold for a key of this version, or for one that does not exist; undefined: both hold. */
+/** Returns the first header that fails for `version`, which is undefined for a missing key. */
 export const failedHeader = (
   { ifMatch, ifNoneMatch }: Preconditions,
   version: Version | undefined,
@@ -44,6 +43,6 @@ export const failedHeader = (
   return ifNoneMatch !== undefined && names(ifNoneMatch, version, true) ? 'If-None-Match' : undefined;
 };
 
-/** The only version that `tags` allow, if they are one strong tag that names a version. */
+/** Returns the version if `tags` is a single strong tag that holds one. */
 export const onlyVersion = (tags: Tags): Version | undefined =>
   tags !== '*' && tags.length === 1 && !tags[0]!.isWeak ? parseVersion(tags[0]!.text) : undefined;

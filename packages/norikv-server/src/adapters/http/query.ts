@@ -1,5 +1,5 @@
-// Query strings, strictly: an unknown or repeated parameter is an error that names what is allowed, since a condition
-// that is silently dropped is worse than a request refused.
+// Strict parsing of query strings. Unknown and repeated parameters are errors, because silently dropping a condition is
+// worse than rejecting the request.
 import { LIMITS } from 'norikv-protocol';
 import { NodeError } from '../../domain/node-error.js';
 import { decodeKey } from './key-path.js';
@@ -15,7 +15,7 @@ export const parseQuery = (search: string, allowed: readonly string[]): Readonly
   const parameters = new Map<string, string>();
   for (const [name, value] of new URLSearchParams(search)) {
     if (!allowed.includes(name)) {
-      const names = allowed.length === 0 ? 'there are none here' : `allowed are ${allowed.join(', ')}`;
+      const names = allowed.length === 0 ? 'this path takes none' : `allowed are ${allowed.join(', ')}`;
       throw invalid(`Unknown parameter '${name}': ${names}`);
     }
     if (parameters.has(name)) throw invalid(`Parameter '${name}' is given twice`);
@@ -25,7 +25,7 @@ export const parseQuery = (search: string, allowed: readonly string[]): Readonly
 };
 
 /**
- * The bytes of a parameter of `search`, which need be no text; undefined if it is missing or empty. A + is a space, as in every query.
+ * Reads a binary parameter, in which `+` is a space. Returns undefined if it is missing or empty.
  *
  * @throws NodeError `INVALID_ARGUMENT`
  */
@@ -36,9 +36,10 @@ export const bytesParameter = (search: string, name: string): Uint8Array | undef
 };
 
 /**
- * A number of milliseconds; 0 stands for a parameter that was left out. An explicit 0 is refused: whoever has computed it does not mean "none".
+ * Parses milliseconds, and returns 0 for a missing parameter. An explicit 0 is rejected, because a caller that computed
+ * it does not mean "unlimited".
  *
- * @param otherwise what to do for the effect that a 0 might be meant to have
+ * @param otherwise advice for a caller that sent 0
  * @throws NodeError `INVALID_ARGUMENT`
  */
 export const durationParameter = (name: string, text: string | undefined, otherwise: string): number =>
@@ -53,7 +54,7 @@ export const countParameter = (name: string, text: string | undefined, max: numb
   throw invalid(`${name} is '${text}': must be an integer from 1 to ${highest}; ${otherwise}`);
 };
 
-/** One of `allowed`, which are lower case, in any case: some languages write `True`. @throws NodeError `INVALID_ARGUMENT` */
+/** Parses a choice, ignoring case because some languages write `True`. @throws NodeError `INVALID_ARGUMENT` */
 export const choiceParameter = <T extends string>(
   name: string,
   text: string | undefined,

@@ -1,4 +1,4 @@
-// Reading a request's body up to a limit: what exceeds it is neither kept nor waited for.
+// Reads a request body up to a limit.
 import type { IncomingMessage } from 'node:http';
 import { NodeError } from '../../domain/node-error.js';
 import type { Arrival } from '../net/held-memory.js';
@@ -8,16 +8,16 @@ export class BodyTooLarge extends Error {
   override readonly name = 'BodyTooLarge';
 }
 
-/** Length the request announces; NaN if none. */
+/** The Content-Length, or NaN if there is none. */
 export const announcedLength = (request: IncomingMessage): number =>
   Number(request.headers['content-length'] ?? Number.NaN);
 
 /**
- * Reads the body.
+ * Reads the whole body.
  *
- * @param name of what it is, for the error
- * @throws BodyTooLarge as soon as it is known; what follows has to be discarded by the caller
- * @throws NodeError `CANCELLED`: the client has gone
+ * @param name the subject of the error message
+ * @throws BodyTooLarge as soon as the limit is known to be exceeded; the caller must discard the rest
+ * @throws NodeError `CANCELLED` if the client disconnects
  */
 export const readBody = (
   request: IncomingMessage,
@@ -56,7 +56,7 @@ export const readBody = (
     };
     const gone = () => {
       stop();
-      reject(new NodeError('CANCELLED', 'The client went away before its request was whole'));
+      reject(new NodeError('CANCELLED', 'The client disconnected before its request was complete'));
     };
     request.on('data', read);
     request.on('end', done);

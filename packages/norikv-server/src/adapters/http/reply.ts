@@ -1,4 +1,4 @@
-// Answers of the HTTP port: every error is JSON with the code and message of the protocol's table.
+// Writes HTTP responses. Errors are JSON with a code and a message.
 import type { ServerResponse } from 'node:http';
 import { ERROR_TABLE } from 'norikv-protocol';
 import type { Version } from '../../domain/kv/version.js';
@@ -7,12 +7,11 @@ import { formatVersion } from './version-text.js';
 
 export const JSON_TYPE = 'application/json; charset=utf-8';
 
-/** Answers with JSON. */
 export const sendJson = (response: ServerResponse, status: number, body: unknown): void => {
   response.end(beginJson(response, status, body));
 };
 
-/** Begins such an answer; returns the text that is still to be sent. */
+/** Writes the headers of a JSON response, and returns the body for the caller to send. */
 export const beginJson = (response: ServerResponse, status: number, body: unknown): string => {
   const text = `${JSON.stringify(body)}\n`;
   response.writeHead(status, {
@@ -23,17 +22,15 @@ export const beginJson = (response: ServerResponse, status: number, body: unknow
   return text;
 };
 
-/** Answers with text. */
 export const sendText = (response: ServerResponse, status: number, text: string, type = 'text/plain'): void =>
   sendBytes(response, status, Buffer.from(text), type.includes(';') ? type : `${type}; charset=utf-8`);
 
-/** Answers with a body as it is. */
 export const sendBytes = (response: ServerResponse, status: number, body: Uint8Array, type: string): void => {
   response.writeHead(status, { 'content-type': type, 'content-length': body.length, 'cache-control': 'no-store' });
   response.end(body);
 };
 
-/** An error that is not in the protocol's table, since only HTTP has it. */
+/** Sends an error whose code exists only in HTTP, not in the protocol's error table. */
 export const sendHttpError = (response: ServerResponse, status: number, code: string, message: string): void =>
   sendJson(response, status, { code, message });
 
@@ -41,12 +38,12 @@ export const sendHttpError = (response: ServerResponse, status: number, code: st
 export const NOT_FOUND = Object.freeze({ code: 'NOT_FOUND', message: 'There is no such key' });
 
 /**
- * The body for what went wrong; what is no NodeError is a defect and said to be one.
- * @param httpAddress host:port at which a node serves HTTP: the address of a leader is that of its client port
+ * Builds the body of an error response. Anything but a `NodeError` is a bug and becomes `INTERNAL`.
+ * @param httpAddress looks up a node's HTTP address, since a leader hint has only its client address
  */
 export const errorBody = (reason: unknown, httpAddress?: (nodeId: string) => string | undefined) => {
   const { code, message, current, leader, retryAfterMs } =
-    reason instanceof NodeError ? reason : new NodeError('INTERNAL', 'Internal error; the log of the node says more');
+    reason instanceof NodeError ? reason : new NodeError('INTERNAL', "Internal error; see the node's log");
   return {
     code,
     message,
@@ -57,9 +54,9 @@ export const errorBody = (reason: unknown, httpAddress?: (nodeId: string) => str
 };
 
 /**
- * Answers with what went wrong.
+ * Sends an error response.
  * @param httpAddress see {@link errorBody}
- * @param status that of the answer, if not the one of the protocol's table
+ * @param status overrides the status from the protocol's error table
  */
 export const sendError = (
   response: ServerResponse,

@@ -1,12 +1,11 @@
-// What the HTTP port serves: paths, their methods, and the parameters that each takes. openapi.json describes the same for people and
-// programs; a test holds the two together.
+// The paths, methods and parameters of the HTTP port. A test compares them with openapi.json.
 
-/** Parameters by method. HEAD goes with every GET. */
+/** The parameters of each method. GET implies HEAD. */
 export type Methods = Readonly<Record<string, readonly string[]>>;
 
 const FRESHNESS = ['consistency', 'max_staleness_ms'] as const;
 
-/** `/kv/`: many keys. */
+/** `/kv/`: scans and batches. */
 export const KEYS_ROUTE = {
   GET: ['prefix', 'start', 'end', 'after', 'limit', 'reverse', 'keys_only', 'format', ...FRESHNESS],
   POST: ['atomic'],
@@ -19,7 +18,7 @@ export const KEY_ROUTE = {
   DELETE: ['if_version'],
 } as const satisfies Methods;
 
-/** Paths of the node itself. OPTIONS is for load balancers that ask so unless told otherwise. */
+/** The node's own paths. OPTIONS is the default health check method of some load balancers. */
 export const NODE_ROUTES = {
   '/': { GET: [] },
   '/livez': { GET: ['verbose'], OPTIONS: ['verbose'] },
@@ -33,7 +32,6 @@ export const NODE_ROUTES = {
 /** `/ws/events`: WebSocket only. */
 export const EVENTS_ROUTE = { GET: ['format', 'scope'] } as const satisfies Methods;
 
-/** All of them. */
 export const ROUTES: Readonly<Record<string, Methods>> = {
   '/kv/': KEYS_ROUTE,
   '/kv/{key}': KEY_ROUTE,

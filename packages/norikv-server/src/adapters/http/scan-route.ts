@@ -1,10 +1,10 @@
-// Scans over HTTP: `GET /kv/`, one page of keys in byte order, as JSON or as lines.
+// `GET /kv/`: one page of a scan, as JSON or, with `format=text`, as lines.
 //
 //   {"entries":[{"key":"a","value":"1","version":{"term":1,"index":2}}],"after":"a","next":"/kv/?limit=1&after=a"}
-//   a<TAB>1                                                                                    format=text
+//   a<TAB>1
 //
-// In lines %XX is a byte. Keys look there as they do in URLs, so that a shell can put them into one; of values only % and control characters
-// are written so, and what is no UTF-8.
+// In the text format, keys are URL-encoded so that a shell script can use them in URLs. Values escape only %, control
+// characters and invalid UTF-8.
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { hashTagOf, LIMITS } from 'norikv-protocol';
 import { decodeToken, encodeToken, NO_TOKEN } from '../../core/scan/scan-range.js';
@@ -27,10 +27,10 @@ const TAB = Buffer.from('\t');
 const NEWLINE = Buffer.from('\n');
 const TEXT_TYPE = 'text/plain; charset=utf-8';
 
-/** The address of the page behind `after`: that of this one, whatever else it asks for. */
+/** The URL of the next page: the current query with a new `after`. */
 const nextPage = (search: string, after: Uint8Array): string => {
   const others = search.split('&').filter((part) => part !== '' && !new URLSearchParams(part).has('after'));
-  // Clients may send characters that a header cannot have.
+  // Escape characters that are not allowed in the Link header.
   const clean = others.map((part) =>
     part.replace(
       /[^!#-;=?-~]/g,
@@ -40,7 +40,7 @@ const nextPage = (search: string, after: Uint8Array): string => {
   return `/kv/?${[...clean, `after=${encodeKey(after)}`].join('&')}`;
 };
 
-/** The page as JSON, an entry a line. */
+/** Encodes a page as JSON, with one entry per line. */
 const toJson = ({ entries }: ScanPage, keysOnly: boolean, more: object): Buffer => {
   const lines = entries.map(({ key, value, version }) =>
     JSON.stringify({ ...bytesField('key', key), ...(keysOnly ? {} : bytesField('value', value)), version }),
@@ -91,7 +91,7 @@ export const sendScan = async (
   const after = bytesParameter(search, 'after');
   const problem = after && keyProblem(after);
   if (problem !== undefined) throw problem;
-  const standard = `leave it out for ${LIMITS.scanLimitDefault}`;
+  const standard = `omit it for ${LIMITS.scanLimitDefault}`;
   const scan: ScanQuery = {
     ...freshnessOf(query),
     prefix: bytesParameter(search, 'prefix') ?? NO_BYTES,

@@ -1,5 +1,5 @@
-// Offers of another protocol (`Upgrade: h2c`, `TLS/1.2`), which Java's and Apache's clients make by default: the server may ignore them, and
-// does. Only WebSocket is taken up.
+// Ignores offers to upgrade to another protocol (`Upgrade: h2c`, `TLS/1.2`), which the Java and Apache HTTP clients
+// send by default. Only WebSocket upgrades are accepted.
 import type { IncomingMessage, Server, ServerOptions } from 'node:http';
 import type { Socket } from 'node:net';
 
@@ -8,16 +8,17 @@ export const isWebSocket = (request: IncomingMessage): boolean =>
   request.headers.upgrade?.toLowerCase() === 'websocket';
 
 /**
- * From version 25 on Node parts a request that makes an offer from its body, which {@link serveWithoutOffer} could not put together again. There
- * it is told to serve it as if it offered nothing. (It can be told so before; but then it forgets what was sent right behind the request.)
+ * From version 25, Node.js separates an upgrade request from its body in a way that {@link serveWithoutOffer} cannot
+ * undo, so these options make it skip the upgrade. Earlier versions that have the option lose the data that directly
+ * follows the request.
  */
 export const OFFER_OPTIONS: ServerOptions =
   Number.parseInt(process.versions.node, 10) < 25 ? {} : ({ shouldUpgradeCallback: isWebSocket } as ServerOptions);
 
-/** Headers that make up an offer. `Connection` has more to say, and is looked at by itself. */
+/** The headers of an offer. `Connection` can carry other options and is filtered separately. */
 const OFFER = /^(upgrade|http2-settings)$/i;
 
-/** The head of `request` as it would be without its offer. */
+/** Serializes the request head without the offer. */
 const headWithoutOffer = ({ method, url, httpVersion, rawHeaders }: IncomingMessage): string => {
   let head = `${method} ${url} HTTP/${httpVersion}\r\n`;
   for (let i = 0; i < rawHeaders.length; i += 2) {
@@ -35,9 +36,10 @@ const headWithoutOffer = ({ method, url, httpVersion, rawHeaders }: IncomingMess
 };
 
 /**
- * Node lets go of a connection with an offer. This gives it back to `server`, with the same request without the offer.
+ * Node.js detaches a connection that offers an upgrade. This returns it to `server` and replays the request without the
+ * offer.
  *
- * @param following what has arrived behind the head: its body, or a part of it
+ * @param following the bytes that have arrived after the head
  */
 export const serveWithoutOffer = (
   server: Server,

@@ -6,7 +6,7 @@ const SHAPE = /^(\d{1,16})\.(\d{1,16})$/;
 /** `term.index`. */
 export const formatVersion = ({ term, index }: Version): string => `${term}.${index}`;
 
-/** The version that `term.index` names; undefined if it names none. */
+/** Parses `term.index`. Returns undefined if the text is malformed. */
 export const parseVersion = (text: string): Version | undefined => {
   const parts = SHAPE.exec(text);
   if (parts === null) return undefined;

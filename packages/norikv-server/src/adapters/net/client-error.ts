@@ -1,12 +1,12 @@
-// Requests that Node's parser gives up: nobody else sees them, so they are answered on the bare connection.
+// Responds to requests that Node.js's HTTP parser rejects. They have no response object, so this writes to the socket.
 import type { Socket } from 'node:net';
 import type { Clock } from 'nori-io';
 import { letGo } from './let-go.js';
 
-/** As `clientError` tells it. */
+/** The argument of the `clientError` event. */
 export interface ClientError extends Error {
   readonly code?: string;
-  /** What the parser did not like. */
+  /** The parser's explanation. */
   readonly reason?: string;
 }
 
@@ -21,7 +21,7 @@ const statusOf = (code: string | undefined): string => {
   }
 };
 
-/** Answers with the status for `error`, and JSON if there is a `body`; then ends the connection. */
+/** Sends the status for `error`, with `body` as JSON if given, and closes the connection. */
 export const answerClientError = (error: ClientError, socket: Socket, clock: Clock, body?: object): void => {
   const text = body === undefined ? '' : `${JSON.stringify(body)}\n`;
   const type = text === '' ? '' : 'Content-Type: application/json; charset=utf-8\r\n';

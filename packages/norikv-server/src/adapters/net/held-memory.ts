@@ -1,37 +1,40 @@
-// Keeps answers that nobody reads, and requests that stop half way, from filling the node's memory. A stream alone holds
-// little, but a connection has hundreds, and a node thousands of connections.
-
 import type { Clock } from 'nori-io';
 import { mustAscend } from 'nori-observe/invariants';
 import type { Logger } from '../../ports/logger.js';
 import { usableMemoryBytes } from '../process/usable-memory.js';
 
-/** A connection, as this limit sees it. */
+/** A connection and the memory that it holds. */
 export interface Holder {
-  /** Bytes of answers that it has not taken yet, and of requests that are not whole. */
+  /** Bytes of unread responses and incomplete requests. */
   readonly heldBytes: number;
-  /** Its address. */
+  /** The remote address. */
   readonly client: string | undefined;
-  /** Ends it, and with it what it holds. */
+  /** Closes the connection, which frees its buffers. */
   destroy(): void;
 }
 
-/** A request on its way. */
+/** Accounts for one request while its body arrives. */
 export interface Arrival {
-  /** To be told of each piece. */
+  /** Call for each chunk. */
   readonly received: (bytes: number) => void;
-  /** To be told when the request is whole, or its caller has gone. Idempotent. */
+  /** Call when the request is complete or its client has disconnected. Idempotent. */
   readonly ended: () => void;
 }
 
-/** Connections are looked at each time that this part of the limit has been counted. */
+/** The connections are summed whenever this fraction of the limit has been transferred. */
 const LOOKS_PER_LIMIT = 8;
 const MEMORY_SHARE = 1 / 8;
 
-/** The limit of a port, if nobody says otherwise: an eighth of the memory that the process may use. */
+/** The default limit of a port: an eighth of the memory that the process may use. */
 export const heldBytesMaxDefault = (): number => usableMemoryBytes() * MEMORY_SHARE;
 
-/** One bound for all connections: beyond it those that have most are cut. */
+/**
+ * Bounds the memory of unread responses and incomplete requests across all connections of a port. Per-stream limits are
+ * not enough, because a connection can have hundreds of streams and a node thousands of connections.
+ *
+ * The hot path only adds to a counter. After each eighth of the limit, the buffers of all connections are summed, and
+ * the largest holders are closed until the total is within the limit.
+ */
 export class HeldMemory {
   readonly #bytesMax: number;
   readonly #clock: Clock;
@@ -40,7 +43,7 @@ export class HeldMemory {
   readonly #unfinished = new WeakMap<object, number>();
   #countedBytes = 0;
 
-  /** @param holders gives all connections that have not been cut */
+  /** @param holders returns all open connections */
   constructor(bytesMax: number, clock: Clock, logger: Logger, holders: () => readonly Holder[]) {
     this.#bytesMax = bytesMax;
     this.#clock = clock;
@@ -48,16 +51,16 @@ export class HeldMemory {
     this.#holders = holders;
   }
 
-  /** To be told of each answer, in the turn in which it is written, and of pieces of requests. */
+  /** Call for each chunk of a request, and for each response in the event loop iteration that writes it. */
   count(bytes: number): void {
     const stepBytes = this.#bytesMax / LOOKS_PER_LIMIT;
     const isDue = this.#countedBytes < stepBytes && this.#countedBytes + bytes >= stepBytes;
     this.#countedBytes += bytes;
-    // Later, when all answers of this turn have been written, and not from within a callback of a connection.
+    // Deferred until this iteration's responses are written, and out of the connection's own callback.
     if (isDue) this.#clock.nextTurn(this.#look);
   }
 
-  /** Counts a request of a connection while it arrives. */
+  /** Starts accounting for a request on `connection`. */
   arriving(connection: object): Arrival {
     let held = 0;
     let isOver = false;
@@ -67,7 +70,7 @@ export class HeldMemory {
     };
     return {
       received: (bytes) => {
-        // What comes after an answer is not kept.
+        // Data that arrives after the response is discarded.
         if (isOver) return;
         add(bytes);
         this.count(bytes);
@@ -80,7 +83,7 @@ export class HeldMemory {
     };
   }
 
-  /** Bytes of the requests of a connection that are not whole. */
+  /** Bytes of the incomplete requests on `connection`. */
   unfinishedBytes(connection: object): number {
     return this.#unfinished.get(connection) ?? 0;
   }
@@ -96,7 +99,7 @@ export class HeldMemory {
       total -= heldBytes;
       this.#logger.warn(
         { client, heldBytes },
-        'A client connection was cut: it does not read its answers, or does not finish its requests',
+        'Closed a client connection that buffered too many unread responses or incomplete requests',
       );
       holder.destroy();
     }

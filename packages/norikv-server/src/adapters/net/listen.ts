@@ -11,7 +11,8 @@ const listenError = (error: NodeJS.ErrnoException, address: ListenAddress, flag:
     case 'EADDRINUSE':
       return new ListenError(
         'SERVER_PORT_IN_USE',
-        `Port ${address.port} on ${address.host} is in use by another process; stop it or choose another address with ${flag}`,
+        `Port ${address.port} on ${address.host} is in use by another process; ` +
+          `stop it or choose another address with ${flag}`,
         cause,
       );
     case 'EACCES':

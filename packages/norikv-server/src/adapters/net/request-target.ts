@@ -1,6 +1,6 @@
-// The target of an HTTP/1 request: a path, or a whole address, which clients send that take the node for their proxy.
+// Parses an HTTP/1 request target. It is a path, or an absolute URL if the client treats the node as a proxy.
 
-/** Path and query of a target, and the host it names, if it does: that counts, not the `Host` header. */
+/** Splits a target into path and query. The host of an absolute URL overrides the `Host` header. */
 export const splitTarget = (
   target: string,
 ): { readonly path: string; readonly search: string; readonly host?: string } => {

@@ -1,24 +1,27 @@
-// Requests of HTTP/1.1 connections: one after the other on each, and which connections have any, so that a drain ends the others at once
-// and these after their answer. (Node's own `closeIdleConnections` spares connections that have not sent anything yet.)
-//
-// A caller may send requests without waiting for answers (pipelining). Answers go out in the order of requests, and those that are ready too
-// early would wait in memory: 3,000 small requests for values of 1 MiB took 900 MiB.
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 
-/** Requests that may wait behind the one that is served; a connection with more is cut. */
+/** Pipelined requests that may be queued on one connection. Beyond it the connection is closed. */
 const WAITING_MAX = 1000;
 
-/** See the top of this file. */
+/**
+ * Serves the requests of each HTTP/1.1 connection one at a time, and knows which connections are idle.
+ *
+ * Responses to pipelined requests must be sent in order, so serving them concurrently would buffer the early ones:
+ * 3,000 small requests for 1 MiB values took 900 MiB.
+ *
+ * A drain closes idle connections at once and busy ones after their response. Node.js's `closeIdleConnections` is not
+ * enough, because it spares connections that have sent nothing yet.
+ */
 export class RequestTracker {
-  /** Connections with a request under way, and what waits behind it. */
+  /** Connections with a request in flight, and their queued requests. */
   readonly #busy = new Map<Socket, (() => void)[]>();
   #draining = false;
 
-  /** Calls `serve` when the requests before this one are answered: at once, as a rule. */
+  /** Calls `serve` once the earlier requests on the connection are complete, which is usually at once. */
   take(request: IncomingMessage, response: ServerResponse, serve: () => void): void {
     const { socket } = request;
-    // After an answer that was the last one on its connection there are no more.
+    // The connection's final response has been sent.
     if (socket.writableEnded) return;
     const start = () => {
       if (this.#draining) response.shouldKeepAlive = false;
@@ -33,12 +36,12 @@ export class RequestTracker {
     else socket.destroy();
   }
 
-  /** To be told of each connection that has closed: an answer that had no turn on it says nothing of its end. */
+  /** Call when a connection closes. A response that is still queued emits no `close` event. */
   forget(socket: Socket): void {
     this.#busy.delete(socket);
   }
 
-  /** Calls `run`, which takes the connection over, when the requests before are answered. */
+  /** Calls `run`, which takes the connection over, once the earlier requests are complete. */
   handOver(socket: Socket, run: () => void): void {
     const waiting = this.#busy.get(socket);
     if (waiting === undefined) run();
@@ -60,7 +63,7 @@ export class RequestTracker {
     if (this.#draining) socket.destroySoon();
   }
 
-  /** Cuts those of `sockets` that have no request under way; the others end after their answer. */
+  /** Destroys the idle `sockets`. The others are closed after their response. */
   drain(sockets: Iterable<Socket>): void {
     this.#draining = true;
     for (const socket of sockets) if (!this.#busy.has(socket)) socket.destroy();

@@ -1,15 +1,16 @@
-// Tells V8 how a node uses its heap (docs/decisions.md, "Memory"). Collecting all of it takes a node 100 ms of both cores of a small machine,
-// and whoever waits for the node, or for a neighbour of it, waits as long.
+// V8 flags that make full garbage collections rare. On a small machine, one takes 100 ms of both cores and delays the
+// clients of this node and of its peers.
 import { setFlagsFromString } from 'node:v8';
 
 const SETTINGS = [
-  // What lives through a burst of writes is taken for long-lived by V8, and from then on made where only such a collection frees it.
+  // V8 would treat objects that survive a burst of writes as long-lived, and allocate their successors in the old
+  // generation.
   '--no-allocation-site-pretenuring',
-  // The heap may grow to four times what was alive in it, not to one and a half or two, before it is collected whole.
+  // Let the heap grow to four times its live size, instead of 1.5 to 2 times, before a full collection.
   '--heap-growing-percent=300',
 ];
 
-/** To be called before anything else is loaded. */
+/** Call before loading anything else. */
 export const prepareHeap = (): void => {
   for (const setting of SETTINGS) setFlagsFromString(setting);
 };

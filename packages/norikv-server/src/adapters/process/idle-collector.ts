@@ -1,17 +1,17 @@
-// Gives memory back after load: first what the storage holds for the next writes, then garbage. V8 collects its whole heap when enough was
-// allocated since the last time, which an idle node hardly does: a minute after its last load it still held on to what this had left. It
-// stops the node for 40 to 80 ms or, when three nodes on two cores do it at once, up to 150: so it waits until there is little to do.
+// Releases memory after load: first the storage engine's spare buffers, then garbage. V8 schedules full collections by
+// allocation, so an idle node would keep its garbage for minutes. A collection pauses the node for 40 to 80 ms, or up
+// to 150 ms when three nodes share two cores, so it waits until the node is idle.
 import { performance } from 'node:perf_hooks';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 
 const CHECK_MS = 5_000;
-/** The node has little to do while its event loop is busy for no more than this share of the time. */
+/** The node is idle while its event loop utilization is at most this. */
 const BUSY_SHARE_MAX = 0.1;
-/** Checks in a row that must have found little to do. */
+/** Consecutive idle checks before memory is released. */
 const QUIET_CHECKS = 3;
 
-/** V8's own collector, which Node gives out in no other way. */
+/** Obtains V8's `gc` function, which Node.js exposes only through this flag. */
 const garbageCollector = (): (() => void) => {
   setFlagsFromString('--expose-gc');
   const collect = runInNewContext('gc') as () => void;
@@ -20,8 +20,8 @@ const garbageCollector = (): (() => void) => {
 };
 
 /**
- * Gives memory back whenever this process has become idle. Does not keep the process alive.
- * @param release lets go of what only the next load needs; garbage is collected when it has
+ * Releases memory each time the process becomes idle. The timer does not keep the process alive.
+ * @param release frees spare buffers; garbage is collected afterwards
  */
 export const releaseMemoryWhenIdle = (release: () => Promise<void>, collect = garbageCollector()): NodeJS.Timeout => {
   let last = performance.eventLoopUtilization();
@@ -31,8 +31,8 @@ export const releaseMemoryWhenIdle = (release: () => Promise<void>, collect = ga
     const { utilization } = performance.eventLoopUtilization(now, last);
     last = now;
     quietChecks = utilization > BUSY_SHARE_MAX ? 0 : quietChecks + 1;
-    // A storage that cannot be written says so itself, and is asked again after the next load.
-    // Without an argument V8 collects its whole heap; with any other, `undefined` too, only what is young.
+    // The storage reports its own errors, and the release is tried again after the next load. `collect` must get no
+    // argument: with any, even `undefined`, V8 collects only the young generation.
     if (quietChecks === QUIET_CHECKS) {
       void release()
         .catch(() => {})

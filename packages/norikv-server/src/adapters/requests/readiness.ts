@@ -1,17 +1,18 @@
-// Whether the node takes requests, as health checks see it: what the node says of itself, and whether it is draining.
-// Watchers are told of changes; the node is asked at an interval, only while somebody watches.
 import type { Clock, TimerHandle } from 'nori-io';
 import type { KvNode } from '../../ports/kv.js';
 
 const POLL_INTERVAL_MS = 250;
 
-/** A verdict with its reasons; `ready` exactly if there is none against it. */
+/** `reasons` is empty if the node is ready. */
 export interface Verdict {
   readonly ready: boolean;
   readonly reasons: readonly string[];
 }
 
-/** Readiness of the node, shared by its transports. */
+/**
+ * Readiness for health checks: the node's own status, and false once a drain has begun. It is shared by the transports,
+ * and polls the node only while there are watchers.
+ */
 export class Readiness {
   readonly #node: KvNode;
   readonly #clock: Clock;
@@ -36,13 +37,13 @@ export class Readiness {
     return { ready, reasons: ready ? [] : reasons };
   }
 
-  /** From now on the node is not ready. */
+  /** Marks the node as not ready, permanently. */
   drain(): void {
     this.#draining = true;
     this.#tell();
   }
 
-  /** Calls `watcher` at once and after each change; returns the way to stop. */
+  /** Calls `watcher` at once and after each change. Returns a function that unsubscribes it. */
   watch(watcher: (ready: boolean) => void): () => void {
     if (this.#watchers.size === 0) this.#told = this.verdict().ready;
     this.#watchers.add(watcher);

@@ -1,4 +1,4 @@
-// One operation as a promise, for callers that come one at a time: unary calls and REST.
+// Promise-based operations for the transports that handle one request at a time: unary RPCs and REST.
 import type { Clock } from 'nori-io';
 import { OPERATION_KIND } from 'norikv-protocol';
 import type { Version } from '../../domain/kv/version.js';
@@ -23,20 +23,20 @@ import {
   statusOfError,
 } from '../telemetry/request-metrics.js';
 
-/** What a get found. */
+/** The result of a get. */
 export interface Found {
   readonly value: Uint8Array;
   readonly version: Version;
 }
 
-/** What a write did. */
+/** The result of a write. */
 export interface Written {
   readonly version: Version;
-  /** For deletes: whether there was such a key. */
+  /** For a delete: whether the key existed. */
   readonly existed: boolean;
 }
 
-/** Tells that a caller has gone: an `AbortSignal`, or something that costs less. */
+/** Signals that the caller has disconnected. It is an `AbortSignal` or a cheaper substitute. */
 export interface Departure {
   readonly aborted: boolean;
   addEventListener(type: 'abort', listener: () => void, options?: { readonly once: boolean }): void;
@@ -53,7 +53,7 @@ export interface SingleWrite {
   readonly identity?: WriteIdentity | undefined;
 }
 
-/** Settles a promise with the first answer. The methods of the other kind of operation are never called. */
+/** Settles a promise with the first result. */
 class PromiseSink implements ResultSink {
   readonly #settle: (result: Found | Written | undefined) => void;
   readonly #fail: (error: NodeError) => void;
@@ -80,7 +80,7 @@ class PromiseSink implements ResultSink {
   }
 }
 
-/** Sends single operations to the node and records them. */
+/** Runs single operations on the node, with metrics and tracing. */
 export class SingleOperations {
   readonly #node: KvNode;
   readonly #clock: Clock;
@@ -88,7 +88,7 @@ export class SingleOperations {
   readonly #tracing: Tracing | undefined;
   readonly #traceparent: string | undefined;
 
-  /** @param traceparent where whoever asks is in a trace */
+  /** @param traceparent the caller's trace context */
   constructor(node: KvNode, clock: Clock, metrics: RequestMetrics, tracing?: Tracing, traceparent?: string) {
     this.#node = node;
     this.#clock = clock;
@@ -97,18 +97,18 @@ export class SingleOperations {
     this.#traceparent = traceparent;
   }
 
-  /** The same for a caller that is in a trace. */
+  /** Returns an instance whose operations continue the caller's trace. */
   within(traceparent: string | undefined): SingleOperations {
     if (traceparent === undefined || this.#tracing === undefined) return this;
     return new SingleOperations(this.#node, this.#clock, this.#metrics, this.#tracing, traceparent);
   }
 
-  /** Monotonic deadline of a call that may take `timeoutMs`; undefined: none. */
+  /** Converts an optional timeout to a monotonic deadline. */
   deadline(timeoutMs: number | undefined): number {
     return timeoutMs === undefined ? Number.POSITIVE_INFINITY : this.#clock.monotonic() + timeoutMs;
   }
 
-  /** Runs `operation`, recording its duration and outcome; `found` tells done from not found. @param key if it is about one */
+  /** Runs an operation and records its duration and status. `found` distinguishes OK from NOT_FOUND. */
   async measure<T>(
     operation: number,
     run: (trace: Trace | undefined) => Promise<T>,
@@ -173,7 +173,7 @@ export class SingleOperations {
   }
 
   /**
-   * Writes that happen together or not at all. Their keys must be of one shard.
+   * Applies writes atomically. Their keys must belong to one shard.
    * @param departure as for {@link write}
    * @throws NodeError
    */

@@ -1,4 +1,4 @@
-// The `Admin` service: what an operator asks of this node.
+// The `Admin` service: status, flush and decommission.
 import type { ServiceImpl } from '@connectrpc/connect';
 import type { Admin } from 'norikv-protocol';
 import type { KvNode } from '../../ports/kv.js';

@@ -1,12 +1,3 @@
-// The client port: Connect, gRPC and gRPC-web, over HTTP/1.1 and HTTP/2 without TLS, on one TCP port.
-//
-//   net server → sniff ─┬─ http2 ─┬─ gRPC POST /norikv.v1.Kv/Pipeline → PipelineStream (core stream)
-//                       │         ├─ gRPC POST /norikv.v1.Kv/… → UnaryStream (core stream)
-//                       │         └─ everything else ─┐
-//                       └─ http1 ─────────────────────┴→ RpcHandler (connect-node)
-//
-// Life: `listen` → `drain` (GOAWAY; what is under way is answered; the rest is cut) → `close`.
-
 import { setMaxListeners } from 'node:events';
 import http from 'node:http';
 import http2 from 'node:http2';
@@ -34,10 +25,9 @@ import { createRpcHandler, end, hasSingleRequest, type RpcHandler } from './rpc-
 import { type UnaryMethod, unaryMethods } from './unary-methods.js';
 import { UnaryStream } from './unary-stream.js';
 
-/** What the client port is made of. */
 export interface ClientPortOptions {
   readonly node: KvNode;
-  /** The same for callers who do not know which node leads a key. Default: no other. */
+  /** The node with request forwarding, for callers that do not route to leaders. Default: `node`. */
   readonly anybody?: KvNode;
   readonly clock: Clock;
   readonly meter: Meter;
@@ -46,31 +36,28 @@ export interface ClientPortOptions {
   readonly tracing?: Tracing | undefined;
   readonly readiness: Readiness;
   readonly address: ListenAddress;
-  /** Host names that browsers may use beside the address; lower case. Default: none. */
+  /** Host names that browsers may use besides the listen address, in lower case. Default: none. */
   readonly allowedHosts?: readonly string[];
-  /** Origins of pages that may use the port. Default: none but its own. */
+  /** Origins allowed by CORS. Default: only the node's own. */
   readonly allowedOrigins?: readonly string[];
   readonly limits?: Partial<ClientPortLimits>;
-  /** In the place of that of `node:net`, for simulations. */
+  /** Replaces `net.createServer` in simulations. */
   readonly createServer?: typeof net.createServer;
 }
 
 /** Bounds on what connections can hold. */
 export interface ClientPortLimits {
-  /** Connections; more are refused. Default 4,096. */
+  /** Further connections are rejected. Default 4,096. */
   readonly connectionsMax: number;
   /** Streams of one HTTP/2 connection. Default 256. */
   readonly streamsMax: number;
-  /** How long a connection may be silent before it has said what it speaks. Default 5 s. */
+  /** How long a new connection may take to reveal its HTTP version. Default 5 s. */
   readonly sniffTimeoutMs: number;
-  /** How long a request that is one message, or the rest of a pipeline's message, may take to arrive. Default 30 s. */
+  /** How long a unary request, or the rest of a pipeline message, may take to arrive. Default 30 s. */
   readonly requestTimeoutMs: number;
-  /** Interval of HTTP/2 PINGs; a connection that has not answered one by the next is cut. Default 20 s. */
+  /** The interval of HTTP/2 PINGs. A connection that is silent until the next one is closed. Default 20 s. */
   readonly pingIntervalMs: number;
-  /**
-   * Bytes of unread answers and unfinished requests, all connections together. Beyond that, those with most are cut. Default: an
-   * eighth of the memory that the process may use.
-   */
+  /** The limit of `BufferBudget`. Default: an eighth of the memory that the process may use. */
   readonly heldBytesMax: number;
 }
 
@@ -82,9 +69,9 @@ const LIMITS_DEFAULT: Omit<ClientPortLimits, 'heldBytesMax'> = Object.freeze({
   pingIntervalMs: 20_000,
 });
 
-/** It finds the leaders of keys by itself, and wants to hear when it was wrong. */
+/** The user agent of the TypeScript SDK, which routes to leaders itself and wants NOT_LEADER instead of forwarding. */
 const OWN_CLIENT = 'norikv-client';
-/** With this header it does not: it cannot reach them. */
+/** The SDK sends this header to ask for forwarding when it cannot reach the leaders. */
 const PASS_ON = 'norikv-pass-on';
 const PIPELINE_PATH = '/norikv.v1.Kv/Pipeline';
 /** gRPC with protobuf messages; others (JSON, gRPC-web, Connect) are served by connect-node. */
@@ -101,15 +88,31 @@ const TCP_KEEP_ALIVE_DELAY_MS = 60_000;
 interface Session {
   readonly http2: http2.ServerHttp2Session;
   readonly pipelines: Set<PipelineStream>;
-  /** All other streams, and the monotonic time of their start if their request is one message; infinity: it may take its time. */
+  /** All other streams, with their monotonic start time; infinity for client streams, which have no timeout. */
   readonly calls: Map<http2.ServerHttp2Stream, number>;
-  /** A PING has been sent and not been answered. */
+  /** A PING is outstanding. */
   pinged: boolean;
-  /** Bytes that had arrived when it was sent: whoever sends is alive, even if the answer is queued behind them. */
+  /** Bytes received when it was sent. Any later data proves liveness, even if the ack is queued behind it. */
   bytesRead: number;
 }
 
-/** Serves clients. See the head of this file. */
+/**
+ * The client port: Connect, gRPC and gRPC-web over HTTP/1.1 and cleartext HTTP/2, on one TCP port.
+ *
+ * ```text
+ * TCP → sniffProtocol ─┬─ HTTP/2 ─┬─ gRPC Kv.Pipeline → PipelineStream
+ *                      │          ├─ other gRPC calls of Kv → UnaryStream
+ *                      │          └─ everything else ─┐
+ *                      └─ HTTP/1.1 ───────────────────┴→ RpcHandler (connect-node)
+ * ```
+ *
+ * The first two routes are the hot paths and work directly on node:http2 streams. All routes forward requests to the
+ * leader, except the pipelines of the TypeScript SDK, which routes by itself.
+ *
+ * No client can hold resources indefinitely: connections and streams are limited, `BufferBudget` bounds their buffers,
+ * and a periodic sweep closes silent connections and stalled requests. A drain sends GOAWAY, completes the requests in
+ * flight, and destroys what remains after the timeout.
+ */
 export class ClientPort implements Transport {
   readonly #options: ClientPortOptions;
   readonly #limits: ClientPortLimits;
@@ -121,7 +124,7 @@ export class ClientPort implements Transport {
   readonly #tcp: net.Server;
   readonly #http1: http.Server;
   readonly #http2: http2.Http2Server;
-  /** All connections, with what they speak; undefined until they have said. */
+  /** All connections, with their HTTP version once it is known. */
   readonly #sockets = new Map<net.Socket, HttpVersion | undefined>();
   readonly #requests = new RequestTracker();
   readonly #held: HeldMemory;
@@ -148,7 +151,7 @@ export class ClientPort implements Transport {
     this.#pipelines = meter.gauge('rpc_pipeline_streams', {}, { help: 'Open Kv.Pipeline streams on HTTP/2.' });
     const drainSignal = this.#drainController.signal;
     const shutdownSignal = this.#shutdownController.signal;
-    // Every call under way listens to these.
+    // Every call in flight adds a listener.
     setMaxListeners(0, drainSignal, shutdownSignal);
     this.#anybody = options.anybody ?? node;
     this.#methods = unaryMethods({ ...options, node: this.#anybody });
@@ -169,12 +172,14 @@ export class ClientPort implements Transport {
     this.#tcp = createServer({ noDelay: true, keepAlive: true, keepAliveInitialDelay: TCP_KEEP_ALIVE_DELAY_MS });
     this.#tcp.maxConnections = this.#limits.connectionsMax;
     this.#tcp.on('connection', (socket) => this.#accept(socket));
-    this.#tcp.on('drop', () => this.#logger.warn({}, 'A client connection was refused: there are too many'));
+    this.#tcp.on('drop', () => this.#logger.warn({}, 'Rejected a client connection: the connection limit is reached'));
   }
 
   async listen(): Promise<ListenAddress> {
     const address = await listenOn(this.#tcp, this.#options.address, '--rpc-addr');
-    this.#tcp.on('error', (error) => this.#logger.error({ err: error }, 'The client port failed to accept'));
+    this.#tcp.on('error', (error) =>
+      this.#logger.error({ err: error }, 'The client port failed to accept a connection'),
+    );
     this.#hosts = new HostPolicy(
       address.host,
       [...(this.#options.allowedHosts ?? []), this.#options.address.host.toLowerCase()],
@@ -217,7 +222,7 @@ export class ClientPort implements Transport {
     const closed = new Promise<void>((resolve) => this.#tcp.close(() => resolve()));
     for (const session of this.#sessions.values()) session.http2.destroy();
     for (const socket of this.#sockets.keys()) socket.destroy();
-    // Stops the timer of its request timeouts; it has never listened itself.
+    // Stops its timeout timer. This server never listened itself.
     this.#http1.close(ignore);
     await closed;
   }
@@ -253,7 +258,7 @@ export class ClientPort implements Transport {
       },
     });
     server.on('session', (session) => this.#openSession(session));
-    // The fourth argument, headers as they came, name and value in turn, is missing from the types.
+    // The types omit the fourth argument, the raw headers.
     const onStream = (
       stream: http2.ServerHttp2Stream,
       headers: http2.IncomingHttpHeaders,
@@ -298,8 +303,8 @@ export class ClientPort implements Transport {
       bytesRead: 0,
     };
     this.#sessions.set(http2Session, session);
-    // Node closes a session from within the caller's GOAWAY. A request that follows in the same bytes would then corrupt
-    // its heap.
+    // Node.js closes a session synchronously on the client's GOAWAY. A request later in the same chunk would then
+    // corrupt the heap.
     const close = http2Session.close.bind(http2Session);
     http2Session.close = (callback) => this.#clock.nextTurn(() => close(callback));
     http2Session.setLocalWindowSize(WINDOW_BYTES);
@@ -309,10 +314,10 @@ export class ClientPort implements Transport {
   }
 
   #openStream(stream: http2.ServerHttp2Stream, headers: http2.IncomingHttpHeaders, rawHeaders: string[]): void {
-    // Also of a stream that is turned away here: it may end with the error of its connection.
+    // Needed for rejected streams too, which can emit their connection's error.
     stream.on('error', ignore);
     const session = stream.session === undefined ? undefined : this.#sessions.get(stream.session);
-    // What comes with the first bytes of a connection is told late: the stream may have been reset by now.
+    // Streams in the first chunk of a connection are emitted late, and may have been reset by now.
     if (session === undefined || stream.closed) {
       stream.destroy();
       return;
@@ -344,7 +349,7 @@ export class ClientPort implements Transport {
     if (!this.#refuse(host, headers.origin, response)) this.#handler(request, response);
   }
 
-  /** Answers what is not for the services: requests of foreign pages, and questions whether a page may ask. */
+  /** Responds to forbidden origins and CORS preflights. Returns true if it has responded. */
   #refuse(
     host: string | undefined,
     origin: string | undefined,
@@ -356,7 +361,6 @@ export class ClientPort implements Transport {
     return true;
   }
 
-  /** Connections, and what each holds. */
   #holders(): Holder[] {
     const holders: Holder[] = [];
     for (const [socket, version] of this.#sockets) {
@@ -379,24 +383,24 @@ export class ClientPort implements Transport {
       for (const session of this.#sessions.values()) this.#check(session);
       if (!this.#closed) this.#scheduleSweep();
     };
-    // A turn later, so that answers that came while the process stood still are read before they are missed.
+    // Wait one iteration, so that acks that arrived during a process pause are read first.
     this.#sweep = this.#clock.setTimer(this.#limits.pingIntervalMs, () => this.#clock.nextTurn(sweep), { unref: true });
   }
 
   /**
-   * Cuts a connection that did not answer the last PING, and streams whose request has stopped half way. This also finds
-   * sessions that the HTTP/2 library has given up by itself (after a storm of resets): Node is not told of that.
+   * Closes a connection that has been silent since the last PING, and streams whose request has stalled. This also
+   * finds sessions that nghttp2 has abandoned after a flood of resets without notifying Node.js.
    */
   #check(session: Session): void {
     if (session.http2.destroyed) return;
     const { bytesRead } = session.http2.socket;
     if (session.pinged && bytesRead === session.bytesRead) {
-      this.#logger.debug({}, 'A client connection was cut: it did not answer a PING');
+      this.#logger.debug({}, 'Closed a client connection that did not respond to a PING');
       session.http2.destroy();
       return;
     }
     session.bytesRead = bytesRead;
-    // After a GOAWAY Node sends no PING and returns nothing: such a connection has to show by itself that it is alive.
+    // After a GOAWAY, Node.js sends no PING and returns undefined. Such a connection must send data to stay open.
     const isSent: boolean | undefined = session.http2.ping((error) => {
       if (error === null) session.pinged = false;
     });
@@ -412,9 +416,10 @@ export class ClientPort implements Transport {
 
 const ignore = (): void => {};
 
-const goingAway = () => toConnectError(new NodeError('UNAVAILABLE', 'The node is shutting down; connect to another'));
+const goingAway = () =>
+  toConnectError(new NodeError('UNAVAILABLE', 'The node is shutting down; connect to another node'));
 
-/** Whether gRPC itself is spoken, by a program. */
+/** Whether this is a gRPC call with protobuf messages that does not come from a browser. */
 const isGrpcCall = (headers: http2.IncomingHttpHeaders): boolean =>
   headers[':method'] === 'POST' && headers.origin === undefined && GRPC_PROTO.test(headers['content-type'] ?? '');
 

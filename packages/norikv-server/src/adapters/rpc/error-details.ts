@@ -1,4 +1,4 @@
-// Node errors as clients see them: an ErrorDetail in frames, a ConnectError with that detail in calls.
+// Converts node errors for clients: to an `ErrorDetail` in frames, and to a `ConnectError` with that detail in calls.
 import { create } from '@bufbuild/protobuf';
 import { type Code, ConnectError } from '@connectrpc/connect';
 import {
@@ -13,7 +13,6 @@ import { NodeError } from '../../domain/node-error.js';
 
 const RETRY_AFTER_MS_MAX = 0xffffffff;
 
-/** An error's code, message and particulars as the protocol's message. */
 export const errorDetail = (error: NodeError): ErrorDetail =>
   create(ErrorDetailSchema, {
     code: ERROR_TABLE[error.code].number as ErrorCode,
@@ -27,11 +26,11 @@ export const errorDetail = (error: NodeError): ErrorDetail =>
       : { current: { term: BigInt(error.current.term), index: BigInt(error.current.index) } }),
   });
 
-/** What was thrown, as a NodeError; what is none is a defect of the node. */
+/** Converts a thrown value to a `NodeError`. Unexpected errors become `INTERNAL`. */
 export const toNodeError = (reason: unknown): NodeError => {
   if (reason instanceof NodeError) return reason;
   if (reason instanceof ProtocolError) {
-    // gRPC has a code of its own for messages that are compressed though no header says how.
+    // gRPC specifies INTERNAL for a compressed message without `grpc-encoding`.
     const code = reason.code === 'PROTOCOL_COMPRESSED' ? 'INTERNAL' : 'INVALID_ARGUMENT';
     return new NodeError(code, reason.message, { cause: reason });
   }
@@ -39,7 +38,7 @@ export const toNodeError = (reason: unknown): NodeError => {
   return new NodeError('INTERNAL', `Internal error: ${message}`, { cause: reason });
 };
 
-/** What was thrown, as a ConnectError that carries an ErrorDetail. ConnectErrors pass as they are. */
+/** Converts a thrown value to a `ConnectError` with an `ErrorDetail`. A `ConnectError` is returned unchanged. */
 export const toConnectError = (reason: unknown): ConnectError => {
   if (reason instanceof ConnectError) return reason;
   const error = toNodeError(reason);
@@ -52,6 +51,6 @@ export const toConnectError = (reason: unknown): ConnectError => {
   );
 };
 
-/** A ConnectError of the transport's own. */
+/** An error raised by the transport itself. */
 export const connectError = (code: ErrorCodeName, message: string): ConnectError =>
   toConnectError(new NodeError(code, message));

@@ -1,4 +1,4 @@
-// The end of a gRPC call on a core stream: trailers with status, message and, for errors, the ErrorDetail.
+// Encodes gRPC trailers: the status, the message and, for errors, the `ErrorDetail`.
 import { toBinary } from '@bufbuild/protobuf';
 import { BinaryWriter, WireType } from '@bufbuild/protobuf/wire';
 import { ERROR_TABLE, ErrorDetailSchema } from 'norikv-protocol';
@@ -33,7 +33,7 @@ const encodeStatus = (error: NodeError): Uint8Array =>
     .join()
     .finish();
 
-/** Trailers of a call that ended well (`undefined`) or with an error. */
+/** The trailers for an error, or for success if `error` is undefined. */
 export const grpcTrailers = (error: NodeError | undefined): Record<string, string> =>
   error === undefined
     ? { 'grpc-status': '0' }

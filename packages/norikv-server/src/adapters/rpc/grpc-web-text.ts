@@ -1,11 +1,11 @@
-// gRPC-web as text, which clients of grpc's own generator speak unless told otherwise: the binary protocol in base64, both ways. Connect speaks
-// the binary one only.
+// Adapts grpc-web-text, the base64 variant that generated gRPC-web clients use by default, to the binary variant that
+// Connect supports.
 import type { UniversalServerRequest, UniversalServerResponse } from '@connectrpc/connect/protocol';
 
 const TEXT = /^application\/grpc-web-text/i;
 const BINARY = 'application/grpc-web';
 
-/** Decodes base64 that comes in chunks, each cut anywhere. What was encoded in pieces has padding in its middle. */
+/** Decodes base64 from arbitrarily split chunks. Input that was encoded in pieces has padding in the middle. */
 async function* decode(body: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   let rest = '';
   for await (const chunk of body) {
@@ -23,9 +23,8 @@ async function* encode(body: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Arr
 }
 
 /**
- * If `request` is text, makes it binary.
- *
- * @returns what makes its answer text; undefined: the request was not
+ * Converts a text request to binary, and returns it with a function that converts the response to text. Returns
+ * undefined for any other request.
  */
 export const readAsText = (
   request: UniversalServerRequest,

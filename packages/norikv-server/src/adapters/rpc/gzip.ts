@@ -1,4 +1,4 @@
-// gzip for single messages, with the limit of a request named like that of one that is not compressed.
+// gzip for single messages. An oversized request gets the same error as an uncompressed one.
 import { Code, ConnectError } from '@connectrpc/connect';
 import type { Compression } from '@connectrpc/connect/protocol';
 import { compressionGzip } from '@connectrpc/connect-node';

@@ -1,5 +1,5 @@
-// `grpc.health.v1.Health`: the readiness of the node, under "" and under the name of each service. `Admin` and `Health`
-// answer whenever the node runs, so they are always serving.
+// `grpc.health.v1.Health`: the node's readiness, under "" and under each service name. Services that do not depend on
+// readiness are always SERVING.
 import { Code, ConnectError, type ServiceImpl } from '@connectrpc/connect';
 import { type Health, HealthCheckResponse_ServingStatus as ServingStatus } from 'norikv-protocol';
 import type { Readiness } from '../requests/readiness.js';
@@ -10,9 +10,9 @@ const toStatus = (ready: boolean): ServingStatus => (ready ? ServingStatus.SERVI
 /**
  * Builds the implementation of `grpc.health.v1.Health`.
  *
- * @param dependent names of the services that serve while the node is ready
- * @param independent names of the services that serve whenever the node runs
- * @param drainSignal ends watches, after they have said `NOT_SERVING`
+ * @param dependent services that are SERVING while the node is ready
+ * @param independent services that are SERVING while the node runs
+ * @param drainSignal ends watches after they have sent NOT_SERVING
  */
 export const healthService = (
   readiness: Readiness,
@@ -26,7 +26,7 @@ export const healthService = (
     check({ service }) {
       if (followsNode.has(service)) return { status: toStatus(readiness.verdict().ready) };
       if (alwaysServes.has(service)) return { status: ServingStatus.SERVING };
-      throw new ConnectError(`There is no service '${service}' here; reflection lists them`, Code.NotFound);
+      throw new ConnectError(`Unknown service '${service}'; use reflection to list the services`, Code.NotFound);
     },
 
     list() {

@@ -1,5 +1,5 @@
-// The `Kv` service as connect-node serves it: unary calls, `Batch`, and `Pipeline` for callers that do not speak gRPC on
-// HTTP/2 (those that do are served by pipeline-stream.ts, with the same runner).
+// The `Kv` service for connect-node. It serves the callers that do not use plain gRPC; those that do are served by
+// pipeline-stream.ts and unary-stream.ts, with the same `OperationRunner` and `UnaryCalls`.
 import type { HandlerContext, ServiceImpl } from '@connectrpc/connect';
 import type { Kv, OperationFrame, ResultFrame } from 'norikv-protocol';
 import { OperationRunner, type RunnerContext, type RunnerOutput } from './operation-runner.js';
@@ -7,10 +7,10 @@ import { fromVersion } from './request-fields.js';
 import type { ResultColumns } from './result-columns.js';
 import { type CallContext, isDeadline, UnaryCalls } from './unary-calls.js';
 
-/** Result frames that wait for their caller; beyond these bytes no operation is started. */
+/** No operation is started while more than this many bytes of results are queued. */
 const OUTPUT_BYTES_MAX = 4 * 1024 * 1024;
 
-/** Gathers result frames for a caller that takes them one by one. */
+/** Queues result frames for an async iterator. */
 class FrameQueue implements RunnerOutput {
   readonly #frames: { readonly frame: ResultFrame; readonly bytes: number }[] = [];
   #bytes = 0;

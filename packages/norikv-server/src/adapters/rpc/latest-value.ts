@@ -1,6 +1,6 @@
-// From callbacks to an async iterator that only ever owes the latest value: what a slow watcher missed, it need not know.
+// Adapts callbacks to an async iterator. A slow consumer skips to the latest value.
 
-/** Yields the latest value set, each at most once, until `signal` is aborted, whose reason it then throws. */
+/** Yields the latest value, each at most once. Throws the reason of `signal` when it aborts. */
 export class LatestValue<T> {
   #value: { readonly it: T } | undefined;
   #wake: (() => void) | undefined;

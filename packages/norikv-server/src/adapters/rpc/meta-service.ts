@@ -1,4 +1,4 @@
-// The `Meta` service: the cluster as clients must know it.
+// The `Meta` service: streams the cluster view that clients route by.
 import { create } from '@bufbuild/protobuf';
 import type { ServiceImpl } from '@connectrpc/connect';
 import { type ClusterView, ClusterViewSchema, KEY_HASH_NAME, type Meta, NodeState } from 'norikv-protocol';
@@ -32,7 +32,7 @@ export const clusterView = (cluster: ClusterSnapshot): ClusterView =>
 /**
  * Builds the implementation of `norikv.v1.Meta`.
  *
- * @param drainSignal ends watches; its reason is what they end with
+ * @param drainSignal ends watches with its reason
  */
 export const metaService = (node: KvNode, drainSignal: AbortSignal): ServiceImpl<typeof Meta> => ({
   async *watchCluster(request, context) {

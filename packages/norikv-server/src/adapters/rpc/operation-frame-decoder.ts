@@ -31,7 +31,7 @@ const FIELD_NAMES: readonly string[] = [
 ];
 
 const NO_BYTES = new Uint8Array(0);
-/** Shared by all frames that lack a column; nobody writes to the columns of a decoded frame. */
+/** Shared by all frames that lack a column. The columns of a decoded frame are never modified. */
 const NO_NUMBERS: number[] = [];
 const NO_ROWS: Uint8Array[] = [];
 const NO_TEXTS: string[] = [];
@@ -157,7 +157,7 @@ export class OperationFrameDecoder extends FieldReader {
     }
   }
 
-  /** Adds a key or a value; a frame with too many is not worth reading on. */
+  /** Adds a key or value, and stops decoding a frame that has too many. */
   #addRow(column: Uint8Array[], wire: number): void {
     if (column.length === LIMITS.frameRowsMax)
       this.fail(`has over ${LIMITS.frameRowsMax} elements, which is the limit`);

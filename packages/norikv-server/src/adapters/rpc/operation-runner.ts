@@ -1,10 +1,3 @@
-// Runs operation frames against the node and gathers the results: the part of Pipeline and Batch that does not depend on
-// how frames travel. One runner serves one stream or one call.
-//
-//   submit(frame) → rows started in order → node answers by tag → results gathered → output.write, once a callback of Node's
-//
-// An operation has a slot until its result is written; the slot's number is its tag. Nothing is allocated for a get but its
-// result row. No row is started while too many are unanswered, or while the output is congested; frames wait meanwhile.
 import type { Clock } from 'nori-io';
 import {
   LIMITS,
@@ -40,9 +33,9 @@ import { decodeScanRequest, encodeScanPage, toScanQuery } from './scan-messages.
 
 /** Where results go. */
 export interface RunnerOutput {
-  /** Takes results, which change after the call. */
+  /** Consumes the results synchronously. The object is reused after the call. */
   write(results: ResultColumns): void;
-  /** True while what was written waits to be sent. Call {@link OperationRunner.advance} when that ends. */
+  /** True while the output buffer is full. Call {@link OperationRunner.advance} when it drains. */
   readonly congested: boolean;
   /** Called after results were written outside of a {@link OperationRunner.submit}. */
   settled(): void;
@@ -54,18 +47,17 @@ export interface RunnerContext {
   readonly clock: Clock;
   readonly metrics: RequestMetrics;
   readonly logger: Logger;
-  /** Default: no operation is followed. */
+  /** Default: no tracing. */
   readonly tracing?: Tracing | undefined;
 }
 
-/** What a runner is made of. */
 export interface RunnerOptions extends RunnerContext {
   readonly output: RunnerOutput;
-  /** Bound on the operations under way. Default 16,384. */
+  /** The maximum number of operations in flight. Default 16,384. */
   readonly unansweredMax?: number;
-  /** Results are written when they take this many bytes, without waiting for the turn's end. Default 128 KiB. */
+  /** Results are flushed as soon as they reach this size. Default 128 KiB. */
   readonly flushBytes?: number;
-  /** All results in one write, when the last operation is answered; what exceeds a response fails. Default false. */
+  /** Writes all results at once, after the last. Values beyond the response limit fail. Default false. */
   readonly whole?: boolean;
   /** Deadline of all operations, on the monotonic clock. Default: none. */
   readonly deadlineMs?: number;
@@ -73,22 +65,22 @@ export interface RunnerOptions extends RunnerContext {
 
 const UNANSWERED_MAX = 16_384;
 const FLUSH_BYTES = 128 * 1024;
-/** Left free in a response for what surrounds its values: ids, versions and errors of a frame's rows. */
+/** Space reserved in a response for the IDs, versions and errors of its rows. */
 const RESPONSE_SLACK_BYTES = 1024 * 1024;
 const SLOTS_AT_FIRST = 64;
-/** Frames that may wait before nothing more is read. */
+/** Queued frames beyond which the transport stops reading. */
 const FRAMES_WAITING_MAX = 2;
 /**
- * Gets answered in one turn of the event loop. Their results are on their way while the next are looked up, so that
- * caller and node work at the same time, and a frame of thousands keeps nobody else waiting.
+ * Gets started per event loop iteration. Their results are sent while the next ones are read, so client and node work
+ * in parallel, and a large frame does not block other requests.
  */
 const GETS_PER_SLICE = 64;
-/** In place of a status. */
+/** The status of a slot whose operation is in flight. */
 const UNANSWERED = 255;
 
 const CONSISTENCIES: readonly ReadConsistency[] = ['lease', 'lease', 'linearizable', 'stale_ok'];
 
-/** An operation on its way through the node that can be told to stop. */
+/** An operation in flight that can be cancelled. */
 interface Cancellable {
   cancel(): void;
 }
@@ -109,7 +101,22 @@ class RunningWrite implements WriteRequest, Cancellable {
   }
 }
 
-/** Starts the rows of frames and gathers their results. See the head of this file. */
+/**
+ * Runs the operation frames of one `Pipeline` stream or `Batch` call, independently of the transport.
+ *
+ * 1. `submit` validates a frame and queues it. An invalid frame is rejected as a whole.
+ * 2. `#run` starts its rows in order. Each operation takes a slot, whose index is the tag passed to the node.
+ * 3. The node delivers results by tag, in any order, through the `ResultSink` methods. They are appended to `#results`.
+ * 4. `#flush` records the metrics, frees the slots and writes all pending results as one frame.
+ *
+ * Invariants:
+ *
+ * - A slot is freed only when its result is written, and only the first result for a slot counts.
+ * - No row is started while too many operations are in flight or the output is congested. `full` then tells the
+ *   transport to stop reading.
+ * - The runner allocates nothing for a get but its result row.
+ * - After `close`, results are dropped, and writes that the node has not started are cancelled.
+ */
 export class OperationRunner implements ResultSink {
   readonly #node: KvNode;
   readonly #clock: Clock;
@@ -128,7 +135,7 @@ export class OperationRunner implements ResultSink {
   readonly #frames: { readonly columns: OperationColumns; readonly clientId: string; readonly arrivedMs: number }[] =
     [];
   #reading = false;
-  /** Ids cancelled before their row was started. Empty when no frame waits. */
+  /** IDs that were cancelled before their row started. Empty when no frame is queued. */
   readonly #cancelledIds = new Set<number>();
 
   // Slots. `#free` is a stack of `#freeCount` numbers.
@@ -140,10 +147,10 @@ export class OperationRunner implements ResultSink {
   readonly #keys: (Uint8Array | undefined)[] = [];
   #free = new Uint32Array(0);
   #freeCount = 0;
-  /** What can be cancelled: writes and scans. */
+  /** The writes and scans in flight, by slot. */
   readonly #cancellables: (Cancellable | undefined)[] = [];
 
-  /** Of the few operations that are followed, by slot. */
+  /** The traces of sampled operations, by slot. */
   readonly #traces = new Map<number, OperationTrace>();
   /** The first `#doneCount` are the slots whose results are not yet written. */
   #done = new Uint32Array(0);
@@ -168,37 +175,37 @@ export class OperationRunner implements ResultSink {
     this.#deadlineMs = options.deadlineMs ?? Number.POSITIVE_INFINITY;
   }
 
-  /** True when nothing waits: every operation submitted is answered and its result written. */
+  /** True when every submitted operation has completed and its result has been written. */
   get idle(): boolean {
     return this.#unanswered === 0 && this.#frames.length === 0 && this.#results.count === 0;
   }
 
-  /** True while no operation is started: submit no more frames until `settled`. */
+  /** True while the runner cannot start operations. Submit no more frames until `settled` is called. */
   get full(): boolean {
     return (
       this.#frames.length > FRAMES_WAITING_MAX || this.#output.congested || this.#unanswered >= this.#unansweredMax
     );
   }
 
-  /** Holds results back until {@link uncork}, so that the frames of one chunk are answered together. */
+  /** Holds results back until {@link uncork}, so that the frames of one chunk get one response. */
   cork(): void {
     this.#corked = true;
   }
 
-  /** Writes what has gathered since {@link cork}. */
+  /** Writes the results held since {@link cork}. */
   uncork(): void {
     this.#corked = false;
     this.#flush();
   }
 
   /**
-   * Starts the operations of a frame, now or when there is room, and marks those it cancels.
+   * Applies a frame's cancellations, and starts its operations as soon as there is room.
    *
-   * @throws NodeError `INVALID_ARGUMENT`: the frame is not consistent, and none of it is done
+   * @throws NodeError `INVALID_ARGUMENT` if the frame is inconsistent; none of it is run
    */
   submit(frame: OperationColumns): void {
     const wrong = validateOperationFrame(frame);
-    if (wrong !== undefined) throw new NodeError('INVALID_ARGUMENT', `Operation frame refused: ${wrong}`);
+    if (wrong !== undefined) throw new NodeError('INVALID_ARGUMENT', `Invalid operation frame: ${wrong}`);
     if (frame.cancels.length > 0) this.#cancel(frame.cancels);
     if (frame.keys.length === 0) return;
     const clientId = frame.sequences.length > 0 ? toHex(frame.clientId) : '';
@@ -207,7 +214,7 @@ export class OperationRunner implements ResultSink {
     if (!this.#corked) this.#flush();
   }
 
-  /** Goes on after congestion has ended. */
+  /** Resumes after congestion has ended. */
   advance(): void {
     this.#run();
     this.#flush();
@@ -229,7 +236,10 @@ export class OperationRunner implements ResultSink {
     if (this.#whole && this.#results.bytes + value.length > LIMITS.responseBytesMax - RESPONSE_SLACK_BYTES) {
       this.failed(
         tag,
-        new NodeError('RESOURCE_EXHAUSTED', 'The values of this batch exceed one response; ask for fewer keys at once'),
+        new NodeError(
+          'RESOURCE_EXHAUSTED',
+          'The values of this batch exceed the response size limit; request fewer keys',
+        ),
       );
       return;
     }
@@ -268,7 +278,7 @@ export class OperationRunner implements ResultSink {
     if (!this.#corked && !this.#running) this.#scheduleFlush();
   }
 
-  /** Follows the operation of the reader's row, if its trace is kept. */
+  /** Starts a trace for the current row, if it is sampled. */
   #follow(tag: number, arrivedMs: number): OperationTrace | undefined {
     const { kind, traceparent } = this.#reader;
     const trace = this.#tracing!.begin(operationName(kind), arrivedMs, traceparent);
@@ -277,8 +287,9 @@ export class OperationRunner implements ResultSink {
   }
 
   /**
-   * Writes results once everything that can be answered now has been: a nextTick from within a microtask runs when all microtasks have. Not at
-   * the end of the event loop's turn: what HTTP/2 is given there leaves a whole turn later.
+   * Flushes once all results that are available now have arrived: a `nextTick` queued from a microtask runs after all
+   * microtasks. Flushing at the end of the event loop iteration would be too late, because HTTP/2 would send the data
+   * only in the next one.
    */
   #scheduleFlush(): void {
     if (this.#turnScheduled) return;
@@ -338,7 +349,7 @@ export class OperationRunner implements ResultSink {
         gets++;
         this.#startGet(arrivedMs);
       } else if (reader.kind === OPERATION_KIND.scan) {
-        // It reads at once what it can.
+        // A scan does much of its work synchronously, so yield after it.
         gets = GETS_PER_SLICE;
         this.#startScan(arrivedMs);
       } else this.#startWrite(columns, clientId, arrivedMs);
@@ -385,7 +396,7 @@ export class OperationRunner implements ResultSink {
     );
   }
 
-  /** Starts a write row, or the atomic group that begins with it. */
+  /** Starts a write row, or the atomic batch that begins with it. */
   #startWrite(columns: OperationColumns, clientId: string, arrivedMs: number): void {
     const reader = this.#reader;
     const { sequence, ageMs } = reader;
@@ -408,7 +419,7 @@ export class OperationRunner implements ResultSink {
     }
   }
 
-  /** The node answers through the sink; what it throws is a defect. */
+  /** The node reports errors through the sink, so anything that it throws is a bug. */
   #defect(reason: unknown, trace: OperationTrace | undefined): NodeError {
     noteTrace(reason, trace);
     this.#logger.error({ err: reason }, 'An operation failed');
@@ -476,7 +487,7 @@ export class OperationRunner implements ResultSink {
     return true;
   }
 
-  /** Cancels the writes and scans with these ids, under way or waiting. An atomic group is cancelled with any of its rows. */
+  /** Cancels the running or queued operations with these IDs. Cancelling any row cancels its whole atomic batch. */
   #cancel(ids: readonly number[]): void {
     const wanted = new Set(ids);
     for (let tag = 0; tag < this.#capacity; tag++) {

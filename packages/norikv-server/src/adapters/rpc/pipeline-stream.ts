@@ -1,13 +1,4 @@
-// `Kv.Pipeline` on a node:http2 core stream, in the gRPC wire format: the hot path of the node.
-//
-//   open ──client half-closes──> finishing ──all answered──> ended (OK)
-//     │ └──drain()─────────────> finishing ──all answered──> ended (UNAVAILABLE)
-//     ├──malformed bytes───────────────────────────────────> ended (INVALID_ARGUMENT)
-//     ├──grpc-timeout is over──────────────────────────────> ended (DEADLINE_EXCEEDED)
-//     └──reset, connection lost────────────────────────────> gone
-//
-// Back-pressure: while the runner is full (too many operations under way, or too many bytes waiting to be sent), nothing
-// more is read, so that the flow control of HTTP/2 stops the caller.
+// `Kv.Pipeline` in the gRPC wire format, directly on a node:http2 stream. This is the node's hot path.
 import { constants, type ServerHttp2Stream } from 'node:http2';
 import type { Clock, TimerHandle } from 'nori-io';
 import { MessageSplitter } from 'norikv-protocol';
@@ -26,7 +17,19 @@ const OUTPUT_BYTES_MAX = 4 * 1024 * 1024;
 const decoder = new OperationFrameDecoder();
 const buffers = new MessageBuffers();
 
-/** Serves one stream from its headers to its end. */
+/**
+ * Serves one pipeline stream: decodes frames, submits them to an `OperationRunner`, and writes its results.
+ *
+ * ```text
+ * open ──client half-closes──> finishing ──all completed──> ended (OK)
+ *   │ └──drain()─────────────> finishing ──all completed──> ended (UNAVAILABLE)
+ *   ├──malformed bytes────────────────────────────────────> ended (INVALID_ARGUMENT)
+ *   ├──grpc-timeout, or a stalled message─────────────────> ended (DEADLINE_EXCEEDED)
+ *   └──reset, connection lost─────────────────────────────> closed
+ * ```
+ *
+ * Backpressure: the stream stops reading while the runner is full, so HTTP/2 flow control blocks the client.
+ */
 export class PipelineStream implements RunnerOutput {
   readonly #stream: ServerHttp2Stream;
   readonly #clock: Clock;
@@ -35,15 +38,15 @@ export class PipelineStream implements RunnerOutput {
   readonly #held: HeldMemory;
   readonly #onEnded: (stream: PipelineStream) => void;
   #paused = false;
-  /** Set when nothing more is read: what the stream ends with once all is answered. */
+  /** Set once reading has stopped: the status to end with when all operations have completed. */
   #finishing: { readonly error: NodeError | undefined } | undefined;
   #trailers: Record<string, string> | undefined;
-  /** When the last bytes came, or reading went on, in the middle of a message; infinity: between messages. */
+  /** When an incomplete message last made progress or reading resumed; infinity between messages. */
   #partialSinceMs = Number.POSITIVE_INFINITY;
   #deadline: TimerHandle | undefined;
 
   /**
-   * @param timeoutMs how long the whole stream may take; undefined: as long as it likes
+   * @param timeoutMs the timeout of the whole stream, if any
    * @param onEnded called once, when the stream is closed
    */
   constructor(
@@ -71,20 +74,17 @@ export class PipelineStream implements RunnerOutput {
       { waitForTrailers: true },
     );
     if (timeoutMs !== undefined) {
-      const late = new NodeError(
-        'DEADLINE_EXCEEDED',
-        `The stream was to take ${timeoutMs} ms at most, and they are over`,
-      );
+      const late = new NodeError('DEADLINE_EXCEEDED', `The stream exceeded its timeout of ${timeoutMs} ms`);
       this.#deadline = this.#clock.setTimer(timeoutMs, () => this.#fail(late), { unref: true });
     }
   }
 
-  /** Bytes of answers that the caller has not taken yet. */
+  /** Bytes of responses that the client has not read. */
   get unreadBytes(): number {
     return this.#stream.writableLength;
   }
 
-  /** The same, and those of a message that is not whole. */
+  /** Unread responses plus the bytes of an incomplete request. */
   get heldBytes(): number {
     return this.unreadBytes + this.#splitter.pendingBytes;
   }
@@ -97,7 +97,7 @@ export class PipelineStream implements RunnerOutput {
     if (this.#stream.destroyed || this.#trailers !== undefined) return;
     const message = results.toGrpcMessage(buffers);
     this.#stream.write(message, (error) => {
-      // What was not sent to its end may still be in the hands of the connection.
+      // After a failed write, the connection may still reference the buffer.
       if (!error) buffers.give(message);
     });
     this.#held.count(message.length);
@@ -107,15 +107,15 @@ export class PipelineStream implements RunnerOutput {
     this.#balance();
   }
 
-  /** Reads no more; answers what was read, then ends with `UNAVAILABLE`. */
+  /** Stops reading, completes the operations already read, and ends with `UNAVAILABLE`. */
   drain(): void {
-    this.#finish(new NodeError('UNAVAILABLE', 'The node is shutting down; connect to another or try again'));
+    this.#finish(new NodeError('UNAVAILABLE', 'The node is shutting down; connect to another node or retry'));
   }
 
-  /** Ends the stream if half a message has been waiting for its other half for `timeoutMs`, and not for this node. */
+  /** Ends the stream if a message has been incomplete for `timeoutMs`, unless backpressure is the cause. */
   endIfStalled(nowMs: number, timeoutMs: number): void {
     if (this.#paused || nowMs - this.#partialSinceMs <= timeoutMs) return;
-    this.#fail(new NodeError('DEADLINE_EXCEEDED', `Half a message arrived, and no more of it for ${timeoutMs} ms`));
+    this.#fail(new NodeError('DEADLINE_EXCEEDED', `A message remained incomplete for ${timeoutMs} ms`));
   }
 
   #read(chunk: Uint8Array): void {
@@ -134,7 +134,7 @@ export class PipelineStream implements RunnerOutput {
     this.#balance();
   }
 
-  /** Reads, stops reading or ends the stream, as the runner's state asks for. */
+  /** Pauses, resumes or ends the stream according to the runner's state. */
   #balance(): void {
     if (this.#finishing !== undefined && this.#runner.idle) {
       this.#end(this.#finishing.error);
@@ -147,7 +147,7 @@ export class PipelineStream implements RunnerOutput {
       this.#stream.pause();
       return;
     }
-    // The rest of a message could not come before: its time begins now.
+    // The rest of the message could not arrive while the stream was paused, so restart its timeout.
     if (this.#partialSinceMs !== Number.POSITIVE_INFINITY) this.#partialSinceMs = this.#clock.monotonic();
     this.#stream.resume();
   }
@@ -180,7 +180,7 @@ export class PipelineStream implements RunnerOutput {
 
   #sendTrailers(): void {
     this.#stream.sendTrailers(this.#trailers ?? grpcTrailers(undefined));
-    // A caller that is still sending is told to stop, after the trailers.
+    // After the trailers, stop a client that is still sending.
     this.#clock.nextTurn(() => this.#stream.close(constants.NGHTTP2_NO_ERROR));
   }
 

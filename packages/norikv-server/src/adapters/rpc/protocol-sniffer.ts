@@ -1,17 +1,13 @@
-// Tells HTTP/2 with prior knowledge from HTTP/1.1 by the first bytes of a connection, which are then put back.
-//
-//   new ──"PRI * HTTP/2.0\r\n"──> http2      (16 bytes are enough: no HTTP/1.1 method is called PRI)
-//    ├────any other byte───────> http1
-//    └────silence──────────────> cut after the timeout
+// Distinguishes HTTP/2 with prior knowledge from HTTP/1.1 by the first bytes of a connection. The first 16 bytes of the
+// HTTP/2 preface are enough, because no HTTP/1.1 method is called PRI.
 import type { Socket } from 'node:net';
 import type { Clock } from 'nori-io';
 
 const PREFACE = new TextEncoder().encode('PRI * HTTP/2.0\r\n');
 
-/** What a connection speaks. */
 export type HttpVersion = 'http1' | 'http2';
 
-/** Bytes of `received` that match the preface; -1 if one does not. */
+/** The number of bytes that match the preface, or -1 on a mismatch. */
 const matchPreface = (received: Uint8Array): number => {
   const length = Math.min(received.length, PREFACE.length);
   for (let i = 0; i < length; i++) if (received[i] !== PREFACE[i]) return -1;
@@ -19,8 +15,8 @@ const matchPreface = (received: Uint8Array): number => {
 };
 
 /**
- * Calls `decided` when the first bytes have told the protocol, with the socket paused and its bytes put back. A socket
- * that stays silent, or in the middle of the preface, for `timeoutMs` is destroyed.
+ * Calls `decided` once the protocol is known, with the socket paused and its bytes pushed back. Destroys a socket that
+ * has not revealed its protocol within `timeoutMs`.
  */
 export const sniffProtocol = (
   socket: Socket,

@@ -1,5 +1,5 @@
-// `grpc.reflection.v1.ServerReflection`, and v1alpha of it, from the descriptors in the generated code: lets grpcurl and its like call the
-// node without having its .proto files.
+// `grpc.reflection.v1.ServerReflection` and its v1alpha alias, from the generated descriptors. Tools such as grpcurl
+// use it to call a node without the .proto files.
 import { type DescFile, type DescMessage, type DescService, toBinary } from '@bufbuild/protobuf';
 import { FileDescriptorProtoSchema } from '@bufbuild/protobuf/wkt';
 import { Code, type ServiceImpl } from '@connectrpc/connect';
@@ -41,7 +41,7 @@ const withDependencies = (file: DescFile, seen = new Set<DescFile>()): Uint8Arra
 /**
  * Builds the implementation of `grpc.reflection.v1.ServerReflection` for `services`.
  *
- * @param aliases services that are found by name, but not listed: they are the same as others
+ * @param aliases services that can be looked up by name but are not listed
  */
 export const reflectionService = (
   services: readonly DescService[],
@@ -52,7 +52,7 @@ export const reflectionService = (
 
   const fileResponse = (file: DescFile | undefined, what: string) =>
     file === undefined
-      ? notFound(`There is no ${what} here`)
+      ? notFound(`Unknown ${what}`)
       : {
           case: 'fileDescriptorResponse' as const,
           value: { fileDescriptorProto: withDependencies(file) },
@@ -71,7 +71,7 @@ export const reflectionService = (
         return fileResponse(index.symbols.get(request.value), `symbol '${request.value}'`);
       case 'fileContainingExtension':
       case 'allExtensionNumbersOfType':
-        return notFound('There are no extensions here');
+        return notFound('The protocol defines no extensions');
       default:
         return {
           case: 'errorResponse' as const,

@@ -1,5 +1,5 @@
-// Fields of unary requests as the node wants them: bigints become numbers, enums names, each refused with its field's
-// name if it is out of range. Keys, values and times to live are checked by the node.
+// Converts the fields of unary requests to the node's types. Range errors name the field. The node itself validates
+// keys, values and TTLs.
 import {
   Consistency,
   LIMITS,

@@ -1,11 +1,11 @@
-// The limit of a request, enforced on the bytes of its body as they come, before anything is decoded.
+// Enforces the request size limit on the body as it arrives, before anything is decoded.
 import { Code, ConnectError } from '@connectrpc/connect';
 import type { UniversalServerRequest } from '@connectrpc/connect/protocol';
 import { LIMITS, MESSAGE_PREFIX_BYTES } from 'norikv-protocol';
 import type { Arrival } from '../net/held-memory.js';
 import { connectError } from './error-details.js';
 
-/** What a request of `bytes`, a number or "more" if nobody counted further, is told. */
+/** The message for an oversized request. `bytes` is "more" if counting stopped at the limit. */
 export const tooLargeText = (bytes: number | 'more', limit: number = LIMITS.requestBytesMax): string =>
   `The request has ${bytes === 'more' ? `more than ${limit}` : bytes} bytes: the limit is ${limit}`;
 
@@ -15,12 +15,12 @@ export const requestTooLarge = (bytes: number | 'more', limit?: number): Connect
 /** Content types whose bodies are messages with a 5-byte prefix each. */
 const ENVELOPED = /^application\/(grpc|connect\+)/i;
 
-/** Bytes of a refused request that are still read. */
+/** How much of a rejected request is still read. */
 const DISCARD_BYTES_MAX = 8 * LIMITS.requestBytesMax;
 
 /**
- * Reads on, so that a caller who is still sending gets to see the answer: a reset right after it makes some clients drop
- * what they have received.
+ * Keeps reading, so that a client that is still sending receives the response. Some clients drop a response that is
+ * directly followed by a reset.
  */
 const discard = async (source: AsyncIterator<Uint8Array>): Promise<void> => {
   try {
@@ -30,7 +30,7 @@ const discard = async (source: AsyncIterator<Uint8Array>): Promise<void> => {
       bytes += next.value.length;
     }
   } catch {
-    // The caller has gone.
+    // The client has disconnected.
   }
 };
 
@@ -39,7 +39,7 @@ const refuse = (source: AsyncIterator<Uint8Array>, bytes: number | 'more'): Conn
   return requestTooLarge(bytes);
 };
 
-/** Reads a body. That it ends in the middle is the caller's doing: not an error of the node. */
+/** Reads a body. A truncated body is reported as a cancellation, not as an error of the node. */
 const fromCaller = (body: AsyncIterable<Uint8Array>, arrival: Arrival): AsyncIterableIterator<Uint8Array> => {
   const source = body[Symbol.asyncIterator]();
   const read = (next: IteratorResult<Uint8Array>) => {
@@ -49,7 +49,7 @@ const fromCaller = (body: AsyncIterable<Uint8Array>, arrival: Arrival): AsyncIte
   };
   const cutOff = (cause: unknown) => {
     arrival.ended();
-    throw new ConnectError('The request was cut off', Code.Canceled, undefined, undefined, cause);
+    throw new ConnectError('The request body ended prematurely', Code.Canceled, undefined, undefined, cause);
   };
   return {
     next: () => source.next().then(read, cutOff),
@@ -64,8 +64,8 @@ const fromCaller = (body: AsyncIterable<Uint8Array>, arrival: Arrival): AsyncIte
 };
 
 /**
- * The request's body, which throws `INVALID_ARGUMENT`, naming limit and size, where a message exceeds the limit. The
- * underlying stream is then left as it is: to end it would cut the connection before the answer is sent.
+ * Wraps the body so that it throws `INVALID_ARGUMENT`, with the size and limit, at an oversized message. The underlying
+ * stream is left open, because ending it would close the connection before the response is sent.
  */
 export const limitRequestBody = (request: UniversalServerRequest, arrival: Arrival): UniversalServerRequest['body'] => {
   const { body, header } = request;

@@ -1,5 +1,5 @@
-// Results on their way out: the columns of one `norikv.v1.ResultFrame`, filled row by row, then written in one go as a
-// gRPC message (core streams) or handed over as a message object (connect-node).
+// The columns of an outgoing `norikv.v1.ResultFrame`. They are filled row by row, then encoded directly as a gRPC
+// message or converted to a message object for connect-node.
 import { create, toBinary } from '@bufbuild/protobuf';
 import {
   type ErrorDetail,
@@ -16,7 +16,7 @@ export const RESULT = Object.freeze({ done: 0, notFound: 1, failed: 2 } as const
 
 const UINT32_MAX = 0xffffffff;
 const ROWS_AT_FIRST = 256;
-/** What an error takes beside its texts, at most. */
+/** An upper bound on the encoded size of an error, without its strings. */
 const ERROR_BYTES = 64;
 
 /** Protobuf tags: field number << 3 | wire type. All wire types here are 2 but that of `term`. */
@@ -38,17 +38,17 @@ export class ResultColumns {
   #idBytes = 0;
   /** Bytes of the encoded `values`. */
   #valueBytes = 0;
-  /** Bytes of the encoded `errors`, about. */
+  /** The approximate size of the encoded `errors`. */
   #errorBytes = 0;
-  /** Term of the rows with a version so far; -1: they differ; 0: there are none. */
+  /** The common term of the rows with a version; -1 if they differ, 0 if there are none. */
   #term = 0;
 
-  /** Rows. */
+  /** The number of rows. */
   get count(): number {
     return this.#count;
   }
 
-  /** Bytes that the rows will take, about. */
+  /** The approximate encoded size. */
   get bytes(): number {
     return this.#valueBytes + this.#errorBytes + this.#count * 12;
   }
@@ -97,7 +97,7 @@ export class ResultColumns {
     this.#indexes = grown(new Float64Array(this.#capacity), this.#indexes);
   }
 
-  /** The frame as protobuf-es knows it. */
+  /** The frame as a protobuf-es message. */
   toMessage(): ResultFrame {
     const count = this.#count;
     return create(ResultFrameSchema, {
@@ -111,7 +111,7 @@ export class ResultColumns {
     });
   }
 
-  /** The frame as a gRPC message with its prefix, in memory of `buffers`. Each value is copied once. */
+  /** Encodes the frame as a prefixed gRPC message in a buffer from `buffers`. Each value is copied once. */
   toGrpcMessage(buffers: Pick<MessageBuffers, 'take'>): Buffer {
     const count = this.#count;
     const errors = this.#errors.map((error) => toBinary(ErrorDetailSchema, error));

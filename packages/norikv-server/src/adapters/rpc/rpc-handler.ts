@@ -1,6 +1,6 @@
-// The services behind one Node request handler: routing, limits, errors with details. Speaks Connect, gRPC and gRPC-web
-// over HTTP/1.1 and HTTP/2. (The universal-handler interfaces of Connect are used directly, so that a request over the
-// limit is answered by name before it is decoded, and failures go to the node's log.)
+// Serves all RPC services through connect-node: routing, limits and error details, for Connect, gRPC and gRPC-web. It
+// uses Connect's universal handlers directly, so that oversized requests get NoriKV's own error before they are
+// decoded, and failures reach the node's log.
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Http2ServerRequest, Http2ServerResponse } from 'node:http2';
 import type { DescService } from '@bufbuild/protobuf';
@@ -37,7 +37,6 @@ import { reflectionService } from './reflection-service.js';
 import { limitRequestBody } from './request-limit.js';
 import { AnswerWriter, endAfterAnswer, sendTrailersOnly } from './send-response.js';
 
-/** What the services are made of. */
 export interface RpcContext {
   readonly node: KvNode;
   readonly clock: Clock;
@@ -49,7 +48,7 @@ export interface RpcContext {
   readonly drainSignal: AbortSignal;
   /** Aborted when the port is closed: ends every call. */
   readonly shutdownSignal: AbortSignal;
-  /** Told of every answer, and of requests while they arrive. */
+  /** Accounts for the request and response bodies. */
   readonly held: HeldMemory;
 }
 
@@ -63,10 +62,10 @@ export type RpcHandler = (
 const DEPENDENT = [Kv, Meta];
 const INDEPENDENT = [Admin, Health, ServerReflection];
 const SERVICES: readonly DescService[] = [...DEPENDENT, ...INDEPENDENT];
-/** The same messages and answers under an earlier name. */
+/** The same service under an earlier name. */
 const ALIASES: readonly DescService[] = [ServerReflectionV1Alpha];
 
-/** Paths of the methods whose callers may take their time between messages. */
+/** Paths of client-streaming methods, whose callers may pause between messages. */
 const STREAMED_PATHS = new Set(
   [...SERVICES, ...ALIASES].flatMap(({ typeName, methods }) =>
     methods
@@ -75,24 +74,25 @@ const STREAMED_PATHS = new Set(
   ),
 );
 
-/** True if a request on this path is whole when its one message is. */
+/** Whether a request on this path consists of a single message. */
 export const hasSingleRequest = (path: string): boolean => !STREAMED_PATHS.has(path);
 
 const METHOD_NOT_ALLOWED = 405;
 const GRPC = /^application\/grpc(?!-web)/i;
 const NOT_AN_RPC =
-  'This is the port for Connect, gRPC and gRPC-web calls, such as POST /norikv.v1.Kv/Get. The REST endpoints and the status page are on the HTTP port (--http-addr).\n';
+  'This is the port for Connect, gRPC and gRPC-web calls, such as POST /norikv.v1.Kv/Get. ' +
+  'The REST API and the dashboard are on the HTTP port (--http-addr).\n';
 
-/** Gives every failure of a service its code and ErrorDetail, and logs defects, which a caller that goes away is not. */
+/** Adds a code and an `ErrorDetail` to every failure, and logs internal errors. A client disconnect is not one. */
 const errorInterceptor = (logger: Logger): Interceptor => {
   const translate = (reason: unknown, method: string, signal: AbortSignal): ConnectError => {
-    // The reason is what the connection gave: a status, or none at all.
+    // The reason comes from the connection and may not be a status.
     if (signal.aborted && reason === signal.reason) {
-      logger.debug({ err: reason, method }, 'A call ended before it was answered');
-      return reason instanceof ConnectError ? reason : connectError('CANCELLED', 'The caller has gone');
+      logger.debug({ err: reason, method }, 'A call ended before its response');
+      return reason instanceof ConnectError ? reason : connectError('CANCELLED', 'The client disconnected');
     }
     const error = toConnectError(reason);
-    // What Connect throws by itself is what it thinks of the request.
+    // A `ConnectError` that Connect itself threw is about the request, not a bug in the node.
     if (error.code === Code.Internal && error !== reason) logger.error({ err: reason, method }, 'A call failed');
     return error;
   };
@@ -133,7 +133,7 @@ export const createRpcHandler = (context: RpcContext): RpcHandler => {
   const router = createConnectRouter({
     acceptCompression: [gzip],
     readMaxBytes: LIMITS.requestBytesMax,
-    // The services keep to the limit themselves; JSON takes more for the same response.
+    // The services enforce the limit themselves. The same response is larger in JSON.
     writeMaxBytes: 2 * LIMITS.responseBytesMax,
     jsonOptions: { ignoreUnknownFields: false },
     shutdownSignal: context.shutdownSignal,
@@ -145,7 +145,7 @@ export const createRpcHandler = (context: RpcContext): RpcHandler => {
   const handle = async (handler: UniversalHandler, ...[request, response]: Parameters<RpcHandler>): Promise<void> => {
     const writer = new AnswerWriter(response, (bytes) => context.held.count(bytes));
     if ('stream' in request) endAfterAnswer(request, context.clock);
-    // Connect makes an address of it, which lists of nodes are not that gRPC clients send, and looks at the path alone.
+    // Connect builds a URL from the authority, but gRPC clients may send a list of nodes there. Only the path matters.
     request.headers['stream' in request ? ':authority' : 'host'] = 'node';
     const received = universalRequestFromNodeRequest(request, response, undefined, undefined);
     const text = readAsText(received);
@@ -153,7 +153,7 @@ export const createRpcHandler = (context: RpcContext): RpcHandler => {
     const connection = 'stream' in request ? (request.stream.session ?? request.stream) : request.socket;
     const arrival = context.held.arriving(connection);
     const body = limitRequestBody(universal, arrival);
-    // Connect would refuse a length over the limit too, but with another code.
+    // Connect would also reject an oversized length, but with a different code.
     universal.header.delete('content-length');
     forgetDistantDeadline(universal.header);
     // Not every request is read to its end.
@@ -166,12 +166,12 @@ export const createRpcHandler = (context: RpcContext): RpcHandler => {
     const { path } = splitTarget(request.url ?? '');
     const handler = handlers.get(path);
     if (handler === undefined) {
-      refuse(request, response, 404, new NodeError('UNIMPLEMENTED', `This node has no ${path}`), NOT_AN_RPC);
+      refuse(request, response, 404, new NodeError('UNIMPLEMENTED', `Unknown method ${path}`), NOT_AN_RPC);
       return;
     }
     handle(handler, request, response).catch((error: unknown) => {
-      // The caller has gone, or sent headers that are no request.
-      logger.debug({ err: error, path }, 'A call ended without an answer');
+      // The client has disconnected, or sent invalid headers.
+      logger.debug({ err: error, path }, 'A call ended without a response');
       if (response.headersSent) response.destroy();
       else
         refuse(request, response, 400, new NodeError('INVALID_ARGUMENT', 'Malformed request'), 'Malformed request\n');
@@ -179,7 +179,7 @@ export const createRpcHandler = (context: RpcContext): RpcHandler => {
   };
 };
 
-/** Answers what never reached a service: gRPC callers as they expect it, others with plain text. */
+/** Rejects a request that reached no service: with a status for gRPC, and with plain text otherwise. */
 const refuse = (
   request: IncomingMessage | Http2ServerRequest,
   response: ServerResponse | Http2ServerResponse,
@@ -192,7 +192,7 @@ const refuse = (
   } else end(response, status, text);
 };
 
-/** Answers with plain text. */
+/** Responds with plain text. */
 export const end = (response: ServerResponse | Http2ServerResponse, status: number, text: string): void => {
   const plain = response as ServerResponse;
   plain.writeHead(status, { 'content-type': 'text/plain; charset=utf-8' });

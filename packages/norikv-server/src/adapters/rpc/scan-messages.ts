@@ -1,4 +1,4 @@
-// Scans between protocol and node: the same fields, whether a page is asked for by a call of its own or by a row of an operation frame.
+// Converts scan requests and pages, for both the `Scan` call and the scan rows of an operation frame.
 import { create, fromBinary, toBinary } from '@bufbuild/protobuf';
 import { type ScanRequest, ScanRequestSchema, type ScanResponse, ScanResponseSchema } from 'norikv-protocol';
 import { NodeError } from '../../domain/node-error.js';
@@ -20,12 +20,12 @@ export const toScanQuery = (request: ScanRequest, deadlineMs: number, signal: Ab
   signal,
 });
 
-/** @throws NodeError `INVALID_ARGUMENT` if the bytes of a scan row are no `ScanRequest` */
+/** @throws NodeError `INVALID_ARGUMENT` if the bytes are not a `ScanRequest` */
 export const decodeScanRequest = (bytes: Uint8Array): ScanRequest => {
   try {
     return fromBinary(ScanRequestSchema, bytes);
   } catch (cause) {
-    throw new NodeError('INVALID_ARGUMENT', 'The row of a scan holds no ScanRequest', { cause });
+    throw new NodeError('INVALID_ARGUMENT', 'The scan row is not a valid ScanRequest', { cause });
   }
 };
 

@@ -1,5 +1,5 @@
-// Writes what a service answers to the response. A caller who goes away ends the service's work, also while a chunk waits to be taken: what
-// Connect offers for this waits for ever then.
+// Writes a service's response. A client disconnect ends the service's work even while a write is blocked, where
+// Connect's own writer would wait forever.
 import type { ServerResponse } from 'node:http';
 import { constants, type Http2ServerRequest, type Http2ServerResponse, type ServerHttp2Stream } from 'node:http2';
 import type { UniversalServerResponse } from '@connectrpc/connect/protocol';
@@ -8,7 +8,7 @@ import { letGo } from '../net/let-go.js';
 
 type Response = ServerResponse | Http2ServerResponse;
 
-/** Resolves when more can be written, or nothing ever can. */
+/** Resolves when the response drains or closes. */
 const writable = (response: Response): Promise<void> =>
   new Promise((resolve) => {
     const done = () => {
@@ -18,21 +18,21 @@ const writable = (response: Response): Promise<void> =>
     (response as ServerResponse).on('drain', done).on('close', done);
   });
 
-/** Whether nobody hears an answer any more. Node throws when such a stream is answered. */
+/** Whether the stream is closed. Responding to such a stream throws. */
 export const isGone = (stream: ServerHttp2Stream): boolean => stream.destroyed || stream.closed;
 
-/** Ends a gRPC call that has no answer but its status: as long as no other headers have come, gRPC may try again by itself. */
+/** Ends a gRPC call with only a status. A gRPC client may retry a call only if it has received no other headers. */
 export const sendTrailersOnly = ({ stream }: Http2ServerResponse, headers: Readonly<Record<string, string>>): void => {
   if (!isGone(stream)) stream.respond({ ':status': 200, ...headers }, { endStream: true });
 };
 
-/** Where an answer goes. Made before there is one, so that it knows whether the caller has gone meanwhile. */
+/** Writes one response. Create it before the service runs, so that it notices a disconnect in the meantime. */
 export class AnswerWriter {
   readonly #response: Response;
   readonly #written: (bytes: number) => void;
   #isGone = false;
 
-  /** @param written told the length of each chunk */
+  /** @param written called with the length of each chunk */
   constructor(response: Response, written: (bytes: number) => void) {
     this.#response = response;
     this.#written = written;
@@ -41,7 +41,7 @@ export class AnswerWriter {
     });
   }
 
-  /** Writes the whole answer. Its head goes out with the first chunk: until then the service may add to it. */
+  /** Writes the response. The headers go out with the first chunk, and the service may add to them until then. */
   async send({ status, header, trailer, body }: UniversalServerResponse): Promise<void> {
     const response = this.#response as ServerResponse;
     const chunks = body?.[Symbol.asyncIterator]();
@@ -69,7 +69,7 @@ export class AnswerWriter {
   }
 }
 
-/** Ends a stream soon whose caller goes on after its answer: it would count as open until then. */
+/** Closes a stream shortly after its response if the client keeps it open, so that it stops counting as open. */
 export const endAfterAnswer = ({ stream }: Http2ServerRequest, clock: Clock): void => {
   stream.once('finish', () => {
     if (!stream.readableEnded) letGo({ destroy: () => stream.close(constants.NGHTTP2_NO_ERROR) }, clock);

@@ -1,4 +1,4 @@
-// The one message that a unary gRPC call sends, gathered as it comes: five bytes of prefix, then the message.
+// Assembles the single message of a unary gRPC call: a five-byte prefix, then the message.
 import { LIMITS, MESSAGE_PREFIX_BYTES } from 'norikv-protocol';
 import { NodeError } from '../../domain/node-error.js';
 import { tooLargeText } from './request-limit.js';
@@ -7,27 +7,25 @@ const COMPRESSED = 1;
 
 const invalid = (message: string): NodeError => new NodeError('INVALID_ARGUMENT', message);
 
-/** Gathers the body of one request. */
 export class SingleMessage {
   #chunks: Uint8Array[] = [];
   #bytes = 0;
-  /** Bytes that the body shall have; infinity until the prefix is there. */
+  /** The expected size of the body; infinity until the prefix has arrived. */
   #bodyBytes = Number.POSITIVE_INFINITY;
 
-  /** True once nothing is missing. */
   get isWhole(): boolean {
     return this.#bytes >= this.#bodyBytes;
   }
 
-  /** @throws NodeError `INVALID_ARGUMENT` as soon as it is clear that this is not one message within the limit */
+  /** @throws NodeError `INVALID_ARGUMENT` as soon as the body cannot be one message within the limit */
   push(chunk: Uint8Array): void {
     this.#chunks.push(chunk);
     this.#bytes += chunk.length;
     if (this.#bodyBytes === Number.POSITIVE_INFINITY && this.#bytes >= MESSAGE_PREFIX_BYTES) this.#readPrefix();
-    if (this.#bytes > this.#bodyBytes) throw invalid('The call sent more than the one message that it may have');
+    if (this.#bytes > this.#bodyBytes) throw invalid('A unary call sent more than one message');
   }
 
-  /** The message. @throws NodeError `INVALID_ARGUMENT` if it is not whole */
+  /** Returns the message. @throws NodeError `INVALID_ARGUMENT` if it is incomplete */
   take(): { readonly bytes: Uint8Array; readonly isCompressed: boolean } {
     if (!this.isWhole) {
       throw invalid(
@@ -48,7 +46,7 @@ export class SingleMessage {
     this.#bodyBytes = MESSAGE_PREFIX_BYTES + length;
   }
 
-  /** What has come, in one piece. */
+  /** Concatenates the chunks received so far. */
   #joined(): Uint8Array {
     if (this.#chunks.length === 1) return this.#chunks[0]!;
     const body = new Uint8Array(this.#bytes);

@@ -1,5 +1,4 @@
-// What the unary calls on single keys and ranges do, whatever protocol brought them: kv-service.ts has them from connect-node, unary-stream.ts from
-// gRPC itself.
+// The unary `Kv` calls, independent of the wire protocol. kv-handlers.ts and unary-methods.ts both use them.
 import { Code, ConnectError } from '@connectrpc/connect';
 import {
   type DeleteRequest,
@@ -15,23 +14,23 @@ import type { RunnerContext } from './operation-runner.js';
 import { toFreshness, toIdentity, toIfVersion, toInteger } from './request-fields.js';
 import { fromScanPage, toScanQuery } from './scan-messages.js';
 
-/** What a call has beside its message. */
+/** The context of one call. */
 export interface CallContext {
   /** On the node's monotonic clock; infinity: none. */
   readonly deadlineMs: number;
-  /** Aborted when the caller has gone or its time is up. */
+  /** Aborted when the client disconnects or the deadline passes. */
   readonly signal: AbortSignal;
-  /** The same for writes. */
+  /** A cheaper form of `signal`, for writes. */
   readonly departure: Departure;
-  /** Where the caller is in a trace: the header of this name. */
+  /** The caller's `traceparent` header. */
   readonly traceparent: string | undefined;
 }
 
-/** True if `signal` was aborted because the call's time is up. Operations know their deadline themselves. */
+/** Whether `signal` was aborted by the deadline. Operations enforce their deadline themselves. */
 export const isDeadline = (signal: AbortSignal): boolean =>
   signal.reason instanceof ConnectError && signal.reason.code === Code.DeadlineExceeded;
 
-/** A scan that was given up because the call's time is up was not cancelled by its caller. */
+/** Reports a scan that the deadline aborted as DEADLINE_EXCEEDED instead of CANCELLED. */
 const asLate = (error: unknown, signal: AbortSignal): unknown =>
   error instanceof NodeError && error.code === 'CANCELLED' && isDeadline(signal)
     ? new NodeError('DEADLINE_EXCEEDED', 'The deadline passed before the page was complete.', { cause: error })
@@ -41,7 +40,7 @@ type Fields<Message> = Omit<Message, '$typeName' | '$unknown'>;
 export type GetFields = Fields<GetRequest>;
 export type PutFields = Fields<PutRequest>;
 
-/** Each rejects with a NodeError. */
+/** Every method rejects with a `NodeError`. */
 export class UnaryCalls {
   readonly #parts: RunnerContext;
   readonly #operations: SingleOperations;
@@ -51,7 +50,7 @@ export class UnaryCalls {
     this.#operations = new SingleOperations(parts.node, parts.clock, parts.metrics, parts.tracing);
   }
 
-  /** Undefined: there is no such key. */
+  /** Resolves with undefined if the key does not exist. */
   async get(request: GetFields, call: Pick<CallContext, 'deadlineMs' | 'traceparent'>): Promise<Found | undefined> {
     return this.#operations.within(call.traceparent).get(request.key, toFreshness(request), call.deadlineMs);
   }

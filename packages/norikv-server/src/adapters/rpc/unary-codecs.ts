@@ -1,5 +1,5 @@
-// Messages of single gets and puts, read and written by hand: protobuf-es takes as long for them as the node for the operation itself. What is
-// rare in a request (conditions by version, identities, times to live) is left to protobuf-es.
+// Specialized codecs for unary gets and puts, for which protobuf-es takes as long as the operation itself. Requests
+// with rarer fields (conditions, idempotency keys, TTLs) fall back to protobuf-es.
 import { fromBinary } from '@bufbuild/protobuf';
 import {
   Consistency,
@@ -52,7 +52,7 @@ export const requests = new RequestDecoder();
 
 /** Protobuf tags: field number << 3 | wire type. */
 const TAG = { found: 0x08, value: 0x12, foundVersion: 0x1a, putVersion: 0x0a, term: 0x08, index: 0x10 } as const;
-/** Room for all but a value. */
+/** Space for everything but the value. */
 const AROUND_BYTES = 64;
 const PREFIX = new Uint8Array(MESSAGE_PREFIX_BYTES);
 const versions = new ByteWriter(AROUND_BYTES);
@@ -63,7 +63,7 @@ const begun = (valueBytes: number): ByteWriter => {
   return to;
 };
 
-/** Appends a `Version`, whose fields are left out if they are 0, and ends the message. */
+/** Appends a `Version`, omitting zero fields, and finishes the message. */
 const ended = (to: ByteWriter, tag: number, { term, index }: Version): Uint8Array => {
   versions.reset();
   if (term > 0) {

@@ -1,4 +1,4 @@
-// The methods of `Kv` that have one message each way, from bytes to bytes: answers are gRPC messages with their prefix.
+// The unary methods of `Kv`, from request bytes to a prefixed gRPC response message.
 import { create, type DescMessage, fromBinary, type MessageShape, toBinary } from '@bufbuild/protobuf';
 import {
   DeleteRequestSchema,
@@ -15,14 +15,16 @@ import type { ResultColumns } from './result-columns.js';
 import { type CallContext, UnaryCalls } from './unary-calls.js';
 import { encodeFound, encodeWritten, requests } from './unary-codecs.js';
 
-/** Serves one call. Rejects with a NodeError, or with what is a defect. */
+/** Serves one call. Any rejection other than a `NodeError` is a bug. */
 export type UnaryMethod = (message: Uint8Array, call: CallContext) => Promise<Uint8Array>;
 
 const readable = <T>(name: string, read: () => T): T => {
   try {
     return read();
   } catch (cause) {
-    throw new NodeError('INVALID_ARGUMENT', `The message is no ${name}: ${(cause as Error).message}`, { cause });
+    throw new NodeError('INVALID_ARGUMENT', `The message is not a valid ${name}: ${(cause as Error).message}`, {
+      cause,
+    });
   }
 };
 
@@ -45,14 +47,14 @@ const batch =
       const runner = new OperationRunner({ ...parts, output, whole: true, deadlineMs });
       signal.addEventListener('abort', () => {
         runner.close();
-        reject(new NodeError('CANCELLED', 'The caller has gone'));
+        reject(new NodeError('CANCELLED', 'The client disconnected'));
       });
       const frame = readable('norikv.v1.OperationFrame', () => frames.decode(message));
       runner.submit(frame);
       if (frame.keys.length === 0) resolve(ABSENT);
     });
 
-/** By their paths. */
+/** Returns the methods by path. */
 export const unaryMethods = (parts: RunnerContext): ReadonlyMap<string, UnaryMethod> => {
   const calls = new UnaryCalls(parts);
   return new Map<string, UnaryMethod>([

@@ -1,9 +1,4 @@
-// A unary call of `Kv` on a node:http2 core stream, in the gRPC wire format: what the generated clients of all languages send.
-//
-//   headers, one message, end ──▶ method ──▶ headers, message, trailers
-//                                     └────▶ trailers only, if it failed: gRPC repeats by itself no call that has been answered with headers
-//
-// Answers are compressed if the request was.
+// A unary `Kv` call in the gRPC wire format, directly on a node:http2 stream. Generated gRPC clients use this path.
 import { constants, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2';
 import { ConnectError } from '@connectrpc/connect';
 import { LIMITS, MESSAGE_PREFIX_BYTES, writeMessagePrefix } from 'norikv-protocol';
@@ -28,10 +23,13 @@ const HEAD = {
 const GZIP_HEAD = { ...HEAD, 'grpc-encoding': 'gzip' };
 const WITH_TRAILERS = { waitForTrailers: true };
 const TRAILERS_OK = grpcTrailers(undefined);
-/** Smaller answers are not worth the work. */
+/** Smaller responses are not worth compressing. */
 const COMPRESSED_BYTES_MIN = 1024;
 
-/** Serves one stream from its headers to its end. */
+/**
+ * Serves one unary stream. A success is sent as headers, message and trailers, compressed if the request was. A failure
+ * is sent as trailers only, because gRPC clients do not retry a call that has received headers.
+ */
 export class UnaryStream implements CallContext, Departure {
   readonly deadlineMs: number;
   readonly traceparent: string | undefined;
@@ -42,7 +40,7 @@ export class UnaryStream implements CallContext, Departure {
   readonly #encoding: string;
   readonly #message = new SingleMessage();
   #arrival: Arrival | undefined;
-  /** Told when the caller goes away before it is answered. */
+  /** Called if the client disconnects before the response. */
   #onGone: (() => void) | undefined;
   #isOver = false;
 
@@ -66,7 +64,7 @@ export class UnaryStream implements CallContext, Departure {
     stream.on('close', () => this.#closed());
   }
 
-  /** Made only if somebody wants it: it costs as much as a get. */
+  /** Created on demand, because an `AbortController` costs as much as a get. */
   get signal(): AbortSignal {
     const aborted = new AbortController();
     this.#onGone = () => aborted.abort();
@@ -121,17 +119,17 @@ export class UnaryStream implements CallContext, Departure {
     if (this.#encoding !== 'gzip' && this.#encoding !== 'identity') {
       throw new NodeError(
         'UNIMPLEMENTED',
-        `Messages in '${this.#encoding}' are not understood: allowed are identity and gzip`,
+        `grpc-encoding '${this.#encoding}' is not supported: allowed are identity and gzip`,
       );
     }
     if (!isCompressed) return bytes;
     if (this.#encoding === 'identity')
-      throw new NodeError('INTERNAL', 'The message is compressed, and no grpc-encoding says how');
+      throw new NodeError('INTERNAL', 'The message is compressed, but grpc-encoding is identity or missing');
     try {
       return await gzip.decompress(bytes, LIMITS.requestBytesMax);
     } catch (error) {
       if (error instanceof ConnectError && error.cause instanceof NodeError) throw error.cause;
-      throw new NodeError('INVALID_ARGUMENT', 'The message is not what gzip makes', { cause: error });
+      throw new NodeError('INVALID_ARGUMENT', 'The message is not valid gzip', { cause: error });
     }
   }
 
@@ -155,7 +153,7 @@ export class UnaryStream implements CallContext, Departure {
     if (!(reason instanceof NodeError)) this.#context.logger.error({ err: reason }, 'A call failed');
     stream.respond({ ...HEAD, ...grpcTrailers(error) }, { endStream: true });
     if (stream.readableEnded) return;
-    // A caller that is still sending is told to stop, after the answer.
+    // After the response, stop a client that is still sending.
     stream.resume();
     this.#context.clock.nextTurn(() => stream.close(constants.NGHTTP2_NO_ERROR));
   }

@@ -1,4 +1,4 @@
-// The space on the data volume, as metrics: a node whose disk is full refuses writes.
+// Disk space metrics of the data volume.
 import { statfs } from 'node:fs/promises';
 import type { MetricRegistry } from 'nori-observe';
 

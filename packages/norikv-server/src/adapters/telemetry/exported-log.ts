@@ -1,31 +1,30 @@
-// The node's log, which an OpenTelemetry collector gets, too, if there is one.
+// Opens the node's log, with export to an OpenTelemetry collector if one is configured.
 import { type LogRecord, type LogSeverity, OtlpLogsExporter, type OtlpLogsOptions } from 'nori-observe/otlp';
 import type { Logger } from '../../ports/logger.js';
 import { createLogger, type LoggerSettings, logStream, STDERR } from './logger.js';
 import { resourceOf } from './telemetry-resource.js';
 
-/** How long a collector may take to answer when the process ends. */
+/** How long to wait for the collector when the process exits. */
 const LAST_LINES_MS = 500;
 
-/** See the top of the file. */
 export interface ExportedLog {
   readonly logger: Logger;
-  /** Sends the last lines. */
+  /** Flushes the buffered lines to the collector. */
   close(): Promise<void>;
 }
 
-/** @param options where the lines go beside stderr, as `otlpFromEnvironment` of nori-observe gives it; undefined: nowhere */
+/** @param options the collector, from `otlpFromEnvironment`; undefined logs only to stderr */
 export const openLog = (
   settings: LoggerSettings,
   version: string,
   options: OtlpLogsOptions | undefined,
 ): ExportedLog => {
   const stream = settings.stream ?? logStream(STDERR);
-  // What it tells is not sent: that would fail, too, and be told again.
+  // Export failures go to this logger, which is not exported. Otherwise each failure would cause another.
   const own = createLogger({ ...settings, stream });
   if (options === undefined) return { logger: own, close: async () => undefined };
   const exporter = new OtlpLogsExporter({
-    onFailure: ({ message }) => own.warn({}, `${message}. It is tried again by itself`),
+    onFailure: ({ message }) => own.warn({}, `${message}. The export will be retried`),
     ...options,
     resource: { ...resourceOf(settings.nodeId, version), ...options.resource },
   });
@@ -37,7 +36,7 @@ export const openLog = (
 
 type Attribute = string | number | boolean;
 
-/** @param line as JSON */
+/** @param line a JSON log line */
 const toLogRecord = (line: string): LogRecord => {
   const { time, level, message, node: _, err, trace_id, span_id, ...facts } = JSON.parse(line);
   const attributes: Record<string, Attribute> = {};

@@ -1,9 +1,9 @@
-// What the metrics of a node say of its health.
+// Reads the input of the health checks and of the sample history from the node's own metrics.
 import type { MetricRegistry } from 'nori-observe';
 import type { Measures } from '../../core/monitoring/facts.js';
 import { labelOf, sumOf, totalOf } from './metric-values.js';
 
-/** @param writes to each shard so far @param lateMs by how much a timer was late just now */
+/** @param writes cumulative writes per shard @param lateMs the current event loop lag */
 export const measuresOf = (registry: MetricRegistry, writes: Readonly<Float64Array>, lateMs: number): Measures => {
   const syncs = totalOf(registry, 'wal_fsync_duration_seconds');
   const answers = new Map<string, number>();

@@ -8,9 +8,9 @@ type HistogramSnapshot = MetricSnapshot & { readonly type: 'histogram' };
 
 const NO_DURATIONS: Durations = { bounds: [], counts: [] };
 
-/** What is asked of the process itself. */
+/** A sample of the process's resource usage. */
 export interface ProcessLook {
-  /** By how much the timer was late that looks. */
+  /** Event loop lag: how late the sampling timer fired. */
   readonly lateMs: number;
   readonly cpuSeconds: number;
   readonly memoryBytes: number;
@@ -25,7 +25,7 @@ const durationsOf = ({ bounds, series }: HistogramSnapshot, operations: readonly
   return { bounds, counts };
 };
 
-/** @param measures taken in the same moment @param atMs the time of the node's clock */
+/** @param measures taken at the same time @param atMs the node's current time */
 export const countsOf = (registry: MetricRegistry, measures: Measures, process: ProcessLook, atMs: number): Counts => {
   const value = (name: string): number => sumOf(registry, name);
   const answered = (operation: string): number =>

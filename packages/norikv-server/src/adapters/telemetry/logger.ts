@@ -1,28 +1,25 @@
-// The node's log: structured lines on stderr through pino, as JSON for machines or as text for people. Keys and values
-// of users are never logged at info or above.
+// The node's log: structured lines on stderr through pino, as JSON or text.
 import { type DestinationStream, destination, type LoggerOptions, pino, stdTimeFunctions } from 'pino';
 import type { LogFormat, LogLevel } from '../../config/node-config.js';
 import type { Logger } from '../../ports/logger.js';
 import { traceFields } from './failed-traces.js';
 
-/** How a log is written. */
 export interface LoggerSettings {
   readonly level: LogLevel;
   readonly format: LogFormat;
   readonly nodeId: string;
-  /** Whether the lines go to a terminal; decides what `auto` means. */
+  /** Whether the output is a terminal, which decides the format `auto`. */
   readonly terminal: boolean;
-  /** Where lines go; default: stderr, written synchronously, so that none is lost when the process ends. */
+  /** Default: stderr, written synchronously so that no line is lost at exit. */
   readonly stream?: DestinationStream;
-  /** Gets each line, too, always as JSON. */
+  /** Also receives every line, always as JSON. */
   readonly onLine?: (line: string) => void;
 }
 
 export const STDERR = 2;
-/** Of lines that cannot be written now, as on a full disk; further ones are dropped. */
+/** Lines are buffered up to this size while they cannot be written, as on a full disk, and then dropped. */
 const WAITING_BYTES_MAX = 1024 * 1024;
 
-/** Makes the log of a node. */
 export const createLogger = (settings: LoggerSettings): Logger => {
   const stream = settings.stream ?? logStream(STDERR);
   const text = settings.format === 'text' || (settings.format === 'auto' && settings.terminal);
@@ -51,10 +48,10 @@ export const logStream = (fd: number): ReturnType<typeof destination> => {
     fd,
     sync: true,
     maxLength: WAITING_BYTES_MAX,
-    // Else it waits until somebody reads a pipe that is full, and the whole node with it. The next line tries again.
+    // Otherwise a full pipe would block the whole node. The next line retries the write.
     retryEAGAIN: () => false,
   });
-  // Nobody reads the log any more: a node goes on without it.
+  // The node keeps running if its log is closed.
   stream.on('error', () => undefined);
   return stream;
 };

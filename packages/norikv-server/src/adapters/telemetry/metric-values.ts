@@ -3,11 +3,11 @@ import type { MetricRegistry } from 'nori-observe';
 
 type Labelled = { readonly labels: readonly (readonly [string, string])[] };
 
-/** Empty: it has none of this name. */
+/** Returns the empty string if the label is absent. */
 export const labelOf = ({ labels }: Labelled, name: string): string =>
   labels.find(([label]) => label === name)?.[1] ?? '';
 
-/** Of all series of a counter or gauge, or of those that are `wanted`; 0: there is no such metric. */
+/** Sums the `wanted` series of a counter or gauge. Returns 0 for an unknown metric. */
 export const sumOf = (
   registry: MetricRegistry,
   name: string,
@@ -18,7 +18,7 @@ export const sumOf = (
   return metric.series.reduce((sum, series) => (wanted(series) ? sum + series.value : sum), 0);
 };
 
-/** Of all series of a histogram. */
+/** Sums all series of a histogram. */
 export const totalOf = (registry: MetricRegistry, name: string): { readonly count: number; readonly sum: number } => {
   const metric = registry.read(name);
   const total = { count: 0, sum: 0 };

@@ -1,26 +1,21 @@
-// kv_requests_total and kv_request_duration_seconds, for every way into the node. Counters are there from the start, at 0: Prometheus would not see
-// the first error as a growth otherwise. Durations, of which each is many series, are bound at their first use. Counts of a frame's rows are
-// tallied in an array and handed to the meter once a frame.
 import type { Counter, Histogram, Meter } from 'nori-observe';
 import { ERROR_TABLE, type ErrorCodeName, OPERATION_KIND } from 'norikv-protocol';
 import type { SlowOperations } from '../../core/monitoring/slow-operations.js';
 import type { OperationTrace } from '../../ports/trace.js';
 
-/** What was asked for, as label `operation`, by the protocol's operation kinds. */
+/** The values of the `operation` label, indexed by operation kind. */
 const OPERATIONS = Object.entries(OPERATION_KIND).reduce<string[]>((names, [name, kind]) => {
   names[kind] = name;
   return names;
 }, []);
 
-/** Status of an operation that was done. */
+/** The status of a successful operation. */
 export const STATUS_OK = 0;
 /** Status of a get or delete of a key that does not exist. */
 export const STATUS_NOT_FOUND = 1;
 
-/** What a status is called. */
 export const statusName = (status: number): string => STATUSES[status]!;
 
-/** What an operation is called, by its kind. */
 export const operationName = (kind: number): string => OPERATIONS[kind]!;
 
 const STATUSES: readonly string[] = (() => {
@@ -32,7 +27,12 @@ const STATUSES: readonly string[] = (() => {
 /** Status of an operation that failed. */
 export const statusOfError = (code: ErrorCodeName): number => ERROR_TABLE[code].number + 1;
 
-/** Counts and times operations, and hands on those that were slow. */
+/**
+ * Request counts and latencies for all transports. Also feeds the slow log.
+ *
+ * Counters start at 0, so that Prometheus sees the first error as an increase. Histograms have many series each and are
+ * created on first use. The rows of a frame are tallied in an array and added to the counters once per frame.
+ */
 export class RequestMetrics {
   readonly #meter: Meter;
   readonly #slow: SlowOperations | undefined;
@@ -40,7 +40,7 @@ export class RequestMetrics {
   readonly #counters: Counter[] = [];
   readonly #durations: Histogram[] = [];
   readonly #tallies = new Float64Array(OPERATIONS.length * STATUSES.length);
-  /** Series with a tally, so that a flush looks at no others. */
+  /** The series with a non-zero tally, so that a flush visits only those. */
   readonly #tallied: number[] = [];
 
   constructor(meter: Meter, slow?: SlowOperations) {
@@ -51,7 +51,7 @@ export class RequestMetrics {
       for (let status = 0; status < STATUSES.length; status++) {
         const series = operation * STATUSES.length + status;
         this.#counters[series] = meter.counter('kv_requests_total', labelsOf(series), {
-          help: 'Operations answered, by kind and outcome.',
+          help: 'Completed operations, by operation and status.',
         });
       }
     }
@@ -60,8 +60,7 @@ export class RequestMetrics {
   /**
    * Records one operation.
    * @param operation one of `OPERATION_KIND`
-   * @param trace if it is traced
-   * @param key if it is about one
+   * @param key for the slow log, if the operation has a single key
    */
   record(operation: number, status: number, seconds: number, trace?: OperationTrace, key?: Uint8Array): void {
     this.tally(operation, status, seconds, trace, key);
@@ -81,7 +80,7 @@ export class RequestMetrics {
     this.#slow!.add({ ...names, durationMs: seconds * 1000, key, trace });
   }
 
-  /** Hands the tallies to the meter. */
+  /** Adds the tallies to the counters. */
   flush(): void {
     const tallied = this.#tallied;
     for (let i = 0; i < tallied.length; i++) {
@@ -94,7 +93,7 @@ export class RequestMetrics {
 
   #bind(series: number): Histogram {
     return (this.#durations[series] = this.#meter.histogram('kv_request_duration_seconds', labelsOf(series), {
-      help: 'Time from the arrival of an operation to its answer.',
+      help: 'Time from the arrival of an operation to its response.',
     }));
   }
 }

@@ -1,4 +1,4 @@
-// Who a node is to an OpenTelemetry collector.
+// The OpenTelemetry resource attributes of a node.
 
 export const resourceOf = (nodeId: string, version: string): Readonly<Record<string, string>> => ({
   'service.name': 'norikv',

@@ -1,4 +1,4 @@
-// What a node sends to an OpenTelemetry collector: its metrics, under the names that its own page has, and traces of some operations.
+// Exports metrics and sampled traces to an OpenTelemetry collector.
 import type { Clock } from 'nori-io';
 import type { MetricRegistry } from 'nori-observe';
 import {
@@ -14,18 +14,17 @@ import { productName } from '../http/metrics-page.js';
 import { resourceOf } from './telemetry-resource.js';
 import { Tracer } from './tracer.js';
 
-/** One operation in a thousand, and whatever callers follow themselves. */
+/** One operation in a thousand, plus those that the caller has sampled. */
 const SAMPLING: Sampling = { ratio: 0.001, followsParent: true };
 
-/** Where a node sends what, as `otlpFromEnvironment` of nori-observe gives it. */
+/** The OTLP exporters of a node, as returned by `otlpFromEnvironment` of nori-observe. */
 export interface TelemetryOptions {
   readonly metrics?: OtlpMetricsOptions | undefined;
   readonly traces?: OtlpSpansOptions | undefined;
-  /** Which traces are kept. Default: one in a thousand, and those that callers keep. */
+  /** Default: one operation in a thousand, plus those that the caller has sampled. */
   readonly sampling?: Sampling | undefined;
 }
 
-/** Who sends. */
 export interface TelemetryParts {
   readonly nodeId: string;
   readonly version: string;
@@ -37,13 +36,13 @@ export interface TelemetryParts {
 export class Telemetry {
   readonly #metrics: OtlpMetricsExporter | undefined;
   readonly #spans: OtlpSpansExporter | undefined;
-  /** Undefined: no traces are wanted. */
+  /** Undefined if tracing is disabled. */
   readonly tracing: Tracing | undefined;
 
   constructor({ metrics, traces, sampling = SAMPLING }: TelemetryOptions, parts: TelemetryParts) {
     const { nodeId, version, registry, clock, logger } = parts;
     const own = resourceOf(nodeId, version);
-    const onFailure = ({ message }: Error) => logger.warn({}, `${message}. It is tried again by itself`);
+    const onFailure = ({ message }: Error) => logger.warn({}, `${message}. The export will be retried`);
     if (metrics !== undefined) {
       const namesOf = (name: string) => [productName(name)];
       this.#metrics = new OtlpMetricsExporter(registry, {
@@ -60,7 +59,7 @@ export class Telemetry {
     }
   }
 
-  /** Sends what there is, and ends. @param withinMs how long the collector may take */
+  /** Flushes and stops the exporters. @param withinMs how long to wait for the collector */
   async stop(withinMs: number): Promise<void> {
     await Promise.all([this.#metrics?.stop(withinMs), this.#spans?.flush(withinMs)]);
   }

@@ -1,32 +1,31 @@
-// Traces of operations, one in a thousand or those that their callers follow. A put is told as
+// Traces sampled operations. A put has these spans:
 //
-//   put ─┬─ wait       until the log takes a turn
+//   put ─┬─ wait       until it is proposed
 //        ├─ log        until it is durable on the leader
-//        ├─ replicate  until another node has it, one for each
+//        ├─ replicate  until a follower acknowledges it, one span per follower
 //        ├─ commit     until a majority has it
-//        └─ apply      until it can be read
+//        └─ apply      until it is visible to reads
 //
-// The leader tells what the others did: nothing that travels between replicas says that it is traced.
+// The leader emits all of them. Raft messages carry no trace context.
 import { randomBytes } from 'node:crypto';
 import type { Clock } from 'nori-io';
 import { type Exemplar, formatTraceparent, parseTraceparent } from 'nori-observe';
 import type { Sampling, Span } from 'nori-observe/otlp';
 import type { EntryTimeline, OperationTrace, TimeSpent, Tracing } from '../../ports/trace.js';
 
-/** Others may have an entry later than its caller is answered: they are given so long before it is told who had it when. */
+/** A follower can acknowledge after the client's response, so the entry's spans are emitted this much later. */
 const LATE_ANSWERS_MS = 1000;
 
-/** What a {@link Tracer} is made of. */
 export interface TracerParts {
   readonly clock: Clock;
   readonly sampling: Sampling;
-  /** Takes spans that are over. */
+  /** Receives finished spans. */
   readonly add: (span: Span) => void;
 }
 
 export class Tracer implements Tracing {
   readonly #parts: TracerParts;
-  /** Operations until the next trace that begins here. */
+  /** Operations until the next locally sampled one. */
   #untilNext: number;
 
   constructor(parts: TracerParts) {
@@ -44,7 +43,7 @@ export class Tracer implements Tracing {
     return new Followed(this.#parts, { name, startMs, traceId, parentSpanId: parent?.spanId });
   }
 
-  /** How many operations pass until the next one that is kept: a number is drawn for each trace, not for each operation. */
+  /** Draws the geometric distance to the next sample, so that only sampled operations cost a random number. */
   #distance(): number {
     const { ratio } = this.#parts.sampling;
     if (ratio <= 0) return Number.POSITIVE_INFINITY;

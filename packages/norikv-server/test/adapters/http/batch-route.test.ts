@@ -106,7 +106,7 @@ describe('an atomic batch', () => {
   test('holds writes only', async () => {
     expect(await post([{ op: 'get', key: 'a' }], '?atomic=true')).toMatchObject({
       status: 400,
-      answer: { message: 'Operation 0 is a get: an atomic batch holds writes only' },
+      answer: { message: 'Operation 0 is a get: an atomic batch may contain only writes' },
     });
     expect((await post([], '?atomic=true')).answer).toEqual([]);
   });
@@ -122,23 +122,23 @@ test.each([
   ['', /The body is not JSON: it is empty/],
   ['[{"op":"get",}]', /The body is not JSON: .*JSON/],
   ['key=value', /The body is not JSON/],
-  [Uint8Array.of(0x22, 0xff, 0x22), /The body is not UTF-8; bytes that are no text go into keyBase64/],
+  [Uint8Array.of(0x22, 0xff, 0x22), /The body is not UTF-8; send binary data as keyBase64/],
   [new Uint8Array(Buffer.from('\ufeff[]', 'utf16le')), /it looks like UTF-16/],
-  [{ op: 'get', key: 'a' }, /The body is {"op":"get","key":"a"}: must be a list of operations/],
+  [{ op: 'get', key: 'a' }, /The body is {"op":"get","key":"a"}: must be an array of operations/],
   [['a'], /Operation 0: "a" must be an object, such as/],
   [[{ key: 'a' }], /Operation 0: op is missing: allowed are get, put, delete/],
   [[{ op: 'set', key: 'a' }], /Operation 0: op is 'set': allowed are get, put, delete/],
-  [[{ op: 'get', key: 'a' }, { op: 'get' }], /Operation 1: key is missing; or keyBase64/],
+  [[{ op: 'get', key: 'a' }, { op: 'get' }], /Operation 1: key or keyBase64 is required/],
   [[{ op: 'put', key: 'a' }], /value is missing/],
-  [[{ op: 'put', key: 'a', value: { b: 1 } }], /value is {"b":1}: must be text in quotes/],
+  [[{ op: 'put', key: 'a', value: { b: 1 } }], /value is {"b":1}: must be a string/],
   [[{ op: 'put', key: 'a', value: 'b', ttl: 5 }], /unknown field 'ttl': a put may have op, key, .*ttlMs/],
   [[{ op: 'put', key: 'a', value: 'b', ttlMs: 0 }], /ttl_ms is '0': must be an integer from 1/],
   [[{ op: 'put', key: 'a', value: 'b', ttlMs: 5, ttl_ms: 5 }], /'ttlMs' is given twice/],
   [[{ op: 'put', key: 'a', value: 'b', ifVersion: 7 }], /if_version is '7': must be term\.index/],
   [[{ op: 'put', key: 'a', value: 'b', ifVersion: null }], /ifVersion is null: must be/],
   [[{ op: 'get', keyBase64: '$' }], /keyBase64 is "\$": must be base64/],
-  [[{ op: 'get', key: '\ud800' }], /key is "\\ud800": must be text/],
-  [[{ op: 'get', key: 'a', keyBase64: 'YQ==' }], /exclude each other/],
+  [[{ op: 'get', key: '\ud800' }], /key is "\\ud800": must be a string/],
+  [[{ op: 'get', key: 'a', keyBase64: 'YQ==' }], /mutually exclusive/],
   [Array.from({ length: 4097 }, () => ({})), /The batch has 4097 operations: the limit is 4096/],
 ])('%j is refused as a whole, and the cause named', async (body, expected) => {
   const { status, answer } = await post(body);

@@ -204,7 +204,7 @@ describe('keys over HTTP', () => {
 
   test.each([
     ['PUT', '/kv/', /key has 0 bytes: allowed are 1 to 1024/],
-    ['PUT', '/kv/.', /URLs swallow the keys \. and \.\./],
+    ['PUT', '/kv/.', /The keys \. and \.\. are removed from URLs/],
     ['GET', `/kv/${'k'.repeat(1025)}`, /key has 1025 bytes/],
     ['GET', '/kv/a?consistency=strong', /consistency is 'strong': allowed are lease, linearizable, stale_ok/],
     ['GET', '/kv/a?ttl_ms=1', /Unknown parameter 'ttl_ms': allowed are consistency, max_staleness_ms/],
@@ -214,14 +214,10 @@ describe('keys over HTTP', () => {
     [
       'GET',
       '/kv/a?consistency=stale_ok&max_staleness_ms=0',
-      /max_staleness_ms is '0': .* for the freshest value leave/,
+      /max_staleness_ms is '0': .* to read the latest value, omit/,
     ],
     ['GET', '/kv/a?consistency=stale_ok&max_staleness_ms=', /max_staleness_ms is ''/],
-    [
-      'PUT',
-      '/kv/a?ttl_ms=0',
-      /ttl_ms is '0': must be an integer from 1 .* leave it out for a key that does not expire/,
-    ],
+    ['PUT', '/kv/a?ttl_ms=0', /ttl_ms is '0': must be an integer from 1 .* omit it for a key that does not expire/],
     ['PUT', '/kv/a?ttl_ms=00', /ttl_ms is '00'/],
     ['PUT', '/kv/a?ttl_ms=1e3', /ttl_ms is '1e3'/],
     ['PUT', '/kv/a?ttl_ms=+5', /ttl_ms is ' 5'/],

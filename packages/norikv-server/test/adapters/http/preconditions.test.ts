@@ -74,7 +74,7 @@ test('a condition that does not hold is named with the version there is, and not
   const differs = await call('PUT', { 'if-match': '"1.7", "1.8"' });
   expect(JSON.parse(differs.text)).toEqual({
     code: 'VERSION_MISMATCH',
-    message: 'If-Match does not hold: the key has version 1.1',
+    message: 'If-Match failed: the key has version 1.1',
     current: { term: 1, index: 1 },
   });
   expect((await call('GET')).text).toBe('old');
@@ -118,7 +118,7 @@ test.each([
   ['PUT', { 'if-match': '1.1' }, '', /If-Match is '1\.1': must be \* or versions, "term\.index" in quotes/],
   ['PUT', { 'if-match': '' }, '', /If-Match is ''/],
   ['PUT', { 'if-none-match': '"1.1' }, '', /If-None-Match is '"1\.1'/],
-  ['DELETE', { 'if-match': '"1.1" "1.2"' }, '', /with commas between them/],
+  ['DELETE', { 'if-match': '"1.1" "1.2"' }, '', /comma-separated/],
   ['PUT', { 'if-match': '"1.1"' }, '?if_version=1.1', /as parameters or as If-Match/],
   ['PUT', { 'if-match': '"1.1"' }, '?if_absent=true', /as parameters or as If-Match/],
   ['PUT', { 'if-none-match': '*' }, '?if_version=1.1', /as parameters or as If-Match/],

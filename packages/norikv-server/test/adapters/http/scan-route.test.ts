@@ -114,7 +114,7 @@ test('HEAD has the head of the same answer', async () => {
 });
 
 test.each([
-  ['limit=0', /limit is '0': must be an integer from 1 to 10000; leave it out for 1000/],
+  ['limit=0', /limit is '0': must be an integer from 1 to 10000; omit it for 1000/],
   ['limit=10001', /limit is '10001'/],
   ['limit=', /limit is ''/],
   ['prefx=a', /Unknown parameter 'prefx': allowed are prefix, start/],

@@ -613,7 +613,7 @@ describe('Pipeline through every protocol', () => {
       expect(error.findDetails(ErrorDetailSchema)).toMatchObject([{ code: 1 }]);
       messages.add(error.rawMessage);
     }
-    expect([...messages]).toEqual(['Operation frame refused: kinds has 1 elements: expected 0, one for each key']);
+    expect([...messages]).toEqual(['Invalid operation frame: kinds has 1 elements: expected 0, one for each key']);
   });
 
   test('bounds what waits for a caller of the generic path that does not read', async () => {

@@ -130,7 +130,7 @@ test('a compressed request has a compressed answer, if that is worth it', async 
 
 test.each([
   ['compressed in an unknown way', 'zstd', [compressed(get('a'))], '12', /identity and gzip/],
-  ['compressed though nothing says how', 'identity', [compressed(get('a'))], '13', /no grpc-encoding/],
+  ['compressed though nothing says how', 'identity', [compressed(get('a'))], '13', /grpc-encoding is identity/],
   ['said to be gzip and is not', 'gzip', [new Uint8Array([1, 0, 0, 0, 1, 7])], '3', /gzip/],
   [
     'larger when unpacked than a request may be',

@@ -24,11 +24,10 @@ import { SlowOperations } from './core/monitoring/slow-operations.js';
 import { ScanPartServer } from './core/scan/scan-part.js';
 import { KvService } from './core/service/kv-service.js';
 import { Router } from './core/service/router.js';
-import { LateNode } from './core/service/startup-gate.js';
 import type { Store } from './core/store/store.js';
 import { clockReporter } from './core/time/clock-reporter.js';
 import { ClusterClock } from './core/time/cluster-clock.js';
-import { GROUP_COUNT_MAX, SHARD_COUNT } from './domain/cluster/groups.js';
+import { SHARD_COUNT } from './domain/cluster/groups.js';
 import { hexToBytes, toHex } from './domain/codec/hex.js';
 import { encodeClockReading } from './domain/peer-calls/clock-reading.js';
 import { StartupError } from './domain/startup-error.js';
@@ -56,8 +55,6 @@ const FLUSH_MS = 2_000;
 const LAST_TELEMETRY_MS = 500;
 /** For a configuration that does not name one. */
 const MAX_CLOCK_SKEW_MS = 2_000;
-/** Of a node that does not serve yet. */
-const NO_WRITES = new Float64Array(SHARD_COUNT);
 /** Made by the build. This file lies as deep in `src` as what is made of it lies in `dist`; a bundle in CommonJS does not know where it lies. */
 const DASHBOARD_FILE = import.meta.url === undefined ? undefined : new URL('../dist/dashboard.html', import.meta.url);
 const NO_GROUPS = new Uint16Array(0);
@@ -150,17 +147,15 @@ class NodeLifecycle {
   readonly #exportHealth: ReturnType<typeof healthGauges>;
   readonly #startedMs: number;
   readonly #undo: (() => Promise<unknown> | unknown)[] = [];
-  readonly #late: LateNode;
+  readonly #service: KvService;
   /** For callers who do not know who leads. */
   readonly #forwarder: RequestForwarder;
   #listeners!: ReturnType<NodeHost['ports']>;
   #dataDir!: DataDir;
   #opened: OpenedStore | undefined;
-  #service: KvService | undefined;
   #router: Router | undefined;
   readonly #watcher: ClusterWatcher;
   #cluster: ClusterRuntime | undefined;
-  #isServing = false;
   #stopping: Promise<void> | undefined;
   #fail!: (error: Error) => void;
   readonly #failed = new Promise<Error>((resolve) => {
@@ -206,11 +201,8 @@ class NodeLifecycle {
       shardOf: (key) => this.#router?.shardOf(key),
     });
     this.#startedMs = this.#clock.monotonic();
-    this.#late = new LateNode(
-      () => this.#status(),
-      () => this.#view(),
-    );
-    this.#forwarder = new RequestForwarder(this.#late, this.#clock, this.#meter);
+    this.#service = new KvService({ clock: this.#clock, status: () => this.#status(), cluster: () => this.#view() });
+    this.#forwarder = new RequestForwarder(this.#service, this.#clock, this.#meter);
     this.#watcher = new ClusterWatcher({
       clock: { now: () => this.#nowMs(), monotonic: () => this.#clock.monotonic() },
       nodeId,
@@ -251,7 +243,7 @@ class NodeLifecycle {
     void cluster.failed.then((error) => this.#fail(error));
     const onViewChange = (): void => {
       time.onMembersChanged();
-      this.#late.clusterChanged();
+      this.#service.clusterChanged();
     };
     await cluster.start(opened.log, onViewChange, signal);
     await time.synchronize();
@@ -316,7 +308,7 @@ class NodeLifecycle {
   async #listen(): Promise<void> {
     this.#listeners = this.#host.ports({
       config: this.#config,
-      node: this.#late,
+      node: this.#service,
       anybody: this.#forwarder,
       clock: this.#clock,
       meter: this.#meter,
@@ -403,33 +395,23 @@ class NodeLifecycle {
   }
 
   async #serve({ store }: OpenedStore, cluster: ClusterRuntime): Promise<void> {
-    const router = new Router(
-      await loadKeyHasher(),
-      cluster.groupOfShard,
-      new Array<Store>(GROUP_COUNT_MAX).fill(store),
-    );
+    const router = new Router(await loadKeyHasher(), cluster.groupOfShard);
     this.#router = router;
     const { peers } = cluster;
-    const parts = new ScanPartServer({ router, peers, clock: this.#clock });
+    const parts = new ScanPartServer({ router, store, peers, clock: this.#clock });
     cluster.serveScans((body) => parts.handle(body));
-    const service = new KvService({
-      router,
-      stores: [store],
-      clock: this.#clock,
-      peers,
-      status: () => this.#status(),
-      cluster: () => this.#view(),
-      decommission: (nodeId, isLeaving) => cluster.decommission(nodeId, isLeaving),
-    });
-    const forwarded = new ForwardedRequestHandler(service, this.#clock, this.#telemetry.tracing, this.#slow);
+    const forwarded = new ForwardedRequestHandler(this.#service, this.#clock, this.#telemetry.tracing, this.#slow);
     cluster.serveForwarded((body) => forwarded.handle(body));
     cluster.serveReports(async (body) => {
       const { sinceMs } = JSON.parse(new TextDecoder().decode(body)) as { readonly sinceMs: number };
       return encodeReport(this.#report(sinceMs));
     });
-    this.#service = service;
-    this.#isServing = true;
-    this.#late.become(service);
+    this.#service.open({
+      router,
+      store,
+      peers,
+      decommission: (nodeId, isLeaving) => cluster.decommission(nodeId, isLeaving),
+    });
     this.#forwarder.connect(peers, { groupOf: (key) => router.groupOf(key), randomBytes: this.#randomBytes });
   }
 
@@ -444,7 +426,7 @@ class NodeLifecycle {
 
   #sample(process: ProcessLook): void {
     const atMs = this.#nowMs();
-    const measures = measuresOf(this.#registry, this.#service?.writes ?? NO_WRITES, process.lateMs);
+    const measures = measuresOf(this.#registry, this.#service.writes, process.lateMs);
     // What passes by itself is no fault: that the node starts, or catches up.
     const refusal = this.#opened?.store.refusal ?? this.#cluster?.refusal;
     const refusals = refusal === undefined ? [] : [refusal];
@@ -498,7 +480,7 @@ class NodeLifecycle {
     const { store, log } = this.#opened;
     const refusal = store.refusal ?? this.#cluster.refusal;
     if (refusal !== undefined) return refusal;
-    if (!this.#isServing) return 'The node is starting';
+    if (!this.#service.isOpen) return 'The node is starting';
     return log.catchingUp === 0 ? undefined : 'The node is catching up with the leaders of its Raft groups';
   }
 

@@ -49,12 +49,10 @@ export interface StagedGroup {
 }
 
 /** What the log drives. */
-export interface StoreStateMachine {
+export interface ReplicatedStateMachine {
   /** Where a group stood when the storage was opened; undefined: nothing of it is there. */
   position(group: number): GroupPosition | undefined;
-  /** Groups of which something is there, ascending. */
-  activeGroups(): Iterable<number>;
-  /** Applies a committed entry. What it returns is handed to {@link StoreStateMachine.onApplied}, on the node that proposed it. */
+  /** Applies a committed entry. What it returns is handed to {@link ReplicatedStateMachine.onApplied}, on the node that proposed it. */
   apply(entry: EntryPosition, data: Uint8Array): unknown;
   /** Everything of a group up to there is applied, entries that are the log's own included. */
   advance(group: number, position: GroupPosition & { readonly config: GroupConfig }): void;
@@ -70,6 +68,12 @@ export interface StoreStateMachine {
   onApplied(context: unknown, result: unknown): void;
   /** An entry this node proposed was not applied; the error says whether it may still be. */
   onRefused(context: unknown, error: NodeError): void;
+}
+
+/** The state machine of all data groups, which also receives the log's status changes. */
+export interface StoreStateMachine extends ReplicatedStateMachine {
+  /** Groups of which something is there, ascending. */
+  activeGroups(): Iterable<number>;
   /** Nothing of the group is needed here any more: lets go of all of it, durably. */
   drop(group: number): Promise<void>;
   /** {@link ReplicatedLog.refusal} has come, or gone. */

@@ -1,4 +1,3 @@
-import type { PeerTransport } from 'nori-raft';
 import type { PeerEvent } from 'nori-raft/tcp-transport';
 import { checkReachable } from '../adapters/membership/own-addresses.js';
 import type { NodeTransport } from '../adapters/peer/peer-transport.js';
@@ -20,7 +19,6 @@ import { MetaGroup } from '../core/meta/meta-group.js';
 import { MetaReconciler } from '../core/meta/meta-reconciler.js';
 import { MetaPlacement } from '../core/placement/meta-placement.js';
 import { PlacementReconciler } from '../core/placement/placement-reconciler.js';
-import { GroupMachines } from '../core/store/machine-router.js';
 import { groupIndexOf, META_GROUP, SHARD_COUNT } from '../domain/cluster/groups.js';
 import { incarnationOf, nextStart } from '../domain/cluster/incarnation.js';
 import type { MetaResult, MetaState } from '../domain/cluster/meta-state.js';
@@ -31,12 +29,11 @@ import type { GroupPeers } from '../ports/group-peers.js';
 import type { ClusterSnapshot, Departure } from '../ports/kv.js';
 import type { Membership } from '../ports/membership.js';
 import { PEER_METHOD, type PeerCalls } from '../ports/peer-calls.js';
-import type { Placement } from '../ports/placement.js';
-import type { StoreStateMachine } from '../ports/replicated-log.js';
 import type { ClusterOptions } from './cluster-options.js';
 import { addresses, checkRoom, initialDescriptor, reachable } from './local-descriptor.js';
 import { makeTransport, validAddresses } from './peer-links.js';
 import { pause, requestJoin } from './request-join.js';
+import type { StoreCluster } from './store.js';
 
 const JOIN_TIMEOUT_MS = 5_000;
 const DECOMMISSION_TIMEOUT_MS = 5_000;
@@ -268,14 +265,7 @@ export class ClusterRuntime {
   }
 
   /** What a store of this node needs to be one of the cluster's. */
-  storeDependencies(): {
-    readonly transport: (log: string) => PeerTransport;
-    readonly placement: Placement;
-    readonly wrap: (machine: StoreStateMachine) => StoreStateMachine;
-    readonly onLeadersChanged: () => void;
-    readonly level: () => number;
-    readonly keepLogMs: number;
-  } {
+  storeDependencies(): StoreCluster {
     return {
       transport: (log) => {
         const registered = this.#meta.state.nodes.get(this.#directory.nodeId)?.incarnation;
@@ -293,7 +283,7 @@ export class ClusterRuntime {
         return this.#quarantine?.wrap(this.#transport) ?? this.#transport;
       },
       placement: this.#placement,
-      wrap: (machine) => new GroupMachines(this.#meta, machine),
+      meta: this.#meta,
       level: () => this.#meta.state.level,
       // After that others have its replicas.
       keepLogMs: this.#options.config.replaceAfterMs,

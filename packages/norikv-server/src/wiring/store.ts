@@ -16,7 +16,7 @@ import { MULTI_SHARD_LIMITS, SINGLE_SHARD_LIMITS } from '../domain/dedup/dedup-l
 import type { ClusterTime } from '../ports/cluster-time.js';
 import type { Logger } from '../ports/logger.js';
 import type { Placement } from '../ports/placement.js';
-import type { ReplayReport, StoreStateMachine } from '../ports/replicated-log.js';
+import type { ReplayReport, ReplicatedStateMachine } from '../ports/replicated-log.js';
 
 /** Where a store keeps its data, and the sizes it uses. */
 export interface StoreSettings {
@@ -59,7 +59,7 @@ export interface StoreCluster {
   /** @param log names the store's log */
   readonly transport: (log: string) => PeerTransport;
   readonly placement: Placement;
-  readonly wrap: (machine: StoreStateMachine) => StoreStateMachine;
+  readonly meta?: ReplicatedStateMachine;
   readonly onLeadersChanged: () => void;
   /** The feature level that all nodes have. */
   readonly level: () => number;
@@ -109,7 +109,7 @@ export const openStore = async (
     pacingFloorPercent: settings.pacingFloorPercent,
     ...(cluster === undefined
       ? {}
-      : { wrap: cluster.wrap, onLeadersChanged: cluster.onLeadersChanged, keepLogMs: cluster.keepLogMs }),
+      : { meta: cluster.meta, onLeadersChanged: cluster.onLeadersChanged, keepLogMs: cluster.keepLogMs }),
   });
   try {
     const { store, report } = await Store.open({

@@ -13,7 +13,7 @@ import { KvService } from '../../src/core/service/kv-service.js';
 import { Router } from '../../src/core/service/router.js';
 import type { Store } from '../../src/core/store/store.js';
 import { FEATURE_LEVEL } from '../../src/domain/cluster/features.js';
-import { evenRanges, GROUP_COUNT_MAX, SHARD_COUNT } from '../../src/domain/cluster/groups.js';
+import { evenRanges, SHARD_COUNT } from '../../src/domain/cluster/groups.js';
 import type { Version } from '../../src/domain/kv/version.js';
 import type { NodeError } from '../../src/domain/node-error.js';
 import type { GroupPeers } from '../../src/ports/group-peers.js';
@@ -79,7 +79,6 @@ const clusterOf = (
   const alone = new SingleNodePlacement('n1');
   return {
     transport: () => transport,
-    wrap: (machine) => machine,
     onLeadersChanged: () => {},
     level: () => FEATURE_LEVEL,
     placement: {
@@ -123,13 +122,10 @@ const serviceOf = async (store: Store, clock: StoreEnvironment['clock']): Promis
   const unused = () => {
     throw new Error('not part of this fixture');
   };
-  const router = new Router(
-    await loadKeyHasher(),
-    evenRanges(SHARD_COUNT, SHARD_COUNT),
-    new Array(GROUP_COUNT_MAX).fill(store),
-  );
-  const parts = { status: unused, cluster: unused, decommission: unused };
-  return new KvService({ router, stores: [store], clock, peers: ALONE, ...parts });
+  const router = new Router(await loadKeyHasher(), evenRanges(SHARD_COUNT, SHARD_COUNT));
+  const service = new KvService({ clock, status: unused, cluster: unused });
+  service.open({ router, store, peers: ALONE, decommission: unused });
+  return service;
 };
 
 export interface PutOptions {

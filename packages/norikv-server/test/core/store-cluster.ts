@@ -67,7 +67,6 @@ export class StoreCluster {
       {
         transport: () => this.#transport(nodeId),
         placement: this.#placement(nodeId),
-        wrap: (machine) => machine,
         onLeadersChanged: () => {},
         level: () => FEATURE_LEVEL,
         keepLogMs: 300_000,

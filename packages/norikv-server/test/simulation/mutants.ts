@@ -197,7 +197,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     patch(
       'core/scan/local-scan-reader',
       'this.#reader.reading.expiry.noteDue(this.#expiry!, this.#dueMs);',
-      'const { store, group } = this.#source; if (this.#dueMs > 0) ' +
+      'const { group } = this.#source; const { store } = this.#reader.reading; if (this.#dueMs > 0) ' +
         'return store.reads.commitExpiry(group, this.#dueMs, Infinity).then(() => store.storage.get(group, key));',
     ),
   ),

@@ -11,6 +11,7 @@ import { AtomicFile } from '../../src/adapters/storage/atomic-file.js';
 import { type DataDir, openDataDir } from '../../src/adapters/storage/data-dir.js';
 import { loadConfig } from '../../src/config/index.js';
 import { MetaGroup } from '../../src/core/meta/meta-group.js';
+import { META_GROUP } from '../../src/domain/cluster/groups.js';
 import { encodeMetaCommand } from '../../src/domain/cluster/meta-command.js';
 import { type Logger, silentLogger } from '../../src/ports/logger.js';
 import { ClusterRuntime } from '../../src/wiring/cluster.js';
@@ -54,7 +55,7 @@ const restart = async (knowsNodes: boolean, gossip = '127.0.0.1:0'): Promise<Clu
     const meta = await MetaGroup.open(new AtomicFile(fs, (await dataDir.store(0)).meta), systemClock);
     const place = { group: 0, term: 1, index: 2 };
     meta.apply(place, encodeMetaCommand({ type: 'form', settings: SETTINGS, members: MEMBERS }));
-    meta.advance({
+    meta.advance(META_GROUP, {
       ...place,
       config: { voters: [1, 2, 3], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false },
     });

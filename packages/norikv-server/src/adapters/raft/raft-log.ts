@@ -17,6 +17,7 @@ import type {
   Proposal,
   ReplayReport,
   ReplicatedLog,
+  ReplicatedStateMachine,
   StoreStateMachine,
 } from '../../ports/replicated-log.js';
 import type { EntryTimeline } from '../../ports/trace.js';
@@ -55,8 +56,8 @@ export interface RaftLogDependencies {
   readonly pacingFloorPercent?: number | undefined;
   /** How long the log is kept for nodes that are away. Default: not at all. */
   readonly keepLogMs?: number | undefined;
-  /** Stands between the log and the state machine that it is started with. */
-  readonly wrap?: (machine: StoreStateMachine) => StoreStateMachine;
+  /** The state machine of the meta group. Default: the node has none. */
+  readonly meta?: ReplicatedStateMachine | undefined;
   /** The leaders of some groups have changed, as far as this node knows. */
   readonly onLeadersChanged?: () => void;
 }
@@ -83,7 +84,7 @@ export class RaftLog implements ReplicatedLog {
   readonly #missingVoters = new MissingVoters();
   #catchUp!: CatchUpMonitor;
   #sampleTimer: TimerHandle | undefined;
-  #machine!: StoreStateMachine;
+  #store!: StoreStateMachine;
   #multi!: MultiRaft;
   #open = false;
   #inFlight = 0;
@@ -112,14 +113,14 @@ export class RaftLog implements ReplicatedLog {
     });
   }
 
-  async start(machine: StoreStateMachine): Promise<ReplayReport> {
-    this.#machine = this.#deps.wrap?.(machine) ?? machine;
+  async start(store: StoreStateMachine): Promise<ReplayReport> {
+    this.#store = store;
     this.#deps.storage.onRefusal = () => this.#refusalChanged();
     const { nodeId, clock, storage, transport, random, keepLogMs = 0 } = this.#deps;
     // A replica was ended, and the node with it before its state was let go of. Others may ask for the next one as soon as they can.
-    const active = new Set(this.#machine.activeGroups());
+    const active = new Set(this.#store.activeGroups());
     for (const { groupId, removed } of storage.storedGroups) {
-      if (removed && active.has(groupId)) await this.#machine.drop(groupId);
+      if (removed && active.has(groupId)) await this.#store.drop(groupId);
     }
     this.#multi = await MultiRaft.open({
       nodeId,
@@ -139,14 +140,14 @@ export class RaftLog implements ReplicatedLog {
     this.#open = true;
     this.#catchUp = new CatchUpMonitor(clock.monotonic());
     if (!this.#isLeaderEligible) this.#multi.setLeaderEligible(false);
-    const groups = new Set(this.#machine.activeGroups());
+    const groups = new Set([...(this.#deps.meta === undefined ? [] : [META_GROUP]), ...store.activeGroups()]);
     for (const group of groups) this.#touched.add(group);
     for (const { groupId } of storage.storedGroups) this.#touched.add(groupId);
     for (const { groupId, removed } of storage.storedGroups) if (!removed) groups.add(groupId);
     let entriesReplayed = 0;
     for (const { groupId, removed } of storage.storedGroups) {
       if (removed) continue;
-      const applied = this.#machine.position(groupId)?.index ?? 0;
+      const applied = this.machineOf(groupId).position(groupId)?.index ?? 0;
       entriesReplayed += Math.max(0, storage.log(groupId).lastIndex() - applied);
     }
     await Promise.all([...groups].map((group) => this.#openReplica(group)));
@@ -195,7 +196,7 @@ export class RaftLog implements ReplicatedLog {
     this.#touched.add(group);
     const { replicaId, peers, preferredLeader, bootstrap, voters, learners } = replica;
     const config = bootstrap ? { ...votersOnly(voters), learners } : votersOnly([]);
-    const stateMachine = new RaftMachineAdapter(group, this.#machine, config);
+    const stateMachine = new RaftMachineAdapter(group, this.machineOf(group), this.#store, config);
     const created = this.#multi
       .createGroup({ groupId: group, replicaId, peers, bootstrap, preferredLeader, stateMachine })
       .then(
@@ -229,7 +230,7 @@ export class RaftLog implements ReplicatedLog {
   #wakeHeldWrites(): void {
     if (!this.#hasHeldWrites || this.#budget.isExhausted) return;
     this.#hasHeldWrites = false;
-    this.#machine.onCapacity();
+    this.#store.onCapacity();
   }
 
   get busy(): boolean {
@@ -257,14 +258,14 @@ export class RaftLog implements ReplicatedLog {
   }
 
   /** Who is told what becomes of proposals. */
-  get machine(): StoreStateMachine {
-    return this.#machine;
+  machineOf(group: number): ReplicatedStateMachine {
+    return group === META_GROUP ? (this.#deps.meta ?? this.#store) : this.#store;
   }
 
   /** A proposal of so many bytes is not under way any more. */
   done(group: number, bytes: number, epoch: number): void {
     this.#budget.release(group, bytes, epoch);
-    if (--this.#inFlight === 0) this.#machine.onCapacity();
+    if (--this.#inFlight === 0) this.#store.onCapacity();
     else this.#wakeHeldWrites();
   }
 
@@ -392,7 +393,7 @@ export class RaftLog implements ReplicatedLog {
     }
     this.#led[group] = 0;
     this.#controls.delete(group);
-    await this.#machine.drop(group);
+    await this.#store.drop(group);
     this.#deps.onLeadersChanged?.();
   }
 
@@ -403,7 +404,7 @@ export class RaftLog implements ReplicatedLog {
   #refusalChanged(): void {
     const { refusal } = this.#deps.storage;
     this.#refusal = refusal === undefined ? undefined : noSpace(refusal);
-    this.#machine.onRefusalChanged();
+    this.#store.onRefusalChanged();
   }
 
   releaseBallast(): void {
@@ -435,7 +436,7 @@ export class RaftLog implements ReplicatedLog {
     if (!this.#open) return;
     this.#end();
     const message = 'The log has failed and the node ends; nothing was written.';
-    this.#machine.onLogFailed(new NodeError('UNAVAILABLE', message, { cause }));
+    this.#store.onLogFailed(new NodeError('UNAVAILABLE', message, { cause }));
     this.#fail(cause);
   }
 
@@ -484,11 +485,6 @@ export class RaftLog implements ReplicatedLog {
     if (this.#open) this.#multi.setLeaderEligible(eligible);
   }
 
-  /** Replicas that are on this node. */
-  get replicas(): IterableIterator<RaftGroup> {
-    return this.#multi.groups;
-  }
-
   stats(): LogStats {
     const { segments, bytes, neededBytes } = this.#deps.storage.stats();
     return { segments, bytes, neededBytes };
@@ -535,7 +531,7 @@ class InFlightProposal implements ProposalOutcome<unknown> {
   }
 
   applied(result: unknown): void {
-    this.#log.machine.onApplied(this.#context, result);
+    this.#log.machineOf(this.#group).onApplied(this.#context, result);
     this.#log.done(this.#group, this.#bytes, this.#epoch);
   }
 
@@ -544,7 +540,7 @@ class InFlightProposal implements ProposalOutcome<unknown> {
   }
 
   refused(error: NodeError): void {
-    this.#log.machine.onRefused(this.#context, error);
+    this.#log.machineOf(this.#group).onRefused(this.#context, error);
     this.#log.done(this.#group, this.#bytes, this.#epoch);
   }
 }

@@ -1,21 +1,23 @@
 // One group of the store, as nori-raft drives it: where it stands, applying its entries, how far it is durable.
 import type { Entry, Mark, SnapshotSource, StagedSnapshot, StateMachine } from 'nori-raft';
 import type { GroupConfig } from '../../domain/cluster/group-config.js';
-import type { StoreStateMachine } from '../../ports/replicated-log.js';
+import type { ReplicatedStateMachine, StoreStateMachine } from '../../ports/replicated-log.js';
 
 /** What a new group's log begins with: an entry that holds its first configuration. */
 const BOOTSTRAP_POSITION = { term: 1, index: 1 };
 
 export class RaftMachineAdapter implements StateMachine<unknown> {
   readonly #group: number;
-  readonly #machine: StoreStateMachine;
+  readonly #machine: ReplicatedStateMachine;
+  readonly #store: StoreStateMachine;
   readonly #initialConfig: GroupConfig;
 
   /** @param first who replicated the group when it was made; nobody for a replica that joins later */
-  constructor(group: number, machine: StoreStateMachine, first: GroupConfig) {
+  constructor(group: number, machine: ReplicatedStateMachine, store: StoreStateMachine, initialConfig: GroupConfig) {
+    this.#store = store;
     this.#group = group;
     this.#machine = machine;
-    this.#initialConfig = first;
+    this.#initialConfig = initialConfig;
   }
 
   get mark(): Mark {
@@ -26,7 +28,7 @@ export class RaftMachineAdapter implements StateMachine<unknown> {
   }
 
   apply(entries: readonly Entry[]): readonly unknown[] | Promise<readonly unknown[]> {
-    const wait = this.#machine.writable();
+    const wait = this.#store.writable();
     return wait === undefined ? this.#apply(entries) : wait.then(() => this.apply(entries));
   }
 

@@ -9,7 +9,14 @@ import { ByteReader } from '../../domain/codec/byte-reader.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { MetaFile } from '../../ports/meta-file.js';
-import type { EntryPosition, GroupPosition, GroupSnapshot, Proposal, StagedGroup } from '../../ports/replicated-log.js';
+import type {
+  EntryPosition,
+  GroupPosition,
+  GroupSnapshot,
+  Proposal,
+  ReplicatedStateMachine,
+  StagedGroup,
+} from '../../ports/replicated-log.js';
 
 const FORMAT = 1;
 /** Between two tries to store what has arrived, while the disk is full. */
@@ -27,7 +34,7 @@ export class MetaProposal {
 }
 
 /** The state machine of group 0. */
-export class MetaGroup {
+export class MetaGroup implements ReplicatedStateMachine {
   readonly #file: MetaFile;
   readonly #clock: Clock;
   readonly #listeners = new Set<() => void>();
@@ -98,16 +105,28 @@ export class MetaGroup {
     this.#notify();
   }
 
-  advance(position: Place): void {
+  advance(_group: number, position: Place): void {
     this.#position = { term: position.term, index: position.index, config: position.config };
     this.#save();
+  }
+
+  onApplied(context: unknown, result: unknown): void {
+    (context as MetaProposal).resolve(result as MetaResult);
+  }
+
+  onRefused(context: unknown, error: NodeError): void {
+    (context as MetaProposal).reject(error);
+  }
+
+  snapshotBytes(): number {
+    return 0;
   }
 
   durableIndex(): number {
     return this.#savedIndex;
   }
 
-  snapshot(position: Place): GroupSnapshot {
+  snapshot(_group: number, position: Place): GroupSnapshot {
     const { term, index, config } = position;
     const bytes = this.#encode(position);
     return {
@@ -121,7 +140,7 @@ export class MetaGroup {
     };
   }
 
-  async stage(chunks: AsyncIterable<Uint8Array>): Promise<StagedGroup> {
+  async stage(_group: number, chunks: AsyncIterable<Uint8Array>): Promise<StagedGroup> {
     const deps: Uint8Array[] = [];
     let length = 0;
     for await (const chunk of chunks) {

@@ -10,7 +10,7 @@ import type { ReadConsistency } from '../../ports/kv.js';
 import type { StorageCursor, StoredValue } from '../../ports/storage.js';
 import type { Store } from '../store/store.js';
 import type { ExpiryVerdict, GroupExpiry, ScanExpiry } from './scan-expiry.js';
-import type { RunItem, ScanRun } from './scan-heap.js';
+import type { RunItem, ScanRun } from './scan-merge.js';
 import { NearestKeys } from './scan-nearest.js';
 import { compareKeys, isBeyond, type ScanRange } from './scan-range.js';
 import type { ScanSlicer } from './scan-slicer.js';
@@ -25,35 +25,28 @@ const SKIPS_MAX = 1024;
 /** About how many entries a cursor has passed when it interrupts a move. */
 const SKIPS_PER_MOVE = 64;
 
-/** A group, and the store that has it. */
-export interface GroupSource {
-  readonly store: Store;
-  readonly group: number;
-}
-
 /**
  * Those of the groups that this node leads, once what is applied of them holds all that was acknowledged before the call. The others
  * are left out; so are those that cannot tell within `patienceMs`.
  */
 export const readableGroups = async (
-  sources: readonly GroupSource[],
+  store: Store,
+  groups: readonly number[],
   consistency: ReadConsistency,
   barrierTimeoutMs: number,
   clock: Clock,
-): Promise<{ readonly sources: readonly GroupSource[]; readonly failure: NodeError | undefined }> => {
-  if (consistency === 'stale_ok') return { sources, failure: undefined };
-  const readable: GroupSource[] = [];
+): Promise<{ readonly readable: readonly number[]; readonly failure: NodeError | undefined }> => {
+  if (consistency === 'stale_ok' || groups.length === 0) return { readable: groups, failure: undefined };
+  const readable: number[] = [];
   const waits: Promise<void>[] = [];
   let failure: NodeError | undefined;
-  const leases = new Map<Store, (group: number) => boolean>();
-  for (const { store } of sources) if (!leases.has(store)) leases.set(store, store.reads.leases());
-  for (const source of sources) {
-    const { store, group } = source;
-    if (consistency === 'lease' && leases.get(store)!(group)) readable.push(source);
+  const hasLease = store.reads.leases();
+  for (const group of groups) {
+    if (consistency === 'lease' && hasLease(group)) readable.push(group);
     else {
       waits.push(
         store.reads.barrier(group).then(
-          () => void readable.push(source),
+          () => void readable.push(group),
           (error: unknown) => {
             failure = asNodeError(error);
           },
@@ -61,7 +54,7 @@ export const readableGroups = async (
       );
     }
   }
-  if (waits.length === 0) return { sources: readable, failure };
+  if (waits.length === 0) return { readable, failure };
   await new Promise<void>((resolve) => {
     const timer = clock.setTimer(Math.max(0, barrierTimeoutMs), resolve, { unref: true });
     void Promise.all(waits).then(() => {
@@ -70,11 +63,12 @@ export const readableGroups = async (
     });
   });
   // A replica that was taken away meanwhile has nothing to read any more.
-  return { sources: readable.filter(({ store, group }) => store.leads(group)), failure };
+  return { readable: readable.filter((group) => store.leads(group)), failure };
 };
 
 /** How groups are to be read. */
 export interface GroupReading {
+  readonly store: Store;
   readonly range: ScanRange;
   /** Keys that are wanted of all groups together. */
   readonly limit: number;
@@ -83,7 +77,8 @@ export interface GroupReading {
 }
 
 /** A group, with its applied index and time when the cursor was opened. */
-interface OpenedGroup extends GroupSource {
+interface OpenedGroup {
+  readonly group: number;
   readonly index: number;
   readonly timeMs: number;
 }
@@ -91,7 +86,8 @@ interface OpenedGroup extends GroupSource {
 /** Reads the groups of one page. */
 export class LocalScanReader {
   readonly reading: GroupReading;
-  readonly #cursors = new Map<Store, StorageCursor>();
+  /** Undefined: none of the groups has data. */
+  readonly #cursor: StorageCursor | undefined;
   readonly #sources: OpenedGroup[] = [];
   /** Undefined: there are too few groups to fill a page with the first key of each. */
   readonly #nearest: NearestKeys | undefined;
@@ -100,12 +96,13 @@ export class LocalScanReader {
   readonly keepsValues: boolean;
 
   /** The state that is read is that of now. */
-  constructor(sources: readonly GroupSource[], reading: GroupReading) {
+  constructor(groups: readonly number[], reading: GroupReading) {
     this.reading = reading;
-    for (const { store, group } of sources) {
+    const { store } = reading;
+    for (const group of groups) {
       // Nothing is to be found where nothing was ever applied.
       if (!store.isActive(group)) continue;
-      this.#sources.push({ store, group, index: store.position(group)?.index ?? 0, timeMs: store.groupTimeMs(group) });
+      this.#sources.push({ group, index: store.position(group)?.index ?? 0, timeMs: store.groupTimeMs(group) });
     }
     const perGroup = reading.limit / Math.max(1, this.#sources.length);
     this.runKeys = Math.ceil(perGroup * 1.25) + (perGroup < 1 ? 0 : 1);
@@ -113,9 +110,7 @@ export class LocalScanReader {
     // One more than the page has room for: whether there is a further page is to be known.
     const wanted = reading.limit + 1;
     if (wanted < this.#sources.length) this.#nearest = new NearestKeys(wanted, reading.range.reverse);
-    for (const { store } of this.#sources) {
-      if (!this.#cursors.has(store)) this.#cursors.set(store, store.storage.cursor(reading.range.reverse));
-    }
+    if (this.#sources.length > 0) this.#cursor = store.storage.cursor(reading.range.reverse);
   }
 
   /** The first run of each group that has any key in the range, up to {@link LocalScanReader.completeTo}. */
@@ -123,7 +118,7 @@ export class LocalScanReader {
     const { slicer } = this.reading;
     const runs: ScanRun[] = [];
     for (const source of this.#sources) {
-      const opened = GroupRun.open(this, source, this.#cursors.get(source.store)!);
+      const opened = GroupRun.open(this, source, this.#cursor!);
       const run = opened instanceof Promise ? await opened : opened;
       if (run !== undefined) {
         runs.push(run);
@@ -152,13 +147,14 @@ export class LocalScanReader {
 
   /** A replica that was removed since would look empty to a new reader. @throws NodeError `NOT_LEADER` */
   checkReplicas(): void {
-    for (const { store, group, index } of this.#sources) {
+    const { store } = this.reading;
+    for (const { group, index } of this.#sources) {
       if (!store.isActive(group) || (store.position(group)?.index ?? 0) < index) throw store.notLeader(group);
     }
   }
 
   close(): void {
-    for (const cursor of this.#cursors.values()) cursor.close();
+    this.#cursor?.close();
   }
 }
 
@@ -216,9 +212,9 @@ class GroupRun implements ScanRun {
 
   #judge(expiresAtMs: number): ExpiryVerdict {
     if (expiresAtMs === 0) return 'live';
-    const { store, group, timeMs } = this.#source;
+    const { group, timeMs } = this.#source;
     if (expiresAtMs <= timeMs) return 'expired';
-    this.#expiry ??= this.#reader.reading.expiry.of(store, group);
+    this.#expiry ??= this.#reader.reading.expiry.of(group);
     return this.#expiry.judge(expiresAtMs);
   }
 

@@ -54,20 +54,22 @@ export class GroupExpiry {
 
 /** The expiry decisions for all local groups of a page. */
 export class ScanExpiry {
+  readonly #store: Store;
   readonly #isStale: boolean;
   readonly #deadlineMs: number;
   readonly #groups = new Map<number, GroupExpiry>();
   readonly #due = new Map<GroupExpiry, number>();
 
-  constructor(consistency: ReadConsistency, deadlineMs: number) {
+  constructor(store: Store, consistency: ReadConsistency, deadlineMs: number) {
+    this.#store = store;
     this.#isStale = consistency === 'stale_ok';
     this.#deadlineMs = deadlineMs;
   }
 
-  of(store: Store, group: number): GroupExpiry {
+  of(group: number): GroupExpiry {
     let expiry = this.#groups.get(group);
     if (expiry === undefined) {
-      expiry = new GroupExpiry(store, group, this.#isStale);
+      expiry = new GroupExpiry(this.#store, group, this.#isStale);
       this.#groups.set(group, expiry);
     }
     return expiry;

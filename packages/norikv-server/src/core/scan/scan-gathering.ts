@@ -11,9 +11,9 @@ import {
 } from '../../domain/peer-calls/scan-part.js';
 import type { ScanQuery } from '../../ports/kv.js';
 import type { StoredValue } from '../../ports/storage.js';
-import type { PartContext } from './scan-context.js';
 import type { ScanCoverage } from './scan-coverage.js';
-import type { RunItem, ScanRun } from './scan-heap.js';
+import type { RunItem, ScanRun } from './scan-merge.js';
+import type { PartContext } from './scan-part.js';
 import { readPart } from './scan-part.js';
 
 /** Two elections: who can be elected has been by then, and the caller may have more luck with another node. */

@@ -1,6 +1,6 @@
 // The keys nearest to where a scan begins, of all that were read so far: once there are as many as the page needs, no key behind the
 // last of them matters.
-import type { RunItem } from './scan-heap.js';
+import type { RunItem } from './scan-merge.js';
 import { compareKeys } from './scan-range.js';
 
 export class NearestKeys {

@@ -1,4 +1,5 @@
 // This node's part of a scan that another node puts together: of the groups that are asked for, those that it leads, and may read now.
+import type { Clock } from 'nori-io';
 import { LIMITS } from 'norikv-protocol';
 import { NodeError } from '../../domain/node-error.js';
 import {
@@ -10,9 +11,9 @@ import {
 } from '../../domain/peer-calls/scan-part.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
 import type { ReadFreshness } from '../../ports/kv.js';
+import type { Router } from '../service/router.js';
 import type { Store } from '../store/store.js';
-import { type GroupSource, readableGroups } from './local-scan-reader.js';
-import type { PartContext } from './scan-context.js';
+import { readableGroups } from './local-scan-reader.js';
 import { readMerged, SHARED_SKIP_BUDGET } from './scan-read.js';
 import { ScanSlicer } from './scan-slicer.js';
 
@@ -21,6 +22,14 @@ const PARTS_MAX = 256;
 /** How long a group may take to tell whether it may be read; without it the part is made of the others. */
 export const BARRIER_MS_MAX = 400;
 const RETRY_AFTER_MS = 50;
+
+/** What a scan needs to read the groups of this node. */
+export interface PartContext {
+  readonly router: Router;
+  readonly store: Store;
+  readonly peers: GroupPeers;
+  readonly clock: Clock;
+}
 
 /**
  * Whether a node can say what is not in a group, however old the answer may be: it has a replica with something in it, or one from the
@@ -37,23 +46,22 @@ export const isFreshEnough = (group: number, maxStalenessMs: number, store: Stor
 export const selectReadable = (
   groups: Iterable<number>,
   { consistency, maxStalenessMs }: ReadFreshness,
-  { router, peers }: PartContext,
+  { store, peers }: PartContext,
   onBlank: (group: number) => void,
-): GroupSource[] => {
-  const sources: GroupSource[] = [];
+): number[] => {
+  const readable: number[] = [];
   for (const group of groups) {
-    const store = router.storeOf(group);
     const isReadable =
       consistency === 'stale_ok' ? isFreshEnough(group, maxStalenessMs, store, peers) : store.mayLead(group);
-    if (isReadable) sources.push({ store, group });
+    if (isReadable) readable.push(group);
     else if (store.isBlank(group)) onBlank(group);
   }
-  return sources;
+  return readable;
 };
 
 /** Makes a node's part. @throws NodeError `DEADLINE_EXCEEDED` and what reading throws */
 export const readPart = async (request: PartRequest, context: PartContext): Promise<PartResponse> => {
-  const { clock } = context;
+  const { store, clock } = context;
   const { groups, consistency, limit, bytesMax, timeoutMs } = request;
   const deadlineMs = clock.monotonic() + timeoutMs;
   const { groupCount } = context.router;
@@ -62,10 +70,11 @@ export const readPart = async (request: PartRequest, context: PartContext): Prom
   for (const group of groups) if (group <= groupCount) known.add(group);
   const candidates = selectReadable(known, request, context, (group) => blank.add(group));
   const barrierTimeoutMs = Math.min(BARRIER_MS_MAX, timeoutMs / 2);
-  const { sources } = await readableGroups(candidates, consistency, barrierTimeoutMs, clock);
+  const { readable } = await readableGroups(store, candidates, consistency, barrierTimeoutMs, clock);
   const served = GroupSet.ofSize(groupCount);
-  for (const { group } of sources) served.add(group);
-  const { entries, resume } = await readMerged(sources, {
+  for (const group of readable) served.add(group);
+  const { entries, resume } = await readMerged(readable, {
+    store,
     range: request,
     consistency,
     limits: { entries: limit, bytes: bytesMax },

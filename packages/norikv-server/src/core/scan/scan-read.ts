@@ -3,9 +3,10 @@
 // group, and no group needs that twice.
 import type { Clock } from 'nori-io';
 import type { ReadConsistency } from '../../ports/kv.js';
-import { type GroupSource, LocalScanReader } from './local-scan-reader.js';
+import type { Store } from '../store/store.js';
+import { LocalScanReader } from './local-scan-reader.js';
 import { ScanExpiry } from './scan-expiry.js';
-import type { ScanRun } from './scan-heap.js';
+import type { ScanRun } from './scan-merge.js';
 import { type Merged, type MergeLimits, mergeRuns } from './scan-merge.js';
 import type { ScanRange } from './scan-range.js';
 import type { ScanSlicer } from './scan-slicer.js';
@@ -24,6 +25,7 @@ export const SINGLE_GROUP_SKIP_BUDGET: SkipBudget = { share: 1 / 2, maxMs: 5_000
 
 /** What {@link readMerged} reads. */
 export interface PageRead {
+  readonly store: Store;
   readonly range: ScanRange;
   readonly consistency: ReadConsistency;
   readonly limits: MergeLimits;
@@ -40,14 +42,14 @@ export interface PageRead {
  * @throws NodeError
  */
 export const readMerged = async (
-  sources: readonly GroupSource[],
+  groups: readonly number[],
   read: PageRead,
   remoteRuns: () => Promise<readonly ScanRun[]> = async () => [],
 ): Promise<Merged> => {
-  const { range, limits, skipBudget, deadlineMs, clock, slicer } = read;
-  const expiry = new ScanExpiry(read.consistency, deadlineMs);
+  const { store, range, limits, skipBudget, deadlineMs, clock, slicer } = read;
+  const expiry = new ScanExpiry(store, read.consistency, deadlineMs);
   for (;;) {
-    const reader = new LocalScanReader(sources, { range, limit: limits.entries, slicer, expiry });
+    const reader = new LocalScanReader(groups, { store, range, limit: limits.entries, slicer, expiry });
     let merged: Merged;
     try {
       const runs = await reader.runs();

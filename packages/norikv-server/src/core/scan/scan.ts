@@ -15,11 +15,11 @@ import { groupIdAt } from '../../domain/cluster/groups.js';
 import type { ScanPage, ScanQuery } from '../../ports/kv.js';
 import { freshnessProblem } from '../service/validation.js';
 import { readableGroups } from './local-scan-reader.js';
-import type { ScanContext } from './scan-context.js';
+import type { ScanAdmission } from './scan-admission.js';
 import { ScanCoverage } from './scan-coverage.js';
 import { type PartTemplate, ScanGathering } from './scan-gathering.js';
 import type { Merged } from './scan-merge.js';
-import { BARRIER_MS_MAX, isFreshEnough, selectReadable } from './scan-part.js';
+import { BARRIER_MS_MAX, isFreshEnough, type PartContext, selectReadable } from './scan-part.js';
 import { encodeToken, NO_TOKEN, pageLimit, rangeOf, type ScanRange } from './scan-range.js';
 import {
   type PageRead,
@@ -34,6 +34,11 @@ import { ScanSlicer } from './scan-slicer.js';
 const WHOLE_LIMIT_MAX = 128;
 /** What a node is asked for at least, where it is asked for a share. */
 const SHARE_BYTES_MIN = 256 * 1024;
+
+/** What the coordinator of a scan needs. */
+export interface ScanContext extends PartContext {
+  readonly admission: ScanAdmission;
+}
 
 /** What the steps of one page share. */
 interface PageContext extends ScanContext {
@@ -55,32 +60,31 @@ export const scanPage = async (query: ScanQuery, context: ScanContext): Promise<
   const range = rangeOf(query);
   const page = { ...context, query, range, limit, slicer: new ScanSlicer(query, context.clock) };
   page.slicer.check();
-  const { router, peers, admission } = context;
+  const { router, store, peers, admission } = context;
   const only = router.groupOfPrefix(query.prefix);
   if (only === undefined) {
     const groups = Array.from({ length: router.groupCount }, (_, groupIndex) => groupIdAt(groupIndex));
     return admission.run(query, () => readGroups(groups, page));
   }
-  const store = router.storeOf(only);
   const { consistency, maxStalenessMs } = query;
   if (consistency === 'stale_ok') {
     if (!isFreshEnough(only, maxStalenessMs, store, peers)) return readGroups([only], page);
   } else if (consistency === 'linearizable' || !store.reads.leases()(only)) await store.reads.barrier(only);
-  return pageOf(await readMerged([{ store, group: only }], readOf(page, SINGLE_GROUP_SKIP_BUDGET)));
+  return pageOf(await readMerged([only], readOf(page, SINGLE_GROUP_SKIP_BUDGET)));
 };
 
 const readGroups = async (groups: readonly number[], page: PageContext): Promise<ScanPage> => {
-  const { query, router, peers, clock } = page;
+  const { query, router, store, peers, clock } = page;
   const { consistency } = query;
   const coverage = new ScanCoverage(groups, router.groupCount, peers);
   const own = selectReadable(groups, query, page, (group) => coverage.blank(group, peers.nodeId));
   const gathering = new ScanGathering(page, query, templateOf(page), coverage);
   try {
-    gathering.request(own.map(({ group }) => group));
-    const { sources, failure } = await readableGroups(own, consistency, BARRIER_MS_MAX, clock);
+    gathering.request(own);
+    const { readable, failure } = await readableGroups(store, own, consistency, BARRIER_MS_MAX, clock);
     if (failure !== undefined) gathering.noteFailure(failure);
     const merged = await readMerged(
-      sources.filter(({ group }) => coverage.serve(group)),
+      readable.filter((group) => coverage.serve(group)),
       readOf(page, SHARED_SKIP_BUDGET),
       () => gathering.finish(),
     );
@@ -90,7 +94,8 @@ const readGroups = async (groups: readonly number[], page: PageContext): Promise
   }
 };
 
-const readOf = ({ query, range, limit, slicer, clock }: PageContext, skipBudget: SkipBudget): PageRead => ({
+const readOf = ({ query, range, limit, slicer, store, clock }: PageContext, skipBudget: SkipBudget): PageRead => ({
+  store,
   range,
   consistency: query.consistency,
   limits: { entries: limit, bytes: LIMITS.scanPageBytesMax },

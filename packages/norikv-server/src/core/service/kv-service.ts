@@ -15,49 +15,60 @@ import type {
   ScanQuery,
   WriteRequest,
 } from '../../ports/kv.js';
+import type { ScanContext } from '../scan/scan.js';
 import { scanPage } from '../scan/scan.js';
 import { ScanAdmission } from '../scan/scan-admission.js';
-import type { ScanContext } from '../scan/scan-context.js';
 import { hasReplica } from '../scan/scan-part.js';
-import { failRequest } from '../store/entry-packer.js';
+import { failRequest } from '../store/respond.js';
 import type { Store } from '../store/store.js';
 import type { Router } from './router.js';
 import { freshnessProblem, identityProblem, keyProblem, operationProblem } from './validation.js';
 
-/** What the service is made of. */
-export interface KvServiceParts {
-  readonly router: Router;
-  readonly stores: readonly Store[];
+const STARTING_RETRY_AFTER_MS = 500;
+
+/** What the service needs from the moment the node listens. */
+export interface KvServiceDependencies {
   readonly clock: Clock;
-  /** The nodes that share the shards with this one. */
-  readonly peers: GroupPeers;
   readonly status: () => NodeStatus;
   readonly cluster: () => ClusterSnapshot;
+}
+
+/** What exists only once the node has joined a cluster and opened its store. */
+export interface KvBackend {
+  readonly router: Router;
+  readonly store: Store;
+  readonly peers: GroupPeers;
   readonly decommission: (nodeId: string, isLeaving: boolean) => Promise<Departure>;
 }
 
-/** {@link KvNode} over the stores of this node. */
+/**
+ * Executes requests on this node: validates them, finds the key's Raft group and calls the store. It never forwards. A
+ * request for a group that another node leads fails with `NOT_LEADER`, which `RequestForwarder` acts on.
+ *
+ * The listeners start before the node has joined a cluster. Until {@link KvService.open} is called, the service reports
+ * its status and rejects everything else with `UNAVAILABLE`.
+ */
 export class KvService implements KvNode {
-  readonly #router: Router;
-  readonly #stores: readonly Store[];
+  readonly #deps: KvServiceDependencies;
   readonly #clock: Clock;
-  readonly #parts: KvServiceParts;
-  readonly #scans: ScanContext;
   readonly #listeners = new Set<() => void>();
-  /** Writes to each shard so far. */
+  #backend: (KvBackend & ScanContext) | undefined;
+  /** Write operations received so far, by shard. */
   readonly writes = new Float64Array(SHARD_COUNT);
 
-  constructor(parts: KvServiceParts) {
-    this.#parts = parts;
-    this.#scans = {
-      router: parts.router,
-      peers: parts.peers,
-      clock: parts.clock,
-      admission: new ScanAdmission(parts.clock),
-    };
-    this.#router = parts.router;
-    this.#stores = parts.stores;
-    this.#clock = parts.clock;
+  constructor(deps: KvServiceDependencies) {
+    this.#deps = deps;
+    this.#clock = deps.clock;
+  }
+
+  get isOpen(): boolean {
+    return this.#backend !== undefined;
+  }
+
+  /** Starts serving requests. */
+  open(backend: KvBackend): void {
+    this.#backend = { ...backend, clock: this.#clock, admission: new ScanAdmission(this.#clock) };
+    this.clusterChanged();
   }
 
   get(
@@ -68,6 +79,11 @@ export class KvService implements KvNode {
     tag: number,
     maxStalenessMs = 0,
   ): void {
+    if (this.#backend === undefined) {
+      sink.failed(tag, starting());
+      return;
+    }
+    const { router, store, peers } = this.#backend;
     const problem = keyProblem(key) ?? freshnessProblem(consistency, maxStalenessMs);
     if (problem !== undefined) {
       sink.failed(tag, problem);
@@ -77,15 +93,14 @@ export class KvService implements KvNode {
       sink.failed(tag, new NodeError('DEADLINE_EXCEEDED', 'The deadline passed before the read was started.'));
       return;
     }
-    const group = this.#router.groupOf(key);
-    const store = this.#router.storeOf(group);
+    const group = router.groupOf(key);
     if (maxStalenessMs > 0) {
       // Who leads is fresh enough.
       const isFresh = store.reads.isFresh(group, maxStalenessMs);
       store.reads.get(group, key, isFresh ? 'stale_ok' : 'lease', deadlineMs, sink, tag);
       return;
     }
-    if (consistency === 'stale_ok' && !hasReplica(group, store, this.#parts.peers)) {
+    if (consistency === 'stale_ok' && !hasReplica(group, store, peers)) {
       sink.failed(tag, store.notLeader(group));
       return;
     }
@@ -93,13 +108,14 @@ export class KvService implements KvNode {
   }
 
   write(request: WriteRequest): void {
-    const group = this.#admit(request);
+    const backend = this.#backend;
+    const group = backend === undefined ? starting() : this.#admit(request, backend.router);
     if (group instanceof NodeError) failRequest(request, group);
-    else this.#router.storeOf(group).write(group, request);
+    else backend!.store.write(group, request);
   }
 
   /** The group that a request goes to, or why it cannot go anywhere. */
-  #admit(request: WriteRequest): number | NodeError {
+  #admit(request: WriteRequest, router: Router): number | NodeError {
     const { operations, identity } = request;
     if (identity !== undefined) {
       const problem = identityProblem(identity);
@@ -111,7 +127,7 @@ export class KvService implements KvNode {
       const problem = operationProblem(operation);
       if (problem !== undefined) return problem;
       bytes += operation.key.length + operation.value.length;
-      const own = this.#router.shardOf(operation.key);
+      const own = router.shardOf(operation.key);
       if (shard !== -1 && own !== shard) {
         return new NodeError(
           'CROSS_SHARD',
@@ -128,23 +144,24 @@ export class KvService implements KvNode {
       );
     }
     this.writes[shard]! += operations.length;
-    return this.#router.groupOfShard(shard);
+    return router.groupOfShard(shard);
   }
 
   async scan(query: ScanQuery): Promise<ScanPage> {
+    if (this.#backend === undefined) throw starting();
     try {
-      return await scanPage(query, this.#scans);
+      return await scanPage(query, this.#backend);
     } catch (error) {
       throw asNodeError(error);
     }
   }
 
   status(): NodeStatus {
-    return this.#parts.status();
+    return this.#deps.status();
   }
 
   cluster(): ClusterSnapshot {
-    return this.#parts.cluster();
+    return this.#deps.cluster();
   }
 
   onClusterChange(listener: () => void): () => void {
@@ -154,18 +171,26 @@ export class KvService implements KvNode {
 
   /** Tells everyone who watches that the cluster view has changed. */
   clusterChanged(): void {
-    for (const listener of this.#listeners) listener();
+    for (const listener of [...this.#listeners]) listener();
   }
 
   decommission(nodeId: string, isLeaving: boolean): Promise<Departure> {
-    return this.#parts.decommission(nodeId, isLeaving);
+    return this.#backend?.decommission(nodeId, isLeaving) ?? Promise.reject(starting());
   }
 
   async flush(): Promise<void> {
+    if (this.#backend === undefined) throw starting();
     try {
-      for (const store of this.#stores) await store.flush();
+      await this.#backend.store.flush();
     } catch (error) {
       throw asNodeError(error);
     }
   }
 }
+
+const starting = (): NodeError =>
+  new NodeError(
+    'UNAVAILABLE',
+    'The node is starting and does not belong to a cluster yet. Try another node, or later.',
+    { retryAfterMs: STARTING_RETRY_AFTER_MS },
+  );

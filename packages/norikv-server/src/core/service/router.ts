@@ -1,20 +1,16 @@
 // From a key to its shard, the group that has that, and the store that serves it: look-ups, so that shards may share groups, and a node may have several stores.
 import { hashTagOf, type KeyHasher } from 'norikv-protocol';
-import type { Store } from '../store/store.js';
 
 /** Finds the group and the store of a key. */
 export class Router {
   readonly #hasher: KeyHasher;
   readonly #groupOfShard: Readonly<Uint16Array>;
-  readonly #storeOfGroup: readonly Store[];
   /** Of the shards, without the meta group. */
   readonly groupCount: number;
 
-  /** @param storeOfGroup the store of each group, by group id */
-  constructor(hasher: KeyHasher, groupOfShard: Readonly<Uint16Array>, storeOfGroup: readonly Store[]) {
+  constructor(hasher: KeyHasher, groupOfShard: Readonly<Uint16Array>) {
     this.#hasher = hasher;
     this.#groupOfShard = groupOfShard;
-    this.#storeOfGroup = storeOfGroup;
     this.groupCount = groupOfShard.reduce((most, group) => Math.max(most, group), 0);
   }
 
@@ -29,10 +25,6 @@ export class Router {
   /** The group that replicates the key's shard. */
   groupOf(key: Uint8Array): number {
     return this.groupOfShard(this.shardOf(key));
-  }
-
-  storeOf(group: number): Store {
-    return this.#storeOfGroup[group]!;
   }
 
   /** The only group that can hold keys with this prefix, if the prefix contains a whole hash tag. */

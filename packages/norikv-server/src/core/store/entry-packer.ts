@@ -6,6 +6,7 @@ import { NodeError } from '../../domain/node-error.js';
 import type { WriteRequest } from '../../ports/kv.js';
 import type { Proposal } from '../../ports/replicated-log.js';
 import type { EntryTimeline } from '../../ports/trace.js';
+import { failRequest } from './respond.js';
 
 /** Bytes of entries in one turn, beyond which the rest waits for the next. */
 const BATCH_BYTES_MAX = 4 * 1024 * 1024;
@@ -18,11 +19,6 @@ const BUFFER_KEEP_BYTES_MAX = 8 * 1024 * 1024;
 
 /** Requests that wait for the next turn, by group, in order of arrival. */
 export type PendingWrites = Map<number, WriteRequest[]>;
-
-/** A write without operations: it only moves its shard's time on, and then calls back. */
-export interface TimeRequest extends WriteRequest {
-  settled(error: NodeError | undefined): void;
-}
 
 /** What {@link EntryPacker} needs to know of the moment and of each group. */
 export interface PackingContext {
@@ -132,12 +128,6 @@ const dropLate = (requests: WriteRequest[], monotonicMs: number): WriteRequest[]
     failRequest(request, error);
     return false;
   });
-};
-
-/** Answers every operation of a request with one error. */
-export const failRequest = (request: WriteRequest, error: NodeError): void => {
-  if (request.operations.length === 0) (request as TimeRequest).settled(error);
-  for (const operation of request.operations) request.sink.failed(operation.tag, error);
 };
 
 const splitIntoEntries = (requests: WriteRequest[]): WriteRequest[][] => {

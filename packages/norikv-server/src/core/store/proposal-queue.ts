@@ -8,9 +8,10 @@ import { asNodeError, NodeError } from '../../domain/node-error.js';
 import type { ResultSink, WriteRequest } from '../../ports/kv.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
 import type { Storage } from '../../ports/storage.js';
-import { EntryPacker, failRequest, type TimeRequest } from './entry-packer.js';
+import { EntryPacker } from './entry-packer.js';
 import type { GroupClocks } from './group-clocks.js';
 import { GroupQueues } from './group-queues.js';
+import { failRequest, type TimeRequest } from './respond.js';
 
 const RETRY_AFTER_MS = 50;
 /** A paced write is refused if its expected wait exceeds this share of the time to its deadline, or the maximum. */

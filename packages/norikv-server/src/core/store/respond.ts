@@ -1,8 +1,18 @@
 // From a verdict of the state machine to the answers of a request's operations.
 import { NodeError } from '../../domain/node-error.js';
 import type { WriteRequest } from '../../ports/kv.js';
-import { failRequest, type TimeRequest } from './entry-packer.js';
 import type { ApplyResult } from './group-state-machine.js';
+
+/** A write without operations: it only moves its shard's time on, and then calls back. */
+export interface TimeRequest extends WriteRequest {
+  settled(error: NodeError | undefined): void;
+}
+
+/** Answers every operation of a request with one error. */
+export const failRequest = (request: WriteRequest, error: NodeError): void => {
+  if (request.operations.length === 0) (request as TimeRequest).settled(error);
+  for (const operation of request.operations) request.sink.failed(operation.tag, error);
+};
 
 /** Tells a request's sink what became of it. */
 export const respond = (request: WriteRequest, result: ApplyResult): void => {

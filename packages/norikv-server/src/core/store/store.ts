@@ -23,13 +23,12 @@ import type {
 } from '../../ports/replicated-log.js';
 import type { Storage, StorageHooks } from '../../ports/storage.js';
 import { DurabilityTracker } from './durability-tracker.js';
-import { failRequest, type TimeRequest } from './entry-packer.js';
 import { ExpiryReclaimer } from './expiry-reclaimer.js';
 import { GroupClocks } from './group-clocks.js';
 import { type ApplyResult, GroupStateMachine } from './group-state-machine.js';
 import { ProposalQueue } from './proposal-queue.js';
 import { ReadPath } from './read-path.js';
-import { respond } from './respond.js';
+import { failRequest, respond, type TimeRequest } from './respond.js';
 import { receiveSnapshot, takeSnapshot } from './snapshot-format.js';
 
 /**
@@ -61,8 +60,6 @@ export interface StoreDependencies {
   readonly level: () => number;
   /** Of what new groups remember of their clients. */
   readonly dedupLimits: DedupLimits;
-  /** Applies what comes from elsewhere than the log, before that starts. Flushes, if there was any. */
-  readonly adopt?: (machine: StoreStateMachine, flush: () => Promise<void>) => Promise<void>;
 }
 
 /** One log, one storage, and their shards. */
@@ -124,7 +121,6 @@ export class Store implements StoreStateMachine {
     });
     try {
       store.#restore();
-      await deps.adopt?.(store, () => store.flush());
       const report = await deps.log.start(store);
       store.#scheduleMaintenance();
       return { store, report };

@@ -4,6 +4,7 @@ import { VirtualClock } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { MetaGroup } from '../../../src/core/meta/meta-group.js';
 import { votersOnly } from '../../../src/domain/cluster/group-config.js';
+import { META_GROUP } from '../../../src/domain/cluster/groups.js';
 import { NodeError } from '../../../src/domain/node-error.js';
 
 test('an entry that is applied just when a save ends is saved too', async () => {
@@ -14,10 +15,10 @@ test('an entry that is applied just when a save ends is saved too', async () => 
       saved = resolve;
     });
     const group = await MetaGroup.open({ load: async () => undefined, save: async () => saved() }, systemClock);
-    group.advance({ term: 1, index: 1, config: votersOnly([1]) });
+    group.advance(META_GROUP, { term: 1, index: 1, config: votersOnly([1]) });
     await ended;
     for (let turn = 0; turn < turns; turn++) await undefined;
-    group.advance({ term: 1, index: 2, config: votersOnly([1]) });
+    group.advance(META_GROUP, { term: 1, index: 2, config: votersOnly([1]) });
     await new Promise((resolve) => setImmediate(resolve));
     if (group.durableIndex() !== 2) missed.push(turns);
   }
@@ -33,7 +34,7 @@ test('what has arrived from another node waits for space while the disk is full'
     if (isFull) throw new NodeError('RESOURCE_EXHAUSTED', 'The disk is full.');
   };
   const group = await MetaGroup.open({ load: async () => undefined, save }, clock);
-  const staged = await group.stage(other.snapshot(place).read(0));
+  const staged = await group.stage(META_GROUP, other.snapshot(META_GROUP, place).read(0));
   let isInstalled = false;
   const installing = staged.install().then(() => {
     isInstalled = true;

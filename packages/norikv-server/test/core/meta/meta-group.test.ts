@@ -2,6 +2,7 @@
 import { systemClock } from 'nori-io';
 import { expect, test } from 'vitest';
 import { MetaGroup } from '../../../src/core/meta/meta-group.js';
+import { META_GROUP } from '../../../src/domain/cluster/groups.js';
 import { encodeMetaCommand, type MetaCommand } from '../../../src/domain/cluster/meta-command.js';
 import { MetaState } from '../../../src/domain/cluster/meta-state.js';
 import type { MetaFile } from '../../../src/ports/meta-file.js';
@@ -37,7 +38,7 @@ test('a node that was lent the state and then applies the log from its beginning
   for (const [i, command] of COMMANDS.entries()) {
     const place = { group: 0, term: 1, index: i + 2 };
     group.apply(place, encodeMetaCommand(command));
-    group.advance({ ...place, config });
+    group.advance(META_GROUP, { ...place, config });
     // What is older than what was lent is not shown.
     expect(group.state.encode()).toEqual(agreed.encode());
   }

@@ -9,7 +9,7 @@ import { ScanAdmission } from '../../../src/core/scan/scan-admission.js';
 import { readPart } from '../../../src/core/scan/scan-part.js';
 import { Router } from '../../../src/core/service/router.js';
 import type { Store } from '../../../src/core/store/store.js';
-import { evenRanges, GROUP_COUNT_MAX, SHARD_COUNT } from '../../../src/domain/cluster/groups.js';
+import { evenRanges, SHARD_COUNT } from '../../../src/domain/cluster/groups.js';
 import { decodePartRequest, encodePartResponse, GroupSet } from '../../../src/domain/peer-calls/scan-part.js';
 import type { GroupPeers } from '../../../src/ports/group-peers.js';
 import { type Fixture, HeldClock, openFixture, put, remove, scanQuery, text, utf8 } from '../fixture.js';
@@ -17,11 +17,20 @@ import { type Fixture, HeldClock, openFixture, put, remove, scanQuery, text, utf
 const OTHERS = ['n2', 'n3', 'n4'];
 const seed = seedFromEnv();
 const rng = new Rng(seed);
-/** A store without a replica of the group. */
-const elsewhere = { mayLead: () => false, isBlank: () => false, isActive: () => false } as unknown as Store;
+/** The store as if it had replicas of these groups only. */
+const restrictedTo = (store: Store, groups: ReadonlySet<number>): Store => {
+  const has = (group: number): boolean => groups.has(group);
+  const overrides: Partial<Store> = { mayLead: has, isActive: has, isBlank: () => false };
+  return new Proxy(store, {
+    get: (target, name: keyof Store) => {
+      const member = overrides[name] ?? target[name];
+      return typeof member === 'function' ? member.bind(target) : member;
+    },
+  });
+};
 
 let fixture: Fixture;
-let routerOver: (stores: Store[]) => Router;
+let router: Router;
 const live: string[] = [];
 
 beforeAll(async () => {
@@ -29,7 +38,7 @@ beforeAll(async () => {
   fixture = await openFixture({ clock, memtableBytes: 16 * 1024 * 1024 });
   const { node } = fixture;
   const hasher = await loadKeyHasher();
-  routerOver = (stores) => new Router(hasher, evenRanges(SHARD_COUNT, SHARD_COUNT), stores);
+  router = new Router(hasher, evenRanges(SHARD_COUNT, SHARD_COUNT));
   const deleted: string[] = [];
   const writes: Promise<unknown>[] = [];
   for (let i = 0; i < 4000; i++) {
@@ -67,7 +76,6 @@ const steppingClock = (stepMs: number): Clock => {
 
 test('a paged scan returns every live key once, with hedged and overlapping parts that end anywhere', async () => {
   const { store } = fixture;
-  const whole = routerOver(new Array(GROUP_COUNT_MAX).fill(store));
   const used = [...store.activeGroups()];
   let emptyPages = 0;
   let repeatedGroups = 0;
@@ -86,7 +94,7 @@ test('a paged scan returns every live key once, with hedged and overlapping part
       for (const group of used) if (request.groups.has(group) && rng.chance(0.6)) groups.add(group);
       const cut = { groups, bytesMax: rng.pick([1, 300, 1000, request.bytesMax]), timeoutMs: 1e9 };
       await turns(rng.int(4));
-      const context = { router: whole, peers: { ...peers, nodeId }, clock: steppingClock(rng.pick([0, 0, 300])) };
+      const context = { router, store, peers: { ...peers, nodeId }, clock: steppingClock(rng.pick([0, 0, 300])) };
       const part = await readPart({ ...request, ...cut }, context);
       for (const group of part.served) {
         if (ofPage.has(group)) repeatedGroups++;
@@ -98,10 +106,9 @@ test('a paged scan returns every live key once, with hedged and overlapping part
     },
   };
   for (let round = 0; round < 24; round++) {
-    const stores = new Array<Store>(GROUP_COUNT_MAX).fill(elsewhere);
-    for (const group of used) if (rng.chance(0.25)) stores[group] = store;
+    const local = restrictedTo(store, new Set(used.filter(() => rng.chance(0.25))));
     const clock = steppingClock(0);
-    const context = { router: routerOver(stores), peers, clock, admission: new ScanAdmission(clock) };
+    const context = { router, store: local, peers, clock, admission: new ScanAdmission(clock) };
     const consistency = (['stale_ok', 'lease', 'linearizable'] as const)[round % 3]!;
     const reverse = round % 2 === 1;
     const limit = rng.pick([2, 7, 1000]);

@@ -3,10 +3,10 @@ import fc from 'fast-check';
 import { systemClock } from 'nori-io';
 import { loadKeyHasher } from 'norikv-protocol';
 import { beforeAll, expect, test } from 'vitest';
-import type { PartContext } from '../../../src/core/scan/scan-context.js';
 import { ScanCoverage } from '../../../src/core/scan/scan-coverage.js';
 import { ScanGathering } from '../../../src/core/scan/scan-gathering.js';
 import { mergeRuns } from '../../../src/core/scan/scan-merge.js';
+import type { PartContext } from '../../../src/core/scan/scan-part.js';
 import { ScanSlicer } from '../../../src/core/scan/scan-slicer.js';
 import { Router } from '../../../src/core/service/router.js';
 import type { Store } from '../../../src/core/store/store.js';
@@ -34,7 +34,7 @@ const idle = {
 } as unknown as Store;
 
 beforeAll(async () => {
-  router = new Router(await loadKeyHasher(), evenRanges(SHARDS, SHARDS), new Array<Store>(SHARDS + 1).fill(idle));
+  router = new Router(await loadKeyHasher(), evenRanges(SHARDS, SHARDS));
 });
 
 const groupOf = (key: string): number => router.groupOf(utf8(key));
@@ -62,6 +62,7 @@ const gather = async (scripts: Readonly<Record<string, Script>>, deadlineInMs = 
   const counts = new Map<string, number>();
   const context: PartContext = {
     router,
+    store: idle,
     clock: systemClock,
     peers: {
       nodeId: 'n1',

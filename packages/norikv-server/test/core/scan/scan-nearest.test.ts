@@ -10,7 +10,7 @@ import { readPart } from '../../../src/core/scan/scan-part.js';
 import { compareKeys } from '../../../src/core/scan/scan-range.js';
 import { ScanSlicer } from '../../../src/core/scan/scan-slicer.js';
 import { Router } from '../../../src/core/service/router.js';
-import { evenRanges, GROUP_COUNT_MAX, SHARD_COUNT } from '../../../src/domain/cluster/groups.js';
+import { evenRanges, SHARD_COUNT } from '../../../src/domain/cluster/groups.js';
 import { GroupSet } from '../../../src/domain/peer-calls/scan-part.js';
 import type { ReadConsistency } from '../../../src/ports/kv.js';
 import type { StorageCursor } from '../../../src/ports/storage.js';
@@ -179,11 +179,7 @@ test('a part is the first of all keys, and says whether there are more', async (
   const keys = Array.from({ length: 300 }, (_, i) => `k${String(i * 3).padStart(4, '0')}`);
   for (const key of rng.shuffle([...keys])) await put(node, key, `value of ${key}`);
   await store.flush();
-  const router = new Router(
-    await loadKeyHasher(),
-    evenRanges(SHARD_COUNT, SHARD_COUNT),
-    new Array(GROUP_COUNT_MAX).fill(store),
-  );
+  const router = new Router(await loadKeyHasher(), evenRanges(SHARD_COUNT, SHARD_COUNT));
   const peers = {
     nodeId: 'n1',
     reachable: () => [],
@@ -214,7 +210,7 @@ test('a part is the first of all keys, and says whether there are more', async (
         upper: utf8(upper),
         ...bounds,
       },
-      { router, peers, clock },
+      { router, store, peers, clock },
     );
     const all = keys.filter((key) => {
       const isAfter = bounds.lowerExclusive ? key > lower : key >= lower;

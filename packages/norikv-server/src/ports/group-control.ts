@@ -15,8 +15,12 @@ export interface GroupControl {
   add(replicaIds: readonly number[], as: 'learner' | 'voter'): Promise<void>;
   /** Lets a replica vote in the place of another, which is taken out, both at once. @throws NodeError */
   replace(replicaId: number, by: number): Promise<void>;
-  /** At the leader: lets another replica lead. It may not come to it. */
-  transferLeadership(replicaId: number): void;
+  /**
+   * At the leader: starts a leadership transfer to one of `candidates`, unless one is in progress. A replica can
+   * decline (its clock is skewed, or it is stopping), so call this repeatedly: each attempt uses the next candidate.
+   * @returns false when every candidate has been tried; the next call starts over
+   */
+  transferLeadership(candidates: readonly number[]): boolean;
   /** Says which replica shall lead when it can. */
   prefer(replicaId: number): void;
   /** Takes a replica out. @throws NodeError */

@@ -9,6 +9,8 @@ const LAG_MAX = 64;
 
 export class RaftGroupControl implements GroupControl {
   readonly group: RaftGroup;
+  /** Replicas that were offered the leadership in the current round. */
+  readonly #triedTargets = new Set<number>();
 
   constructor(group: RaftGroup) {
     this.group = group;
@@ -46,8 +48,16 @@ export class RaftGroupControl implements GroupControl {
     return this.#change({ type: 'remove', id: replicaId });
   }
 
-  transferLeadership(replicaId: number): void {
-    if (this.leads) this.group.transferLeader(replicaId);
+  transferLeadership(candidates: readonly number[]): boolean {
+    if (!this.leads || this.group.status().transferee !== 0) return true;
+    const target = candidates.find((id) => !this.#triedTargets.has(id));
+    if (target === undefined) {
+      this.#triedTargets.clear();
+      return false;
+    }
+    this.#triedTargets.add(target);
+    this.group.transferLeader(target);
+    return true;
   }
 
   prefer(replicaId: number): void {

@@ -114,12 +114,12 @@ export class MetaReconciler extends PeriodicTask {
     const leaving = [...nodes.values()].find(
       ({ id, number }) => voters.includes(number) && (leavingNodes.has(id) || isReplaced(id)),
     );
-    const heir = present.find(({ number }) => voters.includes(number));
-    if (leaving !== undefined && heir !== undefined) {
+    const successors = present.map(({ number }) => number).filter((number) => voters.includes(number));
+    if (leaving !== undefined && successors.length > 0) {
       // A leader that only listened from now on would leave the group to an election.
-      return leaving.id === directory.nodeId
-        ? group.transferLeadership(heir.number)
-        : group.add([leaving.number], 'learner');
+      if (leaving.id !== directory.nodeId) return group.add([leaving.number], 'learner');
+      group.transferLeadership(successors);
+      return;
     }
     const removed = [...removedNodes.values()].find((number) => members.includes(number));
     if (removed !== undefined) await group.remove(removed);

@@ -234,11 +234,12 @@ export class PlacementReconciler extends PeriodicTask {
     }
     // A leader that took itself out would leave the shard to an election.
     // While it is handed over, nothing can be written: not to one that is not there.
-    const heir = replicas.find(
+    const successors = replicas.filter(
       (replica) => voters.includes(replica.replicaId) && !isSurplus(replica) && control.isCaughtUp(replica.replicaId),
     );
-    if (heir !== undefined) control.transferLeadership(heir.replicaId);
-    else if (listening.length > 0) await control.add(idsOf(listening), 'voter');
+    // If no voter accepts, promote the learners so that one of them can.
+    if (!control.transferLeadership(idsOf(successors)) && listening.length > 0)
+      await control.add(idsOf(listening), 'voter');
   }
 
   /** The replica is in no configuration any more: its node may let go of it. */

@@ -71,7 +71,7 @@ test('a shard is not handed over to a replica that is not there', async () => {
     leads: true,
     config: votersOnly([1, 2, 3, 4]),
     isCaughtUp: (replicaId: number) => replicaId !== dead!.replicaId,
-    transferLeadership: (replicaId: number) => void heirs.add(replicaId),
+    transferLeadership: (candidates: readonly number[]) => candidates.every((id) => heirs.add(id)),
     setPeer: () => {},
     prefer: () => {},
   } as unknown as GroupControl;
@@ -79,7 +79,7 @@ test('a shard is not handed over to a replica that is not there', async () => {
   keeper.wake();
   await new Promise((resolve) => setImmediate(resolve));
   keeper.close();
-  expect([...heirs]).toEqual([alive!.replicaId]);
+  expect([...heirs]).toEqual([alive!.replicaId, 4]);
 });
 
 test('a node that is heard of and does not take part is soon not expected to lead', async () => {

@@ -48,7 +48,7 @@ const startCluster = (count: number) => {
       config = votersOnly([...config.voters.filter((id) => id !== replicaId), by]);
     },
     remove: () => Promise.reject(new Error('a voter must be replaced, not removed')),
-    transferLeadership: () => {},
+    transferLeadership: () => true,
     prefer: () => {},
     setPeer: () => {},
   };

@@ -27,7 +27,7 @@ import { Router } from './core/service/router.js';
 import type { Store } from './core/store/store.js';
 import { clockReporter } from './core/time/clock-reporter.js';
 import { ClusterClock } from './core/time/cluster-clock.js';
-import { SHARD_COUNT } from './domain/cluster/groups.js';
+import { asGroupId, SHARD_COUNT } from './domain/cluster/groups.js';
 import { hexToBytes, toHex } from './domain/codec/hex.js';
 import { encodeClockReading } from './domain/peer-calls/clock-reading.js';
 import { StartupError } from './domain/startup-error.js';
@@ -469,7 +469,7 @@ class NodeLifecycle {
 
   /** Shards whose groups have something. */
   #activeShardsOf(store: Store): number {
-    return this.#cluster?.groupOfShard.filter((group) => store.isActive(group)).length ?? 0;
+    return this.#cluster?.groupOfShard.filter((group) => store.isActive(asGroupId(group))).length ?? 0;
   }
 
   /** Why nobody should count on this node now. */

@@ -1,4 +1,5 @@
 // The driven port to placement: which groups have a replica on this node, and where the others are.
+import type { GroupId } from '../domain/cluster/groups.js';
 
 /** A group as this node must know it to take part in it. */
 export interface ReplicaDescriptor {
@@ -19,9 +20,9 @@ export interface ReplicaDescriptor {
 /** Who has what. */
 export interface Placement {
   /** This node's replica of a group; undefined: it has none, as far as is known. */
-  replicaOf(group: number): ReplicaDescriptor | undefined;
+  replicaOf(group: GroupId): ReplicaDescriptor | undefined;
   /** The node that leads a group, or is going to, as long as nobody has heard otherwise; undefined: not known. */
-  expectedLeader(group: number): string | undefined;
+  expectedLeader(group: GroupId): string | undefined;
   /** Where clients of a node connect, as host:port; undefined: not known, or the node is not there. */
   clientAddressOf(nodeId: string): string | undefined;
 }

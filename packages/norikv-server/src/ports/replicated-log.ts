@@ -2,12 +2,13 @@
 // is agreed, and is then applied in its group's order through the `NodeMachine`, on every replica alike.
 
 import type { GroupConfig } from '../domain/cluster/group-config.js';
+import type { GroupId } from '../domain/cluster/groups.js';
 import type { NodeError } from '../domain/node-error.js';
 import type { EntryTimeline } from './trace.js';
 
 /** An entry on its way into the log. */
 export interface Proposal {
-  readonly group: number;
+  readonly group: GroupId;
   /** What every replica applies. It belongs to the log from here on. */
   readonly data: Uint8Array;
   /** Handed back with what applying the entry came to, or with why it was refused. */
@@ -18,7 +19,7 @@ export interface Proposal {
 
 /** A position in the log of one group. */
 export interface EntryPosition {
-  readonly group: number;
+  readonly group: GroupId;
   readonly term: number;
   readonly index: number;
 }
@@ -51,19 +52,19 @@ export interface StagedGroup {
 /** What the log drives. */
 export interface ReplicatedStateMachine {
   /** Where a group stood when the storage was opened; undefined: nothing of it is there. */
-  position(group: number): GroupPosition | undefined;
+  position(group: GroupId): GroupPosition | undefined;
   /** Applies a committed entry. What it returns is handed to {@link ReplicatedStateMachine.onApplied}, on the node that proposed it. */
   apply(entry: EntryPosition, data: Uint8Array): unknown;
   /** Everything of a group up to there is applied, entries that are the log's own included. */
-  advance(group: number, position: GroupPosition & { readonly config: GroupConfig }): void;
+  advance(group: GroupId, position: GroupPosition & { readonly config: GroupConfig }): void;
   /** The group as applied now; a group of which nothing was applied is at the given position. */
-  snapshot(group: number, position: GroupPosition & { readonly config: GroupConfig }): GroupSnapshot;
+  snapshot(group: GroupId, position: GroupPosition & { readonly config: GroupConfig }): GroupSnapshot;
   /** About how large that would be. */
-  snapshotBytes(group: number): number;
+  snapshotBytes(group: GroupId): number;
   /** Receives a snapshot of another node, without touching the group. */
-  stage(group: number, chunks: AsyncIterable<Uint8Array>): Promise<StagedGroup>;
+  stage(group: GroupId, chunks: AsyncIterable<Uint8Array>): Promise<StagedGroup>;
   /** Up to where a group is durable: the log may drop what is before. */
-  durableIndex(group: number): number;
+  durableIndex(group: GroupId): number;
   /** An entry this node proposed was applied here. */
   onApplied(context: unknown, result: unknown): void;
   /** An entry this node proposed was not applied; the error says whether it may still be. */
@@ -73,9 +74,9 @@ export interface ReplicatedStateMachine {
 /** The state machine of all data groups, which also receives the log's status changes. */
 export interface StoreStateMachine extends ReplicatedStateMachine {
   /** Groups of which something is there, ascending. */
-  activeGroups(): Iterable<number>;
+  activeGroups(): Iterable<GroupId>;
   /** Nothing of the group is needed here any more: lets go of all of it, durably. */
-  drop(group: number): Promise<void>;
+  drop(group: GroupId): Promise<void>;
   /** {@link ReplicatedLog.refusal} has come, or gone. */
   onRefusalChanged(): void;
   /** The log may accept writes that it had held back, or no entry that this node proposed is on its way any more. */
@@ -133,9 +134,9 @@ export interface ReplicatedLog {
    * Bytes that a group may add to a turn that already has `packedBytes`; the last request may exceed them. At 0 its
    * writes wait until {@link StoreStateMachine.onCapacity} is called. Time entries are exempt.
    */
-  allowance(group: number, packedBytes: number): number;
+  allowance(group: GroupId, packedBytes: number): number;
   /** Bytes per second to which pacing limits the group, together with other groups; Infinity: it is not paced. */
-  pacedRate(group: number): number;
+  pacedRate(group: GroupId): number;
   /** True while an entry that this node proposed is on its way. */
   readonly busy: boolean;
   /** Proposes one turn. Never throws: a failure comes as `refused` for each entry. */
@@ -144,35 +145,35 @@ export interface ReplicatedLog {
    * Undefined: this node knows who leads the group. Else resolves when it does, or has waited long enough to say that
    * nobody does. Makes the group's replica, if this node is to have one.
    */
-  awaitLeader(group: number): Promise<void> | undefined;
+  awaitLeader(group: GroupId): Promise<void> | undefined;
   /** The term in which this node leads the group; undefined: it does not. */
-  leaderTerm(group: number): number | undefined;
+  leaderTerm(group: GroupId): number | undefined;
   /** Whether nobody else could lead the group: what this node holds to needs nobody's consent, and no entry. */
-  isSoleVoter(group: number): boolean;
+  isSoleVoter(group: GroupId): boolean;
   /** Whether this node led the group when it last looked: for those who ask of all groups, and then make sure of the few. */
-  mayLead(group: number): boolean;
+  mayLead(group: GroupId): boolean;
   /** Whether this node never had a replica of the group, nor is about to: it has promised nothing, and voted for nobody. */
-  isBlank(group: number): boolean;
+  isBlank(group: GroupId): boolean;
   /** Why this node cannot serve the group: who leads it, or that nobody does. */
-  notLeader(group: number): NodeError;
+  notLeader(group: GroupId): NodeError;
   /**
    * Calls `read`, and returns what it returned if that is linearizable without asking anyone. Undefined if not, whether it
    * was called or not: {@link ReplicatedLog.readBarrier} then.
    */
-  leaseRead<T>(group: number, read: () => T): { readonly value: T } | undefined;
+  leaseRead<T>(group: GroupId, read: () => T): { readonly value: T } | undefined;
   /**
    * For reads of many groups. What it returns tells of a group whether applied state holds, without asking anyone, everything that was
    * acknowledged before this call; if not: {@link ReplicatedLog.readBarrier}.
    */
-  leases(): (group: number) => boolean;
+  leases(): (group: GroupId) => boolean;
   /** How old applied state can be: it holds everything that was acknowledged so many milliseconds ago. Infinity: nobody knows. */
-  stalenessMs(group: number): number;
+  stalenessMs(group: GroupId): number;
   /** Resolves when applied state holds everything that was acknowledged before the call. @throws NodeError */
-  readBarrier(group: number): Promise<void>;
+  readBarrier(group: GroupId): Promise<void>;
   /** Replicas that this node has, whether they are at work or not. */
-  localReplicas(): Iterable<{ readonly group: number; readonly replicaId: number }>;
+  localReplicas(): Iterable<{ readonly group: GroupId; readonly replicaId: number }>;
   /** Ends this node's replica of a group for good, which has no part in it any more, and lets go of its state. @throws NodeError */
-  retire(group: number): Promise<void>;
+  retire(group: GroupId): Promise<void>;
   /** Why writes are refused at the moment; undefined when they are not. */
   readonly refusal: NodeError | undefined;
   /** The tables beside the log have no space: gives up what is put aside for that. */

@@ -1,6 +1,7 @@
 // The driven port to the state of all shards of a store: an ordered map per group, with versions, expiry and marks.
 // It has no log of its own: the replicated log is (docs/decisions.md). Writes are staged and then committed
 // together; what is committed is in memory, and becomes durable with the next flush, together with the marks.
+import type { GroupId } from '../domain/cluster/groups.js';
 
 /** A stored key. */
 export interface StoredValue {
@@ -22,7 +23,7 @@ export interface StorageCursor {
    * without a key on its first (reverse: its last). The keys end before `before`, which is not among them, until the next seek.
    * Keys that were given must not be changed while the cursor is open.
    */
-  seek(group: number, key: Uint8Array | undefined, before?: Uint8Array): void;
+  seek(group: GroupId, key: Uint8Array | undefined, before?: Uint8Array): void;
   /** Moves on. */
   next(): void;
   /** True if the last move has not come to its key yet, for all that is deleted on the way: `resume` goes on with it. */
@@ -44,11 +45,11 @@ export interface StorageCursor {
 /** What the store owes its storage, given when it is opened. */
 export interface StorageHooks {
   /** The applied time of a group's shard: what expired by then is hidden. */
-  groupTimeMs(group: number): number;
+  groupTimeMs(group: GroupId): number;
   /** The applied times that are durable, for compaction to drop what expired by then. Indexed by group. */
   durableGroupTimesMs(): Float64Array;
   /** The marks of all groups that changed since the last call, describing exactly what is committed now. */
-  collectAppliedStates(seal: number): Iterable<readonly [group: number, mark: Uint8Array]>;
+  collectAppliedStates(seal: number): Iterable<readonly [group: GroupId, mark: Uint8Array]>;
   /** All marks collected for seals up to `seal` are durable, with everything they describe. */
   onDurable(seal: number): void;
 }
@@ -70,13 +71,13 @@ export interface ReceivedGroup {
 }
 
 /** Whether a group's time has reached `timeMs`. */
-export type HasReached = (group: number, timeMs: number) => boolean;
+export type HasReached = (group: GroupId, timeMs: number) => boolean;
 
 /** When the bytes of a table expire, estimated from a sample. */
 export interface ExpiringTable {
   /** The table's keys belong to groups in this range, both ends included. */
-  readonly firstGroup: number;
-  readonly lastGroup: number;
+  readonly firstGroup: GroupId;
+  readonly lastGroup: GroupId;
   readonly fileBytes: number;
   /** Ascending. About `bytesPerExpiry` bytes of the table expire at each of these times. */
   readonly expiriesMs: readonly number[];
@@ -96,13 +97,13 @@ export interface StorageStats {
 /** The state of a store. */
 export interface Storage {
   /** Durable marks found when the storage was opened. */
-  appliedStates(): ReadonlyMap<number, Uint8Array>;
+  appliedStates(): ReadonlyMap<GroupId, Uint8Array>;
   /** The applied value of a key; undefined if there is none or it has expired by its shard's applied time. */
-  get(group: number, key: Uint8Array): StoredValue | undefined;
+  get(group: GroupId, key: Uint8Array): StoredValue | undefined;
   /** Stages a put. Arguments are copied. */
-  stagePut(group: number, key: Uint8Array, value: Uint8Array, term: number, index: number, expiresAtMs: number): void;
+  stagePut(group: GroupId, key: Uint8Array, value: Uint8Array, term: number, index: number, expiresAtMs: number): void;
   /** Stages a delete. */
-  stageDelete(group: number, key: Uint8Array): void;
+  stageDelete(group: GroupId, key: Uint8Array): void;
   /** Applies what is staged, atomically. */
   commit(): void;
   /** True while committing more would outrun flushing and compaction. */
@@ -118,13 +119,13 @@ export interface Storage {
    * Copies a group as it is committed now; reading it may come later.
    * @param inParts whether all nodes know copies whose tables come in parts
    */
-  exportGroup(group: number, inParts: boolean): GroupExport;
+  exportGroup(group: GroupId, inParts: boolean): GroupExport;
   /** About how large such a copy is. */
-  groupBytes(group: number): number;
+  groupBytes(group: GroupId): number;
   /** Receives what {@link GroupExport.read} of another node gave, without touching the group. @throws if the chunks end too early */
-  receiveGroup(group: number, chunks: AsyncIterable<Uint8Array>): Promise<ReceivedGroup>;
+  receiveGroup(group: GroupId, chunks: AsyncIterable<Uint8Array>): Promise<ReceivedGroup>;
   /** Removes all keys of a group, and its mark: durably, and as one. */
-  dropGroup(group: number): Promise<void>;
+  dropGroup(group: GroupId): Promise<void>;
   /** Makes everything committed durable, marks included, and resolves after `onDurable`. */
   flush(): Promise<void>;
   /** The tables in which at least one key has expired. Reads a few blocks of each, the first time only. */

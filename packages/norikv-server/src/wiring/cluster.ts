@@ -19,7 +19,7 @@ import { MetaGroup } from '../core/meta/meta-group.js';
 import { MetaReconciler } from '../core/meta/meta-reconciler.js';
 import { MetaPlacement } from '../core/placement/meta-placement.js';
 import { PlacementReconciler } from '../core/placement/placement-reconciler.js';
-import { groupIndexOf, META_GROUP, SHARD_COUNT } from '../domain/cluster/groups.js';
+import { asGroupId, META_GROUP, SHARD_COUNT } from '../domain/cluster/groups.js';
 import { incarnationOf, nextStart } from '../domain/cluster/incarnation.js';
 import type { MetaResult, MetaState } from '../domain/cluster/meta-state.js';
 import { encodeDescriptor } from '../domain/cluster/node-descriptor.js';
@@ -478,9 +478,10 @@ export class ClusterRuntime {
 }
 
 /** Of how many shards a node has a replica. */
-const shardsOn = ({ groups, groupOfShard }: MetaState, nodeId: string): number =>
-  groupOfShard.filter((group) => groups[groupIndexOf(group)]!.replicas.some((replica) => replica.nodeId === nodeId))
-    .length;
+const shardsOn = (state: MetaState, nodeId: string): number =>
+  state.groupOfShard.filter((group) =>
+    state.descriptorOf(asGroupId(group))!.replicas.some((replica) => replica.nodeId === nodeId),
+  ).length;
 
 const notTaken = ({ code, why }: MetaResult & { readonly ok: false }): StartupError =>
   new StartupError(code === 'NODE_REMOVED' ? code : code === 'TOO_OLD' ? 'PROTOCOL_MISMATCH' : 'NODE_ID_KNOWN', why);

@@ -13,7 +13,7 @@ import { KvService } from '../../src/core/service/kv-service.js';
 import { Router } from '../../src/core/service/router.js';
 import type { Store } from '../../src/core/store/store.js';
 import { FEATURE_LEVEL } from '../../src/domain/cluster/features.js';
-import { evenRanges, SHARD_COUNT } from '../../src/domain/cluster/groups.js';
+import { evenRanges, type GroupId, SHARD_COUNT } from '../../src/domain/cluster/groups.js';
 import type { Version } from '../../src/domain/kv/version.js';
 import type { NodeError } from '../../src/domain/node-error.js';
 import type { GroupPeers } from '../../src/ports/group-peers.js';
@@ -63,7 +63,7 @@ export interface FixtureOptions extends Partial<StoreSettings> {
   readonly time?: StoreEnvironment['time'];
   readonly meter?: StoreEnvironment['meter'];
   /** The replica that the node has of a group. Default: 1 */
-  readonly replicaIdOf?: (group: number) => number;
+  readonly replicaIdOf?: (group: GroupId) => number;
   /** The way to other nodes. Only with `replicaIdOf`. */
   readonly transport?: PeerTransport;
   /** Replicas of each group on nodes that are not there. Only with `replicaIdOf`. Default: none */
@@ -72,7 +72,7 @@ export interface FixtureOptions extends Partial<StoreSettings> {
 
 /** A cluster of which one node is there, whose replicas have been others before. */
 const clusterOf = (
-  replicaIdOf: (group: number) => number,
+  replicaIdOf: (group: GroupId) => number,
   transport = noPeers('n1'),
   absent: readonly number[] = [],
 ): StoreCluster => {

@@ -5,6 +5,7 @@ import { noopMeter } from 'nori-observe';
 import { MemoryNodeNetwork, type PeerTransport } from 'nori-raft';
 import { VirtualClock } from 'nori-testkit';
 import { FEATURE_LEVEL } from '../../src/domain/cluster/features.js';
+import type { GroupId } from '../../src/domain/cluster/groups.js';
 import type { NodeError } from '../../src/domain/node-error.js';
 import { silentLogger } from '../../src/ports/logger.js';
 import type { Placement } from '../../src/ports/placement.js';
@@ -23,14 +24,14 @@ export class StoreCluster {
   /** Bytes per second of entries and snapshots that reach a node from each other node. Default: no limit. */
   readonly bandwidths = new Map<string, number>();
   readonly #nodes = new Map<string, OpenedStore>();
-  readonly #hostsOf: (group: number) => readonly string[];
+  readonly #hostsOf: (group: GroupId) => readonly string[];
   readonly #voterCount: number;
 
   /**
    * @param hostsOf the nodes of a group; the first leads it
    * @param voterCount how many of them begin as voters; the others begin as learners
    */
-  constructor(hostsOf: (group: number) => readonly string[], voterCount = Number.POSITIVE_INFINITY) {
+  constructor(hostsOf: (group: GroupId) => readonly string[], voterCount = Number.POSITIVE_INFINITY) {
     this.#voterCount = voterCount;
     this.#hostsOf = hostsOf;
   }
@@ -114,7 +115,7 @@ export class StoreCluster {
   }
 
   /** Writes to a group on the node that should lead it. */
-  put(group: number, value: Uint8Array, deadlineMs = Number.POSITIVE_INFINITY): TrackedWrite {
+  put(group: GroupId, value: Uint8Array, deadlineMs = Number.POSITIVE_INFINITY): TrackedWrite {
     const write: TrackedWrite = { outcome: 'pending' };
     const key = Uint8Array.of(1);
     this.node(this.#hostsOf(group)[0]!).store.write(group, {

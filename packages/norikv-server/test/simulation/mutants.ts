@@ -78,8 +78,8 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     'After a restart a replica applies all that its log still has, onto newer tables.',
     patch(
       'core/store/store',
-      'position(group: number): GroupPosition | undefined {\n    return this.#groups[group];',
-      'position(group: number): GroupPosition | undefined {\n    return this.#groups[-1 - group];',
+      'position(group: GroupId): GroupPosition | undefined {\n    return this.#groups[group];',
+      'position(group: GroupId): GroupPosition | undefined {\n    return this.#groups[-1 - group];',
     ),
   ),
   mutant(

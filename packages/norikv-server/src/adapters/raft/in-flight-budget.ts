@@ -2,7 +2,7 @@
 //
 // Groups draw on a shared pool. When the pool is used up, each group may still have an even share of it in flight, so
 // groups that have lost their quorum hold back only their own writes. A step-down releases their bytes.
-import { GROUP_COUNT_MAX } from '../../domain/cluster/groups.js';
+import { GROUP_COUNT_MAX, type GroupId } from '../../domain/cluster/groups.js';
 
 /** Below what nori-raft lets one group have uncommitted. */
 const POOL_BYTES = 8 * 1024 * 1024;
@@ -22,29 +22,29 @@ export class InFlightBudget {
   }
 
   /** Bytes that a group may propose now, after `packedBytes` of other groups. Not positive: none. */
-  allowance(group: number, packedBytes: number): number {
+  allowance(group: GroupId, packedBytes: number): number {
     const own = this.#bytesOf[group]!;
     const share = POOL_BYTES / (own > 0 ? this.#groups : this.#groups + 1);
     return Math.max(POOL_BYTES - this.#bytes - packedBytes, share - own);
   }
 
   /** @returns the epoch to pass to {@link InFlightBudget.release} */
-  acquire(group: number, bytes: number): number {
+  acquire(group: GroupId, bytes: number): number {
     this.#change(group, bytes);
     return this.#epochs[group]!;
   }
 
-  release(group: number, bytes: number, epoch: number): void {
+  release(group: GroupId, bytes: number, epoch: number): void {
     if (epoch === this.#epochs[group]) this.#change(group, -bytes);
   }
 
   /** This node no longer leads the group. Its proposals wait for their outcome outside the budget. */
-  releaseGroup(group: number): void {
+  releaseGroup(group: GroupId): void {
     this.#epochs[group]!++;
     this.#change(group, -this.#bytesOf[group]!);
   }
 
-  #change(group: number, bytes: number): void {
+  #change(group: GroupId, bytes: number): void {
     const before = this.#bytesOf[group]!;
     this.#bytesOf[group] = before + bytes;
     this.#bytes += bytes;

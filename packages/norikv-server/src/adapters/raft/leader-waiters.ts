@@ -1,5 +1,6 @@
 // Calls that wait until somebody leads a group, or for so long that nobody will.
 import type { Clock, TimerHandle } from 'nori-io';
+import type { GroupId } from '../../domain/cluster/groups.js';
 
 /** Two elections: whoever can be elected has been by then. */
 const TIMEOUT_MS = 4_000;
@@ -12,14 +13,14 @@ interface Waiting {
 
 export class LeaderWaiters {
   readonly #clock: Clock;
-  readonly #waiting = new Map<number, Waiting>();
+  readonly #waiting = new Map<GroupId, Waiting>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
   /** Resolves when the group is settled, or patience has run out; the same promise for all who wait. */
-  wait(group: number): Promise<void> {
+  wait(group: GroupId): Promise<void> {
     const waiting = this.#waiting.get(group);
     if (waiting !== undefined) return waiting.promise;
     let resolve!: () => void;
@@ -31,7 +32,7 @@ export class LeaderWaiters {
     return promise;
   }
 
-  settle(group: number): void {
+  settle(group: GroupId): void {
     const waiting = this.#waiting.get(group);
     if (waiting === undefined) return;
     this.#waiting.delete(group);

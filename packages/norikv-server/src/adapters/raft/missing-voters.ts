@@ -3,7 +3,7 @@
 // The cluster view lists a replica from the moment it is assigned. Only the group knows that it does not vote yet, and
 // that the group therefore cannot lose a node.
 import type { RaftGroup } from 'nori-raft';
-import { META_GROUP, REPLICATION_FACTOR } from '../../domain/cluster/groups.js';
+import { asGroupId, META_GROUP, REPLICATION_FACTOR } from '../../domain/cluster/groups.js';
 import type { Placement } from '../../ports/placement.js';
 
 export class MissingVoters {
@@ -15,7 +15,7 @@ export class MissingVoters {
     const counts = new Map<string, number>();
     for (const group of groups) {
       if (group.role !== 'leader' || group.groupId === META_GROUP || this.#complete.has(group)) continue;
-      const peers = placement.replicaOf(group.groupId)?.peers;
+      const peers = placement.replicaOf(asGroupId(group.groupId))?.peers;
       if (peers === undefined || peers.size < REPLICATION_FACTOR) continue;
       const { voters } = group.status().config;
       if (voters.length >= REPLICATION_FACTOR) this.#complete.add(group);

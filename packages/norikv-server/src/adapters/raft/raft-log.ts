@@ -6,7 +6,7 @@ import type { Clock, TimerHandle } from 'nori-io';
 import type { Counter, Meter } from 'nori-observe';
 import { MultiRaft, type PeerTransport, type ProposalOutcome, type RaftEvent, type RaftGroup } from 'nori-raft';
 import { votersOnly } from '../../domain/cluster/group-config.js';
-import { GROUP_COUNT_MAX, META_GROUP } from '../../domain/cluster/groups.js';
+import { asGroupId, GROUP_COUNT_MAX, type GroupId, META_GROUP } from '../../domain/cluster/groups.js';
 import { NodeError } from '../../domain/node-error.js';
 import { dataOutdated } from '../../domain/startup-error.js';
 import type { Logger } from '../../ports/logger.js';
@@ -67,14 +67,14 @@ export class RaftLog implements ReplicatedLog {
   readonly failed: Promise<Error>;
   readonly #deps: RaftLogDependencies;
   readonly #leaderWaiters: LeaderWaiters;
-  readonly #creating = new Map<number, Promise<void>>();
+  readonly #creating = new Map<GroupId, Promise<void>>();
   /** Replicas that are being ended for good. */
-  readonly #retiring = new Map<number, Promise<void>>();
+  readonly #retiring = new Map<GroupId, Promise<void>>();
   /** By group: 1 if this node leads it. Looking into a thousand groups takes a millisecond. */
   readonly #led = new Uint8Array(GROUP_COUNT_MAX);
   /** Groups of which this node has, or had, a replica; those that were removed included. */
-  readonly #touched = new Set<number>();
-  readonly #controls = new Map<number, RaftGroupControl>();
+  readonly #touched = new Set<GroupId>();
+  readonly #controls = new Map<GroupId, RaftGroupControl>();
   readonly #leaseReads: Counter;
   readonly #quorumReads: Counter;
   readonly #dataSnapshots: Counter;
@@ -118,9 +118,9 @@ export class RaftLog implements ReplicatedLog {
     this.#deps.storage.onRefusal = () => this.#refusalChanged();
     const { nodeId, clock, storage, transport, random, keepLogMs = 0 } = this.#deps;
     // A replica was ended, and the node with it before its state was let go of. Others may ask for the next one as soon as they can.
-    const active = new Set(this.#store.activeGroups());
-    for (const { groupId, removed } of storage.storedGroups) {
-      if (removed && active.has(groupId)) await this.#store.drop(groupId);
+    const active = new Set(store.activeGroups());
+    for (const { group, removed } of branded(storage.storedGroups)) {
+      if (removed && active.has(group)) await store.drop(group);
     }
     this.#multi = await MultiRaft.open({
       nodeId,
@@ -134,7 +134,7 @@ export class RaftLog implements ReplicatedLog {
       keepLogMs,
       meter: this.#deps.meter,
       onEvent: (event) => this.#onEvent(event),
-      onUnknownGroup: (group) => void this.#openReplica(group)?.catch(() => {}),
+      onUnknownGroup: (group) => void this.#openReplica(asGroupId(group))?.catch(() => {}),
     });
     void this.#multi.failed.then((error) => this.#stop(error));
     this.#open = true;
@@ -142,13 +142,13 @@ export class RaftLog implements ReplicatedLog {
     if (!this.#isLeaderEligible) this.#multi.setLeaderEligible(false);
     const groups = new Set([...(this.#deps.meta === undefined ? [] : [META_GROUP]), ...store.activeGroups()]);
     for (const group of groups) this.#touched.add(group);
-    for (const { groupId } of storage.storedGroups) this.#touched.add(groupId);
-    for (const { groupId, removed } of storage.storedGroups) if (!removed) groups.add(groupId);
     let entriesReplayed = 0;
-    for (const { groupId, removed } of storage.storedGroups) {
+    for (const { group, removed } of branded(storage.storedGroups)) {
+      this.#touched.add(group);
       if (removed) continue;
-      const applied = this.machineOf(groupId).position(groupId)?.index ?? 0;
-      entriesReplayed += Math.max(0, storage.log(groupId).lastIndex() - applied);
+      groups.add(group);
+      const applied = this.machineOf(group).position(group)?.index ?? 0;
+      entriesReplayed += Math.max(0, storage.log(group).lastIndex() - applied);
     }
     await Promise.all([...groups].map((group) => this.#openReplica(group)));
     this.#scheduleSample();
@@ -158,7 +158,7 @@ export class RaftLog implements ReplicatedLog {
   }
 
   /** Waits until a group of which this node has the only replica leads and has applied what it had committed. */
-  async #awaitReplay(group: number): Promise<void> {
+  async #awaitReplay(group: GroupId): Promise<void> {
     for (;;) {
       await this.awaitLeader(group);
       try {
@@ -173,7 +173,7 @@ export class RaftLog implements ReplicatedLog {
   }
 
   /** Whether a group has the replica on this node and no other, as far as is applied. */
-  #isOnlyVoter(group: number): boolean {
+  #isOnlyVoter(group: GroupId): boolean {
     const replica = this.#multi.group(group);
     if (replica === undefined) return false;
     const { voters, votersOutgoing } = replica.status().config;
@@ -181,7 +181,7 @@ export class RaftLog implements ReplicatedLog {
   }
 
   /** Makes this node's replica of a group, or takes it up; undefined: it has none. */
-  #openReplica(group: number): Promise<void> | undefined {
+  #openReplica(group: GroupId): Promise<void> | undefined {
     const creating = this.#creating.get(group);
     if (creating !== undefined) return creating;
     // A new replica must not begin with the state of the old one while that is being let go of.
@@ -214,7 +214,7 @@ export class RaftLog implements ReplicatedLog {
     return this.#open && !this.#budget.isExhausted;
   }
 
-  allowance(group: number, packedBytes: number): number {
+  allowance(group: GroupId, packedBytes: number): number {
     // These writes are about to be refused, and their callers can go to the new leader at once.
     if (this.#led[group] === 0 && this.leaderTerm(group) === undefined) return Number.POSITIVE_INFINITY;
     const bytes = Math.min(this.#budget.allowance(group, packedBytes), this.#pacer.allowance(group, packedBytes));
@@ -223,7 +223,7 @@ export class RaftLog implements ReplicatedLog {
     return 0;
   }
 
-  pacedRate(group: number): number {
+  pacedRate(group: GroupId): number {
     return this.#pacer.rateOf(group);
   }
 
@@ -258,18 +258,18 @@ export class RaftLog implements ReplicatedLog {
   }
 
   /** Who is told what becomes of proposals. */
-  machineOf(group: number): ReplicatedStateMachine {
+  machineOf(group: GroupId): ReplicatedStateMachine {
     return group === META_GROUP ? (this.#deps.meta ?? this.#store) : this.#store;
   }
 
   /** A proposal of so many bytes is not under way any more. */
-  done(group: number, bytes: number, epoch: number): void {
+  done(group: GroupId, bytes: number, epoch: number): void {
     this.#budget.release(group, bytes, epoch);
     if (--this.#inFlight === 0) this.#store.onCapacity();
     else this.#wakeHeldWrites();
   }
 
-  awaitLeader(group: number): Promise<void> | undefined {
+  awaitLeader(group: GroupId): Promise<void> | undefined {
     const replica = this.#multi.group(group);
     if (replica !== undefined) return replica.leader !== 0 ? undefined : this.#leaderWaiters.wait(group);
     // A new group is made where it shall be led: there it has a leader at once.
@@ -278,21 +278,21 @@ export class RaftLog implements ReplicatedLog {
   }
 
   /** No replica was made here yet, and another node is the one that is to lead the group. */
-  #isLedElsewhere(group: number): boolean {
+  #isLedElsewhere(group: GroupId): boolean {
     if (this.#creating.has(group)) return false;
     const expected = this.#deps.placement.expectedLeader(group);
     return expected !== undefined && expected !== this.#deps.nodeId;
   }
 
   /** Who leads a group, as far as this node knows from the group itself. */
-  leaderOf(group: number): { readonly nodeId: string; readonly term: number } | undefined {
+  leaderOf(group: GroupId): { readonly nodeId: string; readonly term: number } | undefined {
     const replica = this.#multi.group(group);
     const nodeId = replica?.leaderNode;
     return replica === undefined || nodeId === undefined ? undefined : { nodeId, term: replica.term };
   }
 
   /** A group as such; undefined: it has no replica here, or none yet. */
-  control(group: number): RaftGroupControl | undefined {
+  control(group: GroupId): RaftGroupControl | undefined {
     const replica = this.#multi?.group(group);
     if (replica === undefined) return undefined;
     let control = this.#controls.get(group);
@@ -303,24 +303,24 @@ export class RaftLog implements ReplicatedLog {
     return control;
   }
 
-  leaderTerm(group: number): number | undefined {
+  leaderTerm(group: GroupId): number | undefined {
     const replica = this.#multi.group(group);
     return replica?.role === 'leader' ? replica.term : undefined;
   }
 
-  isSoleVoter(group: number): boolean {
+  isSoleVoter(group: GroupId): boolean {
     return this.#multi.group(group)?.role === 'leader' && this.#isOnlyVoter(group);
   }
 
-  mayLead(group: number): boolean {
+  mayLead(group: GroupId): boolean {
     return this.#led[group] === 1;
   }
 
-  isBlank(group: number): boolean {
+  isBlank(group: GroupId): boolean {
     return this.#open && !this.#touched.has(group);
   }
 
-  notLeader(group: number): NodeError {
+  notLeader(group: GroupId): NodeError {
     const replica = this.#multi.group(group);
     const nodeId = replica === undefined ? this.#deps.placement.expectedLeader(group) : replica.leaderNode;
     if (nodeId !== undefined && nodeId !== this.#deps.nodeId) {
@@ -336,17 +336,17 @@ export class RaftLog implements ReplicatedLog {
   }
 
   /** Why a call failed that began while this node led the group. */
-  deposed(group: number): NodeError {
+  deposed(group: GroupId): NodeError {
     return this.#multi.group(group)?.leader === 0 ? leaderChanging() : this.notLeader(group);
   }
 
-  leaseRead<T>(group: number, read: () => T): { readonly value: T } | undefined {
+  leaseRead<T>(group: GroupId, read: () => T): { readonly value: T } | undefined {
     const found = this.#multi.group(group)?.leaseRead(read);
     if (found !== undefined) this.#leaseReads.inc();
     return found;
   }
 
-  leases(): (group: number) => boolean {
+  leases(): (group: GroupId) => boolean {
     const hadLease = this.#multi.leases();
     return (group) => {
       if (!hadLease(group)) return false;
@@ -355,11 +355,11 @@ export class RaftLog implements ReplicatedLog {
     };
   }
 
-  stalenessMs(group: number): number {
+  stalenessMs(group: GroupId): number {
     return this.#multi.group(group)?.stalenessMs ?? Number.POSITIVE_INFINITY;
   }
 
-  async readBarrier(group: number): Promise<void> {
+  async readBarrier(group: GroupId): Promise<void> {
     const replica = this.#multi.group(group);
     if (replica === undefined) throw this.notLeader(group);
     try {
@@ -370,14 +370,14 @@ export class RaftLog implements ReplicatedLog {
     }
   }
 
-  *localReplicas(): Iterable<{ readonly group: number; readonly replicaId: number }> {
+  *localReplicas(): Iterable<{ readonly group: GroupId; readonly replicaId: number }> {
     if (!this.#open) return;
-    for (const { groupId, replicaId, removed } of this.#multi.storedGroups) {
-      if (!removed) yield { group: groupId, replicaId };
+    for (const { group, replicaId, removed } of branded(this.#multi.storedGroups)) {
+      if (!removed) yield { group, replicaId };
     }
   }
 
-  async retire(group: number): Promise<void> {
+  async retire(group: GroupId): Promise<void> {
     const retiring = this.#retire(group);
     const settled = retiring.catch(() => {});
     this.#retiring.set(group, settled);
@@ -385,7 +385,7 @@ export class RaftLog implements ReplicatedLog {
     await retiring;
   }
 
-  async #retire(group: number): Promise<void> {
+  async #retire(group: GroupId): Promise<void> {
     try {
       await this.#multi.removeGroup(group);
     } catch (error) {
@@ -413,12 +413,13 @@ export class RaftLog implements ReplicatedLog {
 
   #onEvent(event: RaftEvent): void {
     if (event.type === 'raft.role_changed') {
-      this.#led[event.groupId] = event.role === 'leader' ? 1 : 0;
+      const group = asGroupId(event.groupId);
+      this.#led[group] = event.role === 'leader' ? 1 : 0;
       if (event.role !== 'leader') {
-        this.#budget.releaseGroup(event.groupId);
+        this.#budget.releaseGroup(group);
         this.#wakeHeldWrites();
       }
-      if (event.leader !== 0) this.#leaderWaiters.settle(event.groupId);
+      if (event.leader !== 0) this.#leaderWaiters.settle(group);
       this.#deps.onLeadersChanged?.();
     } else if (event.type === 'raft.snapshot_installed') {
       (event.groupId === META_GROUP ? this.#metaSnapshots : this.#dataSnapshots).inc();
@@ -505,10 +506,16 @@ export class RaftLog implements ReplicatedLog {
   }
 }
 
+function* branded<T extends { readonly groupId: number }>(
+  stored: Iterable<T>,
+): Iterable<T & { readonly group: GroupId }> {
+  for (const each of stored) yield { ...each, group: asGroupId(each.groupId) };
+}
+
 /** One proposal on its way. */
 class InFlightProposal implements ProposalOutcome<unknown> {
   readonly #log: RaftLog;
-  readonly #group: number;
+  readonly #group: GroupId;
   readonly #context: unknown;
   readonly #bytes: number;
   readonly #epoch: number;
@@ -516,7 +523,7 @@ class InFlightProposal implements ProposalOutcome<unknown> {
 
   constructor(
     log: RaftLog,
-    group: number,
+    group: GroupId,
     context: unknown,
     bytes: number,
     epoch: number,

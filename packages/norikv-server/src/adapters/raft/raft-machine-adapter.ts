@@ -1,19 +1,20 @@
 // One group of the store, as nori-raft drives it: where it stands, applying its entries, how far it is durable.
 import type { Entry, Mark, SnapshotSource, StagedSnapshot, StateMachine } from 'nori-raft';
 import type { GroupConfig } from '../../domain/cluster/group-config.js';
+import type { GroupId } from '../../domain/cluster/groups.js';
 import type { ReplicatedStateMachine, StoreStateMachine } from '../../ports/replicated-log.js';
 
 /** What a new group's log begins with: an entry that holds its first configuration. */
 const BOOTSTRAP_POSITION = { term: 1, index: 1 };
 
 export class RaftMachineAdapter implements StateMachine<unknown> {
-  readonly #group: number;
+  readonly #group: GroupId;
   readonly #machine: ReplicatedStateMachine;
   readonly #store: StoreStateMachine;
   readonly #initialConfig: GroupConfig;
 
   /** @param first who replicated the group when it was made; nobody for a replica that joins later */
-  constructor(group: number, machine: ReplicatedStateMachine, store: StoreStateMachine, initialConfig: GroupConfig) {
+  constructor(group: GroupId, machine: ReplicatedStateMachine, store: StoreStateMachine, initialConfig: GroupConfig) {
     this.#store = store;
     this.#group = group;
     this.#machine = machine;

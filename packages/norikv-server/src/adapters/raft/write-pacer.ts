@@ -2,7 +2,7 @@
 // groups with a replica on that peer are paid. While no peer is paced, a proposal costs one addition.
 import type { Clock, TimerHandle } from 'nori-io';
 import type { Gauge, Meter } from 'nori-observe';
-import { GROUP_COUNT_MAX, META_GROUP } from '../../domain/cluster/groups.js';
+import { asGroupId, GROUP_COUNT_MAX, type GroupId, META_GROUP } from '../../domain/cluster/groups.js';
 import type { Logger } from '../../ports/logger.js';
 import type { PeerLag } from '../../ports/replicated-log.js';
 import { PeerPace } from './peer-pace.js';
@@ -46,7 +46,7 @@ export class WritePacer {
   /** Bytes proposed to each group since the last sample. */
   readonly #writtenBytes = new Float64Array(GROUP_COUNT_MAX);
   /** For each group with a replica on a paced peer, the accounts of those peers. */
-  readonly #pacedGroups = new Map<number, Account[]>();
+  readonly #pacedGroups = new Map<GroupId, Account[]>();
   readonly #pacedGauge: Gauge;
   readonly #abandonedGauge: Gauge;
   readonly #rateGauge: Gauge;
@@ -66,7 +66,7 @@ export class WritePacer {
   }
 
   /** Bytes that a group may propose now, after `packedBytes` of other groups. Not positive: wait for `onCredit`. */
-  allowance(group: number, packedBytes: number): number {
+  allowance(group: GroupId, packedBytes: number): number {
     let bytes = Number.POSITIVE_INFINITY;
     if (this.#pacedGroups.size === 0) return bytes;
     for (const account of this.#pacedGroups.get(group) ?? []) {
@@ -77,12 +77,12 @@ export class WritePacer {
   }
 
   /** Bytes per second; Infinity: the group is not paced. */
-  rateOf(group: number): number {
+  rateOf(group: GroupId): number {
     const accounts = this.#pacedGroups.size === 0 ? undefined : this.#pacedGroups.get(group);
     return accounts === undefined ? Number.POSITIVE_INFINITY : Math.min(...accounts.map(({ pace }) => pace.rate));
   }
 
-  spend(group: number, bytes: number): void {
+  spend(group: GroupId, bytes: number): void {
     this.#writtenBytes[group]! += bytes;
     if (this.#pacedGroups.size === 0) return;
     for (const account of this.#pacedGroups.get(group) ?? []) account.creditBytes -= bytes;
@@ -148,10 +148,10 @@ export class WritePacer {
       );
     }
     if (!isPaced) account.creditBytes = 0;
-    else for (const group of groups) this.#pace(group, account);
+    else for (const group of groups) this.#pace(asGroupId(group), account);
   }
 
-  #pace(group: number, account: Account): void {
+  #pace(group: GroupId, account: Account): void {
     if (group !== META_GROUP) this.#pacedGroups.set(group, [...(this.#pacedGroups.get(group) ?? []), account]);
   }
 

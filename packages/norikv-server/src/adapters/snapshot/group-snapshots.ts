@@ -2,6 +2,7 @@
 // there (docs/formats/group-snapshot.md).
 import { type Clock, type FileSystem, IoError } from 'nori-io';
 import { type IngestOptions, type Lsm, LsmError } from 'nori-lsm';
+import type { GroupId } from '../../domain/cluster/groups.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { GroupExport, ReceivedGroup } from '../../ports/storage.js';
 import { type Directories, IN_PARTS, SnapshotExport } from './snapshot-export.js';
@@ -36,16 +37,16 @@ export class GroupSnapshots implements Directories {
   }
 
   /** @param inParts whether the receiver knows copies whose tables come in parts */
-  export(group: number, inParts: boolean): GroupExport {
+  export(group: GroupId, inParts: boolean): GroupExport {
     return new SnapshotExport({ lsm: this.#lsm, fs: this.#fs, dirs: this, prefix: prefixOf(group) }, inParts);
   }
 
   /** About how large a copy would be. */
-  bytesOf(group: number): number {
+  bytesOf(group: GroupId): number {
     return this.#lsm.approximateSize({ prefix: prefixOf(group) });
   }
 
-  async receive(group: number, chunks: AsyncIterable<Uint8Array>): Promise<ReceivedGroup> {
+  async receive(group: GroupId, chunks: AsyncIterable<Uint8Array>): Promise<ReceivedGroup> {
     const dir = this.allocate();
     await this.#fs.mkdir(dir);
     try {
@@ -79,7 +80,7 @@ export class GroupSnapshots implements Directories {
   }
 
   /** Puts nothing in the place of a group. A mark without bytes stands for none. */
-  async drop(group: number): Promise<void> {
+  async drop(group: GroupId): Promise<void> {
     await this.#ingest([], { replace: { prefix: prefixOf(group) }, marks: [[group, new Uint8Array(0)]] });
   }
 
@@ -200,4 +201,4 @@ const noSpace = (why: string): NodeError =>
 
 const mib = (bytes: number): string => `${Math.ceil(bytes / 2 ** 20)} MiB`;
 
-const prefixOf = (group: number): Uint8Array => Uint8Array.of(group >>> 8, group & 0xff);
+const prefixOf = (group: GroupId): Uint8Array => Uint8Array.of(group >>> 8, group & 0xff);

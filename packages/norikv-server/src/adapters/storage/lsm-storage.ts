@@ -4,6 +4,7 @@
 import type { Clock, FileSystem } from 'nori-io';
 import { type Cursor, Lsm, LsmError, type TaskExecutor, WriteBatch } from 'nori-lsm';
 import type { Meter } from 'nori-observe';
+import { asGroupId, type GroupId } from '../../domain/cluster/groups.js';
 import { ByteReader } from '../../domain/codec/byte-reader.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
 import { NodeError } from '../../domain/node-error.js';
@@ -88,11 +89,13 @@ export class LsmStorage implements Storage {
     return new LsmStorage(lsm, snapshots, memtableExpiries);
   }
 
-  appliedStates(): ReadonlyMap<number, Uint8Array> {
-    return new Map([...this.#lsm.durableMarks()].filter(([, appliedState]) => appliedState.length > 0));
+  appliedStates(): ReadonlyMap<GroupId, Uint8Array> {
+    const states = new Map<GroupId, Uint8Array>();
+    for (const [group, state] of this.#lsm.durableMarks()) if (state.length > 0) states.set(asGroupId(group), state);
+    return states;
   }
 
-  get(group: number, key: Uint8Array): StoredValue | undefined {
+  get(group: GroupId, key: Uint8Array): StoredValue | undefined {
     const lookup = this.#lookup;
     const length = GROUP_BYTES + key.length;
     if (length > lookup.length) return undefined; // longer than any stored key
@@ -108,7 +111,7 @@ export class LsmStorage implements Storage {
     return found === undefined ? undefined : decodeStored(found.value, found.expiresAtMs);
   }
 
-  stagePut(group: number, key: Uint8Array, value: Uint8Array, term: number, index: number, expiresAtMs: number): void {
+  stagePut(group: GroupId, key: Uint8Array, value: Uint8Array, term: number, index: number, expiresAtMs: number): void {
     const to = this.#staging;
     const storedKey = this.#stageKey(group, key);
     const start = to.length;
@@ -120,11 +123,11 @@ export class LsmStorage implements Storage {
       this.#memtableExpiries.add(group, expiresAtMs, key.length + value.length + ENTRY_OVERHEAD_BYTES);
   }
 
-  stageDelete(group: number, key: Uint8Array): void {
+  stageDelete(group: GroupId, key: Uint8Array): void {
     this.#batch.delete(this.#stageKey(group, key));
   }
 
-  #stageKey(group: number, key: Uint8Array): Uint8Array {
+  #stageKey(group: GroupId, key: Uint8Array): Uint8Array {
     const to = this.#staging;
     // V8 copies faster between places that are alike within 8 bytes: a key's new value takes the place of the one before it.
     to.align();
@@ -169,19 +172,19 @@ export class LsmStorage implements Storage {
     return new GroupCursor(this.#lsm.cursor(options), reverse);
   }
 
-  exportGroup(group: number, inParts: boolean): GroupExport {
+  exportGroup(group: GroupId, inParts: boolean): GroupExport {
     return this.#snapshots.export(group, inParts);
   }
 
-  groupBytes(group: number): number {
+  groupBytes(group: GroupId): number {
     return this.#snapshots.bytesOf(group);
   }
 
-  receiveGroup(group: number, chunks: AsyncIterable<Uint8Array>): Promise<ReceivedGroup> {
+  receiveGroup(group: GroupId, chunks: AsyncIterable<Uint8Array>): Promise<ReceivedGroup> {
     return this.#snapshots.receive(group, chunks);
   }
 
-  dropGroup(group: number): Promise<void> {
+  dropGroup(group: GroupId): Promise<void> {
     return this.#snapshots.drop(group);
   }
 
@@ -262,7 +265,7 @@ class GroupCursor implements StorageCursor {
     this.#reverse = reverse;
   }
 
-  seek(group: number, key: Uint8Array | undefined, before?: Uint8Array): void {
+  seek(group: GroupId, key: Uint8Array | undefined, before?: Uint8Array): void {
     this.#key = undefined;
     // No user key is empty: the bare prefix of a group lies before its first key, and after the last one of the group before.
     const first = this.#reverse && key === undefined ? group + 1 : group;
@@ -321,7 +324,7 @@ class GroupCursor implements StorageCursor {
   }
 }
 
-const groupOfStored = (key: Uint8Array): number => (key[0]! << 8) | key[1]!;
+const groupOfStored = (key: Uint8Array): GroupId => asGroupId((key[0]! << 8) | key[1]!);
 
 const decodeStored = (stored: Uint8Array, expiresAtMs: number): StoredValue => {
   const reader = new ByteReader(stored);

@@ -1,3 +1,4 @@
+import type { GroupId } from '../../domain/cluster/groups.js';
 import type { HasReached } from '../../ports/storage.js';
 
 const SAMPLES_MAX = 128;
@@ -5,11 +6,11 @@ const FIRST_STRIDE_BYTES = 4096;
 
 /** Estimates how many bytes of the active memtable have expired, from one sample for every so many bytes with a TTL. */
 export class MemtableExpiries {
-  #samples: { readonly group: number; readonly expiresAtMs: number }[] = [];
+  #samples: { readonly group: GroupId; readonly expiresAtMs: number }[] = [];
   #strideBytes = FIRST_STRIDE_BYTES;
   #unsampledBytes = 0;
 
-  add(group: number, expiresAtMs: number, bytes: number): void {
+  add(group: GroupId, expiresAtMs: number, bytes: number): void {
     this.#unsampledBytes += bytes;
     while (this.#unsampledBytes >= this.#strideBytes) {
       this.#unsampledBytes -= this.#strideBytes;

@@ -1,7 +1,7 @@
 // The cluster as clients must know it, put together from what was agreed on (nodes, shards, replicas), what gossip says (who is there,
 // where) and what the groups say (who leads). Rebuilt at most once an interval, and only when somebody asks.
 import type { Clock, TimerHandle } from 'nori-io';
-import { groupIdAt, groupIndexOf, SHARD_COUNT } from '../../domain/cluster/groups.js';
+import { asGroupId, type GroupId, groupIdAt, groupIndexOf, SHARD_COUNT } from '../../domain/cluster/groups.js';
 import type { MetaState } from '../../domain/cluster/meta-state.js';
 import { hexToBytes } from '../../domain/codec/hex.js';
 import type { ClusterSnapshot } from '../../ports/kv.js';
@@ -20,7 +20,7 @@ export interface ClusterViewDependencies {
   readonly state: () => MetaState;
   readonly directory: ClusterDirectory;
   readonly placement: MetaPlacement;
-  readonly leaderOf: (group: number) => { readonly nodeId: string; readonly term: number } | undefined;
+  readonly leaderOf: (group: GroupId) => { readonly nodeId: string; readonly term: number } | undefined;
   /** The view is another one. */
   readonly onChange: () => void;
 }
@@ -109,7 +109,7 @@ export class ClusterViewBuilder {
       };
     });
     for (const group of state.groupOfShard) {
-      const { leader, term, replicas: own } = groups[groupIndexOf(group)]!;
+      const { leader, term, replicas: own } = groups[groupIndexOf(asGroupId(group))]!;
       shardLeaders.push(leader);
       shardTerms.push(term);
       replicaCounts.push(own.length);

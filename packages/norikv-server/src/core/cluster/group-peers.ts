@@ -1,6 +1,6 @@
 // The other nodes as those that have groups: by what the cluster has agreed on, and by who is there.
 
-import { groupIndexOf } from '../../domain/cluster/groups.js';
+import type { GroupId } from '../../domain/cluster/groups.js';
 import type { MetaState } from '../../domain/cluster/meta-state.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
@@ -29,12 +29,17 @@ export class ClusterGroupPeers implements GroupPeers {
     return (this.#deps.calls()?.reachable() ?? []).filter((nodeId) => nodes.has(nodeId));
   }
 
-  hostsOf(group: number): readonly string[] {
-    return this.#deps.state().groups[groupIndexOf(group)]?.replicas.map(({ nodeId }) => nodeId) ?? [];
+  hostsOf(group: GroupId): readonly string[] {
+    return (
+      this.#deps
+        .state()
+        .descriptorOf(group)
+        ?.replicas.map(({ nodeId }) => nodeId) ?? []
+    );
   }
 
-  initialHostsOf(group: number): readonly string[] {
-    const descriptor = this.#deps.state().groups[groupIndexOf(group)];
+  initialHostsOf(group: GroupId): readonly string[] {
+    const descriptor = this.#deps.state().descriptorOf(group);
     if (descriptor === undefined) return [];
     const { initialReplicas: initialMembers, replicas } = descriptor;
     return initialMembers.map((id) => replicas.find(({ replicaId }) => replicaId === id)?.nodeId ?? '');

@@ -4,6 +4,7 @@
 // While a forwarded request is slow, the watch probes its group with a lease read. The local replica either serves the
 // read or names the leader. A node without a replica sends the probe to one of the other replicas.
 import type { Clock } from 'nori-io';
+import type { GroupId } from '../../domain/cluster/groups.js';
 import type { LeaderHint } from '../../domain/node-error.js';
 import { decodeResults, encodeForwarded } from '../../domain/peer-calls/forwarded-operation.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
@@ -25,7 +26,7 @@ export interface WatchedRequest {
 
 /** The requests of one group that were sent to one node. */
 interface Route {
-  readonly group: number;
+  readonly group: GroupId;
   readonly target: string;
   /** Oldest first, each with the number of ticks that had passed when it was sent. */
   readonly requests: Map<WatchedRequest, number>;
@@ -57,14 +58,14 @@ export class FailoverWatch {
   }
 
   /** Watches a request that was sent to `target`. Returns the function that stops watching it. */
-  add(group: number, target: string, request: WatchedRequest): () => void {
+  add(group: GroupId, target: string, request: WatchedRequest): () => void {
     const name = `${group} ${target}`;
     const route = this.#routes.get(name) ?? this.#open(name, group, target);
     route.requests.set(request, route.ticks);
     return () => route.requests.delete(request);
   }
 
-  #open(name: string, group: number, target: string): Route {
+  #open(name: string, group: GroupId, target: string): Route {
     const route: Route = { group, target, requests: new Map(), ticks: 0 };
     this.#routes.set(name, route);
     const schedule = (): void => void this.#clock.setTimer(PROBE_INTERVAL_MS, tick, { unref: true });

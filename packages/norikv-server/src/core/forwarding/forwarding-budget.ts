@@ -3,6 +3,7 @@
 // A request is admitted while the usage of its group plus that of its target node is below what is still free. One
 // group therefore gets at most a third of the budget and one node at most half, and each leaves room for the next.
 import { mustAscend } from 'nori-observe/invariants';
+import type { GroupId } from '../../domain/cluster/groups.js';
 
 const REQUESTS_MAX = 3 * 16_384;
 const BYTES_MAX = 3 * 64 * 1024 * 1024;
@@ -36,11 +37,11 @@ const charge = (usage: Usage, requests: 1 | -1, bytes: number): void => {
 
 export class ForwardingBudget {
   readonly #total: Usage = { requests: 0, bytes: 0 };
-  readonly #groups = new Map<number, Usage>();
+  readonly #groups = new Map<GroupId, Usage>();
   readonly #nodes = new Map<string | undefined, Usage>();
 
   /** Returns undefined if there is no room for the request. */
-  reserve(group: number, nodeId: string | undefined, bytes: number): Reservation | undefined {
+  reserve(group: GroupId, nodeId: string | undefined, bytes: number): Reservation | undefined {
     const total = this.#total;
     const ofGroup = usageOf(this.#groups, group);
     let ofNode = usageOf(this.#nodes, nodeId);

@@ -9,6 +9,7 @@
 // The target never forwards the request again (passed-operations.ts).
 import type { Clock } from 'nori-io';
 import type { Counter } from 'nori-observe';
+import type { GroupId } from '../../domain/cluster/groups.js';
 import { asNodeError, type LeaderHint, NodeError } from '../../domain/node-error.js';
 import { decodeResults, type ForwardedResult } from '../../domain/peer-calls/forwarded-operation.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
@@ -28,7 +29,7 @@ const RESPONSE_SLACK_MS = 1_000;
 
 /** A get, a write or a scan, as the forwarder sees it. */
 export interface ForwardedRequest {
-  readonly group: number;
+  readonly group: GroupId;
   /** Any key of the group. */
   readonly key: Uint8Array;
   readonly bytes: number;

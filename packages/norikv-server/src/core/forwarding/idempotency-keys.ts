@@ -4,6 +4,7 @@
 // The node acts as a separate client of each group, so a write that is stuck in one group does not hold back the floor
 // in the others. A group's deduplication table gains one client for each forwarding process, and the writes in flight.
 import { LIMITS } from 'norikv-protocol';
+import type { GroupId } from '../../domain/cluster/groups.js';
 import { toHex } from '../../domain/codec/hex.js';
 import type { WriteIdentity } from '../../domain/kv/operation.js';
 
@@ -25,13 +26,13 @@ export interface AssignedKey {
 
 export class IdempotencyKeys {
   readonly #randomBytes: (length: number) => Uint8Array;
-  readonly #sessions = new Map<number, Session>();
+  readonly #sessions = new Map<GroupId, Session>();
 
   constructor(randomBytes: (length: number) => Uint8Array) {
     this.#randomBytes = randomBytes;
   }
 
-  assign(group: number): AssignedKey {
+  assign(group: GroupId): AssignedKey {
     const session = this.#sessions.get(group) ?? this.#openSession(group);
     const sequence = session.next++;
     session.open.add(sequence);
@@ -44,7 +45,7 @@ export class IdempotencyKeys {
     };
   }
 
-  #openSession(group: number): Session {
+  #openSession(group: GroupId): Session {
     const clientId = toHex(this.#randomBytes(LIMITS.clientIdBytes));
     const session: Session = { clientId, open: new Set(), floor: 1, next: 1 };
     this.#sessions.set(group, session);

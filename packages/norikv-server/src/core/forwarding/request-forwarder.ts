@@ -2,6 +2,7 @@
 // that belong to another leader to the forwarder (forwarding/forwarder.ts).
 import type { Clock } from 'nori-io';
 import type { Counter, Meter } from 'nori-observe';
+import type { GroupId } from '../../domain/cluster/groups.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { encodeForwarded, type ForwardedResult } from '../../domain/peer-calls/forwarded-operation.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
@@ -25,14 +26,14 @@ import { WriteAttempts } from './write-attempts.js';
 
 /** What forwarding needs besides the peers. */
 export interface ForwardingDependencies {
-  readonly groupOf: (key: Uint8Array) => number;
+  readonly groupOf: (key: Uint8Array) => GroupId;
   readonly randomBytes: (length: number) => Uint8Array;
 }
 
 interface Forwarding {
   readonly loop: ForwardingLoop;
   readonly keys: IdempotencyKeys;
-  readonly groupOf: (key: Uint8Array) => number;
+  readonly groupOf: (key: Uint8Array) => GroupId;
 }
 
 /** Hands the answers on, but for refusals that mean another node: of these, `refused` is told once all operations have had theirs. */
@@ -226,7 +227,7 @@ export class RequestForwarder implements KvNode {
 
   #forwardedScan(
     query: ScanQuery,
-    group: number,
+    group: GroupId,
     resolve: (page: ScanPage) => void,
     fail: (error: NodeError) => void,
   ): ForwardedRequest {

@@ -2,7 +2,7 @@
 // which is replaced after each change. The log is needed only behind what the file holds.
 import type { Clock } from 'nori-io';
 import { decodeGroupConfig, encodeGroupConfig, type GroupConfig } from '../../domain/cluster/group-config.js';
-import { META_GROUP } from '../../domain/cluster/groups.js';
+import { type GroupId, META_GROUP } from '../../domain/cluster/groups.js';
 import { decodeMetaCommand, encodeMetaCommand, type MetaCommand } from '../../domain/cluster/meta-command.js';
 import { type MetaResult, MetaState } from '../../domain/cluster/meta-state.js';
 import { ByteReader } from '../../domain/codec/byte-reader.js';
@@ -105,7 +105,7 @@ export class MetaGroup implements ReplicatedStateMachine {
     this.#notify();
   }
 
-  advance(_group: number, position: Place): void {
+  advance(_group: GroupId, position: Place): void {
     this.#position = { term: position.term, index: position.index, config: position.config };
     this.#save();
   }
@@ -126,7 +126,7 @@ export class MetaGroup implements ReplicatedStateMachine {
     return this.#savedIndex;
   }
 
-  snapshot(_group: number, position: Place): GroupSnapshot {
+  snapshot(_group: GroupId, position: Place): GroupSnapshot {
     const { term, index, config } = position;
     const bytes = this.#encode(position);
     return {
@@ -140,7 +140,7 @@ export class MetaGroup implements ReplicatedStateMachine {
     };
   }
 
-  async stage(_group: number, chunks: AsyncIterable<Uint8Array>): Promise<StagedGroup> {
+  async stage(_group: GroupId, chunks: AsyncIterable<Uint8Array>): Promise<StagedGroup> {
     const deps: Uint8Array[] = [];
     let length = 0;
     for await (const chunk of chunks) {

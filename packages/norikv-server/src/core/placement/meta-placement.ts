@@ -1,7 +1,7 @@
 // Placement as the cluster has agreed on it: the replicas of shards from the state of the meta group, those of the meta group itself
 // from who founded the cluster, and later from who belongs to it.
 
-import { META_GROUP } from '../../domain/cluster/groups.js';
+import { type GroupId, META_GROUP } from '../../domain/cluster/groups.js';
 import type { GroupDescriptor, MetaState } from '../../domain/cluster/meta-state.js';
 import type { Placement, ReplicaDescriptor } from '../../ports/placement.js';
 import type { ClusterDirectory } from '../cluster/cluster-directory.js';
@@ -23,10 +23,10 @@ export class MetaPlacement implements Placement {
     this.#initialMembers = initialMembers;
   }
 
-  replicaOf(group: number): ReplicaDescriptor | undefined {
+  replicaOf(group: GroupId): ReplicaDescriptor | undefined {
     if (group === META_GROUP)
       return this.#initialMembers === undefined ? this.#metaOfJoined() : this.#metaOfInitialMember();
-    const descriptor = this.#state().groups[group - 1];
+    const descriptor = this.#state().descriptorOf(group);
     const own = descriptor?.replicas.find(({ nodeId }) => nodeId === this.#nodeId);
     if (descriptor === undefined || own === undefined) return undefined;
     return {
@@ -67,8 +67,8 @@ export class MetaPlacement implements Placement {
     return [...this.#state().nodes.values()].map(({ number, id }) => [number, id]);
   }
 
-  expectedLeader(group: number): string | undefined {
-    return group === META_GROUP ? undefined : this.expectedLeaderOf(this.#state().groups[group - 1]);
+  expectedLeader(group: GroupId): string | undefined {
+    return group === META_GROUP ? undefined : this.expectedLeaderOf(this.#state().descriptorOf(group));
   }
 
   /**

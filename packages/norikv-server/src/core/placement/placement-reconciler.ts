@@ -1,7 +1,7 @@
 // Sees to it that shards are where they should be (../../domain/cluster/placement-plan.ts). The leader of the meta group decides on changes; each node
 // carries out what concerns the shards that it leads, tells its groups who is where, and ends replicas that have no part any more.
 import type { GroupConfig } from '../../domain/cluster/group-config.js';
-import { groupIdAt, META_GROUP, REPLICATION_FACTOR } from '../../domain/cluster/groups.js';
+import { type GroupId, groupIndexOf, META_GROUP, REPLICATION_FACTOR } from '../../domain/cluster/groups.js';
 import type { GroupDescriptor, GroupReplica, MetaState } from '../../domain/cluster/meta-state.js';
 import { type NodeStanding, planChanges, replicaLoads, surplusOf } from '../../domain/cluster/placement-plan.js';
 import { asNodeError } from '../../domain/node-error.js';
@@ -28,7 +28,7 @@ const STEPS_MAX = 100;
 
 /** The log, and its groups as such. */
 export interface PlacedLog extends ReplicatedLog {
-  control(group: number): GroupControl | undefined;
+  control(group: GroupId): GroupControl | undefined;
   peerLag?(): readonly PeerLag[];
 }
 
@@ -54,7 +54,7 @@ export class PlacementReconciler extends PeriodicTask {
   /** Shards as they were when all of their replicas voted, by number: they need not be looked at again. */
   readonly #whole: (GroupDescriptor | undefined)[] = [];
   /** Shards that are being changed. */
-  readonly #changing = new Set<number>();
+  readonly #changing = new Set<GroupId>();
   /** How many replicas nodes have, as of an epoch: asked for at every step of every shard that changes. */
   #loads: { readonly epoch: number; readonly byNode: ReadonlyMap<string, number> } | undefined;
   /** With things as this says there was nothing to do. */
@@ -115,87 +115,90 @@ export class PlacementReconciler extends PeriodicTask {
   }
 
   /** Where replicas are, and which one is to lead. */
-  #configureGroups({ groups }: MetaState): void {
-    for (const [number, shard] of groups.entries()) {
-      if (this.#configured[number] === shard) continue;
-      const control = this.#deps.log.control(groupIdAt(number));
+  #configureGroups(state: MetaState): void {
+    for (const group of state.groupIds()) {
+      const descriptor = state.descriptorOf(group)!;
+      if (this.#configured[group] === descriptor) continue;
+      const control = this.#deps.log.control(group);
       // It is told when it is made; until then there is nobody to tell.
       if (control === undefined) continue;
-      this.#configured[number] = shard;
-      for (const { replicaId, nodeId } of shard.replicas) control.setPeer(replicaId, nodeId);
+      this.#configured[group] = descriptor;
+      for (const { replicaId, nodeId } of descriptor.replicas) control.setPeer(replicaId, nodeId);
       // Who is about to go must not be given what it has just handed over.
-      const surplus = this.#surplus(number);
-      control.prefer(shard.replicas.find(({ replicaId }) => replicaId !== surplus?.replicaId)!.replicaId);
+      const surplus = this.#surplus(group);
+      control.prefer(descriptor.replicas.find(({ replicaId }) => replicaId !== surplus?.replicaId)!.replicaId);
     }
   }
 
   /** Ends replicas of this node that the cluster has struck off. */
-  async #retire({ groups }: MetaState): Promise<void> {
+  async #retire(state: MetaState): Promise<void> {
     for (const { group, replicaId } of [...this.#deps.log.localReplicas()]) {
-      const shard = group === META_GROUP ? undefined : groups[group - 1];
+      const descriptor = state.descriptorOf(group);
       // One that is not known yet was given after this state.
-      if (shard === undefined || replicaId >= shard.nextReplicaId) continue;
-      if (shard.replicas.some((replica) => replica.replicaId === replicaId)) continue;
+      if (descriptor === undefined || replicaId >= descriptor.nextReplicaId) continue;
+      if (descriptor.replicas.some((replica) => replica.replicaId === replicaId)) continue;
       await this.#deps.log.retire(group);
-      this.#configured[group - 1] = undefined;
+      this.#configured[group] = undefined;
     }
   }
 
   /** Sets to work on shards that are not as they should be. @returns whether there are none */
-  #change({ groups }: MetaState): boolean {
+  #change(state: MetaState): boolean {
     let isSettled = true;
-    for (const number of groups.keys()) {
-      if (this.#surplus(number) === undefined && !this.#isIncomplete(number)) continue;
+    for (const group of state.groupIds()) {
+      if (this.#surplus(group) === undefined && !this.#isIncomplete(group)) continue;
       isSettled = false;
-      if (this.#changing.has(number) || this.#changing.size >= CONCURRENT_MOVES_MAX) continue;
-      this.#changing.add(number);
-      void this.#carryOut(number)
+      if (this.#changing.has(group) || this.#changing.size >= CONCURRENT_MOVES_MAX) continue;
+      this.#changing.add(group);
+      void this.#carryOut(group)
         .catch((error: unknown) => {
           const err = asNodeError(error);
-          this.#deps.logger.debug({ err, shard: number }, 'A shard could not get another node; trying again');
+          this.#deps.logger.debug({ err, group }, 'A shard could not get another node; trying again');
         })
-        .finally(() => this.#changing.delete(number));
+        .finally(() => this.#changing.delete(group));
     }
     return isSettled;
   }
 
   /** The replica of a shard that is to go; undefined: it has none too many. */
-  #surplus(number: number): GroupReplica | undefined {
+  #surplus(group: GroupId): GroupReplica | undefined {
     const state = this.#deps.state();
-    const shard = state.groups[number]!;
-    if (shard.replicas.length <= state.settings!.replicationFactor) return undefined;
+    const descriptor = state.descriptorOf(group)!;
+    if (descriptor.replicas.length <= state.settings!.replicationFactor) return undefined;
     if (this.#loads?.epoch !== state.epoch) this.#loads = { epoch: state.epoch, byNode: replicaLoads(state) };
-    return surplusOf(shard, this.#standingOf, this.#loads.byNode);
+    return surplusOf(descriptor, this.#standingOf, this.#loads.byNode);
   }
 
   /** Whether others than the replicas of a shard take part, or not all of them vote yet, as far as this node can tell, which has one of them. */
-  #isIncomplete(number: number): boolean {
-    const shard = this.#deps.state().groups[number]!;
-    if (this.#whole[number] === shard) return false;
-    const { replicas, initialReplicas: founders } = shard;
+  #isIncomplete(group: GroupId): boolean {
+    const descriptor = this.#deps.state().descriptorOf(group)!;
+    if (this.#whole[group] === descriptor) return false;
+    const { replicas, initialReplicas: founders } = descriptor;
     if (!replicas.some(({ nodeId }) => nodeId === this.#deps.directory.nodeId)) return false;
-    const config = this.#deps.log.control(groupIdAt(number))?.config;
+    const config = this.#deps.log.control(group)?.config;
     const voters = config?.voters ?? founders;
     if (replicas.some(({ replicaId }) => !voters.includes(replicaId))) return true;
-    if (config !== undefined && strayOf(shard, config) !== undefined) return true;
-    this.#whole[number] = shard;
+    if (config !== undefined && strayOf(descriptor, config) !== undefined) return true;
+    this.#whole[group] = descriptor;
     return false;
   }
 
   /** Goes on until the shard is as it should be, or this node has no say in it. */
-  async #carryOut(number: number): Promise<void> {
+  async #carryOut(group: GroupId): Promise<void> {
     const { log, placement, directory, clock, state } = this.#deps;
-    const group = groupIdAt(number);
     // Nobody has written to it: there is no leader yet that could change anything.
-    if (log.control(group) === undefined && placement.expectedLeaderOf(state().groups[number]) === directory.nodeId) {
+    if (
+      log.control(group) === undefined &&
+      placement.expectedLeaderOf(state().descriptorOf(group)) === directory.nodeId
+    ) {
       await log.awaitLeader(group);
     }
     for (let steps = 0; steps < STEPS_MAX && !this.isClosed; steps++) {
-      const surplus = this.#surplus(number);
+      const surplus = this.#surplus(group);
       const control = log.control(group);
-      if (control?.leads !== true || (surplus === undefined && !this.#isIncomplete(number))) return;
+      if (control?.leads !== true || (surplus === undefined && !this.#isIncomplete(group))) return;
       try {
-        await this.#step(number, surplus, control);
+        await this.#step(group, surplus, control);
       } catch (error) {
         // Mostly a change that has to wait for the one before.
         if (steps === STEPS_MAX - 1) throw error;
@@ -205,12 +208,12 @@ export class PlacementReconciler extends PeriodicTask {
   }
 
   /** @param surplus the replica that is to go; undefined: none, but not all vote yet */
-  async #step(number: number, surplus: GroupReplica | undefined, control: GroupControl): Promise<void> {
-    const shard = this.#deps.state().groups[number]!;
-    const { replicas } = shard;
+  async #step(group: GroupId, surplus: GroupReplica | undefined, control: GroupControl): Promise<void> {
+    const descriptor = this.#deps.state().descriptorOf(group)!;
+    const { replicas } = descriptor;
     const { voters, learners, votersOutgoing } = control.config;
     if (votersOutgoing.length > 0) return;
-    const stray = strayOf(shard, control.config);
+    const stray = strayOf(descriptor, control.config);
     if (stray !== undefined) return control.remove(stray);
     const isSurplus = ({ replicaId }: GroupReplica) => replicaId === surplus?.replicaId;
     const members = [...voters, ...learners];
@@ -218,7 +221,7 @@ export class PlacementReconciler extends PeriodicTask {
     const youngest = Math.max(...members);
     const outside = replicas.filter(({ replicaId }) => !members.includes(replicaId));
     const removed = outside.find((replica) => replica.replicaId < youngest || isSurplus(replica));
-    if (removed !== undefined) return this.#recordRemoval(number, removed.replicaId, control);
+    if (removed !== undefined) return this.#recordRemoval(group, removed.replicaId, control);
     if (outside.length > 0) {
       for (const { replicaId, nodeId } of outside) control.setPeer(replicaId, nodeId);
       return control.add(idsOf(outside), 'learner');
@@ -243,12 +246,15 @@ export class PlacementReconciler extends PeriodicTask {
   }
 
   /** The replica is in no configuration any more: its node may let go of it. */
-  async #recordRemoval(shard: number, replicaId: number, control: GroupControl): Promise<void> {
+  async #recordRemoval(group: GroupId, replicaId: number, control: GroupControl): Promise<void> {
     // Others may lead by now, and have taken it in again.
-    await this.#deps.log.readBarrier(groupIdAt(shard));
+    await this.#deps.log.readBarrier(group);
     const { voters, votersOutgoing, learners } = control.config;
     if ([...voters, ...votersOutgoing, ...learners].includes(replicaId)) return;
-    await this.#deps.client.propose({ type: 'remove-replica', groupIndex: shard, replicaId }, PROPOSE_TIMEOUT_MS);
+    await this.#deps.client.propose(
+      { type: 'remove-replica', groupIndex: groupIndexOf(group), replicaId },
+      PROPOSE_TIMEOUT_MS,
+    );
   }
 
   /** @returns whether there is nothing to be decided here */

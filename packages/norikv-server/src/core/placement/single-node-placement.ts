@@ -1,5 +1,5 @@
 // The placement of a cluster of one node: it has the only replica of every group.
-import { GROUP_COUNT_MAX } from '../../domain/cluster/groups.js';
+import { GROUP_COUNT_MAX, type GroupId } from '../../domain/cluster/groups.js';
 import type { Placement, ReplicaDescriptor } from '../../ports/placement.js';
 
 export class SingleNodePlacement implements Placement {
@@ -10,7 +10,7 @@ export class SingleNodePlacement implements Placement {
     this.#replica = { replicaId: 1, voters: [1], learners: [], peers, preferredLeader: 1, bootstrap: true };
   }
 
-  replicaOf(group: number): ReplicaDescriptor | undefined {
+  replicaOf(group: GroupId): ReplicaDescriptor | undefined {
     return group < GROUP_COUNT_MAX ? this.#replica : undefined;
   }
 

@@ -5,6 +5,7 @@
 // A run that meets many deleted or expired keys ends with a placeholder for the last one. The merge thus advances all
 // groups evenly through such keys, and can end the page among them.
 import type { Clock } from 'nori-io';
+import type { GroupId } from '../../domain/cluster/groups.js';
 import { asNodeError, type NodeError } from '../../domain/node-error.js';
 import type { ReadConsistency } from '../../ports/kv.js';
 import type { StorageCursor, StoredValue } from '../../ports/storage.js';
@@ -31,13 +32,13 @@ const SKIPS_PER_MOVE = 64;
  */
 export const readableGroups = async (
   store: Store,
-  groups: readonly number[],
+  groups: readonly GroupId[],
   consistency: ReadConsistency,
   barrierTimeoutMs: number,
   clock: Clock,
-): Promise<{ readonly readable: readonly number[]; readonly failure: NodeError | undefined }> => {
+): Promise<{ readonly readable: readonly GroupId[]; readonly failure: NodeError | undefined }> => {
   if (consistency === 'stale_ok' || groups.length === 0) return { readable: groups, failure: undefined };
-  const readable: number[] = [];
+  const readable: GroupId[] = [];
   const waits: Promise<void>[] = [];
   let failure: NodeError | undefined;
   const hasLease = store.reads.leases();
@@ -78,7 +79,7 @@ export interface GroupReading {
 
 /** A group, with its applied index and time when the cursor was opened. */
 interface OpenedGroup {
-  readonly group: number;
+  readonly group: GroupId;
   readonly index: number;
   readonly timeMs: number;
 }
@@ -96,7 +97,7 @@ export class LocalScanReader {
   readonly keepsValues: boolean;
 
   /** The state that is read is that of now. */
-  constructor(groups: readonly number[], reading: GroupReading) {
+  constructor(groups: readonly GroupId[], reading: GroupReading) {
     this.reading = reading;
     const { store } = reading;
     for (const group of groups) {

@@ -1,6 +1,8 @@
 // Which groups a page of a scan still has to hear of. A group is settled by whoever led it and read it, or by most of the replicas that
 // it began with, if they never had anything of it: a leader would have needed the vote of one of them. What they say is
 // true of the moment of the call, since they were asked after it.
+
+import type { GroupId } from '../../domain/cluster/groups.js';
 import { GroupSet } from '../../domain/peer-calls/scan-part.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
 
@@ -11,7 +13,7 @@ export class ScanCoverage {
   readonly #blank: Uint32Array;
   #openCount = 0;
 
-  constructor(groups: Iterable<number>, groupCount: number, peers: GroupPeers) {
+  constructor(groups: Iterable<GroupId>, groupCount: number, peers: GroupPeers) {
     this.open = GroupSet.ofSize(groupCount);
     this.#peers = peers;
     this.#blank = new Uint32Array(groupCount + 1);
@@ -27,7 +29,7 @@ export class ScanCoverage {
   }
 
   /** Somebody speaks for a group. False: somebody has before, and the page has room for one. */
-  serve(group: number): boolean {
+  serve(group: GroupId): boolean {
     if (!this.open.has(group)) return false;
     this.open.delete(group);
     this.#openCount--;
@@ -35,7 +37,7 @@ export class ScanCoverage {
   }
 
   /** A node says that it never had anything of a group. */
-  blank(group: number, nodeId: string): void {
+  blank(group: GroupId, nodeId: string): void {
     if (!this.open.has(group)) return;
     const initialHosts = this.#peers.initialHostsOf(group);
     const at = initialHosts.indexOf(nodeId);

@@ -4,6 +4,8 @@
 // expired by the group's applied time when the cursor was opened is absent. A key that has expired only by the clock is
 // `due`: a write in flight may still renew it, so the scan commits the group's time and reads again from a new cursor.
 // Stale reads commit nothing and judge by the clock.
+
+import type { GroupId } from '../../domain/cluster/groups.js';
 import type { ReadConsistency } from '../../ports/kv.js';
 import type { Store } from '../store/store.js';
 
@@ -12,7 +14,7 @@ export type ExpiryVerdict = 'live' | 'expired' | 'due';
 /** The expiry decisions for one group. They do not contradict each other while the clock moves on. */
 export class GroupExpiry {
   readonly #store: Store;
-  readonly #group: number;
+  readonly #group: GroupId;
   /** Whether the clock alone may expire a key. */
   #usesClock: boolean;
   /** Keys that expire up to this time were judged expired by the clock. */
@@ -20,7 +22,7 @@ export class GroupExpiry {
   /** Keys that expire from this time on were live at some moment of the call, so the clock is not asked again. */
   #liveFromMs = Number.POSITIVE_INFINITY;
 
-  constructor(store: Store, group: number, usesClock: boolean) {
+  constructor(store: Store, group: GroupId, usesClock: boolean) {
     this.#store = store;
     this.#group = group;
     this.#usesClock = usesClock;
@@ -57,7 +59,7 @@ export class ScanExpiry {
   readonly #store: Store;
   readonly #isStale: boolean;
   readonly #deadlineMs: number;
-  readonly #groups = new Map<number, GroupExpiry>();
+  readonly #groups = new Map<GroupId, GroupExpiry>();
   readonly #due = new Map<GroupExpiry, number>();
 
   constructor(store: Store, consistency: ReadConsistency, deadlineMs: number) {
@@ -66,7 +68,7 @@ export class ScanExpiry {
     this.#deadlineMs = deadlineMs;
   }
 
-  of(group: number): GroupExpiry {
+  of(group: GroupId): GroupExpiry {
     let expiry = this.#groups.get(group);
     if (expiry === undefined) {
       expiry = new GroupExpiry(this.#store, group, this.#isStale);

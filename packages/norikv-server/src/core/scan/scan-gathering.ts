@@ -1,6 +1,8 @@
 // The parts of a page that other nodes have. Every node that can be asked is asked at once for what it leads of the groups that are
 // still open: nobody has to know who leads what, and who has just been elected is found as fast as who has led for long. What stays
 // open (a leader has died, or does not answer) is asked for again, of all who do not have a question already, this node included.
+
+import type { GroupId } from '../../domain/cluster/groups.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import {
   decodePartResponse,
@@ -55,7 +57,7 @@ export class ScanGathering {
   }
 
   /** Asks all that can be asked for what is open. @param except groups that are not to be asked for */
-  request(except: readonly number[] = []): void {
+  request(except: readonly GroupId[] = []): void {
     const { peers, router } = this.#context;
     if (this.#coverage.openCount <= except.length) return;
     const open = GroupSet.ofSize(router.groupCount);

@@ -1,6 +1,7 @@
 // This node's part of a scan that another node puts together: of the groups that are asked for, those that it leads, and may read now.
 import type { Clock } from 'nori-io';
 import { LIMITS } from 'norikv-protocol';
+import type { GroupId } from '../../domain/cluster/groups.js';
 import { NodeError } from '../../domain/node-error.js';
 import {
   decodePartRequest,
@@ -35,21 +36,21 @@ export interface PartContext {
  * Whether a node can say what is not in a group, however old the answer may be: it has a replica with something in it, or one from the
  * beginning. One that was added later knows nothing before it has caught up.
  */
-export const hasReplica = (group: number, store: Store, peers: GroupPeers): boolean =>
+export const hasReplica = (group: GroupId, store: Store, peers: GroupPeers): boolean =>
   store.isActive(group) || peers.initialHostsOf(group).includes(peers.nodeId);
 
 /** Whether a node can answer a read of a group that may be as old as `maxStalenessMs`; 0: of any age. */
-export const isFreshEnough = (group: number, maxStalenessMs: number, store: Store, peers: GroupPeers): boolean =>
+export const isFreshEnough = (group: GroupId, maxStalenessMs: number, store: Store, peers: GroupPeers): boolean =>
   maxStalenessMs > 0 ? store.reads.isFresh(group, maxStalenessMs) : hasReplica(group, store, peers);
 
 /** Groups of a request that this node can speak for, as things stand. */
 export const selectReadable = (
-  groups: Iterable<number>,
+  groups: Iterable<GroupId>,
   { consistency, maxStalenessMs }: ReadFreshness,
   { store, peers }: PartContext,
-  onBlank: (group: number) => void,
-): number[] => {
-  const readable: number[] = [];
+  onBlank: (group: GroupId) => void,
+): GroupId[] => {
+  const readable: GroupId[] = [];
   for (const group of groups) {
     const isReadable =
       consistency === 'stale_ok' ? isFreshEnough(group, maxStalenessMs, store, peers) : store.mayLead(group);

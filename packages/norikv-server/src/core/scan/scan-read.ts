@@ -2,6 +2,7 @@
 // on a key whose expiry is not committed yet (scan-expiry.ts). Each repetition commits the time of at least one more
 // group, and no group needs that twice.
 import type { Clock } from 'nori-io';
+import type { GroupId } from '../../domain/cluster/groups.js';
 import type { ReadConsistency } from '../../ports/kv.js';
 import type { Store } from '../store/store.js';
 import { LocalScanReader } from './local-scan-reader.js';
@@ -42,7 +43,7 @@ export interface PageRead {
  * @throws NodeError
  */
 export const readMerged = async (
-  groups: readonly number[],
+  groups: readonly GroupId[],
   read: PageRead,
   remoteRuns: () => Promise<readonly ScanRun[]> = async () => [],
 ): Promise<Merged> => {

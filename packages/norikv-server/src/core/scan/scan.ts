@@ -11,7 +11,7 @@
 // A page may end before its limit: where the part of another node does, since its groups would have to be read a second time.
 // It also ends, possibly empty, when it has spent its time on deleted and expired keys.
 import { LIMITS } from 'norikv-protocol';
-import { groupIdAt } from '../../domain/cluster/groups.js';
+import { type GroupId, groupIdAt } from '../../domain/cluster/groups.js';
 import type { ScanPage, ScanQuery } from '../../ports/kv.js';
 import { freshnessProblem } from '../service/validation.js';
 import { readableGroups } from './local-scan-reader.js';
@@ -73,7 +73,7 @@ export const scanPage = async (query: ScanQuery, context: ScanContext): Promise<
   return pageOf(await readMerged([only], readOf(page, SINGLE_GROUP_SKIP_BUDGET)));
 };
 
-const readGroups = async (groups: readonly number[], page: PageContext): Promise<ScanPage> => {
+const readGroups = async (groups: readonly GroupId[], page: PageContext): Promise<ScanPage> => {
   const { query, router, store, peers, clock } = page;
   const { consistency } = query;
   const coverage = new ScanCoverage(groups, router.groupCount, peers);

@@ -1,7 +1,7 @@
 // The node behind the driving port: checks what transports hand in, finds the shard, and lets the store do it.
 import type { Clock } from 'nori-io';
 import { LIMITS } from 'norikv-protocol';
-import { SHARD_COUNT } from '../../domain/cluster/groups.js';
+import { type GroupId, SHARD_COUNT, type ShardId } from '../../domain/cluster/groups.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
 import type {
@@ -115,20 +115,20 @@ export class KvService implements KvNode {
   }
 
   /** The group that a request goes to, or why it cannot go anywhere. */
-  #admit(request: WriteRequest, router: Router): number | NodeError {
+  #admit(request: WriteRequest, router: Router): GroupId | NodeError {
     const { operations, identity } = request;
     if (identity !== undefined) {
       const problem = identityProblem(identity);
       if (problem !== undefined) return problem;
     }
-    let shard = -1;
+    let shard: ShardId | undefined;
     let bytes = 0;
     for (const operation of operations) {
       const problem = operationProblem(operation);
       if (problem !== undefined) return problem;
       bytes += operation.key.length + operation.value.length;
       const own = router.shardOf(operation.key);
-      if (shard !== -1 && own !== shard) {
+      if (shard !== undefined && own !== shard) {
         return new NodeError(
           'CROSS_SHARD',
           'An atomic batch must keep to one shard; give its keys one hash tag, as in {user:42}:name and {user:42}:mail.',
@@ -136,7 +136,7 @@ export class KvService implements KvNode {
       }
       shard = own;
     }
-    if (shard === -1) return new NodeError('INVALID_ARGUMENT', 'A write needs at least one operation.');
+    if (shard === undefined) return new NodeError('INVALID_ARGUMENT', 'A write needs at least one operation.');
     if (bytes > LIMITS.requestBytesMax) {
       return new NodeError(
         'INVALID_ARGUMENT',

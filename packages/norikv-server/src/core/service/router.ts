@@ -1,5 +1,6 @@
 // From a key to its shard, the group that has that, and the store that serves it: look-ups, so that shards may share groups, and a node may have several stores.
 import { hashTagOf, type KeyHasher } from 'norikv-protocol';
+import { asGroupId, asShardId, type GroupId, type ShardId } from '../../domain/cluster/groups.js';
 
 /** Finds the group and the store of a key. */
 export class Router {
@@ -14,21 +15,21 @@ export class Router {
     this.groupCount = groupOfShard.reduce((most, group) => Math.max(most, group), 0);
   }
 
-  shardOf(key: Uint8Array): number {
-    return this.#hasher.shardOf(key, this.#groupOfShard.length);
+  shardOf(key: Uint8Array): ShardId {
+    return asShardId(this.#hasher.shardOf(key, this.#groupOfShard.length));
   }
 
-  groupOfShard(shard: number): number {
-    return this.#groupOfShard[shard]!;
+  groupOfShard(shard: ShardId): GroupId {
+    return asGroupId(this.#groupOfShard[shard]!);
   }
 
   /** The group that replicates the key's shard. */
-  groupOf(key: Uint8Array): number {
+  groupOf(key: Uint8Array): GroupId {
     return this.groupOfShard(this.shardOf(key));
   }
 
   /** The only group that can hold keys with this prefix, if the prefix contains a whole hash tag. */
-  groupOfPrefix(prefix: Uint8Array): number | undefined {
+  groupOfPrefix(prefix: Uint8Array): GroupId | undefined {
     return hashTagOf(prefix) === prefix ? undefined : this.groupOf(prefix);
   }
 }

@@ -4,13 +4,13 @@
 // exactly what is in memory and below. Beside the marks the shards' indexes and times are remembered under the seal's
 // number. Once the seal is durable, the log may be cut there, and compaction may drop what expired by those times.
 import { mustAscend } from 'nori-observe/invariants';
-import { GROUP_COUNT_MAX } from '../../domain/cluster/groups.js';
+import { GROUP_COUNT_MAX, type GroupId } from '../../domain/cluster/groups.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
 import type { StorageHooks } from '../../ports/storage.js';
 import type { GroupStateMachine } from './group-state-machine.js';
 
 interface SealedPosition {
-  readonly group: number;
+  readonly group: GroupId;
   readonly index: number;
   readonly timeMs: number;
 }
@@ -23,7 +23,7 @@ export class DurabilityTracker implements StorageHooks {
   /** Seals that are not durable yet, by number, oldest first. */
   readonly #seals = new Map<number, readonly SealedPosition[]>();
   /** Shards that are needed as they were at a time. */
-  readonly #pins = new Set<{ readonly group: number; readonly timeMs: number }>();
+  readonly #pins = new Set<{ readonly group: GroupId; readonly timeMs: number }>();
 
   /** @param groups by group; the store's own array */
   constructor(groups: readonly (GroupStateMachine | undefined)[]) {
@@ -37,24 +37,24 @@ export class DurabilityTracker implements StorageHooks {
   }
 
   /** Nothing of a group is there any more. */
-  forget(group: number): void {
+  forget(group: GroupId): void {
     this.#durableTimesMs[group] = 0;
     this.#durableIndexes[group] = 0;
   }
 
   /** Up to where a group's log is contained in durable tables. */
-  durableIndex(group: number): number {
+  durableIndex(group: GroupId): number {
     const index = this.#durableIndexes[group]!;
     globalThis.NORI_CHECKS && mustAscend('durable <= applied', index, this.#groups[group]?.index ?? 0);
     return index;
   }
 
   /** The time of a group's durable mark. */
-  durableTimeMs(group: number): number {
+  durableTimeMs(group: GroupId): number {
     return this.#durableTimesMs[group]!;
   }
 
-  groupTimeMs(group: number): number {
+  groupTimeMs(group: GroupId): number {
     return this.#groups[group]?.timeMs ?? 0;
   }
 
@@ -65,14 +65,14 @@ export class DurabilityTracker implements StorageHooks {
   }
 
   /** Keeps what lives in a shard now, though it may expire; returns the way to end that. */
-  pin(group: number): () => void {
+  pin(group: GroupId): () => void {
     const pin = { group, timeMs: this.groupTimeMs(group) };
     this.#pins.add(pin);
     return () => this.#pins.delete(pin);
   }
 
-  collectAppliedStates(seal: number): [group: number, mark: Uint8Array][] {
-    const states: [number, Uint8Array][] = [];
+  collectAppliedStates(seal: number): [group: GroupId, mark: Uint8Array][] {
+    const states: [GroupId, Uint8Array][] = [];
     const sealed: SealedPosition[] = [];
     const writer = new ByteWriter(256);
     for (const machine of this.#groups) {

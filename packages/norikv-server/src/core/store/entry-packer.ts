@@ -1,5 +1,7 @@
 // Packs the writes of a turn into log entries. A shard's writes share an entry, but never two that touch one key
 // (docs/rules.md, 7: a version names the one write that made it), and never one that is past its deadline or cancelled.
+
+import type { GroupId } from '../../domain/cluster/groups.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
 import { type EntryFormat, encodeCommands } from '../../domain/kv/command.js';
 import { NodeError } from '../../domain/node-error.js';
@@ -18,18 +20,18 @@ const ENTRY_OPERATIONS_MAX = 512;
 const BUFFER_KEEP_BYTES_MAX = 8 * 1024 * 1024;
 
 /** Requests that wait for the next turn, by group, in order of arrival. */
-export type PendingWrites = Map<number, WriteRequest[]>;
+export type PendingWrites = Map<GroupId, WriteRequest[]>;
 
 /** What {@link EntryPacker} needs to know of the moment and of each group. */
 export interface PackingContext {
   readonly monotonicMs: number;
   readonly entryFormat: EntryFormat;
   /** The time an entry of the group gets. */
-  entryTimeMs(group: number): number;
+  entryTimeMs(group: GroupId): number;
   /** Bytes that the group may add after `packedBytes` of other groups. Default: no limit. */
-  allowance?(group: number, packedBytes: number): number;
+  allowance?(group: GroupId, packedBytes: number): number;
   /** These requests of the group are no longer pending. */
-  taken?(group: number, requests: number, bytes: number): void;
+  taken?(group: GroupId, requests: number, bytes: number): void;
 }
 
 /** Builds turns in one buffer that it uses again and again. */
@@ -43,7 +45,7 @@ export class EntryPacker {
   pack(pending: PendingWrites, context: PackingContext): Proposal[] {
     const writer = this.#writer;
     writer.reset(BUFFER_KEEP_BYTES_MAX);
-    const entries: { group: number; requests: WriteRequest[]; start: number; end: number }[] = [];
+    const entries: { group: GroupId; requests: WriteRequest[]; start: number; end: number }[] = [];
     // A group with requests left over moves to the end of the map, so that groups take turns.
     let unvisited = pending.size;
     for (const [group, requests] of pending) {

@@ -8,6 +8,8 @@
 //
 // Expired keys in the memtable are flushed first. That also releases their part of the log. Each node decides from its
 // own tables, and one without enough expired data writes nothing.
+
+import type { GroupId } from '../../domain/cluster/groups.js';
 import type { ExpiringTable, HasReached, Storage } from '../../ports/storage.js';
 
 /** Share of a table that must have expired, as for a compaction. The time advances again with each further share. */
@@ -25,11 +27,11 @@ const BUSY_FLUSH_ROUNDS = 12;
 /** What the reclaimer needs of the groups of a store. */
 export interface ReclaimedGroups {
   readonly hasReached: HasReached;
-  isActive(group: number): boolean;
-  leads(group: number): boolean;
-  appliedTimeMs(group: number): number;
-  durableTimeMs(group: number): number;
-  commitTime(group: number, timeMs: number, settled: () => void): void;
+  isActive(group: GroupId): boolean;
+  leads(group: GroupId): boolean;
+  appliedTimeMs(group: GroupId): number;
+  durableTimeMs(group: GroupId): number;
+  commitTime(group: GroupId, timeMs: number, settled: () => void): void;
 }
 
 /** By `timeMs`, about `bytes` of a table have expired. */
@@ -57,7 +59,7 @@ export class ExpiryReclaimer {
   readonly #storage: Storage;
   readonly #groups: ReclaimedGroups;
   /** Groups with a time entry in flight. */
-  readonly #committing = new Set<number>();
+  readonly #committing = new Set<GroupId>();
   /** Rounds in a row in which a flush was worthwhile. */
   #flushRounds = 0;
   #lastMemtableBytes = 0;
@@ -87,7 +89,7 @@ export class ExpiryReclaimer {
   async #round(): Promise<void> {
     const sampled = await this.#storage.expiringTables(this.#groups.hasReached);
     if (this.#isStopped) return;
-    const targetsMs = new Map<number, number>();
+    const targetsMs = new Map<GroupId, number>();
     let expiredBytes = 0;
     let undurableBytes = 0;
     for (const table of sampled) {
@@ -103,7 +105,7 @@ export class ExpiryReclaimer {
    * @param targetsMs receives the times to which groups that this node leads should advance
    * @returns the table's bytes that have expired by now, and those that a flush would make reclaimable
    */
-  #examine(table: ExpiringTable, targetsMs: Map<number, number>): { expired: number; undurable: number } {
+  #examine(table: ExpiringTable, targetsMs: Map<GroupId, number>): { expired: number; undurable: number } {
     const groups = this.#groups;
     const milestones = milestonesOf(table);
     let expired = 0;
@@ -124,7 +126,7 @@ export class ExpiryReclaimer {
     return { expired, undurable };
   }
 
-  #commitTime(group: number, timeMs: number): void {
+  #commitTime(group: GroupId, timeMs: number): void {
     if (this.#committing.has(group)) return;
     this.#committing.add(group);
     this.#groups.commitTime(group, timeMs, () => this.#committing.delete(group));

@@ -1,5 +1,5 @@
 import type { Clock } from 'nori-io';
-import { GROUP_COUNT_MAX } from '../../domain/cluster/groups.js';
+import { GROUP_COUNT_MAX, type GroupId, META_GROUP } from '../../domain/cluster/groups.js';
 import type { ClusterTime } from '../../ports/cluster-time.js';
 import { localTime } from '../time/local-time.js';
 
@@ -29,7 +29,7 @@ export class GroupClocks {
   }
 
   /** Entries of the group get no time before this one from now on. */
-  advanceTo(group: number, timeMs: number): void {
+  advanceTo(group: GroupId, timeMs: number): void {
     const leastMs = this.#timesMs[group]!;
     if (timeMs <= leastMs) return;
     const nowMs = this.cluster.now();
@@ -40,7 +40,7 @@ export class GroupClocks {
   }
 
   /** The time for an entry of the group that is proposed at cluster time `nowMs`. */
-  nextEntryTimeMs(group: number, nowMs: number, monotonicMs: number): number {
+  nextEntryTimeMs(group: GroupId, nowMs: number, monotonicMs: number): number {
     const timeMs = this.#at(group, nowMs, monotonicMs);
     this.#timesMs[group] = timeMs;
     this.#sinceMs[group] = monotonicMs;
@@ -48,7 +48,7 @@ export class GroupClocks {
   }
 
   /** Whether the group's time has reached `timeMs`. */
-  hasReached(group: number, timeMs: number): boolean {
+  hasReached(group: GroupId, timeMs: number): boolean {
     const nowMs = this.cluster.now();
     return timeMs <= nowMs || timeMs <= this.#advance(group, nowMs, this.#clock.monotonic());
   }
@@ -57,11 +57,11 @@ export class GroupClocks {
   advanceAll(): void {
     const nowMs = this.cluster.now();
     const monotonicMs = this.#clock.monotonic();
-    for (let group = 0; group < GROUP_COUNT_MAX; group++) this.#advance(group, nowMs, monotonicMs);
+    for (let group = META_GROUP; group < GROUP_COUNT_MAX; group++) this.#advance(group, nowMs, monotonicMs);
   }
 
   /** Returns the group's time, and records it if the group is ahead. */
-  #advance(group: number, nowMs: number, monotonicMs: number): number {
+  #advance(group: GroupId, nowMs: number, monotonicMs: number): number {
     const timeMs = this.#at(group, nowMs, monotonicMs);
     if (timeMs > nowMs) {
       this.#timesMs[group] = timeMs;
@@ -70,7 +70,7 @@ export class GroupClocks {
     return timeMs;
   }
 
-  #at(group: number, nowMs: number, monotonicMs: number): number {
+  #at(group: GroupId, nowMs: number, monotonicMs: number): number {
     const leastMs = this.#timesMs[group]!;
     return leastMs <= nowMs ? nowMs : leastMs + (monotonicMs - this.#sinceMs[group]!) * speed(leastMs - nowMs);
   }

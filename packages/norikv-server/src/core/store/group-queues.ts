@@ -3,7 +3,7 @@
 // When the bound is reached, the longest queue loses its newest writes. Groups that cannot commit therefore never take
 // the room of those that can, however many of them there are.
 import { mustAscend } from 'nori-observe/invariants';
-import { GROUP_COUNT_MAX } from '../../domain/cluster/groups.js';
+import { GROUP_COUNT_MAX, type GroupId } from '../../domain/cluster/groups.js';
 import type { WriteRequest } from '../../ports/kv.js';
 import { type PendingWrites, requestBytes } from './entry-packer.js';
 
@@ -39,12 +39,12 @@ export class GroupQueues {
   }
 
   /** About how many bytes leave before a new write to `group` does, given that groups take turns. */
-  bytesAhead(group: number): number {
+  bytesAhead(group: GroupId): number {
     return Math.min(this.#bytes, this.#bytesOf[group]! * this.#byGroup.size);
   }
 
   /** Time entries go first: reads wait for them, and they are not held back with the writes of their group. */
-  add(group: number, request: WriteRequest): void {
+  add(group: GroupId, request: WriteRequest): void {
     const queue = this.#byGroup.get(group);
     if (queue === undefined) this.#byGroup.set(group, [request]);
     else if (request.operations.length === 0) queue.unshift(request);
@@ -59,7 +59,7 @@ export class GroupQueues {
    * Makes room for a write to `group` at the expense of longer queues. The queues stay full if there is no longer one.
    * @returns the evicted requests, which the caller must fail
    */
-  evictFor(group: number): WriteRequest[] {
+  evictFor(group: GroupId): WriteRequest[] {
     const evicted: WriteRequest[] = [];
     while (this.isFull) {
       const longest = this.#longerThan(group);
@@ -74,9 +74,9 @@ export class GroupQueues {
   }
 
   /** The longest queue, measured by the bound that is exceeded, unless `group` already has an even share. */
-  #longerThan(group: number): number | undefined {
+  #longerThan(group: GroupId): GroupId | undefined {
     const isByBytes = this.#bytes > BYTES_MAX;
-    const lengthOf = (each: number): number =>
+    const lengthOf = (each: GroupId): number =>
       isByBytes ? this.#bytesOf[each]! : (this.#byGroup.get(each)?.length ?? 0);
     if (lengthOf(group) * this.#byGroup.size >= (isByBytes ? this.#bytes : this.#requests)) return undefined;
     let longest = group;
@@ -84,7 +84,7 @@ export class GroupQueues {
     return longest;
   }
 
-  removed(group: number, requests: number, bytes: number): void {
+  removed(group: GroupId, requests: number, bytes: number): void {
     this.#requests -= requests;
     this.#bytes -= bytes;
     this.#bytesOf[group]! -= bytes;
@@ -92,7 +92,7 @@ export class GroupQueues {
   }
 
   /** Removes the queue of a group. */
-  take(group: number): WriteRequest[] {
+  take(group: GroupId): WriteRequest[] {
     const queue = this.#byGroup.get(group) ?? [];
     this.#byGroup.delete(group);
     this.removed(group, queue.length, this.#bytesOf[group]!);

@@ -2,6 +2,7 @@
 // duplicates, versions, expiry) is decided here, from the entry and the applied state alone.
 
 import { decodeGroupConfig, encodeGroupConfig, type GroupConfig } from '../../domain/cluster/group-config.js';
+import type { GroupId } from '../../domain/cluster/groups.js';
 import { ByteReader } from '../../domain/codec/byte-reader.js';
 import type { ByteWriter } from '../../domain/codec/byte-writer.js';
 import { type DedupLimits, MULTI_SHARD_LIMITS, SINGLE_SHARD_LIMITS } from '../../domain/dedup/dedup-limits.js';
@@ -32,7 +33,7 @@ const DID_NOT_EXIST: readonly boolean[] = [false];
 
 /** The applied state of one shard besides its keys. */
 export class GroupStateMachine {
-  readonly group: number;
+  readonly group: GroupId;
   term = 0;
   /** Index of the last applied entry. */
   index = 0;
@@ -46,7 +47,7 @@ export class GroupStateMachine {
   #dedup: DedupTable;
 
   /** @param limits one of the two that there are, the same at all replicas: marks say only which */
-  constructor(group: number, limits: DedupLimits = SINGLE_SHARD_LIMITS) {
+  constructor(group: GroupId, limits: DedupLimits = SINGLE_SHARD_LIMITS) {
     this.group = group;
     this.#limits = limits;
     this.#dedup = new DedupTable(limits);
@@ -135,7 +136,7 @@ export class GroupStateMachine {
   }
 
   /** @throws RangeError if the bytes are not a mark. */
-  static fromAppliedState(group: number, appliedState: Uint8Array): GroupStateMachine {
+  static fromAppliedState(group: GroupId, appliedState: Uint8Array): GroupStateMachine {
     const from = new ByteReader(appliedState);
     const format = from.u8();
     if (format < FORMAT_WITHOUT_CONFIG || format > FORMAT_WITH_RUNS) {
@@ -156,7 +157,7 @@ export class GroupStateMachine {
 /** Decides a request whose outcome is not known yet. @param done its outcome if all goes well, and nothing was missing */
 const decide = (
   operations: readonly WriteOperation[],
-  group: number,
+  group: GroupId,
   done: Outcome,
   storage: Storage,
 ): Outcome | NodeError => {
@@ -196,7 +197,7 @@ const decide = (
 const stage = (
   operations: readonly WriteOperation[],
   { term, index, timeMs, existed }: Outcome,
-  group: number,
+  group: GroupId,
   storage: Storage,
 ): void => {
   for (const operation of operations) {

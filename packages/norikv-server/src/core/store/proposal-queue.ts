@@ -4,6 +4,7 @@
 import type { Clock } from 'nori-io';
 import type { Gauge, Meter } from 'nori-observe';
 import { EVICTED_CLIENTS_LEVEL } from '../../domain/cluster/features.js';
+import type { GroupId } from '../../domain/cluster/groups.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import type { ResultSink, WriteRequest } from '../../ports/kv.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
@@ -54,7 +55,7 @@ export class ProposalQueue {
   /** Writes that wait to know who leads their group. */
   readonly #awaitingLeader = new GroupQueues();
   /** The groups whose leader is being waited for. */
-  readonly #groupsAwaitingLeader = new Set<number>();
+  readonly #groupsAwaitingLeader = new Set<GroupId>();
   readonly #clocks: GroupClocks;
   /** Writes of time on their way. */
   readonly #timeRequests = new Set<TimeRequest>();
@@ -83,7 +84,7 @@ export class ProposalQueue {
   }
 
   /** Moves a shard's time to at least `timeMs` through its log, then calls `settled`. */
-  commitTime(group: number, timeMs: number, deadlineMs: number, settled: TimeRequest['settled']): void {
+  commitTime(group: GroupId, timeMs: number, deadlineMs: number, settled: TimeRequest['settled']): void {
     this.#clocks.advanceTo(group, timeMs);
     const request: TimeRequest = {
       operations: [],
@@ -105,7 +106,7 @@ export class ProposalQueue {
   }
 
   /** Queues a write for the next turn, or refuses it. */
-  write(group: number, request: WriteRequest): void {
+  write(group: GroupId, request: WriteRequest): void {
     if (this.#stopReason !== undefined) {
       failRequest(request, this.#stopReason);
       return;
@@ -123,7 +124,7 @@ export class ProposalQueue {
     this.#enqueue(this.#awaitingLeader, group, request);
   }
 
-  async #writeWhenLeaderKnown(settled: Promise<void>, group: number): Promise<void> {
+  async #writeWhenLeaderKnown(settled: Promise<void>, group: GroupId): Promise<void> {
     this.#groupsAwaitingLeader.add(group);
     let failure: NodeError | undefined;
     try {
@@ -139,7 +140,7 @@ export class ProposalQueue {
     this.#checkDrained();
   }
 
-  #write(group: number, request: WriteRequest): void {
+  #write(group: GroupId, request: WriteRequest): void {
     const refusal = this.#refusalOf(group) ?? this.#pacingRefusalOf(group, request);
     if (refusal !== undefined) {
       failRequest(request, refusal);
@@ -151,7 +152,7 @@ export class ProposalQueue {
   }
 
   /** Adds a request. If the queues are full, either it or the newest writes of a longer queue are refused. */
-  #enqueue(queues: GroupQueues, group: number, request: WriteRequest): void {
+  #enqueue(queues: GroupQueues, group: GroupId, request: WriteRequest): void {
     if (!queues.isFull) {
       queues.add(group, request);
       return;
@@ -168,7 +169,7 @@ export class ProposalQueue {
     for (const each of refused) failRequest(each, error);
   }
 
-  #refusalOf(group: number): NodeError | undefined {
+  #refusalOf(group: GroupId): NodeError | undefined {
     if (this.#failure !== undefined) return this.#failure;
     if (this.#log.leaderTerm(group) === undefined) return this.#log.notLeader(group);
     if (this.#log.refusal !== undefined) return this.#log.refusal;
@@ -178,7 +179,7 @@ export class ProposalQueue {
   }
 
   /** A write that timed out in the queue would leave its client unsure whether it was applied. A refusal does not. */
-  #pacingRefusalOf(group: number, request: WriteRequest): NodeError | undefined {
+  #pacingRefusalOf(group: GroupId, request: WriteRequest): NodeError | undefined {
     if (request.operations.length === 0) return undefined;
     const rate = this.#log.pacedRate(group);
     if (rate === Number.POSITIVE_INFINITY) return undefined;

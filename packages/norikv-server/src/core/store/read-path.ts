@@ -1,5 +1,7 @@
 // Reads of a store: answered from applied state, at once where this node has the group's lease or freshness does not matter, else after a
 // barrier. What has expired by now but not yet by its shard is settled first (docs/rules.md, 8).
+
+import type { GroupId } from '../../domain/cluster/groups.js';
 import { asNodeError } from '../../domain/node-error.js';
 import type { ReadConsistency, ResultSink } from '../../ports/kv.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
@@ -32,7 +34,7 @@ export class ReadPath {
 
   /** Answers `sink` from applied state, at once unless a barrier or an expiry must be waited for. */
   get(
-    group: number,
+    group: GroupId,
     key: Uint8Array,
     consistency: ReadConsistency,
     deadlineMs: number,
@@ -65,7 +67,7 @@ export class ReadPath {
   }
 
   #readAndRespond(
-    group: number,
+    group: GroupId,
     key: Uint8Array,
     consistency: ReadConsistency,
     deadlineMs: number,
@@ -84,7 +86,7 @@ export class ReadPath {
 
   #respond(
     stored: StoredValue | undefined,
-    group: number,
+    group: GroupId,
     key: Uint8Array,
     consistency: ReadConsistency,
     deadlineMs: number,
@@ -111,7 +113,7 @@ export class ReadPath {
    * @returns false: the log is full and the group has no other replica, so keys count as expired without the commit
    * @throws NodeError
    */
-  commitExpiry(group: number, expiresAtMs: number, deadlineMs: number): Promise<boolean> {
+  commitExpiry(group: GroupId, expiresAtMs: number, deadlineMs: number): Promise<boolean> {
     return new Promise((resolve, reject) => {
       this.#commitExpiry(
         group,
@@ -124,7 +126,7 @@ export class ReadPath {
     });
   }
 
-  #isExpired(group: number, { expiresAtMs }: StoredValue): boolean {
+  #isExpired(group: GroupId, { expiresAtMs }: StoredValue): boolean {
     return expiresAtMs !== 0 && this.#clocks.hasReached(group, expiresAtMs);
   }
 
@@ -135,7 +137,7 @@ export class ReadPath {
    * could lead it the read fails, since their clocks may be behind, and the value would come back.
    */
   #commitExpiry(
-    group: number,
+    group: GroupId,
     expiresAtMs: number,
     deadlineMs: number,
     again: () => void,
@@ -150,17 +152,17 @@ export class ReadPath {
   }
 
   /** What it returns tells whether a group may be read without asking anyone, by a read that began before this call. */
-  leases(): (group: number) => boolean {
+  leases(): (group: GroupId) => boolean {
     return this.#log.leases();
   }
 
   /** Whether applied state holds all that was acknowledged `maxStalenessMs` ago. */
-  isFresh(group: number, maxStalenessMs: number): boolean {
+  isFresh(group: GroupId, maxStalenessMs: number): boolean {
     return this.#log.stalenessMs(group) <= maxStalenessMs;
   }
 
   /** Resolves when applied state holds all that was acknowledged before the call. @throws NodeError */
-  async barrier(group: number): Promise<void> {
+  async barrier(group: GroupId): Promise<void> {
     const settled = this.#log.awaitLeader(group);
     if (settled !== undefined) await settled;
     if (this.#log.leaderTerm(group) === undefined) throw this.#log.notLeader(group);

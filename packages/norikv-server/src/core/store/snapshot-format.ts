@@ -2,6 +2,7 @@
 // its clients, and behind it the copy of its keys that the storage gives.
 
 import type { GroupConfig } from '../../domain/cluster/group-config.js';
+import type { GroupId } from '../../domain/cluster/groups.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { GroupSnapshot } from '../../ports/replicated-log.js';
@@ -40,7 +41,7 @@ export const takeSnapshot = (
 
 /** Receives what {@link takeSnapshot} gave. @throws NodeError `CORRUPTION` if it ends too early */
 export const receiveSnapshot = async (
-  group: number,
+  group: GroupId,
   chunks: AsyncIterable<Uint8Array>,
   storage: Storage,
 ): Promise<{ readonly appliedState: Uint8Array; readonly received: ReceivedGroup }> => {

@@ -4,7 +4,7 @@ import type { Clock, TimerHandle } from 'nori-io';
 import type { Gauge, Meter } from 'nori-observe';
 import { SNAPSHOT_PARTS_LEVEL } from '../../domain/cluster/features.js';
 import type { GroupConfig } from '../../domain/cluster/group-config.js';
-import { GROUP_COUNT_MAX } from '../../domain/cluster/groups.js';
+import { GROUP_COUNT_MAX, type GroupId } from '../../domain/cluster/groups.js';
 import { ByteReader } from '../../domain/codec/byte-reader.js';
 import type { DedupLimits } from '../../domain/dedup/dedup-limits.js';
 import { decodeCommands, decodeEntryFormat } from '../../domain/kv/command.js';
@@ -82,7 +82,7 @@ export class Store implements StoreStateMachine {
   #reclaimer!: ExpiryReclaimer;
   #maintenanceRounds = 0;
   /** Groups that are being let go of: nobody may read what is left of them. */
-  readonly #dropping = new Set<number>();
+  readonly #dropping = new Set<GroupId>();
   #maintenance: TimerHandle | undefined;
 
   private constructor(deps: StoreDependencies) {
@@ -159,62 +159,62 @@ export class Store implements StoreStateMachine {
   }
 
   /** Whether anything of a group is here. */
-  isActive(group: number): boolean {
+  isActive(group: GroupId): boolean {
     return this.#groups[group] !== undefined && !this.#dropping.has(group);
   }
 
   /** Whether nothing of a group ever was here: no replica that could have voted for a leader, and nothing stored. */
-  isBlank(group: number): boolean {
+  isBlank(group: GroupId): boolean {
     return this.#groups[group] === undefined && this.#log.isBlank(group);
   }
 
   /** Why this node cannot serve a group. */
-  notLeader(group: number): NodeError {
+  notLeader(group: GroupId): NodeError {
     return this.#log.notLeader(group);
   }
 
   /** Whether this node led a group when it last looked; quicker than {@link Store.leads}. */
-  mayLead(group: number): boolean {
+  mayLead(group: GroupId): boolean {
     return this.#log.mayLead(group);
   }
 
   /** Whether this node leads a group, as far as it knows. */
-  leads(group: number): boolean {
+  leads(group: GroupId): boolean {
     return this.#log.leaderTerm(group) !== undefined;
   }
 
   /** Whether a time has come in a group's shard: entries that are made from now on are not earlier. */
-  hasReached(group: number, timeMs: number): boolean {
+  hasReached(group: GroupId, timeMs: number): boolean {
     return this.#clocks.hasReached(group, timeMs);
   }
 
   /** The applied time of a group's shard. */
-  groupTimeMs(group: number): number {
+  groupTimeMs(group: GroupId): number {
     return this.#groups[group]?.timeMs ?? 0;
   }
 
   /** Groups that have been written to, ascending. */
-  *activeGroups(): IterableIterator<number> {
+  *activeGroups(): IterableIterator<GroupId> {
     for (const machine of this.#groups) if (machine !== undefined) yield machine.group;
   }
 
   /** Queues a write for the next turn of the log, or refuses it. */
-  write(group: number, request: WriteRequest): void {
+  write(group: GroupId, request: WriteRequest): void {
     this.#writes.write(group, request);
   }
 
   /** Moves a shard's time to at least `timeMs` through its log, then calls `settled`. */
-  commitTime(group: number, timeMs: number, deadlineMs: number, settled: TimeRequest['settled']): void {
+  commitTime(group: GroupId, timeMs: number, deadlineMs: number, settled: TimeRequest['settled']): void {
     this.#writes.commitTime(group, timeMs, deadlineMs, settled);
   }
 
   // --- the state machine
 
-  position(group: number): GroupPosition | undefined {
+  position(group: GroupId): GroupPosition | undefined {
     return this.#groups[group];
   }
 
-  snapshot(group: number, position: GroupPosition & { readonly config: GroupConfig }): GroupSnapshot {
+  snapshot(group: GroupId, position: GroupPosition & { readonly config: GroupConfig }): GroupSnapshot {
     const { term, index, config } = position;
     const machine = this.#machineOf(group);
     // A group of which nothing was applied has been nowhere yet.
@@ -231,11 +231,11 @@ export class Store implements StoreStateMachine {
     };
   }
 
-  snapshotBytes(group: number): number {
+  snapshotBytes(group: GroupId): number {
     return this.#storage.groupBytes(group);
   }
 
-  async stage(group: number, chunks: AsyncIterable<Uint8Array>): Promise<StagedGroup> {
+  async stage(group: GroupId, chunks: AsyncIterable<Uint8Array>): Promise<StagedGroup> {
     const { appliedState, received } = await receiveSnapshot(group, chunks, this.#storage).catch((error: unknown) => {
       if (error instanceof NodeError && error.code === 'RESOURCE_EXHAUSTED')
         this.#logger.warn({ group }, error.message);
@@ -257,7 +257,7 @@ export class Store implements StoreStateMachine {
     this.#durability.restored(machine);
   }
 
-  async drop(group: number): Promise<void> {
+  async drop(group: GroupId): Promise<void> {
     if (this.#groups[group] === undefined) return;
     this.#dropping.add(group);
     try {
@@ -270,7 +270,7 @@ export class Store implements StoreStateMachine {
     }
   }
 
-  durableIndex(group: number): number {
+  durableIndex(group: GroupId): number {
     return this.#durability.durableIndex(group);
   }
 
@@ -300,7 +300,7 @@ export class Store implements StoreStateMachine {
     return results;
   }
 
-  advance(group: number, { term, index, config }: GroupPosition & { readonly config: GroupConfig }): void {
+  advance(group: GroupId, { term, index, config }: GroupPosition & { readonly config: GroupConfig }): void {
     this.#machineOf(group).moveTo(term, index, config);
   }
 
@@ -335,7 +335,7 @@ export class Store implements StoreStateMachine {
     this.#writes.stop(error);
   }
 
-  #machineOf(group: number): GroupStateMachine {
+  #machineOf(group: GroupId): GroupStateMachine {
     let machine = this.#groups[group];
     if (machine === undefined) {
       machine = new GroupStateMachine(group, this.#dedupLimits);

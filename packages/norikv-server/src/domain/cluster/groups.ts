@@ -1,25 +1,40 @@
-// Where shards live. A Raft group carries a range of them, or one: how many groups there are is decided when the cluster is made. Group 0 is the
-// cluster's meta group; the others are numbered from 1, and have their descriptors at a place from 0 in the state of the meta group, which also
-// says which group has which shard.
+// A key hashes to one of 1,024 shards, and each shard belongs to one Raft group:
+//
+//   key ── hash ──▶ ShardId (0 to 1023) ── groupOfShard ──▶ GroupId (from 1) ── groupIndexOf ──▶ group index (from 0)
+//
+// The number of groups is fixed at bootstrap, and each group holds a contiguous range of shards. Group 0 is the meta
+// group, which holds no shards. A group index is the position of a data group in the meta state, in meta commands and
+// in group bitmaps. It never appears in messages.
 
-/** Virtual shards of a cluster, fixed at bootstrap. */
+declare const brand: unique symbol;
+
+/** One of the hash partitions of the key space. The brand exists only at compile time. */
+export type ShardId = number & { readonly [brand]: 'ShardId' };
+
+/** A Raft group. The brand exists only at compile time. */
+export type GroupId = number & { readonly [brand]: 'GroupId' };
+
+/** Brands the result of the key hash. */
+export const asShardId = (shard: number & { readonly [brand]?: never }): ShardId => shard as number as ShardId;
+
+/** Brands a group ID that comes from a library, a stored key or a typed array. Rejects a {@link ShardId}. */
+export const asGroupId = (group: number & { readonly [brand]?: never }): GroupId => group as number as GroupId;
+
 export const SHARD_COUNT = 1024;
 
-/** The group in which the cluster agrees on nodes and placement. */
-export const META_GROUP = 0;
+/** The group in which the cluster agrees on its members and on replica placement. */
+export const META_GROUP: GroupId = asGroupId(0);
 
-/** Replicas of each shard, where there are so many nodes. */
+/** Replicas of each group, once the cluster has that many nodes. */
 export const REPLICATION_FACTOR = 3;
 
-/** Groups of a store at most: all shards and the meta group. */
+/** The size of an array indexed by {@link GroupId}: one group per shard, plus the meta group. */
 export const GROUP_COUNT_MAX = SHARD_COUNT + 1;
 
-/** The group whose descriptor is at a place. */
-export const groupIdAt = (groupIndex: number): number => groupIndex + 1;
+export const groupIdAt = (groupIndex: number & { readonly [brand]?: never }): GroupId => asGroupId(groupIndex + 1);
 
-/** Where the descriptor of a group is. */
-export const groupIndexOf = (group: number): number => group - 1;
+export const groupIndexOf = (group: GroupId): number => group - 1;
 
-/** Which group has each shard when so many share them: ranges that are even to within one. */
+/** Maps each shard to a group. The sizes of the groups' ranges differ by at most one. */
 export const evenRanges = (shardCount: number, groupCount: number): Uint16Array =>
   Uint16Array.from({ length: shardCount }, (_, shard) => groupIdAt(Math.floor((shard * groupCount) / shardCount)));

@@ -4,7 +4,7 @@ import { ByteReader } from '../codec/byte-reader.js';
 import { readText, writeText } from '../codec/byte-text.js';
 import { ByteWriter } from '../codec/byte-writer.js';
 import { levelOf, plainVersion } from './features.js';
-import { evenRanges, groupIdAt } from './groups.js';
+import { evenRanges, type GroupId, groupIdAt, groupIndexOf } from './groups.js';
 import { mayFollow } from './incarnation.js';
 import { initialLayout } from './layout.js';
 import {
@@ -102,6 +102,16 @@ export class MetaState {
   /** By place: that of group 1 first. */
   get groups(): readonly GroupDescriptor[] {
     return this.#groups;
+  }
+
+  /** Undefined for the meta group, and for a group that does not exist. */
+  descriptorOf(group: GroupId): GroupDescriptor | undefined {
+    return this.#groups[groupIndexOf(group)];
+  }
+
+  /** The IDs of the data groups, ascending. */
+  *groupIds(): IterableIterator<GroupId> {
+    for (const groupIndex of this.#groups.keys()) yield groupIdAt(groupIndex);
   }
 
   /** The group that has each shard. */
@@ -219,7 +229,7 @@ export class MetaState {
     // It may have been told to stay since that was decided.
     if (!this.#leaving.has(id)) return refuse('NODE_BUSY', `Node ${id} is not to leave.`);
     const busy = this.#groups.findIndex(({ replicas }) => replicas.some(({ nodeId }) => nodeId === id));
-    if (busy >= 0) return refuse('NODE_BUSY', `Node ${id} still has a replica of shard ${busy}.`);
+    if (busy >= 0) return refuse('NODE_BUSY', `Node ${id} still has a replica of Raft group ${groupIdAt(busy)}.`);
     this.#nodes.delete(id);
     this.#level = undefined;
     this.#leaving.delete(id);
@@ -236,7 +246,7 @@ export class MetaState {
       const staying = this.#nodes.size - this.#leaving.size - 1;
       return refuse(
         'TOO_FEW_NODES',
-        `Node ${id} cannot leave: of the others ${staying} would stay, and each shard needs ${replicationFactor}. Start a new node first.`,
+        `Node ${id} cannot leave: of the others ${staying} would stay, and each Raft group needs ${replicationFactor}. Start a new node first.`,
       );
     }
     if (isLeaving) this.#leaving.add(id);
@@ -250,44 +260,45 @@ export class MetaState {
     if (replicationFactor <= settings.replicationFactor) return DONE;
     const staying = this.#nodes.size - this.#leaving.size;
     if (replicationFactor > staying) {
-      return refuse('INVALID', `${replicationFactor} replicas of a shard do not fit on ${staying} nodes.`);
+      return refuse('INVALID', `${replicationFactor} replicas of a Raft group do not fit on ${staying} nodes.`);
     }
     this.#settings = { ...settings, replicationFactor };
     this.#epoch = index;
     return DONE;
   }
 
-  #addReplica(number: number, nodeId: string, index: number): MetaResult {
-    const descriptor = this.#groups[number];
-    if (descriptor === undefined) return refuse('INVALID', `There is no shard ${number}.`);
+  #addReplica(groupIndex: number, nodeId: string, index: number): MetaResult {
+    const descriptor = this.#groups[groupIndex];
+    if (descriptor === undefined) return refuse('INVALID', `Raft group ${groupIdAt(groupIndex)} does not exist.`);
     if (!this.#nodes.has(nodeId)) return this.#unknownNode(nodeId);
     // Asked for twice: once is enough.
     if (descriptor.replicas.some((replica) => replica.nodeId === nodeId)) return DONE;
     const replicas = [...descriptor.replicas, { replicaId: descriptor.nextReplicaId, nodeId }];
-    this.#groups[number] = { ...descriptor, replicas, nextReplicaId: descriptor.nextReplicaId + 1 };
+    this.#groups[groupIndex] = { ...descriptor, replicas, nextReplicaId: descriptor.nextReplicaId + 1 };
     this.#epoch = index;
     return DONE;
   }
 
-  #removeReplica(number: number, replicaId: number, index: number): MetaResult {
-    const descriptor = this.#groups[number];
-    if (descriptor === undefined) return refuse('INVALID', `There is no shard ${number}.`);
+  #removeReplica(groupIndex: number, replicaId: number, index: number): MetaResult {
+    const descriptor = this.#groups[groupIndex];
+    if (descriptor === undefined) return refuse('INVALID', `Raft group ${groupIdAt(groupIndex)} does not exist.`);
     const replicas = descriptor.replicas.filter((replica) => replica.replicaId !== replicaId);
     if (replicas.length === descriptor.replicas.length) return DONE;
-    if (replicas.length === 0) return refuse('INVALID', `Replica ${replicaId} is the last one of shard ${number}.`);
-    this.#groups[number] = { ...descriptor, replicas };
+    if (replicas.length === 0)
+      return refuse('INVALID', `Replica ${replicaId} is the last one of Raft group ${groupIdAt(groupIndex)}.`);
+    this.#groups[groupIndex] = { ...descriptor, replicas };
     this.#epoch = index;
     return DONE;
   }
 
-  #prefer(number: number, replicaId: number, index: number): MetaResult {
-    const descriptor = this.#groups[number];
+  #prefer(groupIndex: number, replicaId: number, index: number): MetaResult {
+    const descriptor = this.#groups[groupIndex];
     const preferred = descriptor?.replicas.find((replica) => replica.replicaId === replicaId);
     if (descriptor === undefined || preferred === undefined) {
-      return refuse('INVALID', `Shard ${number} has no replica ${replicaId}.`);
+      return refuse('INVALID', `Raft group ${groupIdAt(groupIndex)} has no replica ${replicaId}.`);
     }
     const others = descriptor.replicas.filter((replica) => replica !== preferred);
-    this.#groups[number] = { ...descriptor, replicas: [preferred, ...others] };
+    this.#groups[groupIndex] = { ...descriptor, replicas: [preferred, ...others] };
     this.#epoch = index;
     return DONE;
   }

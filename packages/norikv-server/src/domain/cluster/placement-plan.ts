@@ -156,13 +156,13 @@ const spreadLeaders = ({ groups }: MetaState, here: readonly string[], room: num
       .filter((from) => leads.get(from)! - leads.get(to)! >= 2)
       .map((from) => ({
         from,
-        shard: groups.findIndex(
+        groupIndex: groups.findIndex(
           ({ replicas }, number) => !changed.has(number) && replicas[0]!.nodeId === from && has(replicas, to),
         ),
       }))
-      .find(({ shard: groupIndex }) => groupIndex >= 0);
+      .find(({ groupIndex }) => groupIndex >= 0);
     if (choice === undefined) break;
-    const { from, shard: groupIndex } = choice;
+    const { from, groupIndex } = choice;
     changed.add(groupIndex);
     const { replicaId } = groups[groupIndex]!.replicas.find(({ nodeId }) => nodeId === to)!;
     commands.push({ type: 'prefer', groupIndex, replicaId });

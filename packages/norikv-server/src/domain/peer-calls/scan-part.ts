@@ -1,7 +1,7 @@
 // What one node asks another for when it puts a page of a scan together: the other's part of it, and what that node could say about
 // which groups (docs/formats/peer-call.md).
 
-import { groupIdAt, groupIndexOf } from '../cluster/groups.js';
+import { type GroupId, groupIdAt, groupIndexOf } from '../cluster/groups.js';
 import { ByteReader } from '../codec/byte-reader.js';
 import { ByteWriter } from '../codec/byte-writer.js';
 import type { Version } from '../kv/version.js';
@@ -18,23 +18,23 @@ export class GroupSet {
     return new GroupSet(new Uint8Array(Math.ceil(groupCount / 8)));
   }
 
-  has(group: number): boolean {
+  has(group: GroupId): boolean {
     const at = groupIndexOf(group);
     return ((this.bits[at >>> 3] ?? 0) & (1 << (at & 7))) !== 0;
   }
 
-  add(group: number): void {
+  add(group: GroupId): void {
     const at = groupIndexOf(group);
     this.bits[at >>> 3]! |= 1 << (at & 7);
   }
 
-  delete(group: number): void {
+  delete(group: GroupId): void {
     const at = groupIndexOf(group);
     this.bits[at >>> 3]! &= ~(1 << (at & 7));
   }
 
   /** Ascending. */
-  *[Symbol.iterator](): IterableIterator<number> {
+  *[Symbol.iterator](): IterableIterator<GroupId> {
     for (let at = 0; at < this.bits.length; at++) {
       for (let byte = this.bits[at]!; byte !== 0; byte &= byte - 1)
         yield groupIdAt(at * 8 + (31 - Math.clz32(byte & -byte)));

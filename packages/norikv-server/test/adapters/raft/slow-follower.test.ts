@@ -1,5 +1,6 @@
 // Readiness and write pacing with real logs: n1 leads two groups, and the link to n3 is slower than the clients.
 import { afterEach, expect, test } from 'vitest';
+import { asGroupId } from '../../../src/domain/cluster/groups.js';
 import { MIB, StoreCluster, type TrackedWrite } from '../../core/store-cluster.js';
 
 const VALUE = new Uint8Array(MIB / 32);
@@ -11,7 +12,7 @@ const start = async (): Promise<void> => {
   cluster = new StoreCluster(() => ['n1', 'n2', 'n3']);
   await cluster.start('n1', 'n2', 'n3');
   await cluster.pass(3_000);
-  for (const group of [1, 2]) cluster.put(group, VALUE);
+  for (const group of [1, 2]) cluster.put(asGroupId(group), VALUE);
   await cluster.pass(3_000);
 };
 
@@ -27,7 +28,7 @@ const loadOneSecond = async (writes: TrackedWrite[]): Promise<number> => {
   const before = writes.length;
   for (let ms = 0; ms < 1000; ms += 25) {
     const inFlight = writes.filter(({ outcome }) => outcome === 'pending').length;
-    if (inFlight < 8) writes.push(cluster.put(1 + (writes.length % 2), VALUE));
+    if (inFlight < 8) writes.push(cluster.put(asGroupId(1 + (writes.length % 2)), VALUE));
     await cluster.pass(25);
   }
   return ((writes.length - before) * VALUE.length) / MIB;
@@ -68,11 +69,11 @@ test('a paced write that would miss its deadline is refused at once', { timeout:
   cluster.bandwidths.set('n3', 0.4 * MIB);
   for (let second = 0; second < 10 && !lagOf('n3').isPaced; second++) await loadOneSecond([]);
   const deadlineMs = cluster.clock.monotonic() + 4_000;
-  const writes = Array.from({ length: 100 }, () => cluster.put(1, VALUE, deadlineMs));
+  const writes = Array.from({ length: 100 }, () => cluster.put(asGroupId(1), VALUE, deadlineMs));
   const refused = writes.filter(({ outcome }) => outcome === 'RESOURCE_EXHAUSTED');
   expect(refused.length).toBeGreaterThan(50);
   // The other group has a queue of its own.
-  const other = cluster.put(2, VALUE, deadlineMs);
+  const other = cluster.put(asGroupId(2), VALUE, deadlineMs);
   await cluster.pass(4_500);
   expect(other.outcome).toBe('written');
   expect(writes.filter(({ outcome }) => outcome === 'written')).toHaveLength(writes.length - refused.length);
@@ -82,11 +83,11 @@ test('a paced write that would miss its deadline is refused at once', { timeout:
 test('a leader reports the learners of a group until it has three voters', async () => {
   cluster = new StoreCluster(() => ['n1', 'n2', 'n3', 'n4'], 1);
   await cluster.start('n1', 'n2', 'n3', 'n4');
-  cluster.put(1, VALUE);
+  cluster.put(asGroupId(1), VALUE);
   await cluster.pass(5_000);
   const missing = () => ['n2', 'n3', 'n4'].map((id) => lagOf(id)?.missingVoters ?? 0);
   const promote = async (replicaId: number): Promise<void> => {
-    await Promise.all([cluster.node('n1').log.control(1)!.add([replicaId], 'voter'), cluster.pass(2_000)]);
+    await Promise.all([cluster.node('n1').log.control(asGroupId(1))!.add([replicaId], 'voter'), cluster.pass(2_000)]);
   };
   expect(missing()).toEqual([1, 1, 1]);
   await promote(2);

@@ -3,12 +3,12 @@ import { RecordingMeter } from 'nori-observe';
 import { VirtualClock } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { WritePacer } from '../../../src/adapters/raft/write-pacer.js';
-import { META_GROUP } from '../../../src/domain/cluster/groups.js';
+import { asGroupId, META_GROUP } from '../../../src/domain/cluster/groups.js';
 import { silentLogger } from '../../../src/ports/logger.js';
 
 const MIB = 1024 * 1024;
 const STEP_MS = 20;
-const GROUP = 1;
+const GROUP = asGroupId(1);
 
 class Model {
   readonly meter = new RecordingMeter();
@@ -129,7 +129,7 @@ test('only groups with a replica on the peer wait, and never the meta group', ()
   model.run(10);
   model.pacer.spend(GROUP, 8 * MIB);
   expect(model.pacer.allowance(GROUP, 0)).toBeLessThan(0);
-  expect(model.pacer.allowance(GROUP + 1, 0)).toBe(Number.POSITIVE_INFINITY);
+  expect(model.pacer.allowance(asGroupId(GROUP + 1), 0)).toBe(Number.POSITIVE_INFINITY);
   expect(model.pacer.allowance(META_GROUP, 0)).toBe(Number.POSITIVE_INFINITY);
 });
 

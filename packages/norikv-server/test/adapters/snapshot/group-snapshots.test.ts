@@ -6,8 +6,9 @@ import { Rng } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { GroupSnapshots } from '../../../src/adapters/snapshot/group-snapshots.js';
 import { SnapshotExport } from '../../../src/adapters/snapshot/snapshot-export.js';
+import { asGroupId } from '../../../src/domain/cluster/groups.js';
 
-const GROUP = 7;
+const GROUP = asGroupId(7);
 const PREFIX = Uint8Array.of(0, GROUP);
 const keyOf = (i: number): Uint8Array => Uint8Array.of(0, GROUP, i >>> 8, i & 0xff);
 

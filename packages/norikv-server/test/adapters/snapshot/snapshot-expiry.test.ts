@@ -2,12 +2,13 @@
 import { MemoryFileSystem } from 'nori-io/memory';
 import { afterEach, expect, test } from 'vitest';
 import { votersOnly } from '../../../src/domain/cluster/group-config.js';
+import { asGroupId } from '../../../src/domain/cluster/groups.js';
 import { ByteWriter } from '../../../src/domain/codec/byte-writer.js';
 import { encodeCommands } from '../../../src/domain/kv/command.js';
 import type { Version } from '../../../src/domain/kv/version.js';
 import { type Fixture, openFixture, utf8 } from '../../core/fixture.js';
 
-const GROUP = 7;
+const GROUP = asGroupId(7);
 const config = votersOnly([1, 2]);
 
 const opened: Fixture[] = [];

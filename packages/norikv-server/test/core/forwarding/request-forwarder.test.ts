@@ -4,6 +4,7 @@ import { Rng, VirtualClock } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { ForwardedRequestHandler } from '../../../src/core/forwarding/forwarded-request-handler.js';
 import { RequestForwarder } from '../../../src/core/forwarding/request-forwarder.js';
+import { asGroupId } from '../../../src/domain/cluster/groups.js';
 import { NodeError } from '../../../src/domain/node-error.js';
 import type { GroupPeers } from '../../../src/ports/group-peers.js';
 import type { KvNode, ResultSink, WriteIdentity, WriteRequest } from '../../../src/ports/kv.js';
@@ -68,7 +69,7 @@ const makeWorld = (own: FakeNode, others: Record<string, FakeNode>, lost: (NodeE
   } as unknown as GroupPeers;
   const node = new RequestForwarder(own as unknown as KvNode, clock, noopMeter);
   const rng = new Rng(1);
-  node.connect(peers, { groupOf: (key) => key[0]!, randomBytes: (length) => rng.bytes(length) });
+  node.connect(peers, { groupOf: (key) => asGroupId(key[0]!), randomBytes: (length) => rng.bytes(length) });
   return { clock, node, asked };
 };
 

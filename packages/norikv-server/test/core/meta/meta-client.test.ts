@@ -3,6 +3,7 @@ import { systemClock } from 'nori-io';
 import { expect, test, vi } from 'vitest';
 import { MetaClient } from '../../../src/core/meta/meta-client.js';
 import { MetaGroup, type MetaProposal } from '../../../src/core/meta/meta-group.js';
+import { META_GROUP } from '../../../src/domain/cluster/groups.js';
 import { encodeMetaCommand, type MetaCommand } from '../../../src/domain/cluster/meta-command.js';
 import type { GroupControl } from '../../../src/ports/group-control.js';
 import type { ReplicatedLog } from '../../../src/ports/replicated-log.js';
@@ -22,7 +23,8 @@ const FORM: MetaCommand = {
 test('a command is refused at once while a node runs a version that does not know it', async () => {
   const meta = await MetaGroup.open({ load: async () => undefined, save: async () => {} }, systemClock);
   let index = 1;
-  const apply = (command: MetaCommand) => meta.apply({ group: 0, term: 1, index: ++index }, encodeMetaCommand(command));
+  const apply = (command: MetaCommand) =>
+    meta.apply({ group: META_GROUP, term: 1, index: ++index }, encodeMetaCommand(command));
   const proposed: unknown[] = [];
   const client = new MetaClient({
     clock: systemClock,

@@ -36,7 +36,7 @@ test('a node that was lent the state and then applies the log from its beginning
   group.lend(MetaState.decode(agreed.encode()));
   expect(group.position()).toBeUndefined();
   for (const [i, command] of COMMANDS.entries()) {
-    const place = { group: 0, term: 1, index: i + 2 };
+    const place = { group: META_GROUP, term: 1, index: i + 2 };
     group.apply(place, encodeMetaCommand(command));
     group.advance(META_GROUP, { ...place, config });
     // What is older than what was lent is not shown.
@@ -44,7 +44,10 @@ test('a node that was lent the state and then applies the log from its beginning
   }
   expect(new Set(told)).toEqual(new Set([agreed.epoch]));
   // From then on it is its own.
-  group.apply({ group: 0, term: 1, index: 20 }, encodeMetaCommand({ type: 'prefer', groupIndex: 0, replicaId: 2 }));
+  group.apply(
+    { group: META_GROUP, term: 1, index: 20 },
+    encodeMetaCommand({ type: 'prefer', groupIndex: 0, replicaId: 2 }),
+  );
   expect(group.state.epoch).toBe(20);
   await group.close();
 });
@@ -54,7 +57,7 @@ test('what is older than what is known is not lent', async () => {
   old.apply(COMMANDS[0]!, 2);
   const group = await MetaGroup.open(memoryFile(), systemClock);
   for (const [i, command] of COMMANDS.entries()) {
-    group.apply({ group: 0, term: 1, index: i + 2 }, encodeMetaCommand(command));
+    group.apply({ group: META_GROUP, term: 1, index: i + 2 }, encodeMetaCommand(command));
   }
   group.lend(old);
   expect(group.state.epoch).toBe(COMMANDS.length + 1);

@@ -6,7 +6,7 @@ import type { MetaClient } from '../../../src/core/meta/meta-client.js';
 import { MetaPlacement } from '../../../src/core/placement/meta-placement.js';
 import { type PlacedLog, PlacementReconciler } from '../../../src/core/placement/placement-reconciler.js';
 import { votersOnly } from '../../../src/domain/cluster/group-config.js';
-import { META_GROUP } from '../../../src/domain/cluster/groups.js';
+import { asGroupId, type GroupId, META_GROUP } from '../../../src/domain/cluster/groups.js';
 import type { MetaCommand } from '../../../src/domain/cluster/meta-command.js';
 import { MetaState } from '../../../src/domain/cluster/meta-state.js';
 import type { NodeDescriptor } from '../../../src/domain/cluster/node-descriptor.js';
@@ -32,7 +32,7 @@ const leavingLeader = (): MetaState => {
 /** A log whose shards all have this control. */
 const logOf = (control: GroupControl | undefined) =>
   ({
-    control: (group: number) => (group === META_GROUP ? undefined : control),
+    control: (group: GroupId) => (group === META_GROUP ? undefined : control),
     localReplicas: () => [],
   }) as unknown as PlacedLog;
 
@@ -95,9 +95,9 @@ test('a node that is heard of and does not take part is soon not expected to lea
   const { keeper, placement, clock } = keeperOf(state, directory, [next!], logOf(undefined));
   keeper.wake();
   await new Promise((resolve) => setImmediate(resolve));
-  expect(placement.expectedLeader(1)).toBe(broken);
+  expect(placement.expectedLeader(asGroupId(1))).toBe(broken);
   clock.advance(3_000);
-  expect(placement.expectedLeader(1)).toBe(next);
+  expect(placement.expectedLeader(asGroupId(1))).toBe(next);
   keeper.close();
 });
 

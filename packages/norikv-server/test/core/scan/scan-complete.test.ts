@@ -9,7 +9,7 @@ import { ScanAdmission } from '../../../src/core/scan/scan-admission.js';
 import { readPart } from '../../../src/core/scan/scan-part.js';
 import { Router } from '../../../src/core/service/router.js';
 import type { Store } from '../../../src/core/store/store.js';
-import { evenRanges, SHARD_COUNT } from '../../../src/domain/cluster/groups.js';
+import { evenRanges, type GroupId, SHARD_COUNT } from '../../../src/domain/cluster/groups.js';
 import { decodePartRequest, encodePartResponse, GroupSet } from '../../../src/domain/peer-calls/scan-part.js';
 import type { GroupPeers } from '../../../src/ports/group-peers.js';
 import { type Fixture, HeldClock, openFixture, put, remove, scanQuery, text, utf8 } from '../fixture.js';
@@ -19,7 +19,7 @@ const seed = seedFromEnv();
 const rng = new Rng(seed);
 /** The store as if it had replicas of these groups only. */
 const restrictedTo = (store: Store, groups: ReadonlySet<number>): Store => {
-  const has = (group: number): boolean => groups.has(group);
+  const has = (group: GroupId): boolean => groups.has(group);
   const overrides: Partial<Store> = { mayLead: has, isActive: has, isBlank: () => false };
   return new Proxy(store, {
     get: (target, name: keyof Store) => {

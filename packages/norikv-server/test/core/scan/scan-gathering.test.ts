@@ -10,7 +10,7 @@ import type { PartContext } from '../../../src/core/scan/scan-part.js';
 import { ScanSlicer } from '../../../src/core/scan/scan-slicer.js';
 import { Router } from '../../../src/core/service/router.js';
 import type { Store } from '../../../src/core/store/store.js';
-import { evenRanges } from '../../../src/domain/cluster/groups.js';
+import { asGroupId, evenRanges, type GroupId, groupIdAt } from '../../../src/domain/cluster/groups.js';
 import {
   decodePartRequest,
   decodePartResponse,
@@ -37,13 +37,13 @@ beforeAll(async () => {
   router = new Router(await loadKeyHasher(), evenRanges(SHARDS, SHARDS));
 });
 
-const groupOf = (key: string): number => router.groupOf(utf8(key));
+const groupOf = (key: string): GroupId => router.groupOf(utf8(key));
 const groups = (...numbers: readonly number[]): GroupSet => {
   const set = GroupSet.ofSize(SHARDS);
-  for (const number of numbers) set.add(number);
+  for (const number of numbers) set.add(asGroupId(number));
   return set;
 };
-const all = Array.from({ length: SHARDS }, (_, place) => place + 1);
+const all = Array.from({ length: SHARDS }, (_, groupIndex) => groupIdAt(groupIndex));
 
 const answer = (keys: readonly string[], change: Partial<PartResponse> = {}): PartResponse => ({
   served: groups(),
@@ -134,7 +134,7 @@ test('a set of groups has what was added to it, in order', () => {
   fc.assert(
     fc.property(fc.uniqueArray(fc.integer({ min: 1, max: 1024 })), (numbers) => {
       const set = GroupSet.ofSize(1024);
-      for (const number of numbers) set.add(number);
+      for (const number of numbers) set.add(asGroupId(number));
       expect([...set]).toEqual([...numbers].sort((a, b) => a - b));
     }),
   );

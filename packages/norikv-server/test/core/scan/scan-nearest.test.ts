@@ -10,7 +10,7 @@ import { readPart } from '../../../src/core/scan/scan-part.js';
 import { compareKeys } from '../../../src/core/scan/scan-range.js';
 import { ScanSlicer } from '../../../src/core/scan/scan-slicer.js';
 import { Router } from '../../../src/core/service/router.js';
-import { evenRanges, SHARD_COUNT } from '../../../src/domain/cluster/groups.js';
+import { asGroupId, evenRanges, SHARD_COUNT } from '../../../src/domain/cluster/groups.js';
 import { GroupSet } from '../../../src/domain/peer-calls/scan-part.js';
 import type { ReadConsistency } from '../../../src/ports/kv.js';
 import type { StorageCursor } from '../../../src/ports/storage.js';
@@ -189,7 +189,7 @@ test('a part is the first of all keys, and says whether there are more', async (
     forward: () => Promise.reject(new Error('there are no other nodes')),
   };
   const groups = GroupSet.ofSize(SHARD_COUNT);
-  for (let group = 1; group <= SHARD_COUNT; group++) groups.add(group);
+  for (let group = 1; group <= SHARD_COUNT; group++) groups.add(asGroupId(group));
   for (let round = 0; round < 100; round++) {
     const reverse = rng.chance(0.5);
     const limit = rng.pick([1, 2, 3, 20, 150, 299, 300, 400]);

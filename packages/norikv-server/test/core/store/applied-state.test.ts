@@ -1,11 +1,12 @@
 // Marks of each format, as nodes have written them: they are read, mean the same, and are written again byte for byte.
 import { expect, test } from 'vitest';
 import { GroupStateMachine } from '../../../src/core/store/group-state-machine.js';
+import { asGroupId } from '../../../src/domain/cluster/groups.js';
 import { ByteWriter } from '../../../src/domain/codec/byte-writer.js';
 import type { Storage } from '../../../src/ports/storage.js';
 import { utf8 } from '../fixture.js';
 
-const GROUP = 7;
+const GROUP = asGroupId(7);
 const FIRST_MS = 1_700_000_600_000;
 const SECOND_MS = FIRST_MS + 5;
 
@@ -41,9 +42,9 @@ const MARKS = [
 const storage = { get: () => undefined, stagePut: () => {}, stageDelete: () => {}, commit: () => {} };
 
 /** What becomes of a put that comes again. */
-const retried = (shard: GroupStateMachine, client: string, sequence: number) =>
-  shard.apply(
-    { group: GROUP, term: 4, index: shard.index + 1 },
+const retried = (machine: GroupStateMachine, client: string, sequence: number) =>
+  machine.apply(
+    { group: GROUP, term: 4, index: machine.index + 1 },
     SECOND_MS + 1000,
     2,
     [
@@ -62,24 +63,24 @@ const retried = (shard: GroupStateMachine, client: string, sequence: number) =>
 
 test.each(MARKS)('a mark of format $format', ({ format, hex }) => {
   const mark = Buffer.from(hex, 'hex');
-  const shard = GroupStateMachine.fromAppliedState(GROUP, mark);
-  expect([mark[0], shard.term, shard.index, shard.timeMs]).toEqual([format, 3, 303, SECOND_MS]);
-  expect(shard.config?.voters).toEqual([1, 2, 4]);
+  const machine = GroupStateMachine.fromAppliedState(GROUP, mark);
+  expect([mark[0], machine.term, machine.index, machine.timeMs]).toEqual([format, 3, 303, SECOND_MS]);
+  expect(machine.config?.voters).toEqual([1, 2, 4]);
   const writer = new ByteWriter();
-  shard.encodeAppliedState(writer);
+  machine.encodeAppliedState(writer);
   expect(Buffer.from(writer.view()).toString('hex')).toBe(hex);
 
   const done = { status: 'done', term: 3, index: 302, existed: [true], failedOperation: 0, timeMs: FIRST_MS };
   const conflict = { ...done, status: 'already_exists', term: 2, index: 70, existed: [] };
-  expect(retried(shard, '0b', 1)).toEqual(done);
-  expect(retried(shard, '0b', 2)).toEqual({ ...done, existed: [false] });
-  expect(retried(shard, '0b', 3)).toEqual(conflict);
+  expect(retried(machine, '0b', 1)).toEqual(done);
+  expect(retried(machine, '0b', 2)).toEqual({ ...done, existed: [false] });
+  expect(retried(machine, '0b', 3)).toEqual(conflict);
   for (const sequence of [4, 5]) {
-    expect(retried(shard, '0b', sequence)).toEqual({ ...done, index: 303, timeMs: SECOND_MS });
+    expect(retried(machine, '0b', sequence)).toEqual({ ...done, index: 303, timeMs: SECOND_MS });
   }
-  expect(retried(shard, '0c', 9)).toEqual({ ...done, index: 303, timeMs: SECOND_MS, existed: [true, false, true] });
-  expect(retried(shard, '0c', 10)).toEqual({ ...conflict, status: 'version_mismatch', timeMs: SECOND_MS });
+  expect(retried(machine, '0c', 9)).toEqual({ ...done, index: 303, timeMs: SECOND_MS, existed: [true, false, true] });
+  expect(retried(machine, '0c', 10)).toEqual({ ...conflict, status: 'version_mismatch', timeMs: SECOND_MS });
   // A client that the group has forgotten.
-  expect(retried(shard, '0a', 5)).toBe('unknown');
-  expect(retried(shard, '0b', 6)).toMatchObject({ status: 'done', term: 4 });
+  expect(retried(machine, '0a', 5)).toBe('unknown');
+  expect(retried(machine, '0b', 6)).toMatchObject({ status: 'done', term: 4 });
 });

@@ -2,25 +2,26 @@ import { expect, test } from 'vitest';
 import { DurabilityTracker } from '../../../src/core/store/durability-tracker.js';
 import { GroupStateMachine } from '../../../src/core/store/group-state-machine.js';
 import { votersOnly } from '../../../src/domain/cluster/group-config.js';
+import { asGroupId } from '../../../src/domain/cluster/groups.js';
 
 const CONFIG = votersOnly([1]);
 
 test('the log may go up to where the shard stood when the memtable was sealed, once that is durable', () => {
-  const shard = new GroupStateMachine(3);
+  const shard = new GroupStateMachine(asGroupId(3));
   const durability = new DurabilityTracker([undefined, undefined, undefined, shard]);
   shard.moveTo(1, 5, CONFIG);
   durability.collectAppliedStates(1);
   shard.moveTo(1, 9, CONFIG);
-  expect(durability.durableIndex(3)).toBe(0);
+  expect(durability.durableIndex(asGroupId(3))).toBe(0);
   durability.onDurable(1);
-  expect(durability.durableIndex(3)).toBe(5);
+  expect(durability.durableIndex(asGroupId(3))).toBe(5);
 });
 
 test('a shard that stands before what is durable of it is noticed', () => {
-  const shard = new GroupStateMachine(3);
+  const shard = new GroupStateMachine(asGroupId(3));
   const durability = new DurabilityTracker([undefined, undefined, undefined, shard]);
   shard.moveTo(1, 5, CONFIG);
   durability.restored(shard);
   shard.moveTo(1, 4, CONFIG);
-  expect(() => durability.durableIndex(3)).toThrow('durable <= applied (5, 4)');
+  expect(() => durability.durableIndex(asGroupId(3))).toThrow('durable <= applied (5, 4)');
 });

@@ -1,6 +1,7 @@
 // What a turn packs into entries.
 import { expect, test } from 'vitest';
 import { EntryPacker, type PendingWrites } from '../../../src/core/store/entry-packer.js';
+import { asGroupId } from '../../../src/domain/cluster/groups.js';
 import type { WriteRequest } from '../../../src/ports/kv.js';
 import { utf8 } from '../fixture.js';
 
@@ -24,7 +25,7 @@ const put = (key: string): WriteRequest => ({
 
 test('thousands of writes to one group become entries that are applied within a few milliseconds each, in order', () => {
   const requests = Array.from({ length: 2000 }, (_, i) => put(`k${i}`));
-  const pending: PendingWrites = new Map([[1, requests]]);
+  const pending: PendingWrites = new Map([[asGroupId(1), requests]]);
   const entries = new EntryPacker().pack(pending, { monotonicMs: 0, entryFormat: 2, entryTimeMs: () => 0 });
   const packed = entries.map(({ context }) => context as WriteRequest[]);
   expect(packed.map(({ length }) => length)).toEqual([512, 512, 512, 464]);

@@ -3,6 +3,7 @@ import { RecordingMeter } from 'nori-observe';
 import { VirtualClock } from 'nori-testkit';
 import { afterEach, expect, test } from 'vitest';
 import { GroupClocks } from '../../../src/core/store/group-clocks.js';
+import { asGroupId } from '../../../src/domain/cluster/groups.js';
 import { type Fixture, get, HeldClock, openFixture, put, scanAll } from '../fixture.js';
 
 const HOUR_MS = 3_600_000;
@@ -34,7 +35,7 @@ test('what is written for two seconds goes within four, though the clock had bee
 test('a group far ahead of the clock advances at almost normal speed, however often it is asked', () => {
   const clock = new VirtualClock();
   const times = new GroupClocks(clock);
-  const entry = () => times.nextEntryTimeMs(1, clock.now(), clock.monotonic());
+  const entry = () => times.nextEntryTimeMs(asGroupId(1), clock.now(), clock.monotonic());
   const aheadMs = entry();
   clock.jumpWallTime(-HOUR_MS);
   for (let i = 0; i < 1000; i++) {
@@ -42,13 +43,16 @@ test('a group far ahead of the clock advances at almost normal speed, however of
     entry();
   }
   expect(Math.abs(entry() - (aheadMs + 990))).toBeLessThanOrEqual(1);
-  expect([times.hasReached(1, aheadMs + 1000), times.hasReached(2, aheadMs)]).toEqual([false, false]);
+  expect([times.hasReached(asGroupId(1), aheadMs + 1000), times.hasReached(asGroupId(2), aheadMs)]).toEqual([
+    false,
+    false,
+  ]);
 });
 
 test('a group slightly ahead advances at half speed until the clock has caught up', () => {
   const clock = new VirtualClock();
   const times = new GroupClocks(clock);
-  const entry = () => times.nextEntryTimeMs(1, clock.now(), clock.monotonic());
+  const entry = () => times.nextEntryTimeMs(asGroupId(1), clock.now(), clock.monotonic());
   const aheadMs = entry();
   clock.jumpWallTime(-4000);
   clock.advance(2000);
@@ -60,15 +64,15 @@ test('a group slightly ahead advances at half speed until the clock has caught u
 test('a time that has come stays so when an earlier one is asked for afterwards', () => {
   const clock = new VirtualClock();
   const times = new GroupClocks(clock);
-  const startMs = times.nextEntryTimeMs(1, clock.now(), clock.monotonic());
+  const startMs = times.nextEntryTimeMs(asGroupId(1), clock.now(), clock.monotonic());
   clock.jumpWallTime(-HOUR_MS);
   clock.advance(20_000);
-  expect(times.hasReached(1, startMs + 9000)).toBe(true);
+  expect(times.hasReached(asGroupId(1), startMs + 9000)).toBe(true);
   // As a read does that finds a value which expired before.
-  times.advanceTo(1, startMs + 2000);
-  expect(times.hasReached(1, startMs + 9000)).toBe(true);
+  times.advanceTo(asGroupId(1), startMs + 2000);
+  expect(times.hasReached(asGroupId(1), startMs + 9000)).toBe(true);
   clock.advance(2000);
-  expect(times.nextEntryTimeMs(1, clock.now(), clock.monotonic())).toBe(startMs + 21_780);
+  expect(times.nextEntryTimeMs(asGroupId(1), clock.now(), clock.monotonic())).toBe(startMs + 21_780);
 });
 
 test('a key that a read has found expired does not come back when another one is found expired', async () => {
@@ -137,10 +141,10 @@ test('a key of an idle group expires on time after the clock was set back, and s
 test('a time that has come stays so when an idle group slows down', () => {
   const clock = new VirtualClock();
   const times = new GroupClocks(clock);
-  const startMs = times.nextEntryTimeMs(1, clock.now(), clock.monotonic());
+  const startMs = times.nextEntryTimeMs(asGroupId(1), clock.now(), clock.monotonic());
   clock.jumpWallTime(-10_500);
   clock.advance(400);
-  expect(times.hasReached(1, startMs + 390)).toBe(true);
+  expect(times.hasReached(asGroupId(1), startMs + 390)).toBe(true);
   clock.advance(200);
-  expect(times.hasReached(1, startMs + 390)).toBe(true);
+  expect(times.hasReached(asGroupId(1), startMs + 390)).toBe(true);
 });

@@ -3,6 +3,7 @@ import { noopMeter, RecordingMeter } from 'nori-observe';
 import { expect, test } from 'vitest';
 import { GroupClocks } from '../../../src/core/store/group-clocks.js';
 import { ProposalQueue } from '../../../src/core/store/proposal-queue.js';
+import { asGroupId } from '../../../src/domain/cluster/groups.js';
 import { NodeError } from '../../../src/domain/node-error.js';
 import type { ReplicatedLog } from '../../../src/ports/replicated-log.js';
 import type { Storage } from '../../../src/ports/storage.js';
@@ -28,7 +29,7 @@ test('writes that wait for a leader have a bound, as those that wait for the log
   const value = new Uint8Array(1024 * 1024);
   const key = new Uint8Array([1]);
   for (let tag = 0; tag < 500; tag++) {
-    writes.write(1, {
+    writes.write(asGroupId(1), {
       operations: [{ kind: 'put', key, value, ttlMs: 0, ifAbsent: false, ifVersion: undefined, tag }],
       identity: undefined,
       deadlineMs: Number.POSITIVE_INFINITY,
@@ -61,7 +62,7 @@ test('writes that wait for the log are counted while they wait', () => {
     clocks: times,
     level: () => 2,
   });
-  for (let i = 0; i < 3; i++) writes.commitTime(1, i, Number.POSITIVE_INFINITY, () => {});
+  for (let i = 0; i < 3; i++) writes.commitTime(asGroupId(1), i, Number.POSITIVE_INFINITY, () => {});
   expect(meter.value('kv_pending_writes')).toBe(3);
   writes.stop(new NodeError('UNAVAILABLE', 'The log has failed.'));
   expect(meter.value('kv_pending_writes')).toBe(0);

@@ -7,7 +7,7 @@ import { Rng, seedFromEnv } from 'nori-testkit';
 import { afterEach, expect, test } from 'vitest';
 import { noPeers } from '../../../src/adapters/raft/no-peers.js';
 import { votersOnly } from '../../../src/domain/cluster/group-config.js';
-import { META_GROUP } from '../../../src/domain/cluster/groups.js';
+import { type GroupId, META_GROUP } from '../../../src/domain/cluster/groups.js';
 import { ByteWriter } from '../../../src/domain/codec/byte-writer.js';
 import { encodeCommands } from '../../../src/domain/kv/command.js';
 import { type Fixture, get, openFixture, put, scanAll, utf8 } from '../fixture.js';
@@ -113,7 +113,7 @@ test('a node starts with replicas that are others by now, which are retired then
 });
 
 /** Has the log of a group take a put, as a leader elsewhere would. */
-const append = ({ log }: Fixture, group: number, key: string, value: string): void => {
+const append = ({ log }: Fixture, group: GroupId, key: string, value: string): void => {
   const to = new ByteWriter();
   to.varint(Date.now());
   const put = { kind: 'put', key: utf8(key), value: utf8(value), ttlMs: 0, ifAbsent: false } as const;

@@ -1,13 +1,14 @@
 // A memtable may be sealed while an entry is applied: the mark that goes with it is of the entry before, and this one comes anew.
 import { expect, test } from 'vitest';
 import { GroupStateMachine } from '../../../src/core/store/group-state-machine.js';
+import { asGroupId } from '../../../src/domain/cluster/groups.js';
 import { ByteWriter } from '../../../src/domain/codec/byte-writer.js';
 import { MULTI_SHARD_LIMITS, SINGLE_SHARD_LIMITS } from '../../../src/domain/dedup/dedup-limits.js';
 import type { Command } from '../../../src/domain/kv/command.js';
 import type { Storage } from '../../../src/ports/storage.js';
 import { utf8 } from '../fixture.js';
 
-const GROUP = 1;
+const GROUP = asGroupId(1);
 const CLIENT = '0f'.repeat(16);
 
 /** A put of a client's own, which has resolved all below `floor`. */
@@ -26,15 +27,15 @@ test.each([SINGLE_SHARD_LIMITS, MULTI_SHARD_LIMITS])(
   (bounds) => {
     let onCommit = () => {};
     const storage = { get: () => undefined, stagePut: () => {}, commit: () => onCommit() } as unknown as Storage;
-    const apply = (shard: GroupStateMachine, index: number, commands: readonly Command[]) =>
-      shard.apply({ group: GROUP, term: 1, index }, 1_000 + index, 2, commands, storage);
-    const shard = new GroupStateMachine(GROUP, bounds);
-    apply(shard, 1, [putOf(1, 1)]);
+    const apply = (machine: GroupStateMachine, index: number, commands: readonly Command[]) =>
+      machine.apply({ group: GROUP, term: 1, index }, 1_000 + index, 2, commands, storage);
+    const machine = new GroupStateMachine(GROUP, bounds);
+    apply(machine, 1, [putOf(1, 1)]);
     // The caller gave up write 2 when it was on its way already.
     const entry = [putOf(2, 1), putOf(3, 3)];
     const mark = new ByteWriter();
-    onCommit = () => shard.encodeAppliedState(mark);
-    const verdicts = apply(shard, 2, entry);
+    onCommit = () => machine.encodeAppliedState(mark);
+    const verdicts = apply(machine, 2, entry);
     onCommit = () => {};
     const restored = GroupStateMachine.fromAppliedState(GROUP, mark.view());
     expect(restored.index).toBe(1);

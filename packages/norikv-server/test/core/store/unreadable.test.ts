@@ -3,11 +3,12 @@ import { MemoryFileSystem } from 'nori-io/memory';
 import { afterEach, expect, test } from 'vitest';
 import { GroupStateMachine } from '../../../src/core/store/group-state-machine.js';
 import { votersOnly } from '../../../src/domain/cluster/group-config.js';
+import { asGroupId } from '../../../src/domain/cluster/groups.js';
 import type { Command } from '../../../src/domain/kv/command.js';
 import type { WriteOperation } from '../../../src/domain/kv/operation.js';
 import { type Fixture, openFixture, utf8 } from '../fixture.js';
 
-const GROUP = 1;
+const GROUP = asGroupId(1);
 
 let fixture: Fixture | undefined;
 afterEach(async () => {
@@ -25,24 +26,24 @@ const prepared = async (voters: readonly number[], isAtomic: boolean) => {
   const fs = new MemoryFileSystem();
   fixture = await openFixture({ fs });
   const { storage } = fixture.store;
-  const shard = new GroupStateMachine(GROUP);
+  const machine = new GroupStateMachine(GROUP);
   const apply = (index: number, commands: Command[]) =>
-    shard.apply({ group: GROUP, term: 1, index }, index, 2, commands, storage);
+    machine.apply({ group: GROUP, term: 1, index }, index, 2, commands, storage);
   apply(1, [{ identity: undefined, operations: [writeOf('put', 'old', 0)] }]);
-  shard.moveTo(1, 1, votersOnly(voters));
+  machine.moveTo(1, 1, votersOnly(voters));
   await storage.flush();
   const operations = [writeOf('put', 'fresh', 0), writeOf('delete', 'old', 1)];
   const requests = isAtomic ? [operations] : operations.map((operation) => [operation]);
   const entry = requests.map((each) => ({ identity: undefined, operations: each }));
-  return { fs, shard, storage, applyEntry: () => apply(2, entry) };
+  return { fs, machine, storage, applyEntry: () => apply(2, entry) };
 };
 
 test.each([true, false])('a replica does not go on without what the others do (atomic: %s)', async (isAtomic) => {
-  const { fs, shard, storage, applyEntry } = await prepared([1, 2, 3], isAtomic);
+  const { fs, machine, storage, applyEntry } = await prepared([1, 2, 3], isAtomic);
   const fault = fs.inject({ on: 'read', path: /\.sst$/ });
   expect(applyEntry).toThrow();
   fault.remove();
-  expect(shard.index).toBe(1);
+  expect(machine.index).toBe(1);
   storage.commit();
   expect(storage.get(GROUP, utf8('fresh'))).toBeUndefined();
   // As when the node was started again.
@@ -52,11 +53,11 @@ test.each([true, false])('a replica does not go on without what the others do (a
 });
 
 test('the only replica refuses what it cannot decide, and does the rest', async () => {
-  const { fs, shard, storage, applyEntry } = await prepared([1], false);
+  const { fs, machine, storage, applyEntry } = await prepared([1], false);
   const fault = fs.inject({ on: 'read', path: /\.sst$/ });
   expect(applyEntry()).toMatchObject([{ status: 'done' }, { name: 'NodeError' }]);
   fault.remove();
-  expect(shard.index).toBe(2);
+  expect(machine.index).toBe(2);
   expect(storage.get(GROUP, utf8('fresh'))).toBeDefined();
   expect(storage.get(GROUP, utf8('old'))).toBeDefined();
 });

@@ -1,7 +1,7 @@
 // What a candidate does with messages: it counts votes, and steps down for a leader.
 
 import type { DropReason, Message } from '../types.js';
-import { askForVotes } from './election.js';
+import { requestVotes } from './election.js';
 import { handleAppend, handleHeartbeat, handleSnapshot } from './follower.js';
 import { jointVote } from './quorum.js';
 import type { Replica } from './replica.js';
@@ -54,7 +54,7 @@ function countVote(r: Replica, m: Message): void {
     if (r.role === 'pre-candidate') {
       // A leader may have been heard of since the election began.
       if (r.guard.forbids(false, r.nowMs)) r.becomeFollower(r.term, 0);
-      else askForVotes(r, 'vote', 0);
+      else requestVotes(r, 'vote', 0);
     } else {
       r.becomeLeader();
       broadcastAppend(r);

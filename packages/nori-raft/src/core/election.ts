@@ -19,8 +19,8 @@ export function campaign(r: Replica, transfer: number): void {
   // Its own vote is a vote, too.
   if (r.guard.forbids(consented, r.nowMs)) return;
   // No pre-vote in a transfer: the leader itself wants the election.
-  if (r.options.preVote && transfer === 0) askForVotes(r, 'pre-vote', 0);
-  else askForVotes(r, 'vote', transfer);
+  if (r.options.preVote && transfer === 0) requestVotes(r, 'pre-vote', 0);
+  else requestVotes(r, 'vote', transfer);
 }
 
 function isUnwilling(r: Replica, transfer: number): boolean {
@@ -32,7 +32,7 @@ function isUnwilling(r: Replica, transfer: number): boolean {
 }
 
 /** Begins the election, or the round before it that asks who would vote. */
-export function askForVotes(r: Replica, type: 'pre-vote' | 'vote', transfer: number): void {
+export function requestVotes(r: Replica, type: 'pre-vote' | 'vote', transfer: number): void {
   if (type === 'pre-vote') r.becomePreCandidate();
   else r.becomeCandidate();
   const term = type === 'pre-vote' ? r.term + 1 : r.term;

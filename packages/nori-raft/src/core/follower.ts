@@ -6,7 +6,7 @@ import { campaign } from './election.js';
 import { blankMessage } from './message.js';
 import { restoreConfig } from './reconfigure.js';
 import type { Replica } from './replica.js';
-import { refuseVote } from './voting.js';
+import { rejectVote } from './voting.js';
 
 /** Handles a message as follower; its term is this replica's, or none. */
 export function stepFollower(r: Replica, m: Message): DropReason | undefined {
@@ -26,7 +26,7 @@ export function stepFollower(r: Replica, m: Message): DropReason | undefined {
     case 'timeout-now':
       campaign(r, m.transfer);
       // A rejected vote in the leader's own term declines the transfer. Older leaders ignore it and time out.
-      if (r.role === 'follower' && r.candidacy?.declinesTransfers === true) refuseVote(r, 'vote-response', m.from);
+      if (r.role === 'follower' && r.candidacy?.declinesTransfers === true) rejectVote(r, 'vote-response', m.from);
       return undefined;
     case 'read-index-response':
       return handleReadIndexResponse(r, m);
@@ -45,40 +45,40 @@ export function stepFollower(r: Replica, m: Message): DropReason | undefined {
 /** Appends what the leader sent, or tells it where the logs may agree. */
 export function handleAppend(r: Replica, m: Message): DropReason | undefined {
   r.guard.heard(m.term, m.transfer, r.nowMs);
-  const answer = blankMessage('append-response', r.id, m.from, r.term);
+  const response = blankMessage('append-response', r.id, m.from, r.term);
   const { log } = r;
   if (m.index < log.committed) {
-    answer.index = log.committed;
+    response.index = log.committed;
   } else if (log.maybeAppend(m.index, m.logTerm, m.entries, m.commit)) {
-    answer.index = m.index + m.entries.length;
+    response.index = m.index + m.entries.length;
   } else {
     // All of the leader's log up to `index` is of `logTerm` or below, so what is above that here cannot match.
     const hint = log.findConflictByTerm(Math.min(m.index, log.lastIndex), m.logTerm);
-    answer.index = m.index;
-    answer.reject = true;
-    answer.rejectHint = hint.index;
-    answer.logTerm = hint.term;
+    response.index = m.index;
+    response.reject = true;
+    response.rejectHint = hint.index;
+    response.logTerm = hint.term;
   }
-  r.sendAfterAppend(answer);
+  r.sendAfterAppend(response);
   return undefined;
 }
 
 export function handleHeartbeat(r: Replica, m: Message): DropReason | undefined {
   r.guard.heard(m.term, m.transfer, r.nowMs);
   r.log.commitTo(m.commit);
-  const answer = blankMessage('heartbeat-response', r.id, m.from, r.term);
-  answer.context = m.context;
+  const response = blankMessage('heartbeat-response', r.id, m.from, r.term);
+  response.context = m.context;
   // A lease may rest on this answer: after a crash this replica must know that it has heard from a leader.
-  if (r.durableTerm === r.term || r.options.etcd !== undefined) r.sendHeartbeat(answer);
-  else r.sendAfterAppend(answer);
+  if (r.durableTerm === r.term || r.options.etcd !== undefined) r.sendHeartbeat(response);
+  else r.sendAfterAppend(response);
   return undefined;
 }
 
 export function handleSnapshot(r: Replica, m: Message): DropReason | undefined {
   r.guard.heard(m.term, m.transfer, r.nowMs);
-  const answer = blankMessage('append-response', r.id, m.from, r.term);
-  answer.index = restore(r, m.snapshot!) ? r.log.lastIndex : r.log.committed;
-  r.sendAfterAppend(answer);
+  const response = blankMessage('append-response', r.id, m.from, r.term);
+  response.index = restore(r, m.snapshot!) ? r.log.lastIndex : r.log.committed;
+  r.sendAfterAppend(response);
   return undefined;
 }
 

@@ -74,12 +74,12 @@ export class HeartbeatRounds {
     if (known > 0) this.confirmedStartMs = starts[known - 1]!;
     this.#starts = known === starts.length ? none() : starts.slice(known);
     if (this.#stride > 1 && this.#starts.length < STARTS_MAX / 2) this.#stride /= 2;
-    let answered: readonly ReadBatch[] = none();
+    let confirmed: readonly ReadBatch[] = none();
     while (this.#batches.length > 0 && this.#batches[0]!.round <= round) {
-      answered = withLast(answered, this.#batches[0]!);
+      confirmed = withLast(confirmed, this.#batches[0]!);
       this.#batches = withoutFirst(this.#batches);
     }
-    return answered;
+    return confirmed;
   }
 
   /** A new term: all is forgotten. @returns tokens of this replica's reads that will not be answered */

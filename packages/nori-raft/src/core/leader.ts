@@ -7,7 +7,7 @@ import { blankMessage } from './message.js';
 import type { Progress } from './progress.js';
 import { stepProposal } from './proposals.js';
 import { jointVote } from './quorum.js';
-import { giveUpTransfer } from './reconfigure.js';
+import { abortTransfer } from './reconfigure.js';
 import type { Replica } from './replica.js';
 import { broadcastAppend, sendAppend } from './replicate.js';
 
@@ -32,10 +32,10 @@ export function broadcastHeartbeat(r: Replica): void {
 
 /** Answers the reads that waited for what a quorum has acknowledged. */
 export function confirmRounds(r: Replica): void {
-  for (const batch of r.rounds.confirm(Math.min(r.quorumRound, r.rounds.last))) answerReads(r, batch);
+  for (const batch of r.rounds.confirm(Math.min(r.quorumRound, r.rounds.last))) completeReads(r, batch);
 }
 
-function answerReads(r: Replica, { index, tokens, remote }: ReadBatch): void {
+function completeReads(r: Replica, { index, tokens, remote }: ReadBatch): void {
   for (const token of tokens) r.readStates = withLast(r.readStates, { token, index });
   for (const { from, token } of remote) {
     const m = blankMessage('read-index-response', r.id, from, r.term);
@@ -59,7 +59,7 @@ export function startReads(r: Replica): void {
   r.newReads = none();
   r.newRemoteReads = none();
   if (r.options.etcd?.readOnly === 'lease-based') {
-    answerReads(r, batch);
+    completeReads(r, batch);
     return;
   }
   r.rounds.wait(batch);
@@ -97,7 +97,7 @@ export function stepLeader(r: Replica, m: Message): DropReason | undefined {
       return undefined;
     case 'vote-response':
       // The target declines the transfer; see stepFollower.
-      if (m.reject && m.from === r.transferee && r.options.etcd === undefined) giveUpTransfer(r);
+      if (m.reject && m.from === r.transferee && r.options.etcd === undefined) abortTransfer(r);
       return undefined;
     default:
       return undefined;
@@ -127,7 +127,7 @@ function handleAppendResponse(r: Replica, pr: Progress, m: Message): DropReason 
     pr.becomeReplicate();
   }
   const isNew = r.maybeCommit();
-  if (tellsCommitsAtOnce(r)) {
+  if (broadcastsCommits(r)) {
     if (isNew) broadcastAppend(r);
     else if (pr.id !== r.id && pr.canBumpCommit(log.committed)) sendAppend(r, pr, true);
   }
@@ -162,7 +162,7 @@ function handleHeartbeatResponse(r: Replica, pr: Progress, m: Message): DropReas
 }
 
 /** Whether followers learn of commits by a message of their own. Always while the configuration changes, or the leader. */
-function tellsCommitsAtOnce(r: Replica): boolean {
+function broadcastsCommits(r: Replica): boolean {
   if (!r.options.commitsWithHeartbeats || r.transferee !== 0) return true;
   return r.pendingConfIndex > r.log.applied || r.config.votersOutgoing.length > 0;
 }
@@ -187,7 +187,7 @@ export function reportSnapshot(r: Replica, id: number, ok: boolean): void {
 export function transferLeader(r: Replica, to: number): void {
   const pr = r.progressOf(to);
   if (pr === undefined || pr.learner || r.transferee === to) return;
-  giveUpTransfer(r);
+  abortTransfer(r);
   if (to === r.id) return;
   // It may take one election timeout from now. There is no lease meanwhile.
   r.electionElapsed = 0;

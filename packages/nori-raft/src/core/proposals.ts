@@ -49,7 +49,7 @@ export function proposeConfChange(r: Replica, change: ConfChange): EntryId {
   checkSize(r, payload);
   if (r.role !== 'leader') {
     // Only the leader can judge it, so it is not forwarded, except where etcd is imitated.
-    return r.options.etcd === undefined ? refuseToFollow(r) : forward(r, [payload]);
+    return r.options.etcd === undefined ? throwNotLeader(r) : forward(r, [payload]);
   }
   checkMayPropose(r);
   if (r.options.etcd !== undefined) {
@@ -116,7 +116,7 @@ function checkMayPropose(r: Replica): void {
 }
 
 function forward(r: Replica, payloads: readonly Payload[]): EntryId {
-  if (!r.options.forwardProposals || r.leader === 0) return refuseToFollow(r);
+  if (!r.options.forwardProposals || r.leader === 0) return throwNotLeader(r);
   const m = blankMessage('propose', r.id, r.leader, 0);
   m.entries =
     payloads.length === 0 ? NO_ENTRIES : payloads.map(({ type, data }) => ({ term: 0, index: 0, type, data }));
@@ -124,7 +124,7 @@ function forward(r: Replica, payloads: readonly Payload[]): EntryId {
   return FORWARDED;
 }
 
-export function refuseToFollow(r: Replica): never {
+export function throwNotLeader(r: Replica): never {
   const { leader } = r;
   throw new RaftError(
     'RAFT_NOT_LEADER',

@@ -9,7 +9,7 @@ import { confirmRounds } from './leader.js';
 import type { Replica } from './replica.js';
 
 /** Whether a leader has nothing to do but to send the same heartbeat to all: all hold and have applied all there is. */
-export function mayRestAsLeader(r: Replica): boolean {
+export function canQuiesceAsLeader(r: Replica): boolean {
   const { log } = r;
   if (r.role !== 'leader' || r.transferee !== 0 || r.rounds.waiting || r.config.votersOutgoing.length > 0) {
     return false;
@@ -24,7 +24,7 @@ export function mayRestAsLeader(r: Replica): boolean {
 }
 
 /** Whether the same heartbeat once more, from the leader of this term, would change nothing but the time it was heard. */
-export function mayRestAsFollower(r: Replica): boolean {
+export function canQuiesceAsFollower(r: Replica): boolean {
   if (r.role !== 'follower' || r.leader === 0 || r.durableTerm !== r.term) return false;
   return r.newReads.length === 0 && r.log.applied === r.log.committed;
 }

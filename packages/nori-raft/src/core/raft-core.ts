@@ -28,8 +28,8 @@ import { canStartReads, reportSnapshot, reportUnreachable, startReads, transferL
 import { blankMessage, NO_ENTRIES } from './message.js';
 import { type RaftOptions, resolveOptions } from './options.js';
 import type { FollowerProgress } from './progress.js';
-import { propose, proposeConfChange, refuseToFollow } from './proposals.js';
-import { mayRestAsFollower, mayRestAsLeader, resumeFollower, resumeLeader } from './quiescence.js';
+import { propose, proposeConfChange, throwNotLeader } from './proposals.js';
+import { canQuiesceAsFollower, canQuiesceAsLeader, resumeFollower, resumeLeader } from './quiescence.js';
 import { applyConfChange, autoLeave, restoreConfig } from './reconfigure.js';
 import { type Payload, Replica } from './replica.js';
 import { sendAppend, sendNewEntries } from './replicate.js';
@@ -59,11 +59,11 @@ const toPayload = (data: Uint8Array): Payload => ({ type: 'normal', data });
 export class RaftCore {
   readonly #r: Replica;
   // The hard state and the soft state that were handed out last.
-  #toldTerm = 0;
-  #toldVote = 0;
-  #toldCommit = 0;
-  #toldLeader = 0;
-  #toldRole: Role = 'follower';
+  #emittedTerm = 0;
+  #emittedVote = 0;
+  #emittedCommit = 0;
+  #emittedLeader = 0;
+  #emittedRole: Role = 'follower';
   readonly #appliesUnstable: boolean;
   #applying: readonly Applying[] = none();
   /** Configuration changes handed out and not applied yet, by index. */
@@ -78,7 +78,7 @@ export class RaftCore {
   constructor(options: RaftOptions) {
     this.#r = new Replica(resolveOptions(options));
     this.#appliesUnstable = options.etcd !== undefined && !options.etcd.asyncStorageWrites;
-    this.#tellHardState();
+    this.#markHardStateEmitted();
     this.#nextReadToken = Math.floor(options.random() * 2 ** 52) + 1;
   }
 
@@ -127,13 +127,13 @@ export class RaftCore {
   }
 
   /** Calls `tell` with each replica that this leader has not heard of lately, or that lacks what was applied before. */
-  forLagging(tell: (replicaId: number, isSilent: boolean) => void): void {
+  forLagging(visit: (replicaId: number, isSilent: boolean) => void): void {
     const { role, id: own, progress, log } = this.#r;
     if (role !== 'leader') return;
     for (const { id, recentActive, wasActive, state, next } of progress) {
       if (id === own) continue;
       const isSilent = !(recentActive || wasActive);
-      if (state !== 'replicate' || next <= log.applied || isSilent) tell(id, isSilent);
+      if (state !== 'replicate' || next <= log.applied || isSilent) visit(id, isSilent);
     }
   }
 
@@ -161,7 +161,7 @@ export class RaftCore {
 
   /** For drivers of many groups, see multi/prefetch.ts. @internal */
   prefetch(level: number): number {
-    return level === 0 ? this.#toldTerm + this.#applying.length : this.#r.prefetch(level - 1);
+    return level === 0 ? this.#emittedTerm + this.#applying.length : this.#r.prefetch(level - 1);
   }
 
   // Input.
@@ -196,8 +196,8 @@ export class RaftCore {
    */
   get mayRest(): 'leader' | 'follower' | false {
     const { role } = this.#r;
-    if (role === 'leader') return mayRestAsLeader(this.#r) && !this.hasReady() ? 'leader' : false;
-    return mayRestAsFollower(this.#r) && !this.hasReady() ? 'follower' : false;
+    if (role === 'leader') return canQuiesceAsLeader(this.#r) && !this.hasReady() ? 'leader' : false;
+    return canQuiesceAsFollower(this.#r) && !this.hasReady() ? 'follower' : false;
   }
 
   /**
@@ -296,15 +296,15 @@ export class RaftCore {
     r.maybeCommit();
     r.log.stableTo(index, term);
     // Told with the next write.
-    this.#tellHardState();
+    this.#markHardStateEmitted();
     const committed = r.log.nextCommitted(this.#appliesUnstable);
-    if (committed.length > 0) this.#handOut(committed);
+    if (committed.length > 0) this.#markApplying(committed);
     return committed;
   }
 
   /** The hard state that was handed out last. */
   get lastHardState(): HardState {
-    return { term: this.#toldTerm, vote: this.#toldVote, commit: this.#toldCommit };
+    return { term: this.#emittedTerm, vote: this.#emittedVote, commit: this.#emittedCommit };
   }
 
   /**
@@ -335,7 +335,7 @@ export class RaftCore {
    * @throws RaftError RAFT_NOT_LEADER when no leader is known
    */
   readIndex(): number {
-    if (this.#r.leader === 0) refuseToFollow(this.#r);
+    if (this.#r.leader === 0) throwNotLeader(this.#r);
     const token = this.#nextReadToken++;
     this.#r.newReads = withLast(this.#r.newReads, token);
     return token;
@@ -381,7 +381,7 @@ export class RaftCore {
     if (r.role === 'leader') transferLeader(r, to);
     else if (r.options.forwardProposals && r.leader !== 0)
       r.send(blankMessage('transfer-leader', to, r.leader, r.term));
-    else refuseToFollow(r);
+    else throwNotLeader(r);
   }
 
   /** Starts an election now, if this replica may: it does not while a leader was heard of just now, if leases are on. */
@@ -432,8 +432,8 @@ export class RaftCore {
       r.readsFailed.length > 0 ||
       this.#hasNewReads() ||
       r.log.nextSnapshot !== undefined ||
-      r.leader !== this.#toldLeader ||
-      r.role !== this.#toldRole ||
+      r.leader !== this.#emittedLeader ||
+      r.role !== this.#emittedRole ||
       this.#hasNewHardState()
     );
   }
@@ -445,8 +445,8 @@ export class RaftCore {
     if (this.#hasNewReads()) this.#sendReads();
     const softState = this.#takeSoftState();
     const hardState = this.#hasNewHardState() ? this.#hardState() : undefined;
-    const isVoteNew = r.term !== this.#toldTerm || r.vote !== this.#toldVote;
-    if (hardState !== undefined) this.#tellHardState();
+    const isVoteNew = r.term !== this.#emittedTerm || r.vote !== this.#emittedVote;
+    if (hardState !== undefined) this.#markHardStateEmitted();
     const entries = log.nextUnstable();
     const snapshot = log.nextSnapshot;
     const committed = log.nextCommitted(this.#appliesUnstable);
@@ -481,7 +481,7 @@ export class RaftCore {
     };
     if (snapshot !== undefined) this.#installing = withLast(this.#installing, snapshot);
     log.acceptUnstable();
-    if (committed.length > 0) this.#handOut(committed);
+    if (committed.length > 0) this.#markApplying(committed);
     const mustSync = entries.length > 0 || isVoteNew || (snapshot !== undefined && r.options.etcd === undefined);
     return {
       softState,
@@ -591,10 +591,10 @@ export class RaftCore {
     if (leaseNowMs > r.leaseNowMs) r.leaseNowMs = leaseNowMs;
   }
 
-  #tellHardState(): void {
-    this.#toldTerm = this.#r.term;
-    this.#toldVote = this.#r.vote;
-    this.#toldCommit = this.#r.log.committed;
+  #markHardStateEmitted(): void {
+    this.#emittedTerm = this.#r.term;
+    this.#emittedVote = this.#r.vote;
+    this.#emittedCommit = this.#r.log.committed;
   }
 
   #hardState(): HardState {
@@ -603,14 +603,14 @@ export class RaftCore {
 
   #hasNewHardState(): boolean {
     const r = this.#r;
-    return r.term !== this.#toldTerm || r.vote !== this.#toldVote || r.log.committed !== this.#toldCommit;
+    return r.term !== this.#emittedTerm || r.vote !== this.#emittedVote || r.log.committed !== this.#emittedCommit;
   }
 
   #takeSoftState(): SoftState | undefined {
     const { leader, role } = this.#r;
-    if (leader === this.#toldLeader && role === this.#toldRole) return undefined;
-    this.#toldLeader = leader;
-    this.#toldRole = role;
+    if (leader === this.#emittedLeader && role === this.#emittedRole) return undefined;
+    this.#emittedLeader = leader;
+    this.#emittedRole = role;
     return { leader, role };
   }
 
@@ -633,7 +633,7 @@ export class RaftCore {
     r.send(m);
   }
 
-  #handOut(committed: readonly Entry[]): void {
+  #markApplying(committed: readonly Entry[]): void {
     for (let i = 0; i < committed.length; i++) {
       const { type, index } = committed[i]!;
       if (type === 'conf-change') this.#confChangesDue = withLast(this.#confChangesDue, index);

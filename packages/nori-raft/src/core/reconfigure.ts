@@ -37,13 +37,13 @@ function switchTo(r: Replica, { config, progress }: Membership): ConfState {
   else sendNewEntries(r);
   const { transferee } = r;
   if (transferee !== 0 && !config.voters.includes(transferee) && !config.votersOutgoing.includes(transferee)) {
-    giveUpTransfer(r);
+    abortTransfer(r);
   }
   return config;
 }
 
 /** Leadership stays here. */
-export function giveUpTransfer(r: Replica): void {
+export function abortTransfer(r: Replica): void {
   if (r.transferee === 0) return;
   r.transferee = 0;
   r.transfersGivenUp++;

@@ -37,7 +37,7 @@ export class Replica implements Membership {
   readonly id: number;
   readonly options: Settings;
   readonly #random: () => number;
-  readonly #tellHeartbeat: ((message: Message) => void) | undefined;
+  readonly #onHeartbeat: ((message: Message) => void) | undefined;
   readonly candidacy: Candidacy | undefined;
   readonly flow: FlowControl | undefined;
   readonly log: ReplicaLog;
@@ -94,7 +94,7 @@ export class Replica implements Membership {
     this.id = id;
     this.options = options;
     this.#random = random;
-    this.#tellHeartbeat = sendHeartbeat;
+    this.#onHeartbeat = sendHeartbeat;
     this.candidacy = resolved.candidacy;
     this.flow = resolved.flow;
     this.nowMs = lease?.nowMs ?? 0;
@@ -296,8 +296,8 @@ export class Replica implements Membership {
 
   /** Sends a heartbeat, or an answer to one that says nothing about what is not durable here. */
   sendHeartbeat(message: Message): void {
-    if (this.#tellHeartbeat === undefined) this.send(message);
-    else this.#tellHeartbeat(message);
+    if (this.#onHeartbeat === undefined) this.send(message);
+    else this.#onHeartbeat(message);
   }
 
   /** Queues a vote or an acknowledgement: it promises what must be durable before it is sent. */

@@ -14,9 +14,9 @@ interface SharedEntries {
 }
 
 /** Catch-up appends in flight to one follower, unless the driver has flow control. Their entries come from disk. */
-const OLD_APPENDS_MAX = 2;
+const CATCH_UP_APPENDS_MAX = 2;
 /** Of each of them: everybody waits while they are read. */
-const OLD_APPEND_BYTES = 256 * 1024;
+const CATCH_UP_APPEND_BYTES = 256 * 1024;
 /**
  * A probe is repeated on each heartbeat response, and on a slow link large duplicates would crowd out everything else.
  * So a probe with more data than this is sent without it. Under flow control many groups share the link, and probes
@@ -48,7 +48,7 @@ export function sendAppend(r: Replica, pr: Progress, evenIfEmpty: boolean, share
   const previousTerm = log.term(from - 1);
   if (previousTerm === undefined) return sendSnapshot(r, pr);
   const isEmptyProbe = pr.state === 'probe' && r.flow !== undefined;
-  const isCatchUp = isOld(r, pr);
+  const isCatchUp = needsCatchUp(r, pr);
   const admission = isEmptyProbe ? 'wait' : admit(r, pr, isCatchUp);
   if (admission === 'snapshot' && sendSnapshot(r, pr)) return true;
   let entries: readonly Entry[] | undefined = NO_ENTRIES;
@@ -88,7 +88,7 @@ export function sendAppend(r: Replica, pr: Progress, evenIfEmpty: boolean, share
 function admit(r: Replica, pr: Progress, isCatchUp: boolean): ReturnType<FlowControl['admit']> {
   if (pr.state !== 'replicate') return 'send';
   if (pr.inflightFull) return 'wait';
-  if (r.flow === undefined) return isCatchUp && pr.inflightCount >= OLD_APPENDS_MAX ? 'wait' : 'send';
+  if (r.flow === undefined) return isCatchUp && pr.inflightCount >= CATCH_UP_APPENDS_MAX ? 'wait' : 'send';
   return pr.next > r.log.lastIndex ? 'send' : r.flow.admit(pr, isCatchUp);
 }
 
@@ -101,7 +101,7 @@ function readEntries(
 ): readonly Entry[] | undefined {
   if (shared?.from === from) return shared.entries;
   const { appendBytesMax } = r.options;
-  const entries = r.log.entriesFrom(from, isCatchUp ? Math.min(appendBytesMax, OLD_APPEND_BYTES) : appendBytesMax);
+  const entries = r.log.entriesFrom(from, isCatchUp ? Math.min(appendBytesMax, CATCH_UP_APPEND_BYTES) : appendBytesMax);
   if (shared !== undefined && entries !== undefined) {
     shared.from = from;
     shared.entries = entries;
@@ -117,7 +117,7 @@ function probeEntries({ log }: Replica, from: number): readonly Entry[] {
 }
 
 /** What it lacks next is applied here. */
-function isOld(r: Replica, pr: Progress): boolean {
+function needsCatchUp(r: Replica, pr: Progress): boolean {
   return r.options.etcd === undefined && pr.next <= r.log.applied;
 }
 

@@ -6,9 +6,9 @@ import { campaign } from './election.js';
 import { stepFollower } from './follower.js';
 import { broadcastHeartbeat, checkQuorumActive, stepLeader } from './leader.js';
 import { blankMessage } from './message.js';
-import { giveUpTransfer } from './reconfigure.js';
+import { abortTransfer } from './reconfigure.js';
 import type { Replica } from './replica.js';
-import { mustRefuse, refuseVote, stepVote } from './voting.js';
+import { mustIgnoreVote, rejectVote, stepVote } from './voting.js';
 
 /** A tick has passed. */
 export function tick(r: Replica): void {
@@ -33,7 +33,7 @@ function tickLeader(r: Replica): void {
     r.electionElapsed = 0;
     if (checkQuorum) checkQuorumActive(r);
     // A transfer that takes longer than an election has failed.
-    if (r.role === 'leader') giveUpTransfer(r);
+    if (r.role === 'leader') abortTransfer(r);
   }
   if (r.role === 'leader' && r.heartbeatElapsed >= heartbeatTicks) {
     r.heartbeatElapsed = 0;
@@ -46,7 +46,7 @@ export function step(r: Replica, m: Message): DropReason | undefined {
   const { term, electionElapsed, role } = r;
   if (m.term > term) {
     if (m.type === 'vote' || m.type === 'pre-vote') {
-      if (mustRefuse(r, m)) return 'leader-alive';
+      if (mustIgnoreVote(r, m)) return 'leader-alive';
     }
     if (m.type === 'pre-vote' || (m.type === 'pre-vote-response' && !m.reject)) {
       // Asks, or answers, about a term that has not begun.
@@ -81,7 +81,7 @@ function stepStale(r: Replica, m: Message): DropReason {
     r.sendAfterAppend(blankMessage('append-response', r.id, m.from, r.term));
   } else if (m.type === 'pre-vote') {
     // A candidate of an older term would wait for ever if it were not told.
-    refuseVote(r, 'pre-vote-response', m.from);
+    rejectVote(r, 'pre-vote-response', m.from);
   }
   return 'stale-term';
 }

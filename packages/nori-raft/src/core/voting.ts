@@ -5,7 +5,7 @@ import { blankMessage } from './message.js';
 import type { Replica } from './replica.js';
 
 /** Whether a vote must not even be considered, since a leader may be alive. */
-export function mustRefuse(r: Replica, m: Message): boolean {
+export function mustIgnoreVote(r: Replica, m: Message): boolean {
   const consented = r.guard.isConsented(m.term, m.transfer);
   if (r.guard.forbids(consented, r.nowMs)) return true;
   if (consented) return false;
@@ -21,22 +21,22 @@ export function stepVote(r: Replica, m: Message): void {
     (r.vote === 0 && r.leader === 0) ||
     // or a term that has not begun.
     (m.type === 'pre-vote' && m.term > r.term);
-  const answerType = m.type === 'vote' ? 'vote-response' : 'pre-vote-response';
-  if (goesFirst(r, m)) {
-    refuseVote(r, answerType, m.from);
+  const responseType = m.type === 'vote' ? 'vote-response' : 'pre-vote-response';
+  if (winsPreVoteTie(r, m)) {
+    rejectVote(r, responseType, m.from);
     return;
   }
   // Learners vote too: one may have been promoted without knowing it yet, and be needed.
   if (canVote && !wouldBreakPromise(r, m) && r.log.isUpToDate(m.index, m.logTerm)) {
     // The term asked for, not the own: an answer of an older term would be ignored.
-    r.sendAfterAppend(blankMessage(answerType, r.id, m.from, m.term));
+    r.sendAfterAppend(blankMessage(responseType, r.id, m.from, m.term));
     if (m.type === 'vote') {
       r.electionElapsed = 0;
       globalThis.NORI_CHECKS && mustHold('one vote a term', r.vote === 0 || r.vote === m.from, r.term, r.vote, m.from);
       r.vote = m.from;
     }
   } else {
-    refuseVote(r, answerType, m.from);
+    rejectVote(r, responseType, m.from);
   }
 }
 
@@ -54,7 +54,7 @@ function wouldBreakPromise(r: Replica, m: Message): boolean {
  * go ahead, both would become candidates, and neither would win before another timeout. Only for a moment: who cannot win must not
  * stand in the way for longer.
  */
-function goesFirst(r: Replica, m: Message): boolean {
+function winsPreVoteTie(r: Replica, m: Message): boolean {
   if (m.type !== 'pre-vote' || r.role !== 'pre-candidate' || r.options.etcd !== undefined) return false;
   if (m.term !== r.term + 1 || r.electionElapsed > 1 || r.id < m.from) return false;
   return m.index === r.log.lastIndex && m.logTerm === r.log.lastTerm;
@@ -64,12 +64,12 @@ function goesFirst(r: Replica, m: Message): boolean {
  * Says no, and what is known to be committed. The candidate may need to know: a leader that was removed may be the only
  * one that has heard of its removal being committed, may itself not be elected any more, and have the longest log.
  */
-export function refuseVote(r: Replica, type: 'vote-response' | 'pre-vote-response', to: number): void {
-  const answer = blankMessage(type, r.id, to, r.term);
-  answer.reject = true;
+export function rejectVote(r: Replica, type: 'vote-response' | 'pre-vote-response', to: number): void {
+  const response = blankMessage(type, r.id, to, r.term);
+  response.reject = true;
   if (r.options.etcd === undefined) {
-    answer.index = r.log.committed;
-    answer.logTerm = r.log.term(answer.index) ?? 0;
+    response.index = r.log.committed;
+    response.logTerm = r.log.term(response.index) ?? 0;
   }
-  r.sendAfterAppend(answer);
+  r.sendAfterAppend(response);
 }

@@ -15,36 +15,36 @@ import type { ConfChange, ConfState, DropReason, Entry, EntryId, Message, RaftSt
 import { Followers } from './flow-control/followers.js';
 import type { GroupHost } from './group-host.js';
 import { Freshness } from './lease/freshness.js';
-import { GroupReader } from './log/group-log-reader.js';
+import { GroupLogReader } from './log/group-log-reader.js';
 import { GroupWrites } from './log/group-writes.js';
 import { LogRetention } from './log/log-retention.js';
-import { KeptLog } from './log/retention-window.js';
+import { RetentionWindow } from './log/retention-window.js';
 import { coreOptions } from './multi-options.js';
 import type { PeerMap } from './peer-maps.js';
 import type { GroupLog, NodeId, StagedSnapshot, StateMachine } from './ports.js';
-import { RestingCore, type RestingGroup } from './quiescence/quiescible-core.js';
+import { QuiescibleCore, type QuiescibleGroup } from './quiescence/quiescible-core.js';
 import type { Applied, GroupOptions, ProposalOutcome, RaftGroup } from './raft-group.js';
 import { Applier, type ApplyListener } from './ready/applier.js';
-import type { Turn, TurnGroup } from './ready/ready-cycle.js';
-import { GroupCalls } from './requests/pending-requests.js';
-import { busy, notLeader, READS_MAX, refusalOf, refusalOfData } from './requests/request-errors.js';
+import type { ReadyCycle, ScheduledGroup } from './ready/ready-cycle.js';
+import { PendingRequests } from './requests/pending-requests.js';
+import { busy, checkCallOptions, checkProposalData, notLeader, READS_MAX } from './requests/request-errors.js';
 import { type CallOptions, outcomeUnknown } from './requests/waiter.js';
 import { GroupSnapshots } from './snapshot/group-snapshots.js';
 
-export class GroupDriver implements RaftGroup, TurnGroup, ApplyListener, RestingGroup {
+export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, QuiescibleGroup {
   readonly groupId: number;
   readonly replicaId: number;
   readonly machine: StateMachine;
   preferredLeader: number;
   readonly #host: GroupHost<GroupDriver>;
   readonly #log: GroupLog;
-  readonly #reader: GroupReader;
+  readonly #reader: GroupLogReader;
   /** As it is at rest, too; see {@link GroupDriver.core}. */
   readonly #core: RaftCore;
-  readonly rest: RestingCore;
+  readonly quiescence: QuiescibleCore;
   readonly #freshness: Freshness;
   #peers: PeerMap;
-  readonly calls: GroupCalls;
+  readonly requests: PendingRequests;
   readonly writes: GroupWrites;
   readonly applier: Applier;
   readonly followers: Followers;
@@ -57,9 +57,9 @@ export class GroupDriver implements RaftGroup, TurnGroup, ApplyListener, Resting
   /** Since when the replica that should lead has followed this leader without a break; undefined: it does not. */
   preferredSinceMs: number | undefined;
   slotTick = 0;
-  awake = false;
-  isCalled = false;
-  readonly #kept: KeptLog | undefined;
+  isQueued = false;
+  hasRequests = false;
+  readonly #retentionWindow: RetentionWindow | undefined;
   readonly #retention: LogRetention;
   failure: RaftError | undefined;
 
@@ -73,11 +73,11 @@ export class GroupDriver implements RaftGroup, TurnGroup, ApplyListener, Resting
     this.#peers = host.peerMaps.of(options.peers);
     const { mark } = this.machine;
     const { clock, options: o } = host;
-    if (o.keepLogMs > 0) this.#kept = new KeptLog(log.firstIndex(), clock.nowMs());
+    if (o.keepLogMs > 0) this.#retentionWindow = new RetentionWindow(log.firstIndex(), clock.nowMs());
     this.#retention = new LogRetention(host, this);
-    this.calls = new GroupCalls(host);
+    this.requests = new PendingRequests(host);
     this.#snapshots = new GroupSnapshots(host, this);
-    this.#reader = new GroupReader(log, mark, this.#snapshots, host.oldEntries, o.clock);
+    this.#reader = new GroupLogReader(log, mark, this.#snapshots, host.catchUpLimiter, o.clock);
     this.followers = new Followers(host, this, log);
     this.#core = new RaftCore({
       ...coreOptions(o, clock.nowMs()),
@@ -89,8 +89,8 @@ export class GroupDriver implements RaftGroup, TurnGroup, ApplyListener, Resting
       // Most groups have nothing else to say most of the time: they need no turn.
       sendHeartbeat: (message) => this.send(message),
     });
-    this.rest = new RestingCore(host, this, this.#core);
-    this.#freshness = new Freshness(this.rest, clock, FRESHNESS_HEARTBEATS * o.heartbeatMs);
+    this.quiescence = new QuiescibleCore(host, this, this.#core);
+    this.#freshness = new Freshness(this.quiescence, clock, FRESHNESS_HEARTBEATS * o.heartbeatMs);
     this.applier = new Applier(host, this.#core, this.machine, this);
     this.writes = new GroupWrites(host, this);
   }
@@ -123,40 +123,40 @@ export class GroupDriver implements RaftGroup, TurnGroup, ApplyListener, Resting
   }
 
   propose(data: Uint8Array, options: CallOptions = {}): Promise<Applied<unknown>> {
-    const refusal = this.failure ?? this.#host.disk.refusal ?? refusalOf(options) ?? this.#refuses(data);
+    const refusal = this.failure ?? this.#host.disk.refusal ?? checkCallOptions(options) ?? this.#admit(data);
     if (refusal !== undefined) return Promise.reject(refusal);
-    this.#host.turns.called(this);
-    return this.calls.propose(data, options);
+    this.#host.scheduler.addRequest(this);
+    return this.requests.propose(data, options);
   }
 
   proposeDirect(data: Uint8Array, outcome: ProposalOutcome<unknown>): void {
-    const refusal = this.#refuses(data);
+    const refusal = this.#admit(data);
     if (refusal !== undefined) {
       outcome.failed(refusal);
       return;
     }
-    this.calls.proposeDirect(data, outcome);
-    this.#host.turns.called(this);
+    this.requests.proposeDirect(data, outcome);
+    this.#host.scheduler.addRequest(this);
   }
 
   /** Why a proposal is not taken; else room is taken for it. */
-  #refuses(data: Uint8Array): Error | undefined {
+  #admit(data: Uint8Array): Error | undefined {
     const refusal = this.failure ?? this.#host.disk.refusal;
     if (refusal !== undefined) return refusal;
     // Said now rather than in the next turn: the caller can go to the leader at once.
     if (this.#core.role !== 'leader') return notLeader(this);
-    const refused = refusalOfData(data, this.#host.options) ?? this.machine.refuses?.(data);
+    const refused = checkProposalData(data, this.#host.options) ?? this.machine.refuses?.(data);
     if (refused !== undefined) return refused;
     return this.#host.backlog.takeProposal(data.length) ? undefined : busy();
   }
 
   read(options: CallOptions = {}): Promise<number> {
-    const refusal = this.failure ?? refusalOf(options);
+    const refusal = this.failure ?? checkCallOptions(options);
     if (refusal !== undefined) return Promise.reject(refusal);
     if (this.#core.leader === 0) return Promise.reject(notLeader(this));
-    if ((this.calls.reads?.size ?? 0) >= READS_MAX) return Promise.reject(busy());
-    this.#host.turns.called(this);
-    return this.calls.read(options);
+    if ((this.requests.reads?.size ?? 0) >= READS_MAX) return Promise.reject(busy());
+    this.#host.scheduler.addRequest(this);
+    return this.requests.read(options);
   }
 
   /** Whether the state machine stands for what is committed: not once this has ended, nor while a snapshot takes its place. */
@@ -184,7 +184,7 @@ export class GroupDriver implements RaftGroup, TurnGroup, ApplyListener, Resting
   }
 
   changeConfig(change: ConfChange, options: CallOptions = {}): Promise<ConfState> {
-    const refusal = this.failure ?? this.#host.disk.refusal ?? refusalOf(options);
+    const refusal = this.failure ?? this.#host.disk.refusal ?? checkCallOptions(options);
     if (refusal !== undefined) return Promise.reject(refusal);
     let id: EntryId;
     try {
@@ -192,8 +192,8 @@ export class GroupDriver implements RaftGroup, TurnGroup, ApplyListener, Resting
     } catch (error) {
       return Promise.reject(error as Error);
     }
-    this.#host.turns.called(this);
-    return this.calls.changeConfig(id, options);
+    this.#host.scheduler.addRequest(this);
+    return this.requests.changeConfig(id, options);
   }
 
   transferLeader(to: number): void {
@@ -206,7 +206,7 @@ export class GroupDriver implements RaftGroup, TurnGroup, ApplyListener, Resting
       // It cannot read what the other one lacks. Nobody may be there to be told: the node hands over by itself, too.
       this.fail(error);
     }
-    this.#host.turns.wake(this);
+    this.#host.scheduler.wake(this);
   }
 
   prefer(replicaId: number): void {
@@ -219,7 +219,7 @@ export class GroupDriver implements RaftGroup, TurnGroup, ApplyListener, Resting
   setPeer(replicaId: number, node: NodeId): void {
     if (this.#peers.get(replicaId) === node) return;
     // At rest it would go on to send to where it was.
-    this.rest.wake(this.#host.tick);
+    this.quiescence.wake(this.#host.tick);
     this.#peers = this.#host.peerMaps.with(this.#peers, replicaId, node);
   }
 
@@ -231,8 +231,9 @@ export class GroupDriver implements RaftGroup, TurnGroup, ApplyListener, Resting
 
   prefetch(level: number): number {
     let sum = this.#core.prefetch(level) + (this.#log.prefetch?.(level) ?? 0);
-    if (level === 0) sum += this.dueTick + this.writes.prefetch() + this.rest.prefetch() + this.calls.prefetch(0);
-    else if (level === 1) sum += this.calls.prefetch(1) + this.applier.prefetch();
+    if (level === 0)
+      sum += this.dueTick + this.writes.prefetch() + this.quiescence.prefetch() + this.requests.prefetch(0);
+    else if (level === 1) sum += this.requests.prefetch(1) + this.applier.prefetch();
     return sum;
   }
 
@@ -242,7 +243,7 @@ export class GroupDriver implements RaftGroup, TurnGroup, ApplyListener, Resting
 
   /** See `GroupOfNodes.addLagging`. */
   addLagging(lagging: Set<NodeId>, silent: Set<NodeId>): void {
-    if (this.failure !== undefined || this.rest.isResting) return;
+    if (this.failure !== undefined || this.quiescence.isQuiesced) return;
     this.#core.forLagging((id, isSilent) => {
       const node = this.#peers.get(id);
       if (node === undefined) return;
@@ -257,18 +258,19 @@ export class GroupDriver implements RaftGroup, TurnGroup, ApplyListener, Resting
 
   campaign(): void {
     this.core.campaign(this.#host.clock.nowMs());
-    this.#host.turns.wake(this);
+    this.#host.scheduler.wake(this);
   }
 
   /** Tick number `tick` has come, and the core may have something to do by itself. */
   tick(tick: number, nowMs: number, leaseNowMs: number): void {
     if (this.failure !== undefined) return;
     try {
-      this.dueTick = this.rest.tick(tick, nowMs, leaseNowMs);
-      if (this.rest.isResting) return;
+      this.dueTick = this.quiescence.tick(tick, nowMs, leaseNowMs);
+      if (this.quiescence.isQuiesced) return;
       const core = this.#core;
-      if (core.hasReady()) this.#host.turns.wake(this);
-      else if (core.role === 'leader' && this.#mayRest) this.dueTick = this.rest.restAsLeader(tick) ?? this.dueTick;
+      if (core.hasReady()) this.#host.scheduler.wake(this);
+      else if (core.role === 'leader' && this.#canQuiesce)
+        this.dueTick = this.quiescence.quiesceAsLeader(tick) ?? this.dueTick;
     } catch (error) {
       this.fail(error);
     }
@@ -276,17 +278,17 @@ export class GroupDriver implements RaftGroup, TurnGroup, ApplyListener, Resting
 
   /** The core. Whoever asks for it this way wakes it; `#core` is for what is the same at rest. */
   get core(): RaftCore {
-    return this.rest.isResting ? this.rest.awake : this.#core;
+    return this.quiescence.isQuiesced ? this.quiescence.woken : this.#core;
   }
 
-  get #mayRest(): boolean {
-    return !this.awake && this.writes.isEmpty && !this.#snapshots.isInstalling && this.calls.isEmpty;
+  get #canQuiesce(): boolean {
+    return !this.isQueued && this.writes.isEmpty && !this.#snapshots.isInstalling && this.requests.isEmpty;
   }
 
   /** Ends calls that are past their deadline. */
   expire(nowMs: number): void {
-    this.calls.expire(nowMs);
-    if (this.calls.reads?.hasUnasked === true) this.#host.turns.wake(this);
+    this.requests.expire(nowMs);
+    if (this.requests.reads?.hasUnsent === true) this.#host.scheduler.wake(this);
   }
 
   /**
@@ -304,7 +306,7 @@ export class GroupDriver implements RaftGroup, TurnGroup, ApplyListener, Resting
     if (this.failure !== undefined) return undefined;
     // What is not acknowledged makes leaders wait.
     if (message.type === 'append' && message.entries.length > 0 && this.#host.backlog.isFull) return undefined;
-    const core = this.rest.wakeAndTell(tick);
+    const core = this.quiescence.wakeAndAdvance(tick);
     let reason: DropReason | undefined;
     try {
       reason = core.step(message, nowMs, leaseNowMs);
@@ -313,7 +315,7 @@ export class GroupDriver implements RaftGroup, TurnGroup, ApplyListener, Resting
       return undefined;
     }
     if (message.type === 'append-response' && !message.reject) {
-      this.calls.proposals.timelines?.acknowledged(from, message.index, this.#host.options.clock.monotonic());
+      this.requests.proposals.timelines?.acknowledged(from, message.index, this.#host.options.clock.monotonic());
     }
     if (reason === 'entries-lost') {
       this.fail(entriesLost());
@@ -321,21 +323,21 @@ export class GroupDriver implements RaftGroup, TurnGroup, ApplyListener, Resting
     }
     if (asOfMs !== undefined && reason === undefined) this.#freshness.note(message.commit, asOfMs);
     else if (message.type === 'heartbeat' && reason === undefined && this.#freshness.missed(leaseNowMs)) {
-      this.#askHowFar(leaseNowMs);
+      this.#requestReadIndex(leaseNowMs);
     }
     // Only what the core took shows who is where.
     if (reason === undefined && this.#peers.get(message.from) !== from) {
       this.#peers = this.#host.peerMaps.with(this.#peers, message.from, from);
     }
-    if (core.hasReady()) this.#host.turns.wake(this);
-    else if (message.type === 'heartbeat' && reason === undefined && this.#mayRest) {
-      this.rest.restAsFollower(from, message, tick);
+    if (core.hasReady()) this.#host.scheduler.wake(this);
+    else if (message.type === 'heartbeat' && reason === undefined && this.#canQuiesce) {
+      this.quiescence.quiesceAsFollower(from, message, tick);
     }
     return reason;
   }
 
   /** Once a read of now may be answered here, the replica has all that was acknowledged before. */
-  #askHowFar(leaseNowMs: number): void {
+  #requestReadIndex(leaseNowMs: number): void {
     // With the default timeout, so that a replica that is steadily some seconds behind still learns by how much.
     this.read().then(
       (index) => {
@@ -352,53 +354,53 @@ export class GroupDriver implements RaftGroup, TurnGroup, ApplyListener, Resting
   }
 
   /** Takes out of the core what there is to do. */
-  collect(turn: Turn): void {
+  collect(cycle: ReadyCycle): void {
     if (!this.#isReadable) return;
     try {
-      this.#collect(turn);
+      this.#collect(cycle);
     } catch (error) {
       this.fail(error);
     }
   }
 
-  #collect(turn: Turn): void {
+  #collect(cycle: ReadyCycle): void {
     const { core } = this;
-    const { proposals } = this.calls;
+    const { proposals } = this.requests;
     if (proposals.hasQueued) {
-      this.#host.backlog.releaseProposals(proposals.append((data) => this.#propose(data, turn)));
+      this.#host.backlog.releaseProposals(proposals.append((data) => this.#propose(data, cycle)));
       if (this.failure !== undefined) return;
     }
-    const { reads } = this.calls;
-    if (reads?.hasUnasked === true) reads.ask(() => core.readIndex(), this.#host.clock.nowMs());
+    const { reads } = this.requests;
+    if (reads?.hasUnsent === true) reads.send(() => core.readIndex(), this.#host.clock.nowMs());
     while (core.hasReady()) {
       const ready = core.ready();
-      if (ready.softState !== undefined) this.#tellRole();
+      if (ready.softState !== undefined) this.#reportRole();
       for (let i = 0; i < ready.messages.length; i++) this.send(ready.messages[i]!);
       if (ready.readsFailed.length > 0) {
         reads?.failed(ready.readsFailed);
-        this.#host.turns.wake(this);
+        this.#host.scheduler.wake(this);
       }
       if (ready.readStates.length > 0) {
-        reads?.answered(ready.readStates);
+        reads?.confirmed(ready.readStates);
         reads?.applied(core.appliedIndex);
       }
       if (ready.committed.length > 0) {
-        this.#follow();
+        this.#updateTimelines();
         this.applier.push(ready.committed);
-        turn.applies.push(this);
+        cycle.applies.push(this);
       }
       if (ready.snapshot !== undefined) {
         this.#snapshots.install(ready, ready.snapshot);
         return;
       }
-      this.writes.store(ready, turn);
+      this.writes.store(ready, cycle);
     }
     // What has happened may have changed the role.
-    this.dueAt(this.rest.dueTick);
+    this.dueAt(this.quiescence.dueTick);
   }
 
-  #propose(data: readonly Uint8Array[], turn: Turn): EntryId {
-    return this.writes.proposeAlone(data, turn) ?? this.#append((core) => core.proposeMany(data));
+  #propose(data: readonly Uint8Array[], cycle: ReadyCycle): EntryId {
+    return this.writes.proposeAlone(data, cycle) ?? this.#append((core) => core.proposeMany(data));
   }
 
   /** Has the core append something. Whatever goes wrong afterwards, as it reads older entries for others, is not for the caller. */
@@ -415,7 +417,7 @@ export class GroupDriver implements RaftGroup, TurnGroup, ApplyListener, Resting
   }
 
   dueAt(tick: number): void {
-    if (tick < this.dueTick) this.#host.turns.dueEarlier(this, tick);
+    if (tick < this.dueTick) this.#host.scheduler.dueEarlier(this, tick);
   }
 
   /** The oldest write of this group that was under way is durable. */
@@ -427,13 +429,13 @@ export class GroupDriver implements RaftGroup, TurnGroup, ApplyListener, Resting
       this.fail(error);
       return;
     }
-    this.#follow();
-    if (this.#core.hasReady()) this.#host.turns.wake(this);
+    this.#updateTimelines();
+    if (this.#core.hasReady()) this.#host.scheduler.wake(this);
   }
 
   /** Tells those who follow their proposals closely how far the log is. */
-  #follow(): void {
-    const { timelines } = this.calls.proposals;
+  #updateTimelines(): void {
+    const { timelines } = this.requests.proposals;
     if (timelines === undefined) return;
     const nowMs = this.#host.options.clock.monotonic();
     timelines.moved(this.#core.heldBy(this.replicaId), this.#core.commitIndex, nowMs);
@@ -449,27 +451,27 @@ export class GroupDriver implements RaftGroup, TurnGroup, ApplyListener, Resting
     }
     if (node === undefined) return;
     // A node whose disk stands still must not look alive, or it would lead without being able to.
-    if (KEEPS_ALIVE.has(message.type) && !this.#host.disk.isAlive) return;
+    if (LIVENESS_MESSAGES.has(message.type) && !this.#host.disk.isAlive) return;
     const isCurrent = message.type === 'heartbeat' && this.#freshness.isCurrent(message.commit);
     this.#host.outbox.add(node, this.groupId, message, isCurrent);
   }
 
   appliedTo(term: number, index: number, config: ConfState | undefined): void {
-    this.calls.appliedTo(term, index, config);
+    this.requests.appliedTo(term, index, config);
     this.#reader.appliedIndex = index;
     this.#log.release?.(index);
-    this.#snapshots.openOwed();
+    this.#snapshots.retryDeferred();
     // Else `appliedAll` sees to what there is to do.
-    if (config !== undefined) this.#host.turns.wake(this);
+    if (config !== undefined) this.#host.scheduler.wake(this);
   }
 
-  resulted({ term, index }: Entry, result: unknown): void {
-    this.calls.proposals.applied(term, index, result);
+  onResult({ term, index }: Entry, result: unknown): void {
+    this.requests.proposals.applied(term, index, result);
   }
 
   appliedAll(): void {
-    this.calls.proposals.passed(this.#core.appliedIndex);
-    if (this.#core.hasReady()) this.#host.turns.wake(this);
+    this.requests.proposals.passed(this.#core.appliedIndex);
+    if (this.#core.hasReady()) this.#host.scheduler.wake(this);
   }
 
   /** The log may have entries that could be dropped. */
@@ -484,8 +486,9 @@ export class GroupDriver implements RaftGroup, TurnGroup, ApplyListener, Resting
       const stored = Math.min(this.machine.durableIndex(), this.#core.appliedIndex);
       const first = this.#log.firstIndex();
       if (stored < first) return;
-      const { away, clock, options } = this.#host;
-      const keptFrom = this.#kept?.wantedFrom(this.#core, this.#peers, away, clock.nowMs()) ?? stored + 1;
+      const { absentNodes, clock, options } = this.#host;
+      const keptFrom =
+        this.#retentionWindow?.wantedFrom(this.#core, this.#peers, absentNodes, clock.nowMs()) ?? stored + 1;
       const wantedFrom = Math.min(keptFrom, this.#retention.wantedFrom(this.#core.progress, first, stored));
       options.storage.compact(this.groupId, stored, wantedFrom, stored);
     } catch (error) {
@@ -495,21 +498,21 @@ export class GroupDriver implements RaftGroup, TurnGroup, ApplyListener, Resting
 
   resumeAppends(replicaId: number): void {
     // A quiesced leader has nothing to send.
-    if (this.failure !== undefined || this.rest.isResting) return;
+    if (this.failure !== undefined || this.quiescence.isQuiesced) return;
     try {
       this.#core.resumeAppends(replicaId);
     } catch (error) {
       this.fail(error);
       return;
     }
-    if (this.#core.hasReady()) this.#host.turns.wake(this);
+    if (this.#core.hasReady()) this.#host.scheduler.wake(this);
   }
 
   snapshotSent(to: number, ok: boolean, isRefused: boolean): void {
     this.followers.snapshotEnded(to, isRefused);
     if (ok) this.#retention.snapshotArrived(to, this.core.heldBy(to));
     this.core.reportSnapshot(to, ok);
-    this.#host.turns.wake(this);
+    this.#host.scheduler.wake(this);
   }
 
   /** A snapshot has arrived whole: the core decides whether it is needed. */
@@ -543,8 +546,8 @@ export class GroupDriver implements RaftGroup, TurnGroup, ApplyListener, Resting
   end(error: RaftError): void {
     if (this.failure !== undefined) return;
     this.failure = error;
-    this.rest.end();
-    this.calls.fail(error);
+    this.quiescence.end();
+    this.requests.fail(error);
     this.applier.end();
     this.#snapshots.end();
     // The wheel of ticks lets go of it at the next one: it may have had nothing to do for months.
@@ -552,12 +555,12 @@ export class GroupDriver implements RaftGroup, TurnGroup, ApplyListener, Resting
   }
 
   /** After the end: resolves when nothing changes the state machine any more. */
-  async leftAlone(): Promise<void> {
+  async settled(): Promise<void> {
     await this.applier.settled();
     await this.#snapshots.installed;
   }
 
-  #tellRole(): void {
+  #reportRole(): void {
     const { role, term, leader } = this.#core;
     this.preferredSinceMs = undefined;
     this.#host.roleChanged(this);
@@ -576,7 +579,7 @@ const entriesLost = (): RaftError =>
   );
 
 /** Messages that a node whose disk stands still does not send: they would keep a leader in office, or make one. */
-const KEEPS_ALIVE: ReadonlySet<string> = new Set([
+const LIVENESS_MESSAGES: ReadonlySet<string> = new Set([
   'append',
   'heartbeat',
   'heartbeat-response',

@@ -2,20 +2,20 @@
 import type { Candidacy } from '../core/options.js';
 import type { Message } from '../types.js';
 import type { Backlog } from './flow-control/backlog.js';
-import type { OldEntries } from './flow-control/catch-up-limiter.js';
-import type { HeldAnswers } from './flow-control/deferred-acks.js';
+import type { CatchUpLimiter } from './flow-control/catch-up-limiter.js';
+import type { DeferredAcks } from './flow-control/deferred-acks.js';
 import type { PeerLags } from './flow-control/peer-lag.js';
 import type { SendWindows } from './flow-control/send-windows.js';
 import type { LeaseClock } from './lease/lease-clock.js';
-import type { AwayNodes } from './log/absent-nodes.js';
+import type { AbsentNodes } from './log/absent-nodes.js';
 import type { DiskState } from './log/disk-state.js';
 import type { LogQueue } from './log/log-queue.js';
 import type { ResolvedMultiOptions } from './multi-options.js';
 import type { PeerMaps } from './peer-maps.js';
-import type { RestTable } from './quiescence/quiescence-table.js';
-import type { Turns } from './ready/ready-cycle.js';
+import type { QuiescenceTable } from './quiescence/quiescence-table.js';
+import type { ReadyScheduler } from './ready/ready-cycle.js';
 import type { OpenedSnapshot } from './snapshot/opened-snapshots.js';
-import type { SnapshotRoom } from './snapshot/snapshot-slots.js';
+import type { SnapshotSlots } from './snapshot/snapshot-slots.js';
 import type { Outbox } from './wire/outbox.js';
 
 export interface GroupHost<Group> {
@@ -23,23 +23,23 @@ export interface GroupHost<Group> {
   readonly clock: LeaseClock;
   /** Number of the last tick. */
   readonly tick: number;
-  readonly turns: Turns;
+  readonly scheduler: ReadyScheduler;
   readonly disk: DiskState;
   readonly log: LogQueue;
   readonly backlog: Backlog;
-  readonly heldAnswers: HeldAnswers;
+  readonly deferredAcks: DeferredAcks;
   readonly outbox: Outbox;
-  readonly rests: RestTable;
+  readonly quiescenceTable: QuiescenceTable;
   /** Where the replicas of its groups are. */
   readonly peerMaps: PeerMaps;
   /** For whom logs are kept. */
-  readonly away: AwayNodes;
+  readonly absentNodes: AbsentNodes;
   readonly windows: SendWindows;
   readonly lags: PeerLags;
   readonly candidacy: Candidacy;
-  readonly oldEntries: OldEntries;
+  readonly catchUpLimiter: CatchUpLimiter;
   /** For snapshots that are to be opened. */
-  readonly snapshotRoom: SnapshotRoom;
+  readonly snapshotSlots: SnapshotSlots;
   /** Sends a snapshot for which there is room. */
   sendSnapshot(group: Group, message: Message, opened: OpenedSnapshot): void;
   /** The group has another role, or another leader. */

@@ -3,18 +3,18 @@
 import { RaftError } from '../errors.js';
 import type { RaftEvent } from './events.js';
 import { Backlog } from './flow-control/backlog.js';
-import { OldEntries } from './flow-control/catch-up-limiter.js';
-import { HeldAnswers } from './flow-control/deferred-acks.js';
+import { CatchUpLimiter } from './flow-control/catch-up-limiter.js';
+import { DeferredAcks } from './flow-control/deferred-acks.js';
 import { type PeerLag, PeerLags } from './flow-control/peer-lag.js';
 import { SendWindows } from './flow-control/send-windows.js';
 import { GroupDriver } from './group-driver.js';
 import type { GroupHost } from './group-host.js';
-import { giveUpLeaderships, handOver } from './leadership/hand-over.js';
+import { handOver, transferLeaderships } from './leadership/hand-over.js';
 import { LeaderBalance } from './leadership/leader-balance.js';
 import { LeaderTransfers } from './leadership/leader-transfers.js';
 import { EchoClock } from './lease/echo-clock.js';
 import { LeaseClock } from './lease/lease-clock.js';
-import { AwayNodes } from './log/absent-nodes.js';
+import { AbsentNodes } from './log/absent-nodes.js';
 import { DiskState } from './log/disk-state.js';
 import { LogQueue } from './log/log-queue.js';
 import { RaftMetrics } from './metrics.js';
@@ -22,13 +22,13 @@ import { type MultiRaftOptions, type ResolvedMultiOptions, resolveMultiOptions }
 import { PeerMaps } from './peer-maps.js';
 import type { NodeId, StoredGroup } from './ports.js';
 import { prefetch } from './prefetch.js';
-import { RestTable } from './quiescence/quiescence-table.js';
+import { QuiescenceTable } from './quiescence/quiescence-table.js';
 import type { GroupOptions, RaftGroup } from './raft-group.js';
-import { Turns } from './ready/ready-cycle.js';
+import { ReadyScheduler } from './ready/ready-cycle.js';
 import { SnapshotReceiver } from './snapshot/snapshot-receiver.js';
 import { SnapshotSender } from './snapshot/snapshot-sender.js';
-import { SnapshotRoom } from './snapshot/snapshot-slots.js';
-import { Incoming } from './wire/inbox.js';
+import { SnapshotSlots } from './snapshot/snapshot-slots.js';
+import { Inbox } from './wire/inbox.js';
 import { Outbox } from './wire/outbox.js';
 
 /** Ticks between looks at what may be compacted, and at how things stand. */
@@ -61,7 +61,7 @@ export class MultiRaft {
   /** Groups whose removal is not durable yet. */
   readonly #removing = new Map<number, Promise<void>>();
   readonly #host: GroupHost<GroupDriver>;
-  readonly #incoming: Incoming;
+  readonly #inbox: Inbox;
   readonly #sender: SnapshotSender;
   readonly #receiver: SnapshotReceiver;
   readonly #metrics: RaftMetrics;
@@ -76,7 +76,7 @@ export class MultiRaft {
   #closed = false;
   #closing: Promise<void> | undefined;
   #failure: RaftError | undefined;
-  #tellFailed!: (error: RaftError) => void;
+  #resolveFailed!: (error: RaftError) => void;
 
   private constructor(given: ResolvedMultiOptions) {
     this.#metrics = new RaftMetrics(given.meter, () => given.clock.now());
@@ -89,7 +89,7 @@ export class MultiRaft {
     };
     this.options = options;
     this.failed = new Promise((resolve) => {
-      this.#tellFailed = resolve;
+      this.#resolveFailed = resolve;
     });
     for (const group of options.storage.storedGroups) this.#stored.set(group.groupId, group);
     this.#transfers = new LeaderTransfers(options.clock, this.#lags);
@@ -99,7 +99,7 @@ export class MultiRaft {
     this.#host = this.#makeHost(clock, new Outbox(options.transport, echoClock));
     this.#sender = new SnapshotSender(options);
     this.#receiver = new SnapshotReceiver(options, (groupId) => this.#groups.get(groupId));
-    this.#incoming = new Incoming(this.#host, {
+    this.#inbox = new Inbox(this.#host, {
       groups: this.#groups,
       echoClock,
       sender: this.#sender,
@@ -116,7 +116,7 @@ export class MultiRaft {
       written: () => {
         disk.written();
         outbox.flush();
-        turns.now();
+        scheduler.runNow();
       },
       waitForSpace: (error) => disk.waitForSpace(error),
       failed: (cause) => this.#fail(cause),
@@ -124,31 +124,31 @@ export class MultiRaft {
     const disk = new DiskState(
       options,
       () => log.isWriting,
-      () => giveUpLeaderships(this.#groups.values(), this.#transfers),
+      () => transferLeaderships(this.#groups.values(), this.#transfers),
     );
-    const turns = new Turns(options.clock, outbox, log);
+    const scheduler = new ReadyScheduler(options.clock, outbox, log);
     const backlog = new Backlog(options, log);
-    const oldEntries = new OldEntries();
+    const catchUpLimiter = new CatchUpLimiter();
     return {
       options,
       clock,
       get tick() {
         return multi.#ticks;
       },
-      turns,
+      scheduler,
       disk,
       log,
       backlog,
-      heldAnswers: new HeldAnswers(backlog),
+      deferredAcks: new DeferredAcks(backlog),
       outbox,
-      rests: new RestTable(outbox, options.heartbeatTicks, options.electionTicks),
+      quiescenceTable: new QuiescenceTable(outbox, options.heartbeatTicks, options.electionTicks),
       peerMaps: new PeerMaps(),
-      away: new AwayNodes(options.transport, options.keepLogMs),
+      absentNodes: new AbsentNodes(options.transport, options.keepLogMs),
       lags: this.#lags,
       candidacy: this.#candidacy,
-      oldEntries,
-      windows: new SendWindows(options, oldEntries, this.#groups),
-      snapshotRoom: new SnapshotRoom(options),
+      catchUpLimiter,
+      windows: new SendWindows(options, catchUpLimiter, this.#groups),
+      snapshotSlots: new SnapshotSlots(options),
       sendSnapshot: (group, message, opened) => this.#sender.send(group, message, opened),
       roleChanged: (group) => this.#balance.note(group),
       proposalApplied: (sinceMs) => this.#metrics.commitDuration.observe((clock.nowMs() - sinceMs) / 1000),
@@ -160,7 +160,7 @@ export class MultiRaft {
     const multi = new MultiRaft(resolveMultiOptions(options));
     await multi.options.transport.start({
       onFrame: (from, lane, frame) => {
-        if (!multi.#hasEnded) multi.#incoming.receive(from, lane, frame);
+        if (!multi.#hasEnded) multi.#inbox.receive(from, lane, frame);
       },
       onUnreachable: (peer) => {
         for (const group of multi.#groups.values()) group.unreachable(peer);
@@ -178,13 +178,13 @@ export class MultiRaft {
   async createGroup<Result>(options: GroupOptions<Result>): Promise<RaftGroup<Result>> {
     const { groupId } = options;
     this.#checkOpen();
-    if (this.#incoming.isParking(groupId)) throw groupExists(groupId, 'it is being created');
+    if (this.#inbox.isParking(groupId)) throw groupExists(groupId, 'it is being created');
     if (this.#removing.has(groupId)) throw groupExists(groupId, 'its removal is under way');
-    this.#incoming.park(groupId);
+    this.#inbox.park(groupId);
     try {
       return await this.#create(options);
     } finally {
-      this.#incoming.unpark(groupId);
+      this.#inbox.unpark(groupId);
     }
   }
 
@@ -196,7 +196,7 @@ export class MultiRaft {
     const { mark } = options.stateMachine;
     if (stored === undefined || (stored.removed && stored.replicaId < replicaId)) {
       // Refused before it is in the log, where it would stay as it was made.
-      if (bootstrap && mark.index === 0) throw notFounded(groupId);
+      if (bootstrap && mark.index === 0) throw invalidBootstrapState(groupId);
       await this.#changed(storage.createGroup({ groupId, replicaId, bootstrap }));
       this.#stored.set(groupId, { groupId, replicaId, removed: false });
     } else if (stored.removed) {
@@ -218,11 +218,11 @@ export class MultiRaft {
     this.#checkOpen();
     const group = new GroupDriver(this.#host, log, options);
     this.#groups.set(groupId, group);
-    this.#host.turns.dueEarlier(group, 0);
+    this.#host.scheduler.dueEarlier(group, 0);
     this.options.onEvent({ type: 'raft.group_created', groupId, replicaId });
     const fresh = stored === undefined || stored.removed;
     if (group.isSoleVoter || (fresh && bootstrap && options.preferredLeader === replicaId)) group.campaign();
-    this.#host.turns.wake(group);
+    this.#host.scheduler.wake(group);
     return group as RaftGroup as RaftGroup<Result>;
   }
 
@@ -233,7 +233,7 @@ export class MultiRaft {
    */
   async removeGroup(groupId: number): Promise<void> {
     this.#checkOpen();
-    if (this.#incoming.isParking(groupId)) {
+    if (this.#inbox.isParking(groupId)) {
       throw new RaftError('RAFT_BUSY', `Group ${groupId} is being created. Remove it when that is done.`);
     }
     const stored = this.#stored.get(groupId);
@@ -253,18 +253,18 @@ export class MultiRaft {
     if (group !== undefined) {
       this.#groups.delete(groupId);
       group.end(new RaftError('RAFT_CLOSED', `The replica of group ${groupId} on this node was removed.`));
-      this.#host.heldAnswers.drop(group);
+      this.#host.deferredAcks.drop(group);
       this.#sender.drop(groupId);
       this.#receiver.drop(groupId);
     }
-    await this.#bury(groupId);
-    await group?.leftAlone();
+    await this.#writeTombstone(groupId);
+    await group?.settled();
     this.#stored.set(groupId, { groupId, replicaId, removed: true });
     this.options.onEvent({ type: 'raft.group_removed', groupId, replicaId });
   }
 
   /** Stores a tombstone, as soon as there is space for it. */
-  async #bury(groupId: number): Promise<void> {
+  async #writeTombstone(groupId: number): Promise<void> {
     for (;;) {
       try {
         return await this.#changed(this.options.storage.removeGroup(groupId));
@@ -310,14 +310,14 @@ export class MultiRaft {
   }
 
   stats(): MultiRaftStats {
-    const { backlog, log, outbox, turns } = this.#host;
-    const { framesRefused, messagesDropped, unknownGroupMessages } = this.#incoming;
+    const { backlog, log, outbox, scheduler } = this.#host;
+    const { framesRefused, messagesDropped, unknownGroupMessages } = this.#inbox;
     return {
       groups: this.#groups.size,
       leading: this.#metrics.leading,
       proposalBytes: backlog.proposalBytes,
       unappliedBytes: backlog.unappliedBytes,
-      turns: turns.count,
+      turns: scheduler.count,
       writes: log.writes,
       framesSent: outbox.framesSent,
       framesDropped: outbox.framesDropped,
@@ -401,12 +401,12 @@ export class MultiRaft {
     this.#failure = failure;
     this.#endAll(failure);
     this.options.onEvent({ type: 'raft.storage_failed', message });
-    this.#tellFailed(failure);
+    this.#resolveFailed(failure);
   }
 
   #endAll(error: RaftError): void {
     this.#timer?.cancel();
-    this.#host.turns.end();
+    this.#host.scheduler.end();
     for (const group of this.#groups.values()) group.end(error);
     this.#groups.clear();
     this.#sender.close();
@@ -432,17 +432,17 @@ export class MultiRaft {
     if (this.#hasEnded) return;
     this.#scheduleTick();
     const tick = ++this.#ticks;
-    const { clock, disk, heldAnswers, outbox, rests, turns } = this.#host;
+    const { clock, disk, deferredAcks, outbox, quiescenceTable, scheduler } = this.#host;
     const nowMs = clock.nowMs();
     const leaseNowMs = clock.leaseNowMs();
-    disk.look();
-    rests.tick(tick, leaseNowMs, disk.isAlive);
-    turns.tick(tick, nowMs, leaseNowMs);
-    heldAnswers.tick();
+    disk.poll();
+    quiescenceTable.tick(tick, leaseNowMs, disk.isAlive);
+    scheduler.tick(tick, nowMs, leaseNowMs);
+    deferredAcks.tick();
     this.#host.windows.tick();
-    if (tick % HOUSEKEEPING_TICKS === 0) this.#keepHouse(leaseNowMs);
+    if (tick % HOUSEKEEPING_TICKS === 0) this.#runHousekeeping(leaseNowMs);
     // Heartbeats of groups that need no turn.
-    if (!outbox.isEmpty) turns.schedule();
+    if (!outbox.isEmpty) scheduler.schedule();
     if (!this.#isHandingOver) this.#moveLeaders(nowMs);
     this.#sender.tick(nowMs);
     this.#receiver.tick(nowMs);
@@ -454,10 +454,10 @@ export class MultiRaft {
     else this.#balance.tick(nowMs, !this.#host.disk.isFull);
   }
 
-  #keepHouse(leaseNowMs: number): void {
-    const { away, clock, turns } = this.#host;
-    if (this.options.keepLogMs > 0) away.look(clock.nowMs(), this.#groups.values());
-    turns.compact(this.#groups.values());
+  #runHousekeeping(leaseNowMs: number): void {
+    const { absentNodes, clock, scheduler } = this.#host;
+    if (this.options.keepLogMs > 0) absentNodes.poll(clock.nowMs(), this.#groups.values());
+    scheduler.compact(this.#groups.values());
     let stalenessMs = 0;
     for (const group of this.#groups.values()) stalenessMs = Math.max(stalenessMs, group.behindMs(leaseNowMs));
     this.#metrics.update({ ...this.stats(), stalenessMs });
@@ -473,7 +473,7 @@ function nodeClosed(): RaftError {
   return new RaftError('RAFT_CLOSED', 'The node was closed. Open it again.');
 }
 
-function notFounded(groupId: number): RaftError {
+function invalidBootstrapState(groupId: number): RaftError {
   return new RaftError(
     'RAFT_MISUSE',
     `Group ${groupId} is new (bootstrap), and its state machine stands at index 0: it must begin at (term 1, index 1), with the first ` +

@@ -5,7 +5,7 @@ import { RaftError } from '../errors.js';
 export const LENGTH_BYTES = 4;
 
 /** A sign of life. */
-export const SIGN_OF_LIFE = new Uint8Array(LENGTH_BYTES);
+export const KEEPALIVE_FRAME = new Uint8Array(LENGTH_BYTES);
 
 /** Frames up to this size are copied together, larger ones are written as they are. */
 const COPY_BYTES_MAX = 16 * 1024;

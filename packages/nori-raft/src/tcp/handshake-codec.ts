@@ -37,7 +37,7 @@ export interface Hello {
 }
 
 /** What both sides say then. */
-export interface Answer {
+export interface Reply {
   readonly verdict: Verdict;
   readonly clusterId: string;
   readonly nodeId: NodeId;
@@ -50,8 +50,8 @@ export function encodeHello(hello: Hello): Uint8Array {
   return encode(LANES.indexOf(lane), [clusterId, from, to, incarnation]);
 }
 
-export function encodeAnswer(answer: Answer): Uint8Array {
-  const { verdict, clusterId, nodeId, incarnation, detail } = answer;
+export function encodeReply(reply: Reply): Uint8Array {
+  const { verdict, clusterId, nodeId, incarnation, detail } = reply;
   // By code points: a detail that is cut stays UTF-8.
   let shortened = detail;
   while (byteLength(shortened) > STRING_BYTES_MAX) shortened = [...shortened].slice(0, -8).join('');
@@ -68,7 +68,7 @@ export function decodeHello(body: Uint8Array): Hello | undefined {
 }
 
 /** @returns undefined when it is none */
-export function decodeAnswer(body: Uint8Array): Answer | undefined {
+export function decodeReply(body: Uint8Array): Reply | undefined {
   const verdict = body.length === 0 ? undefined : VERDICTS[body[0]!];
   const strings = readStrings(body, 4);
   if (verdict === undefined || strings === undefined) return undefined;

@@ -4,17 +4,17 @@
 //     └──────refused──────┴─────────────────────▶ ended
 import { RaftError } from '../errors.js';
 import type { Lane, NodeId } from '../multi/ports.js';
-import { FrameStreamReader, LENGTH_BYTES, SIGN_OF_LIFE } from './frame-stream.js';
+import { FrameStreamReader, KEEPALIVE_FRAME, LENGTH_BYTES } from './frame-stream.js';
 import {
-  decodeAnswer,
   decodeHello,
+  decodeReply,
   type HandshakeMessage,
   HandshakeReader,
   type Hello,
   PROTOCOL_VERSION,
   type Verdict,
 } from './handshake-codec.js';
-import { LifeWatch } from './keepalive.js';
+import { Keepalive } from './keepalive.js';
 import type { DisconnectReason, RefusalReason } from './peer-events.js';
 import { addressOf, certificateProblem, describeError, plainBytes, type Socket } from './sockets.js';
 import type { TransportContext } from './transport-context.js';
@@ -38,7 +38,7 @@ export class IncomingConnection {
   #handshake = new HandshakeReader();
   #hello: Hello | undefined;
   #timer: { cancel(): void } | undefined;
-  #life: LifeWatch | undefined;
+  #keepalive: Keepalive | undefined;
   #lastError = '';
 
   constructor(context: TransportContext, host: IncomingHost, socket: Socket) {
@@ -74,7 +74,7 @@ export class IncomingConnection {
 
   resumeReading(): void {
     // Bytes that wait are read before the next interval ends.
-    if (this.#life !== undefined) this.#life.heard = true;
+    if (this.#keepalive !== undefined) this.#keepalive.heard = true;
     this.#socket.resume();
   }
 
@@ -88,7 +88,7 @@ export class IncomingConnection {
   }
 
   #read(bytes: Uint8Array): void {
-    if (this.#life !== undefined) this.#life.heard = true;
+    if (this.#keepalive !== undefined) this.#keepalive.heard = true;
     if (this.#state === 'open') this.#readFrames(bytes);
     else if (this.#state !== 'ended') this.#readHandshake(bytes);
   }
@@ -125,7 +125,7 @@ export class IncomingConnection {
       return;
     }
     this.#state = 'confirmation';
-    this.#socket.write(this.#context.answer('accepted', ''));
+    this.#socket.write(this.#context.reply('accepted', ''));
   }
 
   #problemOf({ clusterId, from, to, incarnation }: Hello): [Exclude<Verdict, 'accepted'>, string] | undefined {
@@ -139,18 +139,18 @@ export class IncomingConnection {
     if (!this.#host.isPeer(from)) return ['unknown-node', `"${nodeId}" does not know "${from}"`];
     const problem = certificateProblem(options, this.#socket, from);
     if (problem !== undefined) return ['certificate', problem];
-    return this.#context.objection(from, incarnation);
+    return this.#context.incarnationProblem(from, incarnation);
   }
 
   #confirm({ version, body }: HandshakeMessage): void {
-    const answer = version === PROTOCOL_VERSION ? decodeAnswer(body) : undefined;
-    if (answer === undefined) {
+    const reply = version === PROTOCOL_VERSION ? decodeReply(body) : undefined;
+    if (reply === undefined) {
       this.#refused('us', 'malformed', 'the confirmation is unreadable');
       this.#socket.destroy();
       return;
     }
-    if (answer.verdict !== 'accepted') {
-      this.#refused('peer', answer.verdict, answer.detail);
+    if (reply.verdict !== 'accepted') {
+      this.#refused('peer', reply.verdict, reply.detail);
       this.#socket.destroy();
       return;
     }
@@ -168,13 +168,13 @@ export class IncomingConnection {
     const { peer, lane } = this;
     this.#timer?.cancel();
     this.#state = 'open';
-    this.#life = new LifeWatch(
+    this.#keepalive = new Keepalive(
       clock,
       lifeIntervalMs,
       () => {
         // Nothing can be heard while nothing is read.
-        if (this.#socket.isPaused()) this.#life!.heard = true;
-        if (this.#socket.writableLength === 0) this.#socket.write(SIGN_OF_LIFE);
+        if (this.#socket.isPaused()) this.#keepalive!.heard = true;
+        if (this.#socket.writableLength === 0) this.#socket.write(KEEPALIVE_FRAME);
       },
       () => this.end('silent', 'nothing was heard from it'),
     );
@@ -203,7 +203,7 @@ export class IncomingConnection {
 
   /** Says why, then closes. */
   #refuse(reason: Exclude<Verdict, 'accepted'>, detail: string): void {
-    this.#socket.end(this.#context.answer(reason, detail));
+    this.#socket.end(this.#context.reply(reason, detail));
     this.#context.destroyLater(this.#socket);
     this.#refused('us', reason, detail);
   }
@@ -223,7 +223,7 @@ export class IncomingConnection {
   #stop(): void {
     this.#state = 'ended';
     this.#timer?.cancel();
-    this.#life?.stop();
+    this.#keepalive?.stop();
     this.#host.ended(this);
   }
 }

@@ -6,7 +6,7 @@ import type { DriverClock } from '../multi/ports.js';
 
 const SILENT_INTERVALS_MAX = 4;
 
-export class LifeWatch {
+export class Keepalive {
   /** To be set whenever anything has been read. */
   heard = true;
   readonly #clock: DriverClock;

@@ -7,16 +7,16 @@
 // Frames are accepted while connecting and open. Whatever ends a connection also loses its queue: Raft sends again.
 import { RaftError } from '../errors.js';
 import type { Lane, NodeId } from '../multi/ports.js';
-import { FrameStreamReader, framesToWrite, LENGTH_BYTES, SIGN_OF_LIFE } from './frame-stream.js';
+import { FrameStreamReader, framesToWrite, KEEPALIVE_FRAME, LENGTH_BYTES } from './frame-stream.js';
 import {
-  type Answer,
-  decodeAnswer,
+  decodeReply,
   encodeHello,
   HandshakeReader,
   PROTOCOL_VERSION,
+  type Reply,
   type Verdict,
 } from './handshake-codec.js';
-import { LifeWatch } from './keepalive.js';
+import { Keepalive } from './keepalive.js';
 import type { PeerAddress } from './peer-address.js';
 import type { DisconnectReason, RefusalReason } from './peer-events.js';
 import { addressOf, describeError, dial, plainBytes, type Socket } from './sockets.js';
@@ -35,7 +35,7 @@ export class OutgoingLink {
   #socket: Socket | undefined;
   /** Retry, or the time a handshake may take. */
   #timer: { cancel(): void } | undefined;
-  #life: LifeWatch | undefined;
+  #keepalive: Keepalive | undefined;
   #failures = 0;
   #openedMs = 0;
   #lastError = '';
@@ -90,7 +90,7 @@ export class OutgoingLink {
       socket.destroy();
     });
     const handshake = new HandshakeReader();
-    let signs: FrameStreamReader | undefined;
+    let keepalives: FrameStreamReader | undefined;
     socket.on('error', (error) => {
       if (this.#lastError === '') this.#lastError = describeError(error);
     });
@@ -99,9 +99,9 @@ export class OutgoingLink {
     });
     socket.on('data', (chunk: Uint8Array) => {
       if (this.#socket !== socket) return;
-      if (this.#life !== undefined) this.#life.heard = true;
-      if (signs !== undefined) {
-        this.#readSigns(signs, plainBytes(chunk));
+      if (this.#keepalive !== undefined) this.#keepalive.heard = true;
+      if (keepalives !== undefined) {
+        this.#readKeepalives(keepalives, plainBytes(chunk));
         return;
       }
       const message = handshake.push(plainBytes(chunk));
@@ -114,14 +114,14 @@ export class OutgoingLink {
         this.#refuse('version', `its protocol is ${message.version}, ours ${PROTOCOL_VERSION}`);
         return;
       }
-      const answer = decodeAnswer(message.body);
-      if (answer === undefined) {
+      const reply = decodeReply(message.body);
+      if (reply === undefined) {
         this.#refuse('malformed', 'the answer is unreadable');
         return;
       }
-      if (!this.#agree(answer)) return;
-      signs = new FrameStreamReader(0, () => {});
-      this.#readSigns(signs, message.rest);
+      if (!this.#checkReply(reply)) return;
+      keepalives = new FrameStreamReader(0, () => {});
+      this.#readKeepalives(keepalives, message.rest);
     });
   }
 
@@ -142,7 +142,7 @@ export class OutgoingLink {
   destroy(): void {
     this.#state = 'closed';
     const socket = this.#socket;
-    this.#forget();
+    this.#reset();
     socket?.destroy();
   }
 
@@ -150,28 +150,28 @@ export class OutgoingLink {
   remove(): void {
     const wasOpen = this.#state === 'open';
     this.destroy();
-    if (wasOpen) this.#tellDisconnected('removed', '');
+    if (wasOpen) this.#emitDisconnected('removed', '');
   }
 
   /** @returns whether both sides agree now */
-  #agree(answer: Answer): boolean {
+  #checkReply(reply: Reply): boolean {
     const { clusterId } = this.#context.options;
-    const { nodeId, incarnation, verdict } = answer;
+    const { nodeId, incarnation, verdict } = reply;
     if (verdict !== 'accepted') {
-      this.#refused('peer', verdict, answer.detail, { incarnation });
+      this.#refused('peer', verdict, reply.detail, { incarnation });
       return false;
     }
-    if (answer.clusterId !== clusterId) {
-      this.#refuse('cluster', `"${this.#peer}" is of cluster "${answer.clusterId}", this node of "${clusterId}"`);
+    if (reply.clusterId !== clusterId) {
+      this.#refuse('cluster', `"${this.#peer}" is of cluster "${reply.clusterId}", this node of "${clusterId}"`);
       return false;
     }
     if (nodeId !== this.#peer) {
       this.#refuse('wrong-node', `the node at this address is "${nodeId}", not "${this.#peer}"`);
       return false;
     }
-    const objection = this.#context.objection(nodeId, incarnation);
-    if (objection !== undefined) {
-      this.#refuse(...objection);
+    const incarnationProblem = this.#context.incarnationProblem(nodeId, incarnation);
+    if (incarnationProblem !== undefined) {
+      this.#refuse(...incarnationProblem);
       return false;
     }
     this.#opened(incarnation);
@@ -183,12 +183,12 @@ export class OutgoingLink {
     this.#timer?.cancel();
     this.#state = 'open';
     this.#openedMs = options.clock.monotonic();
-    this.#socket!.write(this.#context.answer('accepted', ''));
-    this.#life = new LifeWatch(
+    this.#socket!.write(this.#context.reply('accepted', ''));
+    this.#keepalive = new Keepalive(
       options.clock,
       options.lifeIntervalMs,
       () => {
-        if (!this.#wroteInInterval && this.#socket?.writableLength === 0) this.#socket.write(SIGN_OF_LIFE);
+        if (!this.#wroteInInterval && this.#socket?.writableLength === 0) this.#socket.write(KEEPALIVE_FRAME);
         this.#wroteInInterval = false;
       },
       () => this.#fail('silent', 'nothing was heard from it'),
@@ -199,9 +199,9 @@ export class OutgoingLink {
     this.#flush();
   }
 
-  #readSigns(signs: FrameStreamReader, bytes: Uint8Array): void {
+  #readKeepalives(keepalives: FrameStreamReader, bytes: Uint8Array): void {
     try {
-      signs.push(bytes, () => true);
+      keepalives.push(bytes, () => true);
     } catch (error) {
       if (!(error instanceof RaftError)) throw error;
       this.#fail('bad-bytes', 'the side that accepts must not send frames');
@@ -212,7 +212,7 @@ export class OutgoingLink {
     const socket = this.#socket;
     if (this.#state !== 'open' || this.#writing || socket === undefined) return;
     if (this.#queue.length === 0) {
-      if (this.#resolveDrained !== undefined) this.#endGently(socket);
+      if (this.#resolveDrained !== undefined) this.#endGracefully(socket);
       return;
     }
     const frames = this.#takeFrames();
@@ -251,16 +251,16 @@ export class OutgoingLink {
   }
 
   /** Everything is written: the peer closes its side when it has read it. */
-  #endGently(socket: Socket): void {
+  #endGracefully(socket: Socket): void {
     this.#state = 'closed';
-    this.#forget();
+    this.#reset();
     socket.once('close', () => this.#resolveDrained?.());
     socket.end();
   }
 
   /** Says why to the peer, then closes. */
   #refuse(reason: Exclude<Verdict, 'accepted'>, detail: string): void {
-    this.#socket?.end(this.#context.answer(reason, detail));
+    this.#socket?.end(this.#context.reply(reason, detail));
     this.#refused('us', reason, detail);
   }
 
@@ -284,7 +284,7 @@ export class OutgoingLink {
   #disconnected(reason: DisconnectReason, detail: string): void {
     const wasOpen = this.#state === 'open';
     const retryMs = this.#retry();
-    if (wasOpen) this.#tellDisconnected(reason, detail);
+    if (wasOpen) this.#emitDisconnected(reason, detail);
     else {
       const why = detail === '' ? 'it was closed' : detail;
       this.#context.emit({ type: 'dial-failed', peer: this.#peer, lane: this.#lane, detail: why, retryMs });
@@ -292,7 +292,7 @@ export class OutgoingLink {
     this.#context.unreachable(this.#peer);
   }
 
-  #tellDisconnected(reason: DisconnectReason, detail: string): void {
+  #emitDisconnected(reason: DisconnectReason, detail: string): void {
     this.#context.emit({ type: 'disconnected', peer: this.#peer, lane: this.#lane, direction: 'out', reason, detail });
   }
 
@@ -304,7 +304,7 @@ export class OutgoingLink {
     const delayMs = Math.min(retryDelayMaxMs, retryDelayMinMs * 2 ** Math.min(this.#failures, 30));
     const retryMs = delayMs * (0.5 + random() / 2);
     this.#failures++;
-    this.#forget();
+    this.#reset();
     if (this.#resolveDrained !== undefined) {
       this.#state = 'closed';
       this.#resolveDrained();
@@ -315,11 +315,11 @@ export class OutgoingLink {
     return retryMs;
   }
 
-  #forget(): void {
-    if (this.#lane === 'control' && this.#life !== undefined) this.#context.connected.delete(this.#peer);
+  #reset(): void {
+    if (this.#lane === 'control' && this.#keepalive !== undefined) this.#context.connected.delete(this.#peer);
     this.#timer?.cancel();
-    this.#life?.stop();
-    this.#life = undefined;
+    this.#keepalive?.stop();
+    this.#keepalive = undefined;
     this.#socket = undefined;
     this.#context.counters.framesLost += this.#queue.length;
     this.#queue = [];

@@ -1,6 +1,6 @@
 // What the connections of one transport share: who the node is, whom it knows, whom to tell.
 import type { Lane, NodeId, PeerReceiver } from '../multi/ports.js';
-import { type Answer, encodeAnswer, type Hello, type Verdict } from './handshake-codec.js';
+import { encodeReply, type Hello, type Reply, type Verdict } from './handshake-codec.js';
 import type { ResolvedTcpOptions } from './options.js';
 import type { PeerEvent, TransportCounters } from './peer-events.js';
 import type { Socket } from './sockets.js';
@@ -39,9 +39,9 @@ export class TransportContext {
     return { lane, clusterId, from: nodeId, to: peer, incarnation };
   }
 
-  answer(verdict: Verdict, detail: string): Uint8Array {
+  reply(verdict: Verdict, detail: string): Uint8Array {
     const { clusterId, nodeId, incarnation } = this.options;
-    return encodeAnswer({ verdict, clusterId, nodeId, incarnation, detail } satisfies Answer);
+    return encodeReply({ verdict, clusterId, nodeId, incarnation, detail } satisfies Reply);
   }
 
   accepts(peer: NodeId, incarnation: string): boolean {
@@ -49,7 +49,7 @@ export class TransportContext {
   }
 
   /** Why a peer with this incarnation is refused; undefined if it is accepted. */
-  objection(peer: NodeId, incarnation: string): ['deferred' | 'incarnation', string] | undefined {
+  incarnationProblem(peer: NodeId, incarnation: string): ['deferred' | 'incarnation', string] | undefined {
     const reason = this.options.deferIncarnation(peer, incarnation, this.connected.get(peer));
     if (reason !== undefined) return ['deferred', reason];
     if (this.accepts(peer, incarnation)) return undefined;

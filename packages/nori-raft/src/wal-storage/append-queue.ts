@@ -12,7 +12,7 @@ import type { Step } from './group-memory.js';
 import { asRaftError, noSpace } from './storage-error.js';
 
 /** Records of a flight beyond the first do not make it larger than this: the next flight shall not wait for long. */
-const FLIGHT_BYTES_MAX = 8 * 1024 * 1024;
+const BATCH_BYTES_MAX = 8 * 1024 * 1024;
 
 interface Pending {
   readonly parts: readonly Uint8Array[];
@@ -31,7 +31,7 @@ export class AppendQueue {
   readonly #clock: Clock;
   readonly #durability: 'sync' | 'batch' | 'os';
   /** Under way. */
-  #flight: Pending[] = [];
+  #batch: Pending[] = [];
   /** Not yet. */
   #waiting: Pending[] = [];
   #failure: RaftError | undefined;
@@ -49,7 +49,7 @@ export class AppendQueue {
 
   /** When the oldest record that is not durable was given here, on the monotonic clock. */
   get oldestStartedMs(): number | undefined {
-    return this.#flight[0]?.startedMs;
+    return this.#batch[0]?.startedMs;
   }
 
   /**
@@ -73,40 +73,39 @@ export class AppendQueue {
       resolve,
       reject,
     });
-    if (this.#flight.length === 0) this.#start();
+    if (this.#batch.length === 0) this.#start();
     return promise;
   }
 
   /** As the last record ends, or nothing if all is durable. */
   last(): Promise<void> {
-    return (this.#waiting.at(-1) ?? this.#flight.at(-1))?.promise ?? Promise.resolve();
+    return (this.#waiting.at(-1) ?? this.#batch.at(-1))?.promise ?? Promise.resolve();
   }
 
   #start(): void {
-    const flight = this.#takeFlight();
-    this.#flight = flight;
+    const batch = this.#takeBatch();
+    this.#batch = batch;
     const options = { durability: this.#durability };
-    const first = flight[0]!;
-    if (flight.length === 1) {
+    const first = batch[0]!;
+    if (batch.length === 1) {
       this.#wal.append(first.parts, options).then(
-        (position) => this.#succeeded(flight, [position]),
+        (position) => this.#succeeded(batch, [position]),
         (error: unknown) => this.#failed(error),
       );
       return;
     }
-    const records = flight.map(({ parts }) => parts);
+    const records = batch.map(({ parts }) => parts);
     this.#wal.appendBatch(records, options).then(
-      (positions) => this.#succeeded(flight, positions),
+      (positions) => this.#succeeded(batch, positions),
       (error: unknown) => this.#failed(error),
     );
   }
 
-  #takeFlight(): Pending[] {
+  #takeBatch(): Pending[] {
     const waiting = this.#waiting;
     let bytes = waiting[0]!.bytes;
     let count = 1;
-    while (count < waiting.length && bytes + waiting[count]!.bytes <= FLIGHT_BYTES_MAX)
-      bytes += waiting[count++]!.bytes;
+    while (count < waiting.length && bytes + waiting[count]!.bytes <= BATCH_BYTES_MAX) bytes += waiting[count++]!.bytes;
     if (count === waiting.length) {
       this.#waiting = [];
       return waiting;
@@ -114,23 +113,23 @@ export class AppendQueue {
     return waiting.splice(0, count);
   }
 
-  #succeeded(flight: readonly Pending[], positions: readonly number[]): void {
-    this.#flight = [];
-    for (let i = 0; i < flight.length; i++) prefetch(flight[i]!.steps);
-    for (let i = 0; i < flight.length; i++) {
-      const { steps, bytes, headBytes } = flight[i]!;
+  #succeeded(batch: readonly Pending[], positions: readonly number[]): void {
+    this.#batch = [];
+    for (let i = 0; i < batch.length; i++) prefetch(batch[i]!.steps);
+    for (let i = 0; i < batch.length; i++) {
+      const { steps, bytes, headBytes } = batch[i]!;
       const position = positions[i]!;
       const bodiesAt = payloadPosition(position, bytes) + headBytes;
       for (let j = 0; j < steps.length; j++) steps[j]!.settle(position, bodiesAt);
     }
     // The disk first, then those who wait.
     if (this.#waiting.length > 0) this.#start();
-    for (let i = 0; i < flight.length; i++) flight[i]!.resolve();
+    for (let i = 0; i < batch.length; i++) batch[i]!.resolve();
   }
 
   #failed(cause: unknown): void {
-    const failed = this.#flight.concat(this.#waiting);
-    this.#flight = [];
+    const failed = this.#batch.concat(this.#waiting);
+    this.#batch = [];
     this.#waiting = [];
     for (let i = failed.length - 1; i >= 0; i--) {
       const { steps } = failed[i]!;

@@ -18,7 +18,7 @@ import { RaftError } from '../errors.js';
 import type { Entry } from '../types.js';
 import type { AppendQueue } from './append-queue.js';
 import type { GroupMemory, Step } from './group-memory.js';
-import type { ResolvedOptions } from './options.js';
+import type { ResolvedWalOptions } from './options.js';
 import { type HeadWriter, type LogIdentity, recordParts } from './record-format.js';
 import type { FoundSpan } from './recovery.js';
 
@@ -36,7 +36,7 @@ const KEPT_ENTRIES_MAX = 2 * 1024 * 1024;
 export interface CheckpointSource {
   readonly identity: LogIdentity;
   readonly spans: readonly FoundSpan[];
-  readonly options: ResolvedOptions;
+  readonly options: ResolvedWalOptions;
   readonly wal: Wal;
   readonly queue: AppendQueue;
   readonly writer: HeadWriter;
@@ -182,7 +182,7 @@ export class Checkpoints {
         this.#written += 1;
         this.#entriesCarried += entries;
         this.#spans.push({ span, position });
-        this.#letGo(needed);
+        this.#truncate(needed);
       },
       undo: () => {
         this.#span = spanBefore;
@@ -248,7 +248,7 @@ export class Checkpoints {
     return count;
   }
 
-  #letGo(needed: number): void {
+  #truncate(needed: number): void {
     const { wal, options } = this.#source;
     let index = 0;
     while (index + 1 < this.#spans.length && this.#spans[index + 1]!.span <= needed) index += 1;

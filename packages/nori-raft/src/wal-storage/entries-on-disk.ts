@@ -209,7 +209,7 @@ const PASSED_RUNS_MIN = 32;
  * Where the data of durable entries lies that are in memory. Entries that were written together lie side by side: a *run* is the index of
  * the first one that has not been passed, and the position of its data. Mostly there is one, which has fields of its own.
  */
-export class DataPlaces {
+export class DataPositions {
   /** Index of the first run; 0: there is none. */
   #index = 0;
   #position = 0;

@@ -14,7 +14,7 @@ import { NO_ENTRIES } from '../core/message.js';
 import { entriesBytes, entryBytes, entryBytesWith, fittingCount } from '../entry-size.js';
 import type { GroupLog, GroupWrite } from '../multi/ports.js';
 import type { Entry, EntryId, HardState } from '../types.js';
-import { type DataPlaces, type ReadLog, StoredEntries } from './entries-on-disk.js';
+import { type DataPositions, type ReadLog, StoredEntries } from './entries-on-disk.js';
 import { misuse } from './storage-error.js';
 
 /** Something that was changed in memory ahead of the disk. */
@@ -35,13 +35,13 @@ export interface GroupContent {
   readonly stored: StoredEntries;
   /** Those behind them. */
   readonly entries: Entry[];
-  readonly marks: number[];
-  readonly places: DataPlaces;
+  readonly spanStarts: number[];
+  readonly positions: DataPositions;
 }
 
 /** Shared by all groups that have none in memory: never written to. */
 const NONE: Entry[] = [];
-const NO_MARKS: number[] = [];
+const NO_SPAN_STARTS: number[] = [];
 
 /** See the top of this file. */
 export class GroupMemory implements GroupLog {
@@ -62,8 +62,8 @@ export class GroupMemory implements GroupLog {
   #bytes: number;
   /** Term of the last entry, which each write asks for; undefined: look it up. */
   #lastTerm: number | undefined;
-  #marks: number[];
-  readonly #places: DataPlaces;
+  #spanStarts: number[];
+  readonly #positions: DataPositions;
   readonly #readLog: ReadLog;
   /** Entries up to here are applied and durable. */
   #released = 0;
@@ -79,8 +79,8 @@ export class GroupMemory implements GroupLog {
   #version = 0;
 
   constructor(groupId: number, replicaId: number, content: GroupContent, readLog: ReadLog) {
-    const { hardState, start, stored, entries, marks, places } = content;
-    this.#places = places;
+    const { hardState, start, stored, entries, spanStarts, positions } = content;
+    this.#positions = positions;
     this.#readLog = readLog;
     this.groupId = groupId;
     this.replicaId = replicaId;
@@ -94,7 +94,7 @@ export class GroupMemory implements GroupLog {
     this.#entries = entries.length === 0 ? NONE : entries;
     this.#bytes = entriesBytes(entries);
     this.#durableLast = this.lastIndex();
-    this.#marks = this.entryCount === 0 ? NO_MARKS : marks;
+    this.#spanStarts = this.entryCount === 0 ? NO_SPAN_STARTS : spanStarts;
   }
 
   // What a core reads.
@@ -151,7 +151,7 @@ export class GroupMemory implements GroupLog {
   /** See ../multi/prefetch.ts. */
   prefetch(level: number): number {
     if (level === 0) return this.groupId + this.#version + this.#entries.length;
-    if (level === 1) return this.#marks.length + this.#places.prefetch();
+    if (level === 1) return this.#spanStarts.length + this.#positions.prefetch();
     return this.#stored.prefetch(level);
   }
 
@@ -177,16 +177,16 @@ export class GroupMemory implements GroupLog {
 
   /** Span of the oldest entry; undefined if there is none. */
   get oldestSpan(): number | undefined {
-    return this.#marks[1];
+    return this.#spanStarts[1];
   }
 
   /** Span of the oldest entry that this replica itself would need after a restart; undefined if there is none. */
   get neededSpan(): number | undefined {
     if (this.#storedTo >= this.lastIndex()) return undefined;
-    const marks = this.#marks;
+    const spanStarts = this.#spanStarts;
     let at = 0;
-    while (at + 2 < marks.length && marks[at + 2]! <= this.#storedTo + 1) at += 2;
-    return marks[at + 1];
+    while (at + 2 < spanStarts.length && spanStarts[at + 2]! <= this.#storedTo + 1) at += 2;
+    return spanStarts[at + 1];
   }
 
   /** @throws RaftError as {@link GroupMemory.entries} */
@@ -255,10 +255,10 @@ export class GroupMemory implements GroupLog {
 
   /** Drops what was written up to the end of a span and is kept only as long as there is room. Returns whether there was any. */
   makeRoom(span: number): boolean {
-    const marks = this.#marks;
+    const spanStarts = this.#spanStarts;
     let at = 0;
-    while (at < marks.length && marks[at + 1]! <= span) at += 2;
-    const end = at < marks.length ? marks[at]! - 1 : this.lastIndex();
+    while (at < spanStarts.length && spanStarts[at + 1]! <= span) at += 2;
+    const end = at < spanStarts.length ? spanStarts[at]! - 1 : this.lastIndex();
     return this.#drop(Math.min(end, this.#spareTo));
   }
 
@@ -272,11 +272,11 @@ export class GroupMemory implements GroupLog {
     this.#startTerm = this.term(to)!;
     this.#startIndex = to;
     const { next } = this.#stored;
-    for (let index = next; index <= to; index++) this.#places.pass(index, this.#entries[index - next]!.data.length);
-    if (to >= next) this.#leaveOut(to + 1 - next);
+    for (let index = next; index <= to; index++) this.#positions.pass(index, this.#entries[index - next]!.data.length);
+    if (to >= next) this.#evict(to + 1 - next);
     this.#stored.drop(to);
     if (this.#commit < to) this.#commit = to;
-    this.#dropMarks();
+    this.#dropSpanStarts();
     return true;
   }
 
@@ -288,18 +288,18 @@ export class GroupMemory implements GroupLog {
     let count = 0;
     while (stored.next <= to) {
       const entry = this.#entries[count]!;
-      const position = this.#places.pass(entry.index, entry.data.length);
+      const position = this.#positions.pass(entry.index, entry.data.length);
       // Nobody knows where it is: it stays, and so do those behind it, until it is compacted or carried.
       if (position === undefined) break;
       stored.push(entry, position);
       count += 1;
     }
-    if (count > 0) this.#leaveOut(count);
+    if (count > 0) this.#evict(count);
     if (to > this.#released) this.#released = to;
   }
 
   /** The first `count` entries do not stay in memory. */
-  #leaveOut(count: number): void {
+  #evict(count: number): void {
     const entries = this.#entries;
     if (count === entries.length) {
       this.#entries = NONE;
@@ -319,8 +319,8 @@ export class GroupMemory implements GroupLog {
       const { data } = entries[i]!;
       if (data.buffer.byteLength > 2 * data.length) entries[i] = { ...entries[i]!, data: data.slice() };
     }
-    const marks = this.#marks;
-    this.#marks = [this.firstIndex(), span];
+    const spanStarts = this.#spanStarts;
+    this.#spanStarts = [this.firstIndex(), span];
     this.#carrying += 1;
     return {
       settle: (_, bodiesAt) => {
@@ -329,8 +329,8 @@ export class GroupMemory implements GroupLog {
       },
       undo: () => {
         this.#carrying -= 1;
-        this.#marks = marks.slice();
-        this.#dropMarks();
+        this.#spanStarts = spanStarts.slice();
+        this.#dropSpanStarts();
       },
     };
   }
@@ -341,7 +341,7 @@ export class GroupMemory implements GroupLog {
     for (const { index, data } of carried) {
       if (index < stored.next) stored.move(index, at);
       else if (index > this.#startIndex) {
-        this.#places.add(index, at);
+        this.#positions.add(index, at);
         return;
       }
       at += data.length;
@@ -350,12 +350,12 @@ export class GroupMemory implements GroupLog {
 
   /** Called by the step of a write. */
   settled({ version, lastAfter, firstEntry }: WriteStep, dataAt: number): void {
-    if (firstEntry > 0) this.#places.add(firstEntry, dataAt);
+    if (firstEntry > 0) this.#positions.add(firstEntry, dataAt);
     if (version === this.#version) this.#durableLast = lastAfter;
   }
 
   /** Called by the step of a write. */
-  undone({ hardState, lastBefore, before, cutFrom, cut, marks }: WriteStep): void {
+  undone({ hardState, lastBefore, before, cutFrom, cut, spanStarts }: WriteStep): void {
     this.#version += 1;
     if (before) {
       this.#startTerm = before.start.term;
@@ -366,7 +366,7 @@ export class GroupMemory implements GroupLog {
       this.#bytes = before.bytes;
       this.#released = before.released;
       // A checkpoint may have moved them meanwhile, which looked at the new log.
-      this.#places.clear();
+      this.#positions.clear();
     } else {
       this.#cutAt(cutFrom ?? lastBefore + 1);
       this.#push(cut);
@@ -375,9 +375,9 @@ export class GroupMemory implements GroupLog {
     this.#setHardState(hardState);
     // All that was under way is undone, the oldest last.
     this.#durableLast = this.lastIndex();
-    if (marks) this.#marks = marks;
-    this.#cutMarks(this.lastIndex() + 1);
-    this.#dropMarks();
+    if (spanStarts) this.#spanStarts = spanStarts;
+    this.#cutSpanStarts(this.lastIndex() + 1);
+    this.#dropSpanStarts();
   }
 
   #checkEntries(
@@ -426,14 +426,14 @@ export class GroupMemory implements GroupLog {
       bytes: this.#bytes,
       released: this.#released,
     };
-    step.marks = this.#marks;
+    step.spanStarts = this.#spanStarts;
     this.#startTerm = start.term;
     this.#startIndex = start.index;
     this.#stored = new StoredEntries(start.index + 1);
     this.#entries = NONE;
     this.#bytes = 0;
     this.#lastTerm = undefined;
-    this.#marks = NO_MARKS;
+    this.#spanStarts = NO_SPAN_STARTS;
     this.#durableLast = start.index;
     this.#version += 1;
     if (this.#commit < start.index) this.#commit = start.index;
@@ -444,16 +444,16 @@ export class GroupMemory implements GroupLog {
     if (first <= this.lastIndex()) {
       step.cutFrom = first;
       step.cut = this.#entries.slice(first - this.#stored.next);
-      step.marks ??= this.#marks.slice();
+      step.spanStarts ??= this.#spanStarts.slice();
       this.#cutAt(first);
-      this.#cutMarks(first);
+      this.#cutSpanStarts(first);
       this.#durableLast = Math.min(this.#durableLast, first - 1);
       this.#version += 1;
     }
     this.#push(entries);
-    if (this.#marks.at(-1) === span) return;
-    if (this.#marks === NO_MARKS) this.#marks = [first, span];
-    else this.#marks.push(first, span);
+    if (this.#spanStarts.at(-1) === span) return;
+    if (this.#spanStarts === NO_SPAN_STARTS) this.#spanStarts = [first, span];
+    else this.#spanStarts.push(first, span);
   }
 
   #push(entries: readonly Entry[]): void {
@@ -472,18 +472,18 @@ export class GroupMemory implements GroupLog {
     if (count < this.#entries.length) this.#bytes -= entriesBytes(this.#entries.splice(count));
   }
 
-  #cutMarks(index: number): void {
-    const marks = this.#marks;
-    while (marks.length > 0 && marks[marks.length - 2]! >= index) marks.length -= 2;
+  #cutSpanStarts(index: number): void {
+    const spanStarts = this.#spanStarts;
+    while (spanStarts.length > 0 && spanStarts[spanStarts.length - 2]! >= index) spanStarts.length -= 2;
   }
 
   /** Drops marks of spans that hold nothing of the log any more. */
-  #dropMarks(): void {
+  #dropSpanStarts(): void {
     const first = this.firstIndex();
     let count = 0;
-    while (count + 2 < this.#marks.length && this.#marks[count + 2]! <= first) count += 2;
-    if (this.entryCount === 0) this.#marks = NO_MARKS;
-    else if (count > 0) this.#marks.splice(0, count);
+    while (count + 2 < this.#spanStarts.length && this.#spanStarts[count + 2]! <= first) count += 2;
+    if (this.entryCount === 0) this.#spanStarts = NO_SPAN_STARTS;
+    else if (count > 0) this.#spanStarts.splice(0, count);
   }
 
   #refuse(why: string): Error {
@@ -515,7 +515,7 @@ class WriteStep implements Step {
   /** Where entries were replaced, and those that were. */
   cutFrom: number | undefined = undefined;
   cut: readonly Entry[] = NO_ENTRIES;
-  marks: number[] | undefined = undefined;
+  spanStarts: number[] | undefined = undefined;
 
   constructor(group: GroupMemory, hardState: HardState, lastBefore: number, firstEntry: number, bodyOffset: number) {
     this.#group = group;

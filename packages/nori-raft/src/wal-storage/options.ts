@@ -46,12 +46,12 @@ export interface WalStorageOptions {
 }
 
 /** Options with every default filled in. */
-export type ResolvedOptions = Readonly<Required<WalStorageOptions>>;
+export type ResolvedWalOptions = Readonly<Required<WalStorageOptions>>;
 
 /** Checks options and fills in the defaults. @throws RaftError `RAFT_INVALID_OPTION` */
-export function resolveOptions(options: WalStorageOptions): ResolvedOptions {
+export function resolveWalOptions(options: WalStorageOptions): ResolvedWalOptions {
   const segmentBytesMax = options.segmentBytesMax ?? 128 * MIB;
-  const resolved: ResolvedOptions = {
+  const resolved: ResolvedWalOptions = {
     dir: options.dir,
     nodeId: options.nodeId,
     clusterId: options.clusterId ?? '',

@@ -5,7 +5,7 @@ import { NO_ENTRIES } from '../core/message.js';
 import { payloadBytes } from '../entry-size.js';
 import { RaftError } from '../errors.js';
 import type { Entry, EntryId, HardState } from '../types.js';
-import { DataPlaces, StoredEntries } from './entries-on-disk.js';
+import { DataPositions, StoredEntries } from './entries-on-disk.js';
 import type { GroupContent } from './group-memory.js';
 import type { GroupChange, GroupCheckpoint, LogIdentity } from './record-format.js';
 import { decodeRecord } from './record-reader.js';
@@ -167,8 +167,8 @@ class RecoveredGroup {
   #entries: Entry[] = [];
   /** Entries up to here were there at the last {@link RecoveredGroup.release}. */
   #seenTo = 0;
-  #marks: number[] = [];
-  #places = new DataPlaces();
+  #spanStarts: number[] = [];
+  #positions = new DataPositions();
 
   /** Takes what a write says, whose entries have their data at position `dataAt`. Returns what is wrong with it. */
   write(change: GroupChange, span: number, dataAt: number): string | undefined {
@@ -223,8 +223,8 @@ class RecoveredGroup {
       const first = start.index + 1;
       this.#stored = new StoredEntries(first);
       this.#entries = carried.slice();
-      this.#marks = carried.length === 0 ? [] : [first, span];
-      this.#places.add(first, dataAt);
+      this.#spanStarts = carried.length === 0 ? [] : [first, span];
+      this.#positions.add(first, dataAt);
     } else {
       this.#dropTo(start.index, lastIndex);
     }
@@ -236,13 +236,13 @@ class RecoveredGroup {
     const replicaId = this.#replicaId;
     if (this.#isRemoved) return { groupId, replicaId, content: undefined };
     const [start, hardState, stored, entries] = [this.#start, this.#hardState, this.#stored, this.#entries];
-    const [marks, places] = [this.#marks, this.#places];
+    const [spanStarts, positions] = [this.#spanStarts, this.#positions];
     // Every group is in a checkpoint or was created since: these say all of it.
     if (!start || !hardState || stored === undefined) throw corrupt(`group ${groupId} is in no checkpoint`, position);
     if (stored.first > start.index + 1) {
       throw corrupt(`entries ${start.index + 1} to ${stored.first - 1} of group ${groupId} are missing`, position);
     }
-    return { groupId, replicaId, content: { hardState, start, stored, entries, marks, places } };
+    return { groupId, replicaId, content: { hardState, start, stored, entries, spanStarts, positions } };
   }
 
   /** See the constructor of {@link Recovery}. */
@@ -253,7 +253,7 @@ class RecoveredGroup {
     let count = 0;
     while (stored.next <= to && count < entries.length) {
       const entry = entries[count]!;
-      const position = this.#places.pass(entry.index, entry.data.length);
+      const position = this.#positions.pass(entry.index, entry.data.length);
       if (position === undefined) break;
       stored.push(entry, position);
       count += 1;
@@ -272,15 +272,15 @@ class RecoveredGroup {
     this.#stored = undefined;
     this.#entries = [];
     this.#seenTo = 0;
-    this.#marks = [];
-    this.#places = new DataPlaces();
+    this.#spanStarts = [];
+    this.#positions = new DataPositions();
   }
 
   #restart(start: EntryId): void {
     this.#start = start;
     this.#stored = new StoredEntries(start.index + 1);
     this.#entries = [];
-    this.#marks = [];
+    this.#spanStarts = [];
     const hardState = this.#hardState;
     if (hardState && hardState.commit < start.index) this.#hardState = { ...hardState, commit: start.index };
   }
@@ -310,10 +310,10 @@ class RecoveredGroup {
       if (first < this.#stored.next) return `entry ${first} is written once more, and it was committed`;
       this.#entries.length = first - this.#stored.next;
     }
-    const marks = this.#marks;
-    while (marks.length > 0 && marks[marks.length - 2]! >= first) marks.length -= 2;
-    if (marks.at(-1) !== span) marks.push(first, span);
-    this.#places.add(first, dataAt);
+    const spanStarts = this.#spanStarts;
+    while (spanStarts.length > 0 && spanStarts[spanStarts.length - 2]! >= first) spanStarts.length -= 2;
+    if (spanStarts.at(-1) !== span) spanStarts.push(first, span);
+    this.#positions.add(first, dataAt);
     let term = this.#termAt(first - 1) ?? (start && first === start.index + 1 ? start.term : 0);
     for (const entry of entries) {
       if (entry.term < term) return `entry ${entry.index} is of term ${entry.term}, and the one before it of ${term}`;
@@ -358,14 +358,14 @@ class RecoveredGroup {
       this.#stored = new StoredEntries(lastIndex + 1);
     } else if (stored.first <= index) {
       const count = Math.max(0, index + 1 - stored.next);
-      for (let i = 0; i < count; i++) this.#places.pass(stored.next + i, this.#entries[i]!.data.length);
+      for (let i = 0; i < count; i++) this.#positions.pass(stored.next + i, this.#entries[i]!.data.length);
       if (count > 0) this.#entries = this.#entries.slice(count);
       stored.drop(index);
     }
-    const marks = this.#marks;
+    const spanStarts = this.#spanStarts;
     const { first } = this.#stored!;
     let count = 0;
-    while (count + 2 < marks.length && marks[count + 2]! <= first) count += 2;
-    marks.splice(0, this.#last! < first ? marks.length : count);
+    while (count + 2 < spanStarts.length && spanStarts[count + 2]! <= first) count += 2;
+    spanStarts.splice(0, this.#last! < first ? spanStarts.length : count);
   }
 }

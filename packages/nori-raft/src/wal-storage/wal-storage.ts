@@ -14,9 +14,9 @@ import type { GroupLog, GroupWrite, NewGroup, RaftStorage, StoredGroup } from '.
 import type { Entry } from '../types.js';
 import { AppendQueue, finalError } from './append-queue.js';
 import { Checkpoints } from './checkpoints.js';
-import { DataPlaces, type ReadLog, StoredEntries } from './entries-on-disk.js';
+import { DataPositions, type ReadLog, StoredEntries } from './entries-on-disk.js';
 import { GroupMemory, type Step } from './group-memory.js';
-import { type ResolvedOptions, resolveOptions, type WalStorageOptions } from './options.js';
+import { type ResolvedWalOptions, resolveWalOptions, type WalStorageOptions } from './options.js';
 import { HeadWriter, INCARNATION_BYTES, IS_CREATED, IS_REMOVED, recordParts } from './record-format.js';
 import { type FoundLog, Recovery } from './recovery.js';
 import { asRaftError, misuse, noSpace, unknownGroup } from './storage-error.js';
@@ -63,7 +63,7 @@ export class WalStorage implements RaftStorage {
   /** Tells this log from one that was begun anew under the same node id: 32 hexadecimal digits, made with the log. */
   readonly incarnation: string;
   readonly storedGroups: readonly StoredGroup[];
-  readonly #options: ResolvedOptions;
+  readonly #options: ResolvedWalOptions;
   readonly #wal: Wal;
   readonly #queue: AppendQueue;
   readonly #checkpoints: Checkpoints;
@@ -81,7 +81,7 @@ export class WalStorage implements RaftStorage {
   #writes = 0;
   #closing: Promise<void> | undefined;
 
-  private constructor(options: ResolvedOptions, wal: Wal, found: FoundLog) {
+  private constructor(options: ResolvedWalOptions, wal: Wal, found: FoundLog) {
     this.#options = options;
     this.#wal = wal;
     this.nodeId = found.identity.nodeId;
@@ -110,7 +110,7 @@ export class WalStorage implements RaftStorage {
    * new log only), `RAFT_INVALID_OPTION`, `RAFT_STORAGE_FAILED`
    */
   static async open(options: WalStorageOptions): Promise<WalStorage> {
-    const resolved = resolveOptions(options);
+    const resolved = resolveWalOptions(options);
     const { dir, fs, clock, meter, segmentBytesMax, lock, nodeId, clusterId } = resolved;
     const recovery = new Recovery({ nodeId, clusterId }, segmentBytesMax);
     try {
@@ -215,7 +215,7 @@ export class WalStorage implements RaftStorage {
     this.#writer.beginWrite(1);
     this.#writer.change(groupId, start, hardState, NO_ENTRIES, IS_CREATED, replicaId);
     const stored = new StoredEntries(first + 1);
-    const content = { hardState, start, stored, entries: [], marks: [], places: new DataPlaces() };
+    const content = { hardState, start, stored, entries: [], spanStarts: [], positions: new DataPositions() };
     this.#groups.set(groupId, new GroupMemory(groupId, replicaId, content, this.#readLog));
     this.#tombstones.delete(groupId);
     await this.#push([], 0, [
@@ -403,7 +403,7 @@ function isNumber(value: number, min: number): boolean {
   return Number.isSafeInteger(value) && value >= min;
 }
 
-function newLog({ nodeId, clusterId, random }: ResolvedOptions): FoundLog {
+function newLog({ nodeId, clusterId, random }: ResolvedWalOptions): FoundLog {
   let incarnation = '';
   for (let i = 0; i < INCARNATION_BYTES; i++) {
     // The byte that is stored, whatever `random` gives.

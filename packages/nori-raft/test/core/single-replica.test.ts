@@ -13,7 +13,7 @@ const decoder = new TextDecoder();
 type Write = { readonly entries: readonly Entry[]; readonly ready?: Ready };
 
 /** A replica whose writes take time. */
-class Replica {
+class SingleReplica {
   readonly storage: MemoryStorage;
   readonly core: RaftCore;
   readonly writes: Write[] = [];
@@ -83,8 +83,8 @@ class Replica {
   }
 }
 
-function leader(send: (message: Message) => void, rng: Rng): Replica {
-  const replica = new Replica(1, [1], send, rng);
+function leader(send: (message: Message) => void, rng: Rng): SingleReplica {
+  const replica = new SingleReplica(1, [1], send, rng);
   replica.core.campaign(0);
   replica.settle();
   expect(replica.core.role).toBe('leader');
@@ -135,7 +135,7 @@ test('whatever comes between, all it has proposed is applied once and in order',
   let alone = 0;
   for (let run = 0; run < 200; run++) {
     const rng = new Rng(seed + run);
-    const replicas = new Map<number, Replica>();
+    const replicas = new Map<number, SingleReplica>();
     const queue: Message[] = [];
     const send = (message: Message) => queue.push(message);
     const first = leader(send, rng);
@@ -155,7 +155,7 @@ test('whatever comes between, all it has proposed is applied once and in order',
       const isThere = [...voters, ...learners].includes(other);
       const type = isThere ? 'remove' : rng.int(2) === 0 ? 'add-learner' : 'add-voter';
       try {
-        if (!isThere) replicas.set(++other, new Replica(other, [], send, rng));
+        if (!isThere) replicas.set(++other, new SingleReplica(other, [], send, rng));
         first.core.proposeConfChange({ transition: 'auto', steps: [{ type, id: other }] });
       } catch (error) {
         expect(error).toMatchObject({ code: 'RAFT_CONF_CHANGE_PENDING' });

@@ -4,13 +4,7 @@ import { once } from 'node:events';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { afterEach } from 'vitest';
 import type { DriverClock, Lane, NodeId } from '../../src/multi/ports.js';
-import {
-  decodeAnswer,
-  decodeHello,
-  encodeAnswer,
-  encodeHello,
-  HandshakeReader,
-} from '../../src/tcp/handshake-codec.js';
+import { decodeHello, decodeReply, encodeHello, encodeReply, HandshakeReader } from '../../src/tcp/handshake-codec.js';
 import { parsePeerAddress } from '../../src/tcp/peer-address.js';
 import { type PeerEvent, TcpTransport, type TcpTransportOptions } from '../../src/tcp-transport.js';
 
@@ -203,7 +197,7 @@ export class BareSocket {
   }
 
   async answer() {
-    return decodeAnswer((await this.handshake()).body)!;
+    return decodeReply((await this.handshake()).body)!;
   }
 
   async hello() {
@@ -217,7 +211,7 @@ export async function dialAs(from: NodeId, node: TestNode, lane: Lane = 'control
   const ids = { clusterId: 'test', incarnation: `log of ${from}` };
   bare.socket.write(encodeHello({ ...ids, lane, from, to: node.transport.nodeId }));
   await bare.answer();
-  bare.socket.write(encodeAnswer({ ...ids, verdict: 'accepted', nodeId: from, detail: '' }));
+  bare.socket.write(encodeReply({ ...ids, verdict: 'accepted', nodeId: from, detail: '' }));
   return bare;
 }
 
@@ -254,7 +248,7 @@ export class BareServer {
 }
 
 /** What a node that accepts answers. */
-export function acceptance(nodeId: NodeId, fields: Partial<Parameters<typeof encodeAnswer>[0]> = {}): Uint8Array {
+export function acceptance(nodeId: NodeId, fields: Partial<Parameters<typeof encodeReply>[0]> = {}): Uint8Array {
   const incarnation = `log of ${nodeId}`;
-  return encodeAnswer({ verdict: 'accepted', clusterId: 'test', nodeId, incarnation, detail: '', ...fields });
+  return encodeReply({ verdict: 'accepted', clusterId: 'test', nodeId, incarnation, detail: '', ...fields });
 }

@@ -8,7 +8,7 @@ import type { GroupDriver } from '../../src/multi/group-driver.js';
 import { resolveMultiOptions } from '../../src/multi/multi-options.js';
 import type { PeerReceiver, RaftStorage } from '../../src/multi/ports.js';
 import { SnapshotSender } from '../../src/multi/snapshot/snapshot-sender.js';
-import { SnapshotRoom } from '../../src/multi/snapshot/snapshot-slots.js';
+import { SnapshotSlots } from '../../src/multi/snapshot/snapshot-slots.js';
 import { decodeFrame, encodeSnapshotChunk } from '../../src/multi/wire/frame-codec.js';
 import { bytes, MultiCluster, outcomeOf, type TestNode } from './cluster.js';
 
@@ -177,7 +177,7 @@ test('a transfer that another one to the same replica has replaced says nothing 
   const transport = new MemoryNodeNetwork().transport('n1');
   const options = { nodeId: 'n1', clock, transport, random: () => 0.5, storage: {} as RaftStorage };
   const resolved = resolveMultiOptions(options);
-  const room = new SnapshotRoom(resolved);
+  const room = new SnapshotSlots(resolved);
   const sender = new SnapshotSender(resolved);
   const reports: boolean[] = [];
   const group = { groupId: 0, replicaId: 1, snapshotSent: (_to: number, ok: boolean) => reports.push(ok) };
@@ -192,8 +192,8 @@ test('a transfer that another one to the same replica has replaced says nothing 
     },
   });
   for (let i = 0; i < 2; i++) {
-    const place = room.take('n2', { retrySnapshots: () => {} })!;
-    sender.send(group as unknown as GroupDriver, message, { place, source: source() });
+    const slot = room.take('n2', { retrySnapshots: () => {} })!;
+    sender.send(group as unknown as GroupDriver, message, { slot, source: source() });
   }
   expect(released).toBe(1);
   const first = Math.floor(0.5 * 2 ** 40) + 1;

@@ -244,8 +244,8 @@ const READ_MUTANTS: readonly Mutant[] = [
     'A heartbeat is answered before the term is stored, so that a restarted replica forgets that it has heard from a leader.',
     patch(
       'core/follower',
-      'if (r.durableTerm === r.term || r.options.etcd !== undefined) r.sendHeartbeat(answer);',
-      'if (r.term >= 0) r.sendHeartbeat(answer);',
+      'if (r.durableTerm === r.term || r.options.etcd !== undefined) r.sendHeartbeat(response);',
+      'if (r.term >= 0) r.sendHeartbeat(response);',
     ),
   ),
   mutant(
@@ -280,8 +280,8 @@ const ELECTION_MUTANTS: readonly Mutant[] = [
     'A refused candidate is not told what is committed, which it may have to apply before anyone can be elected.',
     patch(
       'core/voting',
-      'if (r.options.etcd === undefined) {\n    answer.index',
-      'if (r.term < 0) {\n    answer.index',
+      'if (r.options.etcd === undefined) {\n    response.index',
+      'if (r.term < 0) {\n    response.index',
     ),
   ),
   mutant(
@@ -319,7 +319,7 @@ const ELECTION_MUTANTS: readonly Mutant[] = [
     'pre-votes-despite-a-leader',
     [11],
     'A replica that hears from its leader would vote for another all the same.',
-    patch('core/step', "if (mustRefuse(r, m)) return 'leader-alive';", ''),
+    patch('core/step', "if (mustIgnoreVote(r, m)) return 'leader-alive';", ''),
     patch(
       'core/voting',
       'if (canVote && !wouldBreakPromise(r, m) && ',
@@ -363,7 +363,7 @@ const LOG_MUTANTS: readonly Mutant[] = [
     'acknowledges-all-of-its-log',
     [12, 13],
     'A follower acknowledges its whole log, not only what the append reached to.',
-    patch('core/follower', 'answer.index = m.index + m.entries.length;', 'answer.index = log.lastIndex;'),
+    patch('core/follower', 'response.index = m.index + m.entries.length;', 'response.index = log.lastIndex;'),
     COARSE_PROBES,
   ),
   mutant(
@@ -474,8 +474,8 @@ const QUORUM_MUTANTS: readonly Mutant[] = [
     'A vote is sent before it is stored.',
     patch(
       'core/voting',
-      'r.sendAfterAppend(blankMessage(answerType, r.id, m.from, m.term));',
-      'r.send(blankMessage(answerType, r.id, m.from, m.term));',
+      'r.sendAfterAppend(blankMessage(responseType, r.id, m.from, m.term));',
+      'r.send(blankMessage(responseType, r.id, m.from, m.term));',
     ),
   ),
   mutant(
@@ -509,8 +509,8 @@ const QUORUM_MUTANTS: readonly Mutant[] = [
     'A Ready with a new term or vote, but no entries, says that no sync is needed.',
     patch(
       'core/raft-core',
-      'const isVoteNew = r.term !== this.#toldTerm || r.vote !== this.#toldVote;',
-      'const isVoteNew = r.term < this.#toldTerm;',
+      'const isVoteNew = r.term !== this.#emittedTerm || r.vote !== this.#emittedVote;',
+      'const isVoteNew = r.term < this.#emittedTerm;',
     ),
   ),
 ];
@@ -530,8 +530,8 @@ const DURABILITY_MUTANTS: readonly Mutant[] = [
     'A follower acknowledges entries before they are stored.',
     patch(
       'core/follower',
-      'answer.logTerm = hint.term;\n  }\n  r.sendAfterAppend(answer);',
-      'answer.logTerm = hint.term;\n  }\n  r.send(answer);',
+      'response.logTerm = hint.term;\n  }\n  r.sendAfterAppend(response);',
+      'response.logTerm = hint.term;\n  }\n  r.send(response);',
     ),
   ),
   mutant(
@@ -550,8 +550,8 @@ const DURABILITY_MUTANTS: readonly Mutant[] = [
     'A follower acknowledges a snapshot before it is installed.',
     patch(
       'core/follower',
-      'answer.index = restore(r, m.snapshot!) ? r.log.lastIndex : r.log.committed;\n  r.sendAfterAppend(answer);',
-      'answer.index = restore(r, m.snapshot!) ? r.log.lastIndex : r.log.committed;\n  r.send(answer);',
+      'response.index = restore(r, m.snapshot!) ? r.log.lastIndex : r.log.committed;\n  r.sendAfterAppend(response);',
+      'response.index = restore(r, m.snapshot!) ? r.log.lastIndex : r.log.committed;\n  r.send(response);',
     ),
   ),
   mutant(

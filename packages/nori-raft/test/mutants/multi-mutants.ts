@@ -148,7 +148,7 @@ const DISK_MUTANTS: readonly Mutant[] = [
     storage(
       'checkpoints',
       'return queue.push(recordParts(head, lists, bodyBytes)',
-      'if (this.#spans.length > 0) this.#letGo(needed);\n    return queue.push(recordParts(head, lists, bodyBytes)',
+      'if (this.#spans.length > 0) this.#truncate(needed);\n    return queue.push(recordParts(head, lists, bodyBytes)',
     ),
   ),
   mutant(
@@ -218,8 +218,8 @@ const DURABILITY_MUTANTS: readonly Mutant[] = [
     'Votes and acknowledgements go out with the rest, before the write.',
     multi(
       'log/group-writes',
-      'store(ready: Ready, turn: Turn): void {',
-      'store(ready: Ready, turn: Turn): void {\n    for (const message of ready.afterAppend) this.#group.send(message);',
+      'store(ready: Ready, cycle: ReadyCycle): void {',
+      'store(ready: Ready, cycle: ReadyCycle): void {\n    for (const message of ready.afterAppend) this.#group.send(message);',
     ),
   ),
   mutant(
@@ -228,8 +228,8 @@ const DURABILITY_MUTANTS: readonly Mutant[] = [
     'A write counts as durable when it has been handed to the log.',
     multi(
       'log/log-queue',
-      'await this.#host.storage.write(mergeWrites(batch.map(writesOfLiving)));',
-      'void this.#host.storage.write(mergeWrites(batch.map(writesOfLiving))).catch(() => undefined);',
+      'await this.#host.storage.write(mergeWrites(batch.map(writesOfLiveGroups)));',
+      'void this.#host.storage.write(mergeWrites(batch.map(writesOfLiveGroups))).catch(() => undefined);',
     ),
   ),
   mutant(
@@ -262,15 +262,15 @@ const STATE_MUTANTS: readonly Mutant[] = [
     'The state machine is told how far it is before it has applied what the mark stands for.',
     multi(
       'ready/applier',
-      'this.isBetweenMarks = true;\n    const results',
-      'const { term, index } = slice[slice.length - 1]!;\n    this.#machine.applied({ term, index, config: this.#core.config });\n    this.isBetweenMarks = true;\n    const results',
+      'this.isApplying = true;\n    const results',
+      'const { term, index } = slice[slice.length - 1]!;\n    this.#machine.applied({ term, index, config: this.#core.config });\n    this.isApplying = true;\n    const results',
     ),
   ),
   mutant(
     'snapshot-between-marks',
     [21, 22],
     'A snapshot is taken in the middle of an application: its data are ahead of its mark.',
-    multi('snapshot/group-snapshots', 'if (applier.isBetweenMarks) {', 'if (this.#group.failure !== undefined) {'),
+    multi('snapshot/group-snapshots', 'if (applier.isApplying) {', 'if (this.#group.failure !== undefined) {'),
   ),
   mutant(
     'restart-at-the-commit-index',
@@ -298,7 +298,7 @@ const STATE_MUTANTS: readonly Mutant[] = [
     'forgotten-clients-trusted',
     [25],
     'A first copy that arrives after its own retry is applied again, once its client was forgotten.',
-    multi('dedup/outcome-table', 'if (sequence <= this.#forgottenSequence(client))', 'if (false)'),
+    multi('dedup/outcome-table', 'if (sequence <= this.#evictedSequenceOf(client))', 'if (false)'),
   ),
   mutant(
     'outcomes-not-installed',
@@ -339,8 +339,8 @@ const STATE_MUTANTS: readonly Mutant[] = [
     'A replica that has what a snapshot stands for refuses it, and is offered it for ever.',
     multi(
       'snapshot/snapshot-receiver',
-      "this.#answer(node, chunk, 'complete', 0);",
-      "this.#answer(node, chunk, 'refused', 0);",
+      "this.#acknowledge(node, chunk, 'complete', 0);",
+      "this.#acknowledge(node, chunk, 'refused', 0);",
     ),
   ),
   mutant(
@@ -374,7 +374,7 @@ const CALL_MUTANTS: readonly Mutant[] = [
     'A read by lease is answered though not all that is committed is applied.',
     multi(
       'lease/freshness',
-      '!this.#rest.hasAppliedAll || !this.#clock.holds(expiresAtMs)',
+      '!this.#quiescence.hasAppliedAll || !this.#clock.holds(expiresAtMs)',
       '!this.#clock.holds(expiresAtMs)',
     ),
   ),
@@ -436,7 +436,11 @@ const NODE_MUTANTS: readonly Mutant[] = [
     'tombstone-not-awaited',
     [23],
     'A replica counts as removed before its tombstone is durable.',
-    multi('multi-raft', 'await this.#bury(groupId);', 'void this.#bury(groupId).catch(() => undefined);'),
+    multi(
+      'multi-raft',
+      'await this.#writeTombstone(groupId);',
+      'void this.#writeTombstone(groupId).catch(() => undefined);',
+    ),
     storage(
       'wal-storage',
       'this.#groups.delete(groupId);\n    this.#tombstones.set(groupId, group.replicaId);\n    await this.#push',
@@ -479,7 +483,7 @@ const NODE_MUTANTS: readonly Mutant[] = [
     'stalled-disk-not-noticed',
     [26],
     'The log does not tell that a write has been under way for long.',
-    storage('append-queue', 'return this.#flight[0]?.startedMs;', 'return undefined;'),
+    storage('append-queue', 'return this.#batch[0]?.startedMs;', 'return undefined;'),
   ),
   mutant(
     'stalled-disk-replicates',
@@ -487,8 +491,8 @@ const NODE_MUTANTS: readonly Mutant[] = [
     'A leader whose disk stands still sends no heartbeats, but takes and sends entries, which keep it in office as well.',
     multi(
       'group-driver',
-      "const KEEPS_ALIVE: ReadonlySet<string> = new Set([\n  'append',",
-      'const KEEPS_ALIVE: ReadonlySet<string> = new Set([',
+      "const LIVENESS_MESSAGES: ReadonlySet<string> = new Set([\n  'append',",
+      'const LIVENESS_MESSAGES: ReadonlySet<string> = new Set([',
     ),
     multi('log/disk-state', 'return this.#noSpace ?? this.#stalled;', 'return this.#noSpace;'),
   ),
@@ -518,8 +522,8 @@ const REST_MUTANTS: readonly Mutant[] = [
     'A leader at rest takes an answer to an earlier round for one to the latest.',
     multi(
       'quiescence/quiescence-table',
-      'if (m.context > this.#followers[at + ANSWERED]!) this.#followers[at + ANSWERED] = m.context;',
-      'this.#followers[at + ANSWERED] = this.#rows[row + ROUND]!;',
+      'if (m.context > this.#followers[at + ACKED_ROUND]!) this.#followers[at + ACKED_ROUND] = m.context;',
+      'this.#followers[at + ACKED_ROUND] = this.#rows[row + ROUND]!;',
     ),
   ),
   mutant(
@@ -548,8 +552,8 @@ const REST_MUTANTS: readonly Mutant[] = [
     'rest-heard-with-a-stalled-disk',
     [26],
     'Replicas at rest send heartbeats and answers though the disk of their node stands still.',
-    multi('quiescence/quiescence-table', 'if (isHeard) this.#sendRound(', 'this.#sendRound('),
-    multi('quiescence/quiescence-table', 'if (isHeard) this.#answer(node, m);', 'this.#answer(node, m);'),
+    multi('quiescence/quiescence-table', 'if (canSend) this.#sendRound(', 'this.#sendRound('),
+    multi('quiescence/quiescence-table', 'if (canSend) this.#respond(node, m);', 'this.#respond(node, m);'),
   ),
 ];
 
@@ -576,7 +580,7 @@ const STALENESS_MUTANTS: readonly Mutant[] = [
     'staleness-before-it-is-applied',
     ['general'],
     'What is committed counts before it is applied.',
-    multi('lease/freshness', ' || this.#rest.asleep.appliedIndex < this.#dueIndex) return;', ') return;'),
+    multi('lease/freshness', ' || this.#quiescence.peek.appliedIndex < this.#dueIndex) return;', ') return;'),
   ),
   mutant(
     'staleness-as-of-the-receipt',

@@ -14,7 +14,7 @@ import {
 import { LogImage, type LogRecord } from './log-image.js';
 import { type Append, type LogOwner, LogStorage, type PersistPoint } from './log-storage.js';
 import type { SimNode } from './node.js';
-import { LeaseClock } from './node-clock.js';
+import { SimLeaseClock } from './node-clock.js';
 import type { RecoveredLog } from './record-codec.js';
 import { decodeCommand, encodeCommand, isFiller, ReplicatedMap } from './replicated-map.js';
 import type { Simulation } from './simulation.js';
@@ -74,7 +74,7 @@ export class Driver implements LogOwner {
   readonly #sim: Simulation;
   /** Events for this incarnation carry it; the next one has another. */
   readonly #epoch: number;
-  readonly #leaseClock: LeaseClock;
+  readonly #leaseClock: SimLeaseClock;
   #alive = true;
   #ticks = 0;
   #appliedTerm = 0;
@@ -93,7 +93,7 @@ export class Driver implements LogOwner {
     this.#node = node;
     this.#sim = sim;
     this.#epoch = node.epoch;
-    this.#leaseClock = new LeaseClock(node.clock, sim.nowMs);
+    this.#leaseClock = new SimLeaseClock(node.clock, sim.nowMs);
     this.log = LogImage.from(recovered.image.toRecord());
     const { lazyLog, readsEarly, applyDelayMaxMs } = sim.config;
     this.#applyDelayMaxMs = applyDelayMaxMs;

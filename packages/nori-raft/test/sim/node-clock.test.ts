@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { LeaseClock, NodeClock, slowestRate } from './node-clock.js';
+import { NodeClock, SimLeaseClock, slowestRate } from './node-clock.js';
 
 test('any two clocks are within the drift that leases allow for', () => {
   for (const drift of [0.1, 0.3, 0.5]) {
@@ -21,7 +21,7 @@ test('a clock runs at its rate, and changes it without a jump', () => {
 
 test('in suspend monotonic time stands still, and the clock of leases does not', () => {
   const clock = new NodeClock(1, 0, 5000);
-  const lease = new LeaseClock(clock, 0);
+  const lease = new SimLeaseClock(clock, 0);
   clock.suspend(1000);
   expect(clock.monotonicMs(4000)).toBe(1000);
   clock.resume(4000);
@@ -33,7 +33,7 @@ test('in suspend monotonic time stands still, and the clock of leases does not',
 
 test('wall time set forward ends leases early, never late', () => {
   const clock = new NodeClock(1, 0, 0);
-  const lease = new LeaseClock(clock, 0);
+  const lease = new SimLeaseClock(clock, 0);
   clock.setWallForward(700);
   expect(lease.nowMs(100)).toBe(800);
   expect(lease.nowMs(200)).toBe(900);

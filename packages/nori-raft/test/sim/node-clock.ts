@@ -63,7 +63,7 @@ export class NodeClock {
  * The clock of leases: monotonic time, and whatever wall time has gained on it, because the machine was suspended or the
  * wall clock set forward. It runs fast rather than slow: a lease must not outlive the promises it rests on.
  */
-export class LeaseClock {
+export class SimLeaseClock {
   readonly #clock: NodeClock;
   #ahead: number;
   #gainedMs = 0;

@@ -1,12 +1,6 @@
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
-import {
-  decodeAnswer,
-  decodeHello,
-  encodeAnswer,
-  encodeHello,
-  HandshakeReader,
-} from '../../src/tcp/handshake-codec.js';
+import { decodeHello, decodeReply, encodeHello, encodeReply, HandshakeReader } from '../../src/tcp/handshake-codec.js';
 import { parsePeerAddress } from '../../src/tcp/peer-address.js';
 import { TcpTransport } from '../../src/tcp-transport.js';
 import { CountingClock } from '../helpers/tcp-nodes.js';
@@ -27,13 +21,13 @@ test('a hello has the bytes that the format says', () => {
 
 test('what is encoded decodes', () => {
   expect(decodeHello(body(encodeHello(hello)))).toEqual(hello);
-  const answer = { verdict: 'incarnation', clusterId: '', nodeId: 'n2', incarnation: 'x', detail: 'why' } as const;
-  expect(decodeAnswer(body(encodeAnswer(answer)))).toEqual(answer);
+  const reply = { verdict: 'incarnation', clusterId: '', nodeId: 'n2', incarnation: 'x', detail: 'why' } as const;
+  expect(decodeReply(body(encodeReply(reply)))).toEqual(reply);
 });
 
 test('a detail that is too long is cut between characters', () => {
-  const answer = { verdict: 'cluster', clusterId: '', nodeId: '', incarnation: '', detail: '😀'.repeat(100) } as const;
-  const decoded = decodeAnswer(body(encodeAnswer(answer)))!;
+  const reply = { verdict: 'cluster', clusterId: '', nodeId: '', incarnation: '', detail: '😀'.repeat(100) } as const;
+  const decoded = decodeReply(body(encodeReply(reply)))!;
   expect(decoded.detail).toMatch(/^(😀)+$/u);
   expect(decoded.detail.length).toBeGreaterThan(100);
 });
@@ -60,7 +54,7 @@ test('damaged bodies are never anything but undefined, or strings', () => {
   for (let round = 0; round < 5000; round++) {
     const bytes = body(encodeHello(hello)).slice(0, rng.chance(0.3) ? rng.int(13) : 12);
     for (let i = rng.int(3); i > 0 && bytes.length > 0; i--) bytes[rng.int(bytes.length)] = rng.int(256);
-    for (const decoded of [decodeHello(bytes), decodeAnswer(bytes)]) {
+    for (const decoded of [decodeHello(bytes), decodeReply(bytes)]) {
       expect(decoded === undefined || Object.values(decoded).every((value) => typeof value === 'string')).toBe(true);
     }
   }

@@ -5,7 +5,7 @@ import { freePort, Rng, seedFromEnv } from 'nori-testkit';
 import { describe, expect, test, vi } from 'vitest';
 import { RaftError } from '../../src/errors.js';
 import type { Lane } from '../../src/multi/ports.js';
-import { encodeAnswer, encodeHello } from '../../src/tcp/handshake-codec.js';
+import { encodeHello, encodeReply } from '../../src/tcp/handshake-codec.js';
 import {
   acceptance,
   BareServer,
@@ -515,7 +515,7 @@ describe('bytes that are wrong', () => {
     ]);
     b.transport.setPeers(peers);
     const hello = encodeHello({ lane: 'bulk', clusterId: 'test', from: 'x', to: 'b', incarnation: '' });
-    const confirmation = encodeAnswer({
+    const confirmation = encodeReply({
       verdict: 'accepted',
       clusterId: 'test',
       nodeId: 'x',

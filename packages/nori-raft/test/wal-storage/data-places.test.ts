@@ -1,7 +1,7 @@
 // Where entries lie on disk, held against a plain map.
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
-import { DataPlaces } from '../../src/wal-storage/entries-on-disk.js';
+import { DataPositions } from '../../src/wal-storage/entries-on-disk.js';
 
 const BYTES = 10;
 
@@ -9,7 +9,7 @@ test('the position of each entry is what was said last, however many writes are 
   const seed = seedFromEnv();
   const rng = new Rng(seed);
   for (let run = 0; run < 200; run++) {
-    const places = new DataPlaces();
+    const places = new DataPositions();
     const expected = new Map<number, number>();
     let next = 1;
     let last = 0;

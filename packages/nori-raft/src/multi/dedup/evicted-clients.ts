@@ -8,7 +8,7 @@ export const GENERATION_MS = 60_000;
 export const GENERATIONS = 3;
 
 /** Clients in the order in which they were forgotten. One may be there again, with a greater sequence: the later one counts. */
-export interface ForgottenGeneration {
+export interface EvictedGeneration {
   /** Group time at which it began; it ended when the next newer one did. */
   readonly sinceMs: number;
   readonly clients: readonly string[];
@@ -18,7 +18,7 @@ export interface ForgottenGeneration {
 }
 
 /** {@link GENERATIONS} of them, newest first. */
-export type ForgottenState = readonly ForgottenGeneration[];
+export type EvictedState = readonly EvictedGeneration[];
 
 interface Generation {
   readonly sinceMs: number;
@@ -30,12 +30,12 @@ interface Generation {
 const begin = (sinceMs: number): Generation => ({ sinceMs, clients: [], sequences: [], greatest: new Map() });
 
 /** See the top of this file. */
-export class ForgottenClients {
+export class EvictedClients {
   readonly #clientsMax: number;
   #generations: readonly Generation[];
 
   /** @param clientsMax of a generation: with more it ends early */
-  constructor(clientsMax: number, timeMs: number, state?: ForgottenState) {
+  constructor(clientsMax: number, timeMs: number, state?: EvictedState) {
     this.#clientsMax = clientsMax;
     this.#generations =
       state === undefined
@@ -64,7 +64,7 @@ export class ForgottenClients {
    * Begins a new generation if it is time to, and lets go of the oldest.
    * @returns the group time before which all were forgotten that are let go of; 0: there were none
    */
-  turn(timeMs: number): number {
+  rotate(timeMs: number): number {
     const { sinceMs, clients } = this.#generations[0]!;
     if (timeMs < sinceMs + GENERATION_MS && clients.length < this.#clientsMax) return 0;
     const [oldest, next] = [this.#generations.at(-1)!, this.#generations.at(-2)!];
@@ -73,7 +73,7 @@ export class ForgottenClients {
   }
 
   /** How things are now; stays as it is. */
-  get state(): ForgottenState {
+  get state(): EvictedState {
     return this.#generations.map(({ sinceMs, clients, sequences }) => ({
       sinceMs,
       clients,

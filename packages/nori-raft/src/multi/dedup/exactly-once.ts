@@ -99,7 +99,7 @@ export class ExactlyOnceMachine<Result> implements StateMachine<Outcome<Result>>
       const message = 'This proposal is no request: make it by encodeRequest, or by an OutcomeSession.';
       return new RaftError('RAFT_MISUSE', message);
     }
-    if (request?.identity !== undefined && this.#table.isLateCopy(request.identity)) {
+    if (request?.identity !== undefined && this.#table.isLateDuplicate(request.identity)) {
       const message =
         'This first attempt of a request comes after a later one, and its client is forgotten: it may have been applied.';
       return new RaftError('RAFT_OUTCOME_UNKNOWN', message);
@@ -149,11 +149,11 @@ export class ExactlyOnceMachine<Result> implements StateMachine<Outcome<Result>>
     let next = 0;
     return pending.map((outcome) => {
       if (outcome === undefined) return { status: 'applied', result: results[next++]! };
-      return 'status' in outcome ? outcome : this.#repeated(outcome);
+      return 'status' in outcome ? outcome : this.#duplicateOutcome(outcome);
     });
   }
 
-  #repeated({ result }: OutcomeSlot): Outcome<Result> {
+  #duplicateOutcome({ result }: OutcomeSlot): Outcome<Result> {
     if (result === undefined) return RESULT_FORGOTTEN;
     return { status: 'applied', result: this.#options.decodeResult(Uint8Array.from(result)) };
   }
@@ -195,7 +195,7 @@ export class ExactlyOnceMachine<Result> implements StateMachine<Outcome<Result>>
   }
 
   async stage(mark: Mark, chunks: AsyncIterable<Uint8Array>): Promise<StagedSnapshot> {
-    const { prefix, rest, giveUp } = await readPrefixed(chunks, this.#limits);
+    const { prefix, rest, cancel } = await readPrefixed(chunks, this.#limits);
     try {
       const state = this.#decode(prefix, mark.index);
       const staged = await this.#machine.stage({ ...mark, attachment: () => prefix }, rest);
@@ -208,7 +208,7 @@ export class ExactlyOnceMachine<Result> implements StateMachine<Outcome<Result>>
         discard: () => staged.discard(),
       };
     } catch (error) {
-      await giveUp();
+      await cancel();
       throw error;
     }
   }

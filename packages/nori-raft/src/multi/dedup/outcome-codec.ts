@@ -1,9 +1,9 @@
 // The outcomes that a group remembers as bytes, for marks and snapshots (docs/formats/raft-outcomes.md). Strict: what is
 // decoded obeys the bounds, contradicts itself nowhere, and encodes to the same bytes again.
 import { RaftError } from '../../errors.js';
-import { ByteReader, badFrame } from '../wire/wire-reader.js';
-import { ByteWriter, varintSize } from '../wire/wire-writer.js';
-import { type ForgottenGeneration, type ForgottenState, GENERATIONS } from './evicted-clients.js';
+import { badFrame, WireReader } from '../wire/wire-reader.js';
+import { varintSize, WireWriter } from '../wire/wire-writer.js';
+import { type EvictedGeneration, type EvictedState, GENERATIONS } from './evicted-clients.js';
 import {
   CLOCK_MARGIN_MS,
   type ClientRecord,
@@ -15,7 +15,7 @@ import { CLIENT_ID_BYTES, readClient, TIME_MAX_MS, writeClient } from './request
 
 /** With clients that were forgotten; 1: of groups all of whose requests had version 1. */
 const FORMAT = 2;
-const FORMAT_WITHOUT_FORGOTTEN = 1;
+const FORMAT_WITHOUT_EVICTED = 1;
 /** A client: its id, five numbers and a count, one byte each at least. */
 const CLIENT_BYTES_MIN = CLIENT_ID_BYTES + 6;
 const VARINT_BYTES_MAX = 8;
@@ -27,12 +27,12 @@ export interface IndexedOutcomes {
 }
 
 export function encodeOutcomes({ index, state }: IndexedOutcomes): Uint8Array {
-  const { timeMs, watermarkMs, clients, forgotten = [] } = state;
+  const { timeMs, watermarkMs, clients, evicted = [] } = state;
   let size = 1 + varintSize(index) + varintSize(timeMs) + varintSize(watermarkMs) + varintSize(clients.size);
   for (const record of clients.values()) size += clientSize(record);
-  for (const generation of forgotten) size += generationSize(generation);
-  const out = new ByteWriter(size);
-  out.u8(forgotten.length > 0 ? FORMAT : FORMAT_WITHOUT_FORGOTTEN);
+  for (const generation of evicted) size += generationSize(generation);
+  const out = new WireWriter(size);
+  out.u8(evicted.length > 0 ? FORMAT : FORMAT_WITHOUT_EVICTED);
   for (const number of [index, timeMs, watermarkMs, clients.size]) out.varint(number);
   for (const [client, record] of clients) {
     writeClient(out, client);
@@ -43,7 +43,7 @@ export function encodeOutcomes({ index, state }: IndexedOutcomes): Uint8Array {
       if (result !== undefined) out.raw(result);
     }
   }
-  for (const { sinceMs, clients, sequences, count } of forgotten) {
+  for (const { sinceMs, clients, sequences, count } of evicted) {
     out.varint(sinceMs);
     out.varint(count);
     for (let i = 0; i < count; i++) {
@@ -55,24 +55,24 @@ export function encodeOutcomes({ index, state }: IndexedOutcomes): Uint8Array {
 }
 
 /** No encoded state is longer. */
-export function outcomeBytesMax({ clientsMax, outcomesMax, forgottenMax, resultBytesMax }: OutcomeLimits): number {
+export function outcomeBytesMax({ clientsMax, outcomesMax, evictedMax, resultBytesMax }: OutcomeLimits): number {
   const client = CLIENT_ID_BYTES + 6 * VARINT_BYTES_MAX;
-  const forgotten = CLIENT_ID_BYTES + VARINT_BYTES_MAX;
-  const generation = 2 * VARINT_BYTES_MAX + (forgottenMax + clientsMax) * forgotten;
+  const evicted = CLIENT_ID_BYTES + VARINT_BYTES_MAX;
+  const generation = 2 * VARINT_BYTES_MAX + (evictedMax + clientsMax) * evicted;
   const outcome = 2 * VARINT_BYTES_MAX + resultBytesMax;
   return 1 + 4 * VARINT_BYTES_MAX + clientsMax * client + outcomesMax * outcome + GENERATIONS * generation;
 }
 
 /** @throws RaftError RAFT_CORRUPT_STATE, RAFT_UNSUPPORTED_FORMAT */
 export function decodeOutcomes(bytes: Uint8Array, limits: OutcomeLimits): IndexedOutcomes {
-  if (bytes.length > 0 && bytes[0] !== FORMAT && bytes[0] !== FORMAT_WITHOUT_FORGOTTEN) {
+  if (bytes.length > 0 && bytes[0] !== FORMAT && bytes[0] !== FORMAT_WITHOUT_EVICTED) {
     throw new RaftError(
       'RAFT_UNSUPPORTED_FORMAT',
       `Client outcomes have format ${bytes[0]}, which this version does not know. Update this node.`,
     );
   }
   try {
-    return readOutcomes(new ByteReader(bytes), limits);
+    return readOutcomes(new WireReader(bytes), limits);
   } catch (error) {
     if (!(error instanceof RaftError)) throw error;
     throw corruptOutcomes('The outcomes of clients do not decode. Replace this replica by a new one.', error);
@@ -92,7 +92,7 @@ function clientSize(record: ClientRecord): number {
   return size;
 }
 
-function generationSize({ sinceMs, sequences, count }: ForgottenGeneration): number {
+function generationSize({ sinceMs, sequences, count }: EvictedGeneration): number {
   let size = varintSize(sinceMs) + varintSize(count) + count * CLIENT_ID_BYTES;
   for (let i = 0; i < count; i++) size += varintSize(sequences[i]!);
   return size;
@@ -102,7 +102,7 @@ function numbersOf({ floor, lastIndex, lastTimeMs, evictedSequence, watermarkMs,
   return [floor, lastIndex, lastTimeMs, evictedSequence, watermarkMs, outcomes.size];
 }
 
-function readOutcomes(reader: ByteReader, limits: OutcomeLimits): IndexedOutcomes {
+function readOutcomes(reader: WireReader, limits: OutcomeLimits): IndexedOutcomes {
   const format = reader.u8();
   const index = reader.varint();
   const timeMs = reader.varint();
@@ -124,19 +124,19 @@ function readOutcomes(reader: ByteReader, limits: OutcomeLimits): IndexedOutcome
     clients.set(client, record);
   }
   if (lastIndex > index) throw badFrame(reader.at, 'an index is too high');
-  const forgotten = format === FORMAT ? readForgotten(reader, limits, timeMs) : undefined;
+  const evicted = format === FORMAT ? readEvicted(reader, limits, timeMs) : undefined;
   if (reader.left > 0) throw badFrame(reader.at, 'bytes are left over');
-  return { index, state: { timeMs, watermarkMs, clients, forgotten } };
+  return { index, state: { timeMs, watermarkMs, clients, evicted } };
 }
 
-function readForgotten(reader: ByteReader, limits: OutcomeLimits, timeMs: number): ForgottenState {
+function readEvicted(reader: WireReader, limits: OutcomeLimits, timeMs: number): EvictedState {
   let endMs = timeMs;
   return Array.from({ length: GENERATIONS }, () => {
     const sinceMs = reader.varint();
     if (sinceMs > endMs) throw badFrame(reader.at, 'forgotten clients are out of order');
     endMs = sinceMs;
     // One request may have many clients forgotten at once.
-    const count = reader.count(limits.forgottenMax + limits.clientsMax, CLIENT_ID_BYTES + 1);
+    const count = reader.count(limits.evictedMax + limits.clientsMax, CLIENT_ID_BYTES + 1);
     const clients: string[] = [];
     const sequences: number[] = [];
     for (let i = 0; i < count; i++) {
@@ -147,7 +147,7 @@ function readForgotten(reader: ByteReader, limits: OutcomeLimits, timeMs: number
   });
 }
 
-function readRecord(reader: ByteReader, limits: OutcomeLimits, outcomesLeft: number): ClientRecord {
+function readRecord(reader: WireReader, limits: OutcomeLimits, outcomesLeft: number): ClientRecord {
   const floor = reader.varint();
   const lastIndex = reader.varint();
   const lastTimeMs = reader.varint();
@@ -164,7 +164,7 @@ function readRecord(reader: ByteReader, limits: OutcomeLimits, outcomesLeft: num
   return { floor, lastIndex, lastTimeMs, evictedSequence, watermarkMs, outcomes };
 }
 
-function readResult(reader: ByteReader, { resultBytesMax }: OutcomeLimits): Uint8Array | undefined {
+function readResult(reader: WireReader, { resultBytesMax }: OutcomeLimits): Uint8Array | undefined {
   const length = reader.varint() - 1;
   if (length < 0) return undefined;
   if (length > resultBytesMax) throw badFrame(reader.at, 'a result is too long');

@@ -16,7 +16,7 @@
 //
 // A group begins to remember forgotten clients with its first request of version 2. Before, the watermark stands for all of them, and a
 // first attempt counts as new.
-import { ForgottenClients, type ForgottenState } from './evicted-clients.js';
+import { EvictedClients, type EvictedState } from './evicted-clients.js';
 import type { DecodedRequest, RequestVersion } from './request-codec.js';
 
 type Identity = NonNullable<DecodedRequest['identity']>;
@@ -30,7 +30,7 @@ export interface OutcomeLimits {
   /** Outcomes of one client; beyond it its oldest is forgotten. */
   readonly outcomesPerClientMax: number;
   /** Forgotten clients that are gathered before the oldest of them are let go of early. */
-  readonly forgottenMax: number;
+  readonly evictedMax: number;
   /** A result that takes more bytes is not kept, only that there was one. */
   readonly resultBytesMax: number;
 }
@@ -40,7 +40,7 @@ export const OUTCOME_LIMITS: OutcomeLimits = {
   clientsMax: 1024,
   outcomesMax: 4096,
   outcomesPerClientMax: 1024,
-  forgottenMax: 32_768,
+  evictedMax: 32_768,
   resultBytesMax: 4096,
 };
 
@@ -77,14 +77,14 @@ export interface OutcomeState {
   /** In the order of their last indexes. */
   readonly clients: ReadonlyMap<string, ClientRecord>;
   /** Undefined: all requests had version 1 so far. */
-  readonly forgotten: ForgottenState | undefined;
+  readonly evicted: EvictedState | undefined;
 }
 
 export const EMPTY_OUTCOME_STATE: OutcomeState = {
   timeMs: 0,
   watermarkMs: 0,
   clients: new Map(),
-  forgotten: undefined,
+  evicted: undefined,
 };
 
 /** The outcomes that one group remembers. */
@@ -99,10 +99,10 @@ export class OutcomeTable {
   readonly #before = new Map<string, ClientRecord | undefined>();
   #settledTimeMs: number;
   #settledWatermarkMs: number;
-  #forgotten: ForgottenClients | undefined;
-  #settledForgotten: ForgottenState | undefined;
+  #evicted: EvictedClients | undefined;
+  #settledEvicted: EvictedState | undefined;
   /** While the state has none: those whose forgetting this replica has seen itself. No entry is decided by them. */
-  #seenForgotten: ForgottenClients | undefined;
+  #seenEvicted: EvictedClients | undefined;
 
   /** Takes over the maps of `state`. */
   constructor(limits: OutcomeLimits, state: OutcomeState = EMPTY_OUTCOME_STATE) {
@@ -111,8 +111,8 @@ export class OutcomeTable {
     for (const { outcomes } of state.clients.values()) this.#outcomeCount += outcomes.size;
     this.#timeMs = this.#settledTimeMs = state.timeMs;
     this.#watermarkMs = this.#settledWatermarkMs = state.watermarkMs;
-    if (state.forgotten !== undefined) this.#forgotten = new ForgottenClients(limits.forgottenMax, 0, state.forgotten);
-    this.#settledForgotten = state.forgotten;
+    if (state.evicted !== undefined) this.#evicted = new EvictedClients(limits.evictedMax, 0, state.evicted);
+    this.#settledEvicted = state.evicted;
   }
 
   get clientCount(): number {
@@ -127,9 +127,9 @@ export class OutcomeTable {
    * Whether a first attempt is a copy of a request that was applied for a client that has been forgotten since, as far as this replica has seen.
    * For its leader, which need not propose it.
    */
-  isLateCopy({ client, sequence, ageMs }: Identity): boolean {
-    if (this.#seenForgotten === undefined || ageMs > 0 || this.#clients.has(client)) return false;
-    return sequence <= this.#seenForgotten.greatestOf(client);
+  isLateDuplicate({ client, sequence, ageMs }: Identity): boolean {
+    if (this.#seenEvicted === undefined || ageMs > 0 || this.#clients.has(client)) return false;
+    return sequence <= this.#seenEvicted.greatestOf(client);
   }
 
   /**
@@ -141,15 +141,15 @@ export class OutcomeTable {
     version: RequestVersion,
   ): OutcomeSlot | 'below-floor' | 'unknown' | undefined {
     this.#timeMs = Math.max(this.#timeMs, timeMs);
-    if (version > 1 && this.#forgotten === undefined) {
-      this.#forgotten = new ForgottenClients(this.#limits.forgottenMax, this.#timeMs);
-      this.#seenForgotten = undefined;
+    if (version > 1 && this.#evicted === undefined) {
+      this.#evicted = new EvictedClients(this.#limits.evictedMax, this.#timeMs);
+      this.#seenEvicted = undefined;
     }
     const isRetry = ageMs > 0;
     const firstSentMs = this.#timeMs - ageMs;
     const record = this.#clients.get(client);
     if (record === undefined) {
-      if (sequence <= this.#forgottenSequence(client)) return 'unknown';
+      if (sequence <= this.#evictedSequenceOf(client)) return 'unknown';
       return isRetry && firstSentMs <= this.#watermarkMs ? 'unknown' : undefined;
     }
     if (floor > record.floor) this.#raiseFloor(client, record, floor);
@@ -162,11 +162,11 @@ export class OutcomeTable {
 
   /** Makes a place for the outcome of a request that is applied by the entry at `index`. */
   record({ client, sequence, floor }: Identity, index: number): OutcomeSlot {
-    this.#keepBefore(client);
+    this.#copyOnWrite(client);
     let record = this.#clients.get(client);
     if (record === undefined) {
       const watermarkMs = this.#watermarkMs;
-      const evictedSequence = this.#forgottenSequence(client);
+      const evictedSequence = this.#evictedSequenceOf(client);
       record = { floor, lastIndex: 0, lastTimeMs: 0, evictedSequence, watermarkMs, outcomes: new Map() };
     } else this.#clients.delete(client);
     this.#clients.set(client, record);
@@ -178,16 +178,16 @@ export class OutcomeTable {
     if (record.outcomes.size > this.#limits.outcomesPerClientMax) this.#evictOldest(record);
     const { clientsMax, outcomesMax } = this.#limits;
     while (this.#clients.size > 1 && (this.#clients.size > clientsMax || this.#outcomeCount > outcomesMax)) {
-      this.#forgetLongestIdle();
+      this.#evictLongestIdle();
     }
-    this.#seenForgotten?.turn(this.#timeMs);
-    const forgottenMs = this.#forgotten?.turn(this.#timeMs) ?? 0;
-    if (forgottenMs > 0) this.#watermarkMs = Math.max(this.#watermarkMs, forgottenMs + CLOCK_MARGIN_MS);
+    this.#seenEvicted?.rotate(this.#timeMs);
+    const droppedUntilMs = this.#evicted?.rotate(this.#timeMs) ?? 0;
+    if (droppedUntilMs > 0) this.#watermarkMs = Math.max(this.#watermarkMs, droppedUntilMs + CLOCK_MARGIN_MS);
     return slot;
   }
 
-  #forgottenSequence(client: string): number {
-    return this.#forgotten === undefined ? 0 : this.#forgotten.greatestOf(client);
+  #evictedSequenceOf(client: string): number {
+    return this.#evicted === undefined ? 0 : this.#evicted.greatestOf(client);
   }
 
   /** From now on {@link OutcomeTable.settled} is what is now. All places are filled. */
@@ -195,7 +195,7 @@ export class OutcomeTable {
     this.#before.clear();
     this.#settledTimeMs = this.#timeMs;
     this.#settledWatermarkMs = this.#watermarkMs;
-    this.#settledForgotten = this.#forgotten?.state;
+    this.#settledEvicted = this.#evicted?.state;
   }
 
   /** What was when {@link OutcomeTable.settle} was last called: a view, good until the next call of anything else. */
@@ -204,7 +204,7 @@ export class OutcomeTable {
       timeMs: this.#settledTimeMs,
       watermarkMs: this.#settledWatermarkMs,
       clients: this.#settledClients(),
-      forgotten: this.#settledForgotten,
+      evicted: this.#settledEvicted,
     };
   }
 
@@ -216,14 +216,14 @@ export class OutcomeTable {
   }
 
   /** To be called before a client's record changes. */
-  #keepBefore(client: string): void {
+  #copyOnWrite(client: string): void {
     if (this.#before.has(client)) return;
     const record = this.#clients.get(client);
     this.#before.set(client, record === undefined ? undefined : { ...record, outcomes: new Map(record.outcomes) });
   }
 
   #raiseFloor(client: string, record: ClientRecord, floor: number): void {
-    this.#keepBefore(client);
+    this.#copyOnWrite(client);
     const { outcomes } = record;
     this.#outcomeCount -= outcomes.size;
     // The shorter way: mostly the floor rises by few, and many outcomes are kept.
@@ -249,17 +249,17 @@ export class OutcomeTable {
    * ahead, at now plus the margin, unless the client has long been idle: so a leader's clock that has jumped ahead does no
    * harm. But a watermark ahead of now makes retries of new clients unknown, which a client long gone is not worth.
    */
-  #forgetLongestIdle(): void {
+  #evictLongestIdle(): void {
     for (const [client, record] of this.#clients) {
-      this.#keepBefore(client);
+      this.#copyOnWrite(client);
       this.#clients.delete(client);
       this.#outcomeCount -= record.outcomes.size;
-      if (this.#forgotten !== undefined) {
-        this.#forgotten.add(client, greatestSequence(record));
+      if (this.#evicted !== undefined) {
+        this.#evicted.add(client, greatestSequence(record));
         return;
       }
-      this.#seenForgotten ??= new ForgottenClients(this.#limits.forgottenMax, this.#timeMs);
-      this.#seenForgotten.add(client, greatestSequence(record));
+      this.#seenEvicted ??= new EvictedClients(this.#limits.evictedMax, this.#timeMs);
+      this.#seenEvicted.add(client, greatestSequence(record));
       const sinceMs = Math.min(this.#timeMs, record.lastTimeMs + LONG_IDLE_MS);
       this.#watermarkMs = Math.max(this.#watermarkMs, sinceMs + CLOCK_MARGIN_MS);
       return;

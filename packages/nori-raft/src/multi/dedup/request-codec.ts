@@ -4,8 +4,8 @@
 //
 // Without identity, what lies between flags and payload is missing. Every request has exactly one encoding.
 import { RaftError } from '../../errors.js';
-import { ByteReader, badFrame } from '../wire/wire-reader.js';
-import { ByteWriter, varintSize } from '../wire/wire-writer.js';
+import { badFrame, WireReader } from '../wire/wire-reader.js';
+import { varintSize, WireWriter } from '../wire/wire-writer.js';
 
 /** Which request of which client this is. */
 export interface RequestIdentity {
@@ -59,7 +59,7 @@ export function encodeRequest(
   if (version !== 1 && version !== 2) throw misuse(`version ${version} is not known`);
   if (payload.length === 0) throw misuse('its payload is empty');
   if (identity === undefined) {
-    const out = new ByteWriter(2 + payload.length);
+    const out = new WireWriter(2 + payload.length);
     out.u8(MARKER | version);
     out.u8(0);
     out.raw(payload);
@@ -76,7 +76,7 @@ export function encodeRequest(
   let size = 2 + CLIENT_ID_BYTES + payload.length;
   const numbers = [sequence, sequence - floor, ageMs, timeMs];
   for (const number of numbers) size += varintSize(number);
-  const out = new ByteWriter(size);
+  const out = new WireWriter(size);
   out.u8(MARKER | version);
   out.u8(HAS_IDENTITY);
   out.raw(clientId);
@@ -110,14 +110,14 @@ export function decodeRequest(data: Uint8Array): DecodedRequest | undefined {
   }
   if (data[0] !== (MARKER | 1) && data[0] !== (MARKER | 2)) return undefined;
   try {
-    return readRequest(new ByteReader(data));
+    return readRequest(new WireReader(data));
   } catch (error) {
     if (error instanceof RaftError) return undefined;
     throw error;
   }
 }
 
-function readRequest(reader: ByteReader): DecodedRequest {
+function readRequest(reader: WireReader): DecodedRequest {
   const version = (reader.u8() & ~MARKER) as RequestVersion;
   let identity: DecodedRequest['identity'];
   if (reader.flags(HAS_IDENTITY) !== 0) {
@@ -135,14 +135,14 @@ function readRequest(reader: ByteReader): DecodedRequest {
 }
 
 /** A client id as a key of maps: one character a byte. */
-export function readClient(reader: ByteReader): string {
+export function readClient(reader: WireReader): string {
   if (reader.left < CLIENT_ID_BYTES) throw badFrame(reader.at, 'it ends too soon');
   const id = reader.bytes.subarray(reader.at, reader.at + CLIENT_ID_BYTES);
   reader.at += CLIENT_ID_BYTES;
   return String.fromCharCode(...id);
 }
 
-export function writeClient(out: ByteWriter, client: string): void {
+export function writeClient(out: WireWriter, client: string): void {
   for (let i = 0; i < CLIENT_ID_BYTES; i++) out.u8(client.charCodeAt(i));
 }
 

@@ -5,7 +5,7 @@
 // Splits them again, whatever the sizes of the chunks they come in.
 
 import type { SnapshotSource } from '../ports.js';
-import { ByteWriter } from '../wire/wire-writer.js';
+import { WireWriter } from '../wire/wire-writer.js';
 import { corruptOutcomes, outcomeBytesMax } from './outcome-codec.js';
 import type { OutcomeLimits } from './outcome-table.js';
 
@@ -14,7 +14,7 @@ const HEAD_BYTES = MAGIC.length + 4;
 
 /** `source` with `outcomes` in front. */
 export function withPrefix(outcomes: Uint8Array, source: SnapshotSource): SnapshotSource {
-  const out = new ByteWriter(HEAD_BYTES + outcomes.length);
+  const out = new WireWriter(HEAD_BYTES + outcomes.length);
   for (const byte of MAGIC) out.u8(byte);
   out.u32(outcomes.length);
   out.raw(outcomes);
@@ -40,13 +40,13 @@ export interface PrefixedChunks {
   readonly prefix: Uint8Array;
   readonly rest: AsyncIterable<Uint8Array>;
   /** The rest is not wanted. */
-  giveUp(): Promise<void>;
+  cancel(): Promise<void>;
 }
 
 /** Reads the outcomes off the front. @throws RaftError RAFT_CORRUPT_STATE, and what `chunks` throws */
 export async function readPrefixed(chunks: AsyncIterable<Uint8Array>, limits: OutcomeLimits): Promise<PrefixedChunks> {
   const iterator = chunks[Symbol.asyncIterator]();
-  const giveUp = async () => {
+  const cancel = async () => {
     await iterator.return?.();
   };
   try {
@@ -61,9 +61,9 @@ export async function readPrefixed(chunks: AsyncIterable<Uint8Array>, limits: Ou
         `A snapshot says it has ${length} bytes of outcomes, which no version makes. Stop its sender.`,
       );
     const prefix = await buffer.take(length);
-    return { prefix, rest: restOf(buffer.left, iterator), giveUp };
+    return { prefix, rest: restOf(buffer.left, iterator), cancel };
   } catch (error) {
-    await giveUp();
+    await cancel();
     throw error;
   }
 }

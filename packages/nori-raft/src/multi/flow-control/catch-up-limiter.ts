@@ -6,7 +6,7 @@ const BYTES_MAX = 2 * 1024 * 1024;
 /** Above what a node writes at its busiest, or nobody would ever catch up. */
 const BYTES_PER_MS = 200 * 1024;
 
-export class OldEntries {
+export class CatchUpLimiter {
   #bytes = BYTES_MAX;
   #atMs = 0;
 

@@ -4,21 +4,21 @@ import type { Message } from '../../types.js';
 import type { Backlog } from './backlog.js';
 
 /** Whose they are. */
-export interface AnsweringGroup {
+export interface AckSender {
   send(message: Message): void;
 }
 
-export class HeldAnswers {
+export class DeferredAcks {
   readonly #backlog: Backlog;
   /** The newest of each group: it stands for those before it. */
-  readonly #held = new Map<AnsweringGroup, Message>();
+  readonly #held = new Map<AckSender, Message>();
 
   constructor(backlog: Backlog) {
     this.#backlog = backlog;
   }
 
   /** Keeps an answer, if it can wait and should. @returns false: it is to be sent now */
-  take(group: AnsweringGroup, message: Message): boolean {
+  take(group: AckSender, message: Message): boolean {
     if (message.type !== 'append-response' || message.reject || !this.#backlog.isFilling) return false;
     this.#held.set(group, message);
     return true;
@@ -32,7 +32,7 @@ export class HeldAnswers {
   }
 
   /** The group is not here any more. */
-  drop(group: AnsweringGroup): void {
+  drop(group: AckSender): void {
     this.#held.delete(group);
   }
 }

@@ -6,7 +6,7 @@ import { jointVote } from '../../core/quorum.js';
 import type { RaftCore } from '../../core/raft-core.js';
 import type { GroupHost } from '../group-host.js';
 import type { GroupLog, NodeId, StateMachine } from '../ports.js';
-import type { RestingCore } from '../quiescence/quiescible-core.js';
+import type { QuiescibleCore } from '../quiescence/quiescible-core.js';
 import type { DebtVisitor } from './peer-lag.js';
 import type { WindowUser } from './send-windows.js';
 
@@ -22,7 +22,7 @@ export interface FollowedGroup {
   readonly groupId: number;
   readonly replicaId: number;
   readonly machine: StateMachine;
-  readonly rest: RestingCore;
+  readonly quiescence: QuiescibleCore;
   readonly failure: Error | undefined;
   nodeOf(replicaId: number): NodeId | undefined;
   resumeAppends(replicaId: number): void;
@@ -49,7 +49,7 @@ export class Followers implements FlowControl, WindowUser {
   }
 
   get #core(): RaftCore {
-    return this.#group.rest.asleep;
+    return this.#group.quiescence.peek;
   }
 
   admit(follower: FollowerProgress, isCatchUp: boolean): 'send' | 'wait' | 'snapshot' {

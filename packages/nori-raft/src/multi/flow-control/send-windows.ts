@@ -9,7 +9,7 @@
 // one by one: the window is recounted from the groups instead.
 
 import type { DriverClock, NodeId } from '../ports.js';
-import type { OldEntries } from './catch-up-limiter.js';
+import type { CatchUpLimiter } from './catch-up-limiter.js';
 
 /** Bounds of the catch-up limit, as fractions of the window. */
 const CATCH_UP_SHARE_MIN = 1 / 8;
@@ -52,7 +52,7 @@ class Window {
 export class SendWindows {
   readonly #clock: DriverClock;
   readonly #bytesMax: number;
-  readonly #oldEntries: OldEntries;
+  readonly #catchUpLimiter: CatchUpLimiter;
   readonly #groups: ReadonlyMap<number, { readonly followers: WindowUser }>;
   readonly #windows = new Map<NodeId, Window>();
   #hasWaiters = false;
@@ -61,12 +61,12 @@ export class SendWindows {
 
   constructor(
     { clock, peerInflightBytesMax }: { readonly clock: DriverClock; readonly peerInflightBytesMax: number },
-    oldEntries: OldEntries,
+    catchUpLimiter: CatchUpLimiter,
     groups: ReadonlyMap<number, { readonly followers: WindowUser }>,
   ) {
     this.#clock = clock;
     this.#bytesMax = peerInflightBytesMax;
-    this.#oldEntries = oldEntries;
+    this.#catchUpLimiter = catchUpLimiter;
     this.#groups = groups;
     this.#reviewedMs = clock.monotonic();
   }
@@ -74,11 +74,11 @@ export class SendWindows {
   /** Whether one append may be sent now. If not, `user` is resumed when its turn comes. */
   admit(node: NodeId, user: WindowUser, replicaId: number, isCatchUp: boolean): boolean {
     const window = this.#windowOf(node);
-    const line = isCatchUp ? window.catchUp : window.live;
-    const isGranted = window.granted === line;
+    const queue = isCatchUp ? window.catchUp : window.live;
+    const isGranted = window.granted === queue;
     window.granted = undefined;
-    if (isGranted || (line.size === 0 && this.#hasRoom(window, isCatchUp))) return true;
-    line.set(user, replicaId);
+    if (isGranted || (queue.size === 0 && this.#hasRoom(window, isCatchUp))) return true;
+    queue.set(user, replicaId);
     this.#hasWaiters = true;
     return false;
   }
@@ -110,10 +110,10 @@ export class SendWindows {
     if (!this.#hasWaiters) return;
     this.#hasWaiters = false;
     for (const window of this.#windows.values()) {
-      for (let line = this.#nextLine(window); line !== undefined; line = this.#nextLine(window)) {
-        const [user, replicaId] = line.entries().next().value!;
-        line.delete(user);
-        window.granted = line;
+      for (let queue = this.#nextQueue(window); queue !== undefined; queue = this.#nextQueue(window)) {
+        const [user, replicaId] = queue.entries().next().value!;
+        queue.delete(user);
+        window.granted = queue;
         user.resume(replicaId);
         window.granted = undefined;
       }
@@ -153,7 +153,7 @@ export class SendWindows {
     for (const { followers } of this.#groups.values()) followers.forEachInflight(count);
   }
 
-  #nextLine(window: Window): Map<WindowUser, number> | undefined {
+  #nextQueue(window: Window): Map<WindowUser, number> | undefined {
     const mayCatchUp = window.catchUp.size > 0 && this.#hasRoom(window, true);
     if (mayCatchUp && this.#isStarving(window)) return window.catchUp;
     if (window.live.size > 0 && this.#hasRoom(window, false)) return window.live;
@@ -170,7 +170,7 @@ export class SendWindows {
   }
 
   #mayRead(): boolean {
-    if (this.#oldEntries.mayRead(this.#clock.monotonic())) return true;
+    if (this.#catchUpLimiter.mayRead(this.#clock.monotonic())) return true;
     if (!this.#isPausing) {
       this.#isPausing = true;
       this.#clock.setTimer(READ_PAUSE_MS, this.#endPause, { unref: true });

@@ -8,7 +8,7 @@ const POLL_MS = 20;
 const OFFER_MS = 250;
 
 /** Offers each leadership once, to its best candidate. */
-export const giveUpLeaderships = (groups: Iterable<GroupDriver>, transfers: LeaderTransfers): void => {
+export const transferLeaderships = (groups: Iterable<GroupDriver>, transfers: LeaderTransfers): void => {
   for (const group of groups) {
     if (group.role !== 'leader') continue;
     const [target] = transfers.candidates(group);

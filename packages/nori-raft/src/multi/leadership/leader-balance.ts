@@ -3,9 +3,9 @@ import type { GroupDriver } from '../group-driver.js';
 import type { ResolvedMultiOptions } from '../multi-options.js';
 import type { LeaderTransfers } from './leader-transfers.js';
 
-type Transfers = Pick<LeaderTransfers, 'isWelcome' | 'start'>;
+type Transfers = Pick<LeaderTransfers, 'acceptsTransfers' | 'start'>;
 
-const UNCONDITIONAL: Transfers = { isWelcome: () => true, start: (group, to) => group.transferLeader(to) };
+const UNCONDITIONAL: Transfers = { acceptsTransfers: () => true, start: (group, to) => group.transferLeader(to) };
 
 export class LeaderBalance {
   readonly #transfers: Transfers;
@@ -41,7 +41,7 @@ export class LeaderBalance {
         continue;
       }
       // Checked first, because `status` wakes a quiesced group.
-      if (!this.#transfers.isWelcome(group, preferredLeader)) continue;
+      if (!this.#transfers.acceptsTransfers(group, preferredLeader)) continue;
       const { progress, transferee, lastIndex } = group.status();
       const preferred = progress.find(({ id }) => id === preferredLeader);
       if (preferred === undefined || preferred.learner || transferee !== 0) continue;

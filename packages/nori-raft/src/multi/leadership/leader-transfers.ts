@@ -40,7 +40,7 @@ export class LeaderTransfers {
 
   /** Ids of the voters that can take over promptly: those on nodes that keep up first, then by greatest match. */
   candidates(group: GroupDriver): number[] {
-    const close = group.rest.asleep.progress.filter((follower) => isClose(group, follower));
+    const close = group.quiescence.peek.progress.filter((follower) => isClose(group, follower));
     // Rotate by group, so that equally good candidates get equal shares.
     close.push(...close.splice(0, group.groupId % Math.max(1, close.length)));
     const lags = ({ id }: FollowerProgress): number => Number(this.#isLagging(group.nodeOf(id)));
@@ -48,7 +48,7 @@ export class LeaderTransfers {
   }
 
   /** Whether the node of a replica keeps up and is not being backed off from. */
-  isWelcome(group: GroupDriver, replicaId: number): boolean {
+  acceptsTransfers(group: GroupDriver, replicaId: number): boolean {
     const node = group.nodeOf(replicaId);
     return !this.#isBackedOff(node) && !this.#isLagging(node);
   }
@@ -65,7 +65,7 @@ export class LeaderTransfers {
   /** Starts a transfer for each led group that has none in progress and has a candidate. */
   evacuate(groups: Iterable<GroupDriver>): void {
     for (const group of groups) {
-      if (group.role !== 'leader' || group.failure !== undefined || group.rest.asleep.transferee !== 0) continue;
+      if (group.role !== 'leader' || group.failure !== undefined || group.quiescence.peek.transferee !== 0) continue;
       const target = this.candidates(group).find((id) => !this.#isBackedOff(group.nodeOf(id)));
       if (target !== undefined) this.start(group, target);
     }
@@ -75,7 +75,7 @@ export class LeaderTransfers {
   tick(): void {
     for (const [group, node] of this.#pending) {
       const isLeader = group.role === 'leader' && group.failure === undefined;
-      if (isLeader && group.rest.asleep.transferee !== 0) continue;
+      if (isLeader && group.quiescence.peek.transferee !== 0) continue;
       this.#pending.delete(group);
       if (isLeader) this.#backOff(node, group);
       else this.#backoffs.delete(node);

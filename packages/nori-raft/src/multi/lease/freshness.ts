@@ -1,27 +1,27 @@
 // What a replica has applied, in terms of time: heartbeats that are current (docs/formats/raft-frame.md) say up to which index everything is
 // there that was acknowledged before they were sent. Where none is for a while, the leader is asked. A leader knows it by its lease.
 
-import type { RestingCore } from '../quiescence/quiescible-core.js';
+import type { QuiescibleCore } from '../quiescence/quiescible-core.js';
 import type { LeaseClock } from './lease-clock.js';
 
 export class Freshness {
-  readonly #rest: RestingCore;
+  readonly #quiescence: QuiescibleCore;
   readonly #clock: LeaseClock;
   /** Once this is applied, the replica has all from before `#dueMs`; 0: there is nothing to wait for. */
   #dueIndex = 0;
   #dueMs = 0;
-  readonly #askAfterMs: number;
+  readonly #requestAfterMs: number;
   readonly #sinceMs: number;
   /** When the leader was asked last, or this began. */
-  #askedMs: number;
+  #requestedMs: number;
 
   /** @param askAfterMs how long nothing may be known before the leader is asked */
-  constructor(rest: RestingCore, clock: LeaseClock, askAfterMs: number) {
-    this.#rest = rest;
+  constructor(quiescence: QuiescibleCore, clock: LeaseClock, requestAfterMs: number) {
+    this.#quiescence = quiescence;
     this.#clock = clock;
-    this.#askAfterMs = askAfterMs;
+    this.#requestAfterMs = requestAfterMs;
     this.#sinceMs = clock.leaseNowMs();
-    this.#askedMs = this.#sinceMs;
+    this.#requestedMs = this.#sinceMs;
   }
 
   /** Everything that was acknowledged before `ms`, on the clock of leases, is at `index` or before. */
@@ -40,33 +40,33 @@ export class Freshness {
    * @returns whether the leader is to be asked how far everything is
    */
   missed(nowMs: number): boolean {
-    if (nowMs - Math.max(this.asOfMs, this.#askedMs) < this.#askAfterMs) return false;
-    this.#askedMs = nowMs;
+    if (nowMs - Math.max(this.asOfMs, this.#requestedMs) < this.#requestAfterMs) return false;
+    this.#requestedMs = nowMs;
     return true;
   }
 
   /** The replica has all that was acknowledged before this time; -Infinity: unknown. */
   get asOfMs(): number {
     this.#settle();
-    return this.#rest.asOfMs;
+    return this.#quiescence.asOfMs;
   }
 
   /** As {@link RaftGroup.stalenessMs}. */
   get stalenessMs(): number {
-    if (this.#rest.hasAppliedAll && this.#clock.holds(this.#rest.leaseExpiresAtMs)) return 0;
+    if (this.#quiescence.hasAppliedAll && this.#clock.holds(this.#quiescence.leaseExpiresAtMs)) return 0;
     return this.#clock.leaseLatestMs() - this.asOfMs;
   }
 
   /** For metrics: how long the replica has been behind for all that is known; if nothing is, since it was taken up. */
   behindMs(nowMs: number): number {
     // A leader that is alone sends no heartbeats that would tell it.
-    if (this.#clock.holds(this.#rest.leaseExpiresAtMs)) this.note(this.#rest.asleep.commitIndex, nowMs);
+    if (this.#clock.holds(this.#quiescence.leaseExpiresAtMs)) this.note(this.#quiescence.peek.commitIndex, nowMs);
     return nowMs - Math.max(this.asOfMs, this.#sinceMs);
   }
 
   /** Whether everything that is acknowledged so far is committed at `commit`, or before it. */
   isCurrent(commit: number): boolean {
-    const core = this.#rest.asleep;
+    const core = this.#quiescence.peek;
     if (commit !== core.commitIndex || !this.#clock.holds(core.leaseExpiresAtMs)) return false;
     this.note(commit, this.#clock.leaseNowMs());
     return true;
@@ -74,21 +74,21 @@ export class Freshness {
 
   /** Whether the replica has all that was acknowledged up to then on the clock of leases, as far as is known without asking anyone. */
   hadLeaseAt(latestMs: number): boolean {
-    return this.#rest.hasAppliedAll && latestMs < this.#rest.leaseExpiresAtMs;
+    return this.#quiescence.hasAppliedAll && latestMs < this.#quiescence.leaseExpiresAtMs;
   }
 
   /** As {@link RaftGroup.leaseRead}. A group at rest is not woken: what its followers have answered meanwhile is known. */
   leaseRead<T>(read: () => T): { readonly value: T } | undefined {
-    const expiresAtMs = this.#rest.leaseExpiresAtMs;
-    if (!this.#rest.hasAppliedAll || !this.#clock.holds(expiresAtMs)) return undefined;
+    const expiresAtMs = this.#quiescence.leaseExpiresAtMs;
+    if (!this.#quiescence.hasAppliedAll || !this.#clock.holds(expiresAtMs)) return undefined;
     const value = read();
     // The process may have been held up meanwhile.
     return this.#clock.holds(expiresAtMs) ? { value } : undefined;
   }
 
   #settle(): void {
-    if (this.#dueIndex === 0 || this.#rest.asleep.appliedIndex < this.#dueIndex) return;
-    this.#rest.setAsOf(this.#dueMs);
+    if (this.#dueIndex === 0 || this.#quiescence.peek.appliedIndex < this.#dueIndex) return;
+    this.#quiescence.setAsOf(this.#dueMs);
     this.#dueIndex = 0;
   }
 }

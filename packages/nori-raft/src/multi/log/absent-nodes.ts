@@ -6,13 +6,13 @@ import type { PeerMap } from '../peer-maps.js';
 import type { NodeId, PeerTransport } from '../ports.js';
 
 /** What a group knows of nodes. */
-export interface GroupOfNodes {
+export interface MonitoredGroup {
   readonly peers: PeerMap;
   /** Adds the nodes that lack much or do not respond to this leader to `lagging`, and the latter to `silent`, too. */
   addLagging(lagging: Set<NodeId>, silent: Set<NodeId>): void;
 }
 
-export class AwayNodes {
+export class AbsentNodes {
   readonly #transport: PeerTransport;
   readonly #keepMs: number;
   /** Since when nodes have been silent or lagging. */
@@ -28,7 +28,7 @@ export class AwayNodes {
   }
 
   /** Sees who has gone, and who has come back, of the nodes with replicas of these groups. */
-  look(nowMs: number, groups: Iterable<GroupOfNodes>): void {
+  poll(nowMs: number, groups: Iterable<MonitoredGroup>): void {
     const maps = new Set<PeerMap>();
     const lagging = new Set<NodeId>();
     const silent = new Set<NodeId>();
@@ -43,9 +43,9 @@ export class AwayNodes {
       const isSilent = silent.has(node) || (reachable?.has(node) === false && node !== this.#transport.nodeId);
       if (!isSilent) this.#silentSinceMs.delete(node);
       else if (!this.#silentSinceMs.has(node)) this.#silentSinceMs.set(node, nowMs);
-      const isAway = isSilent || lagging.has(node);
+      const isAbsent = isSilent || lagging.has(node);
       const sinceMs = this.#sinceMs.get(node);
-      if (isAway) {
+      if (isAbsent) {
         if (sinceMs === undefined) this.#sinceMs.set(node, nowMs);
       } else if (sinceMs !== undefined) {
         this.#sinceMs.delete(node);

@@ -35,20 +35,20 @@ export class DiskState {
   /** Why no proposals are taken on this node, or undefined. */
   get refusal(): RaftError | undefined {
     // What the storage put aside may be there again since the last tick.
-    if (this.#noSpace !== undefined) this.#lookForSpace();
+    if (this.#noSpace !== undefined) this.#pollSpace();
     return this.#noSpace ?? this.#stalled;
   }
 
   /** Once a tick. */
-  look(): void {
+  poll(): void {
     // Entries that go on coming would keep a leader in office that cannot write.
     const isStalled = this.#options.storage.stalledMs() >= this.#options.electionTimeoutMs;
-    this.#lookForSpace();
+    this.#pollSpace();
     this.#stalled = isStalled ? (this.#stalled ?? diskStalled()) : undefined;
   }
 
   /** While a write is tried again, it knows better. */
-  #lookForSpace(): void {
+  #pollSpace(): void {
     if (!this.#isWriting()) this.written();
   }
 

@@ -3,24 +3,24 @@
 import { NO_ENTRIES } from '../../core/message.js';
 import { entriesBytes } from '../../entry-size.js';
 import type { ConfState, Entry, HardState, LogReader, Snapshot } from '../../types.js';
-import type { OldEntries } from '../flow-control/catch-up-limiter.js';
+import type { CatchUpLimiter } from '../flow-control/catch-up-limiter.js';
 import type { DriverClock, GroupLog, Mark } from '../ports.js';
 import type { GroupSnapshots } from '../snapshot/group-snapshots.js';
 
-export class GroupReader implements LogReader {
+export class GroupLogReader implements LogReader {
   readonly #log: GroupLog;
   readonly #mark: Mark;
   readonly #snapshots: GroupSnapshots;
-  readonly #old: OldEntries;
+  readonly #limiter: CatchUpLimiter;
   readonly #clock: DriverClock;
   /** Entries up to here are applied: who asks for them wants them for another replica. */
   appliedIndex: number;
 
-  constructor(log: GroupLog, mark: Mark, snapshots: GroupSnapshots, old: OldEntries, clock: DriverClock) {
+  constructor(log: GroupLog, mark: Mark, snapshots: GroupSnapshots, limiter: CatchUpLimiter, clock: DriverClock) {
     this.#log = log;
     this.#mark = mark;
     this.#snapshots = snapshots;
-    this.#old = old;
+    this.#limiter = limiter;
     this.#clock = clock;
     this.appliedIndex = mark.index;
   }
@@ -45,9 +45,9 @@ export class GroupReader implements LogReader {
 
   entries(from: number, to: number, bytesMax: number): readonly Entry[] | undefined {
     if (from > this.appliedIndex || from < this.#log.firstIndex()) return this.#log.entries(from, to, bytesMax);
-    if (!this.#old.mayRead(this.#clock.monotonic())) return NO_ENTRIES;
+    if (!this.#limiter.mayRead(this.#clock.monotonic())) return NO_ENTRIES;
     const entries = this.#log.entries(from, to, bytesMax);
-    if (entries !== undefined) this.#old.read(entriesBytes(entries));
+    if (entries !== undefined) this.#limiter.read(entriesBytes(entries));
     return entries;
   }
 

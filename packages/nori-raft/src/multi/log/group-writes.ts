@@ -4,9 +4,9 @@ import type { RaftCore } from '../../core/raft-core.js';
 import { none, withLast, withoutFirst } from '../../short-list.js';
 import type { Entry, EntryId, HardState, Message, Ready, Snapshot } from '../../types.js';
 import type { GroupHost } from '../group-host.js';
-import type { RestingCore } from '../quiescence/quiescible-core.js';
+import type { QuiescibleCore } from '../quiescence/quiescible-core.js';
 import type { Applier } from '../ready/applier.js';
-import type { Turn, TurnGroup } from '../ready/ready-cycle.js';
+import type { ReadyCycle, ScheduledGroup } from '../ready/ready-cycle.js';
 
 /** A Ready whose messages wait; or entries of {@link RaftCore.proposeAlone}, by the last of them. */
 type Unstored =
@@ -14,9 +14,9 @@ type Unstored =
   | { readonly ready: undefined; readonly written: true; readonly term: number; readonly index: number };
 
 /** What they need of their group. */
-export interface WritingGroup extends TurnGroup {
+export interface WritingGroup extends ScheduledGroup {
   readonly groupId: number;
-  readonly rest: RestingCore;
+  readonly quiescence: QuiescibleCore;
   readonly applier: Applier;
   send(message: Message): void;
 }
@@ -32,7 +32,7 @@ export class GroupWrites {
   constructor(host: GroupHost<WritingGroup>, group: WritingGroup) {
     this.#host = host;
     this.#group = group;
-    this.#core = group.rest.asleep;
+    this.#core = group.quiescence.peek;
   }
 
   /** See prefetch.ts. */
@@ -45,19 +45,19 @@ export class GroupWrites {
   }
 
   /** Proposes at a leader that has nobody but itself, see {@link RaftCore.proposeAlone}. @returns undefined: it is not so simple now */
-  proposeAlone(data: readonly Uint8Array[], turn: Turn): EntryId | undefined {
+  proposeAlone(data: readonly Uint8Array[], cycle: ReadyCycle): EntryId | undefined {
     const entries = this.#core.proposeAlone(data);
     if (entries === undefined) return undefined;
     const last = entries[entries.length - 1]!;
-    this.#write(turn, this.#lazyHardState, entries);
+    this.#write(cycle, this.#lazyHardState, entries);
     this.#unstored = withLast(this.#unstored, { ready: undefined, written: true, term: last.term, index: last.index });
     return last;
   }
 
   /** Has everything stored that must be before the rest of `ready` is done. */
-  store(ready: Ready, turn: Turn): void {
+  store(ready: Ready, cycle: ReadyCycle): void {
     if (ready.entries.length > 0 || ready.mustSync) {
-      this.#write(turn, ready.hardState ?? this.#lazyHardState, ready.entries);
+      this.#write(cycle, ready.hardState ?? this.#lazyHardState, ready.entries);
       this.#unstored = withLast(this.#unstored, { ready, written: true });
       return;
     }
@@ -68,9 +68,9 @@ export class GroupWrites {
     else this.done(ready);
   }
 
-  #write(turn: Turn, hardState: HardState | undefined, entries: readonly Entry[]): void {
-    turn.writes.push({ groupId: this.#group.groupId, hardState, entries, snapshot: undefined });
-    turn.groups.push(this.#group);
+  #write(cycle: ReadyCycle, hardState: HardState | undefined, entries: readonly Entry[]): void {
+    cycle.writes.push({ groupId: this.#group.groupId, hardState, entries, snapshot: undefined });
+    cycle.groups.push(this.#group);
     this.#hasLazyHardState = false;
   }
 
@@ -96,10 +96,10 @@ export class GroupWrites {
   done(ready: Ready): void {
     for (let i = 0; i < ready.afterAppend.length; i++) {
       const message = ready.afterAppend[i]!;
-      if (!this.#host.heldAnswers.take(this.#group, message)) this.#group.send(message);
+      if (!this.#host.deferredAcks.take(this.#group, message)) this.#group.send(message);
     }
     // It may lead from now on: what has passed until then does not count for the check of its quorum.
-    this.#group.rest.wakeAndTell(this.#host.tick).appendDone(ready.token);
+    this.#group.quiescence.wakeAndAdvance(this.#host.tick).appendDone(ready.token);
   }
 
   #storedAlone(term: number, index: number): void {
@@ -107,7 +107,7 @@ export class GroupWrites {
     this.#hasLazyHardState = true;
     if (committed.length === 0) return;
     this.#group.applier.push(committed);
-    this.#host.turns.applyNext(this.#group);
+    this.#host.scheduler.applyNext(this.#group);
   }
 
   /** Begins the log anew behind the snapshot of `ready`, whose state is in its place. */

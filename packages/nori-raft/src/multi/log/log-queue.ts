@@ -81,7 +81,7 @@ export class LogQueue {
     while (this.#pending.length > 0 && this.#end === undefined) {
       const batch = this.#take();
       try {
-        await this.#host.storage.write(mergeWrites(batch.map(writesOfLiving)));
+        await this.#host.storage.write(mergeWrites(batch.map(writesOfLiveGroups)));
       } catch (error) {
         await this.#notWritten(batch, error);
         continue;
@@ -123,7 +123,7 @@ export class LogQueue {
 }
 
 /** A group that was removed, or has failed, while its writes waited for their turn has nothing to store any more. */
-function writesOfLiving({ writes, groups }: PendingWrite): readonly GroupWrite[] {
+function writesOfLiveGroups({ writes, groups }: PendingWrite): readonly GroupWrite[] {
   if (groups.every((group) => group?.failure === undefined)) return writes;
   return writes.filter((_, i) => groups[i]?.failure === undefined);
 }

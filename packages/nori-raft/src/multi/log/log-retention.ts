@@ -56,7 +56,7 @@ export class LogRetention {
 
   #isAwaited(follower: FollowerProgress, index: number): boolean {
     if (follower.state === 'snapshot') return true;
-    const { away, clock, options } = this.#host;
+    const { absentNodes, clock, options } = this.#host;
     const nowMs = clock.nowMs();
     this.#positions ??= new Map();
     let position = this.#positions.get(follower.id);
@@ -68,6 +68,6 @@ export class LogRetention {
       return nowMs - position.sinceMs < Math.max(options.keepLogMs, STALL_TIMEOUTS_MIN * options.electionTimeoutMs);
     }
     const node = this.#group.nodeOf(follower.id);
-    return options.keepLogMs > 0 && node !== undefined && !away.isGivenUp(node, nowMs);
+    return options.keepLogMs > 0 && node !== undefined && !absentNodes.isGivenUp(node, nowMs);
   }
 }

@@ -48,7 +48,7 @@ const COLUMNS = 13;
 
 // Columns of those that follow a leader at rest.
 const REPLICA = 0;
-const ANSWERED = 1;
+const ACKED_ROUND = 1;
 const FOLLOWER_NODE = 2;
 /** `HEARD`, `HEARD_BEFORE` and `VOTES`, added. */
 const ACTIVITY = 3;
@@ -71,26 +71,26 @@ function whole(value: number): number {
 }
 
 /** What a leader says again and again, or a follower hears. */
-export interface RestingHeartbeat {
+export interface QuiescedHeartbeat {
   readonly term: number;
   readonly commit: number;
   readonly transfer: number;
 }
 
 /** A follower, and where it is. */
-export interface RestingFollower extends Activity {
+export interface QuiescedFollower extends Activity {
   readonly id: number;
   readonly node: NodeId;
   readonly votes: boolean;
 }
 
 /** What a leader knows of its lease when it begins to rest, see `RaftCore`. */
-export interface RestingLease {
+export interface QuiescedLease {
   readonly leaseExpiresAtMs: number;
   readonly leaseMs: number;
 }
 
-export class RestTable {
+export class QuiescenceTable {
   readonly #heartbeatTicks: number;
   readonly #electionTicks: number;
   readonly #outbox: Outbox;
@@ -148,16 +148,16 @@ export class RestTable {
    * @param round the last one that began
    * @returns false when there is no room for so many followers
    */
-  restLeader(
+  quiesceLeader(
     slot: number,
     round: number,
-    says: RestingHeartbeat,
-    followers: readonly RestingFollower[],
-    lease: RestingLease,
+    heartbeat: QuiescedHeartbeat,
+    followers: readonly QuiescedFollower[],
+    lease: QuiescedLease,
   ): boolean {
     if (followers.length > FOLLOWERS_MAX) return false;
     const row = slot * COLUMNS;
-    this.#setSaid(row, says);
+    this.#setHeartbeat(row, heartbeat);
     this.#rows[row + ROUND] = round;
     this.#rows[row + ROUNDS] = 0;
     this.#rows[row + COUNT] = followers.length;
@@ -169,7 +169,7 @@ export class RestTable {
     for (const { id, node, recentActive, wasActive, votes } of followers) {
       if (votes) voters++;
       this.#followers[at + REPLICA] = id;
-      this.#followers[at + ANSWERED] = 0;
+      this.#followers[at + ACKED_ROUND] = 0;
       this.#followers[at + FOLLOWER_NODE] = this.#numberOf(node);
       this.#followers[at + ACTIVITY] =
         (recentActive ? HEARD : 0) + (wasActive ? HEARD_BEFORE : 0) + (votes ? VOTES : 0);
@@ -180,9 +180,9 @@ export class RestTable {
     return true;
   }
 
-  restFollower(slot: number, leader: number, node: NodeId, hears: RestingHeartbeat, tick: number): void {
+  quiesceFollower(slot: number, leader: number, node: NodeId, heartbeat: QuiescedHeartbeat, tick: number): void {
     const row = slot * COLUMNS;
-    this.#setSaid(row, hears);
+    this.#setHeartbeat(row, heartbeat);
     this.#rows[row + LEADER] = leader;
     this.#rows[row + NODE] = this.#numberOf(node);
     this.#rows[row + HEARD_TICK] = tick;
@@ -214,7 +214,7 @@ export class RestTable {
       const activity = this.#followers[at + ACTIVITY]!;
       followers.push({
         id: whole(this.#followers[at + REPLICA]!),
-        answered: whole(this.#followers[at + ANSWERED]!),
+        answered: whole(this.#followers[at + ACKED_ROUND]!),
         recentActive: (activity & HEARD) !== 0,
         wasActive: (activity & HEARD_BEFORE) !== 0,
       });
@@ -278,26 +278,26 @@ export class RestTable {
     const others = this.#rows[row + OTHERS]!;
     let confirmed = others === 0 ? last : 0;
     for (let i = 0, at = slot * FOLLOWERS; i < count; i++, at += FOLLOWER_COLUMNS) {
-      const round = this.#followers[at + ANSWERED]!;
+      const round = this.#followers[at + ACKED_ROUND]!;
       if (round <= confirmed || (this.#followers[at + ACTIVITY]! & VOTES) === 0) continue;
-      if (this.#answeredBy(slot, round) >= others) confirmed = round;
+      if (this.#ackCount(slot, round) >= others) confirmed = round;
     }
     const ago = last - confirmed;
     return ago < rounds ? this.#startsMs[this.#startsMs.length - 1 - ago] : undefined;
   }
 
   /** How many of the voters that follow have answered `round` or a later one. */
-  #answeredBy(slot: number, round: number): number {
+  #ackCount(slot: number, round: number): number {
     let answered = 0;
     const count = this.#rows[slot * COLUMNS + COUNT]!;
     for (let i = 0, at = slot * FOLLOWERS; i < count; i++, at += FOLLOWER_COLUMNS) {
-      if (this.#followers[at + ANSWERED]! >= round && (this.#followers[at + ACTIVITY]! & VOTES) !== 0) answered++;
+      if (this.#followers[at + ACKED_ROUND]! >= round && (this.#followers[at + ACTIVITY]! & VOTES) !== 0) answered++;
     }
     return answered;
   }
 
   /** Begins the rounds of this tick. @param isHeard whether anything may be sent: the disk does not stand still */
-  tick(tick: number, leaseNowMs: number, isHeard: boolean): void {
+  tick(tick: number, leaseNowMs: number, canSend: boolean): void {
     if (tick % this.#heartbeatTicks !== 0) return;
     this.#roundTick = tick;
     this.#startsMs.push(leaseNowMs);
@@ -311,7 +311,7 @@ export class RestTable {
       // It has applied all there is.
       const isCurrent = leaseNowMs + WALL_STEP_MS < this.leaseExpiresAtMs(slot);
       if (isCurrent) rows[row + AS_OF] = leaseNowMs;
-      if (isHeard) this.#sendRound(slot, isCurrent);
+      if (canSend) this.#sendRound(slot, isCurrent);
     }
   }
 
@@ -319,7 +319,7 @@ export class RestTable {
     const rows = this.#rows;
     const row = slot * COLUMNS;
     const sent = this.#takeSpare();
-    sent.isAnswer = false;
+    sent.isResponse = false;
     sent.isCurrent = isCurrent;
     sent.groupId = rows[row + GROUP]!;
     sent.from = rows[row + SELF]!;
@@ -345,7 +345,7 @@ export class RestTable {
     m: Readonly<HeartbeatNumbers>,
     tick: number,
     nowMs: number,
-    isHeard: boolean,
+    canSend: boolean,
     asOfMs: number | undefined,
   ): boolean {
     const slot = this.#slots.get(m.groupId);
@@ -354,19 +354,19 @@ export class RestTable {
     const rows = this.#rows;
     if (m.to !== rows[row + SELF] || m.term !== rows[row + TERM]) return false;
     const state = this.#states[slot];
-    if (m.isAnswer) return state === LEADS && this.#takeAnswer(slot, node, m);
+    if (m.isResponse) return state === LEADS && this.#takeResponse(slot, node, m);
     if (state !== FOLLOWS || m.from !== rows[row + LEADER] || m.commit !== rows[row + COMMIT]) return false;
     if (m.transfer !== rows[row + TRANSFER] || this.#nodes[rows[row + NODE]!] !== node) return false;
     rows[row + HEARD_TICK] = tick;
     rows[row + HEARD_MS] = nowMs;
     if (m.isCurrent && asOfMs !== undefined) this.setAsOf(slot, asOfMs);
-    if (isHeard) this.#answer(node, m);
+    if (canSend) this.#respond(node, m);
     return true;
   }
 
-  #answer(node: NodeId, m: Readonly<HeartbeatNumbers>): void {
+  #respond(node: NodeId, m: Readonly<HeartbeatNumbers>): void {
     const sent = this.#takeSpare();
-    sent.isAnswer = true;
+    sent.isResponse = true;
     sent.isCurrent = false;
     sent.groupId = m.groupId;
     sent.from = m.to;
@@ -385,20 +385,20 @@ export class RestTable {
     return spare;
   }
 
-  #takeAnswer(slot: number, node: NodeId, m: Readonly<HeartbeatNumbers>): boolean {
+  #takeResponse(slot: number, node: NodeId, m: Readonly<HeartbeatNumbers>): boolean {
     const row = slot * COLUMNS;
     if (m.commit !== 0 || m.transfer !== 0 || m.context > this.#rows[row + ROUND]!) return false;
     for (let i = 0, at = slot * FOLLOWERS; i < this.#rows[row + COUNT]!; i++, at += FOLLOWER_COLUMNS) {
       if (this.#followers[at + REPLICA] !== m.from) continue;
       if (this.#nodes[this.#followers[at + FOLLOWER_NODE]!] !== node) return false;
-      if (m.context > this.#followers[at + ANSWERED]!) this.#followers[at + ANSWERED] = m.context;
+      if (m.context > this.#followers[at + ACKED_ROUND]!) this.#followers[at + ACKED_ROUND] = m.context;
       this.#followers[at + ACTIVITY]! |= HEARD;
       return true;
     }
     return false;
   }
 
-  #setSaid(row: number, { term, commit, transfer }: RestingHeartbeat): void {
+  #setHeartbeat(row: number, { term, commit, transfer }: QuiescedHeartbeat): void {
     this.#rows[row + TERM] = term;
     this.#rows[row + COMMIT] = commit;
     this.#rows[row + TRANSFER] = transfer;

@@ -14,14 +14,14 @@ import type { StateMachine } from '../ports.js';
 const SLICE_ENTRIES = 64;
 const SLICE_BYTES = 32 * 1024;
 /** How long a turn may take. */
-const TURN_MS = 4;
+const YIELD_AFTER_MS = 4;
 
 /** Who is told of what has been applied. */
 export interface ApplyListener {
   /** Entries up to (term, index) are applied; `config`: the last of them was a configuration change, and this holds now. */
   appliedTo(term: number, index: number, config: ConfState | undefined): void;
   /** What the state machine has answered to one of them. */
-  resulted(entry: Entry, result: unknown): void;
+  onResult(entry: Entry, result: unknown): void;
   /** Nothing is left to apply for now. */
   appliedAll(): void;
   fail(error: unknown): void;
@@ -38,7 +38,7 @@ export class Applier {
   #running = false;
   #ended = false;
   /** The state machine has begun to apply, and not been told yet how far it is then. */
-  isBetweenMarks = false;
+  isApplying = false;
   #wake: (() => void) | undefined;
 
   constructor(host: GroupHost<never>, core: RaftCore, machine: StateMachine, listener: ApplyListener) {
@@ -132,7 +132,7 @@ export class Applier {
       if (this.#committed.length === 0) return undefined;
       const nowMs = this.#host.clock.nowMs();
       startMs ??= nowMs;
-      if (nowMs - startMs > TURN_MS) {
+      if (nowMs - startMs > YIELD_AFTER_MS) {
         return new Promise<void>((resolve) => this.#host.options.clock.nextTurn(resolve));
       }
     }
@@ -154,10 +154,10 @@ export class Applier {
       this.#applied(slice, undefined);
       return undefined;
     }
-    this.isBetweenMarks = true;
+    this.isApplying = true;
     const results = this.#machine.apply(normal);
-    if (isPromise(results)) return results.then((values) => this.#answer(slice, normal, values));
-    this.#answer(slice, normal, results);
+    if (isPromise(results)) return results.then((values) => this.#complete(slice, normal, values));
+    this.#complete(slice, normal, results);
     return undefined;
   }
 
@@ -177,17 +177,17 @@ export class Applier {
     return slice;
   }
 
-  #answer(slice: readonly Entry[], normal: readonly Entry[], results: readonly unknown[]): void {
+  #complete(slice: readonly Entry[], normal: readonly Entry[], results: readonly unknown[]): void {
     if (this.#ended) return;
     this.#applied(slice, undefined);
-    for (let i = 0; i < normal.length; i++) this.#listener.resulted(normal[i]!, results[i]);
+    for (let i = 0; i < normal.length; i++) this.#listener.onResult(normal[i]!, results[i]);
   }
 
   #applied(slice: readonly Entry[], config: ConfState | undefined): void {
     this.#release();
     const { term, index } = slice[slice.length - 1]!;
     this.#machine.applied({ term, index, config: config ?? this.#core.config });
-    this.isBetweenMarks = false;
+    this.isApplying = false;
     this.#core.applyDone(index);
     this.#listener.appliedTo(term, index, config);
   }

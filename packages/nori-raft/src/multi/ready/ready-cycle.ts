@@ -17,46 +17,46 @@ import { SlicedWork } from './sliced-work.js';
 import { type Ticking, TickWheel } from './tick-wheel.js';
 
 /** What a turn gathers. */
-export interface Turn {
+export interface ReadyCycle {
   readonly writes: GroupWrite[];
   /** Groups to be told when the turn's write is durable, once for each entry in `writes`. */
-  readonly groups: TurnGroup[];
+  readonly groups: ScheduledGroup[];
   /** Groups with committed entries to apply. */
-  readonly applies: TurnGroup[];
+  readonly applies: ScheduledGroup[];
 }
 
 /** What turns need of a group. */
-export interface TurnGroup extends Prefetchable, Ticking {
+export interface ScheduledGroup extends Prefetchable, Ticking {
   readonly role: Role;
   readonly failure: RaftError | undefined;
   /** For the turns: among the groups with work. */
-  awake: boolean;
+  isQueued: boolean;
   /** For the turns: among the groups at which calls wait. */
-  isCalled: boolean;
-  readonly calls: { readonly isEmpty: boolean };
+  hasRequests: boolean;
+  readonly requests: { readonly isEmpty: boolean };
   readonly applier: { run(): void };
   readonly mayCompact: boolean;
-  collect(turn: Turn): void;
+  collect(cycle: ReadyCycle): void;
   stored(): void;
   compact(): void;
   tick(tick: number, nowMs: number, leaseNowMs: number): void;
   expire(nowMs: number): void;
 }
 
-export class Turns {
+export class ReadyScheduler {
   readonly #clock: DriverClock;
   readonly #outbox: Outbox;
   readonly #log: LogQueue;
-  readonly #wheel = new TickWheel<TurnGroup>();
+  readonly #wheel = new TickWheel<ScheduledGroup>();
   /** Groups at which calls wait, or did at the last tick. */
-  readonly #called: TurnGroup[] = [];
-  #awake: TurnGroup[] = [];
+  readonly #withRequests: ScheduledGroup[] = [];
+  #queued: ScheduledGroup[] = [];
   /** Groups with something to apply at the end of the next turn. */
-  #applies: TurnGroup[] = [];
+  #applies: ScheduledGroup[] = [];
   /** Followers with something to apply, when others are served. */
-  readonly #followers: SlicedWork<TurnGroup>;
+  readonly #followers: SlicedWork<ScheduledGroup>;
   /** Groups whose logs may have entries that can be dropped. */
-  readonly #compacting: SlicedWork<TurnGroup>;
+  readonly #compacting: SlicedWork<ScheduledGroup>;
   #isScheduled = false;
   #hasEnded = false;
   /** Turns so far. */
@@ -72,27 +72,27 @@ export class Turns {
   }
 
   /** The group has work for the next turn. */
-  wake(group: TurnGroup): void {
-    if (group.awake || this.#hasEnded) return;
-    group.awake = true;
-    this.#awake.push(group);
+  wake(group: ScheduledGroup): void {
+    if (group.isQueued || this.#hasEnded) return;
+    group.isQueued = true;
+    this.#queued.push(group);
     this.schedule();
   }
 
   /** Somebody has called, and waits. */
-  called(group: TurnGroup): void {
-    if (!group.isCalled) this.#called.push(group);
-    group.isCalled = true;
+  addRequest(group: ScheduledGroup): void {
+    if (!group.hasRequests) this.#withRequests.push(group);
+    group.hasRequests = true;
     this.wake(group);
   }
 
   /** The group has committed entries to apply, once what waits to be written is on its way. */
-  applyNext(group: TurnGroup): void {
+  applyNext(group: ScheduledGroup): void {
     this.#applies.push(group);
   }
 
   /** The group is due at this tick, which is earlier than it was. */
-  dueEarlier(group: TurnGroup, tick: number): void {
+  dueEarlier(group: ScheduledGroup, tick: number): void {
     group.dueTick = tick;
     this.#wheel.add(group);
   }
@@ -106,45 +106,45 @@ export class Turns {
 
   readonly #scheduled = (): void => {
     this.#isScheduled = false;
-    this.#turn();
+    this.#runCycle();
     this.#followers.run();
     this.#compacting.run();
     if (!this.#followers.isEmpty || !this.#compacting.isEmpty) this.schedule();
   };
 
   /** Does what somebody waits for before the event loop's turn ends. Followers apply then, when answers have gone out. */
-  now(): void {
-    if (this.#awake.length > 0 || this.#applies.length > 0) this.#turn();
+  runNow(): void {
+    if (this.#queued.length > 0 || this.#applies.length > 0) this.#runCycle();
     if (!this.#followers.isEmpty) this.schedule();
   }
 
   /** Takes out of the groups what there is to do; leaders apply what is committed. */
-  #turn(): void {
+  #runCycle(): void {
     if (this.#hasEnded) return;
     this.count++;
-    const groups = this.#awake;
-    this.#awake = [];
-    const turn: Turn = { writes: [], groups: [], applies: this.#applies };
+    const groups = this.#queued;
+    this.#queued = [];
+    const cycle: ReadyCycle = { writes: [], groups: [], applies: this.#applies };
     this.#applies = [];
     for (let i = 0; i < groups.length; i++) {
       const group = groups[i]!;
-      group.awake = false;
-      group.collect(turn);
+      group.isQueued = false;
+      group.collect(cycle);
     }
     this.#outbox.flush();
-    if (turn.writes.length > 0) {
+    if (cycle.writes.length > 0) {
       this.#log.push({
-        writes: turn.writes,
-        groups: turn.groups,
+        writes: cycle.writes,
+        groups: cycle.groups,
         done: () => {
-          prefetch(turn.groups);
-          for (let i = 0; i < turn.groups.length; i++) turn.groups[i]!.stored();
+          prefetch(cycle.groups);
+          for (let i = 0; i < cycle.groups.length; i++) cycle.groups[i]!.stored();
         },
         failed: () => {},
       });
     }
-    for (let i = 0; i < turn.applies.length; i++) {
-      const group = turn.applies[i]!;
+    for (let i = 0; i < cycle.applies.length; i++) {
+      const group = cycle.applies[i]!;
       if (group.role === 'leader') group.applier.run();
       else this.#followers.add(group);
     }
@@ -158,19 +158,19 @@ export class Turns {
       return true;
     });
     // Whoever is told may call again at once.
-    const called = this.#called;
+    const addRequest = this.#withRequests;
     let kept = 0;
-    for (let i = 0; i < called.length; i++) {
-      const group = called[i]!;
+    for (let i = 0; i < addRequest.length; i++) {
+      const group = addRequest[i]!;
       group.expire(nowMs);
-      if (group.calls.isEmpty) group.isCalled = false;
-      else called[kept++] = group;
+      if (group.requests.isEmpty) group.hasRequests = false;
+      else addRequest[kept++] = group;
     }
-    called.length = kept;
+    addRequest.length = kept;
   }
 
   /** Has logs drop what they need no longer, a few now, the others after the next turns. */
-  compact(groups: Iterable<TurnGroup>): void {
+  compact(groups: Iterable<ScheduledGroup>): void {
     for (const group of groups) if (group.mayCompact) this.#compacting.add(group);
     this.#compacting.run();
     if (!this.#compacting.isEmpty) this.schedule();

@@ -3,7 +3,7 @@ import type { RaftError } from '../../errors.js';
 import { none, withLast } from '../../short-list.js';
 import type { ConfState, EntryId } from '../../types.js';
 import { proposalLost } from './proposal-queue.js';
-import { inTime, outcomeUnknown, rejectLate, type Waiter } from './waiter.js';
+import { outcomeUnknown, rejectExpired, unexpired, type Waiter } from './waiter.js';
 
 /** One of them. */
 interface Call {
@@ -11,7 +11,7 @@ interface Call {
   readonly waiter: Waiter<ConfState>;
 }
 
-export class ConfChangeCalls {
+export class ConfChangeQueue {
   #waiting: readonly Call[] = none();
 
   get isEmpty(): boolean {
@@ -44,8 +44,8 @@ export class ConfChangeCalls {
   /** Gives up what is past its deadline. */
   expire(nowMs: number): void {
     const waiting = this.#waiting;
-    this.#waiting = inTime(waiting, nowMs);
-    rejectLate(waiting, nowMs, outcomeUnknown);
+    this.#waiting = unexpired(waiting, nowMs);
+    rejectExpired(waiting, nowMs, outcomeUnknown);
   }
 
   /** The end. */

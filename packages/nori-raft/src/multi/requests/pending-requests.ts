@@ -4,17 +4,17 @@ import type { RaftError } from '../../errors.js';
 import type { ConfState, EntryId } from '../../types.js';
 import type { GroupHost } from '../group-host.js';
 import type { Applied, ProposalOutcome } from '../raft-group.js';
-import { ConfChangeCalls } from './conf-change-queue.js';
+import { ConfChangeQueue } from './conf-change-queue.js';
 import { DirectWaiter, ProposalQueue } from './proposal-queue.js';
 import { ReadQueue } from './read-queue.js';
 import { type CallOptions, outcomeUnknown, Waiter } from './waiter.js';
 
-export class GroupCalls {
+export class PendingRequests {
   readonly #host: GroupHost<never>;
   readonly proposals: ProposalQueue<unknown>;
   // Of these most groups have none. Undefined: nobody waits.
   #reads: ReadQueue | undefined;
-  #confChanges: ConfChangeCalls | undefined;
+  #confChanges: ConfChangeQueue | undefined;
 
   constructor(host: GroupHost<never>) {
     this.#host = host;
@@ -69,7 +69,7 @@ export class GroupCalls {
       options.signal,
       (waiter, reason) => waiter.reject(outcomeUnknown(reason)),
       (waiter) => {
-        this.#confChanges ??= new ConfChangeCalls();
+        this.#confChanges ??= new ConfChangeQueue();
         this.#confChanges.push(id, waiter);
       },
     );

@@ -5,7 +5,7 @@ import { none, withLast } from '../../short-list.js';
 import type { EntryId } from '../../types.js';
 import type { Applied, ProposalOutcome } from '../raft-group.js';
 import { type ProposalTimeline, Timelines } from './timelines.js';
-import { inTime, outcomeUnknown, rejectLate, timedOut, type Waiting } from './waiter.js';
+import { outcomeUnknown, rejectExpired, timedOut, unexpired, type Waiting } from './waiter.js';
 
 /** One proposal. */
 interface Proposal<Result> {
@@ -173,11 +173,11 @@ export class ProposalQueue<Result> {
   /** Gives up what is past its deadline. @returns bytes that wait no longer */
   expire(nowMs: number): number {
     const queued = this.#queued;
-    this.#queued = inTime(queued, nowMs);
+    this.#queued = unexpired(queued, nowMs);
     const bytes = this.#queued === queued ? 0 : bytesOf(queued) - bytesOf(this.#queued);
     this.queuedBytes -= bytes;
     globalThis.NORI_CHECKS && mustAscend('0 <= queued bytes', 0, this.queuedBytes);
-    if (this.#queued !== queued) rejectLate(queued, nowMs, () => timedOut('The proposal'));
+    if (this.#queued !== queued) rejectExpired(queued, nowMs, () => timedOut('The proposal'));
     for (let i = this.#head; i < this.#appended.length; i++) {
       const { waiter } = this.#appended[i]!;
       if (waiter.deadlineMs <= nowMs) waiter.reject(outcomeUnknown());

@@ -2,54 +2,54 @@
 import type { RaftError } from '../../errors.js';
 import { none, withLast } from '../../short-list.js';
 import type { ReadState } from '../../types.js';
-import { inTime, rejectLate, timedOut, type Waiter } from './waiter.js';
+import { rejectExpired, timedOut, unexpired, type Waiter } from './waiter.js';
 
 interface Reader {
   readonly waiter: Waiter<number>;
 }
 
-interface Question {
+interface ReadIndexRequest {
   readonly readers: readonly Reader[];
-  readonly askedAtMs: number;
+  readonly sentAtMs: number;
 }
 
 export class ReadQueue {
   /** By the token of the core. All reads of a turn share one. */
-  readonly #asked = new Map<number, Question>();
-  #askedCount = 0;
-  #unasked: readonly Reader[] = none();
+  readonly #inflight = new Map<number, ReadIndexRequest>();
+  #inflightCount = 0;
+  #unsent: readonly Reader[] = none();
   #waiting: readonly (Reader & { readonly index: number })[] = none();
 
   /** Reads that wait. */
   get size(): number {
-    return this.#unasked.length + this.#waiting.length + this.#askedCount;
+    return this.#unsent.length + this.#waiting.length + this.#inflightCount;
   }
 
   get isEmpty(): boolean {
-    return this.#unasked.length === 0 && this.#waiting.length === 0 && this.#askedCount === 0;
+    return this.#unsent.length === 0 && this.#waiting.length === 0 && this.#inflightCount === 0;
   }
 
-  get hasUnasked(): boolean {
-    return this.#unasked.length > 0;
+  get hasUnsent(): boolean {
+    return this.#unsent.length > 0;
   }
 
   push(waiter: Waiter<number>): void {
-    this.#unasked = withLast(this.#unasked, { waiter });
+    this.#unsent = withLast(this.#unsent, { waiter });
   }
 
   /** Asks for a read point, by way of `readIndex`, which returns a token or throws. */
-  ask(readIndex: () => number, nowMs: number): void {
-    const readers = this.#unasked;
-    this.#unasked = none();
+  send(readIndex: () => number, nowMs: number): void {
+    const readers = this.#unsent;
+    this.#unsent = none();
     try {
-      this.#asked.set(readIndex(), { readers, askedAtMs: nowMs });
-      this.#askedCount += readers.length;
+      this.#inflight.set(readIndex(), { readers, sentAtMs: nowMs });
+      this.#inflightCount += readers.length;
     } catch (error) {
       for (const { waiter } of readers) waiter.reject(error);
     }
   }
 
-  answered(states: readonly ReadState[]): void {
+  confirmed(states: readonly ReadState[]): void {
     for (const { token, index } of states) {
       for (const { waiter } of this.#take(token)) this.#waiting = withLast(this.#waiting, { waiter, index });
     }
@@ -57,18 +57,18 @@ export class ReadQueue {
 
   /** Leadership changed: ask again. */
   failed(tokens: readonly number[]): void {
-    for (const token of tokens) this.#askAgain(this.#take(token));
+    for (const token of tokens) this.#requeue(this.#take(token));
   }
 
-  #askAgain(readers: readonly Reader[]): void {
-    for (const reader of readers) this.#unasked = withLast(this.#unasked, reader);
+  #requeue(readers: readonly Reader[]): void {
+    for (const reader of readers) this.#unsent = withLast(this.#unsent, reader);
   }
 
   /** Those whose question this is, which is asked no longer. */
   #take(token: number): readonly Reader[] {
-    const readers = this.#asked.get(token)?.readers ?? none();
-    this.#asked.delete(token);
-    this.#askedCount -= readers.length;
+    const readers = this.#inflight.get(token)?.readers ?? none();
+    this.#inflight.delete(token);
+    this.#inflightCount -= readers.length;
     return readers;
   }
 
@@ -83,31 +83,31 @@ export class ReadQueue {
   }
 
   /** Gives up what is past its deadline, and lets that be asked again which was asked `againAfterMs` ago: a message was lost. */
-  expire(nowMs: number, againAfterMs: number): void {
+  expire(nowMs: number, retryAfterMs: number): void {
     const error = () => timedOut('The read');
-    for (const [token, { readers, askedAtMs }] of this.#asked) {
-      const kept = inTime(readers, nowMs);
+    for (const [token, { readers, sentAtMs }] of this.#inflight) {
+      const kept = unexpired(readers, nowMs);
       if (kept !== readers) {
-        this.#asked.set(token, { readers: kept, askedAtMs });
-        this.#askedCount += kept.length - readers.length;
-        rejectLate(readers, nowMs, error);
+        this.#inflight.set(token, { readers: kept, sentAtMs });
+        this.#inflightCount += kept.length - readers.length;
+        rejectExpired(readers, nowMs, error);
       }
-      if (kept.length === 0 || nowMs - askedAtMs >= againAfterMs) this.#askAgain(this.#take(token));
+      if (kept.length === 0 || nowMs - sentAtMs >= retryAfterMs) this.#requeue(this.#take(token));
     }
-    const unasked = this.#unasked;
+    const unsent = this.#unsent;
     const waiting = this.#waiting;
-    this.#unasked = inTime(unasked, nowMs);
-    this.#waiting = inTime(waiting, nowMs);
-    rejectLate(unasked, nowMs, error);
-    rejectLate(waiting, nowMs, error);
+    this.#unsent = unexpired(unsent, nowMs);
+    this.#waiting = unexpired(waiting, nowMs);
+    rejectExpired(unsent, nowMs, error);
+    rejectExpired(waiting, nowMs, error);
   }
 
   fail(error: RaftError): void {
-    const all = [...this.#unasked, ...this.#waiting, ...[...this.#asked.values()].flatMap(({ readers }) => readers)];
-    this.#unasked = none();
+    const all = [...this.#unsent, ...this.#waiting, ...[...this.#inflight.values()].flatMap(({ readers }) => readers)];
+    this.#unsent = none();
     this.#waiting = none();
-    this.#asked.clear();
-    this.#askedCount = 0;
+    this.#inflight.clear();
+    this.#inflightCount = 0;
     for (const { waiter } of all) waiter.reject(error);
   }
 }

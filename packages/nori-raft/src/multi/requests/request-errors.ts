@@ -19,7 +19,7 @@ export function notLeader({ groupId, leader, leaderNode, term }: RaftGroup): Raf
 }
 
 /** Why no entry can be made of `data`, or undefined. */
-export function refusalOfData(data: Uint8Array, { entryBytesMax }: ResolvedMultiOptions): RaftError | undefined {
+export function checkProposalData(data: Uint8Array, { entryBytesMax }: ResolvedMultiOptions): RaftError | undefined {
   if (!isBytes(data)) {
     // The log of the whole node would fail on it.
     return new RaftError('RAFT_MISUSE', `A proposal must be a Uint8Array; this is another kind of ${typeof data}.`);
@@ -38,7 +38,7 @@ export function refusalOfData(data: Uint8Array, { entryBytesMax }: ResolvedMulti
 }
 
 /** Why a call is not begun: it was given up already, or would never be. */
-export function refusalOf({ signal, timeoutMs }: CallOptions): Error | undefined {
+export function checkCallOptions({ signal, timeoutMs }: CallOptions): Error | undefined {
   if (signal?.aborted === true) return signal.reason as Error;
   if (timeoutMs === undefined || timeoutMs >= 0) return undefined;
   return new RaftError('RAFT_MISUSE', `timeoutMs is ${timeoutMs}; it must be a number of milliseconds from 0 on.`);

@@ -90,7 +90,7 @@ interface Listed {
 }
 
 /** Those that are still waited for at `nowMs`, in their order: the list itself if that is all of it. */
-export function inTime<T extends Listed>(list: readonly T[], nowMs: number): readonly T[] {
+export function unexpired<T extends Listed>(list: readonly T[], nowMs: number): readonly T[] {
   const isInTime = ({ waiter }: T) => !waiter.settled && waiter.deadlineMs > nowMs;
   if (list.every(isInTime)) return list;
   const kept = list.filter(isInTime);
@@ -101,7 +101,7 @@ export function inTime<T extends Listed>(list: readonly T[], nowMs: number): rea
  * Rejects those that are past their deadline. Whoever is told may call again at once: put {@link inTime} in the place of the list
  * before.
  */
-export function rejectLate<T extends Listed>(list: readonly T[], nowMs: number, error: () => RaftError): void {
+export function rejectExpired<T extends Listed>(list: readonly T[], nowMs: number, error: () => RaftError): void {
   for (const { waiter } of list) if (waiter.deadlineMs <= nowMs) (waiter as Waiting<unknown>).reject(error());
 }
 

@@ -8,32 +8,32 @@ import type { Followers } from '../flow-control/followers.js';
 import type { GroupHost } from '../group-host.js';
 import type { GroupWrites } from '../log/group-writes.js';
 import type { Mark, NodeId, StagedSnapshot, StateMachine } from '../ports.js';
-import type { RestingCore } from '../quiescence/quiescible-core.js';
+import type { QuiescibleCore } from '../quiescence/quiescible-core.js';
 import type { Applier } from '../ready/applier.js';
-import type { TurnGroup } from '../ready/ready-cycle.js';
-import type { GroupCalls } from '../requests/pending-requests.js';
+import type { ScheduledGroup } from '../ready/ready-cycle.js';
+import type { PendingRequests } from '../requests/pending-requests.js';
 import { OpenedSnapshots } from './opened-snapshots.js';
-import type { WaitsForRoom } from './snapshot-slots.js';
+import type { SlotWaiter } from './snapshot-slots.js';
 
 /** What they need of their group. */
-export interface SnapshotGroup extends TurnGroup {
+export interface SnapshotGroup extends ScheduledGroup {
   readonly groupId: number;
   readonly machine: StateMachine;
-  readonly rest: RestingCore;
+  readonly quiescence: QuiescibleCore;
   readonly applier: Applier;
   readonly writes: GroupWrites;
-  readonly calls: GroupCalls;
+  readonly requests: PendingRequests;
   readonly followers: Followers;
   nodeOf(replicaId: number): NodeId | undefined;
   fail(cause: unknown): void;
 }
 
-export class GroupSnapshots implements WaitsForRoom {
+export class GroupSnapshots implements SlotWaiter {
   readonly #host: GroupHost<SnapshotGroup>;
   readonly #group: SnapshotGroup;
   readonly #opened = new OpenedSnapshots();
   /** One was asked for in the middle of an application. */
-  #isOwed = false;
+  #isDeferred = false;
   #staged: { readonly mark: Mark; readonly snapshot: StagedSnapshot } | undefined;
   isInstalling = false;
   /** Resolves when the last that was installed is, or has failed. */
@@ -48,27 +48,27 @@ export class GroupSnapshots implements WaitsForRoom {
   open(to: number): Snapshot | undefined {
     const { applier, machine } = this.#group;
     // In the middle of an application the state is ahead of its mark.
-    if (applier.isBetweenMarks) {
-      this.#isOwed = true;
+    if (applier.isApplying) {
+      this.#isDeferred = true;
       return undefined;
     }
     const node = this.#group.nodeOf(to);
     if (node === undefined || this.#group.followers.defersSnapshot(to, node)) return undefined;
-    const place = this.#host.snapshotRoom.take(node, this, machine.snapshotBytes?.());
-    if (place === undefined) return undefined;
+    const slot = this.#host.snapshotSlots.take(node, this, machine.snapshotBytes?.());
+    if (slot === undefined) return undefined;
     this.#group.followers.snapshotStarted(to, node);
     try {
-      return this.#opened.add({ source: machine.snapshot(), place });
+      return this.#opened.add({ source: machine.snapshot(), slot });
     } catch (error) {
-      place.release('given-up');
+      slot.release('given-up');
       throw error;
     }
   }
 
   /** Between two applications: under load there may be no other time. */
-  openOwed(): void {
-    if (!this.#isOwed) return;
-    this.#isOwed = false;
+  retryDeferred(): void {
+    if (!this.#isDeferred) return;
+    this.#isDeferred = false;
     this.retrySnapshots();
   }
 
@@ -76,8 +76,8 @@ export class GroupSnapshots implements WaitsForRoom {
   retrySnapshots(): void {
     if (this.#group.failure !== undefined) return;
     try {
-      this.#group.rest.awake.retrySnapshots();
-      this.#host.turns.wake(this.#group);
+      this.#group.quiescence.woken.retrySnapshots();
+      this.#host.scheduler.wake(this.#group);
     } catch (error) {
       this.#group.fail(error);
     }
@@ -85,7 +85,7 @@ export class GroupSnapshots implements WaitsForRoom {
 
   send(message: Message): void {
     const opened = this.#opened.take(message.snapshot!);
-    if (opened === undefined) this.#group.rest.awake.reportSnapshot(message.to, false);
+    if (opened === undefined) this.#group.quiescence.woken.reportSnapshot(message.to, false);
     else this.#host.sendSnapshot(this.#group, message, opened);
   }
 
@@ -98,7 +98,7 @@ export class GroupSnapshots implements WaitsForRoom {
     this.#staged = { mark, snapshot: staged };
     step();
     // If the core wants it, it comes with the next Ready.
-    this.#host.turns.wake(this.#group);
+    this.#host.scheduler.wake(this.#group);
     await new Promise<void>((resolve) => this.#host.options.clock.nextTurn(resolve));
     if (this.#staged !== undefined && !this.isInstalling) {
       this.#staged = undefined;
@@ -113,7 +113,7 @@ export class GroupSnapshots implements WaitsForRoom {
 
   async #install(ready: Ready, snapshot: Snapshot): Promise<void> {
     const group = this.#group;
-    const { applier, calls, groupId, rest, writes } = group;
+    const { applier, requests, groupId, quiescence, writes } = group;
     const { index, term } = snapshot;
     try {
       const staged = this.#staged;
@@ -132,9 +132,9 @@ export class GroupSnapshots implements WaitsForRoom {
       if (group.failure !== undefined) return;
       await writes.restart(ready, snapshot);
       if (group.failure !== undefined) return;
-      calls.skippedTo(index);
+      requests.skippedTo(index);
       writes.done(ready);
-      calls.reads?.applied(rest.awake.appliedIndex);
+      requests.reads?.applied(quiescence.woken.appliedIndex);
       this.#host.options.onEvent({ type: 'raft.snapshot_installed', groupId, index });
     } catch (error) {
       group.fail(error);
@@ -142,7 +142,7 @@ export class GroupSnapshots implements WaitsForRoom {
       this.#staged = undefined;
       this.isInstalling = false;
     }
-    this.#host.turns.wake(group);
+    this.#host.scheduler.wake(group);
   }
 
   /** The end: what was opened and not sent is let go. */

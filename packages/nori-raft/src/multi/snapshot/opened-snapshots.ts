@@ -1,14 +1,14 @@
 // Snapshots that the core of a group has asked for, between that moment and the one in which it sends them.
 import type { Snapshot } from '../../types.js';
 import type { SnapshotSource } from '../ports.js';
-import type { SnapshotPlace } from './snapshot-slots.js';
+import type { SnapshotSlot } from './snapshot-slots.js';
 
 const NO_DATA = new Uint8Array(0);
 
 /** A snapshot, and the room to send it. */
 export interface OpenedSnapshot {
   readonly source: SnapshotSource;
-  readonly place: SnapshotPlace;
+  readonly slot: SnapshotSlot;
 }
 
 export class OpenedSnapshots {
@@ -31,9 +31,9 @@ export class OpenedSnapshots {
 
   /** Releases all that were not sent. */
   end(): void {
-    for (const { source, place } of this.#opened.values()) {
+    for (const { source, slot } of this.#opened.values()) {
       source.release();
-      place.release('given-up');
+      slot.release('given-up');
     }
     this.#opened.clear();
   }

@@ -40,14 +40,14 @@ export class SnapshotReceiver {
   receiveChunk(node: NodeId, chunk: SnapshotChunk): void {
     const group = this.#groupOf(chunk.groupId);
     if (group === undefined || chunk.to !== group.replicaId) {
-      this.#answer(node, chunk, 'refused', 0);
+      this.#acknowledge(node, chunk, 'refused', 0);
       return;
     }
     let stream = this.#streams.get(chunk.groupId);
     if (stream !== undefined && (stream.head.streamId !== chunk.streamId || stream.node !== node)) {
       // A later leader, or a later attempt, takes over.
       if (chunk.offset !== 0 || chunk.term < stream.head.term) {
-        this.#answer(node, chunk, 'refused', 0);
+        this.#acknowledge(node, chunk, 'refused', 0);
         return;
       }
       this.#fail(chunk.groupId, stream, 'Another transfer took over.');
@@ -56,11 +56,11 @@ export class SnapshotReceiver {
     if (stream === undefined) {
       if (chunk.snapshot.index <= group.appliedIndex) {
         // What it stands for is here. A leader that was told no would offer it again and again: it does not know better.
-        this.#answer(node, chunk, 'complete', 0);
+        this.#acknowledge(node, chunk, 'complete', 0);
         return;
       }
       if (chunk.offset !== 0 || this.#streams.size >= this.#options.snapshotsMax) {
-        this.#answer(node, chunk, 'refused', 0);
+        this.#acknowledge(node, chunk, 'refused', 0);
         return;
       }
       stream = this.#begin(node, chunk, group);
@@ -75,7 +75,7 @@ export class SnapshotReceiver {
       if (bytes.length > 0) stream.chunks.push(bytes);
       stream.complete = chunk.last;
       stream.wake?.();
-    } else this.#answer(node, chunk, 'accepted', stream.taken);
+    } else this.#acknowledge(node, chunk, 'accepted', stream.taken);
   }
 
   tick(nowMs: number): void {
@@ -133,7 +133,7 @@ export class SnapshotReceiver {
       }
     }
     if (this.#streams.get(head.groupId) === stream) this.#streams.delete(head.groupId);
-    this.#answer(node, head, status, stream.taken);
+    this.#acknowledge(node, head, status, stream.taken);
   }
 
   /** The chunks as the state machine takes them; each that is taken makes room for another one. */
@@ -142,7 +142,7 @@ export class SnapshotReceiver {
       const chunk = stream.chunks.shift();
       if (chunk !== undefined) {
         stream.taken += chunk.length;
-        this.#answer(stream.node, stream.head, 'accepted', stream.taken);
+        this.#acknowledge(stream.node, stream.head, 'accepted', stream.taken);
         yield chunk;
       } else if (stream.failure !== undefined) throw stream.failure;
       else if (stream.complete) return;
@@ -162,7 +162,7 @@ export class SnapshotReceiver {
     stream.wake?.();
   }
 
-  #answer(node: NodeId, chunk: SnapshotChunk, status: SnapshotAckStatus, offset: number): void {
+  #acknowledge(node: NodeId, chunk: SnapshotChunk, status: SnapshotAckStatus, offset: number): void {
     const { groupId, from, to, streamId } = chunk;
     const frame = encodeSnapshotAck({ groupId, from: to, to: from, streamId, status, offset });
     try {

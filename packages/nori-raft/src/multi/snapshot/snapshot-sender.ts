@@ -7,7 +7,7 @@ import type { ResolvedMultiOptions } from '../multi-options.js';
 import type { NodeId, SnapshotSource } from '../ports.js';
 import { encodeSnapshotChunk, type SnapshotAck, type SnapshotHead } from '../wire/frame-codec.js';
 import type { OpenedSnapshot } from './opened-snapshots.js';
-import type { SnapshotEnd, SnapshotPlace } from './snapshot-slots.js';
+import type { SnapshotEnd, SnapshotSlot } from './snapshot-slots.js';
 
 /** Chunks on their way to one receiver. */
 const WINDOW_CHUNKS = 4;
@@ -23,7 +23,7 @@ interface Stream {
   readonly id: number;
   readonly group: GroupDriver;
   readonly to: number;
-  readonly place: SnapshotPlace;
+  readonly slot: SnapshotSlot;
   readonly term: number;
   readonly head: SnapshotHead;
   readonly source: SnapshotSource;
@@ -34,7 +34,7 @@ interface Stream {
   isWhole: boolean;
   /** Counts resumptions; a reading of the source that sees it change stops. */
   attempt: number;
-  answeredAtMs: number;
+  ackedAtMs: number;
   resumedAtMs: number;
   done: boolean;
   wake: (() => void) | undefined;
@@ -61,7 +61,7 @@ export class SnapshotSender {
   }
 
   /** Takes over the source and the room for it. */
-  send(group: GroupDriver, message: Message, { source, place }: OpenedSnapshot): void {
+  send(group: GroupDriver, message: Message, { source, slot }: OpenedSnapshot): void {
     const { to } = message;
     this.#replace(group, to);
     const { term, index, config } = message.snapshot!;
@@ -69,7 +69,7 @@ export class SnapshotSender {
       id: this.#nextId++,
       group,
       to,
-      place,
+      slot,
       term: message.term,
       head: { term, index, config },
       source,
@@ -77,7 +77,7 @@ export class SnapshotSender {
       sent: 0,
       isWhole: false,
       attempt: 0,
-      answeredAtMs: this.#nowMs,
+      ackedAtMs: this.#nowMs,
       resumedAtMs: this.#nowMs,
       done: false,
       wake: undefined,
@@ -97,19 +97,19 @@ export class SnapshotSender {
 
   receiveAck(from: NodeId, ack: SnapshotAck): void {
     const stream = this.#streams.get(ack.streamId);
-    if (stream === undefined || stream.place.node !== from || stream.group.groupId !== ack.groupId) return;
+    if (stream === undefined || stream.slot.node !== from || stream.group.groupId !== ack.groupId) return;
     if (ack.status === 'complete') this.#end(stream, 'arrived', '');
     else if (ack.status !== 'accepted') {
       this.#end(stream, ack.status, `The receiver answered "${ack.status}".`);
     } else if (ack.offset > stream.acked && ack.offset <= stream.sent) {
       stream.group.followers.snapshotAcknowledged(stream.to, from, ack.offset, ack.offset - stream.acked);
       stream.acked = ack.offset;
-      stream.answeredAtMs = this.#nowMs;
+      stream.ackedAtMs = this.#nowMs;
       stream.source.passed?.(ack.offset);
       stream.wake?.();
     } else if (stream.isWhole && ack.offset === stream.sent) {
       // It has everything, and says so when it is asked: its state machine takes its time.
-      stream.answeredAtMs = this.#nowMs;
+      stream.ackedAtMs = this.#nowMs;
     }
   }
 
@@ -117,9 +117,9 @@ export class SnapshotSender {
     const { electionTimeoutMs } = this.#options;
     this.#nowMs = nowMs;
     for (const stream of [...this.#streams.values()]) {
-      if (nowMs - stream.answeredAtMs > GIVE_UP_TIMEOUTS * electionTimeoutMs) {
+      if (nowMs - stream.ackedAtMs > GIVE_UP_TIMEOUTS * electionTimeoutMs) {
         this.#end(stream, 'given-up', 'The receiver does not answer.');
-      } else if (nowMs - Math.max(stream.answeredAtMs, stream.resumedAtMs) > this.#resumeAfterMs(stream)) {
+      } else if (nowMs - Math.max(stream.ackedAtMs, stream.resumedAtMs) > this.#resumeAfterMs(stream)) {
         stream.resumedAtMs = nowMs;
         stream.attempt++;
         stream.wake?.();
@@ -128,9 +128,9 @@ export class SnapshotSender {
     }
   }
 
-  #resumeAfterMs({ place }: Stream): number {
+  #resumeAfterMs({ slot }: Stream): number {
     const { electionTimeoutMs, transport } = this.#options;
-    const isCongested = transport.queuedBytes(place.node, 'bulk') > 0;
+    const isCongested = transport.queuedBytes(slot.node, 'bulk') > 0;
     return (isCongested ? CONGESTED_RESUME_TIMEOUTS : RESUME_TIMEOUTS) * electionTimeoutMs;
   }
 
@@ -147,26 +147,26 @@ export class SnapshotSender {
   /** Reads the source from where the receiver stands, and sends. */
   async #run(stream: Stream): Promise<void> {
     const { attempt } = stream;
-    const goesOn = () => !stream.done && stream.attempt === attempt;
+    const isActive = () => !stream.done && stream.attempt === attempt;
     try {
       stream.sent = stream.acked;
       stream.isWhole = false;
       for await (const bytes of stream.source.read(stream.acked)) {
         for (let at = 0; at < bytes.length; at += this.#chunkBytes) {
-          await this.#untilMaySend(stream, goesOn);
-          if (!goesOn()) return;
+          await this.#untilMaySend(stream, isActive);
+          if (!isActive()) return;
           this.#sendChunk(stream, bytes.subarray(at, at + this.#chunkBytes), false);
         }
       }
-      if (goesOn()) this.#sendChunk(stream, new Uint8Array(0), true);
+      if (isActive()) this.#sendChunk(stream, new Uint8Array(0), true);
     } catch (error) {
-      if (goesOn()) this.#end(stream, 'failed', (error as Error).message);
+      if (isActive()) this.#end(stream, 'failed', (error as Error).message);
     }
   }
 
-  async #untilMaySend(stream: Stream, goesOn: () => boolean): Promise<void> {
+  async #untilMaySend(stream: Stream, isActive: () => boolean): Promise<void> {
     const windowBytes = WINDOW_CHUNKS * this.#chunkBytes;
-    while (goesOn()) {
+    while (isActive()) {
       const isFull = stream.sent - stream.acked >= windowBytes;
       const pauseMs = isFull ? 0 : this.#pauseMs();
       if (!isFull && pauseMs === 0) return;
@@ -196,7 +196,7 @@ export class SnapshotSender {
     const { groupId, replicaId: from } = group;
     const frame = encodeSnapshotChunk({ groupId, from, to, term, snapshot, streamId, offset, last, bytes });
     // A frame that is lost is sent again once the answers stop.
-    this.#options.transport.send(stream.place.node, 'bulk', frame);
+    this.#options.transport.send(stream.slot.node, 'bulk', frame);
   }
 
   #end(stream: Stream, end: SnapshotEnd, message: string): void {
@@ -205,7 +205,7 @@ export class SnapshotSender {
     const ok = end === 'arrived';
     stream.group.snapshotSent(stream.to, ok, end === 'refused');
     const { groupId } = stream.group;
-    const to = stream.place.node;
+    const to = stream.slot.node;
     if (ok) this.#options.onEvent({ type: 'raft.snapshot_sent', groupId, to, bytes: stream.sent });
     else this.#options.onEvent({ type: 'raft.snapshot_failed', groupId, to, message });
   }
@@ -216,6 +216,6 @@ export class SnapshotSender {
     this.#streams.delete(stream.id);
     stream.wake?.();
     stream.source.release();
-    stream.place.release(end);
+    stream.slot.release(end);
   }
 }

@@ -20,35 +20,35 @@ const LARGE_BYTES = 64 * 1024 * 1024;
 export type SnapshotEnd = 'arrived' | 'refused' | 'failed' | 'given-up';
 
 /** Who is called when there is room. */
-export interface WaitsForRoom {
+export interface SlotWaiter {
   retrySnapshots(): void;
 }
 
 /** Room for one snapshot. */
-export interface SnapshotPlace {
+export interface SnapshotSlot {
   readonly node: NodeId;
   /** Gives it back, once. */
   release(end: SnapshotEnd): void;
 }
 
 interface Receiver {
-  underWay: number;
+  inflight: number;
   /** How many may be under way. */
   max: number;
   /** Refusals and failures after which it is not asked yet. */
   pauses: number;
   /** Failures since a snapshot arrived. */
   failures: number;
-  readonly waiting: Set<WaitsForRoom>;
+  readonly waiting: Set<SlotWaiter>;
 }
 
-export class SnapshotRoom {
+export class SnapshotSlots {
   readonly #clock: DriverClock;
   readonly #max: number;
   readonly #receivers = new Map<NodeId, Receiver>();
-  #underWay = 0;
+  #inflight = 0;
   #hasLarge = false;
-  #isCalling = false;
+  #isNotifying = false;
 
   constructor({ clock, snapshotsMax }: { readonly clock: DriverClock; readonly snapshotsMax: number }) {
     this.#clock = clock;
@@ -56,10 +56,10 @@ export class SnapshotRoom {
   }
 
   /** Takes room for a snapshot of about `bytes` to `node`; without room `group` is called later. */
-  take(node: NodeId, group: WaitsForRoom, bytes = 0): SnapshotPlace | undefined {
+  take(node: NodeId, group: SlotWaiter, bytes = 0): SnapshotSlot | undefined {
     let receiver = this.#receivers.get(node);
     if (receiver === undefined) {
-      receiver = { underWay: 0, max: this.#max, pauses: 0, failures: 0, waiting: new Set() };
+      receiver = { inflight: 0, max: this.#max, pauses: 0, failures: 0, waiting: new Set() };
       this.#receivers.set(node, receiver);
     }
     const isLarge = bytes >= LARGE_BYTES;
@@ -67,49 +67,49 @@ export class SnapshotRoom {
       receiver.waiting.add(group);
       return undefined;
     }
-    receiver.underWay++;
-    this.#underWay++;
+    receiver.inflight++;
+    this.#inflight++;
     if (isLarge) this.#hasLarge = true;
     return { node, release: (end) => this.#release(receiver, isLarge, end) };
   }
 
-  #hasRoom({ underWay, max, pauses }: Receiver): boolean {
-    return this.#underWay < this.#max && underWay < max && pauses === 0;
+  #hasRoom({ inflight, max, pauses }: Receiver): boolean {
+    return this.#inflight < this.#max && inflight < max && pauses === 0;
   }
 
   #release(receiver: Receiver, isLarge: boolean, end: SnapshotEnd): void {
-    receiver.underWay--;
-    this.#underWay--;
+    receiver.inflight--;
+    this.#inflight--;
     if (isLarge) this.#hasLarge = false;
-    globalThis.NORI_CHECKS && mustAscend('0 <= snapshots under way', 0, this.#underWay);
+    globalThis.NORI_CHECKS && mustAscend('0 <= snapshots under way', 0, this.#inflight);
     if (end === 'arrived') {
       receiver.max = Math.min(this.#max, receiver.max + 1);
       receiver.failures = 0;
     } else if (end === 'refused') {
-      receiver.max = Math.max(1, receiver.underWay);
+      receiver.max = Math.max(1, receiver.inflight);
       this.#pause(receiver, RETRY_MS);
     } else if (end === 'failed') {
       this.#pause(receiver, Math.min(RETRY_FAILED_MS * 2 ** receiver.failures++, RETRY_FAILED_MAX_MS));
     }
-    if (this.#isCalling) return;
-    this.#isCalling = true;
+    if (this.#isNotifying) return;
+    this.#isNotifying = true;
     this.#clock.nextTurn(() => {
-      this.#isCalling = false;
-      this.#call();
+      this.#isNotifying = false;
+      this.#notifyWaiters();
     });
   }
 
   #pause(receiver: Receiver, forMs: number): void {
     receiver.pauses++;
-    const goOn = () => {
+    const resume = () => {
       receiver.pauses--;
-      this.#call();
+      this.#notifyWaiters();
     };
-    this.#clock.setTimer(forMs, goOn, { unref: true });
+    this.#clock.setTimer(forMs, resume, { unref: true });
   }
 
   /** Calls as many as there is room for. */
-  #call(): void {
+  #notifyWaiters(): void {
     for (const receiver of this.#receivers.values()) {
       // Who is called and gets no room waits again, behind the others.
       for (let left = receiver.waiting.size; left > 0 && this.#hasRoom(receiver); left--) {

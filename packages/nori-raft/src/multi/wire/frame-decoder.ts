@@ -20,7 +20,7 @@ import {
   MESSAGE_FLAG,
 } from './frame-format.js';
 import { readSnapshotHead } from './snapshot-head-codec.js';
-import { ByteReader, badFrame, checkCount } from './wire-reader.js';
+import { badFrame, checkCount, WireReader } from './wire-reader.js';
 
 const EMPTY = new Uint8Array(0);
 
@@ -33,7 +33,7 @@ export function decodeFrame(frame: Uint8Array, visitor: FrameVisitor, limits: Pa
   const max: FrameLimits = { ...DEFAULT_FRAME_LIMITS, ...limits };
   if (frame.length > max.frameBytesMax)
     throw badFrame(0, `${frame.length} bytes are over the limit of ${max.frameBytesMax}`);
-  const reader = new ByteReader(frame);
+  const reader = new WireReader(frame);
   const version = reader.u8();
   if (version !== FRAME_VERSION) throw badFrame(0, `version ${version} is unknown`);
   const kind = reader.u8();
@@ -43,23 +43,23 @@ export function decodeFrame(frame: Uint8Array, visitor: FrameVisitor, limits: Pa
   else throw badFrame(1, `kind ${kind} is unknown`);
 }
 
-function readMessages(reader: ByteReader, visitor: FrameVisitor, max: FrameLimits): void {
+function readMessages(reader: WireReader, visitor: FrameVisitor, max: FrameLimits): void {
   const current = reader.u32();
   const heartbeats = reader.u32();
-  const answers = reader.u32();
+  const responses = reader.u32();
   const others = reader.u32();
   const dataBytes = reader.u32();
-  checkCount(current + heartbeats + answers + others, max.messagesMax, Infinity, 2);
+  checkCount(current + heartbeats + responses + others, max.messagesMax, Infinity, 2);
   checkCount(dataBytes, Infinity, reader.left, 18);
   reader.end -= dataBytes;
   const clock = reader.varint();
   const echo = reader.varint();
-  const bytes = (current + heartbeats + answers) * COLUMNS + others * MESSAGE_BYTES_MIN;
+  const bytes = (current + heartbeats + responses) * COLUMNS + others * MESSAGE_BYTES_MIN;
   if (bytes > reader.left) throw badFrame(2, 'the messages do not fit in what follows');
   visitor.times?.(clock, echo);
   readColumns(reader, 'heartbeat', true, current, visitor);
   readColumns(reader, 'heartbeat', false, heartbeats, visitor);
-  readColumns(reader, 'heartbeat-response', false, answers, visitor);
+  readColumns(reader, 'heartbeat-response', false, responses, visitor);
   const data: DataCursor = { bytes: reader.bytes, at: reader.end, entriesLeft: max.entriesMax };
   for (let i = 0; i < others; i++) readMessage(reader, data, visitor);
   if (reader.left > 0) throw badFrame(reader.at, 'bytes are left over');
@@ -75,10 +75,10 @@ interface DataCursor {
 
 /** Numbers of the columns that are being read; used again and again, as is what visitors are shown. */
 let scratch: number[] = [];
-const shown = emptyHeartbeat();
+const reusedHeartbeat = emptyHeartbeat();
 
 function readColumns(
-  reader: ByteReader,
+  reader: WireReader,
   type: MessageType,
   isCurrent: boolean,
   count: number,
@@ -107,16 +107,16 @@ function readColumns(
     const context = columns[(at += count)]!;
     const transfer = columns[at + count]!;
     if (visitor.heartbeat !== undefined) {
-      shown.isAnswer = type !== 'heartbeat';
-      shown.isCurrent = isCurrent;
-      shown.groupId = id;
-      shown.from = from;
-      shown.to = to;
-      shown.term = term;
-      shown.commit = commit;
-      shown.context = context;
-      shown.transfer = transfer;
-      if (visitor.heartbeat(shown)) continue;
+      reusedHeartbeat.isResponse = type !== 'heartbeat';
+      reusedHeartbeat.isCurrent = isCurrent;
+      reusedHeartbeat.groupId = id;
+      reusedHeartbeat.from = from;
+      reusedHeartbeat.to = to;
+      reusedHeartbeat.term = term;
+      reusedHeartbeat.commit = commit;
+      reusedHeartbeat.context = context;
+      reusedHeartbeat.transfer = transfer;
+      if (visitor.heartbeat(reusedHeartbeat)) continue;
     }
     visitor.message(
       id,
@@ -127,7 +127,7 @@ function readColumns(
   scratch = columns;
 }
 
-function readMessage(reader: ByteReader, data: DataCursor, visitor: FrameVisitor): void {
+function readMessage(reader: WireReader, data: DataCursor, visitor: FrameVisitor): void {
   const start = reader.at;
   const type = FRAME_TYPES[reader.u8()];
   if (type === undefined) throw badFrame(start, 'the type of a message is unknown');
@@ -168,7 +168,7 @@ function readMessage(reader: ByteReader, data: DataCursor, visitor: FrameVisitor
 }
 
 function readEntries(
-  reader: ByteReader,
+  reader: WireReader,
   data: DataCursor,
   count: number,
   before: number,
@@ -199,7 +199,7 @@ function readEntries(
   return entries;
 }
 
-function readSnapshotChunk(reader: ByteReader, visitor: FrameVisitor): void {
+function readSnapshotChunk(reader: WireReader, visitor: FrameVisitor): void {
   const last = reader.flags(1) !== 0;
   const groupId = readGroupId(reader);
   const from = reader.varint();
@@ -212,7 +212,7 @@ function readSnapshotChunk(reader: ByteReader, visitor: FrameVisitor): void {
   visitor.snapshotChunk({ groupId, from, to, term, snapshot, streamId, offset, last, bytes });
 }
 
-function readSnapshotAck(reader: ByteReader, visitor: FrameVisitor): void {
+function readSnapshotAck(reader: WireReader, visitor: FrameVisitor): void {
   const status = ACK_STATUSES[reader.u8()];
   if (status === undefined) throw badFrame(2, 'the status is unknown');
   const groupId = readGroupId(reader);
@@ -224,7 +224,7 @@ function readSnapshotAck(reader: ByteReader, visitor: FrameVisitor): void {
   visitor.snapshotAck({ groupId, from, to, streamId, status, offset });
 }
 
-function readGroupId(reader: ByteReader): number {
+function readGroupId(reader: WireReader): number {
   const { at } = reader;
   const groupId = reader.varint();
   if (groupId >= GROUP_ID_END) throw badFrame(at, 'a group id is out of range');

@@ -20,7 +20,7 @@ import {
   type SnapshotChunk,
 } from './frame-format.js';
 import { snapshotHeadSize, writeSnapshotHead } from './snapshot-head-codec.js';
-import { ByteWriter, varintSize, zigzag } from './wire-writer.js';
+import { varintSize, WireWriter, zigzag } from './wire-writer.js';
 
 const TYPE_CODES = new Map(FRAME_TYPES.map((type, code) => [type, code]));
 
@@ -92,7 +92,7 @@ export class FrameEncoder {
   readonly #limits: FrameLimits;
   readonly #current = new ColumnSection();
   readonly #heartbeats = new ColumnSection();
-  readonly #answers = new ColumnSection();
+  readonly #responses = new ColumnSection();
   readonly #others = new Section();
   #bytes = MESSAGES_HEADER_BYTES;
   #dataBytes = 0;
@@ -111,7 +111,7 @@ export class FrameEncoder {
 
   /** Messages added since the last frame. */
   get messageCount(): number {
-    return this.#current.count + this.#heartbeats.count + this.#answers.count + this.#others.messages.length;
+    return this.#current.count + this.#heartbeats.count + this.#responses.count + this.#others.messages.length;
   }
 
   /** What the frame says of times: those of before its first message. See `FrameVisitor.times`. */
@@ -169,29 +169,29 @@ export class FrameEncoder {
 
   /** As {@link FrameEncoder.add}, for a heartbeat or an answer to one; see {@link FrameEncoder.fitsHeartbeat}. */
   addHeartbeat(heartbeat: Readonly<HeartbeatNumbers>): void {
-    this.#bytes += this.#columns(heartbeat.isAnswer, heartbeat.isCurrent).add(heartbeat.groupId, heartbeat);
+    this.#bytes += this.#columns(heartbeat.isResponse, heartbeat.isCurrent).add(heartbeat.groupId, heartbeat);
   }
 
-  #columns(isAnswer: boolean, isCurrent: boolean): ColumnSection {
-    if (isAnswer) return this.#answers;
+  #columns(isResponse: boolean, isCurrent: boolean): ColumnSection {
+    if (isResponse) return this.#responses;
     return isCurrent ? this.#current : this.#heartbeats;
   }
 
   /** The frame, in a buffer of its own. The encoder is empty afterwards. */
   finish(): Uint8Array {
-    const out = new ByteWriter(this.#bytes);
+    const out = new WireWriter(this.#bytes);
     out.u8(FRAME_VERSION);
     out.u8(FRAME_KIND.messages);
     out.u32(this.#current.count);
     out.u32(this.#heartbeats.count);
-    out.u32(this.#answers.count);
+    out.u32(this.#responses.count);
     out.u32(this.#others.messages.length);
     out.u32(this.#dataBytes);
     out.varint(this.#clock);
     out.varint(this.#echo);
     writeColumns(out, this.#current);
     writeColumns(out, this.#heartbeats);
-    writeColumns(out, this.#answers);
+    writeColumns(out, this.#responses);
     const { groupIds, messages } = this.#others;
     for (let i = 0; i < messages.length; i++) writeMessage(out, groupIds[i]!, messages[i]!);
     for (let i = 0; i < messages.length; i++) {
@@ -208,7 +208,7 @@ export class FrameEncoder {
   clear(): void {
     this.#current.clear();
     this.#heartbeats.clear();
-    this.#answers.clear();
+    this.#responses.clear();
     this.#others.clear();
     this.#clock = 0;
     this.#echo = 0;
@@ -224,7 +224,7 @@ export function encodeSnapshotChunk(chunk: SnapshotChunk): Uint8Array {
   checkGroupId(groupId);
   let size = 3 + varintSize(groupId) + varintSize(from) + varintSize(to) + varintSize(term);
   size += snapshotHeadSize(snapshot) + varintSize(streamId) + varintSize(offset) + bytes.length;
-  const out = new ByteWriter(size);
+  const out = new WireWriter(size);
   out.u8(FRAME_VERSION);
   out.u8(FRAME_KIND.snapshotChunk);
   out.u8(last ? 1 : 0);
@@ -245,7 +245,7 @@ export function encodeSnapshotAck(ack: SnapshotAck): Uint8Array {
   if (status < 1) throw new RaftError('RAFT_MISUSE', `"${String(ack.status)}" is no status.`);
   checkGroupId(ack.groupId);
   const numbers = [ack.groupId, ack.from, ack.to, ack.streamId, ack.offset];
-  const out = new ByteWriter(numbers.reduce((size, number) => size + varintSize(number), 3));
+  const out = new WireWriter(numbers.reduce((size, number) => size + varintSize(number), 3));
   out.u8(FRAME_VERSION);
   out.u8(FRAME_KIND.snapshotAck);
   out.u8(status);
@@ -284,7 +284,7 @@ function columnsSize(difference: number, m: HeartbeatColumns): number {
   );
 }
 
-function writeColumns(out: ByteWriter, { numbers, length }: ColumnSection): void {
+function writeColumns(out: WireWriter, { numbers, length }: ColumnSection): void {
   let before = 0;
   for (let i = 0; i < length; i += COLUMNS) {
     const groupId = numbers[i]!;
@@ -323,7 +323,7 @@ function messageSize(groupId: number, m: Message): number {
   return size;
 }
 
-function writeMessage(out: ByteWriter, groupId: number, m: Message): void {
+function writeMessage(out: WireWriter, groupId: number, m: Message): void {
   out.u8(typeCode(m.type));
   out.u8((m.reject ? MESSAGE_FLAG.reject : 0) | (m.snapshot === undefined ? 0 : MESSAGE_FLAG.snapshot));
   out.varint(groupId);

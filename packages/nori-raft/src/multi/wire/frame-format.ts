@@ -92,7 +92,7 @@ export interface SnapshotAck {
 
 /** A heartbeat, or an answer to one, as it stands in the columns. Objects of this kind are filled again and again: nobody may keep one. */
 export interface HeartbeatNumbers {
-  isAnswer: boolean;
+  isResponse: boolean;
   /** Its sender held a lease, and had nothing committed beyond `commit`. */
   isCurrent: boolean;
   groupId: number;
@@ -106,7 +106,7 @@ export interface HeartbeatNumbers {
 
 /** One that is yet to be filled. */
 export const emptyHeartbeat = (): HeartbeatNumbers => ({
-  isAnswer: false,
+  isResponse: false,
   isCurrent: false,
   groupId: 0,
   from: 0,

@@ -35,7 +35,7 @@ export interface Receivers {
   readonly receiver: SnapshotReceiver;
 }
 
-export class Incoming {
+export class Inbox {
   readonly #host: GroupHost<GroupDriver>;
   readonly #to: Receivers;
   /** For groups that are being created. */
@@ -50,12 +50,12 @@ export class Incoming {
   }
 
   receive(from: NodeId, lane: Lane, frame: Uint8Array): void {
-    const { clock, disk, options, outbox, rests, tick, turns } = this.#host;
+    const { clock, disk, options, outbox, quiescenceTable, tick, scheduler } = this.#host;
     const { echoClock, receiver, sender } = this.#to;
     // Once a frame: all of it was sent before now.
     const nowMs = clock.nowMs();
     const leaseNowMs = clock.leaseNowMs();
-    const isHeard = disk.isAlive;
+    const canSend = disk.isAlive;
     let sentAfterMs: number | undefined;
     const messages: Received[] = [];
     const groups: GroupDriver[] = [];
@@ -65,7 +65,7 @@ export class Incoming {
           outbox.heard(from, sentMs);
           sentAfterMs = echoClock.timeOf(echo);
         },
-        heartbeat: (heartbeat) => rests.take(from, heartbeat, tick, nowMs, isHeard, sentAfterMs),
+        heartbeat: (heartbeat) => quiescenceTable.take(from, heartbeat, tick, nowMs, canSend, sentAfterMs),
         message: (groupId, message, isCurrent) => {
           const group = this.#to.groups.get(groupId);
           if (group !== undefined) groups.push(group);
@@ -87,9 +87,9 @@ export class Incoming {
     // Acknowledgements may have made room.
     this.#host.windows.serve();
     // Somebody waits for what acknowledgements commit, while entries are better written together with those of the next frames.
-    if (lane === 'control') turns.now();
+    if (lane === 'control') scheduler.runNow();
     // Answers to heartbeats, of groups that need no turn.
-    if (!outbox.isEmpty) turns.schedule();
+    if (!outbox.isEmpty) scheduler.schedule();
   }
 
   /** The group is being created: what comes for it is kept. */

@@ -2,8 +2,8 @@
 import { RaftError } from '../../errors.js';
 import type { ConfState } from '../../types.js';
 import type { SnapshotHead } from './frame-format.js';
-import { type ByteReader, badFrame } from './wire-reader.js';
-import { type ByteWriter, varintSize } from './wire-writer.js';
+import { badFrame, type WireReader } from './wire-reader.js';
+import { varintSize, type WireWriter } from './wire-writer.js';
 
 const AUTO_LEAVE = 1;
 
@@ -14,7 +14,7 @@ export function snapshotHeadSize({ index, term, config }: SnapshotHead): number 
   return size;
 }
 
-export function writeSnapshotHead(out: ByteWriter, { index, term, config }: SnapshotHead): void {
+export function writeSnapshotHead(out: WireWriter, { index, term, config }: SnapshotHead): void {
   out.varint(index);
   out.varint(term);
   out.u8(config.autoLeave ? AUTO_LEAVE : 0);
@@ -28,7 +28,7 @@ export function writeSnapshotHead(out: ByteWriter, { index, term, config }: Snap
   }
 }
 
-export function readSnapshotHead(reader: ByteReader): SnapshotHead {
+export function readSnapshotHead(reader: WireReader): SnapshotHead {
   const index = reader.varint();
   const term = reader.varint();
   const autoLeave = reader.flags(AUTO_LEAVE) !== 0;
@@ -54,7 +54,7 @@ function idsSize(ids: readonly number[]): number {
   return size;
 }
 
-function readIds(reader: ByteReader): number[] {
+function readIds(reader: WireReader): number[] {
   const count = reader.count(Infinity, 1);
   const ids: number[] = [];
   let id = 0;

@@ -2,7 +2,7 @@
 import { RaftError } from '../../errors.js';
 
 /** Reads a frame, or a part of it. All methods throw RaftError RAFT_BAD_FRAME naming the offset. */
-export class ByteReader {
+export class WireReader {
   readonly bytes: Uint8Array;
   at = 0;
   /** Nothing is read from here on. */

@@ -2,7 +2,7 @@
 import { RaftError } from '../../errors.js';
 
 /** LEB128 without BigInt, below 2^53: two ways, as shifts work on 32 bits only. */
-export class ByteWriter {
+export class WireWriter {
   readonly bytes: Uint8Array;
   at = 0;
 

@@ -18,10 +18,10 @@ import {
 } from './outcome-history.js';
 
 const seed = seedFromEnv();
-const LIMITS = { clientsMax: 4, outcomesMax: 12, outcomesPerClientMax: 5, forgottenMax: 100, resultBytesMax: 60 };
+const LIMITS = { clientsMax: 4, outcomesMax: 12, outcomesPerClientMax: 5, evictedMax: 100, resultBytesMax: 60 };
 const utf8 = new TextEncoder();
 
-class Replica {
+class DedupReplica {
   tally: Tally;
   machine: ExactlyOnceMachine<string>;
 
@@ -60,9 +60,12 @@ async function bytesOf(source: SnapshotSource, offset: number): Promise<Uint8Arr
 }
 
 /** Has the history applied by a replica that is restarted, and replaced by way of snapshots, now and then. */
-async function applyRestlessly({ entries }: History, rng: Rng): Promise<{ replica: Replica; outcomes: unknown[] }> {
+async function applyRestlessly(
+  { entries }: History,
+  rng: Rng,
+): Promise<{ replica: DedupReplica; outcomes: unknown[] }> {
   const isLate = () => rng.chance(0.5);
-  let replica = new Replica(FRESH, isLate);
+  let replica = new DedupReplica(FRESH, isLate);
   const outcomes: unknown[] = [];
   let at = 0;
   while (at < entries.length) {
@@ -71,7 +74,7 @@ async function applyRestlessly({ entries }: History, rng: Rng): Promise<{ replic
     at += batch.length;
     if (rng.chance(0.1)) replica.tally.store();
     if (rng.chance(0.05)) {
-      replica = new Replica(replica.tally.stored, isLate);
+      replica = new DedupReplica(replica.tally.stored, isLate);
       const { index } = replica.machine.mark;
       // The log is applied again from the durable mark on, and gives the same outcomes again.
       while (at > 0 && entries[at - 1]!.index > index) at--;
@@ -79,7 +82,7 @@ async function applyRestlessly({ entries }: History, rng: Rng): Promise<{ replic
     if (rng.chance(0.05)) {
       const source = replica.machine.snapshot();
       const { term, index, config } = source;
-      const other = new Replica(FRESH, isLate);
+      const other = new DedupReplica(FRESH, isLate);
       const staged = await other.machine.stage({ term, index, config }, recut(source, rng));
       if (rng.chance(0.5)) await other.apply(entries.slice(0, rng.range(1, 10)));
       await staged.install();
@@ -99,7 +102,7 @@ describe('exactlyOnce', () => {
       const expected = history.requests.map((request, i) =>
         model.decide(request, request?.payload ?? decode(history.entries[i]!.data)),
       );
-      const calm = new Replica();
+      const calm = new DedupReplica();
       const outcomes: unknown[] = [];
       for (const entry of history.entries) outcomes.push(...(await calm.apply([entry])));
       expect(outcomes, `NORI_SEED=${seed + run}`).toEqual(expected);
@@ -129,7 +132,7 @@ describe('exactlyOnce', () => {
 
   test('a request that is in one batch twice is applied once, and both are answered', async () => {
     for (const isLate of [true, false]) {
-      const replica = new Replica(FRESH, () => isLate);
+      const replica = new DedupReplica(FRESH, () => isLate);
       const session = new OutcomeSession(new Uint8Array(16));
       const request = session.request(utf8.encode('x'));
       const entries = [2, 3].map((index) => entry(index, request.attempt(START_MS + index)));
@@ -140,7 +143,7 @@ describe('exactlyOnce', () => {
   });
 
   test('requests without identity are applied each time', async () => {
-    const replica = new Replica();
+    const replica = new DedupReplica();
     const data = encodeRequest(undefined, utf8.encode('y'));
     expect(await replica.apply([entry(2, data), entry(3, data)])).toEqual([
       { status: 'applied', result: '1 y' },
@@ -149,7 +152,7 @@ describe('exactlyOnce', () => {
   });
 
   test('an entry that is no request is answered so, and one of a later version stops the replica', async () => {
-    const replica = new Replica();
+    const replica = new DedupReplica();
     const garbage = [Uint8Array.of(7), Uint8Array.of(0xe1), Uint8Array.of(0xe1, 1, 2, 3), Uint8Array.of(0xe2, 0)];
     expect(await replica.apply(garbage.map((data, i) => entry(i + 2, data)))).toEqual(
       garbage.map(() => ({ status: 'malformed' })),
@@ -160,7 +163,7 @@ describe('exactlyOnce', () => {
   });
 
   test('a leader does not propose a first attempt of version 1 that comes after its own retry, when the client is forgotten', async () => {
-    const replica = new Replica();
+    const replica = new DedupReplica();
     const clients = Array.from(
       { length: LIMITS.clientsMax + 1 },
       (_, i) => new OutcomeSession(new Uint8Array(16).fill(i)),
@@ -176,7 +179,7 @@ describe('exactlyOnce', () => {
   });
 
   test('what is asked for while entries are being applied is of the mark before', async () => {
-    const replica = new Replica(FRESH, () => true);
+    const replica = new DedupReplica(FRESH, () => true);
     const session = new OutcomeSession(new Uint8Array(16).fill(3));
     const attempt = (index: number) => entry(index, session.request(utf8.encode(`${index}`)).attempt(START_MS));
     for (let index = 2; index < 9; index++) await replica.apply([attempt(index)]);
@@ -194,7 +197,7 @@ describe('exactlyOnce', () => {
   });
 
   test('a snapshot can be read from any offset on', async () => {
-    const replica = new Replica();
+    const replica = new DedupReplica();
     const session = new OutcomeSession(new Uint8Array(16).fill(9));
     await replica.apply([entry(2, session.request(utf8.encode('abc')).attempt(START_MS))]);
     const source = replica.machine.snapshot();
@@ -206,9 +209,9 @@ describe('exactlyOnce', () => {
 
   test('a machine that did not keep the outcomes with its mark is refused', () => {
     const mark = { term: 1, index: 5, config: CONFIG };
-    const open = (attachment: Uint8Array | undefined) => () => new Replica({ mark, attachment, applied: [] });
+    const open = (attachment: Uint8Array | undefined) => () => new DedupReplica({ mark, attachment, applied: [] });
     expect(open(undefined)).toThrow(expect.objectContaining({ code: 'RAFT_CORRUPT_STATE' }));
-    const other = new Replica();
+    const other = new DedupReplica();
     other.machine.applied({ ...mark, index: 4 });
     expect(open(other.tally.mark.attachment!())).toThrow(/of index 4/);
     other.machine.applied(mark);
@@ -218,7 +221,7 @@ describe('exactlyOnce', () => {
   test('snapshots that are cut off, changed or not ours are refused with a typed error, and change nothing', async () => {
     const rng = new Rng(seed);
     const { entries } = randomHistory(rng, 200);
-    const sender = new Replica();
+    const sender = new DedupReplica();
     await sender.apply(entries);
     const source = sender.machine.snapshot();
     const whole = await bytesOf(source, 0);
@@ -230,7 +233,7 @@ describe('exactlyOnce', () => {
       const cut = rng.chance(0.3);
       if (cut) bytes = bytes.subarray(0, rng.int(prefixBytes));
       else for (let k = rng.range(1, 3); k > 0; k--) bytes[rng.int(prefixBytes)] = rng.int(256);
-      const receiver = new Replica();
+      const receiver = new DedupReplica();
       let failure: unknown;
       try {
         await receiver.machine.stage(
@@ -249,7 +252,7 @@ describe('exactlyOnce', () => {
       expect(receiver.machine.table.clientCount).toBe(0);
     }
     await expect(
-      new Replica().machine.stage(
+      new DedupReplica().machine.stage(
         mark,
         (async function* () {
           yield utf8.encode('["of another machine"]');
@@ -259,8 +262,8 @@ describe('exactlyOnce', () => {
   });
 
   test('a transfer that is given up stages nothing, and its error comes through', async () => {
-    const receiver = new Replica();
-    const sender = new Replica();
+    const receiver = new DedupReplica();
+    const sender = new DedupReplica();
     await sender.apply(randomHistory(new Rng(1), 20).entries);
     const whole = await bytesOf(sender.machine.snapshot(), 0);
     for (const after of [3, whole.length - 10]) {

@@ -230,7 +230,7 @@ export class NaiveOutcomes {
   #timeMs = 0;
   #watermarkMs = 0;
   /** Those that were forgotten last come first. */
-  #forgotten: { readonly client: string; readonly greatest: number; readonly generation: number }[] = [];
+  #evicted: { readonly client: string; readonly greatest: number; readonly generation: number }[] = [];
   /** When each generation began; empty: no request had version 2. */
   readonly #generations: number[] = [];
   /** All that was ever applied, by client and sequence: nothing twice. */
@@ -261,7 +261,7 @@ export class NaiveOutcomes {
     const watermarkMs = known?.watermarkMs ?? this.#watermarkMs;
     if (ageMs > 0 && this.#timeMs - ageMs <= watermarkMs) return { status: 'unknown' };
     if (known?.evicted.some((each) => sequence <= each)) return { status: 'unknown' };
-    const greatest = this.#forgotten.find((each) => each.client === client)?.greatest ?? 0;
+    const greatest = this.#evicted.find((each) => each.client === client)?.greatest ?? 0;
     if (known === undefined && sequence <= greatest) return { status: 'unknown' };
     const key = `${client} ${sequence}`;
     if (this.everApplied.has(key)) throw new Error(`Sequence ${sequence} would be applied twice.`);
@@ -282,7 +282,7 @@ export class NaiveOutcomes {
       this.#outcomes = this.#outcomes.filter((each) => each.client !== idle.client);
       if (this.#generations.length > 0) {
         const all = Math.max(idle.floor - 1, ...idle.evicted, ...sequences);
-        this.#forgotten.unshift({ client: idle.client, greatest: all, generation: this.#generations.length });
+        this.#evicted.unshift({ client: idle.client, greatest: all, generation: this.#generations.length });
       } else {
         this.#watermarkMs = Math.max(this.#watermarkMs, Math.min(this.#timeMs, idle.lastTimeMs + 600_000) + 60_000);
       }
@@ -297,10 +297,10 @@ export class NaiveOutcomes {
     if (length === 0 || this.#timeMs < this.#generations.at(-1)! + GENERATION_MS) return;
     this.#generations.push(this.#timeMs);
     const isOld = ({ generation }: { readonly generation: number }) => generation <= length - 2;
-    if (this.#forgotten.some(isOld)) {
+    if (this.#evicted.some(isOld)) {
       this.#watermarkMs = Math.max(this.#watermarkMs, this.#generations[length - 2]! + 60_000);
     }
-    this.#forgotten = this.#forgotten.filter((each) => !isOld(each));
+    this.#evicted = this.#evicted.filter((each) => !isOld(each));
   }
 
   #apply(payload: string): string {

@@ -1,17 +1,17 @@
 import { expect, test } from 'vitest';
-import { OldEntries } from '../../../src/multi/flow-control/catch-up-limiter.js';
+import { CatchUpLimiter } from '../../../src/multi/flow-control/catch-up-limiter.js';
 
 const MIB = 1024 * 1024;
 
 /** Reads a mebibyte whenever it may, and says how many it got. */
-const readAll = (old: OldEntries, nowMs: number): number => {
+const readAll = (old: CatchUpLimiter, nowMs: number): number => {
   let count = 0;
   for (; old.mayRead(nowMs); count++) old.read(MIB);
   return count;
 };
 
 test('what replicas lack is read a little at a time, and fast on the whole', () => {
-  const old = new OldEntries();
+  const old = new CatchUpLimiter();
   expect(readAll(old, 1_000)).toBe(2);
   expect(readAll(old, 1_000)).toBe(0);
   let count = 0;

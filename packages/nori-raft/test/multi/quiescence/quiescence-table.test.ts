@@ -1,6 +1,6 @@
 // Since when a leader at rest is known to have led: by the rounds that a majority has answered.
 import { expect, test } from 'vitest';
-import { RestTable } from '../../../src/multi/quiescence/quiescence-table.js';
+import { QuiescenceTable } from '../../../src/multi/quiescence/quiescence-table.js';
 import type { HeartbeatNumbers } from '../../../src/multi/wire/frame-format.js';
 import type { Outbox } from '../../../src/multi/wire/outbox.js';
 import type { FollowerRest } from '../../../src/types.js';
@@ -14,7 +14,7 @@ const LEASE_MS = 900;
 /** A leader (replica 1) at rest since round 10, with four that follow, some without a vote; `answer` lets one of them answer a round. */
 function resting(voters: readonly number[] = [1, 2, 3, 4, 5]) {
   const outbox = { addHeartbeat: () => {} } as unknown as Outbox;
-  const table = new RestTable(outbox, 3, 20);
+  const table = new QuiescenceTable(outbox, 3, 20);
   const slot = table.add(GROUP, 1);
   const followers = [2, 3, 4, 5].map((id) => ({
     id,
@@ -23,13 +23,13 @@ function resting(voters: readonly number[] = [1, 2, 3, 4, 5]) {
     wasActive: false,
     votes: voters.includes(id),
   }));
-  table.restLeader(slot, 10, { term: 3, commit: 9, transfer: 0 }, followers, {
+  table.quiesceLeader(slot, 10, { term: 3, commit: 9, transfer: 0 }, followers, {
     leaseExpiresAtMs: 1,
     leaseMs: LEASE_MS,
   });
   const answer = (from: number, context: number) => {
     const m = {
-      isAnswer: true,
+      isResponse: true,
       isCurrent: false,
       groupId: GROUP,
       from,
@@ -97,14 +97,14 @@ const idsOf = (followers: readonly FollowerRest[], which: 'recentActive' | 'wasA
 
 test('what is being sent stays as it is when the transport answers at once', () => {
   const told: [string, HeartbeatNumbers][] = [];
-  let table: RestTable;
+  let table: QuiescenceTable;
   // As the real one does when a frame is full: it sends, which may bring a heartbeat, before it takes the numbers.
   const addHeartbeat = (to: string, heartbeat: HeartbeatNumbers) => {
-    if (!heartbeat.isAnswer) table.take('n9', { ...heard, context: heartbeat.to }, 3, 0, true, undefined);
+    if (!heartbeat.isResponse) table.take('n9', { ...heard, context: heartbeat.to }, 3, 0, true, undefined);
     told.push([to, { ...heartbeat }]);
   };
   const heard = {
-    isAnswer: false,
+    isResponse: false,
     isCurrent: false,
     groupId: 8,
     from: 9,
@@ -114,13 +114,13 @@ test('what is being sent stays as it is when the transport answers at once', () 
     context: 0,
     transfer: 0,
   };
-  table = new RestTable({ addHeartbeat } as unknown as Outbox, 3, 20);
+  table = new QuiescenceTable({ addHeartbeat } as unknown as Outbox, 3, 20);
   const followers = [2, 3].map((id) => ({ id, node: `n${id}`, recentActive: false, wasActive: false, votes: true }));
-  table.restLeader(table.add(GROUP, 1), 10, { term: 3, commit: 9, transfer: 0 }, followers, NO_LEASE);
-  table.restFollower(table.add(8, 1), 9, 'n9', { term: 5, commit: 4, transfer: 0 }, 0);
+  table.quiesceLeader(table.add(GROUP, 1), 10, { term: 3, commit: 9, transfer: 0 }, followers, NO_LEASE);
+  table.quiesceFollower(table.add(8, 1), 9, 'n9', { term: 5, commit: 4, transfer: 0 }, 0);
   table.tick(3, 1000, true);
   const beat = {
-    isAnswer: false,
+    isResponse: false,
     isCurrent: false,
     groupId: GROUP,
     from: 1,
@@ -129,7 +129,7 @@ test('what is being sent stays as it is when the transport answers at once', () 
     context: 11,
     transfer: 0,
   };
-  const answer = { isAnswer: true, isCurrent: false, groupId: 8, from: 1, to: 9, term: 5, commit: 0, transfer: 0 };
+  const answer = { isResponse: true, isCurrent: false, groupId: 8, from: 1, to: 9, term: 5, commit: 0, transfer: 0 };
   expect(told).toEqual([
     ['n9', { ...answer, context: 2 }],
     ['n2', { ...beat, to: 2 }],
@@ -142,10 +142,10 @@ test('a heartbeat at rest is current while the lease holds, and then both sides 
   const { table, slot, answer } = resting();
   const sent: boolean[] = [];
   const outbox = { addHeartbeat: (_to: string, { isCurrent }: HeartbeatNumbers) => sent.push(isCurrent) };
-  const other = new RestTable(outbox as unknown as Outbox, 3, 20);
+  const other = new QuiescenceTable(outbox as unknown as Outbox, 3, 20);
   const followers = [{ id: 2, node: 'n2', recentActive: true, wasActive: true, votes: true }];
   const leader = other.add(GROUP, 1);
-  other.restLeader(leader, 10, { term: 3, commit: 9, transfer: 0 }, followers, {
+  other.quiesceLeader(leader, 10, { term: 3, commit: 9, transfer: 0 }, followers, {
     leaseExpiresAtMs: 1100,
     leaseMs: 900,
   });
@@ -154,8 +154,8 @@ test('a heartbeat at rest is current while the lease holds, and then both sides 
   expect(sent).toEqual([true, false]);
   expect(other.asOfMs(leader)).toBe(1000);
   const follower = table.add(8, 1);
-  table.restFollower(follower, 9, 'n9', { term: 5, commit: 4, transfer: 0 }, 0);
-  const heard = { isAnswer: false, groupId: 8, from: 9, to: 1, term: 5, commit: 4, context: 0, transfer: 0 };
+  table.quiesceFollower(follower, 9, 'n9', { term: 5, commit: 4, transfer: 0 }, 0);
+  const heard = { isResponse: false, groupId: 8, from: 9, to: 1, term: 5, commit: 4, context: 0, transfer: 0 };
   const take = (isCurrent: boolean, asOfMs: number | undefined) => {
     expect(table.take('n9', { ...heard, isCurrent }, 3, 0, true, asOfMs)).toBe(true);
     return table.asOfMs(follower);

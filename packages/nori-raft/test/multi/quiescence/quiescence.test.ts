@@ -186,7 +186,7 @@ test('the lease of a group at rest is known without waking it, and is never long
       for (const g of groups) {
         const group = node.group(g) as GroupDriver;
         if (group.role !== 'leader' || rng.int(3) > 0) continue;
-        const asleep = group.rest.leaseExpiresAtMs;
+        const asleep = group.quiescence.leaseExpiresAtMs;
         const awake = group.core.leaseExpiresAtMs;
         // The answer to the last round before it began to rest is known to the table, its beginning to the core.
         expect(asleep, `seed ${seed}, step ${step}`).toBeLessThanOrEqual(awake);

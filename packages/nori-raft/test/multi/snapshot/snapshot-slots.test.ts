@@ -1,24 +1,24 @@
 import { VirtualClock } from 'nori-testkit';
 import { expect, test } from 'vitest';
-import { type SnapshotPlace, SnapshotRoom, type WaitsForRoom } from '../../../src/multi/snapshot/snapshot-slots.js';
+import { type SlotWaiter, type SnapshotSlot, SnapshotSlots } from '../../../src/multi/snapshot/snapshot-slots.js';
 
 const MIB = 1024 * 1024;
-const nobody: WaitsForRoom = { retrySnapshots: () => {} };
+const nobody: SlotWaiter = { retrySnapshots: () => {} };
 
 /** Takes all the room there is for a receiver. */
-const fill = (room: SnapshotRoom, node: string): SnapshotPlace[] => {
-  const places: SnapshotPlace[] = [];
+const fill = (room: SnapshotSlots, node: string): SnapshotSlot[] => {
+  const places: SnapshotSlot[] = [];
   for (let place = room.take(node, nobody); place !== undefined; place = room.take(node, nobody)) places.push(place);
   return places;
 };
 
 test('so many snapshots of a node are under way; who got no room is called when there is some, in order', () => {
   const clock = new VirtualClock();
-  const room = new SnapshotRoom({ clock, snapshotsMax: 2 });
+  const room = new SnapshotSlots({ clock, snapshotsMax: 2 });
   const first = room.take('n2', nobody)!;
   const second = room.take('n3', nobody)!;
   const called: string[] = [];
-  const places: (SnapshotPlace | undefined)[] = [];
+  const places: (SnapshotSlot | undefined)[] = [];
   for (const name of ['a', 'b', 'c']) {
     const group = {
       retrySnapshots: () => {
@@ -40,7 +40,7 @@ test('so many snapshots of a node are under way; who got no room is called when 
 
 test('a receiver that refuses is asked a little later, by one; each snapshot that arrives lets one more follow', () => {
   const clock = new VirtualClock();
-  const room = new SnapshotRoom({ clock, snapshotsMax: 8 });
+  const room = new SnapshotSlots({ clock, snapshotsMax: 8 });
   const first = fill(room, 'n4');
   expect(first).toHaveLength(8);
   for (const place of first) place.release('refused');
@@ -65,7 +65,7 @@ test('who waits for a receiver that has refused is called though the timer is a 
     setTimer: (delayMs: number, fn: () => void) => clock.setTimer(delayMs - 0.5, fn),
     nextTurn: (fn: () => void) => clock.nextTurn(fn),
   };
-  const room = new SnapshotRoom({ clock: early, snapshotsMax: 8 });
+  const room = new SnapshotSlots({ clock: early, snapshotsMax: 8 });
   let calls = 0;
   const group = { retrySnapshots: () => void calls++ };
   room.take('n4', group)!.release('refused');
@@ -77,7 +77,7 @@ test('who waits for a receiver that has refused is called though the timer is a 
 
 test('a receiver that has refused while others were under way keeps as many as it has taken', () => {
   const clock = new VirtualClock();
-  const room = new SnapshotRoom({ clock, snapshotsMax: 8 });
+  const room = new SnapshotSlots({ clock, snapshotsMax: 8 });
   let calls = 0;
   const group = { retrySnapshots: () => void calls++ };
   const places = fill(room, 'n4');
@@ -93,7 +93,7 @@ test('a receiver that has refused while others were under way keeps as many as i
 
 test('a receiver that cannot store what it gets is left alone for longer and longer, until something has arrived', () => {
   const clock = new VirtualClock();
-  const room = new SnapshotRoom({ clock, snapshotsMax: 8 });
+  const room = new SnapshotSlots({ clock, snapshotsMax: 8 });
   /** How long there is no room after a failure. */
   const pauseMs = (): number => {
     room.take('n4', nobody)!.release('failed');
@@ -116,8 +116,8 @@ test('a receiver that cannot store what it gets is left alone for longer and lon
 
 test('large snapshots go one after another, beside small ones', () => {
   const clock = new VirtualClock();
-  const room = new SnapshotRoom({ clock, snapshotsMax: 8 });
-  const places: (SnapshotPlace | undefined)[] = [];
+  const room = new SnapshotSlots({ clock, snapshotsMax: 8 });
+  const places: (SnapshotSlot | undefined)[] = [];
   const large = { retrySnapshots: () => void places.push(room.take('n3', large, 500 * MIB)) };
   const first = room.take('n2', large, 500 * MIB)!;
   expect(room.take('n3', large, 500 * MIB)).toBeUndefined();

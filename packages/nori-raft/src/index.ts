@@ -1,10 +1,11 @@
 // One group, driven by hand.
 
 // For those who store or send what the core hands out.
+export type { EtcdOptions } from './core/behaviour.js';
 export { decodeConfChange, encodeConfChange } from './core/conf-change-codec.js';
 export { MemoryStorage } from './core/memory-storage.js';
 export { MemoryTransport } from './core/memory-transport.js';
-export type { Candidacy, EtcdOptions, FlowControl, LeaseOptions, RaftOptions } from './core/options.js';
+export type { Candidacy, FlowControl, LeaseOptions, RaftOptions } from './core/options.js';
 export type { FollowerProgress } from './core/progress.js';
 export { RaftCore } from './core/raft-core.js';
 export { entryBytes } from './entry-size.js';

@@ -69,7 +69,7 @@ export function handleHeartbeat(r: Replica, m: Message): DropReason | undefined 
   const response = blankMessage('heartbeat-response', r.id, m.from, r.term);
   response.context = m.context;
   // A lease may rest on this answer: after a crash this replica must know that it has heard from a leader.
-  if (r.durableTerm === r.term || r.options.etcd !== undefined) r.sendHeartbeat(response);
+  if (r.durableTerm === r.term || !r.behaviour.syncsTermBeforeHeartbeatAck) r.sendHeartbeat(response);
   else r.sendAfterAppend(response);
   return undefined;
 }
@@ -87,7 +87,7 @@ function restore(r: Replica, snapshot: Snapshot): boolean {
   if (snapshot.index <= r.log.committed) return false;
   const { config } = snapshot;
   // A snapshot may be from before this replica was added; the entries that add it follow. etcd does not take those.
-  if (r.options.etcd !== undefined && !isMember(config, r.id)) return false;
+  if (!r.behaviour.acceptsSnapshotWithoutSelf && !isMember(config, r.id)) return false;
   if (r.log.matches(snapshot.index, snapshot.term)) {
     // The entries are here already; the leader did not know.
     r.log.commitTo(snapshot.index);
@@ -96,7 +96,7 @@ function restore(r: Replica, snapshot: Snapshot): boolean {
   r.log.restore(snapshot);
   // Entries before it may still be on their way into the state machine, with configurations of their own: the one of the
   // snapshot takes effect when it is installed. etcd does not wait.
-  if (r.options.etcd !== undefined) restoreConfig(r, snapshot);
+  if (!r.behaviour.restoresConfigAfterInstall) restoreConfig(r, snapshot);
   return true;
 }
 

@@ -58,7 +58,7 @@ export function startReads(r: Replica): void {
   const batch = { round: r.rounds.last + 1, index, tokens: r.newReads, remote: r.newRemoteReads };
   r.newReads = none();
   r.newRemoteReads = none();
-  if (r.options.etcd?.readOnly === 'lease-based') {
+  if (r.behaviour.tickBasedReads) {
     completeReads(r, batch);
     return;
   }
@@ -97,7 +97,7 @@ export function stepLeader(r: Replica, m: Message): DropReason | undefined {
       return undefined;
     case 'vote-response':
       // The target declines the transfer; see stepFollower.
-      if (m.reject && m.from === r.transferee && r.options.etcd === undefined) abortTransfer(r);
+      if (m.reject && m.from === r.transferee && r.behaviour.abortsDeclinedTransfer) abortTransfer(r);
       return undefined;
     default:
       return undefined;

@@ -1,6 +1,7 @@
 // Options of the core, with their defaults and limits.
 import { RaftError } from '../errors.js';
 import type { LogReader, Message } from '../types.js';
+import { type Behaviour, type EtcdOptions, resolveBehaviour } from './behaviour.js';
 import type { FollowerProgress, InflightLimits } from './progress.js';
 
 /**
@@ -16,19 +17,6 @@ export interface LeaseOptions {
   readonly maxClockDrift: number;
   /** What the clock of `tick` and `step` shows now. */
   readonly nowMs: number;
-}
-
-/** Makes the core behave as etcd's library does, to replay its recorded transcripts. */
-export interface EtcdOptions {
-  /**
-   * Hand out committed entries only when they are durable here. The token's `acks` then hold all of `afterAppend` as well,
-   * in the order in which etcd has them.
-   */
-  readonly asyncStorageWrites: boolean;
-  /** `lease-based`: reads trust the tick count, as etcd's do. */
-  readonly readOnly: 'safe' | 'lease-based';
-  /** Propose configuration changes unchecked. */
-  readonly disableConfChangeValidation: boolean;
 }
 
 /** Whether a replica wants to lead. The core reads it each time, so the owner may change it. It never affects voting. */
@@ -105,6 +93,7 @@ export interface RaftOptions {
   readonly candidacy?: Candidacy;
   /** Default: only the limits of each follower apply. */
   readonly flow?: FlowControl;
+  /** Default: none. For tests only; see {@link EtcdOptions}. */
   readonly etcd?: EtcdOptions;
 }
 
@@ -115,7 +104,6 @@ type OwnOptions = 'id' | 'storage' | 'random' | 'appliedIndex' | 'lease' | 'send
 
 /** Options that replicas can have in common, checked and complete. */
 export interface Settings extends Required<Omit<RaftOptions, OwnOptions | 'etcd'>> {
-  readonly etcd: EtcdOptions | undefined;
   readonly inflight: InflightLimits;
 }
 
@@ -126,6 +114,7 @@ export interface ResolvedOptions extends Pick<RaftOptions, 'id' | 'storage' | 'r
   readonly sendHeartbeat: ((message: Message) => void) | undefined;
   readonly candidacy: Candidacy | undefined;
   readonly flow: FlowControl | undefined;
+  readonly behaviour: Behaviour;
   readonly settings: Settings;
 }
 
@@ -147,7 +136,6 @@ export function resolveOptions(options: RaftOptions): ResolvedOptions {
     applyingBytesMax: options.applyingBytesMax ?? 64 * MIB,
     entryBytesMax: options.entryBytesMax ?? 16 * MIB,
     commitsWithHeartbeats: options.commitsWithHeartbeats ?? false,
-    etcd: options.etcd,
     inflight: {
       appendsMax: options.inflightAppendsMax ?? 256,
       bytesMax: options.inflightBytesMax ?? 64 * MIB,
@@ -172,9 +160,21 @@ export function resolveOptions(options: RaftOptions): ResolvedOptions {
     positiveInteger(name, settings[name]);
   }
   if (settings.electionTicks <= settings.heartbeatTicks) refuse('electionTicks must be above heartbeatTicks');
-  if (settings.etcd?.readOnly === 'lease-based' && !settings.checkQuorum) refuse('lease-based reads need checkQuorum');
+  const behaviour = resolveBehaviour(options.etcd);
+  if (behaviour.tickBasedReads && !settings.checkQuorum) refuse('lease-based reads need checkQuorum');
   if (lease !== undefined) checkLease(lease, settings.checkQuorum);
-  return { id, storage, random, appliedIndex, lease, sendHeartbeat, candidacy, flow, settings: shared(settings) };
+  return {
+    id,
+    storage,
+    random,
+    appliedIndex,
+    lease,
+    sendHeartbeat,
+    candidacy,
+    flow,
+    behaviour,
+    settings: shared(settings),
+  };
 }
 
 let latest: Settings | undefined;

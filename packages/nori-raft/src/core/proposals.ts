@@ -49,11 +49,11 @@ export function proposeConfChange(r: Replica, change: ConfChange): EntryId {
   checkSize(r, payload);
   if (r.role !== 'leader') {
     // Only the leader can judge it, so it is not forwarded, except where etcd is imitated.
-    return r.options.etcd === undefined ? throwNotLeader(r) : forward(r, [payload]);
+    return r.behaviour.strictConfChanges ? throwNotLeader(r) : forward(r, [payload]);
   }
   checkMayPropose(r);
-  if (r.options.etcd !== undefined) {
-    if (isRefusedByEtcd(r, change)) return append(r, [NOTHING]);
+  if (!r.behaviour.strictConfChanges) {
+    if (becomesEmptyEntry(r, change)) return append(r, [NOTHING]);
   } else if (r.pendingConfIndex > r.log.applied) {
     throw new RaftError(
       'RAFT_CONF_CHANGE_PENDING',
@@ -77,8 +77,8 @@ export function stepProposal(r: Replica, m: Message): DropReason | undefined {
   for (const entry of m.entries) {
     if (entry.type === 'conf-change') {
       // It has to be proposed at the leader, which alone can say why it refuses.
-      if (r.options.etcd === undefined) return 'refused';
-      if (isRefusedByEtcd(r, decodeConfChange(entry.data))) {
+      if (r.behaviour.strictConfChanges) return 'refused';
+      if (becomesEmptyEntry(r, decodeConfChange(entry.data))) {
         payloads.push(NOTHING);
         continue;
       }
@@ -93,10 +93,10 @@ export function stepProposal(r: Replica, m: Message): DropReason | undefined {
 }
 
 /** etcd puts an empty entry in place of a configuration change that it refuses. */
-function isRefusedByEtcd(r: Replica, { steps }: ConfChange): boolean {
+function becomesEmptyEntry(r: Replica, { steps }: ConfChange): boolean {
   const pending = r.pendingConfIndex > r.log.applied;
   const joint = r.config.votersOutgoing.length > 0;
-  return (pending || joint !== (steps.length === 0)) && r.options.etcd?.disableConfChangeValidation !== true;
+  return (pending || joint !== (steps.length === 0)) && !r.behaviour.skipsConfChangeValidation;
 }
 
 function checkMayPropose(r: Replica): void {

@@ -77,7 +77,7 @@ export class RaftCore {
   /** @throws RaftError RAFT_INVALID_OPTION, RAFT_CORRUPT_STATE */
   constructor(options: RaftOptions) {
     this.#r = new Replica(resolveOptions(options));
-    this.#appliesUnstable = options.etcd !== undefined && !options.etcd.asyncStorageWrites;
+    this.#appliesUnstable = this.#r.behaviour.appliesUnstable;
     this.#markHardStateEmitted();
     this.#nextReadToken = Math.floor(options.random() * 2 ** 52) + 1;
   }
@@ -393,7 +393,7 @@ export class RaftCore {
   /** Forgets who leads, and so votes for others in this term, without waiting for the election timeout. */
   forgetLeader(): void {
     const r = this.#r;
-    if (r.role === 'follower' && r.options.etcd?.readOnly !== 'lease-based') r.setLeader(0);
+    if (r.role === 'follower' && !r.behaviour.tickBasedReads) r.setLeader(0);
   }
 
   /** The transport could not deliver to `id`. */
@@ -456,7 +456,7 @@ export class RaftCore {
     if (readsFailed.length > 0) r.readsFailed = none();
     let afterAppend: readonly Message[] = none();
     let acks: readonly Message[] = none();
-    if (r.messagesAfterAppend.length > 0 && r.options.etcd?.asyncStorageWrites === true) {
+    if (r.messagesAfterAppend.length > 0 && r.behaviour.singleAckList) {
       // etcd delivers both kinds in one list, in the order in which they came up.
       acks = r.messagesAfterAppend;
       r.messagesAfterAppend = none();
@@ -482,7 +482,7 @@ export class RaftCore {
     if (snapshot !== undefined) this.#installing = withLast(this.#installing, snapshot);
     log.acceptUnstable();
     if (committed.length > 0) this.#markApplying(committed);
-    const mustSync = entries.length > 0 || isVoteNew || (snapshot !== undefined && r.options.etcd === undefined);
+    const mustSync = entries.length > 0 || isVoteNew || (snapshot !== undefined && r.behaviour.syncsSnapshots);
     return {
       softState,
       hardState,
@@ -554,7 +554,7 @@ export class RaftCore {
     const snapshot = this.#installing[0]!;
     this.#installing = withoutFirst(this.#installing);
     r.log.stableSnapshotTo(index);
-    if (r.options.etcd === undefined) restoreConfig(r, snapshot);
+    if (r.behaviour.restoresConfigAfterInstall) restoreConfig(r, snapshot);
     this.#confChangesAppliedTo(index);
     this.#appliedTo(index);
   }

@@ -49,7 +49,7 @@ export function abortTransfer(r: Replica): void {
   r.transfersGivenUp++;
   r.roundsWithoutLease = r.rounds.last;
   // etcd waits for the next entry to be applied, which may never come.
-  if (r.options.etcd === undefined) autoLeave(r);
+  if (r.behaviour.leavesJointAfterAbort) autoLeave(r);
 }
 
 /** Leaves a joint configuration that is to be left. While leadership is being handed over this waits. */

@@ -13,6 +13,7 @@ import { payloadBytes } from '../entry-size.js';
 import { RaftError } from '../errors.js';
 import { none, withLast } from '../short-list.js';
 import type { ConfState, Entry, EntryType, Message, ReadState, Role } from '../types.js';
+import type { Behaviour } from './behaviour.js';
 import { HeartbeatRounds } from './heartbeat-rounds.js';
 import { type Membership, restoreMembership } from './membership.js';
 import { blankMessage } from './message.js';
@@ -36,6 +37,7 @@ const EMPTY_PAYLOAD: Payload = { type: 'normal', data: NO_DATA };
 export class Replica implements Membership {
   readonly id: number;
   readonly options: Settings;
+  readonly behaviour: Behaviour;
   readonly #random: () => number;
   readonly #onHeartbeat: ((message: Message) => void) | undefined;
   readonly candidacy: Candidacy | undefined;
@@ -93,6 +95,7 @@ export class Replica implements Membership {
     const { hardState, config } = storage.initialState();
     this.id = id;
     this.options = options;
+    this.behaviour = resolved.behaviour;
     this.#random = random;
     this.#onHeartbeat = sendHeartbeat;
     this.candidacy = resolved.candidacy;
@@ -123,7 +126,7 @@ export class Replica implements Membership {
       this.log.appliedTo(appliedIndex, 0);
     }
     this.configIndex = this.log.applied;
-    if (options.etcd === undefined && this.log.lastTerm > this.term) {
+    if (this.behaviour.checksStoredTerm && this.log.lastTerm > this.term) {
       throw new RaftError(
         'RAFT_CORRUPT_STATE',
         `The log ends with an entry of term ${this.log.lastTerm}, but the stored term is ${this.term}: a write was lost. ` +
@@ -283,7 +286,7 @@ export class Replica implements Membership {
     own.recentActive = true;
     // There may be a configuration change among the entries of earlier terms. etcd lets the next one follow those;
     // here the first entry of the own term is waited for as well (Ongaro's correction of single-server changes, 2015).
-    this.pendingConfIndex = this.log.lastIndex + (this.options.etcd === undefined ? 1 : 0);
+    this.pendingConfIndex = this.log.lastIndex + (this.behaviour.confChangeWaitsForOwnEntry ? 1 : 0);
     this.appendPayloads([EMPTY_PAYLOAD]);
   }
 

@@ -67,7 +67,7 @@ export function sendAppend(r: Replica, pr: Progress, evenIfEmpty: boolean, share
     return false;
   }
   if (entries === undefined) return sendSnapshot(r, pr);
-  const isProbe = pr.state === 'probe' && r.options.etcd === undefined && from <= log.lastIndex;
+  const isProbe = pr.state === 'probe' && r.behaviour.limitsProbes && from <= log.lastIndex;
   if (isProbe && payloadBytes(entries) > PROBE_BYTES_MAX) entries = NO_ENTRIES;
   if (entries.length === 0 && !evenIfEmpty && !isProbe) return false;
   const m = blankMessage('append', r.id, pr.id, r.term);
@@ -118,13 +118,13 @@ function probeEntries({ log }: Replica, from: number): readonly Entry[] {
 
 /** What it lacks next is applied here. */
 function needsCatchUp(r: Replica, pr: Progress): boolean {
-  return r.options.etcd === undefined && pr.next <= r.log.applied;
+  return r.behaviour.limitsCatchUp && pr.next <= r.log.applied;
 }
 
 function sendSnapshot(r: Replica, pr: Progress): boolean {
   if (!pr.recentActive) return false;
   // A replica that was just taken in counts as active, and may not be there yet: it has to answer a heartbeat first. etcd does not wait for that.
-  if (r.options.etcd === undefined && pr.ackedRound === 0) return false;
+  if (r.behaviour.snapshotWaitsForHeartbeat && pr.ackedRound === 0) return false;
   const snapshot = r.log.pendingSnapshot ?? r.log.storage.snapshot(pr.id);
   if (snapshot === undefined) return false;
   pr.becomeSnapshot(snapshot.index);

@@ -20,7 +20,7 @@ export function tick(r: Replica): void {
       r.leaderlessTimeouts++;
       campaign(r, 0);
       // Who may not campaign now has waited for the leader in vain all the same, and votes for others. etcd goes on waiting.
-      if (r.role === 'follower' && r.options.etcd === undefined) r.setLeader(0);
+      if (r.role === 'follower' && r.behaviour.forgetsSilentLeader) r.setLeader(0);
     }
   }
 }
@@ -62,7 +62,7 @@ export function step(r: Replica, m: Message): DropReason | undefined {
     stepVote(r, m);
     // A candidate that cannot win must not put off those that can, again and again. etcd lets it.
     const refused = r.term > term && r.vote !== m.from;
-    if (refused && role !== 'leader' && r.options.etcd === undefined) r.electionElapsed = electionElapsed;
+    if (refused && role !== 'leader' && r.behaviour.keepsTimerOnRejectedVote) r.electionElapsed = electionElapsed;
     return undefined;
   }
   const reason = stepRole(r, m);

@@ -55,7 +55,7 @@ function wouldBreakPromise(r: Replica, m: Message): boolean {
  * stand in the way for longer.
  */
 function winsPreVoteTie(r: Replica, m: Message): boolean {
-  if (m.type !== 'pre-vote' || r.role !== 'pre-candidate' || r.options.etcd !== undefined) return false;
+  if (m.type !== 'pre-vote' || r.role !== 'pre-candidate' || !r.behaviour.breaksPreVoteTies) return false;
   if (m.term !== r.term + 1 || r.electionElapsed > 1 || r.id < m.from) return false;
   return m.index === r.log.lastIndex && m.logTerm === r.log.lastTerm;
 }
@@ -67,7 +67,7 @@ function winsPreVoteTie(r: Replica, m: Message): boolean {
 export function rejectVote(r: Replica, type: 'vote-response' | 'pre-vote-response', to: number): void {
   const response = blankMessage(type, r.id, to, r.term);
   response.reject = true;
-  if (r.options.etcd === undefined) {
+  if (r.behaviour.sendsCommitWithRejectedVote) {
     response.index = r.log.committed;
     response.logTerm = r.log.term(response.index) ?? 0;
   }

@@ -22,7 +22,7 @@ const CONFIGURATION_MUTANTS: readonly Mutant[] = [
     'A new leader accepts a configuration change at once, whatever its log still holds.',
     patch(
       'core/replica',
-      'this.pendingConfIndex = this.log.lastIndex + (this.options.etcd === undefined ? 1 : 0);',
+      'this.pendingConfIndex = this.log.lastIndex + (this.behaviour.confChangeWaitsForOwnEntry ? 1 : 0);',
       '',
     ),
   ),
@@ -92,7 +92,7 @@ const CONFIGURATION_MUTANTS: readonly Mutant[] = [
     'auto-leave-not-after-transfer',
     [3],
     'A transfer that stood in the way of leaving a joint configuration is given up, and nothing tries again.',
-    patch('core/reconfigure', 'if (r.options.etcd === undefined) autoLeave(r);', ''),
+    patch('core/reconfigure', 'if (r.behaviour.leavesJointAfterAbort) autoLeave(r);', ''),
   ),
   mutant(
     'auto-leave-twice',
@@ -106,7 +106,7 @@ const CONFIGURATION_MUTANTS: readonly Mutant[] = [
     'A snapshot that names the receiver as learner is ignored.',
     patch(
       'core/follower',
-      'if (r.options.etcd !== undefined && !isMember(config, r.id)) return false;',
+      'if (!r.behaviour.acceptsSnapshotWithoutSelf && !isMember(config, r.id)) return false;',
       'if (config.learners.includes(r.id)) return false;',
     ),
   ),
@@ -116,7 +116,7 @@ const CONFIGURATION_MUTANTS: readonly Mutant[] = [
     'A learner ignores a snapshot by which it has become a voter.',
     patch(
       'core/follower',
-      'if (r.options.etcd !== undefined && !isMember(config, r.id)) return false;',
+      'if (!r.behaviour.acceptsSnapshotWithoutSelf && !isMember(config, r.id)) return false;',
       'if (r.progressOf(r.id)?.learner === true && config.voters.includes(r.id)) return false;',
     ),
   ),
@@ -126,7 +126,7 @@ const CONFIGURATION_MUTANTS: readonly Mutant[] = [
     'A new replica ignores a snapshot from before it was added, so that it never gets the entries that add it.',
     patch(
       'core/follower',
-      'if (r.options.etcd !== undefined && !isMember(config, r.id)) return false;',
+      'if (!r.behaviour.acceptsSnapshotWithoutSelf && !isMember(config, r.id)) return false;',
       'if (!isMember(config, r.id)) return false;',
     ),
   ),
@@ -134,7 +134,7 @@ const CONFIGURATION_MUTANTS: readonly Mutant[] = [
     'snapshot-without-configuration',
     [4],
     'A snapshot restores the log but not the configuration.',
-    patch('core/raft-core', 'if (r.options.etcd === undefined) restoreConfig(r, snapshot);', ''),
+    patch('core/raft-core', 'if (r.behaviour.restoresConfigAfterInstall) restoreConfig(r, snapshot);', ''),
   ),
   mutant(
     'learner-does-not-vote',
@@ -170,7 +170,7 @@ const READ_MUTANTS: readonly Mutant[] = [
     'read-index-without-quorum',
     [6, 7],
     'A leader answers reads without asking whether it still leads.',
-    patch('core/leader', "if (r.options.etcd?.readOnly === 'lease-based') {", 'if (r.rounds.last >= 0) {'),
+    patch('core/leader', 'if (r.behaviour.tickBasedReads) {', 'if (r.rounds.last >= 0) {'),
   ),
   mutant(
     'read-joins-a-round-under-way',
@@ -244,7 +244,7 @@ const READ_MUTANTS: readonly Mutant[] = [
     'A heartbeat is answered before the term is stored, so that a restarted replica forgets that it has heard from a leader.',
     patch(
       'core/follower',
-      'if (r.durableTerm === r.term || r.options.etcd !== undefined) r.sendHeartbeat(response);',
+      'if (r.durableTerm === r.term || !r.behaviour.syncsTermBeforeHeartbeatAck) r.sendHeartbeat(response);',
       'if (r.term >= 0) r.sendHeartbeat(response);',
     ),
   ),
@@ -280,7 +280,7 @@ const ELECTION_MUTANTS: readonly Mutant[] = [
     'A refused candidate is not told what is committed, which it may have to apply before anyone can be elected.',
     patch(
       'core/voting',
-      'if (r.options.etcd === undefined) {\n    response.index',
+      'if (r.behaviour.sendsCommitWithRejectedVote) {\n    response.index',
       'if (r.term < 0) {\n    response.index',
     ),
   ),
@@ -499,7 +499,7 @@ const QUORUM_MUTANTS: readonly Mutant[] = [
     'A candidate leads when others have elected it, before its own vote and term are stored.',
     patch(
       'core/candidate',
-      "if (r.role === 'candidate' && !votes.has(r.id) && r.options.etcd === undefined) return;",
+      "if (r.role === 'candidate' && !votes.has(r.id) && r.behaviour.waitsForOwnVote) return;",
       '',
     ),
   ),
@@ -560,8 +560,8 @@ const DURABILITY_MUTANTS: readonly Mutant[] = [
     'Committed entries are handed out to be applied before they are durable here.',
     patch(
       'core/raft-core',
-      'this.#appliesUnstable = options.etcd !== undefined && !options.etcd.asyncStorageWrites;',
-      'this.#appliesUnstable = options.etcd === undefined || !options.etcd.asyncStorageWrites;',
+      'this.#appliesUnstable = this.#r.behaviour.appliesUnstable;',
+      'this.#appliesUnstable = true;',
     ),
   ),
   mutant(
@@ -582,7 +582,7 @@ const DURABILITY_MUTANTS: readonly Mutant[] = [
     'The configuration of a snapshot takes effect before the snapshot is installed, while older entries are being applied.',
     patch(
       'core/follower',
-      'if (r.options.etcd !== undefined) restoreConfig(r, snapshot);',
+      'if (!r.behaviour.restoresConfigAfterInstall) restoreConfig(r, snapshot);',
       'restoreConfig(r, snapshot);',
     ),
   ),

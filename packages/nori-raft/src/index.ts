@@ -20,7 +20,6 @@ export {
   type TimedIdentity,
 } from './multi/dedup/request-codec.js';
 // Many groups on one node.
-export type { RaftEvent } from './multi/events.js';
 export type { PeerLag } from './multi/flow-control/peer-lag.js';
 export type { MultiRaftOptions } from './multi/multi-options.js';
 export { MultiRaft, type MultiRaftStats } from './multi/multi-raft.js';

@@ -17,8 +17,7 @@ import type { GroupHost } from './group-host.js';
 import { Freshness } from './lease/freshness.js';
 import { GroupLogReader } from './log/group-log-reader.js';
 import { GroupWrites } from './log/group-writes.js';
-import { LogRetention } from './log/log-retention.js';
-import { RetentionWindow } from './log/retention-window.js';
+import { LogRetention, RetentionWindow } from './log/log-retention.js';
 import { coreOptions } from './multi-options.js';
 import type { PeerMap } from './peer-maps.js';
 import type { GroupLog, NodeId, StagedSnapshot, StateMachine } from './ports.js';
@@ -27,8 +26,15 @@ import type { Applied, GroupOptions, ProposalOutcome, RaftGroup } from './raft-g
 import { Applier, type ApplyListener } from './ready/applier.js';
 import type { ReadyCycle, ScheduledGroup } from './ready/ready-cycle.js';
 import { PendingRequests } from './requests/pending-requests.js';
-import { busy, checkCallOptions, checkProposalData, notLeader, READS_MAX } from './requests/request-errors.js';
-import { type CallOptions, outcomeUnknown } from './requests/waiter.js';
+import {
+  busy,
+  checkCallOptions,
+  checkProposalData,
+  notLeader,
+  outcomeUnknown,
+  READS_MAX,
+} from './requests/request-errors.js';
+import type { CallOptions } from './requests/waiter.js';
 import { GroupSnapshots } from './snapshot/group-snapshots.js';
 
 export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, QuiescibleGroup {

@@ -14,8 +14,7 @@ import type { ResolvedMultiOptions } from './multi-options.js';
 import type { PeerMaps } from './peer-maps.js';
 import type { QuiescenceTable } from './quiescence/quiescence-table.js';
 import type { ReadyScheduler } from './ready/ready-cycle.js';
-import type { OpenedSnapshot } from './snapshot/opened-snapshots.js';
-import type { SnapshotSlots } from './snapshot/snapshot-slots.js';
+import type { OpenedSnapshot, SnapshotSlots } from './snapshot/snapshot-slots.js';
 import type { Outbox } from './wire/outbox.js';
 
 export interface GroupHost<Group> {

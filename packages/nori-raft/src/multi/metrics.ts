@@ -1,7 +1,7 @@
 // What a node measures of its groups, for a meter (nori-observe). Nothing here has a series for each group: there are a thousand.
 import type { Counter, Gauge, Histogram, Meter } from 'nori-observe';
 import type { Role } from '../types.js';
-import type { RaftEvent } from './events.js';
+import type { RaftEvent } from './ports.js';
 
 const ROLES: readonly Role[] = ['leader', 'follower', 'candidate', 'pre-candidate'];
 

@@ -3,8 +3,7 @@ import { type Meter, noopMeter } from 'nori-observe';
 import type { RaftOptions } from '../core/options.js';
 import { entryBytesWith } from '../entry-size.js';
 import { RaftError } from '../errors.js';
-import type { RaftEvent } from './events.js';
-import type { DriverClock, NodeId, PeerTransport, RaftStorage } from './ports.js';
+import type { DriverClock, NodeId, PeerTransport, RaftEvent, RaftStorage } from './ports.js';
 
 const MIB = 1024 * 1024;
 

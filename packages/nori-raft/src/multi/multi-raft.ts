@@ -1,7 +1,6 @@
 // Many Raft groups on one node: one clock, one log on disk, one frame a peer. Here groups come and go, and time passes; what they do is done
 // in turns, see turns.ts.
 import { RaftError } from '../errors.js';
-import type { RaftEvent } from './events.js';
 import { Backlog } from './flow-control/backlog.js';
 import { CatchUpLimiter } from './flow-control/catch-up-limiter.js';
 import { DeferredAcks } from './flow-control/deferred-acks.js';
@@ -9,9 +8,8 @@ import { type PeerLag, PeerLags } from './flow-control/peer-lag.js';
 import { SendWindows } from './flow-control/send-windows.js';
 import { GroupDriver } from './group-driver.js';
 import type { GroupHost } from './group-host.js';
-import { handOver, transferLeaderships } from './leadership/hand-over.js';
 import { LeaderBalance } from './leadership/leader-balance.js';
-import { LeaderTransfers } from './leadership/leader-transfers.js';
+import { handOver, LeaderTransfers, transferLeaderships } from './leadership/leader-transfers.js';
 import { EchoClock } from './lease/echo-clock.js';
 import { LeaseClock } from './lease/lease-clock.js';
 import { AbsentNodes } from './log/absent-nodes.js';
@@ -20,7 +18,7 @@ import { LogQueue } from './log/log-queue.js';
 import { RaftMetrics } from './metrics.js';
 import { type MultiRaftOptions, type ResolvedMultiOptions, resolveMultiOptions } from './multi-options.js';
 import { PeerMaps } from './peer-maps.js';
-import type { NodeId, StoredGroup } from './ports.js';
+import type { NodeId, RaftEvent, StoredGroup } from './ports.js';
 import { prefetch } from './prefetch.js';
 import { QuiescenceTable } from './quiescence/quiescence-table.js';
 import type { GroupOptions, RaftGroup } from './raft-group.js';

@@ -1,5 +1,6 @@
 // What MultiRaft needs of the world, and what an application gives it: a clock, a durable log, a transport, state machines.
 // Interfaces only. `nori-raft/wal-storage` has a RaftStorage, `nori-raft` PeerTransports; state machines are the user's.
+import type { RaftEvent as TimedEvent } from 'nori-observe';
 import type { RaftError } from '../errors.js';
 import type { ConfState, Entry, EntryId, HardState, LogReader } from '../types.js';
 
@@ -195,3 +196,8 @@ export interface StateMachine<Result = unknown> {
    */
   stage(mark: Mark, chunks: AsyncIterable<Uint8Array>): Promise<StagedSnapshot>;
 }
+
+type Untimed<Event> = Event extends unknown ? Omit<Event, 'atMs'> : never;
+
+/** Something worth telling, told apart by `type`; as it happens, so without a time. */
+export type RaftEvent = Untimed<TimedEvent>;

@@ -5,7 +5,7 @@
 // Who may talk to whom is decided as in the real transport, by the logs that nodes have shown each other.
 import { CALM_LINK, type Link, type LinkQuality, SimulatedNetwork } from 'nori-testkit';
 import type { Lane, NodeId, PeerReceiver, PeerTransport } from '../../src/index.js';
-import { decodeFrame } from '../../src/multi/wire/frame-codec.js';
+import { decodeFrame } from '../../src/multi/wire/frame-decoder.js';
 import { resolveTcpOptions } from '../../src/tcp/options.js';
 import { TransportContext } from '../../src/tcp/transport-context.js';
 import type { HostProcess } from './host-process.js';

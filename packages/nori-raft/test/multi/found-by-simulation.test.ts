@@ -9,7 +9,8 @@ import { resolveMultiOptions } from '../../src/multi/multi-options.js';
 import type { PeerReceiver, RaftStorage } from '../../src/multi/ports.js';
 import { SnapshotSender } from '../../src/multi/snapshot/snapshot-sender.js';
 import { SnapshotSlots } from '../../src/multi/snapshot/snapshot-slots.js';
-import { decodeFrame, encodeSnapshotChunk } from '../../src/multi/wire/frame-codec.js';
+import { decodeFrame } from '../../src/multi/wire/frame-decoder.js';
+import { encodeSnapshotChunk } from '../../src/multi/wire/frame-encoder.js';
 import { bytes, MultiCluster, outcomeOf, type TestNode } from './cluster.js';
 
 /** Lets what a node begins on its disk wait until the returned function is called. */

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { blankMessage } from '../../src/core/message.js';
 import type { Mark } from '../../src/multi/ports.js';
-import { FrameEncoder } from '../../src/multi/wire/frame-codec.js';
+import { FrameEncoder } from '../../src/multi/wire/frame-encoder.js';
 import { bytes, ListMachine, MultiCluster, outcomeOf } from './cluster.js';
 
 test('a second call of close waits for the first', async () => {

@@ -184,13 +184,13 @@ const DURABILITY_MUTANTS: readonly Mutant[] = [
     'entries-written-before-their-term',
     [16],
     'Writes that go together lose the term and vote of the earlier one.',
-    multi('log/merge-writes', 'later.hardState ?? earlier.hardState', 'later.hardState'),
+    multi('log/log-queue', 'later.hardState ?? earlier.hardState', 'later.hardState'),
   ),
   mutant(
     'merge-keeps-replaced-entries',
     [17],
     'Entries that are replaced before they are written are written all the same.',
-    multi('log/merge-writes', 'kept < earlier.length ? earlier.slice(0, kept) : earlier', 'earlier'),
+    multi('log/log-queue', 'kept < earlier.length ? earlier.slice(0, kept) : earlier', 'earlier'),
   ),
   mutant(
     'later-ready-overtakes',

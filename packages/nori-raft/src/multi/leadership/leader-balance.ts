@@ -5,8 +5,6 @@ import type { LeaderTransfers } from './leader-transfers.js';
 
 type Transfers = Pick<LeaderTransfers, 'acceptsTransfers' | 'start'>;
 
-const UNCONDITIONAL: Transfers = { acceptsTransfers: () => true, start: (group, to) => group.transferLeader(to) };
-
 export class LeaderBalance {
   readonly #transfers: Transfers;
   readonly #options: ResolvedMultiOptions;
@@ -15,7 +13,7 @@ export class LeaderBalance {
   /** Transfers that may begin now; they are earned with time. */
   #transfersLeft = 0;
 
-  constructor(options: ResolvedMultiOptions, transfers: Transfers = UNCONDITIONAL) {
+  constructor(options: ResolvedMultiOptions, transfers: Transfers) {
     this.#transfers = transfers;
     this.#options = options;
   }

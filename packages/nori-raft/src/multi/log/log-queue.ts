@@ -1,8 +1,10 @@
 // Writes of all groups on their way to the log: one write is under way at a time, and all that comes meanwhile is the next one.
+
 import { mustAscend } from 'nori-observe/invariants';
+import { payloadBytes } from '../../entry-size.js';
 import { RaftError } from '../../errors.js';
+import type { Entry } from '../../types.js';
 import type { GroupWrite, RaftStorage } from '../ports.js';
-import { dataBytes, mergeWrites } from './merge-writes.js';
 
 /** Bytes of data in one write, if it is of more than one turn: much may have gathered while the disk stood still. */
 const WRITE_BYTES_MAX = 64 * 1024 * 1024;
@@ -126,4 +128,41 @@ export class LogQueue {
 function writesOfLiveGroups({ writes, groups }: PendingWrite): readonly GroupWrite[] {
   if (groups.every((group) => group?.failure === undefined)) return writes;
   return writes.filter((_, i) => groups[i]?.failure === undefined);
+}
+
+/** One list for all lists, in their order, with one write a group. */
+export function mergeWrites(lists: readonly (readonly GroupWrite[])[]): readonly GroupWrite[] {
+  if (lists.length === 1) return lists[0]!;
+  const merged = new Map<number, GroupWrite>();
+  for (const writes of lists) {
+    for (const write of writes) {
+      const earlier = merged.get(write.groupId);
+      merged.set(write.groupId, earlier === undefined ? write : mergePair(earlier, write));
+    }
+  }
+  return [...merged.values()];
+}
+
+/** Bytes of data of all entries. */
+function dataBytes(writes: readonly GroupWrite[]): number {
+  let bytes = 0;
+  for (let i = 0; i < writes.length; i++) bytes += payloadBytes(writes[i]!.entries);
+  return bytes;
+}
+
+function mergePair(earlier: GroupWrite, later: GroupWrite): GroupWrite {
+  const { groupId } = later;
+  const hardState = later.hardState ?? earlier.hardState;
+  // The log starts anew: what was to be written before is gone.
+  if (later.snapshot !== undefined) return { ...later, hardState };
+  return { groupId, hardState, snapshot: earlier.snapshot, entries: joined(earlier.entries, later.entries) };
+}
+
+function joined(earlier: readonly Entry[], later: readonly Entry[]): readonly Entry[] {
+  if (later.length === 0) return earlier;
+  if (earlier.length === 0) return later;
+  // Later entries replace earlier ones from their first index on.
+  const kept = later[0]!.index - earlier[0]!.index;
+  if (kept <= 0) return later;
+  return [...(kept < earlier.length ? earlier.slice(0, kept) : earlier), ...later];
 }

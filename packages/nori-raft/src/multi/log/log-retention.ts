@@ -7,9 +7,13 @@
 // | installs one or responds | as long as it makes progress, however far behind it is                 |
 // | is silent                | until its node has been silent for `keepLogMs`                         |
 // | waits for a snapshot     | not at all: the snapshot will cover them                               |
+
 import { type FollowerProgress, isResponding } from '../../core/progress.js';
+import type { RaftCore } from '../../core/raft-core.js';
 import type { GroupHost } from '../group-host.js';
+import type { PeerMap } from '../peer-maps.js';
 import type { NodeId } from '../ports.js';
+import type { AbsentNodes } from './absent-nodes.js';
 
 /** Progress is awaited for `keepLogMs`, but for at least this many election timeouts: installing takes time. */
 const STALL_TIMEOUTS_MIN = 20;
@@ -69,5 +73,51 @@ export class LogRetention {
     }
     const node = this.#group.nodeOf(follower.id);
     return options.keepLogMs > 0 && node !== undefined && !absentNodes.isGivenUp(node, nowMs);
+  }
+}
+
+/** A node that is cut off is missed by leaders after two seconds; one that stops is missed at once. */
+const PERIOD_MS = 5_000;
+
+export class RetentionWindow {
+  #from: number;
+  #next: number;
+  #movedMs: number;
+
+  /** @param firstIndex of the log as it was found: somebody may have been away before */
+  constructor(firstIndex: number, nowMs: number) {
+    this.#from = firstIndex;
+    this.#next = firstIndex;
+    this.#movedMs = nowMs;
+  }
+
+  /**
+   * Index from which on the log may be wanted by replicas that are away; undefined: there are no others. To be called every second or so.
+   * @param peers where they are
+   */
+  wantedFrom(core: RaftCore, peers: PeerMap, absentNodes: AbsentNodes, nowMs: number): number | undefined {
+    const { id, config, commitIndex } = core;
+    let hasOthers = false;
+    let isAnyAbsent = false;
+    for (const ids of [config.voters, config.votersOutgoing, config.learners]) {
+      for (const other of ids) {
+        if (other === id) continue;
+        hasOthers = true;
+        const node = peers.get(other);
+        isAnyAbsent ||= node !== undefined && absentNodes.isAwaited(node, nowMs);
+      }
+    }
+    const from = this.#keptFrom(nowMs, commitIndex, isAnyAbsent);
+    return hasOthers ? from : undefined;
+  }
+
+  /** Index of the first entry that is kept. */
+  #keptFrom(nowMs: number, commitIndex: number, isAnyAbsent: boolean): number {
+    if (!isAnyAbsent && nowMs - this.#movedMs >= PERIOD_MS) {
+      this.#from = this.#next;
+      this.#next = commitIndex + 1;
+      this.#movedMs = nowMs;
+    }
+    return this.#from;
   }
 }

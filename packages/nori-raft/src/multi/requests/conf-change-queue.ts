@@ -2,8 +2,8 @@
 import type { RaftError } from '../../errors.js';
 import { none, withLast } from '../../short-list.js';
 import type { ConfState, EntryId } from '../../types.js';
-import { proposalLost } from './proposal-queue.js';
-import { outcomeUnknown, rejectExpired, unexpired, type Waiter } from './waiter.js';
+import { outcomeUnknown, proposalLost } from './request-errors.js';
+import { rejectExpired, unexpired, type Waiter } from './waiter.js';
 
 /** One of them. */
 interface Call {

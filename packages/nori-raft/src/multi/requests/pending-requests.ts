@@ -7,7 +7,8 @@ import type { Applied, ProposalOutcome } from '../raft-group.js';
 import { ConfChangeQueue } from './conf-change-queue.js';
 import { DirectWaiter, ProposalQueue } from './proposal-queue.js';
 import { ReadQueue } from './read-queue.js';
-import { type CallOptions, outcomeUnknown, Waiter } from './waiter.js';
+import { outcomeUnknown } from './request-errors.js';
+import { type CallOptions, Waiter } from './waiter.js';
 
 export class PendingRequests {
   readonly #host: GroupHost<never>;

@@ -1,11 +1,12 @@
 // Proposals of one group on their way: waiting for their turn, then appended and waiting to be applied.
 import { mustAscend } from 'nori-observe/invariants';
-import { RaftError } from '../../errors.js';
+import type { RaftError } from '../../errors.js';
 import { none, withLast } from '../../short-list.js';
 import type { EntryId } from '../../types.js';
 import type { Applied, ProposalOutcome } from '../raft-group.js';
+import { outcomeUnknown, proposalLost, timedOut } from './request-errors.js';
 import { type ProposalTimeline, Timelines } from './timelines.js';
-import { outcomeUnknown, rejectExpired, timedOut, unexpired, type Waiting } from './waiter.js';
+import { rejectExpired, unexpired, type Waiting } from './waiter.js';
 
 /** One proposal. */
 interface Proposal<Result> {
@@ -205,11 +206,4 @@ export class ProposalQueue<Result> {
 
 function bytesOf(proposals: readonly Proposal<never>[]): number {
   return proposals.reduce((sum, { data }) => sum + data.length, 0);
-}
-
-export function proposalLost(): RaftError {
-  return new RaftError(
-    'RAFT_PROPOSAL_LOST',
-    'Another leader put a different entry in the place of the proposal: it did not happen. Propose it again.',
-  );
 }

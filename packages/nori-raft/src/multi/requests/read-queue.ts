@@ -2,7 +2,8 @@
 import type { RaftError } from '../../errors.js';
 import { none, withLast } from '../../short-list.js';
 import type { ReadState } from '../../types.js';
-import { rejectExpired, timedOut, unexpired, type Waiter } from './waiter.js';
+import { timedOut } from './request-errors.js';
+import { rejectExpired, unexpired, type Waiter } from './waiter.js';
 
 interface Reader {
   readonly waiter: Waiter<number>;

@@ -51,3 +51,24 @@ export function busy(): RaftError {
       `read (${READS_MAX} reads of a group). Try again in a moment.`,
   );
 }
+
+export function outcomeUnknown(cause?: unknown): RaftError {
+  return new RaftError(
+    'RAFT_OUTCOME_UNKNOWN',
+    'The proposal was sent, and given up before its outcome was known: it may have happened, or may happen yet. ' +
+      'Repeat it only in a way that does no harm twice.',
+    0,
+    cause,
+  );
+}
+
+export function timedOut(what: string): RaftError {
+  return new RaftError('RAFT_TIMEOUT', `${what} was not done in time; nothing has happened. Try again.`);
+}
+
+export function proposalLost(): RaftError {
+  return new RaftError(
+    'RAFT_PROPOSAL_LOST',
+    'Another leader put a different entry in the place of the proposal: it did not happen. Propose it again.',
+  );
+}

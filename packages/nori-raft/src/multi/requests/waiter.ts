@@ -1,5 +1,5 @@
 // Calls that wait for their outcome: with a deadline, an AbortSignal, and an end in any case.
-import { RaftError } from '../../errors.js';
+import type { RaftError } from '../../errors.js';
 import { none } from '../../short-list.js';
 import type { ProposalTimeline } from './timelines.js';
 
@@ -103,18 +103,4 @@ export function unexpired<T extends Listed>(list: readonly T[], nowMs: number): 
  */
 export function rejectExpired<T extends Listed>(list: readonly T[], nowMs: number, error: () => RaftError): void {
   for (const { waiter } of list) if (waiter.deadlineMs <= nowMs) (waiter as Waiting<unknown>).reject(error());
-}
-
-export function outcomeUnknown(cause?: unknown): RaftError {
-  return new RaftError(
-    'RAFT_OUTCOME_UNKNOWN',
-    'The proposal was sent, and given up before its outcome was known: it may have happened, or may happen yet. ' +
-      'Repeat it only in a way that does no harm twice.',
-    0,
-    cause,
-  );
-}
-
-export function timedOut(what: string): RaftError {
-  return new RaftError('RAFT_TIMEOUT', `${what} was not done in time; nothing has happened. Try again.`);
 }

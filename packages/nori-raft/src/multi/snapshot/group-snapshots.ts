@@ -12,8 +12,9 @@ import type { QuiescibleCore } from '../quiescence/quiescible-core.js';
 import type { Applier } from '../ready/applier.js';
 import type { ScheduledGroup } from '../ready/ready-cycle.js';
 import type { PendingRequests } from '../requests/pending-requests.js';
-import { OpenedSnapshots } from './opened-snapshots.js';
-import type { SlotWaiter } from './snapshot-slots.js';
+import type { OpenedSnapshot, SlotWaiter } from './snapshot-slots.js';
+
+const NO_DATA = new Uint8Array(0);
 
 /** What they need of their group. */
 export interface SnapshotGroup extends ScheduledGroup {
@@ -31,7 +32,8 @@ export interface SnapshotGroup extends ScheduledGroup {
 export class GroupSnapshots implements SlotWaiter {
   readonly #host: GroupHost<SnapshotGroup>;
   readonly #group: SnapshotGroup;
-  readonly #opened = new OpenedSnapshots();
+  /** Snapshots that the core has requested and not yet sent, keyed by the placeholder without data that it holds. */
+  readonly #opened = new Map<Snapshot, OpenedSnapshot>();
   /** One was asked for in the middle of an application. */
   #isDeferred = false;
   #staged: { readonly mark: Mark; readonly snapshot: StagedSnapshot } | undefined;
@@ -58,7 +60,10 @@ export class GroupSnapshots implements SlotWaiter {
     if (slot === undefined) return undefined;
     this.#group.followers.snapshotStarted(to, node);
     try {
-      return this.#opened.add({ source: machine.snapshot(), slot });
+      const source = machine.snapshot();
+      const snapshot: Snapshot = { term: source.term, index: source.index, config: source.config, data: NO_DATA };
+      this.#opened.set(snapshot, { source, slot });
+      return snapshot;
     } catch (error) {
       slot.release('given-up');
       throw error;
@@ -84,7 +89,8 @@ export class GroupSnapshots implements SlotWaiter {
   }
 
   send(message: Message): void {
-    const opened = this.#opened.take(message.snapshot!);
+    const opened = this.#opened.get(message.snapshot!);
+    this.#opened.delete(message.snapshot!);
     if (opened === undefined) this.#group.quiescence.woken.reportSnapshot(message.to, false);
     else this.#host.sendSnapshot(this.#group, message, opened);
   }
@@ -147,6 +153,10 @@ export class GroupSnapshots implements SlotWaiter {
 
   /** The end: what was opened and not sent is let go. */
   end(): void {
-    this.#opened.end();
+    for (const { source, slot } of this.#opened.values()) {
+      source.release();
+      slot.release('given-up');
+    }
+    this.#opened.clear();
   }
 }

@@ -4,7 +4,8 @@ import { blankMessage } from '../../core/message.js';
 import type { GroupDriver } from '../group-driver.js';
 import type { ResolvedMultiOptions } from '../multi-options.js';
 import type { NodeId } from '../ports.js';
-import { encodeSnapshotAck, type SnapshotAckStatus, type SnapshotChunk } from '../wire/frame-codec.js';
+import { encodeSnapshotAck } from '../wire/frame-encoder.js';
+import type { SnapshotAckStatus, SnapshotChunk } from '../wire/frame-format.js';
 
 /** A transfer of which nothing has come for so many election timeouts is given up. */
 const GIVE_UP_TIMEOUTS = 30;

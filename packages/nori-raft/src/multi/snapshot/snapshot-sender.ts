@@ -5,9 +5,9 @@ import type { Message } from '../../types.js';
 import type { GroupDriver } from '../group-driver.js';
 import type { ResolvedMultiOptions } from '../multi-options.js';
 import type { NodeId, SnapshotSource } from '../ports.js';
-import { encodeSnapshotChunk, type SnapshotAck, type SnapshotHead } from '../wire/frame-codec.js';
-import type { OpenedSnapshot } from './opened-snapshots.js';
-import type { SnapshotEnd, SnapshotSlot } from './snapshot-slots.js';
+import { encodeSnapshotChunk } from '../wire/frame-encoder.js';
+import type { SnapshotAck, SnapshotHead } from '../wire/frame-format.js';
+import type { OpenedSnapshot, SnapshotEnd, SnapshotSlot } from './snapshot-slots.js';
 
 /** Chunks on their way to one receiver. */
 const WINDOW_CHUNKS = 4;

@@ -6,7 +6,7 @@
 // A receiver that refuses is asked again a little later, with one snapshot; each that arrives lets one more follow. After a
 // failure, for want of space for example, it is left alone for longer and longer. Groups that got no room are called when there is some.
 import { mustAscend } from 'nori-observe/invariants';
-import type { DriverClock, NodeId } from '../ports.js';
+import type { DriverClock, NodeId, SnapshotSource } from '../ports.js';
 
 /** Between a refusal and the next snapshot to that receiver. */
 const RETRY_MS = 50;
@@ -29,6 +29,12 @@ export interface SnapshotSlot {
   readonly node: NodeId;
   /** Gives it back, once. */
   release(end: SnapshotEnd): void;
+}
+
+/** An open snapshot and the slot in which it will be sent. */
+export interface OpenedSnapshot {
+  readonly source: SnapshotSource;
+  readonly slot: SnapshotSlot;
 }
 
 interface Receiver {

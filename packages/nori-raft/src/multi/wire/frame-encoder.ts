@@ -121,11 +121,6 @@ export class FrameEncoder {
     this.#echo = echo;
   }
 
-  /** Whether the frame stays within the limits with this message. A message that does not even fit in an empty one never can be sent. */
-  fits(message: Message): boolean {
-    return this.#fits(message, dataSize(message.entries));
-  }
-
   #fits(message: Message, dataBytes: number): boolean {
     const { frameBytesMax, messagesMax, entriesMax } = this.#limits;
     if (this.messageCount >= messagesMax || this.#entries + message.entries.length > entriesMax) return false;

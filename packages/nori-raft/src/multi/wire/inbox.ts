@@ -7,7 +7,7 @@ import type { Lane, NodeId } from '../ports.js';
 import { prefetch } from '../prefetch.js';
 import type { SnapshotReceiver } from '../snapshot/snapshot-receiver.js';
 import type { SnapshotSender } from '../snapshot/snapshot-sender.js';
-import { decodeFrame } from './frame-codec.js';
+import { decodeFrame } from './frame-decoder.js';
 
 /** Messages that are kept for a group that is being created: the first vote requests and appends of a new group. */
 const PARKED_MAX = 16;

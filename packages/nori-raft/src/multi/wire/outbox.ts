@@ -2,7 +2,7 @@
 import type { Message, MessageType } from '../../types.js';
 import type { EchoClock } from '../lease/echo-clock.js';
 import type { Lane, NodeId, PeerTransport } from '../ports.js';
-import { FrameEncoder } from './frame-codec.js';
+import { FrameEncoder } from './frame-encoder.js';
 import type { HeartbeatNumbers } from './frame-format.js';
 
 /** What tells whether a leader is alive, or makes one, must not wait behind entries. */

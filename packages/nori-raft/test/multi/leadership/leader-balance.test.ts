@@ -24,7 +24,10 @@ const reluctant = () => {
 
 test('groups whose leadership nobody takes do not keep others from handing theirs on', () => {
   const options = { transfersPerSecond: 2, tickMs: TICK_MS, electionTimeoutMs: 1000, maxClockDrift: 0 };
-  const balance = new LeaderBalance(options as ResolvedMultiOptions);
+  const balance = new LeaderBalance(options as ResolvedMultiOptions, {
+    acceptsTransfers: () => true,
+    start: (group, to) => group.transferLeader(to),
+  });
   const groups = Array.from({ length: 10 }, reluctant);
   for (const group of groups) balance.note(group as unknown as GroupDriver);
   for (let nowMs = 0; nowMs < 60_000; nowMs += TICK_MS) balance.tick(nowMs, true);

@@ -1,7 +1,7 @@
 import { type Entry, type GroupWrite, MemoryStorage } from 'nori-raft';
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
-import { mergeWrites } from '../../../src/multi/log/merge-writes.js';
+import { mergeWrites } from '../../../src/multi/log/log-queue.js';
 
 test('merged writes come to the same as the writes one by one, and name each group once', () => {
   const seed = seedFromEnv();

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import type { GroupDriver } from '../../../src/multi/group-driver.js';
 import type { ResolvedMultiOptions } from '../../../src/multi/multi-options.js';
 import { SnapshotReceiver } from '../../../src/multi/snapshot/snapshot-receiver.js';
-import type { SnapshotChunk } from '../../../src/multi/wire/frame-codec.js';
+import type { SnapshotChunk } from '../../../src/multi/wire/frame-format.js';
 
 const SENT = Uint8Array.from({ length: 40 }, (_, i) => i);
 const config = { voters: [1, 2], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };

@@ -1,7 +1,7 @@
 // Snapshots on their way: resumed where they stood, a few at once, at a bounded rate.
 import type { PeerTransport } from 'nori-raft';
 import { expect, test } from 'vitest';
-import { decodeFrame } from '../../../src/multi/wire/frame-codec.js';
+import { decodeFrame } from '../../../src/multi/wire/frame-decoder.js';
 import { bytes, type ListMachine, MultiCluster, outcomeOf } from '../cluster.js';
 
 interface Chunk {

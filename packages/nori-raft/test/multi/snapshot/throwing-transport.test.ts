@@ -1,6 +1,6 @@
 // A transport that throws while a snapshot arrives.
 import { expect, test } from 'vitest';
-import { decodeFrame } from '../../../src/multi/wire/frame-codec.js';
+import { decodeFrame } from '../../../src/multi/wire/frame-decoder.js';
 import { bytes, MultiCluster } from '../cluster.js';
 
 test('a transport that throws loses answers to snapshots, and ends no process', async () => {

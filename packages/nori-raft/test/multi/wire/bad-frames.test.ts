@@ -3,12 +3,8 @@ import type { Entry, Message, PeerReceiver, PeerTransport } from 'nori-raft';
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { blankMessage } from '../../../src/core/message.js';
-import {
-  encodeSnapshotAck,
-  encodeSnapshotChunk,
-  FrameEncoder,
-  type SnapshotChunk,
-} from '../../../src/multi/wire/frame-codec.js';
+import { encodeSnapshotAck, encodeSnapshotChunk, FrameEncoder } from '../../../src/multi/wire/frame-encoder.js';
+import type { SnapshotChunk } from '../../../src/multi/wire/frame-format.js';
 import { bytes, MultiCluster, outcomeOf, type TestNode } from '../cluster.js';
 
 /** Lets the test send what it wants to node 1, as if it came from `from`. */

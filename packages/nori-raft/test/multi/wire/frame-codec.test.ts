@@ -2,15 +2,9 @@ import { Rng, seedFromEnv } from 'nori-testkit';
 import { describe, expect, test } from 'vitest';
 import { blankMessage, MESSAGE_TYPES } from '../../../src/core/message.js';
 import { RaftError } from '../../../src/errors.js';
-import {
-  decodeFrame,
-  encodeSnapshotAck,
-  encodeSnapshotChunk,
-  FrameEncoder,
-  type FrameLimits,
-  type SnapshotAck,
-  type SnapshotChunk,
-} from '../../../src/multi/wire/frame-codec.js';
+import { decodeFrame } from '../../../src/multi/wire/frame-decoder.js';
+import { encodeSnapshotAck, encodeSnapshotChunk, FrameEncoder } from '../../../src/multi/wire/frame-encoder.js';
+import type { FrameLimits, SnapshotAck, SnapshotChunk } from '../../../src/multi/wire/frame-format.js';
 import type { ConfState, Entry, Message, MessageType } from '../../../src/types.js';
 
 const seed = seedFromEnv();
@@ -267,21 +261,20 @@ describe('limits', () => {
     return message;
   }
 
-  test('are told before they are broken', () => {
+  test('make the encoder reject a message that does not fit', () => {
     const encoder = new FrameEncoder(limits);
-    expect(encoder.fits(append([990]))).toBe(false);
-    expect(encoder.fits(append([1, 1, 1, 1, 1]))).toBe(false);
-    expect(encoder.fits(append([500]))).toBe(true);
-    encoder.add(1, append([500]));
-    expect(encoder.fits(append([500]))).toBe(false);
+    expect(encoder.offer(1, append([990]))).toBe(false);
+    expect(encoder.offer(1, append([1, 1, 1, 1, 1]))).toBe(false);
+    expect(encoder.offer(1, append([500]))).toBe(true);
+    expect(encoder.offer(1, append([500]))).toBe(false);
     encoder.add(1, blankMessage('heartbeat', 1, 2, 3));
     encoder.add(1, append([1, 1, 1]));
-    expect(encoder.fits(blankMessage('heartbeat', 1, 2, 3))).toBe(false);
+    expect(encoder.offer(1, blankMessage('heartbeat', 1, 2, 3))).toBe(false);
     expect(codeOf(() => encoder.add(1, append([])))).toBe('RAFT_MISUSE');
     const frame = encoder.finish();
     expect(frame.length).toBeLessThanOrEqual(limits.frameBytesMax);
     expect(decode(frame, limits)).toHaveLength(3);
-    expect(encoder.fits(append([500]))).toBe(true);
+    expect(encoder.offer(1, append([500]))).toBe(true);
   });
 
   test.each([

@@ -132,22 +132,8 @@ export function restoreMembership(config: ConfState, lastIndex: number, limits: 
   const progress = [...ids]
     .sort(ascending)
     .map((id) => newProgress(id, lastIndex, config.learners.includes(id), limits));
-  return { config: shared(config), progress };
-}
-
-/** Configurations that were restored, as text. */
-const known = new Map<string, ConfState>();
-const KNOWN_MAX = 1000;
-
-/** Most groups of a node have the same few configurations: those that share one find it in the processor's caches. */
-function shared({ voters, votersOutgoing, learners, learnersNext, autoLeave }: ConfState): ConfState {
-  const config: ConfState = { voters, votersOutgoing, learners, learnersNext, autoLeave };
-  const key = JSON.stringify(config);
-  const same = known.get(key);
-  if (same !== undefined) return same;
-  if (known.size >= KNOWN_MAX) known.clear();
-  known.set(key, config);
-  return config;
+  const { voters, votersOutgoing, learners, learnersNext, autoLeave } = config;
+  return { config: { voters, votersOutgoing, learners, learnersNext, autoLeave }, progress };
 }
 
 /** What makes a configuration impossible, or undefined when it is sound. The empty one is. */

@@ -173,20 +173,8 @@ export function resolveOptions(options: RaftOptions): ResolvedOptions {
     candidacy,
     flow,
     behaviour,
-    settings: shared(settings),
+    settings,
   };
-}
-
-let latest: Settings | undefined;
-
-/** Replicas that are set up alike, as a thousand in a process are, read the same settings: these stay in the processor's caches. */
-function shared(settings: Settings): Settings {
-  const known = latest;
-  const names = Object.keys(settings) as (keyof Settings)[];
-  // The limits that `inflight` holds have names of their own, too.
-  if (known !== undefined && names.every((name) => name === 'inflight' || known[name] === settings[name])) return known;
-  latest = settings;
-  return settings;
 }
 
 function checkLease(lease: LeaseOptions, checkQuorum: boolean): void {

@@ -234,11 +234,6 @@ export class Progress {
     this.#start = 0;
   }
 
-  /** See multi/prefetch.ts. */
-  prefetch(): number {
-    return this.match + this.ackedRound + this.#count + (this.#ring === undefined ? 0 : this.#ring.length);
-  }
-
   /** A copy that shares nothing with this one. */
   clone(): Progress {
     const copy = new Progress(this.id, this.match, this.next, this.learner, this.#limits);

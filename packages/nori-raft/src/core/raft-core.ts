@@ -159,9 +159,9 @@ export class RaftCore {
     return this.#r.config;
   }
 
-  /** For drivers of many groups, see multi/prefetch.ts. @internal */
-  prefetch(level: number): number {
-    return level === 0 ? this.#emittedTerm + this.#applying.length : this.#r.prefetch(level - 1);
+  /** @deprecated Does nothing. */
+  prefetch(_level: number): number {
+    return 0;
   }
 
   // Input.

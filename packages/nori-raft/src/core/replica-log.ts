@@ -61,11 +61,6 @@ export class ReplicaLog {
     return term;
   }
 
-  /** See multi/prefetch.ts. */
-  prefetch(): number {
-    return this.#last + this.committed + this.#entries.length + this.#applyingBytes;
-  }
-
   /** Term of the entry at `index`; undefined when it is compacted or not there. */
   term(index: number): number | undefined {
     if (index >= this.#offset) {

@@ -148,21 +148,6 @@ export class Replica implements Membership {
     return this.isSoleVoter && !this.log.hasConfChange(this.log.firstIndex, this.log.lastIndex);
   }
 
-  /** See multi/prefetch.ts. */
-  prefetch(level: number): number {
-    // Its beginning, middle and end.
-    if (level === 0) return this.term + this.electionElapsed + this.uncommittedBytes + this.messagesAfterAppend.length;
-    const { progress } = this;
-    if (level === 1) {
-      return (
-        this.log.prefetch() + this.rounds.last + this.guard.leaseMs + this.nowMs + this.leaseNowMs + progress.length
-      );
-    }
-    let sum = 0;
-    if (this.role === 'leader') for (let i = 0; i < progress.length; i++) sum += progress[i]!.prefetch();
-    return sum;
-  }
-
   // Membership.
 
   progressOf(id: number): Progress | undefined {

@@ -19,7 +19,6 @@ import { GroupLogReader } from './log/group-log-reader.js';
 import { GroupWrites } from './log/group-writes.js';
 import { LogRetention, RetentionWindow } from './log/log-retention.js';
 import { coreOptions } from './multi-options.js';
-import type { PeerMap } from './peer-maps.js';
 import type { GroupLog, NodeId, StagedSnapshot, StateMachine } from './ports.js';
 import { QuiescibleCore, type QuiescibleGroup } from './quiescence/quiescible-core.js';
 import type { Applied, GroupOptions, ProposalOutcome, RaftGroup } from './raft-group.js';
@@ -49,7 +48,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
   readonly #core: RaftCore;
   readonly quiescence: QuiescibleCore;
   readonly #freshness: Freshness;
-  #peers: PeerMap;
+  readonly #peers: Map<number, NodeId>;
   readonly requests: PendingRequests;
   readonly writes: GroupWrites;
   readonly applier: Applier;
@@ -76,7 +75,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     this.replicaId = options.replicaId;
     this.machine = options.stateMachine;
     this.preferredLeader = options.preferredLeader ?? 0;
-    this.#peers = host.peerMaps.of(options.peers);
+    this.#peers = new Map(options.peers);
     const { mark } = this.machine;
     const { clock, options: o } = host;
     if (o.keepLogMs > 0) this.#retentionWindow = new RetentionWindow(log.firstIndex(), clock.nowMs());
@@ -226,7 +225,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     if (this.#peers.get(replicaId) === node) return;
     // At rest it would go on to send to where it was.
     this.quiescence.wake(this.#host.tick);
-    this.#peers = this.#host.peerMaps.with(this.#peers, replicaId, node);
+    this.#peers.set(replicaId, node);
   }
 
   status(): RaftStatus {
@@ -235,15 +234,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
 
   // What MultiRaft calls.
 
-  prefetch(level: number): number {
-    let sum = this.#core.prefetch(level) + (this.#log.prefetch?.(level) ?? 0);
-    if (level === 0)
-      sum += this.dueTick + this.writes.prefetch() + this.quiescence.prefetch() + this.requests.prefetch(0);
-    else if (level === 1) sum += this.requests.prefetch(1) + this.applier.prefetch();
-    return sum;
-  }
-
-  get peers(): PeerMap {
+  get peers(): ReadonlyMap<number, NodeId> {
     return this.#peers;
   }
 
@@ -332,9 +323,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
       this.#requestReadIndex(leaseNowMs);
     }
     // Only what the core took shows who is where.
-    if (reason === undefined && this.#peers.get(message.from) !== from) {
-      this.#peers = this.#host.peerMaps.with(this.#peers, message.from, from);
-    }
+    if (reason === undefined && this.#peers.get(message.from) !== from) this.#peers.set(message.from, from);
     if (core.hasReady()) this.#host.scheduler.wake(this);
     else if (message.type === 'heartbeat' && reason === undefined && this.#canQuiesce) {
       this.quiescence.quiesceAsFollower(from, message, tick);

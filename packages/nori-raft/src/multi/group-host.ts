@@ -11,7 +11,6 @@ import type { AbsentNodes } from './log/absent-nodes.js';
 import type { DiskState } from './log/disk-state.js';
 import type { LogQueue } from './log/log-queue.js';
 import type { ResolvedMultiOptions } from './multi-options.js';
-import type { PeerMaps } from './peer-maps.js';
 import type { QuiescenceTable } from './quiescence/quiescence-table.js';
 import type { ReadyScheduler } from './ready/ready-cycle.js';
 import type { OpenedSnapshot, SnapshotSlots } from './snapshot/snapshot-slots.js';
@@ -29,8 +28,6 @@ export interface GroupHost<Group> {
   readonly deferredAcks: DeferredAcks;
   readonly outbox: Outbox;
   readonly quiescenceTable: QuiescenceTable;
-  /** Where the replicas of its groups are. */
-  readonly peerMaps: PeerMaps;
   /** For whom logs are kept. */
   readonly absentNodes: AbsentNodes;
   readonly windows: SendWindows;

@@ -17,9 +17,7 @@ import { DiskState } from './log/disk-state.js';
 import { LogQueue } from './log/log-queue.js';
 import { RaftMetrics } from './metrics.js';
 import { type MultiRaftOptions, type ResolvedMultiOptions, resolveMultiOptions } from './multi-options.js';
-import { PeerMaps } from './peer-maps.js';
 import type { NodeId, RaftEvent, StoredGroup } from './ports.js';
-import { prefetch } from './prefetch.js';
 import { QuiescenceTable } from './quiescence/quiescence-table.js';
 import type { GroupOptions, RaftGroup } from './raft-group.js';
 import { ReadyScheduler } from './ready/ready-cycle.js';
@@ -140,7 +138,6 @@ export class MultiRaft {
       deferredAcks: new DeferredAcks(backlog),
       outbox,
       quiescenceTable: new QuiescenceTable(outbox, options.heartbeatTicks, options.electionTicks),
-      peerMaps: new PeerMaps(),
       absentNodes: new AbsentNodes(options.transport, options.keepLogMs),
       lags: this.#lags,
       candidacy: this.#candidacy,
@@ -278,10 +275,8 @@ export class MultiRaft {
     return this.#groups.get(groupId);
   }
 
-  /** Several groups of this node are about to be called, one after the other. Whoever says so before has them answer sooner. */
-  prefetch(groups: readonly RaftGroup[]): void {
-    prefetch(groups as readonly GroupDriver[]);
-  }
+  /** @deprecated Does nothing: prefetching group state had no measurable benefit. */
+  prefetch(_groups: readonly RaftGroup[]): void {}
 
   /**
    * For reads of many groups, with one look at the clocks for all of them. What it returns tells whether the state machine of a group has

@@ -62,10 +62,7 @@ export type GroupLog = Omit<LogReader, 'initialState' | 'snapshot'> & {
    * Without it, lag is estimated from the number of entries.
    */
   dataBytes?(from: number, to: number): number;
-  /**
-   * The group is about to be worked on, among others: has the processor fetch what that will need. Reads something of what is `level`
-   * references away, 0 to 3, and returns any number that comes of it.
-   */
+  /** @deprecated Never called. */
   prefetch?(level: number): number;
 };
 

@@ -7,7 +7,6 @@
 import type { Clock } from 'nori-io';
 import { payloadPosition, type Wal } from 'nori-wal';
 import { RaftError } from '../errors.js';
-import { prefetch } from '../multi/prefetch.js';
 import type { Step } from './group-memory.js';
 import { asRaftError, noSpace } from './storage-error.js';
 
@@ -115,7 +114,6 @@ export class AppendQueue {
 
   #succeeded(batch: readonly Pending[], positions: readonly number[]): void {
     this.#batch = [];
-    for (let i = 0; i < batch.length; i++) prefetch(batch[i]!.steps);
     for (let i = 0; i < batch.length; i++) {
       const { steps, bytes, headBytes } = batch[i]!;
       const position = positions[i]!;

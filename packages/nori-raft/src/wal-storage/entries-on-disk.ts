@@ -68,12 +68,6 @@ export class StoredEntries {
     return this.bytes + (this.#next - this.#first) * entryBytesWith(0);
   }
 
-  /** See ../multi/prefetch.ts. */
-  prefetch(level: number): number {
-    if (level === 2) return this.#last.length + this.#next;
-    return this.#last.length > 0 && this.#last[this.#place(this.#next) % this.#last.length]! > 0 ? 1 : 0;
-  }
-
   /** Takes the next entry, whose data begins at `position`. */
   push({ term, type, data }: Entry, position: number): void {
     const row = this.#place(this.#next) % CHUNK;
@@ -233,11 +227,6 @@ export class DataPositions {
     }
     while (later.length > this.#head && later[later.length - 2]! >= first) later.length -= 2;
     later.push(first, position);
-  }
-
-  /** See ../multi/prefetch.ts. */
-  prefetch(): number {
-    return this.#index + this.#later.length;
   }
 
   /** Nothing is known any more of entries that are there: they stay in memory. */

@@ -23,8 +23,6 @@ export interface Step {
   settle(position: number, bodiesAt: number): void;
   /** It failed. Steps are undone from the last one back. */
   undo(): void;
-  /** See ../multi/prefetch.ts. */
-  prefetch?(level: number): number;
 }
 
 /** What a group's memory is made of, as recovery hands it over. */
@@ -146,13 +144,6 @@ export class GroupMemory implements GroupLog {
     }
     const read = this.#stored.readRange(from, Math.min(to, next), this.#readLog);
     return to > next ? read.concat(this.#entries.slice(Math.max(0, from - next), to - next)) : read;
-  }
-
-  /** See ../multi/prefetch.ts. */
-  prefetch(level: number): number {
-    if (level === 0) return this.groupId + this.#version + this.#entries.length;
-    if (level === 1) return this.#spanStarts.length + this.#positions.prefetch();
-    return this.#stored.prefetch(level);
   }
 
   // What the storage reads.
@@ -531,9 +522,5 @@ class WriteStep implements Step {
 
   undo(): void {
     this.#group.undone(this);
-  }
-
-  prefetch(level: number): number {
-    return this.#group.prefetch(level);
   }
 }

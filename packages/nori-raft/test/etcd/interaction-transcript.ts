@@ -2,8 +2,9 @@
 // their messages, and print what happens. See the README of etcd's package rafttest for the commands; every argument that
 // its handlers take is taken here.
 import { Rng } from 'nori-testkit';
-import type { EtcdOptions, RaftOptions } from '../../src/core/behaviour.js';
+import type { EtcdOptions } from '../../src/core/behaviour.js';
 import { EMPTY_CONFIG } from '../../src/core/membership.js';
+import type { RaftOptions } from '../../src/core/options.js';
 import type { ConfChangeTransition, ConfState, Message, Snapshot } from '../../src/types.js';
 import { type Directive, parseBoolean, parseId } from './data-driven.js';
 import { describeEntries, describeMessage, describeProgress, MESSAGE_NAMES, ROLE_NAMES } from './description.js';

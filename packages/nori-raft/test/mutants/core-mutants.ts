@@ -64,7 +64,7 @@ const CONFIGURATION_MUTANTS: readonly Mutant[] = [
     'A restart in a joint configuration forgets the outgoing half.',
     patch(
       'core/membership',
-      'return { config: shared(config), progress };',
+      'return { config: { voters, votersOutgoing, learners, learnersNext, autoLeave }, progress };',
       'return { config: { ...config, votersOutgoing: [], learnersNext: [], autoLeave: false }, progress };',
     ),
   ),
@@ -74,7 +74,7 @@ const CONFIGURATION_MUTANTS: readonly Mutant[] = [
     'A restart in a joint configuration forgets that it is to be left.',
     patch(
       'core/membership',
-      'return { config: shared(config), progress };',
+      'return { config: { voters, votersOutgoing, learners, learnersNext, autoLeave }, progress };',
       'return { config: { ...config, autoLeave: false }, progress };',
     ),
   ),

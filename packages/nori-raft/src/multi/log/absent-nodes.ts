@@ -2,12 +2,11 @@
 //
 // Who leads a group knows who does not answer, and who lacks something; followers may lead next, and know only whom they are connected to. What
 // is noticed in one group counts for all groups of the node.
-import type { PeerMap } from '../peer-maps.js';
 import type { NodeId, PeerTransport } from '../ports.js';
 
 /** What a group knows of nodes. */
 export interface MonitoredGroup {
-  readonly peers: PeerMap;
+  readonly peers: ReadonlyMap<number, NodeId>;
   /** Adds the nodes that lack much or do not respond to this leader to `lagging`, and the latter to `silent`, too. */
   addLagging(lagging: Set<NodeId>, silent: Set<NodeId>): void;
 }
@@ -29,15 +28,13 @@ export class AbsentNodes {
 
   /** Sees who has gone, and who has come back, of the nodes with replicas of these groups. */
   poll(nowMs: number, groups: Iterable<MonitoredGroup>): void {
-    const maps = new Set<PeerMap>();
+    const nodes = new Set<NodeId>();
     const lagging = new Set<NodeId>();
     const silent = new Set<NodeId>();
     for (const group of groups) {
-      maps.add(group.peers);
+      for (const node of group.peers.values()) nodes.add(node);
       group.addLagging(lagging, silent);
     }
-    const nodes = new Set<NodeId>();
-    for (const map of maps) for (const node of map.values()) nodes.add(node);
     const reachable = this.#transport.reachable === undefined ? undefined : new Set(this.#transport.reachable());
     for (const node of nodes) {
       const isSilent = silent.has(node) || (reachable?.has(node) === false && node !== this.#transport.nodeId);

@@ -35,11 +35,6 @@ export class GroupWrites {
     this.#core = group.quiescence.peek;
   }
 
-  /** See prefetch.ts. */
-  prefetch(): number {
-    return this.#unstored.length;
-  }
-
   get isEmpty(): boolean {
     return this.#unstored.length === 0;
   }

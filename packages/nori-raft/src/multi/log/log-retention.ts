@@ -11,7 +11,6 @@
 import { type FollowerProgress, isResponding } from '../../core/progress.js';
 import type { RaftCore } from '../../core/raft-core.js';
 import type { GroupHost } from '../group-host.js';
-import type { PeerMap } from '../peer-maps.js';
 import type { NodeId } from '../ports.js';
 import type { AbsentNodes } from './absent-nodes.js';
 
@@ -95,7 +94,12 @@ export class RetentionWindow {
    * Index from which on the log may be wanted by replicas that are away; undefined: there are no others. To be called every second or so.
    * @param peers where they are
    */
-  wantedFrom(core: RaftCore, peers: PeerMap, absentNodes: AbsentNodes, nowMs: number): number | undefined {
+  wantedFrom(
+    core: RaftCore,
+    peers: ReadonlyMap<number, NodeId>,
+    absentNodes: AbsentNodes,
+    nowMs: number,
+  ): number | undefined {
     const { id, config, commitIndex } = core;
     let hasOthers = false;
     let isAnyAbsent = false;

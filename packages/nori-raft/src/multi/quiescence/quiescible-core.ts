@@ -40,11 +40,6 @@ export class QuiescibleCore {
     this.#slot = host.quiescenceTable.add(group.groupId, core.id);
   }
 
-  /** See prefetch.ts. */
-  prefetch(): number {
-    return this.#syncedTick + this.#electionTicks;
-  }
-
   get isQuiesced(): boolean {
     return this.#quiescedAs !== false;
   }

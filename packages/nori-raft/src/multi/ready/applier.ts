@@ -54,11 +54,6 @@ export class Applier {
     this.#host.backlog.unappliedBytes += entriesBytes(entries);
   }
 
-  /** See prefetch.ts. */
-  prefetch(): number {
-    return this.#committed.length + this.#sliceBytes;
-  }
-
   run(): void {
     if (!this.#running && !this.#ended) this.#run();
   }

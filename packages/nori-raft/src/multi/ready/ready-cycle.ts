@@ -11,7 +11,6 @@ import type { RaftError } from '../../errors.js';
 import type { Role } from '../../types.js';
 import type { LogQueue } from '../log/log-queue.js';
 import type { DriverClock, GroupWrite } from '../ports.js';
-import { type Prefetchable, prefetch } from '../prefetch.js';
 import type { Outbox } from '../wire/outbox.js';
 import { SlicedWork } from './sliced-work.js';
 import { type Ticking, TickWheel } from './tick-wheel.js';
@@ -26,7 +25,7 @@ export interface ReadyCycle {
 }
 
 /** What turns need of a group. */
-export interface ScheduledGroup extends Prefetchable, Ticking {
+export interface ScheduledGroup extends Ticking {
   readonly role: Role;
   readonly failure: RaftError | undefined;
   /** For the turns: among the groups with work. */
@@ -137,7 +136,6 @@ export class ReadyScheduler {
         writes: cycle.writes,
         groups: cycle.groups,
         done: () => {
-          prefetch(cycle.groups);
           for (let i = 0; i < cycle.groups.length; i++) cycle.groups[i]!.stored();
         },
         failed: () => {},

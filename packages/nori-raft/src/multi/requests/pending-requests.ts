@@ -22,11 +22,6 @@ export class PendingRequests {
     this.proposals = new ProposalQueue(host.proposalApplied);
   }
 
-  /** See prefetch.ts. */
-  prefetch(level: number): number {
-    return level === 0 ? Number(this.#reads === undefined) : this.proposals.prefetch();
-  }
-
   get reads(): ReadQueue | undefined {
     return this.#reads;
   }

@@ -66,11 +66,6 @@ export class ProposalQueue<Result> {
     this.#onApplied = onApplied;
   }
 
-  /** See prefetch.ts. */
-  prefetch(): number {
-    return this.#queued.length + this.#appended.length + this.#head;
-  }
-
   get hasQueued(): boolean {
     return this.#queued.length > 0;
   }

@@ -4,7 +4,6 @@ import type { GroupDriver } from '../group-driver.js';
 import type { GroupHost } from '../group-host.js';
 import type { EchoClock } from '../lease/echo-clock.js';
 import type { Lane, NodeId } from '../ports.js';
-import { prefetch } from '../prefetch.js';
 import type { SnapshotReceiver } from '../snapshot/snapshot-receiver.js';
 import type { SnapshotSender } from '../snapshot/snapshot-sender.js';
 import { decodeFrame } from './frame-decoder.js';
@@ -21,8 +20,6 @@ const NEVER_SENT: ReadonlySet<string> = new Set(['snapshot', 'propose']);
 /** A message of a frame, for a group. */
 interface Received {
   readonly groupId: number;
-  /** Undefined: it was not here when the frame came. */
-  readonly group: GroupDriver | undefined;
   readonly message: Message;
   readonly isCurrent: boolean;
 }
@@ -58,7 +55,6 @@ export class Inbox {
     const canSend = disk.isAlive;
     let sentAfterMs: number | undefined;
     const messages: Received[] = [];
-    const groups: GroupDriver[] = [];
     try {
       decodeFrame(frame, {
         times: (sentMs, echo) => {
@@ -67,18 +63,14 @@ export class Inbox {
         },
         heartbeat: (heartbeat) => quiescenceTable.take(from, heartbeat, tick, nowMs, canSend, sentAfterMs),
         message: (groupId, message, isCurrent) => {
-          const group = this.#to.groups.get(groupId);
-          if (group !== undefined) groups.push(group);
-          messages.push({ groupId, group, message, isCurrent });
+          messages.push({ groupId, message, isCurrent });
         },
         snapshotChunk: (chunk) => receiver.receiveChunk(from, chunk),
         snapshotAck: (ack) => sender.receiveAck(from, ack),
       });
-      prefetch(groups);
-      for (const { groupId, group, message, isCurrent } of messages) {
+      for (const { groupId, message, isCurrent } of messages) {
         const asOfMs = isCurrent ? sentAfterMs : undefined;
-        if (group === undefined) this.#receiveMessage(from, groupId, message, nowMs, leaseNowMs, asOfMs);
-        else this.#step(group, from, message, nowMs, leaseNowMs, asOfMs);
+        this.#receiveMessage(from, groupId, message, nowMs, leaseNowMs, asOfMs);
       }
     } catch (error) {
       this.framesRefused++;

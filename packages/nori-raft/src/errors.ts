@@ -1,65 +1,66 @@
-// The errors of this package: one class, told apart by a stable code.
-
 /** Stable codes of {@link RaftError}. */
 export type RaftErrorCode =
-  /** This replica does not lead. `leader` names the one that does, if known. */
+  /** This replica is not the leader. `leader` names the leader, if known. */
   | 'RAFT_NOT_LEADER'
-  /** The proposal was not appended; nothing happened. Try again later. */
+  /** The proposal was not appended. Retry later. */
   | 'RAFT_PROPOSAL_DROPPED'
-  /** Leadership is being handed over; try again, at the new leader. */
+  /** A leadership transfer is in progress. Retry at the new leader. */
   | 'RAFT_TRANSFER_IN_PROGRESS'
-  /** An earlier configuration change may not be applied yet, or this leader has not committed an entry of its own yet. */
+  /** An earlier configuration change, or this leader's first entry, may not be applied yet. */
   | 'RAFT_CONF_CHANGE_PENDING'
-  /** The configuration change makes no sense here: it would leave no voter, or leave what is not joint, for example. */
+  /** The configuration change is invalid, for example because it removes all voters. */
   | 'RAFT_CONF_CHANGE_INVALID'
-  /** An entry is over `entryBytesMax`. */
+  /** An entry exceeds `entryBytesMax`. */
   | 'RAFT_ENTRY_TOO_LARGE'
   /** An option is missing or out of range. */
   | 'RAFT_INVALID_OPTION'
-  /** The stored state contradicts itself. */
+  /** The stored state is inconsistent. */
   | 'RAFT_CORRUPT_STATE'
-  /** What a peer sent is no frame, or is over the limits. */
+  /** A frame from a peer is malformed or exceeds the limits. */
   | 'RAFT_BAD_FRAME'
-  /** A transport cannot listen where it should. */
+  /** A transport cannot listen on its address. */
   | 'RAFT_LISTEN_FAILED'
-  /** Too much waits already on this node, or its disk stands still; nothing happened. Try again later. */
+  /** The node is overloaded or its disk is stalled. The request was not applied. Retry later. */
   | 'RAFT_BUSY'
-  /** The proposal was overtaken by another leader's entry: it did not happen and will not. Propose it again. */
+  /** Another leader's entry replaced the proposal, which will never be applied. Propose it again. */
   | 'RAFT_PROPOSAL_LOST'
-  /** Nobody can know whether the proposal happened or will happen: it was given up after it had been sent. */
+  /** The proposal was appended, but waiting for it ended. It may have been applied, or may be applied later. */
   | 'RAFT_OUTCOME_UNKNOWN'
-  /** Given up before anything was sent, or a read that was not answered in time. */
+  /** A proposal timed out before it was appended, or a read timed out. */
   | 'RAFT_TIMEOUT'
-  /** This group failed on this node: see the cause. Other groups go on. */
+  /** This group failed on this node; see `cause`. Other groups are unaffected. */
   | 'RAFT_GROUP_FAILED'
   /** The log lacks entries that this replica has acknowledged. */
   | 'RAFT_ENTRIES_LOST'
-  /** Something was not called as its contract says; a bug of the caller. */
+  /** The caller violated an API contract. */
   | 'RAFT_MISUSE'
-  /** The disk is full, or no file can be opened: nothing of this write, nor of those that were waiting behind it, is stored. Later ones may be. */
+  /**
+   * The disk is full, or no file can be opened. Neither this write nor those queued after it were stored. Later writes
+   * may succeed.
+   */
   | 'RAFT_NO_SPACE'
-  /** A write or sync of the log failed, for good: what is on disk is unknown until the log is opened again. See `cause`. */
+  /** A write or sync of the log failed permanently. The state on disk is unknown until the log is reopened. */
   | 'RAFT_STORAGE_FAILED'
-  /** A live process, or this one, has the log open. */
+  /** A running process, possibly this one, has the log open. */
   | 'RAFT_STORAGE_LOCKED'
-  /** The log was written by a newer version, or is none of nori-raft's. */
+  /** The log was written by a newer version, or is not a nori-raft log. */
   | 'RAFT_UNSUPPORTED_FORMAT'
   /** The log belongs to another node or another cluster. */
   | 'RAFT_WRONG_NODE'
   /** This node has no replica of the group. */
   | 'RAFT_UNKNOWN_GROUP'
-  /** This node has a replica of the group already. */
+  /** This node already has a replica of the group. */
   | 'RAFT_GROUP_EXISTS'
-  /** A replica with this id, or a later one, has been here and was removed. */
+  /** A replica with this ID or a higher one was removed from this node. */
   | 'RAFT_REPLICA_REMOVED'
   /** Used after `close`. */
   | 'RAFT_CLOSED';
 
-/** What this package throws. */
+/** The error class of this package. Match on `code`, not on the message. */
 export class RaftError extends Error {
   override readonly name = 'RaftError';
   readonly code: RaftErrorCode;
-  /** With `RAFT_NOT_LEADER`: id of the leader, or 0 when none is known. */
+  /** For `RAFT_NOT_LEADER`, the leader's replica ID or 0; for `RAFT_TRANSFER_IN_PROGRESS`, the target's. */
   readonly leader: number;
 
   constructor(code: RaftErrorCode, message: string, leader = 0, cause?: unknown) {

@@ -1,6 +1,5 @@
-// One group, driven by hand.
+// The main entry point: `RaftCore` (one replica, driven by the caller) and `MultiRaft` (many groups on one node).
 
-// For those who store or send what the core hands out.
 export type { EtcdOptions } from './core/behaviour.js';
 export { decodeConfChange, encodeConfChange } from './core/conf-change-codec.js';
 export { MemoryStorage } from './core/memory-storage.js';
@@ -10,7 +9,6 @@ export type { FollowerProgress } from './core/progress.js';
 export { RaftCore } from './core/raft-core.js';
 export { entryBytes } from './entry-size.js';
 export { RaftError, type RaftErrorCode } from './errors.js';
-// Requests that are applied once, however often they are proposed.
 export { type ExactlyOnceOptions, exactlyOnce, type Outcome } from './multi/dedup/exactly-once.js';
 export { type OutcomeRequest, OutcomeSession } from './multi/dedup/outcome-session.js';
 export {
@@ -19,7 +17,6 @@ export {
   type RequestVersion,
   type TimedIdentity,
 } from './multi/dedup/request-codec.js';
-// Many groups on one node.
 export type { PeerLag } from './multi/flow-control/peer-lag.js';
 export type { MultiRaftOptions } from './multi/multi-options.js';
 export { MultiRaft, type MultiRaftStats } from './multi/multi-raft.js';

@@ -1,4 +1,5 @@
-// What another realm has made (node:vm, jest with jsdom, a frame) is no instance of this one's classes. Without node:util: the core runs anywhere.
+// Type checks that work across realms (node:vm, jest with jsdom, iframes), where `instanceof` fails. They avoid
+// node:util so that the core runs on any platform.
 
 const kindOf = Object.getOwnPropertyDescriptor(Object.getPrototypeOf(Uint8Array.prototype), Symbol.toStringTag)!.get!;
 

@@ -1,9 +1,5 @@
-// `nori-raft/tcp-transport`: carries frames between nodes over TCP, with TLS if wanted. The layout of what is sent is in
-// docs/formats/peer-connection.md, why it is sockets in docs/decisions.md.
-//
-// Each node dials two connections to each peer, one per lane, for what it sends itself; what it receives comes on those
-// that the peers have dialled. So every node sees by its own connections whom it can reach, makes them anew whenever it
-// wants, and nobody has to agree on who dials whom.
+// The `nori-raft/tcp-transport` entry point. docs/formats/peer-connection.md has the protocol, and docs/decisions.md
+// the reasons for using plain sockets.
 import type { AddressInfo } from 'node:net';
 import { RaftError } from './errors.js';
 import type { Lane, NodeId, PeerReceiver, PeerTransport } from './multi/ports.js';
@@ -27,7 +23,7 @@ export type {
 
 const LANES: readonly Lane[] = ['control', 'bulk'];
 
-/** Connections that have not said yet who they are; more are closed at once. */
+/** Limit of connections that have not completed the handshake. Further ones are closed at once. */
 const UNKNOWN_CONNECTIONS_MAX = 256;
 
 interface Peer {
@@ -36,8 +32,14 @@ interface Peer {
 }
 
 /**
- * A {@link PeerTransport} over TCP. A frame goes out at once, and those that are sent while it is being written go together
- * as the next. A frame that is received is a view of a buffer that nobody else writes to.
+ * A {@link PeerTransport} over TCP, optionally with TLS.
+ *
+ * Each node dials two connections to each peer, one per lane, and sends only on those. It receives on the connections
+ * that its peers dial. So a node knows which peers it can reach, can reconnect at any time, and needs no rule for which
+ * side dials.
+ *
+ * A frame is written at once; frames sent during a write are batched into the next. A received frame is a view of a
+ * buffer that is never reused.
  */
 export class TcpTransport implements PeerTransport {
   readonly #context: TransportContext;
@@ -48,7 +50,7 @@ export class TcpTransport implements PeerTransport {
   #server: Server | undefined;
   #starting: Promise<void> | undefined;
   #started = false;
-  /** Connections that were accepted and are not closed yet. */
+  /** Accepted connections that are still open. */
   #accepted = 0;
   #address = '';
   #closed: Promise<void> | undefined;
@@ -62,7 +64,7 @@ export class TcpTransport implements PeerTransport {
     return this.#context.options.nodeId;
   }
 
-  /** Where it listens, with the port that was given to it. Empty before the start. */
+  /** The bound address, including the assigned port. Empty before `start`. */
   get address(): string {
     return this.#address;
   }
@@ -73,7 +75,7 @@ export class TcpTransport implements PeerTransport {
 
   /**
    * Listens, then dials the peers.
-   * @throws RaftError RAFT_LISTEN_FAILED when the address is in use, or is not one of this machine
+   * @throws RaftError RAFT_LISTEN_FAILED if the address is in use or is not local
    */
   async start(receiver: PeerReceiver): Promise<void> {
     if (this.#starting !== undefined) throw new RaftError('RAFT_MISUSE', 'The transport was started already.');
@@ -88,9 +90,9 @@ export class TcpTransport implements PeerTransport {
   }
 
   /**
-   * Says who the peers are and where: `host:port`, IPv6 in brackets. Connections to and from nodes that are not among them
-   * any more end; those to a node whose address has changed are made anew. This node itself may be among them.
-   * @throws RaftError RAFT_INVALID_OPTION; then nothing has changed
+   * Sets the peers and their addresses: `host:port`, with IPv6 in brackets. Connections to and from nodes that are no
+   * longer listed are closed, and nodes whose address changed are redialled. The map may include this node.
+   * @throws RaftError RAFT_INVALID_OPTION, in which case nothing changes
    */
   setPeers(addresses: ReadonlyMap<NodeId, string>): void {
     for (const address of addresses.values()) parsePeerAddress(address);
@@ -116,8 +118,8 @@ export class TcpTransport implements PeerTransport {
   }
 
   /**
-   * Sends a frame, or drops it. The frame must not change any more.
-   * @throws RaftError RAFT_MISUSE when it is empty or over `frameBytesMax`
+   * Sends a frame, or drops it and returns false. The frame must not be modified afterwards.
+   * @throws RaftError RAFT_MISUSE if it is empty or exceeds `frameBytesMax`
    */
   send(to: NodeId, lane: Lane, frame: Uint8Array): boolean {
     const { options } = this.#context;
@@ -141,8 +143,8 @@ export class TcpTransport implements PeerTransport {
   }
 
   /**
-   * Reads nothing more on a lane, from any peer, until {@link TcpTransport.resumeReading}: the peers' queues fill up instead
-   * of this node's memory. A few frames that were read already still come. Connections stay alive.
+   * Stops reading on a lane, from all peers, until {@link TcpTransport.resumeReading}. The peers' queues then fill
+   * instead of this node's memory. A few buffered frames may still be delivered. Connections stay open.
    */
   pauseReading(lane: Lane): void {
     this.#paused.add(lane);
@@ -155,8 +157,8 @@ export class TcpTransport implements PeerTransport {
   }
 
   /**
-   * Stops listening and receiving, lets what is queued go out for `closeTimeoutMs`, ends all connections. When it
-   * resolves, no socket and no timer is left.
+   * Stops listening and receiving, flushes the queues for up to `closeTimeoutMs`, and closes all connections. When it
+   * resolves, no socket or timer remains.
    */
   close(): Promise<void> {
     this.#closed ??= this.#close();
@@ -182,7 +184,7 @@ export class TcpTransport implements PeerTransport {
       });
       server.listen(port, host, resolve);
     });
-    // Accepting may fail later, for want of file descriptors; it goes on by itself.
+    // An accept can fail for lack of file descriptors. The server keeps listening.
     server.on('error', () => {});
     this.#server = server;
     const bound = server.address() as AddressInfo;
@@ -221,7 +223,7 @@ export class TcpTransport implements PeerTransport {
       raw.destroy();
       return;
     }
-    // Whoever leaves before TLS is agreed leaves an error that concerns nobody.
+    // Ignore errors from clients that disconnect during the TLS handshake.
     raw.on('error', () => {});
     this.#context.track(raw);
     this.#accepted++;
@@ -254,7 +256,7 @@ export class TcpTransport implements PeerTransport {
       if (other.peer === peer && other.lane === lane) other.end('replaced', 'the node has made a new connection');
     }
     this.#incoming.add(connection);
-    // The peer is there: no reason to wait any longer before dialling it.
+    // The peer is up, so skip the remaining backoff and dial it.
     const links = this.#peers.get(peer)?.links;
     if (links !== undefined) for (const each of LANES) links[each].dial();
   }

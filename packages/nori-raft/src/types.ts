@@ -1,9 +1,9 @@
-// What goes into the core and what comes out of it: entries, messages, snapshots, configurations, Ready.
+// The input and output types of the core: entries, messages, snapshots, configurations and Ready.
 //
-// Everything here is a plain immutable value. Terms, indexes and replica ids are integers from 1 to 2^53 - 1; 0 stands
-// for "none". Byte arrays are never copied and must not be changed once handed over.
+// All are plain immutable values. Terms, indexes and replica IDs are integers from 1 to 2^53 - 1, and 0 means none.
+// Byte arrays are never copied, and must not be modified once passed in.
 
-/** (term, index): names an entry of the log. */
+/** Identifies a log entry. */
 export interface EntryId {
   readonly term: number;
   readonly index: number;
@@ -12,25 +12,25 @@ export interface EntryId {
 /** `normal` carries the application's bytes, `conf-change` an encoded {@link ConfChange}. */
 export type EntryType = 'normal' | 'conf-change';
 
-/** One entry of the replicated log. A leader begins its term with a normal entry without data. */
+/** An entry of the replicated log. A leader starts its term with an empty normal entry. */
 export interface Entry extends EntryId {
   readonly type: EntryType;
   readonly data: Uint8Array;
 }
 
-/** Who votes and who listens. Arrays ascend. */
+/** A group's membership. Each array is in ascending order. */
 export interface ConfState {
   readonly voters: readonly number[];
-  /** The old voters while the configuration is joint, else empty. A joint configuration needs a majority of both. */
+  /** The previous voters in a joint configuration, which needs a majority of both sets. Otherwise empty. */
   readonly votersOutgoing: readonly number[];
   readonly learners: readonly number[];
-  /** Voters of the old half that become learners when the joint configuration is left. */
+  /** Outgoing voters that become learners when the joint configuration is left. */
   readonly learnersNext: readonly number[];
-  /** Whether the leader leaves the joint configuration by itself once it is applied. */
+  /** Whether the leader leaves the joint configuration automatically once it is applied. */
   readonly autoLeave: boolean;
 }
 
-/** `update` changes no quorum: it lets an application agree on, say, a new address. */
+/** `update` does not change the membership. It lets an application replicate, for example, a new address. */
 export type ConfChangeType = 'add-voter' | 'add-learner' | 'remove' | 'update';
 
 /** One step of a {@link ConfChange}. */
@@ -40,37 +40,37 @@ export interface ConfChangeStep {
 }
 
 /**
- * `auto`: joint only when more than one voter changes, and left by itself. `joint-implicit`: joint, left by itself.
- * `joint-explicit`: joint until an empty change is proposed.
+ * `auto`: joint only if the change has several steps, and left automatically. `joint-implicit`: joint, and left
+ * automatically. `joint-explicit`: joint until an empty change is proposed.
  */
 export type ConfChangeTransition = 'auto' | 'joint-implicit' | 'joint-explicit';
 
-/** A change of the configuration; without steps (and `auto`) it leaves a joint one. */
+/** A membership change. An `auto` change without steps leaves a joint configuration. */
 export interface ConfChange {
   readonly transition: ConfChangeTransition;
   readonly steps: readonly ConfChangeStep[];
-  /** Whatever the application wants to travel with the change. */
+  /** Opaque application data. */
   readonly context?: Uint8Array;
 }
 
-/** The state of the state machine at an index, standing for all entries up to it. */
+/** The state machine's state at an index. It replaces all entries up to that index. */
 export interface Snapshot extends EntryId {
   readonly config: ConfState;
   /** The state itself, or what the receiver needs to fetch it. */
   readonly data: Uint8Array;
 }
 
-/** What must be durable besides entries. */
+/** The state that must be durable in addition to the entries. */
 export interface HardState {
   readonly term: number;
-  /** Whom this replica voted for in `term`; 0: nobody. */
+  /** The replica that this one voted for in `term`; 0: none. */
   readonly vote: number;
   readonly commit: number;
 }
 
 export type Role = 'follower' | 'pre-candidate' | 'candidate' | 'leader';
 
-/** What is worth telling, but not storing. */
+/** Volatile state, which need not be stored. */
 export interface SoftState {
   /** 0: unknown. */
   readonly leader: number;
@@ -94,58 +94,59 @@ export type MessageType =
   | 'read-index-response';
 
 /**
- * What replicas send each other. One shape for all types, so that it stays cheap; fields that a type does not use are 0,
- * false, empty or undefined.
+ * A message between replicas. All types have the same fields, for speed; unused ones are 0, false, empty or undefined.
  */
 export interface Message {
   readonly type: MessageType;
   readonly from: number;
   readonly to: number;
-  /** The sender's term; for votes and pre-votes the term asked for. `propose` and `read-index` carry none. */
+  /** The sender's term or, for votes and pre-votes, the requested term. 0 for `propose` and `read-index`. */
   readonly term: number;
   /**
-   * `append`: index before the entries. `append-response`: last matching index, or the refused one. `vote`,
-   * `pre-vote`: last index of the candidate. A refused vote: what is known to be committed. `read-index-response`: the
-   * index to wait for.
+   * - `append`: the index before the entries.
+   * - `append-response`: the last matching index, or the rejected one.
+   * - `vote`, `pre-vote`: the candidate's last index. A rejected vote: the voter's commit index.
+   * - `read-index-response`: the read index.
    */
   readonly index: number;
-  /** Term of the entry at `index`; in a refused `append-response` the term at `rejectHint`. */
+  /** The term of the entry at `index`. In a rejected `append-response`, the term at `rejectHint`. */
   readonly logTerm: number;
-  /** What the sender knows to be committed and the receiver may take for committed. */
+  /** The index up to which the receiver may commit. */
   readonly commit: number;
   readonly entries: readonly Entry[];
   readonly reject: boolean;
-  /** Where the leader should look next when an `append` was refused. */
+  /** In a rejected `append-response`, the index that the leader should probe next. */
   readonly rejectHint: number;
   readonly snapshot: Snapshot | undefined;
-  /** Heartbeats and their answers: number of the round in this term. Read index: the read's token. */
+  /** The round number of a heartbeat or its response, or the token of a read index request or its response. */
   readonly context: number;
   /**
-   * Guards the leases against late leadership transfers. `heartbeat`: transfers given up in this term. `timeout-now`
-   * and the votes it causes: that number when the transfer began, plus one.
+   * Protects leases from delayed leadership transfers. In messages that a leader replicates with, the number of
+   * transfers aborted in this term. In `timeout-now` and the resulting votes, that number plus one.
    */
   readonly transfer: number;
 }
 
-/** A read that may be answered once `index` is applied. */
+/** A read that may be served once `index` is applied. */
 export interface ReadState {
-  /** What {@link RaftCore.readIndex} returned. */
+  /** The token that {@link RaftCore.readIndex} returned. */
   readonly token: number;
   readonly index: number;
 }
 
 /**
- * What the caller has to do, in this order or better:
+ * The work that a driver must do:
  *
  * 1. Send `messages` at once.
- * 2. Make `snapshot`, `entries` and `hardState` durable, together: a crash must not keep the entries and lose the hard
- *    state they came with. Entries replace stored ones from their first index on. A snapshot replaces the whole log.
- *    With `mustSync` false, durability may wait for a later write.
- * 3. After that send `afterAppend` and call `appendDone(token)`. Tokens are reported in the order in which they came.
- * 4. Apply `committed`, in order, and `applyConfChange` for each of type `conf-change`; then call `applyDone(index)`.
- *    These entries are durable here. A snapshot is installed in the state machine before `appendDone`.
+ * 2. Store `snapshot`, `entries` and `hardState` atomically: a crash must not keep the entries and lose their hard
+ *    state. Entries replace stored ones from their first index on, and a snapshot replaces the whole log. If `mustSync`
+ *    is false, the sync may wait for a later write.
+ * 3. Then send `afterAppend` and call `appendDone(token)`, in the order of the Readys. Install a snapshot in the state
+ *    machine before that.
+ * 4. Apply `committed` in order, calling `applyConfChange` for each `conf-change` entry. Then call `applyDone(index)`.
+ *    These entries are already locally durable.
  *
- * The next `ready()` may be asked for before the writes of the last are done.
+ * `ready()` may be called again before the previous writes have finished.
  */
 export interface Ready {
   readonly softState: SoftState | undefined;
@@ -156,56 +157,58 @@ export interface Ready {
   readonly afterAppend: readonly Message[];
   readonly committed: readonly Entry[];
   readonly readStates: readonly ReadState[];
-  /** Tokens of reads that will not be answered, because leadership changed; ask again. */
+  /** Tokens of reads that failed because the leader changed. Retry them. */
   readonly readsFailed: readonly number[];
   readonly mustSync: boolean;
   readonly token: AppendToken;
 }
 
-/**
- * Says what a {@link Ready} gave to be stored. Opaque: hand it back to {@link RaftCore.appendDone}.
- */
+/** Identifies the writes of a {@link Ready}. Treat it as opaque and pass it to {@link RaftCore.appendDone}. */
 export interface AppendToken {
-  /** Term of the replica when the token was made. */
+  /** The replica's term when the token was created. */
   readonly term: number;
-  /** Last entry of the log then, if any of it is not durable yet; else 0. */
+  /** The log's last index at that time if any entry was unstable; otherwise 0. */
   readonly index: number;
   readonly logTerm: number;
   /** Index of the snapshot to be stored, or 0. */
   readonly snapshotIndex: number;
-  /** What this replica owes itself once all is durable: its own vote, its own acknowledgement. */
+  /** The replica's own vote and acknowledgements, which count once the writes are durable. */
   readonly acks: readonly Message[];
 }
 
 /**
- * The durable log as the core sees it. The log of a new group begins behind a snapshot at (term 1, index 1) that holds the
- * first configuration, with hard state (term 1, vote 0, commit 1), at all its first replicas alike; a replica that joins
- * later begins with nothing, and is sent a snapshot. Calls are synchronous and cheap: keep the tail of the log in memory. It shows what
- * was handed over by `ready()` no later than `appendDone` of that Ready's token is called.
+ * The core's view of the durable log.
+ *
+ * On all initial replicas of a new group, the log starts after a snapshot at (term 1, index 1) with the initial
+ * configuration, and the hard state is (term 1, vote 0, commit 1). A replica that joins later starts empty and receives
+ * a snapshot.
+ *
+ * Calls are synchronous and must be cheap, so keep the tail of the log in memory. The log must reflect a Ready by the
+ * time `appendDone` is called with its token.
  */
 export interface LogReader {
-  /** State to start from: the last hard state stored, the configuration as of the applied index. */
+  /** The last stored hard state, and the configuration as of the applied index. */
   initialState(): { readonly hardState: HardState; readonly config: ConfState };
-  /** Index of the first entry that is kept; `lastIndex() + 1` when there is none. */
+  /** The index of the first retained entry; `lastIndex() + 1` if there is none. */
   firstIndex(): number;
-  /** Index of the last entry, or of the snapshot before the log when it is empty; 0 at the very start. */
+  /** The index of the last entry or, if the log is empty, of the preceding snapshot. Initially 0. */
   lastIndex(): number;
-  /** Term of the entry at `index`, also at `firstIndex() - 1`; undefined outside of that. */
+  /** The term at `index`, for indexes from `firstIndex() - 1` to `lastIndex()`; otherwise undefined. */
   term(index: number): number | undefined;
   /**
-   * Entries from `from` (included) to `to` (excluded), as many as fit in `bytesMax` by {@link entryBytes}, at least
-   * one. Undefined when some of them are compacted.
-   * @throws RaftError `RAFT_NO_SPACE`: those that are applied cannot be read now, for want of open files, and may be asked for again later
+   * The entries in [from, to) that fit in `bytesMax` by {@link entryBytes}, at least one. Undefined if any are
+   * compacted.
+   * @throws RaftError `RAFT_NO_SPACE` if applied entries cannot be read for lack of file descriptors; the core retries
    */
   entries(from: number, to: number, bytesMax: number): readonly Entry[] | undefined;
-  /** The latest snapshot, for a follower that is too far behind, `to`; undefined when there is none at the moment. */
+  /** The latest snapshot, for the lagging follower `to`; undefined if none is available now. */
   snapshot(to?: number): Snapshot | undefined;
 }
 
-/** How a leader sends to a replica: one append at a time, many in flight, or nothing until a snapshot has arrived. */
+/** How a leader sends to a replica: one append at a time, pipelined, or not until a snapshot has arrived. */
 export type ProgressState = 'probe' | 'replicate' | 'snapshot';
 
-/** What a leader knows of a replica. */
+/** A copy of the leader's progress for one replica. */
 export interface ProgressStatus {
   readonly id: number;
   readonly match: number;
@@ -217,78 +220,78 @@ export interface ProgressStatus {
   readonly pendingSnapshot: number;
   readonly inflight: number;
   readonly inflightFull: boolean;
-  /** The latest heartbeat round of this term that it has answered; 0: none. */
+  /** The latest heartbeat round of this term that it has acknowledged; 0: none. */
   readonly ackedRound: number;
 }
 
-/** Why a message changed nothing. */
+/** Why a message was dropped. */
 export type DropReason =
-  /** Not for this replica, or said to be from itself. */
+  /** Addressed to another replica, or claims to be from this one. */
   | 'wrong-address'
-  /** An answer of a replica that the configuration does not know. */
+  /** From a replica that is not in the configuration. */
   | 'unknown-replica'
-  /** A field is missing, of the wrong type, or contradicts another. */
+  /** A field is missing, has the wrong type, or contradicts another. */
   | 'malformed'
-  /** Term or index too far ahead to be true. */
+  /** The term or index is implausibly far ahead. */
   | 'far-future'
-  /** The leader counts on entries that this replica has acknowledged, and its log does not have: it must not go on. */
+  /** The log lacks entries that this replica has acknowledged to the leader. The replica must stop. */
   | 'entries-lost'
-  /** An entry or a batch over the limits. */
+  /** An entry exceeds `entryBytesMax`. */
   | 'too-large'
-  /** Of an earlier term. */
+  /** From an earlier term. */
   | 'stale-term'
-  /** A vote asked for while a leader is known to be alive. */
+  /** A vote request while a leader is known to be alive. */
   | 'leader-alive'
-  /** A proposal or read that reached a replica that does not lead and does not forward. */
+  /** A proposal or read at a replica that neither leads nor forwards. */
   | 'not-leader'
-  /** A forwarded proposal that the leader refused. */
+  /** A forwarded proposal that the leader rejected. */
   | 'refused';
 
-/** What happened while a leader rested. */
+/** What happened while a leader was quiesced. */
 export interface LeaderRest {
-  /** Ticks that passed. */
+  /** Elapsed ticks. */
   readonly ticks: number;
-  /** Ticks since the driver has last asked, as the core does every election timeout, whether a quorum is heard from; undefined: it has not. */
+  /** Ticks since the driver last ran the quorum check for it; undefined if it has run none. */
   readonly ticksSinceCheck: number | undefined;
-  /** Ticks since the last round began. */
+  /** Ticks since the last round started. */
   readonly ticksSinceRound: number;
-  /** Rounds that began. */
+  /** Number of rounds started. */
   readonly rounds: number;
-  /** When the last of them began, on the clock of leases, oldest first. */
+  /** Start times of the latest of these rounds on the lease clock, oldest first. */
   readonly startsMs: readonly number[];
   readonly followers: readonly FollowerRest[];
 }
 
-/** What a leader that rested has heard of another replica. */
+/** The responses of one follower while its leader was quiesced. */
 export interface FollowerRest extends Activity {
   readonly id: number;
-  /** Last round that it has answered at rest; 0: none. */
+  /** The last round that it acknowledged in that time; 0: none. */
   readonly answered: number;
 }
 
 /** Whether a leader has heard from a replica. */
 export interface Activity {
-  /** Since it has last asked itself whether it hears from a quorum. */
+  /** Since the last quorum check. */
   readonly recentActive: boolean;
-  /** Between that time and the one before. */
+  /** Between the last two checks. */
   readonly wasActive: boolean;
 }
 
-/** How things stand. */
+/** The state of a replica, for monitoring. */
 export interface RaftStatus extends HardState, SoftState {
   readonly id: number;
   readonly applied: number;
   readonly firstIndex: number;
   readonly lastIndex: number;
-  /** Entries up to here are durable here, or will be with the snapshot that is being installed. */
+  /** Entries up to here are locally durable, or will be with the snapshot that is being installed. */
   readonly durableIndex: number;
   readonly config: ConfState;
-  /** Target of a leadership transfer under way, else 0. */
+  /** The target of the leadership transfer in progress; 0: none. */
   readonly transferee: number;
   readonly uncommittedBytes: number;
-  /** Heartbeat rounds begun in this term, those for reads included. */
+  /** Heartbeat rounds started in this term, including those for reads. */
   readonly heartbeatRounds: number;
-  /** By id, ascending; empty unless leader. */
+  /** Ascending by ID. Empty unless this replica is the leader. */
   readonly progress: readonly ProgressStatus[];
   /** Messages dropped since the start, by reason. */
   readonly dropped: Readonly<Record<DropReason, number>>;

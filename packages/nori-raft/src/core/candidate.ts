@@ -1,4 +1,4 @@
-// What a candidate does with messages: it counts votes, and steps down for a leader.
+// Message handling of a candidate: count votes, or step down for a leader.
 
 import type { DropReason, Message } from '../types.js';
 import { requestVotes } from './election.js';
@@ -7,7 +7,7 @@ import { jointVote } from './quorum.js';
 import type { Replica } from './replica.js';
 import { broadcastAppend } from './replicate.js';
 
-/** Handles a message as candidate or pre-candidate; its term is this replica's, or none. */
+/** Handles a message as a candidate or pre-candidate. The message has this replica's term, or none. */
 export function stepCandidate(r: Replica, m: Message): DropReason | undefined {
   switch (m.type) {
     case 'append':
@@ -35,7 +35,7 @@ export function stepCandidate(r: Replica, m: Message): DropReason | undefined {
 
 function countVote(r: Replica, m: Message): void {
   if (m.reject && r.log.matches(m.index, m.logTerm)) {
-    // Who voters are may change by what is committed: the election ends here, with the next it will be known.
+    // The newly committed entries may change the voters. If so, abandon this election and campaign again later.
     r.log.commitTo(m.index);
     if (r.log.hasUnappliedConfChange()) {
       r.becomeFollower(r.term, 0);
@@ -48,11 +48,11 @@ function countVote(r: Replica, m: Message): void {
   const result = jointVote(voters, votersOutgoing, (id) => votes.get(id));
   if (result === 'lost') r.becomeFollower(r.term, 0);
   else if (result === 'won') {
-    // A leader must know of its term after a crash: else the same voters could elect it for that term once more, and it
-    // would give other entries the places of those it has sent already. Its own vote comes once the term is durable.
+    // Wait for the own vote, which arrives once the term is durable. After a crash, the same voters could otherwise
+    // elect this replica again in the same term, and it would reuse the indexes of entries it has already sent.
     if (r.role === 'candidate' && !votes.has(r.id) && r.behaviour.waitsForOwnVote) return;
     if (r.role === 'pre-candidate') {
-      // A leader may have been heard of since the election began.
+      // A leader may have been heard from since the pre-vote began.
       if (r.guard.forbids(false, r.nowMs)) r.becomeFollower(r.term, 0);
       else requestVotes(r, 'vote', 0);
     } else {

@@ -1,6 +1,5 @@
-// Looks at messages before they touch anything. What comes from the network is not trusted: a message that is malformed,
-// not meant for this replica, of a sender that must not send it, or too far ahead to be true is dropped and counted, and
-// nothing has changed.
+// Validates messages before they change any state. The network is untrusted: a message that is malformed, misaddressed,
+// from a replica that may not send it, or implausibly far ahead is dropped and counted.
 import { isBytes } from '../realms.js';
 import type { DropReason, Entry, Message, MessageType, Snapshot } from '../types.js';
 import type { Replica } from './replica.js';
@@ -22,16 +21,16 @@ const TYPES: Readonly<Record<MessageType, 'request' | 'response' | 'termless'>> 
   'read-index-response': 'response',
 };
 
-/** A term that is further ahead than this cannot have come about by elections: it would use up the numbers. */
+/** Elections cannot advance the term this far. Accepting such jumps would exhaust the range of terms. */
 const TERM_JUMP_MAX = 2 ** 32;
 
 /**
- * No group gets here in its life, and who believed it would soon be out of numbers. How far ahead of this log an index is
- * says nothing: a blank replica of an old group is sent a snapshot at any index.
+ * No real group reaches this index. The limit is absolute, not relative to this log, because a new replica of an old
+ * group receives a snapshot at any index.
  */
 const INDEX_MAX = 2 ** 52;
 
-/** Why `m` must be dropped, or undefined. */
+/** Returns the reason to drop `m`, if any. */
 export function checkMessage(r: Replica, m: Message): DropReason | undefined {
   if (typeof m !== 'object' || m === null) return 'malformed';
   const kind = Object.hasOwn(TYPES, m.type) ? TYPES[m.type] : undefined;
@@ -49,10 +48,10 @@ export function checkMessage(r: Replica, m: Message): DropReason | undefined {
     case 'append':
       return checkAppend(r, m);
     case 'append-response':
-      // Of this term: an acknowledgement of entries that were never sent.
+      // An acknowledgement in this term of entries that were never sent.
       return m.term === r.term && r.role === 'leader' && m.index > r.log.lastIndex ? 'far-future' : undefined;
     case 'heartbeat':
-      // A leader tells of no more than what this replica has acknowledged to it.
+      // A heartbeat's commit index never exceeds what this replica has acknowledged.
       if (m.term < r.term || m.commit <= r.log.lastIndex) return undefined;
       return r.progressOf(m.from) === undefined ? 'far-future' : 'entries-lost';
     case 'vote':
@@ -68,7 +67,9 @@ export function checkMessage(r: Replica, m: Message): DropReason | undefined {
   }
 }
 
-/** A leader that was added by a change that is not applied here may not be known yet: what was asked of it, it may answer. */
+/**
+ * The leader may have been added by a change that is not applied here yet. Its read index responses are still valid.
+ */
 function isResponseFromLeader(r: Replica, m: Message): boolean {
   return m.type === 'read-index-response' && m.from === r.leader;
 }
@@ -91,7 +92,7 @@ function isCount(n: unknown): n is number {
   return Number.isSafeInteger(n) && (n as number) >= 0;
 }
 
-/** Index 0 is before all entries and has no term; all others have one. */
+/** Index 0 precedes all entries and has term 0. Every other index has a term. */
 function isEntryId(index: number, term: number): boolean {
   return (index === 0) === (term === 0);
 }
@@ -108,9 +109,9 @@ function checkAppend(r: Replica, m: Message): DropReason | undefined {
     index = entry.index;
     logTerm = entry.term;
   }
-  // No entry is younger than the leader that sends it; (also: entries have a term).
+  // Each entry's term is positive, and no later than the sender's.
   if (logTerm > m.term || (m.entries.length > 0 && m.entries[0]!.term === 0)) return 'malformed';
-  // What is committed here cannot be different there, except by a lie.
+  // A correct leader never contradicts a committed entry.
   if (m.term >= r.term && contradictsCommitted(r, m)) return 'malformed';
   return undefined;
 }
@@ -132,7 +133,7 @@ function checkProposal(r: Replica, entries: readonly Entry[]): DropReason | unde
   for (let i = 0; i < entries.length; i++) {
     const problem = checkEntry(r, entries[i]!);
     if (problem !== undefined) return problem;
-    // The leader numbers them itself; still, a follower must not pass on what is no entry.
+    // The leader assigns terms and indexes itself, but a follower must still not forward invalid entries.
     if (!isCount(entries[i]!.term) || !isCount(entries[i]!.index)) return 'malformed';
   }
   return undefined;
@@ -160,7 +161,7 @@ function isSnapshot(snapshot: Snapshot | undefined): snapshot is Snapshot {
   );
 }
 
-/** Whether it is a list of ids, ascending. */
+/** Whether `ids` is an ascending list of replica IDs. */
 function isIds(ids: unknown): ids is number[] {
   if (!Array.isArray(ids)) return false;
   for (let i = 0; i < ids.length; i++) {

@@ -1,20 +1,23 @@
-// Configuration changes as the bytes of a log entry (docs/formats/raft-conf-change.md):
+// Encodes configuration changes as entry data (docs/formats/raft-conf-change.md):
 //
 //   version 1 | transition u8 | steps varint | (type u8, id varint) each | context to the end
 //
-// The empty change, which leaves a joint configuration, is zero bytes: a leader must be able to propose it whatever
-// limits of size there are. Every change has exactly one encoding.
+// The empty change, which leaves a joint configuration, is zero bytes, so that no size limit can prevent it. Every
+// change has exactly one encoding.
 import { RaftError } from '../errors.js';
 import type { ConfChange, ConfChangeStep, ConfChangeTransition, ConfChangeType } from '../types.js';
 
 const VERSION = 1;
 const STEPS_MAX = 0xffff_ffff;
-// Positions are what is stored: append only.
+// The position is the stored code, so append only.
 const TRANSITIONS: readonly ConfChangeTransition[] = ['auto', 'joint-implicit', 'joint-explicit'];
 const TYPES: readonly ConfChangeType[] = ['add-voter', 'add-learner', 'remove', 'update'];
 const EMPTY = new Uint8Array(0);
 
-/** @throws RaftError RAFT_CONF_CHANGE_INVALID when a transition, type or id is none */
+/**
+ * Encodes a change as the data of a `conf-change` entry.
+ * @throws RaftError RAFT_CONF_CHANGE_INVALID if a transition, type or ID is invalid
+ */
 export function encodeConfChange(change: ConfChange): Uint8Array {
   const { transition, steps, context = EMPTY } = change;
   const transitionCode = TRANSITIONS.indexOf(transition);
@@ -39,7 +42,10 @@ export function encodeConfChange(change: ConfChange): Uint8Array {
   return out;
 }
 
-/** @throws RaftError RAFT_CORRUPT_STATE naming the offset */
+/**
+ * Decodes the data of a `conf-change` entry.
+ * @throws RaftError RAFT_CORRUPT_STATE with the offset
+ */
 export function decodeConfChange(data: Uint8Array): ConfChange {
   if (data.length === 0) return { transition: 'auto', steps: [] };
   if (data[0] !== VERSION) throw corrupt(0, `version ${data[0]} is unknown`);
@@ -48,7 +54,7 @@ export function decodeConfChange(data: Uint8Array): ConfChange {
   if (transition === undefined) throw corrupt(1, `transition ${data[1]} is unknown`);
   const reader = { data, at: 2 };
   const count = readVarint(reader);
-  // Each step takes two bytes at least: a count that lies allocates nothing.
+  // Each step takes at least two bytes. Checking that bounds the allocation for a corrupt count.
   if (count > STEPS_MAX || count > (data.length - reader.at) / 2) throw corrupt(2, `${count} steps do not fit`);
   const steps: ConfChangeStep[] = [];
   for (let i = 0; i < count; i++) {

@@ -1,4 +1,4 @@
-// Standing for election: whether a replica may, and how it asks for votes. candidate.ts counts them.
+// Starting an election. candidate.ts counts the votes.
 import { blankMessage } from './message.js';
 import type { Replica } from './replica.js';
 
@@ -6,19 +6,19 @@ import type { Replica } from './replica.js';
 const LAST_RESORT_TIMEOUTS = 3;
 
 /**
- * Starts an election, if this replica may.
- * @param transfer number of the leadership transfer that asks for it, or 0
+ * Starts an election if this replica may.
+ * @param transfer the number of the leadership transfer that requests it, or 0
  */
 export function campaign(r: Replica, transfer: number): void {
   if (r.role === 'leader' || !r.isPromotable || isUnwilling(r, transfer)) return;
-  // Who votes depends on changes that are committed and not applied yet.
+  // A committed, unapplied change may alter the voters.
   if (r.log.hasUnappliedConfChange()) return;
-  // A transfer that was given up meanwhile is none.
+  // Ignore a transfer that the leader has since aborted.
   const consented = r.guard.isConsented(r.term + 1, transfer);
   if (transfer !== 0 && !consented) return;
-  // Its own vote is a vote, too.
+  // The promise not to vote also covers a replica's vote for itself.
   if (r.guard.forbids(consented, r.nowMs)) return;
-  // No pre-vote in a transfer: the leader itself wants the election.
+  // A transfer skips the pre-vote, because the leader itself wants the election.
   if (r.options.preVote && transfer === 0) requestVotes(r, 'pre-vote', 0);
   else requestVotes(r, 'vote', transfer);
 }
@@ -27,11 +27,12 @@ function isUnwilling(r: Replica, transfer: number): boolean {
   const { candidacy } = r;
   if (candidacy === undefined || r.isSoleVoter) return false;
   if (transfer !== 0) return candidacy.declinesTransfers;
-  // Before any timeout only the owner asks, to start a new group. The other nodes may not have a replica until then.
+  // Before the first timeout, only the driver requests a campaign, to start a new group. The other nodes may not create
+  // their replicas until then.
   return candidacy.avoidsElections && r.leaderlessTimeouts > 0 && r.leaderlessTimeouts < LAST_RESORT_TIMEOUTS;
 }
 
-/** Begins the election, or the round before it that asks who would vote. */
+/** Starts a pre-vote or an election. */
 export function requestVotes(r: Replica, type: 'pre-vote' | 'vote', transfer: number): void {
   if (type === 'pre-vote') r.becomePreCandidate();
   else r.becomeCandidate();
@@ -41,7 +42,7 @@ export function requestVotes(r: Replica, type: 'pre-vote' | 'vote', transfer: nu
   for (const { id } of r.progress) {
     if (!voters.includes(id) && !votersOutgoing.includes(id)) continue;
     if (id === r.id) {
-      // The own vote counts once it is durable, as any other.
+      // The own vote counts once it is durable, like any other.
       r.sendAfterAppend(blankMessage(type === 'vote' ? 'vote-response' : 'pre-vote-response', id, id, term));
       continue;
     }

@@ -1,4 +1,4 @@
-// What a follower does with messages. Candidates use the handlers too, once they have stepped down for a leader.
+// Message handling of a follower. A candidate uses the same handlers after it steps down.
 
 import { withLast } from '../short-list.js';
 import type { ConfState, DropReason, Message, Snapshot } from '../types.js';
@@ -8,7 +8,7 @@ import { restoreConfig } from './reconfigure.js';
 import type { Replica } from './replica.js';
 import { rejectVote } from './voting.js';
 
-/** Handles a message as follower; its term is this replica's, or none. */
+/** Handles a message as a follower. The message has this replica's term, or none. */
 export function stepFollower(r: Replica, m: Message): DropReason | undefined {
   switch (m.type) {
     case 'append':
@@ -42,7 +42,7 @@ export function stepFollower(r: Replica, m: Message): DropReason | undefined {
   }
 }
 
-/** Appends what the leader sent, or tells it where the logs may agree. */
+/** Appends the leader's entries, or rejects them with a hint of where the logs may match. */
 export function handleAppend(r: Replica, m: Message): DropReason | undefined {
   r.guard.heard(m.term, m.transfer, r.nowMs);
   const response = blankMessage('append-response', r.id, m.from, r.term);
@@ -52,7 +52,7 @@ export function handleAppend(r: Replica, m: Message): DropReason | undefined {
   } else if (log.maybeAppend(m.index, m.logTerm, m.entries, m.commit)) {
     response.index = m.index + m.entries.length;
   } else {
-    // All of the leader's log up to `index` is of `logTerm` or below, so what is above that here cannot match.
+    // The leader's entries up to `index` have terms up to `logTerm`, so local entries of later terms cannot match.
     const hint = log.findConflictByTerm(Math.min(m.index, log.lastIndex), m.logTerm);
     response.index = m.index;
     response.reject = true;
@@ -68,7 +68,7 @@ export function handleHeartbeat(r: Replica, m: Message): DropReason | undefined 
   r.log.commitTo(m.commit);
   const response = blankMessage('heartbeat-response', r.id, m.from, r.term);
   response.context = m.context;
-  // A lease may rest on this answer: after a crash this replica must know that it has heard from a leader.
+  // A lease may depend on this response. After a crash, this replica must know that it has heard from a leader.
   if (r.durableTerm === r.term || !r.behaviour.syncsTermBeforeHeartbeatAck) r.sendHeartbeat(response);
   else r.sendAfterAppend(response);
   return undefined;
@@ -82,20 +82,23 @@ export function handleSnapshot(r: Replica, m: Message): DropReason | undefined {
   return undefined;
 }
 
-/** Starts anew from a snapshot, unless there is no need to. */
+/**
+ * Resets the log to a snapshot.
+ * @returns false if the snapshot is not needed
+ */
 function restore(r: Replica, snapshot: Snapshot): boolean {
   if (snapshot.index <= r.log.committed) return false;
   const { config } = snapshot;
-  // A snapshot may be from before this replica was added; the entries that add it follow. etcd does not take those.
+  // The snapshot may predate this replica's addition, in which case the entries that add it follow.
   if (!r.behaviour.acceptsSnapshotWithoutSelf && !isMember(config, r.id)) return false;
   if (r.log.matches(snapshot.index, snapshot.term)) {
-    // The entries are here already; the leader did not know.
+    // The log already has the snapshot's entries.
     r.log.commitTo(snapshot.index);
     return false;
   }
   r.log.restore(snapshot);
-  // Entries before it may still be on their way into the state machine, with configurations of their own: the one of the
-  // snapshot takes effect when it is installed. etcd does not wait.
+  // Earlier entries, including configuration changes, may still be being applied. So by default the snapshot's
+  // configuration takes effect only when it is installed.
   if (!r.behaviour.restoresConfigAfterInstall) restoreConfig(r, snapshot);
   return true;
 }
@@ -105,7 +108,7 @@ function isMember({ voters, votersOutgoing, learners }: ConfState, id: number): 
 }
 
 function handleReadIndexResponse(r: Replica, m: Message): DropReason | undefined {
-  // A second answer, or one to a read that was given up when the leader changed, finds nothing here.
+  // Not found for a duplicate response, or for a read that failed when the leader changed.
   const tokens = r.forwardedReads.get(m.context);
   if (tokens === undefined) return 'stale-term';
   r.forwardedReads.delete(m.context);

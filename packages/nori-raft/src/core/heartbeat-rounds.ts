@@ -1,32 +1,33 @@
-// Heartbeat rounds of a leader, and what they prove: a round acknowledged by a quorum shows that this replica still led
-// when the round began. Reads wait for such a round (read index), leases run from its beginning (SPEC.md, 32).
-//
-// Rounds are numbered from 1 in each term. Nothing here knows of messages.
 import { none, withLast, withoutFirst } from '../short-list.js';
 
-/** Reads that were asked for before a round began and are answered once a quorum has acknowledged it. */
+/** Reads requested before a round started. They complete when a quorum acknowledges it. */
 export interface ReadBatch {
   readonly round: number;
   readonly index: number;
-  /** Tokens of reads of this replica. */
+  /** Tokens of local reads. */
   readonly tokens: readonly number[];
-  /** Reads of followers, as (replica, token) pairs. */
+  /** Reads forwarded by followers. */
   readonly remote: readonly { readonly from: number; readonly token: number }[];
 }
 
-/** Beginnings that are remembered of rounds that nobody has acknowledged. */
+/** Limit of start times kept for unacknowledged rounds. */
 const STARTS_MAX = 64;
 
+/**
+ * A leader's heartbeat rounds, numbered from 1 in each term. A round that a quorum acknowledges proves that this
+ * replica was still the leader when the round started. ReadIndex reads wait for such a round, and leases run from its
+ * start (SPEC.md, 32).
+ */
 export class HeartbeatRounds {
-  /** Number of the last round that began; 0: none. */
+  /** The last round started; 0: none. */
   last = 0;
   /** Last round that a quorum has acknowledged. */
   confirmed = 0;
-  /** When that round began, or an earlier one that is remembered in its place; undefined: none was confirmed. */
+  /** Start time of that round, or of the nearest earlier one that was kept. Undefined until a round is confirmed. */
   confirmedStartMs: number | undefined;
   /**
-   * Rounds behind `confirmed`, oldest first, as pairs: number, and when it began. With reads at every turn and a long way to the
-   * followers many are under way: then only those are remembered whose number `#stride` divides.
+   * (round, start time) pairs after `confirmed`, oldest first. With frequent reads and high latency many rounds are in
+   * flight, and only multiples of `#stride` are kept.
    */
   #starts: readonly number[] = none();
   #stride = 1;
@@ -42,29 +43,32 @@ export class HeartbeatRounds {
     return this.last;
   }
 
-  /** So many rounds began at times that nobody remembers: whoever acknowledges one of them confirms an earlier beginning. */
+  /** Counts rounds whose start times were not kept. Acknowledging one confirms an earlier start time. */
   skip(count: number): void {
     this.last += count;
   }
 
-  /** Forgets every other one: the one before it stands for it, and a lease from there ends earlier, which is safe. */
+  /** Drops every other start time. Using an earlier one in its place only shortens the lease. */
   #thin(): void {
     this.#stride *= 2;
     const starts = this.#starts;
     this.#starts = starts.filter((_, i) => starts[i - (i % 2)]! % this.#stride === 0);
   }
 
-  /** Lets a batch of reads wait for the round that began last. */
+  /** Queues reads until their round is confirmed. */
   wait(batch: ReadBatch): void {
     this.#batches = withLast(this.#batches, batch);
   }
 
-  /** Whether reads wait for a round. */
+  /** Whether any reads are waiting for a round. */
   get waiting(): boolean {
     return this.#batches.length > 0;
   }
 
-  /** A quorum has acknowledged `round`. @returns the reads that may be answered now */
+  /**
+   * Records that a quorum has acknowledged `round`.
+   * @returns the reads that this confirms
+   */
   confirm(round: number): readonly ReadBatch[] {
     if (round <= this.confirmed) return none();
     this.confirmed = round;
@@ -82,7 +86,10 @@ export class HeartbeatRounds {
     return confirmed;
   }
 
-  /** A new term: all is forgotten. @returns tokens of this replica's reads that will not be answered */
+  /**
+   * Resets for a new term.
+   * @returns tokens of the local reads that will not complete
+   */
   reset(): readonly number[] {
     const lost = this.#batches.flatMap((batch) => batch.tokens);
     this.last = 0;

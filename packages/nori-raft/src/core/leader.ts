@@ -1,4 +1,4 @@
-// What a leader does: replicate, commit, prove that it still leads, hand over.
+// The leader's role: replicate, commit, confirm its leadership, and transfer it.
 import { mustAscend } from 'nori-observe/invariants';
 import { none, withLast } from '../short-list.js';
 import type { DropReason, Message } from '../types.js';
@@ -11,7 +11,7 @@ import { abortTransfer } from './reconfigure.js';
 import type { Replica } from './replica.js';
 import { broadcastAppend, sendAppend } from './replicate.js';
 
-/** Begins a heartbeat round. */
+/** Starts a heartbeat round. */
 export function broadcastHeartbeat(r: Replica): void {
   const round = r.rounds.begin(r.leaseNowMs);
   for (const pr of r.progress) {
@@ -20,7 +20,7 @@ export function broadcastHeartbeat(r: Replica): void {
       continue;
     }
     const m = blankMessage('heartbeat', r.id, pr.id, r.term);
-    // Never more than what the follower is known to hold: the rest of its log may differ.
+    // At most the match index, because the rest of the follower's log may differ.
     m.commit = Math.min(pr.match, r.log.committed);
     m.context = round;
     m.transfer = r.transfersGivenUp;
@@ -30,7 +30,7 @@ export function broadcastHeartbeat(r: Replica): void {
   confirmRounds(r);
 }
 
-/** Answers the reads that waited for what a quorum has acknowledged. */
+/** Completes the reads whose round a quorum has acknowledged. */
 export function confirmRounds(r: Replica): void {
   for (const batch of r.rounds.confirm(Math.min(r.quorumRound, r.rounds.last))) completeReads(r, batch);
 }
@@ -47,12 +47,12 @@ function completeReads(r: Replica, { index, tokens, remote }: ReadBatch): void {
   }
 }
 
-/** Whether reads wait for a round that may begin now. */
+/** Whether new reads are waiting and a round may start for them. */
 export function canStartReads(r: Replica): boolean {
   return (r.newReads.length > 0 || r.newRemoteReads.length > 0) && r.hasCommittedInTerm;
 }
 
-/** Begins a round for all reads that were asked for since the last one. */
+/** Starts one round for all new reads. */
 export function startReads(r: Replica): void {
   const index = r.log.committed;
   const batch = { round: r.rounds.last + 1, index, tokens: r.newReads, remote: r.newRemoteReads };
@@ -66,7 +66,7 @@ export function startReads(r: Replica): void {
   broadcastHeartbeat(r);
 }
 
-/** Steps down if no quorum has been heard from since the last check. */
+/** Check quorum: steps down unless a quorum has responded since the last check. */
 export function checkQuorumActive(r: Replica): void {
   const { voters, votersOutgoing } = r.config;
   const result = jointVote(voters, votersOutgoing, (id) => r.progressOf(id)?.recentActive);
@@ -78,7 +78,7 @@ export function checkQuorumActive(r: Replica): void {
   }
 }
 
-/** Handles a message as leader; its term is this replica's, or none. */
+/** Handles a message as the leader. The message has this replica's term, or none. */
 export function stepLeader(r: Replica, m: Message): DropReason | undefined {
   const pr = r.progressOf(m.from);
   switch (m.type) {
@@ -109,7 +109,7 @@ function handleAppendResponse(r: Replica, pr: Progress, m: Message): DropReason 
   const { log } = r;
   if (m.reject) {
     let hint = m.rejectHint;
-    // Where this log's terms are above the follower's, it cannot match: skip a whole term at once.
+    // Local entries with a term above the follower's cannot match, so skip whole terms at once.
     if (m.logTerm > 0) hint = log.findConflictByTerm(Math.min(hint, log.lastIndex), m.logTerm).index;
     if (pr.maybeDecrementTo(m.index, hint)) {
       if (pr.state === 'replicate') pr.becomeProbe();
@@ -122,7 +122,7 @@ function handleAppendResponse(r: Replica, pr: Progress, m: Message): DropReason 
   if (pr.state === 'probe') pr.becomeReplicate();
   else if (pr.state === 'replicate') releaseInflights(r, pr, m.index);
   else if (pr.match + 1 >= log.firstIndex) {
-    // The snapshot, or whatever the follower got meanwhile, joins up with the log.
+    // The follower's log now connects to this one, through the snapshot or otherwise.
     pr.becomeProbe();
     pr.becomeReplicate();
   }
@@ -132,7 +132,7 @@ function handleAppendResponse(r: Replica, pr: Progress, m: Message): DropReason 
     else if (pr.id !== r.id && pr.canBumpCommit(log.committed)) sendAppend(r, pr, true);
   }
   if (pr.id === r.id) return undefined;
-  // There may be room for several appends now.
+  // The acknowledgement may have made room for several appends.
   while (sendAppend(r, pr, false)) {}
   if (pr.id === r.transferee && pr.match === log.lastIndex) sendTimeoutNow(r, pr.id);
   return undefined;
@@ -148,8 +148,8 @@ function handleHeartbeatResponse(r: Replica, pr: Progress, m: Message): DropReas
   if (m.context > r.rounds.last) return 'far-future';
   pr.recentActive = true;
   pr.paused = false;
-  // Also wakes a follower that lost what was sent to it, when nothing new is proposed. Where proposals never cease, something is always on
-  // the way: then only one that has acknowledged nothing since its last answer. etcd does not wait for that.
+  // Recovers from lost appends when nothing new is proposed. Under steady writes something is always in flight, so with
+  // `commitsWithHeartbeats` this only resends to a follower that made no progress since its last response.
   const isBehind = pr.match < r.log.lastIndex;
   const isStuck = !r.options.commitsWithHeartbeats || pr.match === pr.matchAtHeartbeat;
   pr.matchAtHeartbeat = pr.match;
@@ -161,35 +161,35 @@ function handleHeartbeatResponse(r: Replica, pr: Progress, m: Message): DropReas
   return undefined;
 }
 
-/** Whether followers learn of commits by a message of their own. Always while the configuration changes, or the leader. */
+/** Whether a commit is broadcast at once. It always is during a configuration change or a leadership transfer. */
 function broadcastsCommits(r: Replica): boolean {
   if (!r.options.commitsWithHeartbeats || r.transferee !== 0) return true;
   return r.pendingConfIndex > r.log.applied || r.config.votersOutgoing.length > 0;
 }
 
-/** The transport could not deliver to `id`: what is on the way is probably lost. */
+/** The transport could not deliver to `id`, so the appends in flight are probably lost. */
 export function reportUnreachable(r: Replica, id: number): void {
   const pr = r.progressOf(id);
   if (r.role === 'leader' && pr?.state === 'replicate') pr.becomeProbe();
 }
 
-/** A snapshot for `id` has been installed, or has failed. */
+/** A snapshot transfer to `id` has succeeded or failed. */
 export function reportSnapshot(r: Replica, id: number, ok: boolean): void {
   const pr = r.progressOf(id);
   if (r.role !== 'leader' || pr?.state !== 'snapshot') return;
   if (!ok) pr.pendingSnapshot = 0;
   pr.becomeProbe();
-  // Wait for its acknowledgement, or for a heartbeat before the next attempt.
+  // Wait for its acknowledgement, or for a heartbeat response before the next attempt.
   pr.paused = true;
 }
 
-/** Hands leadership over to a voter, once it has all entries. */
+/** Starts a leadership transfer. The target is told to campaign once it has all entries. */
 export function transferLeader(r: Replica, to: number): void {
   const pr = r.progressOf(to);
   if (pr === undefined || pr.learner || r.transferee === to) return;
   abortTransfer(r);
   if (to === r.id) return;
-  // It may take one election timeout from now. There is no lease meanwhile.
+  // The transfer may take one election timeout, during which the leader has no lease.
   r.electionElapsed = 0;
   r.transferee = to;
   if (pr.match === r.log.lastIndex) sendTimeoutNow(r, to);

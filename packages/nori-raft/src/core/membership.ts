@@ -1,5 +1,5 @@
-// Who votes, who listens, and how that changes: the rules of joint consensus (Ongaro's dissertation, 4.3), without any
-// log. A configuration is simple, `voters`, or joint, `voters` and `votersOutgoing`, where decisions need both.
+// Membership changes by joint consensus (Ongaro's dissertation, 4.3), as pure functions. A configuration is simple
+// (`voters`) or joint (`voters` and `votersOutgoing`, where decisions need a majority of both).
 //
 //            changeSimple: one voter, any learners
 //               +-----+
@@ -7,22 +7,22 @@
 //              simple ------------------------------> joint
 //                 ^                                     |
 //                 +-------------------------------------+
-//                   leaveJoint: `votersOutgoing` goes, `learnersNext` become learners
+//                   leaveJoint: `votersOutgoing` is dropped, `learnersNext` become learners
 //
-// A replica that stops to be a voter and becomes a learner while the old half still counts its vote waits in
-// `learnersNext`, because nobody may be voter and learner at once. Functions here never change their arguments.
+// No replica may be both voter and learner. So a demoted voter waits in `learnersNext` while the outgoing half still
+// counts its vote.
 import { RaftError } from '../errors.js';
 import type { ConfChange, ConfChangeStep, ConfState } from '../types.js';
 import { type InflightLimits, Progress } from './progress.js';
 
-/** A configuration, and what the leader knows of each replica in it. */
+/** A configuration, with the leader's progress for each replica in it. */
 export interface Membership {
   readonly config: ConfState;
-  /** One for each replica that `config` names, ascending by id. */
+  /** One per replica in `config`, ascending by ID. */
   readonly progress: readonly Progress[];
 }
 
-/** Nobody: where a new group begins. */
+/** The configuration of a replica that has not received any yet. */
 export const EMPTY_CONFIG: ConfState = Object.freeze({
   voters: Object.freeze([]),
   votersOutgoing: Object.freeze([]),
@@ -31,7 +31,7 @@ export const EMPTY_CONFIG: ConfState = Object.freeze({
   autoLeave: false,
 });
 
-/** A membership while it is being changed. */
+/** A mutable copy of a membership during a change. */
 interface Draft {
   readonly voters: Set<number>;
   readonly votersOutgoing: ReadonlySet<number>;
@@ -43,8 +43,8 @@ interface Draft {
 }
 
 /**
- * Applies steps that together add or remove at most one voter; learners count as none.
- * @param lastIndex last index of the log: new replicas are probed there first
+ * Applies steps that together add or remove at most one voter, and any number of learners.
+ * @param lastIndex the last index of the log, where new replicas are probed first
  * @throws RaftError RAFT_CONF_CHANGE_INVALID
  */
 export function changeSimple(
@@ -64,7 +64,7 @@ export function changeSimple(
 }
 
 /**
- * Makes the configuration joint: the voters of now become the outgoing half, and `steps` change the other one.
+ * Enters a joint configuration. The current voters become the outgoing half, and `steps` change the incoming one.
  * @throws RaftError RAFT_CONF_CHANGE_INVALID
  */
 export function enterJoint(
@@ -104,8 +104,8 @@ export function leaveJoint(m: Membership): Membership {
 }
 
 /**
- * Applies a change as its transition asks: leaves a joint configuration when it is empty, enters one when it has
- * several steps or says so, and is simple otherwise.
+ * Applies a change. An empty `auto` change leaves the joint configuration. A change with several steps or a joint
+ * transition enters one. Any other is simple.
  * @throws RaftError RAFT_CONF_CHANGE_INVALID
  */
 export function applyChange(m: Membership, lastIndex: number, limits: InflightLimits, change: ConfChange): Membership {
@@ -117,8 +117,8 @@ export function applyChange(m: Membership, lastIndex: number, limits: InflightLi
 }
 
 /**
- * The membership of a stored configuration.
- * @throws RaftError RAFT_CORRUPT_STATE when the configuration contradicts itself, see {@link configProblem}
+ * Builds the membership of a stored configuration.
+ * @throws RaftError RAFT_CORRUPT_STATE if it is inconsistent; see {@link configProblem}
  */
 export function restoreMembership(config: ConfState, lastIndex: number, limits: InflightLimits): Membership {
   const problem = configProblem(config);
@@ -136,7 +136,7 @@ export function restoreMembership(config: ConfState, lastIndex: number, limits: 
   return { config: { voters, votersOutgoing, learners, learnersNext, autoLeave }, progress };
 }
 
-/** What makes a configuration impossible, or undefined when it is sound. The empty one is. */
+/** Describes why a configuration is invalid, if it is. The empty configuration is valid. */
 export function configProblem(config: ConfState): string | undefined {
   const { voters, votersOutgoing, learners, learnersNext } = config;
   for (const ids of [voters, votersOutgoing, learners, learnersNext]) {
@@ -193,7 +193,7 @@ function finish(draft: Draft, autoLeave: boolean): Membership {
 
 function applySteps(draft: Draft, steps: readonly ConfChangeStep[]): void {
   for (const { type, id } of steps) {
-    // Id 0 names nobody: a step that was struck out.
+    // ID 0 marks a cancelled step.
     if (id === 0) continue;
     if (type === 'add-voter') makeVoter(draft, id);
     else if (type === 'add-learner') makeLearner(draft, id);
@@ -228,13 +228,13 @@ function remove(draft: Draft, id: number): void {
   draft.voters.delete(id);
   draft.learners.delete(id);
   draft.learnersNext.delete(id);
-  // The old half still counts its acknowledgements.
+  // Keep the progress of an outgoing voter, whose acknowledgements still count.
   if (!draft.votersOutgoing.has(id)) draft.progress.delete(id);
 }
 
 function newProgress(id: number, lastIndex: number, learner: boolean, limits: InflightLimits): Progress {
   const replica = new Progress(id, 0, Math.max(lastIndex, 1), learner, limits);
-  // It had no chance to be heard of yet; else the next check of the quorum might depose the leader.
+  // It has had no chance to respond yet. If it counted as inactive, the next quorum check might depose the leader.
   replica.recentActive = true;
   return replica;
 }

@@ -1,4 +1,3 @@
-// A log in memory: for tests, for examples, and to learn from what the core expects of a storage.
 import { fittingCount } from '../entry-size.js';
 import { RaftError } from '../errors.js';
 import type { ConfState, Entry, EntryId, HardState, LogReader, Ready, Snapshot } from '../types.js';
@@ -7,18 +6,19 @@ import { NO_ENTRIES } from './message.js';
 
 const NO_DATA = new Uint8Array(0);
 
-/** A {@link LogReader} that forgets everything when the process ends. */
+/** An in-memory {@link LogReader}, for tests and examples, and as a reference for what the core expects. */
 export class MemoryStorage implements LogReader {
   #hardState: HardState = { term: 0, vote: 0, commit: 0 };
   #config: ConfState = EMPTY_CONFIG;
-  /** Stands before the first entry: (term, index) of the entry that was compacted last. */
+  /** The entry before the first one: the last that was compacted. */
   #dummy: EntryId = { term: 0, index: 0 };
   #entries: Entry[] = [];
   #snapshot: Snapshot | undefined;
 
   /**
-   * @param config the configuration of a new group, the same at all its first replicas. The log then begins behind a
-   * snapshot at (term 1, index 1) that holds it, so that replicas that join later receive it. These start without one.
+   * @param config the initial configuration of a new group, identical on all its initial replicas. The log then starts
+   * after a snapshot at (term 1, index 1) with this configuration. Omit it for a replica that joins later, which
+   * receives the configuration in a snapshot.
    */
   constructor(config?: Partial<ConfState>) {
     if (config?.voters === undefined || config.voters.length === 0) return;
@@ -55,7 +55,7 @@ export class MemoryStorage implements LogReader {
     return this.#snapshot;
   }
 
-  /** Stores what a Ready asks to be stored. */
+  /** Stores a Ready's snapshot, entries and hard state. */
   store(ready: Pick<Ready, 'hardState' | 'snapshot' | 'entries'>): void {
     if (ready.snapshot !== undefined) this.applySnapshot(ready.snapshot);
     this.append(ready.entries);
@@ -66,7 +66,7 @@ export class MemoryStorage implements LogReader {
     this.#hardState = hardState;
   }
 
-  /** Appends, replacing what is there from the first entry's index on. */
+  /** Appends entries, replacing any from the first one's index on. */
   append(entries: readonly Entry[]): void {
     const first = entries[0];
     if (first === undefined) return;
@@ -81,7 +81,7 @@ export class MemoryStorage implements LogReader {
     for (const entry of entries) this.#entries.push(entry);
   }
 
-  /** Replaces the whole log by a snapshot. */
+  /** Replaces the whole log with a snapshot. */
   applySnapshot(snapshot: Snapshot): void {
     this.#snapshot = snapshot;
     this.#config = snapshot.config;
@@ -90,7 +90,7 @@ export class MemoryStorage implements LogReader {
     if (this.#hardState.commit < snapshot.index) this.#hardState = { ...this.#hardState, commit: snapshot.index };
   }
 
-  /** Keeps a snapshot of the state machine as of `index`, which must be in the log, to be sent to followers far behind. */
+  /** Stores a snapshot of the state machine at `index`, which must be in the log, for lagging followers. */
   createSnapshot(index: number, config: ConfState, data: Uint8Array = NO_DATA): Snapshot {
     const term = this.term(index);
     if (term === undefined) throw new RaftError('RAFT_MISUSE', `There is no entry ${index} to take a snapshot of.`);
@@ -99,7 +99,7 @@ export class MemoryStorage implements LogReader {
     return this.#snapshot;
   }
 
-  /** Drops the entries up to and including `index`. Followers that need them get the snapshot instead, which must not be older. */
+  /** Drops the entries up to and including `index`. The stored snapshot must cover them. */
   compact(index: number): void {
     const term = this.term(index);
     if (term === undefined) throw new RaftError('RAFT_MISUSE', `There is no entry ${index} to compact to.`);

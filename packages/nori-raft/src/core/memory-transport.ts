@@ -1,17 +1,19 @@
-// Carries messages between replicas of one process: for examples and tests. It loses nothing and keeps the order.
 import type { Message } from '../types.js';
 
-/** Messages in memory. What is sent waits until {@link MemoryTransport.deliver} is called. */
+/**
+ * A lossless, ordered, in-process transport for `RaftCore`, for examples and tests. Messages are queued until
+ * {@link MemoryTransport.deliver} is called.
+ */
 export class MemoryTransport {
   readonly #receivers = new Map<number, (message: Message) => void>();
   #queue: Message[] = [];
 
-  /** Hands the messages for replica `id` to `receive` from now on. */
+  /** Delivers messages for replica `id` to `receive`. */
   listen(id: number, receive: (message: Message) => void): void {
     this.#receivers.set(id, receive);
   }
 
-  /** Lets messages for replica `id` get lost. */
+  /** Drops messages for replica `id` from now on. */
   disconnect(id: number): void {
     this.#receivers.delete(id);
   }
@@ -20,7 +22,10 @@ export class MemoryTransport {
     this.#queue.push(message);
   }
 
-  /** Delivers what has been sent so far. @returns how many messages that was, lost ones included */
+  /**
+   * Delivers the queued messages.
+   * @returns their number, including dropped ones
+   */
   deliver(): number {
     const messages = this.#queue;
     this.#queue = [];

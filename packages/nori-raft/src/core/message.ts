@@ -1,10 +1,10 @@
-// Makes messages: all of one shape, so that the code that handles them stays fast.
+// Creates messages. All have the same object shape, which keeps the code that handles them monomorphic.
 import type { Entry, Message, MessageType, Snapshot } from '../types.js';
 
 /** Shared by all messages without entries. */
 export const NO_ENTRIES: readonly Entry[] = Object.freeze([]);
 
-/** All types. Their order is part of the format of frames (docs/formats/raft-frame.md): append only. */
+/** The order defines the wire codes (docs/formats/raft-frame.md), so append only. */
 export const MESSAGE_TYPES: readonly MessageType[] = [
   'append',
   'append-response',
@@ -23,8 +23,8 @@ export const MESSAGE_TYPES: readonly MessageType[] = [
 ];
 
 /**
- * A message. A class rather than a literal: what is made by a literal whose numbers have once been large is converted again
- * when it is first read, each time.
+ * A class rather than an object literal. Once a literal has held large numbers, V8 migrates each new object from it on
+ * first access.
  */
 export class MessageRecord implements Message {
   type: MessageType;
@@ -72,7 +72,7 @@ export class MessageRecord implements Message {
   }
 }
 
-/** A message with nothing in it but its type and addresses; the caller fills in the rest before it hands it over. */
+/** A message with only its type, addresses and term set. The caller fills in the other fields. */
 export function blankMessage(type: MessageType, from: number, to: number, term: number): MessageRecord {
   return new MessageRecord(type, from, to, term, 0, 0, 0, NO_ENTRIES, false, 0, undefined, 0, 0);
 }

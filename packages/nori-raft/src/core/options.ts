@@ -1,25 +1,25 @@
-// Options of the core, with their defaults and limits.
+// Options of the core, their defaults and their validation.
 import { RaftError } from '../errors.js';
 import type { LogReader, Message } from '../types.js';
 import { type Behaviour, type EtcdOptions, resolveBehaviour } from './behaviour.js';
 import type { FollowerProgress, InflightLimits } from './progress.js';
 
 /**
- * Leader leases (docs: README, "Leases"). The lease runs from the moment a heartbeat round began that a quorum
- * acknowledged, for `electionTimeoutMinMs * (1 - maxClockDrift)`.
+ * Leader leases (README, "Leases"). A lease lasts `electionTimeoutMinMs * (1 - maxClockDrift)` from the start of a
+ * heartbeat round that a quorum acknowledged.
  */
 export interface LeaseOptions {
-  /** Nobody votes within this time of hearing from a leader. Not above `(electionTicks - 1)` ticks. */
+  /** A replica does not vote within this time of hearing from a leader. At most `(electionTicks - 1)` ticks. */
   readonly electionTimeoutMinMs: number;
-  /** A restarted replica votes for nobody during this time. */
+  /** A restarted replica does not vote for this long. */
   readonly electionTimeoutMaxMs: number;
-  /** Bound of the difference in rate between any two clocks, as a fraction: 0.1 is 10 %. */
+  /** Maximum difference in rate between any two clocks, as a fraction: 0.1 is 10 %. */
   readonly maxClockDrift: number;
-  /** What the clock of `tick` and `step` shows now. */
+  /** The current time on the clock that is passed to `tick` and `step`. */
   readonly nowMs: number;
 }
 
-/** Whether a replica wants to lead. The core reads it each time, so the owner may change it. It never affects voting. */
+/** Whether a replica wants to lead. The driver may change it at any time. It never affects voting. */
 export interface Candidacy {
   /** Decline leadership transfers. The leader is notified and resumes at once. */
   readonly declinesTransfers: boolean;
@@ -43,50 +43,53 @@ export interface FlowControl {
 
 /** Options of {@link RaftCore}. */
 export interface RaftOptions {
-  /** Id of this replica, never used by another one before or after it. */
+  /** This replica's ID. It must never be reused in the group. */
   readonly id: number;
   readonly storage: LogReader;
-  /** Source of randomness in [0, 1): spreads elections, makes read tokens unique. */
+  /** Source of randomness in [0, 1), for election timeouts and read tokens. */
   readonly random: () => number;
-  /** What the state machine has applied already. Default: the index before the first entry of the log. */
+  /** The state machine's applied index. Default: the index before the log's first entry. */
   readonly appliedIndex?: number;
-  /** A follower that hears nothing for this many to twice as many ticks starts an election. Default 10. */
+  /** A follower campaigns after one to two times this many ticks without a message from a leader. Default 10. */
   readonly electionTicks?: number;
   /** Ticks between heartbeats; below `electionTicks`. Default 1. */
   readonly heartbeatTicks?: number;
-  /** Ask whether an election could be won before disturbing with a new term. Default true. */
+  /** Run a pre-vote, so that a replica that cannot win does not disrupt the group with a new term. Default true. */
   readonly preVote?: boolean;
-  /** A leader that hears from no quorum for an election timeout steps down; nobody votes while a leader is alive. Default true. */
+  /**
+   * A leader steps down after an election timeout without responses from a quorum, and followers ignore vote requests
+   * while their leader is alive. Default true.
+   */
   readonly checkQuorum?: boolean;
-  /** A leader that is removed, or made a learner, steps down. Default true. */
+  /** A leader steps down when it is removed or demoted to a learner. Default true. */
   readonly stepDownOnRemoval?: boolean;
-  /** Followers forward proposals to the leader; else `propose` throws `RAFT_NOT_LEADER`. Default false. */
+  /** Followers forward proposals to the leader instead of throwing `RAFT_NOT_LEADER`. Default false. */
   readonly forwardProposals?: boolean;
   /** Bytes of entries in one append. Default 1 MiB. At least one entry is sent. */
   readonly appendBytesMax?: number;
-  /** Appends on the way to one follower. Default 256. */
+  /** Appends in flight to one follower. Default 256. */
   readonly inflightAppendsMax?: number;
-  /** Bytes on the way to one follower. Default 64 MiB. */
+  /** Bytes in flight to one follower. Default 64 MiB. */
   readonly inflightBytesMax?: number;
   /**
-   * Bytes of entries that this leader has appended and not applied yet, above which proposals are refused; one is always taken.
-   * Default 64 MiB.
+   * The leader rejects proposals above this many appended but unapplied bytes. It always accepts one proposal when
+   * there are none. Default 64 MiB.
    */
   readonly uncommittedBytesMax?: number;
-  /** Bytes of entries handed out to be applied and not reported as applied. Default 64 MiB. */
+  /** Limit for entries emitted in `committed` and not yet reported as applied. Default 64 MiB. */
   readonly applyingBytesMax?: number;
-  /** Bytes of data of one entry. Default 16 MiB. */
+  /** Maximum data size of one entry. Default 16 MiB. */
   readonly entryBytesMax?: number;
-  /** Default: no leases; `leaseExpiresAtMs` stays 0. Needs `checkQuorum`. */
+  /** Requires `checkQuorum`. Default: no leases, and `leaseExpiresAtMs` stays 0. */
   readonly lease?: LeaseOptions;
   /**
-   * Followers learn what is committed with the next append or heartbeat, not at once: half as many messages for a proposal that no other
-   * follows, and followers apply it up to a heartbeat later. Default false.
+   * Followers learn the commit index from the next append or heartbeat instead of an extra message. This halves the
+   * messages for an isolated proposal, and followers apply it up to a heartbeat later. Default false.
    */
   readonly commitsWithHeartbeats?: boolean;
   /**
-   * Takes heartbeats, and answers that need not wait for the disk, as they come up, within the call that made them. They may be sent at
-   * once. Default: they come with the next Ready. A replica at rest has nothing else to say, so that many at rest cost no Readys.
+   * Called synchronously with heartbeats, and with responses to them that need not wait for the disk. They may be sent
+   * at once, so an idle replica needs no Ready. Default: they are emitted with the next Ready.
    */
   readonly sendHeartbeat?: (message: Message) => void;
   /** Default: the replica campaigns whenever Raft allows it. */
@@ -99,15 +102,15 @@ export interface RaftOptions {
 
 const MIB = 1024 * 1024;
 
-/** Options that each replica has its own of. */
+/** Options that are not plain settings. */
 type OwnOptions = 'id' | 'storage' | 'random' | 'appliedIndex' | 'lease' | 'sendHeartbeat' | 'candidacy' | 'flow';
 
-/** Options that replicas can have in common, checked and complete. */
+/** The numeric and boolean options, validated and with defaults filled in. */
 export interface Settings extends Required<Omit<RaftOptions, OwnOptions | 'etcd'>> {
   readonly inflight: InflightLimits;
 }
 
-/** {@link RaftOptions}, checked and complete. */
+/** {@link RaftOptions}, validated and with defaults filled in. */
 export interface ResolvedOptions extends Pick<RaftOptions, 'id' | 'storage' | 'random'> {
   readonly appliedIndex: number | undefined;
   readonly lease: LeaseOptions | undefined;
@@ -121,7 +124,7 @@ export interface ResolvedOptions extends Pick<RaftOptions, 'id' | 'storage' | 'r
 /** @throws RaftError RAFT_INVALID_OPTION */
 export function resolveOptions(options: RaftOptions): ResolvedOptions {
   const { id, storage, random, appliedIndex, lease, sendHeartbeat, candidacy, flow } = options;
-  // Each property by name: of objects that are made by spreading each has a shape of its own, and what reads them is slow.
+  // List each property: objects built by spreading get different shapes, which slows the code that reads them.
   const settings: Settings = {
     electionTicks: options.electionTicks ?? 10,
     heartbeatTicks: options.heartbeatTicks ?? 1,

@@ -1,30 +1,15 @@
-// What a leader knows of one replica, and how fast it may send to it.
-//
-//              rejected, unreachable                 log compacted below `next`
-//   replicate ------------------------> probe ----------------------------------> snapshot
-//       ^                                | ^                                         |
-//       |        acknowledged            | |      snapshot reported as sent or lost  |
-//       +--------------------------------+ +-----------------------------------------+
-//       ^                 an acknowledgement at or beyond the log's start            |
-//       +----------------------------------------------------------------------------+
-//
-// - probe: one small append, then silence until it is answered or a heartbeat is.
-// - replicate: appends follow each other, up to a window of messages and of bytes.
-// - snapshot: nothing until the snapshot has arrived.
-//
-// Always 0 <= match < next; entries between the two are on the way. Used by the core only, by the leader only.
 import { mustAscend } from 'nori-observe/invariants';
 import { RaftError } from '../errors.js';
 import type { ProgressState, ProgressStatus } from '../types.js';
 
-/** Window of appends on the way to one replica. */
+/** Limits of the appends in flight to one replica. */
 export interface InflightLimits {
   readonly appendsMax: number;
-  /** Soft: the append that reaches it is still sent. */
+  /** A soft limit: the append that crosses it is still sent. */
   readonly bytesMax: number;
 }
 
-/** A live, read-only view of what a leader knows of a replica. */
+/** A live, read-only view of a replica's progress. */
 export type FollowerProgress = Readonly<
   Pick<Progress, 'id' | 'match' | 'next' | 'state' | 'learner' | 'recentActive' | 'wasActive' | 'inflightBytes'>
 >;
@@ -34,32 +19,48 @@ export function isResponding({ recentActive, wasActive }: FollowerProgress): boo
   return recentActive || wasActive;
 }
 
-// Slots of a new ring, and what a ring that ran empty may keep. Powers of two.
+// Initial size of the ring, and the most that an empty ring keeps. Powers of two.
 const RING_SLOTS_MIN = 4;
 const RING_SLOTS_KEPT_MAX = 32;
 
-/** One replica, as its leader sees it. */
+/**
+ * The leader's view of one replica, and the flow control towards it.
+ *
+ *                 rejected, unreachable                 log compacted below `next`
+ *      replicate ------------------------> probe ----------------------------------> snapshot
+ *          ^                                | ^                                         |
+ *          |        acknowledged            | |      snapshot reported as sent or lost  |
+ *          +--------------------------------+ +-----------------------------------------+
+ *          ^                 an acknowledgement at or beyond the log's start            |
+ *          +----------------------------------------------------------------------------+
+ *
+ * - probe: one small append, then a pause until it or a heartbeat is acknowledged.
+ * - replicate: appends are pipelined, up to a window of messages and bytes.
+ * - snapshot: nothing is sent until the snapshot has arrived.
+ *
+ * Invariant: 0 <= match < next. The entries between the two are in flight.
+ */
 export class Progress {
   readonly id: number;
   /** The replica's log is known to match up to here. */
   match: number;
   /** The next entry to send. */
   next: number;
-  /** Greatest commit index sent; lower again when it may have been lost. */
+  /** The greatest commit index sent. It is lowered when that message may have been lost. */
   sentCommit = 0;
   state: ProgressState = 'probe';
-  /** Index of the snapshot that is awaited in state `snapshot`, else 0. */
+  /** Index of the snapshot in flight in state `snapshot`; otherwise 0. */
   pendingSnapshot = 0;
-  /** Whether the replica was heard of since the last check of the quorum. */
+  /** Whether the replica has responded since the last quorum check. */
   recentActive = false;
-  /** Whether it was heard of between the last two checks. */
+  /** Whether it responded between the last two checks. */
   wasActive = false;
-  /** No append until a heartbeat is answered: an append is being probed, or the window is full. */
+  /** A probe is in flight or the window is full. A heartbeat response clears this. */
   paused = false;
   learner: boolean;
-  /** The latest heartbeat round that the replica answered. */
+  /** The latest heartbeat round that the replica acknowledged. */
   ackedRound = 0;
-  /** What was known to match when it last answered a heartbeat. */
+  /** `match` at the time of its last heartbeat response. */
   matchAtHeartbeat = 0;
   readonly #limits: InflightLimits;
   // The window: a ring of (last index, bytes) pairs, allocated by the first append in state `replicate`.
@@ -76,7 +77,7 @@ export class Progress {
     this.#limits = limits;
   }
 
-  /** A new term: nothing is known any more, but where this replica's own log ends. */
+  /** Resets for a new term. */
   reset(match: number, next: number): void {
     this.#become('probe');
     this.match = match;
@@ -88,7 +89,7 @@ export class Progress {
     this.matchAtHeartbeat = 0;
   }
 
-  /** Find out where the logs meet: after `match`, or after the snapshot that was on the way. */
+  /** Probes for the last matching index, starting after `match` or after the pending snapshot. */
   becomeProbe(): void {
     const after = Math.max(this.match, this.state === 'snapshot' ? this.pendingSnapshot : 0);
     this.#become('probe');
@@ -96,7 +97,7 @@ export class Progress {
     this.sentCommit = Math.min(this.sentCommit, after);
   }
 
-  /** The logs meet at `match`: send on from there. */
+  /** Starts pipelining from `match`. */
   becomeReplicate(): void {
     this.#become('replicate');
     this.next = this.match + 1;
@@ -120,7 +121,7 @@ export class Progress {
     this.#bytes = 0;
   }
 
-  /** An append of `count` entries from `next` on, of `bytes` together, was sent. */
+  /** Records an append of `count` entries from `next` on, with `bytes` of data. */
   sentEntries(count: number, bytes: number): void {
     globalThis.NORI_CHECKS && mustAscend('match < next', this.match + 1, this.next);
     if (this.state === 'replicate') {
@@ -128,7 +129,7 @@ export class Progress {
         this.next += count;
         this.#addInflight(this.next - 1, bytes);
       }
-      // An append that fills the window, or an empty one sent while it is full, is a probe.
+      // An append that fills the window, or an empty one sent while it is full, acts as a probe.
       this.paused = this.inflightFull;
     } else if (this.state === 'probe') {
       if (count > 0) this.paused = true;
@@ -137,12 +138,12 @@ export class Progress {
     }
   }
 
-  /** Whether telling commit index `index` may advance the replica's. */
+  /** Whether sending commit index `index` could advance the replica's. */
   canBumpCommit(index: number): boolean {
     return index > this.sentCommit && this.sentCommit < this.next - 1;
   }
 
-  /** The replica acknowledged everything up to `index`. False when that is no news. */
+  /** Records an acknowledgement up to `index`. Returns false if it is stale. */
   maybeUpdate(index: number): boolean {
     if (index <= this.match) return false;
     this.match = index;
@@ -152,23 +153,24 @@ export class Progress {
   }
 
   /**
-   * Whether an acknowledgement up to `index` that tells nothing new ends a probe. Not one from below where the probe is: that is what a
-   * replica tells the leader of an earlier term, which may be this one. etcd takes it, and sends a snapshot that nobody needs.
+   * Whether an acknowledgement that does not advance `match` ends a probe. One from below the probe's index does not:
+   * it is the response to a leader of an earlier term, which may have been this replica. etcd accepts it, and sends a
+   * needless snapshot.
    */
   isProbeAnswered(index: number): boolean {
     return this.state === 'probe' && index === this.match && index === this.next - 1;
   }
 
   /**
-   * The replica rejected the append after index `rejected`; the logs may meet at `matchHint`. False when the answer is
-   * out of date and nothing changed.
+   * Records that the replica rejected the append after index `rejected`; the logs may match at `matchHint`. Returns
+   * false if the rejection is stale.
    */
   maybeDecrementTo(rejected: number, matchHint: number): boolean {
     if (this.state === 'replicate') {
       if (rejected <= this.match) return false;
       this.next = this.match + 1;
     } else {
-      // One append at a time is on the way: a rejection of any other is old.
+      // Only one probe is in flight, so a rejection of any other index is stale.
       if (this.next - 1 !== rejected) return false;
       this.next = Math.max(Math.min(rejected, matchHint + 1), this.match + 1);
       this.paused = false;
@@ -182,7 +184,6 @@ export class Progress {
     return this.paused || this.state === 'snapshot';
   }
 
-  /** Appends on the way. */
   get inflightCount(): number {
     return this.#count;
   }
@@ -196,7 +197,7 @@ export class Progress {
     return this.#count >= this.#limits.appendsMax || this.#bytes >= this.#limits.bytesMax;
   }
 
-  /** Appends that end at or before `index` have arrived. */
+  /** Frees the appends that end at or before `index`. */
   freeInflightsTo(index: number): void {
     const ring = this.#ring;
     if (ring === undefined) return;
@@ -207,7 +208,7 @@ export class Progress {
       this.#count--;
     }
     if (this.#count === 0 && ring.length > 2 * RING_SLOTS_KEPT_MAX) {
-      // After a burst: a group at rest keeps little.
+      // Shrink after a burst, so that an idle group holds little memory.
       this.#ring = undefined;
       this.#start = 0;
     }
@@ -234,7 +235,7 @@ export class Progress {
     this.#start = 0;
   }
 
-  /** A copy that shares nothing with this one. */
+  /** A deep copy. */
   clone(): Progress {
     const copy = new Progress(this.id, this.match, this.next, this.learner, this.#limits);
     copy.sentCommit = this.sentCommit;
@@ -251,7 +252,6 @@ export class Progress {
     return copy;
   }
 
-  /** What to tell those who ask. */
   status(): ProgressStatus {
     return {
       id: this.id,

@@ -1,4 +1,4 @@
-// Proposing entries and configuration changes, and saying why not.
+// Proposing entries and configuration changes.
 
 import { RaftError } from '../errors.js';
 import type { ConfChange, DropReason, EntryId, Message } from '../types.js';
@@ -12,8 +12,8 @@ const FORWARDED: EntryId = { term: 0, index: 0 };
 const NOTHING: Payload = { type: 'normal', data: new Uint8Array(0) };
 
 /**
- * Appends as leader, or forwards to it.
- * @returns id of the last entry; (0, 0) when forwarded
+ * Appends entries as the leader, or forwards them to it.
+ * @returns the ID of the last entry, or (0, 0) if forwarded
  */
 export function propose(r: Replica, payloads: readonly Payload[]): EntryId {
   for (const payload of payloads) checkSize(r, payload);
@@ -22,7 +22,7 @@ export function propose(r: Replica, payloads: readonly Payload[]): EntryId {
   return append(r, payloads);
 }
 
-/** Followers take nothing larger: a leader that had it in its log could not commit anything any more. */
+/** Followers drop larger entries, so a leader with one in its log could never commit again. */
 function checkSize(r: Replica, { data }: Payload): void {
   if (data.length <= r.options.entryBytesMax) return;
   throw new RaftError(
@@ -43,12 +43,12 @@ function append(r: Replica, payloads: readonly Payload[]): EntryId {
   return { term: r.term, index: r.log.lastIndex };
 }
 
-/** Proposes a configuration change; only one may be on the way. */
+/** Proposes a configuration change. Only one may be pending. */
 export function proposeConfChange(r: Replica, change: ConfChange): EntryId {
   const payload: Payload = { type: 'conf-change', data: encodeConfChange(change) };
   checkSize(r, payload);
   if (r.role !== 'leader') {
-    // Only the leader can judge it, so it is not forwarded, except where etcd is imitated.
+    // Only the leader can validate the change, so by default it is not forwarded.
     return r.behaviour.strictConfChanges ? throwNotLeader(r) : forward(r, [payload]);
   }
   checkMayPropose(r);
@@ -61,7 +61,7 @@ export function proposeConfChange(r: Replica, change: ConfChange): EntryId {
         `${r.pendingConfIndex} or before, applied is ${r.log.applied}). Wait, then propose again.`,
     );
   } else {
-    // What is proposed is what will be applied: nothing can come between. Throws if it makes no sense.
+    // A dry run, which throws if the change is invalid. No other change can be applied before this one.
     applyChange(r, r.log.lastIndex, r.options.inflight, decodeConfChange(payload.data));
   }
   const id = append(r, [payload]);
@@ -76,7 +76,7 @@ export function stepProposal(r: Replica, m: Message): DropReason | undefined {
   let pendingConfIndex = 0;
   for (const entry of m.entries) {
     if (entry.type === 'conf-change') {
-      // It has to be proposed at the leader, which alone can say why it refuses.
+      // A change must be proposed at the leader, which alone can report why it is rejected.
       if (r.behaviour.strictConfChanges) return 'refused';
       if (becomesEmptyEntry(r, decodeConfChange(entry.data))) {
         payloads.push(NOTHING);
@@ -92,7 +92,7 @@ export function stepProposal(r: Replica, m: Message): DropReason | undefined {
   return undefined;
 }
 
-/** etcd puts an empty entry in place of a configuration change that it refuses. */
+/** Without `strictConfChanges`, an invalid change is replaced by an empty entry, as in etcd. */
 function becomesEmptyEntry(r: Replica, { steps }: ConfChange): boolean {
   const pending = r.pendingConfIndex > r.log.applied;
   const joint = r.config.votersOutgoing.length > 0;

@@ -1,14 +1,14 @@
-// Replicas at rest, whose driver exchanges their heartbeats without them and tells them afterwards: with thousands of groups
-// in a process, touching each of them many times a second is what costs, not what there is to do.
+// The core's part of quiescence, which the public API calls "rest". With thousands of idle groups, the main cost is
+// touching each core several times per second, so a driver may exchange an idle replica's heartbeats for it.
 //
-// A replica may rest while nothing but heartbeats can come of it, each the same as the last but for its number. Before anything else is
-// asked of it, it is told what there was. Then it is as if it had sent, heard and answered them itself, at the same times.
+// A replica may quiesce while it would only exchange heartbeats that differ in nothing but their round. Before its next
+// input it is resumed, which leaves it as if it had exchanged them itself, at the same times.
 
 import type { LeaderRest } from '../types.js';
 import { confirmRounds } from './leader.js';
 import type { Replica } from './replica.js';
 
-/** Whether a leader has nothing to do but to send the same heartbeat to all: all hold and have applied all there is. */
+/** Whether a leader is idle: it has applied its whole log, and all followers have that log. */
 export function canQuiesceAsLeader(r: Replica): boolean {
   const { log } = r;
   if (r.role !== 'leader' || r.transferee !== 0 || r.rounds.waiting || r.config.votersOutgoing.length > 0) {
@@ -23,13 +23,13 @@ export function canQuiesceAsLeader(r: Replica): boolean {
   return true;
 }
 
-/** Whether the same heartbeat once more, from the leader of this term, would change nothing but the time it was heard. */
+/** Whether repeating the leader's last heartbeat would change nothing but the time it was received. */
 export function canQuiesceAsFollower(r: Replica): boolean {
   if (r.role !== 'follower' || r.leader === 0 || r.durableTerm !== r.term) return false;
   return r.newReads.length === 0 && r.log.applied === r.log.committed;
 }
 
-/** Rounds were begun and answered meanwhile. */
+/** Replays the rounds that the driver started, and their acknowledgements. */
 export function resumeLeader(r: Replica, rest: LeaderRest): void {
   const { ticks, ticksSinceCheck, ticksSinceRound, rounds, startsMs, followers } = rest;
   r.rounds.skip(rounds - startsMs.length);
@@ -48,7 +48,7 @@ export function resumeLeader(r: Replica, rest: LeaderRest): void {
   confirmRounds(r);
 }
 
-/** The last heartbeat came again, most recently at `nowMs`. */
+/** Replays the last heartbeat that the driver received, at `r.nowMs`. */
 export function resumeFollower(r: Replica): void {
   r.electionElapsed = 0;
   r.guard.heardAgain(r.nowMs);

@@ -1,21 +1,21 @@
-// Quorum arithmetic: what a set of voters has committed, and whether an election is decided. Pure functions; a joint
-// configuration is two sets of voters, both of which must agree, and an empty set agrees with everything.
+// Quorum arithmetic: the committed index and the result of a vote. A joint configuration has two sets of voters, both
+// of which must agree. An empty set agrees with everything.
 
-/** What an empty set of voters has committed: it never holds the other half of a joint configuration back. */
+/** The committed index of an empty set of voters, so that it never limits the other half of a joint configuration. */
 export const UNLIMITED = Number.MAX_SAFE_INTEGER;
 
-// Reused by every call, so that counting allocates nothing: this runs for each acknowledgement of each follower.
+// Reused to avoid allocation: this runs for each acknowledgement.
 const scratch: number[] = [0, 0, 0, 0, 0, 0, 0];
 
 /**
- * Greatest index that more than half of `voters` have acknowledged; {@link UNLIMITED} when there are none.
- * @param acked what a voter has acknowledged; undefined counts as 0. Must not call back into this module.
+ * The greatest index that a majority of `voters` has acknowledged; {@link UNLIMITED} if there are no voters.
+ * @param acked a voter's acknowledged index; undefined counts as 0. Must not call back into this module.
  */
 export function majorityCommitted(voters: readonly number[], acked: (id: number) => number | undefined): number {
   const count = voters.length;
   if (count === 0) return UNLIMITED;
   if (count === 1) return acked(voters[0]!) ?? 0;
-  // Insertion sort, descending: the fastest there is for a handful of numbers.
+  // Descending insertion sort, which is fastest for a handful of numbers.
   for (let i = 0; i < count; i++) {
     const index = acked(voters[i]!) ?? 0;
     let at = i;
@@ -40,12 +40,12 @@ export function committedIndex(
   return incoming < outgoing ? incoming : outgoing;
 }
 
-/** `lost`: no quorum can be won any more. */
+/** `lost`: a quorum can no longer be reached. */
 export type VoteResult = 'won' | 'lost' | 'pending';
 
 /**
- * Whether more than half of `voters` said yes, or still can. An empty set of voters says yes.
- * @param votes what a voter said; undefined: nothing yet
+ * Whether a majority of `voters` has granted the vote, or still can. An empty set grants it.
+ * @param votes a voter's vote; undefined if it has not responded
  */
 export function majorityVote(voters: readonly number[], votes: (id: number) => boolean | undefined): VoteResult {
   if (voters.length === 0) return 'won';
@@ -61,7 +61,7 @@ export function majorityVote(voters: readonly number[], votes: (id: number) => b
   return granted + missing >= quorum ? 'pending' : 'lost';
 }
 
-/** The outcome in both halves of a configuration together. */
+/** The combined result in both halves of a configuration. */
 export function jointVote(
   voters: readonly number[],
   votersOutgoing: readonly number[],

@@ -1,6 +1,3 @@
-// One replica of a Raft group, as a state machine without I/O. See README.md for how to drive it; types.ts for what goes
-// in and out. The same calls with the same random numbers always give the same answers.
-
 import { entryBytesWith } from '../entry-size.js';
 import { RaftError } from '../errors.js';
 import { none, withLast, withoutFirst } from '../short-list.js';
@@ -35,16 +32,16 @@ import { type Payload, Replica } from './replica.js';
 import { sendAppend, sendNewEntries } from './replicate.js';
 import { step, tick } from './step.js';
 
-/** Entries handed out to be applied. */
+/** A batch of entries that was emitted for applying. */
 interface Applying {
   readonly last: number;
   readonly bytes: number;
   readonly payloadBytes: number;
 }
 
-/** Entries that are applied count as one up to here. */
+/** Entries being applied are accounted for in batches of about this size. */
 const APPLYING_BYTES = 64 * 1024;
-/** Questions of a follower that wait for answers; lost ones would wait for ever. */
+/** Limit of a follower's read index requests in flight. Lost ones would otherwise accumulate. */
 const FORWARDED_READS_MAX = 1024;
 
 const countTo = (id: number, messages: readonly Message[]): number => {
@@ -55,10 +52,31 @@ const countTo = (id: number, messages: readonly Message[]): number => {
 
 const toPayload = (data: Uint8Array): Payload => ({ type: 'normal', data });
 
-/** One replica of a Raft group. */
+/**
+ * One replica of a Raft group, as a deterministic state machine without I/O or timers. The same calls and random
+ * numbers always produce the same output. The design follows etcd/raft's `RawNode`.
+ *
+ * The driver repeats these steps:
+ * 1. Input: `tick`, `step`, `propose` and `readIndex` change only the state in memory.
+ * 2. `ready` returns the resulting work, once; see {@link Ready}.
+ * 3. The driver sends `messages`, and stores the entries and hard state.
+ * 4. When they are durable, it sends `afterAppend` and calls `appendDone`. This is when the replica counts its own vote
+ *    or its own copy of the entries.
+ * 5. It applies `committed` and calls `applyDone`.
+ *
+ * Steps 3 to 5 may be asynchronous, and the next Ready may be taken before they finish. Report them in order.
+ *
+ * Invariants (SPEC.md lists all, with their tests):
+ * - applied <= committed <= last index. The term, commit index and applied index never decrease.
+ * - A vote or append acknowledgement leaves only through `afterAppend`, so it is durable before it counts.
+ * - A leader commits an entry of its own term once a quorum has it durably, and earlier entries only with it.
+ * - An entry is emitted for applying only when it is committed and locally durable.
+ * - A configuration change takes effect when it is applied. At most one is pending.
+ * - A message that is dropped changes nothing.
+ */
 export class RaftCore {
   readonly #r: Replica;
-  // The hard state and the soft state that were handed out last.
+  // The hard state and soft state as last emitted.
   #emittedTerm = 0;
   #emittedVote = 0;
   #emittedCommit = 0;
@@ -66,11 +84,11 @@ export class RaftCore {
   #emittedRole: Role = 'follower';
   readonly #appliesUnstable: boolean;
   #applying: readonly Applying[] = none();
-  /** Configuration changes handed out and not applied yet, by index. */
+  /** Indexes of configuration changes that were emitted and are not applied yet. */
   #confChangesDue: readonly number[] = none();
-  /** Received snapshots handed out and not installed yet, oldest first. */
+  /** Snapshots that were emitted and are not installed yet, oldest first. */
   #installing: readonly Snapshot[] = none();
-  /** Reads are numbered from a random number on, so that an answer to a read from before a restart cannot be mistaken. */
+  /** Starts at a random number, so that a response to a read from before a restart matches no new read. */
   #nextReadToken: number;
   #dropped: Partial<Record<DropReason, number>> = {};
 
@@ -94,7 +112,7 @@ export class RaftCore {
     return this.#r.role;
   }
 
-  /** Id of the leader of this term; 0: unknown. */
+  /** The leader's ID in this term; 0 if unknown. */
   get leader(): number {
     return this.#r.leader;
   }
@@ -112,8 +130,8 @@ export class RaftCore {
   }
 
   /**
-   * What all followers hold that keep up with this leader, or will hold once the snapshot on its way to them is installed: their logs need
-   * nothing before it. Infinity: there are none.
+   * The lowest index held by the responsive followers that are replicating or receiving a snapshot. They need no
+   * earlier entries. Infinity if there are none, or if this replica is not the leader.
    */
   get lowestMatch(): number {
     let lowest = Infinity;
@@ -126,7 +144,7 @@ export class RaftCore {
     return lowest;
   }
 
-  /** Calls `tell` with each replica that this leader has not heard of lately, or that lacks what was applied before. */
+  /** On the leader, visits each replica that is silent, is not replicating, or lacks applied entries. */
   forLagging(visit: (replicaId: number, isSilent: boolean) => void): void {
     const { role, id: own, progress, log } = this.#r;
     if (role !== 'leader') return;
@@ -137,14 +155,14 @@ export class RaftCore {
     }
   }
 
-  /** Up to where this leader knows that a replica's log is as its own, or will be with the snapshot on its way; 0: it does not know. */
+  /** On the leader, a replica's match index, or the index of the snapshot in flight to it. 0 if unknown. */
   heldBy(replicaId: number): number {
     const progress = this.#r.role === 'leader' ? this.#r.progressOf(replicaId) : undefined;
     if (progress === undefined) return 0;
     return progress.state === 'snapshot' ? progress.next - 1 : progress.match;
   }
 
-  /** What this leader knows of each replica, itself included, without a copy. Empty in any other role. */
+  /** On the leader, a live view of each replica's progress, including its own. Empty in any other role. */
   get progress(): readonly FollowerProgress[] {
     return this.#r.role === 'leader' ? this.#r.progress : none();
   }
@@ -154,7 +172,7 @@ export class RaftCore {
     return this.#r.transferee;
   }
 
-  /** The configuration in force: the last one that was applied. */
+  /** The current configuration: the last one applied. */
   get config(): ConfState {
     return this.#r.config;
   }
@@ -167,32 +185,32 @@ export class RaftCore {
   // Input.
 
   /**
-   * One tick of the caller's timer has passed.
-   * @param nowMs the caller's monotonic clock; it may stand still while the machine sleeps
-   * @param leaseNowMs the clock of leases: it must not stand still then. Default: the same
+   * Advances the election and heartbeat timers by one tick.
+   * @param nowMs a monotonic clock, which may stop while the machine is suspended
+   * @param leaseNowMs the lease clock, which must not stop. Default: `nowMs`
    */
   tick(nowMs: number, leaseNowMs: number = nowMs): void {
     this.#setNow(nowMs, leaseNowMs);
     tick(this.#r);
   }
 
-  /** Ticks until this replica does something by itself, if nothing else happens before: a heartbeat, an election. */
+  /** Ticks until the next heartbeat or election, unless other input comes first. */
   get ticksUntilDue(): number {
     return this.#r.ticksUntilDue;
   }
 
   /**
-   * So many ticks have passed, fewer than {@link RaftCore.ticksUntilDue}, in which there was nothing to do. With many groups at rest this
-   * is cheaper than {@link RaftCore.tick} for each.
+   * Advances the timers by fewer than {@link RaftCore.ticksUntilDue} ticks. With many idle groups, this is cheaper than
+   * calling {@link RaftCore.tick} for each.
    */
   skipTicks(count: number): void {
     this.#r.skipTicks(count);
   }
 
   /**
-   * Whether nothing can come of this replica for now but heartbeats that are the same each time: `leader`, then all that follow hold
-   * all there is. A driver may then exchange them without it (see {@link RaftCore.resumeLeader}). Answers false too often rather than
-   * too rarely.
+   * The role in which this replica may be quiesced ("rest"), or false. It may when it would only exchange identical
+   * heartbeats; for a leader, all followers must have its whole log. A driver may then exchange the heartbeats itself;
+   * see {@link RaftCore.resumeLeader}. When in doubt, this is false.
    */
   get mayRest(): 'leader' | 'follower' | false {
     const { role } = this.#r;
@@ -201,8 +219,8 @@ export class RaftCore {
   }
 
   /**
-   * A leader that rested is told what there was meanwhile: rounds of heartbeats that began for it, and the last round that each replica
-   * has answered. To be called before anything else is asked of it.
+   * Wakes a quiesced leader, passing the heartbeat rounds that the driver started for it and the last round that each
+   * replica acknowledged. Call it before any other method.
    */
   resumeLeader(rest: LeaderRest): void {
     const { startsMs } = rest;
@@ -211,37 +229,37 @@ export class RaftCore {
   }
 
   /**
-   * A follower that rested is told when the last heartbeat that it had stepped came again most recently, the same but for its number, and
-   * was answered. To be called before anything else is asked of it.
+   * Wakes a quiesced follower. `nowMs` is when the driver last acknowledged a heartbeat for it; each must have equalled
+   * the last one stepped, except for its round. Call it before any other method.
    */
   resumeFollower(nowMs: number): void {
     this.#setNow(nowMs, this.#r.leaseNowMs);
     resumeFollower(this.#r);
   }
 
-  /** Ticks until a leader asks itself whether it has heard from a quorum. */
+  /** Ticks until the leader's next quorum check. */
   get ticksUntilQuorumCheck(): number {
     return Math.max(1, this.#r.options.electionTicks - this.#r.electionElapsed);
   }
 
-  /** What this leader has heard from another replica. */
+  /** Whether this leader has recently heard from a replica. */
   activityOf(id: number): Activity | undefined {
     return this.#r.progressOf(id);
   }
 
-  /** Number of the last round of heartbeats; 0: none. */
+  /** The number of the last heartbeat round; 0: none. */
   get heartbeatRound(): number {
     return this.#r.rounds.last;
   }
 
-  /** Transfers of leadership that this leader has given up. */
+  /** The number of leadership transfers that this leader has aborted in its term. */
   get transfersGivenUp(): number {
     return this.#r.transfersGivenUp;
   }
 
   /**
-   * A message has arrived. Never throws on what a message says. Times are as for {@link RaftCore.tick}.
-   * @returns why the message changed nothing, or undefined
+   * Handles a message. It never throws because of a message's content. Times are as in {@link RaftCore.tick}.
+   * @returns why the message was dropped, if it was
    */
   step(message: Message, nowMs: number, leaseNowMs: number = nowMs): DropReason | undefined {
     this.#setNow(nowMs, leaseNowMs);
@@ -251,24 +269,28 @@ export class RaftCore {
   }
 
   /**
-   * Proposes an entry. It is committed when it comes back in {@link Ready.committed} with the id returned here; if
-   * another entry has its index, it is lost. A proposal that was forwarded returns (0, 0).
+   * Proposes an entry. It is committed when {@link Ready.committed} has an entry with the returned ID, and lost if
+   * another entry has its index. A forwarded proposal returns (0, 0).
    * @throws RaftError RAFT_NOT_LEADER, RAFT_PROPOSAL_DROPPED, RAFT_TRANSFER_IN_PROGRESS, RAFT_ENTRY_TOO_LARGE
    */
   propose(data: Uint8Array): EntryId {
     return propose(this.#r, [{ type: 'normal', data }]);
   }
 
-  /** Proposes several entries at once, all or none; the id of the last. @throws as {@link RaftCore.propose} */
+  /**
+   * Proposes a batch of entries, all or none.
+   * @returns the ID of the last entry
+   * @throws as {@link RaftCore.propose}
+   */
   proposeMany(data: readonly Uint8Array[]): EntryId {
     if (data.length === 0) throw new RaftError('RAFT_MISUSE', 'Nothing was proposed: the list is empty.');
     return propose(this.#r, data.map(toPayload));
   }
 
   /**
-   * Proposes several entries at once at a leader that has nobody but itself, and hands them out to be stored, without a Ready: most groups
-   * of a node that is alone have nothing else to do, again and again. {@link RaftCore.storedAlone} says that they are durable.
-   * @returns the entries; undefined: it is not so simple now, propose them in the usual way
+   * The fast path for the leader of a single-replica group: appends a batch without a Ready. Store the returned
+   * entries, then call {@link RaftCore.storedAlone}.
+   * @returns the entries; undefined if the fast path does not apply, in which case use {@link RaftCore.proposeMany}
    */
   proposeAlone(data: readonly Uint8Array[]): readonly Entry[] | undefined {
     const r = this.#r;
@@ -280,13 +302,13 @@ export class RaftCore {
   }
 
   /**
-   * The entries up to (`term`, `index`) that {@link RaftCore.proposeAlone} gave to be stored, and all before them, are durable.
-   * @returns what is to be applied now; there may be a Ready besides
+   * Reports that the entries from {@link RaftCore.proposeAlone} are durable up to (`term`, `index`).
+   * @returns the entries to apply now. There may also be a Ready.
    */
   storedAlone(term: number, index: number): readonly Entry[] {
     const r = this.#r;
     if (!r.isAlone || r.term !== term) {
-      // It was alone when it proposed them. What is durable counts all the same.
+      // The membership or term has changed since the proposal. The write still counts.
       const ack = blankMessage('append-response', r.id, r.id, term);
       ack.index = index;
       this.appendDone({ term, index, logTerm: term, snapshotIndex: 0, acks: [ack] });
@@ -295,20 +317,20 @@ export class RaftCore {
     r.progressOf(r.id)!.maybeUpdate(index);
     r.maybeCommit();
     r.log.stableTo(index, term);
-    // Told with the next write.
+    // The commit index is stored with the next write.
     this.#markHardStateEmitted();
     const committed = r.log.nextCommitted(this.#appliesUnstable);
     if (committed.length > 0) this.#markApplying(committed);
     return committed;
   }
 
-  /** The hard state that was handed out last. */
+  /** The hard state as last emitted. */
   get lastHardState(): HardState {
     return { term: this.#emittedTerm, vote: this.#emittedVote, commit: this.#emittedCommit };
   }
 
   /**
-   * Proposes a change of the configuration. One at a time: the next is refused until this one is applied.
+   * Proposes a configuration change. The next one is rejected until this one is applied.
    * @throws RaftError as {@link RaftCore.propose}, and RAFT_CONF_CHANGE_PENDING, RAFT_CONF_CHANGE_INVALID
    */
   proposeConfChange(change: ConfChange): EntryId {
@@ -316,9 +338,9 @@ export class RaftCore {
   }
 
   /**
-   * Makes a committed configuration change take effect. Call it for each committed entry of type `conf-change`, in
-   * order, before {@link RaftCore.applyDone}.
-   * @returns the configuration from here on, to be kept with the state machine's applied index
+   * Applies a committed configuration change. Call it for each committed `conf-change` entry, in order, before
+   * {@link RaftCore.applyDone}.
+   * @returns the new configuration, to be stored with the state machine's applied index
    */
   applyConfChange(entry: Entry): ConfState {
     if (entry.type !== 'conf-change')
@@ -328,11 +350,11 @@ export class RaftCore {
   }
 
   /**
-   * Asks for a point in the log at which a read is linearizable. The answer comes with a Ready: in `readStates`, with the
-   * index that must be applied before the read, or in `readsFailed`. It may never come if messages are lost: set a
-   * timeout. All reads asked for between two Readys share one round of messages.
-   * @returns token of the read, unique across restarts
-   * @throws RaftError RAFT_NOT_LEADER when no leader is known
+   * Requests an index at which a read is linearizable (ReadIndex). A later Ready returns the token in `readStates`,
+   * with the index to apply first, or in `readsFailed`. If messages are lost it may never come, so set a timeout. All
+   * reads between two Readys share one round of messages.
+   * @returns the read's token, unique across restarts
+   * @throws RaftError RAFT_NOT_LEADER if no leader is known
    */
   readIndex(): number {
     if (this.#r.leader === 0) throwNotLeader(this.#r);
@@ -342,26 +364,26 @@ export class RaftCore {
   }
 
   /**
-   * The index that must be applied before a read that needs no messages, while this leader holds a lease; else undefined.
-   * After the read check {@link RaftCore.leaseExpiresAtMs} again, with the clock as it is then, before answering.
+   * If this leader holds a lease, returns the index to apply before a local read; otherwise undefined. After the read,
+   * check {@link RaftCore.leaseExpiresAtMs} against a new clock reading before responding.
    */
   leaseRead(leaseNowMs: number): number | undefined {
     return leaseNowMs < this.leaseExpiresAtMs ? this.#r.log.committed : undefined;
   }
 
-  /** How long a lease lasts from the beginning of a round that a quorum answered; 0: there are no leases. */
+  /** The duration of a lease from the start of an acknowledged round; 0 if leases are off. */
   get leaseMs(): number {
     return this.#r.guard.leaseMs;
   }
 
-  /** Nobody else has a say. */
+  /** Whether this replica is the only voter. */
   get isSoleVoter(): boolean {
     return this.#r.isSoleVoter;
   }
 
   /**
-   * Until when, on the clock of leases, nobody else can lead; 0: no lease. The only voter has it for ever: whatever configuration comes
-   * next, nobody is elected in it without this vote.
+   * Until when, on the lease clock, no other replica can be leader; 0: no lease. A sole voter's lease is infinite,
+   * because no replica can win an election in the next configuration without its vote.
    */
   get leaseExpiresAtMs(): number {
     const r = this.#r;
@@ -373,7 +395,8 @@ export class RaftCore {
   }
 
   /**
-   * Hands leadership to a voter; given up after an election timeout. Proposals are refused meanwhile.
+   * Transfers leadership to a voter. Proposals are rejected meanwhile, and the transfer is aborted after an election
+   * timeout.
    * @throws RaftError RAFT_NOT_LEADER
    */
   transferLeader(to: number): void {
@@ -384,13 +407,16 @@ export class RaftCore {
     else throwNotLeader(r);
   }
 
-  /** Starts an election now, if this replica may: it does not while a leader was heard of just now, if leases are on. */
+  /** Starts an election if this replica may. With leases, it may not shortly after hearing from a leader. */
   campaign(nowMs: number): void {
     this.#setNow(nowMs, this.#r.leaseNowMs);
     campaign(this.#r, 0);
   }
 
-  /** Forgets who leads, and so votes for others in this term, without waiting for the election timeout. */
+  /**
+   * Forgets the leader, so that this follower can vote without waiting for its election timer. Lease promises still
+   * hold.
+   */
   forgetLeader(): void {
     const r = this.#r;
     if (r.role === 'follower' && !r.behaviour.tickBasedReads) r.setLeader(0);
@@ -401,26 +427,26 @@ export class RaftCore {
     reportUnreachable(this.#r, id);
   }
 
-  /** The storage can give a snapshot now that it could not when a follower needed it; else that waits for the next heartbeat's answer. */
+  /** Retries snapshots that the storage could not provide. Otherwise they wait for the next heartbeat response. */
   retrySnapshots(): void {
     if (this.#r.role === 'leader') sendNewEntries(this.#r);
   }
 
-  /** Flow control has room again for a follower that it told to wait. */
+  /** Resumes appends to a follower for which flow control returned `wait`. */
   resumeAppends(id: number): void {
     const r = this.#r;
     const pr = r.role === 'leader' && id !== r.id ? r.progressOf(id) : undefined;
     if (pr?.state === 'replicate') while (sendAppend(r, pr, false)) {}
   }
 
-  /** A snapshot sent to `id` has arrived or has been given up. */
+  /** Reports that a snapshot transfer to `id` has succeeded or failed. */
   reportSnapshot(id: number, ok: boolean): void {
     reportSnapshot(this.#r, id, ok);
   }
 
   // Output.
 
-  /** Whether {@link RaftCore.ready} has anything to hand out. */
+  /** Whether {@link RaftCore.ready} has any work. */
   hasReady(): boolean {
     const r = this.#r;
     return (
@@ -438,7 +464,7 @@ export class RaftCore {
     );
   }
 
-  /** Hands out all there is to do; see {@link Ready}. What was handed out once does not come again. */
+  /** Returns all outstanding work; see {@link Ready}. Each piece of work is returned only once. */
   ready(): Ready {
     const r = this.#r;
     const { log } = r;
@@ -457,7 +483,7 @@ export class RaftCore {
     let afterAppend: readonly Message[] = none();
     let acks: readonly Message[] = none();
     if (r.messagesAfterAppend.length > 0 && r.behaviour.singleAckList) {
-      // etcd delivers both kinds in one list, in the order in which they came up.
+      // etcd delivers local and remote acknowledgements in one ordered list.
       acks = r.messagesAfterAppend;
       r.messagesAfterAppend = none();
     } else if (r.messagesAfterAppend.length > 0) {
@@ -498,18 +524,21 @@ export class RaftCore {
     };
   }
 
-  /** What the Ready of `token` gave to be stored, and all before it, is durable. */
+  /** Reports that the writes of the token's Ready, and of all earlier ones, are durable. */
   appendDone(token: AppendToken): void {
     const r = this.#r;
     if (token.term > r.durableTerm) r.durableTerm = token.term;
     for (let i = 0; i < token.acks.length; i++) step(r, token.acks[i]!);
-    // In a later term the entries may have been replaced and come back with the same (term, index): what was written
-    // before that says nothing about what will be on disk in the end. The write that brought the new term covers them.
+    // The ABA problem: in a later term, the entries may have been replaced and then restored with the same (term,
+    // index). This write then proves nothing about what ends up on disk. The write of the new term covers them.
     if (token.index !== 0 && token.term === r.term) r.log.stableTo(token.index, token.logTerm);
     if (token.snapshotIndex !== 0) this.#installed(token.snapshotIndex);
   }
 
-  /** Committed entries up to `index` are applied. @throws RaftError RAFT_MISUSE */
+  /**
+   * Reports that the committed entries up to `index` are applied.
+   * @throws RaftError RAFT_MISUSE
+   */
   applyDone(index: number): void {
     const r = this.#r;
     if (index > r.log.applying) {
@@ -548,7 +577,7 @@ export class RaftCore {
     }
   }
 
-  /** The snapshot at `index` is durable, and in the state machine: what was to be applied before it need not be. */
+  /** The snapshot at `index` is durable and installed, so earlier entries need not be applied. */
   #installed(index: number): void {
     const r = this.#r;
     const snapshot = this.#installing[0]!;
@@ -559,7 +588,7 @@ export class RaftCore {
     this.#appliedTo(index);
   }
 
-  /** How things stand, in full. */
+  /** A copy of the replica's state, for monitoring. */
   status(): RaftStatus {
     const r = this.#r;
     return {
@@ -580,7 +609,10 @@ export class RaftCore {
     };
   }
 
-  /** For tests of timing: fixes the election timeout until the role changes. @internal */
+  /**
+   * For timing tests: sets the election timeout until the role changes.
+   * @internal
+   */
   setRandomizedElectionTicks(ticks: number): void {
     this.#r.randomizedElectionTicks = ticks;
   }
@@ -643,7 +675,7 @@ export class RaftCore {
     let bytes = 0;
     for (let i = 0; i < committed.length; i++) {
       bytes += committed[i]!.data.length;
-      // Each part makes room for others as soon as it is applied.
+      // Account in small batches, so that each frees its share of the limits as soon as it is applied.
       if (bytes < APPLYING_BYTES && i < committed.length - 1) continue;
       const { index: last } = committed[i]!;
       const part = { last, bytes: bytes + (i + 1 - from) * entryBytesWith(0), payloadBytes: bytes };

@@ -1,4 +1,4 @@
-// How a new configuration takes effect, and how a joint one is left. Handing leadership over stands in the way of that.
+// Applying a new configuration, and leaving a joint one. A leadership transfer postpones the latter.
 import { mustAscend } from 'nori-observe/invariants';
 import type { ConfChange, ConfState, Snapshot } from '../types.js';
 import { applyChange, type Membership, restoreMembership } from './membership.js';
@@ -7,15 +7,15 @@ import { broadcastAppend, sendNewEntries } from './replicate.js';
 
 const NO_DATA = new Uint8Array(0);
 
-/** The committed configuration change at `index` takes effect. */
+/** Applies the committed configuration change at `index`. */
 export function applyConfChange(r: Replica, index: number, change: ConfChange): ConfState {
-  // A snapshot may have come in between, with a configuration that contains this change and maybe later ones.
+  // A snapshot installed meanwhile may already include this change and later ones.
   if (index <= r.configIndex) return r.config;
   r.configIndex = index;
   return switchTo(r, applyChange(r, r.log.lastIndex, r.options.inflight, change));
 }
 
-/** The configuration of a snapshot takes effect. */
+/** Applies the configuration of a snapshot. */
 export function restoreConfig(r: Replica, { index, config }: Snapshot): void {
   r.configIndex = index;
   switchTo(r, restoreMembership(config, r.log.lastIndex, r.options.inflight));
@@ -32,7 +32,7 @@ function switchTo(r: Replica, { config, progress }: Membership): ConfState {
     return config;
   }
   if (config.voters.length === 0) return config;
-  // The new quorum may hold more than the old one; new replicas need not wait for a heartbeat.
+  // The new quorum may commit more than the old one. New replicas are probed without waiting for a heartbeat.
   if (r.maybeCommit()) broadcastAppend(r);
   else sendNewEntries(r);
   const { transferee } = r;
@@ -42,17 +42,17 @@ function switchTo(r: Replica, { config, progress }: Membership): ConfState {
   return config;
 }
 
-/** Leadership stays here. */
+/** Aborts the leadership transfer in progress, if any. */
 export function abortTransfer(r: Replica): void {
   if (r.transferee === 0) return;
   r.transferee = 0;
   r.transfersGivenUp++;
   r.roundsWithoutLease = r.rounds.last;
-  // etcd waits for the next entry to be applied, which may never come.
+  // Otherwise leaving would wait for the next applied entry, which may never come.
   if (r.behaviour.leavesJointAfterAbort) autoLeave(r);
 }
 
-/** Leaves a joint configuration that is to be left. While leadership is being handed over this waits. */
+/** Proposes to leave a joint configuration that has `autoLeave` set, unless a transfer is in progress. */
 export function autoLeave(r: Replica): void {
   if (r.role !== 'leader' || !r.config.autoLeave || r.log.applied < r.pendingConfIndex) return;
   if (r.transferee !== 0 || r.progressOf(r.id) === undefined) return;

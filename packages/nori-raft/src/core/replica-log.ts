@@ -1,11 +1,3 @@
-// The log of one replica: what is durable (in the storage) and behind it what is not yet.
-//
-//   compacted | storage ............... | in progress ...... | not handed out yet
-//             first                       offset               offsetInProgress        last
-//
-// `applied <= applying <= committed <= last`. Entries "in progress" were handed out by a Ready and are being written;
-// they become durable by `stableTo`. A snapshot received from the leader is unstable too, and then the log behind it
-// starts anew.
 import { mustAscend, mustHold } from 'nori-observe/invariants';
 import { entriesBytes, entryBytes, fittingCount } from '../entry-size.js';
 import { RaftError } from '../errors.js';
@@ -13,11 +5,20 @@ import { none, withLast } from '../short-list.js';
 import type { Entry, LogReader, Snapshot } from '../types.js';
 import { NO_ENTRIES } from './message.js';
 
+/**
+ * A replica's log: the durable entries in the storage, followed by the unstable ones in memory.
+ *
+ *     compacted | storage ............... | in progress ...... | not emitted yet
+ *               first                     offset               offsetInProgress     last
+ *
+ * Invariant: `applied <= applying <= committed <= last`. Entries in progress were emitted by a Ready and are being
+ * written; `stableTo` marks them durable. A snapshot from the leader is unstable too, and resets the log.
+ */
 export class ReplicaLog {
   readonly storage: LogReader;
-  /** Known to be on a quorum. */
+  /** The commit index. */
   committed: number;
-  /** Handed out to be applied. */
+  /** The last index emitted for applying. */
   applying: number;
   applied: number;
 
@@ -27,7 +28,7 @@ export class ReplicaLog {
   #entries: readonly Entry[] = none();
   /** Index of the first of #entries. */
   #offset: number;
-  /** Term of the entry before it, which is asked for with each append; undefined: the storage knows. */
+  /** Cached term of the entry before `#offset`, which each append needs. Undefined: read it from the storage. */
   #termBefore: number | undefined;
   #offsetInProgress: number;
 
@@ -61,7 +62,7 @@ export class ReplicaLog {
     return term;
   }
 
-  /** Term of the entry at `index`; undefined when it is compacted or not there. */
+  /** The term of the entry at `index`; undefined if it is compacted or absent. */
   term(index: number): number | undefined {
     if (index >= this.#offset) {
       const i = index - this.#offset;
@@ -80,16 +81,16 @@ export class ReplicaLog {
     return this.term(index) === term;
   }
 
-  /** Whether a log that ends so is at least as good as this one (Raft, 5.4.1). */
+  /** Whether a log with this last entry is at least as up to date as this one (Raft paper, 5.4.1). */
   isUpToDate(lastIndex: number, lastTerm: number): boolean {
     const ours = this.lastTerm;
     return lastTerm > ours || (lastTerm === ours && lastIndex >= this.#last);
   }
 
   /**
-   * Appends what a leader sent, unless the log does not hold (index, logTerm). Entries that are there already stay as
-   * they are: a delayed message must not cut off what came after it.
-   * @returns whether the log now holds all of it
+   * Appends a leader's entries if the log contains (index, logTerm). Matching entries are left alone, so that a delayed
+   * message does not truncate later ones.
+   * @returns false if the log does not contain (index, logTerm)
    */
   maybeAppend(index: number, logTerm: number, entries: readonly Entry[], commit: number): boolean {
     if (!this.matches(index, logTerm)) return false;
@@ -108,14 +109,14 @@ export class ReplicaLog {
     return true;
   }
 
-  /** Appends, cutting off what is there from the first entry's index on. */
+  /** Appends entries, truncating the log at the first one's index. */
   append(entries: readonly Entry[]): void {
     if (entries.length === 0) return;
     const first = entries[0]!.index;
     if (first <= this.committed) throw corrupt(`entry ${first} is committed (commit ${this.committed})`);
     if (first > this.#last + 1) throw corrupt(`entry ${first} leaves a gap behind ${this.#last}`);
     if (first <= this.#offset) {
-      // Replaces durable entries, or follows them directly.
+      // The entries replace durable ones, or directly follow them.
       if (first < this.#offset) this.#termBefore = undefined;
       this.#offset = first;
       this.#offsetInProgress = Math.min(this.#offsetInProgress, first);
@@ -132,8 +133,8 @@ export class ReplicaLog {
   }
 
   /**
-   * The last position at or before `index` whose term is at most `term`: where logs that differ may agree.
-   * Its term is 0 when the position is compacted.
+   * The last position at or before `index` with a term of at most `term`, where two diverging logs may match. The
+   * returned term is 0 if that position is compacted.
    */
   findConflictByTerm(index: number, term: number): { readonly index: number; readonly term: number } {
     for (let i = index; i > 0; i--) {
@@ -150,19 +151,19 @@ export class ReplicaLog {
     this.committed = index;
   }
 
-  /** Commits up to `index` if its entry is of `term`; says whether that changed anything. */
+  /** Commits up to `index` if that entry has `term`. Returns whether the commit index advanced. */
   maybeCommit(index: number, term: number): boolean {
     if (index <= this.committed || !this.matches(index, term)) return false;
     this.commitTo(index);
     return true;
   }
 
-  /** Entries from `from` on, as many as fit in `bytesMax`, at least one; undefined when they are compacted. */
+  /** Entries from `from` on that fit in `bytesMax`, at least one; undefined if they are compacted. */
   entriesFrom(from: number, bytesMax: number): readonly Entry[] | undefined {
     return from > this.#last ? NO_ENTRIES : this.slice(from, this.#last + 1, bytesMax);
   }
 
-  /** As many of the entries in [from, to) as fit in `bytesMax`, at least one; undefined when they are compacted. */
+  /** Entries in [from, to) that fit in `bytesMax`, at least one; undefined if they are compacted. */
   slice(from: number, to: number, bytesMax: number): readonly Entry[] | undefined {
     if (from < this.firstIndex) return undefined;
     if (from >= to) return NO_ENTRIES;
@@ -185,9 +186,9 @@ export class ReplicaLog {
     return this.#offset - 1;
   }
 
-  // What a Ready hands out.
+  // Work for the next Ready.
 
-  /** Whether entries wait to be written or are being written. */
+  /** Whether any entries are not durable yet. */
   get hasUnstableEntries(): boolean {
     return this.#entries.length > 0;
   }
@@ -200,7 +201,7 @@ export class ReplicaLog {
     return this.hasNextUnstable ? this.#entries.slice(this.#offsetInProgress - this.#offset) : NO_ENTRIES;
   }
 
-  /** A received snapshot that no Ready has handed out yet. */
+  /** A received snapshot that no Ready has emitted yet. */
   get nextSnapshot(): Snapshot | undefined {
     return this.#snapshotInProgress ? undefined : this.#snapshot;
   }
@@ -237,17 +238,17 @@ export class ReplicaLog {
       mustHold('handed out without a gap', entries[0]!.index === this.applying + 1, this.applying);
     this.applying = entries[entries.length - 1]!.index;
     this.#applyingBytes += entriesBytes(entries);
-    // What did not fit waits until something has been applied.
+    // Entries that did not fit wait until others have been applied.
     this.#applyingPaused =
       this.#applyingBytes >= this.#applyingBytesMax || this.applying < this.#maxAppliable(allowUnstable);
   }
 
-  // What has been done with it.
+  // Completion of that work.
 
   appliedTo(index: number, bytes: number): void {
     globalThis.NORI_CHECKS && mustAscend('the applied index never goes back', this.applied, index);
     globalThis.NORI_CHECKS && mustAscend('applied <= committed <= last', index, this.committed, this.#last);
-    // A snapshot that is not installed yet begins the log behind what is applied.
+    // A snapshot that is not installed yet moves the first index beyond the applied index.
     globalThis.NORI_CHECKS && !this.#snapshot && mustAscend('first <= applied + 1', this.firstIndex, index + 1);
     this.applied = index;
     if (this.applying < index) this.applying = index;
@@ -256,8 +257,8 @@ export class ReplicaLog {
   }
 
   /**
-   * Entries up to `index` are durable, if the one there still is of `term`: else they were replaced meanwhile, and the
-   * report is of entries that are gone.
+   * Marks the entries up to `index` durable, provided that the one at `index` still has `term`. Otherwise they have
+   * been replaced since the write began.
    */
   stableTo(index: number, term: number): void {
     const count = index + 1 - this.#offset;
@@ -276,7 +277,7 @@ export class ReplicaLog {
     this.#snapshotInProgress = false;
   }
 
-  /** Starts anew behind a snapshot. */
+  /** Resets the log to start after a snapshot. */
   restore(snapshot: Snapshot): void {
     globalThis.NORI_CHECKS && mustAscend('the commit index never goes back', this.committed, snapshot.index);
     this.committed = snapshot.index;
@@ -289,17 +290,17 @@ export class ReplicaLog {
     this.#snapshotInProgress = false;
   }
 
-  /** Whether a configuration change is committed and not applied: until then this replica does not know who votes. */
+  /** Whether a configuration change is committed but not applied, in which case the voters are not known. */
   hasUnappliedConfChange(): boolean {
     return this.hasConfChange(this.applied + 1, this.committed);
   }
 
-  /** Whether there is a configuration change among the entries from `first` to `to`, both included. */
+  /** Whether the entries in [first, to] include a configuration change. */
   hasConfChange(first: number, to: number): boolean {
     let from = first;
     while (from <= to) {
       const entries = this.slice(from, to + 1, this.#applyingBytesMax);
-      // Compacted: it waits to be applied by way of a snapshot.
+      // Compacted by a snapshot that is not installed yet.
       if (entries === undefined) return true;
       for (let i = 0; i < entries.length; i++) if (entries[i]!.type === 'conf-change') return true;
       from += entries.length;

@@ -1,13 +1,3 @@
-// The state of one replica and what all roles do with it: change roles, append, queue messages. What a role does with
-// messages is in leader.ts, follower.ts and candidate.ts, by way of step.ts. Internal: users see RaftCore.
-//
-//                  +--------------------- higher term, or a leader of this term ----------------------+
-//                  v                                                                                  |
-//   start --> follower -- timeout --> pre-candidate -- quorum would vote --> candidate -- quorum --> leader
-//                  ^                        |                                    |
-//                  +--- quorum refuses -----+------------------------------------+
-//
-// Source: Ongaro, "Consensus: Bridging Theory and Practice"; the shape is etcd/raft's.
 import { mustAscend } from 'nori-observe/invariants';
 import { payloadBytes } from '../entry-size.js';
 import { RaftError } from '../errors.js';
@@ -23,17 +13,29 @@ import { committedIndex } from './quorum.js';
 import { ReplicaLog } from './replica-log.js';
 import { VoteGuard } from './vote-guard.js';
 
-/** What is proposed: an entry without its place. */
+/** An entry before it has a term and an index. */
 export interface Payload {
   readonly type: EntryType;
   readonly data: Uint8Array;
 }
 
-/** Whoever has nothing to do is asked again in months: as a small integer it needs no memory of its own. */
+/** Effectively never, but still a small integer that V8 stores without allocation. */
 const NEVER_TICKS = 2 ** 30;
 const NO_DATA = new Uint8Array(0);
 const EMPTY_PAYLOAD: Payload = { type: 'normal', data: NO_DATA };
 
+/**
+ * The internal state of a `RaftCore`, and the operations that all roles share. step.ts dispatches messages to
+ * leader.ts, follower.ts and candidate.ts.
+ *
+ *                    +--------------------- higher term, or a leader of this term ----------------------+
+ *                    v                                                                                  |
+ *     start --> follower -- timeout --> pre-candidate -- quorum would vote --> candidate -- quorum --> leader
+ *                    ^                        |                                    |
+ *                    +--- quorum rejects -----+------------------------------------+
+ *
+ * The algorithm is from Ongaro, "Consensus: Bridging Theory and Practice"; the structure follows etcd/raft.
+ */
 export class Replica implements Membership {
   readonly id: number;
   readonly options: Settings;
@@ -46,48 +48,48 @@ export class Replica implements Membership {
   readonly guard: VoteGuard;
   term = 0;
   vote = 0;
-  /** The term that a crash cannot take back. */
+  /** The latest term known to be durable. */
   durableTerm = 0;
   role: Role = 'follower';
   leader = 0;
   config: ConfState;
   progress: readonly Progress[];
-  /** The configuration in force is the one after this index. */
+  /** The index as of which `config` is current. */
   configIndex: number;
-  /** Of the election under way. */
+  /** Votes received in the current election. */
   votes: Map<number, boolean> | undefined;
-  /** Follower, candidate: ticks since the last sign of a leader. Leader: since the last check of its quorum. */
+  /** Ticks since the last message from a leader or, on the leader, since the last quorum check. */
   electionElapsed = 0;
   /** Election timeouts since a leader was last known. */
   leaderlessTimeouts = 0;
   heartbeatElapsed = 0;
   randomizedElectionTicks = 0;
-  /** Latest times told by the caller: monotonic for promises to others, of leases for what others promised. */
+  /** The latest times from the caller. Promises not to vote use the monotonic clock, leases the lease clock. */
   nowMs: number;
   leaseNowMs = -Infinity;
 
   // Leader only.
   transferee = 0;
-  /** Transfers given up in this term. */
+  /** Leadership transfers aborted in this term. */
   transfersGivenUp = 0;
-  /** Rounds up to this one give no lease: they began before the last transfer ended. */
+  /** Rounds up to this one grant no lease, because they started before the last transfer ended. */
   roundsWithoutLease = 0;
-  /** Configuration changes are refused until this index is applied. */
+  /** Configuration changes are rejected until this index is applied. */
   pendingConfIndex = 0;
   uncommittedBytes = 0;
   readonly rounds = new HeartbeatRounds();
 
-  /** Reads that wait for the next Ready: a round at the leader, a message at followers. */
+  /** Reads waiting for the next Ready, which starts a round on the leader or forwards them on a follower. */
   newReads: readonly number[] = none();
   newRemoteReads: readonly { readonly from: number; readonly token: number }[] = none();
-  /** Followers: reads asked of the leader, by the token they were sent with. */
+  /** On a follower: forwarded reads, by the token of their request. */
   readonly forwardedReads = new Map<number, readonly number[]>();
   readStates: readonly ReadState[] = none();
   readsFailed: readonly number[] = none();
 
   /** To be sent at once. */
   messages: readonly Message[] = none();
-  /** To be sent, or stepped when to this replica, once all that is unstable now is durable. */
+  /** Sent once the current unstable state is durable. Messages to this replica are stepped then. */
   messagesAfterAppend: readonly Message[] = none();
 
   constructor(resolved: ResolvedOptions) {
@@ -134,15 +136,15 @@ export class Replica implements Membership {
       );
     }
     this.durableTerm = this.term;
-    // Term 1 has no leader: who is still in it has neither voted nor heard from one.
+    // Term 1 has no leader, so a replica still in it has made no promises.
     const restarted = this.term > 1 || this.vote !== 0;
     this.guard = new VoteGuard(lease, restarted && !this.#wasAlwaysAlone);
     this.becomeFollower(this.term, 0);
   }
 
   /**
-   * Whether nobody else can lead, or have led just now: then the only voter need not wait before it leads again. A change in
-   * the log may add others; or it has removed them, and they may not know it yet.
+   * Whether no other replica can be leader or have been recently, so that a restarted sole voter need not wait. A
+   * change in the log may have added voters, or removed some that do not know it yet.
    */
   get #wasAlwaysAlone(): boolean {
     return this.isSoleVoter && !this.log.hasConfChange(this.log.firstIndex, this.log.lastIndex);
@@ -156,7 +158,7 @@ export class Replica implements Membership {
     return undefined;
   }
 
-  /** Whether this replica may lead: a voter with nothing but its log to start from. */
+  /** Whether this replica may become leader: it is a voter, and is not installing a snapshot. */
   get isPromotable(): boolean {
     const own = this.progressOf(this.id);
     return own !== undefined && !own.learner && this.log.pendingSnapshot === undefined;
@@ -170,7 +172,7 @@ export class Replica implements Membership {
   readonly #matchOf = (id: number): number | undefined => this.progressOf(id)?.match;
   readonly #roundOf = (id: number): number | undefined => this.progressOf(id)?.ackedRound;
 
-  /** Commits what a quorum holds, if it is of this term; says whether anything was committed. */
+  /** Commits the quorum's match index if that entry is from this term. Returns whether the commit index advanced. */
   maybeCommit(): boolean {
     const { voters, votersOutgoing } = this.config;
     return this.log.maybeCommit(committedIndex(voters, votersOutgoing, this.#matchOf), this.term);
@@ -182,7 +184,7 @@ export class Replica implements Membership {
     return committedIndex(voters, votersOutgoing, this.#roundOf);
   }
 
-  /** Whether an entry of this term is committed: before that a leader does not know what is. */
+  /** Whether an entry of this term is committed. Until then, a leader does not know the true commit index. */
   get hasCommittedInTerm(): boolean {
     return this.log.term(this.log.committed) === this.term;
   }
@@ -215,7 +217,7 @@ export class Replica implements Membership {
     this.randomizedElectionTicks = electionTicks + Math.floor(this.#random() * electionTicks);
   }
 
-  /** Notes who leads. Reads that were asked of someone else before will not be answered. */
+  /** Sets the leader. Reads that were pending with the previous leader fail. */
   setLeader(id: number): void {
     if (this.leader === id) return;
     this.leader = id;
@@ -248,7 +250,7 @@ export class Replica implements Membership {
   }
 
   becomePreCandidate(): void {
-    // Neither term nor vote change: nothing has been promised yet.
+    // A pre-vote changes neither the term nor the vote.
     this.votes = new Map();
     this.setLeader(0);
     this.role = 'pre-candidate';
@@ -269,50 +271,53 @@ export class Replica implements Membership {
     if (own === undefined) throw new RaftError('RAFT_MISUSE', `Replica ${this.id} cannot lead a group it is not in.`);
     own.becomeReplicate();
     own.recentActive = true;
-    // There may be a configuration change among the entries of earlier terms. etcd lets the next one follow those;
-    // here the first entry of the own term is waited for as well (Ongaro's correction of single-server changes, 2015).
+    // Entries of earlier terms may include a configuration change. By default the next one also waits for this term's
+    // first entry (Ongaro's 2015 correction of single-server changes).
     this.pendingConfIndex = this.log.lastIndex + (this.behaviour.confChangeWaitsForOwnEntry ? 1 : 0);
     this.appendPayloads([EMPTY_PAYLOAD]);
   }
 
-  // What roles have in common.
+  // Shared by all roles.
 
-  /** Queues a message that says nothing about what is durable here. */
+  /** Queues a message that does not depend on local durability. */
   send(message: Message): void {
     this.messages = withLast(this.messages, message);
   }
 
-  /** Sends a heartbeat, or an answer to one that says nothing about what is not durable here. */
+  /** Sends a heartbeat, or a heartbeat response that does not depend on a pending write. */
   sendHeartbeat(message: Message): void {
     if (this.#onHeartbeat === undefined) this.send(message);
     else this.#onHeartbeat(message);
   }
 
-  /** Queues a vote or an acknowledgement: it promises what must be durable before it is sent. */
+  /** Queues a vote or an acknowledgement, to be sent once the state that it vouches for is durable. */
   sendAfterAppend(message: Message): void {
     this.messagesAfterAppend = withLast(this.messagesAfterAppend, message);
   }
 
-  /** Leads, and nobody else takes part: what is durable here is committed. */
+  /** Whether this is the leader of a single-replica group, in which every durable entry is committed. */
   get isAlone(): boolean {
     return this.role === 'leader' && this.progress.length === 1 && this.isSoleVoter && this.transferee === 0;
   }
 
-  /** Appends to the own log as leader; false if that would exceed the limit of uncommitted bytes. */
+  /** Appends as the leader. Returns false if that would exceed `uncommittedBytesMax`. */
   appendPayloads(payloads: readonly Payload[]): boolean {
     if (this.appendEntries(payloads) === undefined) return false;
-    // The leader acknowledges its own entries as followers do: once they are durable.
+    // The leader acknowledges its own entries like a follower, once they are durable.
     const ack = blankMessage('append-response', this.id, this.id, this.term);
     ack.index = this.log.lastIndex;
     this.sendAfterAppend(ack);
     return true;
   }
 
-  /** As {@link appendPayloads}, without the acknowledgement. @returns the entries; undefined: it would exceed the limit */
+  /**
+   * Like {@link appendPayloads}, without the acknowledgement.
+   * @returns the entries; undefined if over the limit
+   */
   appendEntries(payloads: readonly Payload[]): readonly Entry[] | undefined {
     const bytes = payloadBytes(payloads);
-    // Anything fits when nothing is uncommitted, and what has no data always does: the first entry of a term, the end
-    // of a joint configuration.
+    // The limit does not apply when nothing is uncommitted, or to empty entries: a term's first entry and the exit from
+    // a joint configuration.
     if (this.uncommittedBytes > 0 && bytes > 0 && this.uncommittedBytes + bytes > this.options.uncommittedBytesMax) {
       return undefined;
     }
@@ -326,7 +331,7 @@ export class Replica implements Membership {
 
   get ticksUntilDue(): number {
     const { electionTicks, heartbeatTicks } = this.options;
-    // Nobody to send heartbeats to, and no quorum to lose.
+    // There are no followers to send heartbeats to, and no quorum to lose.
     if (this.isAlone) return NEVER_TICKS;
     if (this.role !== 'leader') return Math.max(1, this.randomizedElectionTicks - this.electionElapsed);
     return Math.max(1, Math.min(heartbeatTicks - this.heartbeatElapsed, electionTicks - this.electionElapsed));

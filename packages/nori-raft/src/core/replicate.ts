@@ -1,4 +1,4 @@
-// How entries, or the snapshot that stands for them, get from the leader to its followers.
+// Sending entries and snapshots from the leader to its followers.
 import { payloadBytes } from '../entry-size.js';
 import { RaftError } from '../errors.js';
 import type { Entry } from '../types.js';
@@ -7,7 +7,7 @@ import type { FlowControl } from './options.js';
 import type { Progress } from './progress.js';
 import type { Replica } from './replica.js';
 
-/** Entries read for one follower, to be sent to others that are as far. */
+/** Entries read for one follower, reused for others with the same next index. */
 interface SharedEntries {
   from: number;
   entries: readonly Entry[];
@@ -15,7 +15,7 @@ interface SharedEntries {
 
 /** Catch-up appends in flight to one follower, unless the driver has flow control. Their entries come from disk. */
 const CATCH_UP_APPENDS_MAX = 2;
-/** Of each of them: everybody waits while they are read. */
+/** Size of a catch-up append. Reading it blocks the event loop. */
 const CATCH_UP_APPEND_BYTES = 256 * 1024;
 /**
  * A probe is repeated on each heartbeat response, and on a slow link large duplicates would crowd out everything else.
@@ -24,22 +24,22 @@ const CATCH_UP_APPEND_BYTES = 256 * 1024;
  */
 const PROBE_BYTES_MAX = 16 * 1024;
 
-/** Sends new entries, or at least the commit index, to all. */
+/** Sends new entries, or at least the commit index, to all followers. */
 export function broadcastAppend(r: Replica): void {
   const shared: SharedEntries = { from: 0, entries: NO_ENTRIES };
   const { progress } = r;
   for (let i = 0; i < progress.length; i++) if (progress[i]!.id !== r.id) sendAppend(r, progress[i]!, true, shared);
 }
 
-/** Sends new entries to those who lack some. */
+/** Sends entries to the followers that lack any. */
 export function sendNewEntries(r: Replica): void {
   for (const pr of r.progress) if (pr.id !== r.id) sendAppend(r, pr, false);
 }
 
 /**
- * Sends one append, or a snapshot if the follower needs what is compacted, unless the flow to it is paused.
- * @param evenIfEmpty send the commit index when there are no entries to send
- * @returns whether something was sent
+ * Sends one append, or a snapshot if the entries are compacted. Sends nothing while the follower is paused.
+ * @param evenIfEmpty send the commit index even if there are no entries
+ * @returns whether a message was sent
  */
 export function sendAppend(r: Replica, pr: Progress, evenIfEmpty: boolean, shared?: SharedEntries): boolean {
   if (pr.isPaused) return false;
@@ -57,7 +57,7 @@ export function sendAppend(r: Replica, pr: Progress, evenIfEmpty: boolean, share
     try {
       entries = readEntries(r, from, isCatchUp, shared);
     } catch (error) {
-      // No file can be opened for them now: the follower's next answer to a heartbeat asks again.
+      // No file can be opened to read them. The follower's next heartbeat response triggers a retry.
       if (error instanceof RaftError && error.code === 'RAFT_NO_SPACE') return false;
       throw error;
     }
@@ -116,14 +116,14 @@ function probeEntries({ log }: Replica, from: number): readonly Entry[] {
   return payloadBytes(first) === 0 ? first : NO_ENTRIES;
 }
 
-/** What it lacks next is applied here. */
+/** Whether the leader has already applied the next entry that the follower lacks. */
 function needsCatchUp(r: Replica, pr: Progress): boolean {
   return r.behaviour.limitsCatchUp && pr.next <= r.log.applied;
 }
 
 function sendSnapshot(r: Replica, pr: Progress): boolean {
   if (!pr.recentActive) return false;
-  // A replica that was just taken in counts as active, and may not be there yet: it has to answer a heartbeat first. etcd does not wait for that.
+  // A newly added replica counts as active but may not exist yet, so wait for a heartbeat response.
   if (r.behaviour.snapshotWaitsForHeartbeat && pr.ackedRound === 0) return false;
   const snapshot = r.log.pendingSnapshot ?? r.log.storage.snapshot(pr.id);
   if (snapshot === undefined) return false;

@@ -1,4 +1,4 @@
-// What comes to a replica, ticks and messages: what they mean in any role. The rest is for the role it has, then or by now.
+// The role-independent handling of ticks and messages, and the dispatch to the current role.
 
 import type { DropReason, Message } from '../types.js';
 import { stepCandidate } from './candidate.js';
@@ -10,7 +10,6 @@ import { abortTransfer } from './reconfigure.js';
 import type { Replica } from './replica.js';
 import { mustIgnoreVote, rejectVote, stepVote } from './voting.js';
 
-/** A tick has passed. */
 export function tick(r: Replica): void {
   if (r.role === 'leader') tickLeader(r);
   else {
@@ -19,7 +18,7 @@ export function tick(r: Replica): void {
       r.electionElapsed = 0;
       r.leaderlessTimeouts++;
       campaign(r, 0);
-      // Who may not campaign now has waited for the leader in vain all the same, and votes for others. etcd goes on waiting.
+      // A follower that may not campaign has still timed out on its leader, and must be able to vote for others.
       if (r.role === 'follower' && r.behaviour.forgetsSilentLeader) r.setLeader(0);
     }
   }
@@ -32,7 +31,7 @@ function tickLeader(r: Replica): void {
   if (r.electionElapsed >= electionTicks) {
     r.electionElapsed = 0;
     if (checkQuorum) checkQuorumActive(r);
-    // A transfer that takes longer than an election has failed.
+    // Abort a transfer that takes longer than an election timeout.
     if (r.role === 'leader') abortTransfer(r);
   }
   if (r.role === 'leader' && r.heartbeatElapsed >= heartbeatTicks) {
@@ -49,7 +48,7 @@ export function step(r: Replica, m: Message): DropReason | undefined {
       if (mustIgnoreVote(r, m)) return 'leader-alive';
     }
     if (m.type === 'pre-vote' || (m.type === 'pre-vote-response' && !m.reject)) {
-      // Asks, or answers, about a term that has not begun.
+      // A pre-vote refers to a term that has not started, so the term does not change.
     } else if (m.type === 'append' || m.type === 'heartbeat' || m.type === 'snapshot') {
       r.becomeFollower(m.term, m.from);
     } else {
@@ -60,13 +59,13 @@ export function step(r: Replica, m: Message): DropReason | undefined {
   }
   if (m.type === 'vote' || m.type === 'pre-vote') {
     stepVote(r, m);
-    // A candidate that cannot win must not put off those that can, again and again. etcd lets it.
+    // A candidate that cannot win must not keep postponing the elections of those that can.
     const refused = r.term > term && r.vote !== m.from;
     if (refused && role !== 'leader' && r.behaviour.keepsTimerOnRejectedVote) r.electionElapsed = electionElapsed;
     return undefined;
   }
   const reason = stepRole(r, m);
-  // A message that brought a new term has changed something, whatever becomes of the rest of it.
+  // A message that raised the term has had an effect, so it does not count as dropped.
   return r.term === term ? reason : undefined;
 }
 
@@ -77,10 +76,10 @@ function stepRole(r: Replica, m: Message): DropReason | undefined {
 
 function stepStale(r: Replica, m: Message): DropReason {
   if ((m.type === 'append' || m.type === 'heartbeat') && (r.options.checkQuorum || r.options.preVote)) {
-    // A leader that has been superseded, or one that cannot reach us with its lower term: our term frees us both.
+    // The sender is a stale leader, or this replica's term ran ahead of it. Sending our term makes it step down.
     r.sendAfterAppend(blankMessage('append-response', r.id, m.from, r.term));
   } else if (m.type === 'pre-vote') {
-    // A candidate of an older term would wait for ever if it were not told.
+    // Otherwise a candidate with an older term would wait forever.
     rejectVote(r, 'pre-vote-response', m.from);
   }
   return 'stale-term';

@@ -1,35 +1,37 @@
-// Keeps promises that leases rest on (SPEC.md, 32). A leader with a lease answers reads alone, because nobody else can
-// have been elected meanwhile: everyone who acknowledged its heartbeat votes for no one within `electionTimeoutMinMs` of
-// it. So each replica remembers when it last heard from a leader, whatever its term and role are since.
-//
-// A leadership transfer breaks that promise with the leader's consent: it drops its lease, then tells the target to
-// campaign at once, and the votes asked for carry the number of the transfer. When a transfer is given up, the leader
-// counts it in all later heartbeats; who has heard of that does not fall for a late vote of the transfer. The lease comes
-// back with the first round that counts it.
 import type { LeaseOptions } from './options.js';
 
+/**
+ * Enforces the promise on which leases depend (SPEC.md, 32): a replica does not vote within `electionTimeoutMinMs` of
+ * hearing from a leader, even if its term or role has changed since. So no other leader can be elected while a lease
+ * holds.
+ *
+ * A leadership transfer overrides the promise with the leader's consent. The leader drops its lease and tells the
+ * target to campaign, and the vote requests carry the transfer's number. If the leader aborts the transfer, its later
+ * heartbeats carry the count of aborted transfers, so followers reject delayed vote requests for it. The lease returns
+ * with the first such round.
+ */
 export class VoteGuard {
   readonly #minMs: number;
   readonly #leaseMs: number;
-  /** Nobody gets a vote before this: what was promised before a restart is unknown. */
+  /** No votes before this time, because promises made before a restart are unknown. */
   readonly #closedUntilMs: number;
   #heardAtMs = -Infinity;
   #heardTerm = 0;
   #heardTransfers = 0;
 
-  /** @param restarted whether this replica has a past */
+  /** @param restarted whether this replica may have made promises before */
   constructor(lease: LeaseOptions | undefined, restarted: boolean) {
     this.#minMs = lease === undefined ? 0 : lease.electionTimeoutMinMs;
     this.#leaseMs = lease === undefined ? 0 : lease.electionTimeoutMinMs * (1 - lease.maxClockDrift);
     this.#closedUntilMs = lease !== undefined && restarted ? lease.nowMs + lease.electionTimeoutMaxMs : -Infinity;
   }
 
-  /** How long a lease runs from the beginning of its round; 0: there are no leases. */
+  /** The duration of a lease from the start of its round; 0 if leases are off. */
   get leaseMs(): number {
     return this.#leaseMs;
   }
 
-  /** A message of the leader of `term` has come. */
+  /** Records a message from the leader of `term`. */
   heard(term: number, transfers: number, nowMs: number): void {
     this.#heardAtMs = nowMs;
     if (term !== this.#heardTerm) {
@@ -40,18 +42,21 @@ export class VoteGuard {
     }
   }
 
-  /** The leader that was heard last has said the same again. */
+  /** Records a repetition of the last message. */
   heardAgain(nowMs: number): void {
     this.#heardAtMs = nowMs;
   }
 
-  /** Whether a vote asked for in the name of a transfer (number `transfer`, 0: none) for `term` has the leader's consent. */
+  /** Whether a vote for `term` belongs to a transfer (0: none) that is not known to be aborted. */
   isConsented(term: number, transfer: number): boolean {
     if (transfer === 0) return false;
     return this.#heardTerm !== term - 1 || transfer > this.#heardTransfers;
   }
 
-  /** Whether a vote now, for anyone, would break a promise. @param consented by the leader, who hands over */
+  /**
+   * Whether voting now would break the promise.
+   * @param consented see {@link VoteGuard.isConsented}
+   */
   forbids(consented: boolean, nowMs: number): boolean {
     if (nowMs < this.#closedUntilMs) return true;
     return !consented && nowMs - this.#heardAtMs < this.#minMs;

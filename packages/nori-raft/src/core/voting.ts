@@ -1,10 +1,10 @@
-// Whether a replica votes for another one that asks.
+// Deciding on vote and pre-vote requests.
 import { mustHold } from 'nori-observe/invariants';
 import type { Message } from '../types.js';
 import { blankMessage } from './message.js';
 import type { Replica } from './replica.js';
 
-/** Whether a vote must not even be considered, since a leader may be alive. */
+/** Whether to ignore a vote request because a leader may be alive. */
 export function mustIgnoreVote(r: Replica, m: Message): boolean {
   const consented = r.guard.isConsented(m.term, m.transfer);
   if (r.guard.forbids(consented, r.nowMs)) return true;
@@ -12,23 +12,23 @@ export function mustIgnoreVote(r: Replica, m: Message): boolean {
   return r.options.checkQuorum && r.leader !== 0 && r.electionElapsed < r.options.electionTicks;
 }
 
-/** Votes, or says no. */
+/** Grants or rejects a vote. */
 export function stepVote(r: Replica, m: Message): void {
   const canVote =
-    // A repetition of a vote already cast,
+    // A repeated request,
     r.vote === m.from ||
     // or no vote and no leader in this term,
     (r.vote === 0 && r.leader === 0) ||
-    // or a term that has not begun.
+    // or a pre-vote for a future term.
     (m.type === 'pre-vote' && m.term > r.term);
   const responseType = m.type === 'vote' ? 'vote-response' : 'pre-vote-response';
   if (winsPreVoteTie(r, m)) {
     rejectVote(r, responseType, m.from);
     return;
   }
-  // Learners vote too: one may have been promoted without knowing it yet, and be needed.
+  // Learners vote too: one may have been promoted without knowing it yet, and be needed for a quorum.
   if (canVote && !wouldBreakPromise(r, m) && r.log.isUpToDate(m.index, m.logTerm)) {
-    // The term asked for, not the own: an answer of an older term would be ignored.
+    // Respond with the requested term. A response with an older term would be ignored.
     r.sendAfterAppend(blankMessage(responseType, r.id, m.from, m.term));
     if (m.type === 'vote') {
       r.electionElapsed = 0;
@@ -41,8 +41,8 @@ export function stepVote(r: Replica, m: Message): void {
 }
 
 /**
- * Whether a vote would be one too early. It may be asked for in a term that is this replica's already, by way of something
- * other than a vote: what was promised to the leader of an earlier one holds in it, too.
+ * Whether a vote would break a lease promise. This replica may already be in the requested term because of another
+ * message, and its promise to the previous leader still holds there.
  */
 function wouldBreakPromise(r: Replica, m: Message): boolean {
   if (m.type === 'pre-vote' || r.vote === m.from) return false;
@@ -50,9 +50,9 @@ function wouldBreakPromise(r: Replica, m: Message): boolean {
 }
 
 /**
- * Whether this replica asks for the same votes at the same moment, and is the one of both to get them: if each let the other
- * go ahead, both would become candidates, and neither would win before another timeout. Only for a moment: who cannot win must not
- * stand in the way for longer.
+ * Breaks the tie between two simultaneous pre-candidates with equal logs. If each granted the other's pre-vote, both
+ * would become candidates and split the vote. It applies only briefly, so that a replica that cannot win does not block
+ * the other.
  */
 function winsPreVoteTie(r: Replica, m: Message): boolean {
   if (m.type !== 'pre-vote' || r.role !== 'pre-candidate' || !r.behaviour.breaksPreVoteTies) return false;
@@ -61,8 +61,8 @@ function winsPreVoteTie(r: Replica, m: Message): boolean {
 }
 
 /**
- * Says no, and what is known to be committed. The candidate may need to know: a leader that was removed may be the only
- * one that has heard of its removal being committed, may itself not be elected any more, and have the longest log.
+ * Rejects a vote, and includes the commit index. The candidate may need it: a removed leader can be the only replica
+ * that knows its removal is committed, and have the longest log, while it can no longer be elected.
  */
 export function rejectVote(r: Replica, type: 'vote-response' | 'pre-vote-response', to: number): void {
   const response = blankMessage(type, r.id, to, r.term);

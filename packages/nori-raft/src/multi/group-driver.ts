@@ -1,14 +1,3 @@
-// One replica of one group: its core, its state machine, and the calls that wait for it. Driven by MultiRaft, turn by turn:
-//
-//   collect   proposals → core → messages (outbox), writes (turn), committed entries (own queue)
-//   stored    the turn's write is durable → acknowledgements go out, the core goes on
-//   apply     committed entries → state machine → proposals and reads are answered
-//
-// A snapshot that has arrived is installed between turns: nothing of the group moves meanwhile.
-//
-// Its parts have their own state: calls.ts (who waits for answers), group-writes.ts (what waits for the disk), applier.ts, group-snapshots.ts,
-// freshness.ts (what may be read here), resting-core.ts.
-
 import { RaftCore } from '../core/raft-core.js';
 import { RaftError } from '../errors.js';
 import type { ConfChange, ConfState, DropReason, Entry, EntryId, Message, RaftStatus, Role } from '../types.js';
@@ -36,6 +25,18 @@ import {
 import type { CallOptions } from './requests/waiter.js';
 import { GroupSnapshots } from './snapshot/group-snapshots.js';
 
+/**
+ * Drives one replica of one group: connects its `RaftCore` to the log, the transport, the state machine and the pending
+ * requests. `MultiRaft` describes the whole write path. The entry points are:
+ *
+ *     propose, read   admit a request and schedule the group
+ *     receive, tick   step the core
+ *     collect         proposal batch → core → messages (outbox), writes (cycle), committed entries (applier)
+ *     stored          a write is durable → send acknowledgements, notify the core
+ *     appliedTo       entries are applied → complete requests
+ *
+ * An error in the core or the state machine fails this group only. After `end`, the group does nothing more.
+ */
 export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, QuiescibleGroup {
   readonly groupId: number;
   readonly replicaId: number;
@@ -44,7 +45,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
   readonly #host: GroupHost<GroupDriver>;
   readonly #log: GroupLog;
   readonly #reader: GroupLogReader;
-  /** As it is at rest, too; see {@link GroupDriver.core}. */
+  /** May be quiesced; see {@link GroupDriver.core}. */
   readonly #core: RaftCore;
   readonly quiescence: QuiescibleCore;
   readonly #freshness: Freshness;
@@ -55,11 +56,11 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
   readonly followers: Followers;
   readonly #snapshots: GroupSnapshots;
   /**
-   * The tick at which the core may have something to do by itself. Heard heartbeats put an election off without changing it, so most
-   * groups at rest are asked once a second.
+   * The next tick at which a timer of the core may expire. Heartbeats postpone an election without updating this, so
+   * most quiesced groups are ticked about once per second.
    */
   dueTick = 0;
-  /** Since when the replica that should lead has followed this leader without a break; undefined: it does not. */
+  /** Since when the preferred leader has been replicating without interruption; undefined if it is not. */
   preferredSinceMs: number | undefined;
   slotTick = 0;
   isQueued = false;
@@ -91,7 +92,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
       appliedIndex: mark.index,
       candidacy: host.candidacy,
       flow: this.followers,
-      // Most groups have nothing else to say most of the time: they need no turn.
+      // Heartbeats go straight to the outbox, so an idle group needs no Ready cycle.
       sendHeartbeat: (message) => this.send(message),
     });
     this.quiescence = new QuiescibleCore(host, this, this.#core);
@@ -100,7 +101,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     this.writes = new GroupWrites(host, this);
   }
 
-  // What users call.
+  // The RaftGroup interface.
 
   get role(): Role {
     return this.#core.role;
@@ -110,7 +111,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     return this.#core.term;
   }
 
-  /** Nobody else has a say: it need not wait before it leads. */
+  /** A sole voter can become leader without waiting for a timeout. */
   get isSoleVoter(): boolean {
     return this.#core.isSoleVoter;
   }
@@ -144,11 +145,11 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     this.#host.scheduler.addRequest(this);
   }
 
-  /** Why a proposal is not taken; else room is taken for it. */
+  /** Reserves backlog space for a proposal, or returns the reason to reject it. */
   #admit(data: Uint8Array): Error | undefined {
     const refusal = this.failure ?? this.#host.disk.refusal;
     if (refusal !== undefined) return refusal;
-    // Said now rather than in the next turn: the caller can go to the leader at once.
+    // Reject now rather than in the next cycle, so that the caller can go to the leader at once.
     if (this.#core.role !== 'leader') return notLeader(this);
     const refused = checkProposalData(data, this.#host.options) ?? this.machine.refuses?.(data);
     if (refused !== undefined) return refused;
@@ -164,7 +165,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     return this.requests.read(options);
   }
 
-  /** Whether the state machine stands for what is committed: not once this has ended, nor while a snapshot takes its place. */
+  /** False after the group has ended, and while a snapshot is being installed. */
   get #isReadable(): boolean {
     return this.failure === undefined && !this.#snapshots.isInstalling;
   }
@@ -179,7 +180,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
   }
 
   get stalenessMs(): number {
-    // Its place in the table of those at rest may be that of another group by now.
+    // After a failure, another group may have taken this one's slot in the quiescence table.
     return this.failure === undefined ? this.#freshness.stalenessMs : Number.POSITIVE_INFINITY;
   }
 
@@ -208,7 +209,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
       core.transferLeader(to);
     } catch (error) {
       if (!isLeader) throw error;
-      // It cannot read what the other one lacks. Nobody may be there to be told: the node hands over by itself, too.
+      // Reading the entries that the target lacks failed. Do not throw: the node also starts transfers on its own.
       this.fail(error);
     }
     this.#host.scheduler.wake(this);
@@ -223,7 +224,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
 
   setPeer(replicaId: number, node: NodeId): void {
     if (this.#peers.get(replicaId) === node) return;
-    // At rest it would go on to send to where it was.
+    // A quiesced group would keep sending to the old node.
     this.quiescence.wake(this.#host.tick);
     this.#peers.set(replicaId, node);
   }
@@ -232,13 +233,13 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     return this.core.status();
   }
 
-  // What MultiRaft calls.
+  // Called by MultiRaft and the scheduler.
 
   get peers(): ReadonlyMap<number, NodeId> {
     return this.#peers;
   }
 
-  /** See `GroupOfNodes.addLagging`. */
+  /** See `MonitoredGroup.addLagging`. */
   addLagging(lagging: Set<NodeId>, silent: Set<NodeId>): void {
     if (this.failure !== undefined || this.quiescence.isQuiesced) return;
     this.#core.forLagging((id, isSilent) => {
@@ -258,7 +259,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     this.#host.scheduler.wake(this);
   }
 
-  /** Tick number `tick` has come, and the core may have something to do by itself. */
+  /** Ticks the core. Called only when `dueTick` has come. */
   tick(tick: number, nowMs: number, leaseNowMs: number): void {
     if (this.failure !== undefined) return;
     try {
@@ -273,7 +274,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     }
   }
 
-  /** The core. Whoever asks for it this way wakes it; `#core` is for what is the same at rest. */
+  /** The core, woken if it was quiesced. Use `#core` for state that quiescence does not affect. */
   get core(): RaftCore {
     return this.quiescence.isQuiesced ? this.quiescence.woken : this.#core;
   }
@@ -282,15 +283,15 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     return !this.isQueued && this.writes.isEmpty && !this.#snapshots.isInstalling && this.requests.isEmpty;
   }
 
-  /** Ends calls that are past their deadline. */
+  /** Rejects requests that are past their deadline. */
   expire(nowMs: number): void {
     this.requests.expire(nowMs);
     if (this.requests.reads?.hasUnsent === true) this.#host.scheduler.wake(this);
   }
 
   /**
-   * A message has come from another replica.
-   * @param asOfMs it is a current heartbeat that was sent after this time on the clock of leases; else undefined
+   * Steps a message from another replica.
+   * @param asOfMs for a current heartbeat, a time on the lease clock before it was sent
    */
   receive(
     from: NodeId,
@@ -301,7 +302,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     asOfMs: number | undefined,
   ): DropReason | undefined {
     if (this.failure !== undefined) return undefined;
-    // What is not acknowledged makes leaders wait.
+    // Backpressure: a leader pauses when its appends are not acknowledged.
     if (message.type === 'append' && message.entries.length > 0 && this.#host.backlog.isFull) return undefined;
     const core = this.quiescence.wakeAndAdvance(tick);
     let reason: DropReason | undefined;
@@ -322,7 +323,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     else if (message.type === 'heartbeat' && reason === undefined && this.#freshness.missed(leaseNowMs)) {
       this.#requestReadIndex(leaseNowMs);
     }
-    // Only what the core took shows who is where.
+    // Learn a replica's node only from messages that the core accepted.
     if (reason === undefined && this.#peers.get(message.from) !== from) this.#peers.set(message.from, from);
     if (core.hasReady()) this.#host.scheduler.wake(this);
     else if (message.type === 'heartbeat' && reason === undefined && this.#canQuiesce) {
@@ -331,9 +332,9 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     return reason;
   }
 
-  /** Once a read of now may be answered here, the replica has all that was acknowledged before. */
+  /** Once the read index is applied, the replica has all writes acknowledged before now. */
   #requestReadIndex(leaseNowMs: number): void {
-    // With the default timeout, so that a replica that is steadily some seconds behind still learns by how much.
+    // Use the default timeout, so that a replica that is steadily seconds behind still learns by how much.
     this.read().then(
       (index) => {
         if (this.failure === undefined) this.#freshness.note(index, leaseNowMs);
@@ -348,7 +349,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     for (const [replicaId, at] of this.#peers) if (at === node) this.core.reportUnreachable(replicaId);
   }
 
-  /** Takes out of the core what there is to do. */
+  /** Appends the queued proposals and processes the core's Readys. */
   collect(cycle: ReadyCycle): void {
     if (!this.#isReadable) return;
     try {
@@ -390,7 +391,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
       }
       this.writes.store(ready, cycle);
     }
-    // What has happened may have changed the role.
+    // The role may have changed, and with it the next timer.
     this.dueAt(this.quiescence.dueTick);
   }
 
@@ -398,7 +399,10 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     return this.writes.proposeAlone(data, cycle) ?? this.#append((core) => core.proposeMany(data));
   }
 
-  /** Has the core append something. Whatever goes wrong afterwards, as it reads older entries for others, is not for the caller. */
+  /**
+   * Appends through the core. An error after the append, from reading older entries for followers, fails the group and
+   * leaves the proposal's outcome unknown.
+   */
   #append(propose: (core: RaftCore) => EntryId): EntryId {
     const { core } = this;
     const { lastIndex } = core;
@@ -415,7 +419,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     if (tick < this.dueTick) this.#host.scheduler.dueEarlier(this, tick);
   }
 
-  /** The oldest write of this group that was under way is durable. */
+  /** This group's oldest write in flight is durable. */
   stored(): void {
     if (this.failure !== undefined) return;
     try {
@@ -428,7 +432,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     if (this.#core.hasReady()) this.#host.scheduler.wake(this);
   }
 
-  /** Tells those who follow their proposals closely how far the log is. */
+  /** Records the durable and commit indexes in the timelines of traced proposals. */
   #updateTimelines(): void {
     const { timelines } = this.requests.proposals;
     if (timelines === undefined) return;
@@ -436,7 +440,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     timelines.moved(this.#core.heldBy(this.replicaId), this.#core.commitIndex, nowMs);
   }
 
-  // What the parts of it call.
+  // Called by the group's components.
 
   send(message: Message): void {
     const node = this.#peers.get(message.to);
@@ -445,7 +449,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
       return;
     }
     if (node === undefined) return;
-    // A node whose disk stands still must not look alive, or it would lead without being able to.
+    // A node whose disk is stalled or full must not appear alive, or it would lead without being able to write.
     if (LIVENESS_MESSAGES.has(message.type) && !this.#host.disk.isAlive) return;
     const isCurrent = message.type === 'heartbeat' && this.#freshness.isCurrent(message.commit);
     this.#host.outbox.add(node, this.groupId, message, isCurrent);
@@ -456,7 +460,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     this.#reader.appliedIndex = index;
     this.#log.release?.(index);
     this.#snapshots.retryDeferred();
-    // Else `appliedAll` sees to what there is to do.
+    // Otherwise `appliedAll` schedules the group if necessary.
     if (config !== undefined) this.#host.scheduler.wake(this);
   }
 
@@ -469,7 +473,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     if (this.#core.hasReady()) this.#host.scheduler.wake(this);
   }
 
-  /** The log may have entries that could be dropped. */
+  /** Whether the log has any entries. */
   get mayCompact(): boolean {
     return this.#log.firstIndex() <= this.#log.lastIndex();
   }
@@ -510,7 +514,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     this.#host.scheduler.wake(this);
   }
 
-  /** A snapshot has arrived whole: the core decides whether it is needed. */
+  /** Offers a fully staged snapshot to the core. */
   receiveSnapshot(from: NodeId, message: Message, staged: StagedSnapshot): Promise<void> {
     const { clock, tick } = this.#host;
     return this.#snapshots.receive(message.snapshot!, staged, () => {
@@ -518,9 +522,9 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     });
   }
 
-  // The end.
+  // Shutdown.
 
-  /** Something went wrong that this replica must not go on after. */
+  /** Stops this replica after an unrecoverable error. */
   fail(cause: unknown): void {
     if (this.failure !== undefined) return;
     const message = cause instanceof Error ? cause.message : String(cause);
@@ -537,7 +541,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     this.#host.options.onEvent({ type: 'raft.group_failed', groupId: this.groupId, code, message });
   }
 
-  /** Answers everybody who waits; nothing moves afterwards. */
+  /** Stops the group and rejects all pending requests. */
   end(error: RaftError): void {
     if (this.failure !== undefined) return;
     this.failure = error;
@@ -545,11 +549,11 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     this.requests.fail(error);
     this.applier.end();
     this.#snapshots.end();
-    // The wheel of ticks lets go of it at the next one: it may have had nothing to do for months.
+    // Make the tick wheel drop the group at the next tick. Its next timer could be months away.
     this.dueAt(0);
   }
 
-  /** After the end: resolves when nothing changes the state machine any more. */
+  /** After `end`: resolves once nothing modifies the state machine any more. */
   async settled(): Promise<void> {
     await this.applier.settled();
     await this.#snapshots.installed;
@@ -563,7 +567,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
   }
 }
 
-/** So many heartbeat intervals a follower waits for a current one before it asks. */
+/** Heartbeat intervals that a follower waits for a current heartbeat before it requests a read index. */
 const FRESHNESS_HEARTBEATS = 3;
 
 const entriesLost = (): RaftError =>
@@ -573,7 +577,7 @@ const entriesLost = (): RaftError =>
       'replica again; replace it by a new one.',
   );
 
-/** Messages that a node whose disk stands still does not send: they would keep a leader in office, or make one. */
+/** Not sent while the disk is stalled or full, because they would elect a leader or keep one in office. */
 const LIVENESS_MESSAGES: ReadonlySet<string> = new Set([
   'append',
   'heartbeat',

@@ -1,4 +1,3 @@
-// What the groups of a node have in common. `Group` is GroupDriver, whose file imports this one; `never` says that no group is handed over.
 import type { Candidacy } from '../core/options.js';
 import type { Message } from '../types.js';
 import type { Backlog } from './flow-control/backlog.js';
@@ -16,6 +15,10 @@ import type { ReadyScheduler } from './ready/ready-cycle.js';
 import type { OpenedSnapshot, SnapshotSlots } from './snapshot/snapshot-slots.js';
 import type { Outbox } from './wire/outbox.js';
 
+/**
+ * The state and services that all groups of a node share. `Group` is `GroupDriver`; it is a type parameter to avoid an
+ * import cycle. Components that pass no group use `never`.
+ */
 export interface GroupHost<Group> {
   readonly options: ResolvedMultiOptions;
   readonly clock: LeaseClock;
@@ -28,18 +31,16 @@ export interface GroupHost<Group> {
   readonly deferredAcks: DeferredAcks;
   readonly outbox: Outbox;
   readonly quiescenceTable: QuiescenceTable;
-  /** For whom logs are kept. */
   readonly absentNodes: AbsentNodes;
   readonly windows: SendWindows;
   readonly lags: PeerLags;
   readonly candidacy: Candidacy;
   readonly catchUpLimiter: CatchUpLimiter;
-  /** For snapshots that are to be opened. */
   readonly snapshotSlots: SnapshotSlots;
-  /** Sends a snapshot for which there is room. */
+  /** Starts sending a snapshot that has a slot. */
   sendSnapshot(group: Group, message: Message, opened: OpenedSnapshot): void;
-  /** The group has another role, or another leader. */
+  /** Called when the group's role, leader or preferred leader changes. */
   roleChanged(group: Group): void;
-  /** A proposal that was made at `sinceMs` is applied. */
+  /** Called when a proposal made at `sinceMs` is applied. */
   readonly proposalApplied: (sinceMs: number) => void;
 }

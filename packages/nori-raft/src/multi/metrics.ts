@@ -1,11 +1,10 @@
-// What a node measures of its groups, for a meter (nori-observe). Nothing here has a series for each group: there are a thousand.
 import type { Counter, Gauge, Histogram, Meter } from 'nori-observe';
 import type { Role } from '../types.js';
 import type { RaftEvent } from './ports.js';
 
 const ROLES: readonly Role[] = ['leader', 'follower', 'candidate', 'pre-candidate'];
 
-/** What is looked at from time to time. Counts are those since the start. */
+/** Periodically sampled values. Counts are totals since the node was opened. */
 export interface Levels {
   readonly framesSent: number;
   readonly framesDropped: number;
@@ -13,19 +12,20 @@ export interface Levels {
   readonly messagesDropped: number;
   readonly proposalBytes: number;
   readonly unappliedBytes: number;
-  /** Of the replica that is furthest behind. */
+  /** Of the stalest replica. */
   readonly stalenessMs: number;
 }
 
 interface Known {
   role: Role;
-  /** In which a leader was last known. */
+  /** The last term with a known leader. */
   ledTerm: number;
   hasLeader: boolean;
 }
 
+/** Records a node's Raft metrics. No series has a group label, because a node may have thousands of groups. */
 export class RaftMetrics {
-  /** Seconds from a proposal to its application here. */
+  /** Seconds from a proposal until it is applied locally. */
   readonly commitDuration: Histogram;
   readonly #meter: Meter;
   readonly #nowMs: () => number;
@@ -92,11 +92,11 @@ export class RaftMetrics {
     this.commitDuration = meter.histogram('raft_commit_duration_seconds', {}, duration);
   }
 
-  /** Replicas that lead. */
+  /** Number of local replicas that are leaders. */
   leading = 0;
   #termMax = 0;
 
-  /** Takes an event, and hands it on to the meter. */
+  /** Updates the metrics for an event, and forwards it to the meter. */
   event(event: RaftEvent): void {
     if (event.type === 'raft.role_changed') this.#roleChanged(event.groupId, event.role, event.term, event.leader);
     else if (event.type === 'raft.group_created') this.#roleChanged(event.groupId, 'follower', 0, 0);
@@ -148,7 +148,7 @@ export class RaftMetrics {
     if (role === 'leader') this.leading += by;
   }
 
-  /** Once a second or so. */
+  /** Called about once per second. */
   update(levels: Levels): void {
     const last = this.#last;
     this.#last = levels;

@@ -1,4 +1,4 @@
-// Options of MultiRaft, with their defaults.
+// Options of MultiRaft and their defaults.
 import { type Meter, noopMeter } from 'nori-observe';
 import type { RaftOptions } from '../core/options.js';
 import { entryBytesWith } from '../entry-size.js';
@@ -15,24 +15,27 @@ export interface MultiRaftOptions {
   readonly transport: PeerTransport;
   /** Source of randomness in [0, 1). */
   readonly random: () => number;
-  /** Time between the heartbeats of a leader. Default 150. */
+  /** Interval between a leader's heartbeats. Default 150. */
   readonly heartbeatMs?: number;
-  /** Who hears nothing from a leader for this time (to twice as long) starts an election. Default 1,000. */
+  /** A follower campaigns after one to two times this long without a message from a leader. Default 1,000. */
   readonly electionTimeoutMs?: number;
-  /** Bound of the difference in rate between any two nodes' clocks, as a fraction. Default 0.1. */
+  /** Maximum difference in rate between any two nodes' clocks, as a fraction. Default 0.1. */
   readonly maxClockDrift?: number;
-  /** Default time after which a proposal or read is given up. Default 10,000. */
+  /** Default timeout of proposals and reads. Default 10,000. */
   readonly timeoutMs?: number;
-  /** Bytes of data of one entry. Default 2 MiB, at most 7 MiB: it has to fit into a frame. */
+  /** Maximum data size of one entry. Default 2 MiB; at most 7 MiB, because an entry must fit in a frame. */
   readonly entryBytesMax?: number;
-  /** Bytes of proposals that wait for their turn, over all groups. Default 64 MiB, at most 256 MiB: they go to the log in one write. */
+  /**
+   * Limit for proposals queued over all groups. Default 64 MiB; at most 256 MiB, because they go to the log in one
+   * write.
+   */
   readonly proposalBytesMax?: number;
   /**
-   * Bytes that wait to be stored here, or are committed and wait to be applied, over all groups, above which no more are taken from
-   * leaders, and (of what waits to be applied) no proposals. Default 64 MiB.
+   * Limit for entries that are waiting to be stored or applied, over all groups. Above it, appends from leaders are
+   * dropped. Proposals are rejected while committed, unapplied entries alone exceed it. Default 64 MiB.
    */
   readonly unappliedBytesMax?: number;
-  /** Bytes that one group has appended here and not applied, above which its proposals are refused. Default 16 MiB. */
+  /** A group rejects proposals above this many appended but unapplied bytes. Default 16 MiB. */
   readonly uncommittedBytesMax?: number;
   /**
    * Bytes of entries in flight to one peer, over all groups. Keep it well below the transport's queue limit. Entries
@@ -44,11 +47,11 @@ export interface MultiRaftOptions {
    * Needs `StateMachine.snapshotBytes`. Default 8 MiB.
    */
   readonly snapshotLagBytes?: number;
-  /** Snapshots sent at once, and received at once. Default 2. */
+  /** Maximum number of snapshots being sent at once, and of those being received. Default 2. */
   readonly snapshotsMax?: number;
-  /** Bytes of a snapshot in one frame. Default 256 KiB, at most 7 MiB. */
+  /** Snapshot bytes per frame. Default 256 KiB, at most 7 MiB. */
   readonly snapshotChunkBytes?: number;
-  /** Bytes of snapshots sent in a second, all together. Default 32 MiB. */
+  /** Rate limit for all outgoing snapshots together. Default 32 MiB. */
   readonly snapshotBytesPerSecond?: number;
   /**
    * How long logs are retained for a node that is silent or makes no progress, so that it needs no snapshots when it
@@ -56,20 +59,20 @@ export interface MultiRaftOptions {
    * followers that respond.
    */
   readonly keepLogMs?: number;
-  /** Leaderships handed back to preferred replicas in a second. Default 20. */
+  /** Rate limit for leadership transfers to preferred replicas. Default 20. */
   readonly transfersPerSecond?: number;
   /**
-   * A message came for a group that is not here. Must not throw. If the group is being created when this returns, the message is kept
-   * until it is there.
+   * Called for a message to a group that does not exist on this node. Must not throw. If the group is being created
+   * when this returns, the message is buffered and delivered afterwards.
    */
   readonly onUnknownGroup?: (groupId: number, from: NodeId) => void;
-  /** Is told what happens. Must not throw. */
+  /** Receives events. Must not throw. */
   readonly onEvent?: (event: RaftEvent) => void;
-  /** Where metrics and events go. Default: nowhere. */
+  /** Receives metrics and events. Default: none. */
   readonly meter?: Meter;
 }
 
-/** {@link MultiRaftOptions}, complete. */
+/** {@link MultiRaftOptions} with defaults filled in. */
 export type ResolvedMultiOptions = Required<MultiRaftOptions> & {
   readonly tickMs: number;
   readonly heartbeatTicks: number;
@@ -144,13 +147,13 @@ export function resolveMultiOptions(options: MultiRaftOptions): ResolvedMultiOpt
   }
   if (!(resolved.maxClockDrift >= 0 && resolved.maxClockDrift < 1)) refuse('maxClockDrift must be from 0 to below 1');
   if (electionTimeoutMs < 2 * heartbeatMs) refuse('electionTimeoutMs must be at least twice heartbeatMs');
-  // Three ticks a heartbeat: fine enough to spread elections.
+  // Three ticks per heartbeat are fine-grained enough to spread elections.
   const tickMs = heartbeatMs / 3;
   return {
     ...resolved,
     tickMs,
     heartbeatTicks: 3,
-    // One more, since the first tick may come at once.
+    // One extra tick, because the first may come immediately.
     electionTicks: Math.ceil(electionTimeoutMs / tickMs) + 1,
   };
 }
@@ -160,7 +163,7 @@ function peerWindowFor(unappliedBytesMax: number): number {
   return Math.min(Math.max(unappliedBytesMax / 4, MIB), 16 * MIB);
 }
 
-/** Those that the cores of all groups of a node have in common. */
+/** The core options that all groups of a node share. */
 export function coreOptions(options: ResolvedMultiOptions, nowMs: number): Omit<RaftOptions, 'id' | 'storage'> {
   const { random, electionTicks, heartbeatTicks, entryBytesMax, uncommittedBytesMax, unappliedBytesMax } = options;
   const { electionTimeoutMs, maxClockDrift } = options;
@@ -172,7 +175,7 @@ export function coreOptions(options: ResolvedMultiOptions, nowMs: number): Omit<
     uncommittedBytesMax,
     // A replica that stops acknowledging must leave room for the other groups.
     inflightBytesMax: Math.ceil(0.75 * options.peerInflightBytesMax),
-    // One group alone must be able to exceed `unappliedBytesMax`: only then are no more entries taken.
+    // A single group must be able to exceed `unappliedBytesMax`, because only then are appends dropped.
     applyingBytesMax: Math.min(Math.ceil(unappliedBytesMax) + entryBytesWith(entryBytesMax), Number.MAX_SAFE_INTEGER),
     lease: {
       electionTimeoutMinMs: electionTimeoutMs,

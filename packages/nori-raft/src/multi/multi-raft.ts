@@ -1,5 +1,3 @@
-// Many Raft groups on one node: one clock, one log on disk, one frame a peer. Here groups come and go, and time passes; what they do is done
-// in turns, see turns.ts.
 import { RaftError } from '../errors.js';
 import { Backlog } from './flow-control/backlog.js';
 import { CatchUpLimiter } from './flow-control/catch-up-limiter.js';
@@ -27,10 +25,10 @@ import { SnapshotSlots } from './snapshot/snapshot-slots.js';
 import { Inbox } from './wire/inbox.js';
 import { Outbox } from './wire/outbox.js';
 
-/** Ticks between looks at what may be compacted, and at how things stand. */
+/** Ticks between log compactions and metric updates. */
 const HOUSEKEEPING_TICKS = 10;
 
-/** How a node stands. */
+/** Counters and gauges of a node. */
 export interface MultiRaftStats {
   readonly groups: number;
   readonly leading: number;
@@ -41,18 +39,40 @@ export interface MultiRaftStats {
   readonly framesSent: number;
   readonly framesDropped: number;
   readonly framesRefused: number;
-  /** Messages for groups that are not here. */
+  /** Messages for groups that do not exist on this node. */
   readonly unknownGroupMessages: number;
-  /** Messages that cores dropped. */
+  /** Messages that a group's core dropped. */
   readonly messagesDropped: number;
 }
 
+/**
+ * Runs many Raft groups on one node, sharing one timer, one log and one transport.
+ *
+ * A proposal takes these steps:
+ * 1. `GroupDriver.propose` admits it, queues it and schedules the group.
+ * 2. At the end of the event loop iteration, `ReadyScheduler` runs a Ready cycle over all scheduled groups. Each leader
+ *    appends its queued proposals as one batch.
+ * 3. `Outbox` sends the appends, batched into frames per peer and lane, without waiting for the local disk.
+ * 4. `LogQueue` writes the new entries of all groups with one sync. A follower receives the frame in `Inbox`, runs the
+ *    same cycle, and acknowledges after its sync.
+ * 5. The core commits the entry once a quorum has it durably. The leader counts itself only after its own sync.
+ * 6. `Applier` passes the entry to the state machine, and the proposal resolves with the result.
+ *
+ * Invariants:
+ * - A vote or append acknowledgement is sent only after the state that it vouches for is durable.
+ * - An entry is applied only when it is both committed and locally durable.
+ * - The log is compacted no further than `StateMachine.durableIndex`.
+ * - A failure in one group stops that group only. A failed log write stops the node, except for lack of space.
+ * - Queued bytes are limited per node (`Backlog`) and per peer (`SendWindows`), and each request has a deadline.
+ *
+ * Everything runs on one thread. Nothing blocks on a write: later cycles run while one is in flight.
+ */
 export class MultiRaft {
   readonly options: ResolvedMultiOptions;
-  /** Resolves, with the reason, if the log cannot be written any more. The process should end then. */
+  /** Resolves with the reason if the log can no longer be written. The process should then exit. */
   readonly failed: Promise<RaftError>;
   readonly #groups = new Map<number, GroupDriver>();
-  /** What the log holds: what it was found to hold, and what has been created and removed since. */
+  /** The groups in the log, including those created or removed since it was opened. */
   readonly #stored = new Map<number, StoredGroup>();
   /** Groups whose removal is not durable yet. */
   readonly #removing = new Map<number, Promise<void>>();
@@ -108,7 +128,7 @@ export class MultiRaft {
     const { options } = this;
     const log: LogQueue = new LogQueue({
       storage: options.storage,
-      // What is durable is told at once, before anything else is done, and what it commits is applied, not in the next turn.
+      // Send acknowledgements and apply newly committed entries at once, not at the end of the event loop iteration.
       written: () => {
         disk.written();
         outbox.flush();
@@ -150,7 +170,7 @@ export class MultiRaft {
     };
   }
 
-  /** Starts the transport and the ticks. Groups are brought in by {@link MultiRaft.createGroup}. */
+  /** Starts the transport and the timer. Add groups with {@link MultiRaft.createGroup}. */
   static async open(options: MultiRaftOptions): Promise<MultiRaft> {
     const multi = new MultiRaft(resolveMultiOptions(options));
     await multi.options.transport.start({
@@ -167,7 +187,8 @@ export class MultiRaft {
   }
 
   /**
-   * Creates a replica, or takes up one that was here before: then its state machine stands where it stood.
+   * Creates a replica, or reopens one that is in the log. To reopen, pass the state machine as recovered from its own
+   * storage.
    * @throws RaftError RAFT_GROUP_EXISTS, RAFT_CORRUPT_STATE, RAFT_CLOSED
    */
   async createGroup<Result>(options: GroupOptions<Result>): Promise<RaftGroup<Result>> {
@@ -190,7 +211,7 @@ export class MultiRaft {
     if (this.#groups.has(groupId)) throw groupExists(groupId, 'it is running');
     const { mark } = options.stateMachine;
     if (stored === undefined || (stored.removed && stored.replicaId < replicaId)) {
-      // Refused before it is in the log, where it would stay as it was made.
+      // Reject before writing to the log, where the invalid group would persist.
       if (bootstrap && mark.index === 0) throw invalidBootstrapState(groupId);
       await this.#changed(storage.createGroup({ groupId, replicaId, bootstrap }));
       this.#stored.set(groupId, { groupId, replicaId, removed: false });
@@ -201,7 +222,7 @@ export class MultiRaft {
     }
     const log = storage.log(groupId);
     if (mark.index > log.lastIndex() || (mark.index >= log.firstIndex() - 1 && log.term(mark.index) !== mark.term)) {
-      // The state machine is ahead: a snapshot was installed, and the log not restarted behind it before the end.
+      // The state machine is ahead of the log: the node stopped between installing a snapshot and resetting the log.
       const { term, vote } = log.hardState;
       await this.#host.log.store(undefined, {
         groupId,
@@ -222,8 +243,8 @@ export class MultiRaft {
   }
 
   /**
-   * Ends a replica here and leaves a tombstone; its state machine, which is done by then with what it was doing, is the caller's to drop.
-   * One that was found in the log need not have been taken up before. On a full disk it waits for space.
+   * Stops a replica and writes a tombstone. When this resolves, the state machine is idle and the caller may delete it.
+   * A group in the log can be removed without being reopened. On a full disk, this waits for space.
    * @throws RaftError RAFT_UNKNOWN_GROUP, RAFT_BUSY while it is being created, RAFT_STORAGE_FAILED, RAFT_CLOSED
    */
   async removeGroup(groupId: number): Promise<void> {
@@ -258,7 +279,7 @@ export class MultiRaft {
     this.options.onEvent({ type: 'raft.group_removed', groupId, replicaId });
   }
 
-  /** Stores a tombstone, as soon as there is space for it. */
+  /** Writes a tombstone, retrying while the disk is full. */
   async #writeTombstone(groupId: number): Promise<void> {
     for (;;) {
       try {
@@ -279,9 +300,9 @@ export class MultiRaft {
   prefetch(_groups: readonly RaftGroup[]): void {}
 
   /**
-   * For reads of many groups, with one look at the clocks for all of them. What it returns tells whether the state machine of a group has
-   * all that was acknowledged before this call, whenever it is asked: this node leads, has applied everything that is committed, and had a lease.
-   * If not, or if nobody knows without asking others: {@link RaftGroup.read}.
+   * Checks the leases of many groups with one clock reading. The returned function reports, at any later time, whether
+   * a group's state machine has all writes acknowledged before this call: the node leads the group, has applied all
+   * committed entries, and held a lease. If it returns false, use {@link RaftGroup.read}.
    */
   leases(): (groupId: number) => boolean {
     const latestMs = this.#host.clock.leaseLatestMs();
@@ -292,12 +313,12 @@ export class MultiRaft {
     return this.#groups.values();
   }
 
-  /** What the log of this node knows of a group; undefined: nothing. */
+  /** The log's record of a group, if it has one. */
   storedGroup(groupId: number): StoredGroup | undefined {
     return this.#stored.get(groupId);
   }
 
-  /** Groups that the log of this node knows, those included that have not been taken up, or were removed. */
+  /** All groups in the log, including those that were removed or have not been reopened. */
   get storedGroups(): IterableIterator<StoredGroup> {
     return this.#stored.values();
   }
@@ -321,8 +342,8 @@ export class MultiRaft {
   }
 
   /**
-   * How far each node is behind that has a voter in a group led here. Takes one pass over the groups without waking
-   * them or reading entries, so it can be polled many times a second.
+   * The replication lag of each node that has a voter in a group led here. Takes one pass over the groups without
+   * waking them or reading entries, so it can be polled many times a second.
    */
   peerLag(): ReadonlyMap<NodeId, PeerLag> {
     return this.#lags.measure();
@@ -340,10 +361,10 @@ export class MultiRaft {
   }
 
   /**
-   * Gives the leaderships of this node to other replicas, to be called before {@link MultiRaft.close}: then nobody waits for elections.
-   * From then on this node takes none that is offered to it.
-   * @param timeoutMs how long to wait for it. Default: the election timeout
-   * @returns how many it still has: nobody else could take them, or nobody has in time
+   * Transfers this node's leaderships to other replicas. Call it before {@link MultiRaft.close}, so that no group waits
+   * for an election. Afterwards the node declines transfers to it.
+   * @param timeoutMs how long to wait. Default: the election timeout
+   * @returns the number of leaderships that no other replica could take, or took in time
    */
   handOver(timeoutMs = this.options.electionTimeoutMs): Promise<number> {
     this.#isHandingOver = true;
@@ -351,7 +372,7 @@ export class MultiRaft {
     return handOver(() => this.#groups.values(), this.#transfers, this.options.clock, timeoutMs);
   }
 
-  /** Stops taking part, answers everybody who waits, ends the transport and the log. Idempotent: all calls end with the first. */
+  /** Stops all groups, rejects pending requests, and closes the transport and the log. Idempotent. */
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
@@ -371,7 +392,7 @@ export class MultiRaft {
     }
   }
 
-  /** A log that fails while groups come or go has failed for all of them. */
+  /** Awaits the creation or removal of a group in the log. A storage failure there stops the whole node. */
   async #changed(done: Promise<void>): Promise<void> {
     try {
       await done;
@@ -381,7 +402,7 @@ export class MultiRaft {
     }
   }
 
-  /** A write failed: nobody knows what is on disk. This node says nothing any more. */
+  /** Stops the node after a failed write, which leaves the state of the disk unknown. */
   #fail(cause: unknown): void {
     if (this.#failure !== undefined) return;
     const message = cause instanceof Error ? cause.message : String(cause);
@@ -411,11 +432,10 @@ export class MultiRaft {
     return this.#closed || this.#failure !== undefined;
   }
 
-  // Time.
+  // Ticks.
 
   #scheduleTick(): void {
-    // Ticks are due at fixed times; those that a pause swallowed are not made up for, since too few only make this
-    // node patient.
+    // Ticks are due at fixed times. Those missed during a pause are skipped, which only lengthens this node's timeouts.
     const nowMs = this.#host.clock.nowMs();
     this.#nextTickMs = Math.max(this.#nextTickMs + this.options.tickMs, nowMs);
     this.#timer = this.options.clock.setTimer(this.#nextTickMs - nowMs, () => this.#tick());
@@ -434,7 +454,7 @@ export class MultiRaft {
     deferredAcks.tick();
     this.#host.windows.tick();
     if (tick % HOUSEKEEPING_TICKS === 0) this.#runHousekeeping(leaseNowMs);
-    // Heartbeats of groups that need no turn.
+    // Flush the heartbeats of groups that need no Ready cycle.
     if (!outbox.isEmpty) scheduler.schedule();
     if (!this.#isHandingOver) this.#moveLeaders(nowMs);
     this.#sender.tick(nowMs);

@@ -1,60 +1,60 @@
-// What MultiRaft needs of the world, and what an application gives it: a clock, a durable log, a transport, state machines.
-// Interfaces only. `nori-raft/wal-storage` has a RaftStorage, `nori-raft` PeerTransports; state machines are the user's.
+// The interfaces between MultiRaft and its application: clock, log, transport and state machine. This package provides
+// `WalStorage`, `TcpTransport` and `MemoryNodeNetwork`; the application provides state machines.
 import type { RaftEvent as TimedEvent } from 'nori-observe';
 import type { RaftError } from '../errors.js';
 import type { ConfState, Entry, EntryId, HardState, LogReader } from '../types.js';
 
-/** Names a machine in the cluster; a replica id names one of its replicas in one group. */
+/** Identifies a machine in the cluster. A replica ID identifies one member of one group. */
 export type NodeId = string;
 
-/** Time, as nori-io's `Clock` has it. */
+/** The part of nori-io's `Clock` that MultiRaft uses. */
 export interface DriverClock {
   /** Wall-clock time, milliseconds since the epoch. May jump. */
   now(): number;
-  /** Monotonic time in milliseconds, from an arbitrary origin. May stand still while the machine sleeps. */
+  /** Monotonic time in milliseconds, from an arbitrary origin. May stop while the machine is suspended. */
   monotonic(): number;
   setTimer(delayMs: number, fn: () => void, options?: { readonly unref?: boolean }): { cancel(): void };
-  /** Calls `fn` at the end of the current turn of the event loop. */
+  /** Calls `fn` at the end of the current event loop iteration. */
   nextTurn(fn: () => void): void;
 }
 
 // Storage.
 
-/** What one group has to make durable in a turn. */
+/** What one group must make durable in a Ready cycle. */
 export interface GroupWrite {
   readonly groupId: number;
   readonly hardState: HardState | undefined;
-  /** The log starts anew behind it. The state machine has installed it already. */
+  /** Resets the log to start after this entry. The state machine has already installed the snapshot. */
   readonly snapshot: EntryId | undefined;
-  /** Replace what is there from the first one's index on. */
+  /** These replace any stored entries from the first one's index on. */
   readonly entries: readonly Entry[];
 }
 
-/** How a replica comes into being. */
+/** A replica to create in the log. */
 export interface NewGroup {
   readonly groupId: number;
   readonly replicaId: number;
   /**
-   * `true` for the first replicas of a new group: the log begins behind (term 1, index 1), with hard state
-   * (term 1, vote 0, commit 1). `false` for replicas that join later: the log is empty.
+   * `true` for the initial replicas of a new group: the log starts after (term 1, index 1), with hard state (term 1,
+   * vote 0, commit 1). `false` for replicas that join later: the log is empty.
    */
   readonly bootstrap: boolean;
 }
 
-/** One group as it was found at the start. */
+/** A group recorded in the log. */
 export interface StoredGroup {
   readonly groupId: number;
   readonly replicaId: number;
-  /** The replica was removed; its id must not come back. */
+  /** The replica was removed, and its ID must not be reused. */
   readonly removed: boolean;
 }
 
-/** The log of one group: what the core reads, without the configuration and snapshots, which the state machine keeps. */
+/** The log of one group. The state machine provides the rest of `LogReader`: the configuration and snapshots. */
 export type GroupLog = Omit<LogReader, 'initialState' | 'snapshot'> & {
   readonly hardState: HardState;
   /**
-   * Entries up to `index` are applied. They are read again only for a replica that has fallen behind, so that a log on disk need not keep
-   * them in memory.
+   * Entries up to `index` are applied. Only lagging followers need them again, so a disk-backed log may evict them from
+   * memory.
    */
   release?(index: number): void;
   /**
@@ -67,38 +67,40 @@ export type GroupLog = Omit<LogReader, 'initialState' | 'snapshot'> & {
 };
 
 /**
- * The durable logs of all groups of a node. One write is under way at a time; what is written meanwhile goes together
- * with the next one.
+ * The durable logs of all groups of a node. MultiRaft has one write in flight at a time, and batches later writes into
+ * the next.
  */
 export interface RaftStorage {
-  /** What was found when it was opened, removed groups included. */
+  /** The groups found when the log was opened, including removed ones. */
   readonly storedGroups: readonly StoredGroup[];
-  /** The log of a group that exists. It shows what was passed to {@link RaftStorage.write} at once. */
+  /** The log of an existing group. It reflects a {@link RaftStorage.write} immediately, before it is durable. */
   log(groupId: number): GroupLog;
   /**
-   * Makes what several groups, each named once, have to store durable as one: after a crash all of it is there or none. Resolves when it
-   * is durable, in the order of the calls. A rejection is final: nothing is written any more, and what is on disk is
-   * unknown until the log is opened again; except RAFT_NO_SPACE, which leaves nothing of this write and lets later ones
-   * try again.
+   * Stores the writes of several groups atomically: after a crash, all are present or none. Each group appears at most
+   * once. Resolves when they are durable, in call order.
+   *
+   * A rejection is final: nothing more is written, and the state of the disk is unknown until the log is reopened. The
+   * exception is RAFT_NO_SPACE, which stores nothing and allows a retry.
    */
   write(writes: readonly GroupWrite[]): Promise<void>;
   createGroup(group: NewGroup): Promise<void>;
-  /** Drops a group's log and leaves a tombstone with its replica id. */
+  /** Drops a group's log and writes a tombstone with its replica ID. */
   removeGroup(groupId: number): Promise<void>;
   /**
-   * Entries up to `index` are durable in the state machine; the log may drop them. Costs nothing: disk space comes back
-   * when no group needs it any more. They are committed; a later write that states a lower commit, because it was made before
-   * and waited, is stored with this one.
+   * Allows the log to drop entries up to `index`, which are durable in the state machine. This is cheap: disk space is
+   * reclaimed once no group needs it. The entries are committed, so a delayed write with a lower commit index is stored
+   * with this one.
    * @param wantedFrom replicas that lag or are down need entries from here on. The log should retain them as far as its
    * size limits allow, or those replicas need snapshots. Default: none are needed
-   * @param storedTo up to where the state machine is durable, `index` or more: what is between them is kept for other replicas alone
+   * @param storedTo the state machine's durable index, at least `index`. Entries up to it are kept for other replicas
+   * only
    */
   compact(groupId: number, index: number, wantedFrom?: number, storedTo?: number): void;
-  /** Milliseconds since the oldest write that is not durable yet began; 0: none is under way. */
+  /** Age in milliseconds of the oldest write in flight; 0 if there is none. */
   stalledMs(): number;
   /**
-   * Why nothing new should be written, though what is under way still can be: a reserve of space is in use, say. While it is
-   * there the node proposes nothing, and others lead where they can, as when a write has found no space.
+   * Set when no new writes should start although those in flight can finish, for example because reserved space is in
+   * use. The node then behaves as on a full disk: it rejects proposals and transfers its leaderships.
    */
   readonly refusal?: RaftError | undefined;
   close(): Promise<void>;
@@ -106,80 +108,83 @@ export interface RaftStorage {
 
 // Transport.
 
-/** `control`: votes, heartbeats, acknowledgements. `bulk`: entries, snapshots. Neither waits for the other. */
+/** `control` carries votes, heartbeats and acknowledgements; `bulk` entries and snapshots. Neither blocks the other. */
 export type Lane = 'control' | 'bulk';
 
-/** What a transport tells its node. */
+/** Callbacks from a transport to its node. */
 export interface PeerReceiver {
-  /** A frame has come. It must not be kept without copying if `onFrame` says so; transports hand over fresh buffers. */
+  /** Delivers a frame. The receiver keeps views of it, so the transport must not reuse the buffer. */
   onFrame(from: NodeId, lane: Lane, frame: Uint8Array): void;
-  /** Nothing can be delivered to a peer right now: a connection broke or could not be made. */
+  /** A connection to the peer broke or could not be established. */
   onUnreachable(peer: NodeId): void;
 }
 
-/** Carries frames between nodes, in order per peer and lane, without promising that they arrive. */
+/** Carries frames between nodes, in order per peer and lane. Delivery is not guaranteed. */
 export interface PeerTransport {
   readonly nodeId: NodeId;
   start(receiver: PeerReceiver): Promise<void>;
   /**
-   * Sends a frame, or drops it: when the peer is unknown, unreachable, or its queue is full (then the return value is
-   * false). It goes out at once: who sends may have much to do yet.
+   * Sends a frame without waiting for the end of the event loop iteration.
+   * @returns false if it was dropped because the peer is unknown or unreachable, or its queue is full
    */
   send(to: NodeId, lane: Lane, frame: Uint8Array): boolean;
-  /** Bytes accepted for a peer and not yet taken by the operating system. */
+  /** Bytes accepted for a peer and not yet passed to the operating system. */
   queuedBytes(to: NodeId, lane: Lane): number;
-  /** Peers to which there is a connection. Without it nodes cannot tell who is away, and keep no log for them. */
+  /** The connected peers. Without this, followers cannot detect absent nodes and retain no log for them. */
   reachable?(): Iterable<NodeId>;
   close(): Promise<void>;
 }
 
 // State machines.
 
-/** How far a state machine has come, durably: entries up to there never need to be applied again. */
+/**
+ * A state machine's applied state: its last applied entry and the configuration at that entry. Once a mark is durable,
+ * the entries up to it are never applied again.
+ */
 export interface Mark extends EntryId {
   readonly config: ConfState;
   /**
-   * Bytes that a wrapper of the state machine, such as `exactlyOnce`, wants to find again: what it says is to be made
-   * durable with the mark, as one, and to be given back by {@link StateMachine.mark} after a restart. Ask for it when the
-   * mark is stored, and before the next one comes. Marks from the driver itself have none.
+   * State of a wrapper such as `exactlyOnce`. Store these bytes atomically with the mark, and return them from
+   * {@link StateMachine.mark} after a restart. Call this when storing the mark, before the next mark arrives. Marks
+   * that come directly from MultiRaft have none.
    */
   readonly attachment?: (() => Uint8Array) | undefined;
 }
 
-/** A snapshot that can be read while the state machine goes on. */
+/** A snapshot that can be read while the state machine continues to apply entries. */
 export interface SnapshotSource extends Mark {
-  /** The state as bytes from `offset` on, in chunks of any size; the same bytes each time it is asked. */
+  /** The serialized state from `offset` on, in chunks of any size. Each call must yield the same bytes. */
   read(offset: number): AsyncIterable<Uint8Array>;
-  /** What lies before `offset` has arrived, and is not asked for again. */
+  /** The receiver has all bytes before `offset`, so they will not be read again. */
   passed?(offset: number): void;
-  /** Lets go of what it holds. May be called while it is read: the reading then ends, one way or the other, and is not looked at. */
+  /** Releases the snapshot's resources. It may be called during a read, whose result is then ignored. */
   release(): void;
 }
 
-/** A snapshot that has arrived and is not in force. */
+/** A snapshot that has been received but not installed. */
 export interface StagedSnapshot {
-  /** Replaces the state by it, durably and as one: a crash leaves the old state or the new one with its mark. */
+  /** Replaces the state, durably and atomically: a crash leaves the old state, or the new one with its mark. */
   install(): Promise<void>;
-  /** It is not needed. */
+  /** Deletes the snapshot without installing it. */
   discard(): Promise<void>;
 }
 
-/** What a group replicates. */
+/** The application state that a group replicates. */
 export interface StateMachine<Result = unknown> {
-  /** Where the state stands when the replica starts; for a new group (term 1, index 1) and its first configuration. */
+  /** The applied state when the replica starts. For a new group: (term 1, index 1) and the initial configuration. */
   readonly mark: Mark;
-  /** Why an entry must not be proposed at all: no replica could apply it, and all would fail. Default: there is no such entry. */
+  /** Validates a proposal at the leader. Return an error for data on which every replica would fail. */
   refuses?(data: Uint8Array): RaftError | undefined;
   /**
-   * Applies committed entries of type `normal`, in order; entries without data (a new leader's first) are not among them.
-   * @returns a result for each
+   * Applies committed entries of type `normal`, in order. Empty entries, such as a new leader's first, are omitted.
+   * @returns one result per entry
    */
   apply(entries: readonly Entry[]): readonly Result[] | Promise<readonly Result[]>;
-  /** Everything up to `mark` is applied, and this is the configuration there: to be made durable with the state. */
+  /** All entries up to `mark` are applied. Store the mark atomically with the state. */
   applied(mark: Mark): void;
-  /** Up to where the state is durable: the log may be dropped up to there. */
+  /** The index up to which the state is durable. The log may be compacted up to it. */
   durableIndex(): number;
-  /** The state as applied now. */
+  /** Opens a snapshot of the state as of the last mark. */
   snapshot(): SnapshotSource;
   /**
    * About how large a snapshot would be; 0: unknown. Large ones are sent one after another, and a follower that lacks
@@ -187,9 +192,9 @@ export interface StateMachine<Result = unknown> {
    */
   snapshotBytes?(): number;
   /**
-   * Receives a snapshot without touching the state yet. Chunks come as the leader's {@link SnapshotSource} gave them;
-   * the iteration throws if the transfer is given up, and then nothing is staged. The next one may begin before what was given up is
-   * cleared away.
+   * Receives a snapshot without changing the live state. The chunks are the bytes of the leader's
+   * {@link SnapshotSource}. If the transfer is aborted, the iteration throws and nothing must stay staged. The next
+   * call may come before an aborted one has cleaned up.
    */
   stage(mark: Mark, chunks: AsyncIterable<Uint8Array>): Promise<StagedSnapshot>;
 }

@@ -1,23 +1,22 @@
-// Frames on a stream of bytes: each behind its length, a u32. A length of 0 is a sign of life.
+// Framing on a byte stream: each frame follows its length as a u32. A length of 0 is a keepalive.
 import { RaftError } from '../errors.js';
 
-/** Bytes before each frame. */
+/** Size of the length prefix. */
 export const LENGTH_BYTES = 4;
 
-/** A sign of life. */
 export const KEEPALIVE_FRAME = new Uint8Array(LENGTH_BYTES);
 
-/** Frames up to this size are copied together, larger ones are written as they are. */
+/** Frames up to this size are copied into one buffer. Larger ones are written in place. */
 const COPY_BYTES_MAX = 16 * 1024;
 
-/** Cuts frames out of what a socket reads. */
+/** Splits a socket's bytes into frames. */
 export class FrameStreamReader {
   readonly #frameBytesMax: number;
   readonly #onFrame: (frame: Uint8Array) => void;
-  /** Length of the frame that has begun, as far as its four bytes are known. */
+  /** The current frame's length, as far as its prefix has been read. */
   #length = 0;
   #lengthBytes = 0;
-  /** Pieces of that frame. They are joined once, when all are there: joining at every read would be quadratic. */
+  /** Pieces of the current frame. They are joined once at the end; joining on each read would be quadratic. */
   #pieces: Uint8Array[] = [];
   #have = 0;
 
@@ -27,9 +26,9 @@ export class FrameStreamReader {
   }
 
   /**
-   * Calls `onFrame` for every frame that is complete. A frame that lies within a chunk is a view of it.
-   * @param wanted asked after each frame; the rest of the chunk is forgotten once it says no
-   * @throws RaftError RAFT_BAD_FRAME when a frame is over the limit; and whatever `onFrame` throws
+   * Calls `onFrame` for each complete frame. A frame within one chunk is a view of it.
+   * @param wanted called after each frame; if it returns false, the rest of the chunk is discarded
+   * @throws RaftError RAFT_BAD_FRAME if a frame exceeds the limit, and whatever `onFrame` throws
    */
   push(chunk: Uint8Array, wanted: () => boolean): void {
     let at = 0;
@@ -74,8 +73,7 @@ export class FrameStreamReader {
 }
 
 /**
- * What has to be written for some frames, in as few pieces as is cheap: lengths and small frames are copied into one
- * buffer, large frames are not copied.
+ * The buffers to write for `frames`. Length prefixes and small frames share one buffer; large frames are not copied.
  */
 export function framesToWrite(frames: readonly Uint8Array[]): Uint8Array[] {
   let copied = 0;

@@ -1,4 +1,4 @@
-// The three messages of a handshake as bytes (docs/formats/peer-connection.md).
+// Encodes the three handshake messages (docs/formats/peer-connection.md).
 import { RaftError } from '../errors.js';
 import type { Lane, NodeId } from '../multi/ports.js';
 import type { RefusalReason } from './peer-events.js';
@@ -10,7 +10,7 @@ const HEAD_BYTES = MAGIC.length + 3;
 const BODY_BYTES_MAX = 2048;
 const STRING_BYTES_MAX = 255;
 
-/** Positions are what is sent: append only. */
+/** The position is the wire code, so append only. */
 const VERDICTS: readonly (Verdict | undefined)[] = [
   'accepted',
   'version',
@@ -27,7 +27,7 @@ const LANES: readonly (Lane | undefined)[] = [undefined, 'control', 'bulk'];
 
 export type Verdict = 'accepted' | Exclude<RefusalReason, 'tls' | 'timeout' | 'busy'>;
 
-/** What a node that dials says first. */
+/** The dialling node's first message. */
 export interface Hello {
   readonly lane: Lane;
   readonly clusterId: string;
@@ -36,7 +36,7 @@ export interface Hello {
   readonly incarnation: string;
 }
 
-/** What both sides say then. */
+/** The accepting node's reply, and the dialling node's confirmation. */
 export interface Reply {
   readonly verdict: Verdict;
   readonly clusterId: string;
@@ -52,13 +52,13 @@ export function encodeHello(hello: Hello): Uint8Array {
 
 export function encodeReply(reply: Reply): Uint8Array {
   const { verdict, clusterId, nodeId, incarnation, detail } = reply;
-  // By code points: a detail that is cut stays UTF-8.
+  // Truncate by code points, so that the detail stays valid UTF-8.
   let shortened = detail;
   while (byteLength(shortened) > STRING_BYTES_MAX) shortened = [...shortened].slice(0, -8).join('');
   return encode(VERDICTS.indexOf(verdict), [clusterId, nodeId, incarnation, shortened]);
 }
 
-/** @returns undefined when it is none */
+/** @returns undefined if it is malformed */
 export function decodeHello(body: Uint8Array): Hello | undefined {
   const lane = LANES[body[0] ?? 0];
   const strings = readStrings(body, 4);
@@ -67,7 +67,7 @@ export function decodeHello(body: Uint8Array): Hello | undefined {
   return { lane, clusterId, from, to, incarnation };
 }
 
-/** @returns undefined when it is none */
+/** @returns undefined if it is malformed */
 export function decodeReply(body: Uint8Array): Reply | undefined {
   const verdict = body.length === 0 ? undefined : VERDICTS[body[0]!];
   const strings = readStrings(body, 4);
@@ -76,28 +76,28 @@ export function decodeReply(body: Uint8Array): Reply | undefined {
   return { verdict, clusterId, nodeId, incarnation, detail };
 }
 
-/** @throws RaftError RAFT_INVALID_OPTION when it does not fit in a handshake */
+/** @throws RaftError RAFT_INVALID_OPTION if it does not fit in a handshake */
 export function checkHandshakeString(name: string, value: string): void {
   if (typeof value !== 'string' || byteLength(value) > STRING_BYTES_MAX) {
     throw new RaftError('RAFT_INVALID_OPTION', `${name} must be text of at most ${STRING_BYTES_MAX} bytes.`);
   }
 }
 
-/** One message of a handshake, its body not looked at yet. */
+/** A handshake message whose body is not decoded yet. */
 export interface HandshakeMessage {
   readonly version: number;
   readonly body: Uint8Array;
-  /** What came behind it already. */
+  /** Bytes received after it. */
   readonly rest: Uint8Array;
 }
 
-/** Puts the next message of a handshake together from what a socket reads. */
+/** Assembles the next handshake message from a socket's bytes. */
 export class HandshakeReader {
   #have: Uint8Array = new Uint8Array(0);
 
-  /** @returns undefined while more is needed; `bad` as soon as it cannot become a handshake any more */
+  /** @returns undefined if more bytes are needed; `bad` as soon as they cannot be a handshake */
   push(chunk: Uint8Array): HandshakeMessage | 'bad' | undefined {
-    // Never more than a head and a body are kept from one call to the next, so this costs nothing.
+    // Concatenating is cheap, because at most one head and body are kept between calls.
     const have = this.#have.length === 0 ? chunk : concat(this.#have, chunk);
     const magicBytes = Math.min(have.length, MAGIC.length);
     for (let i = 0; i < magicBytes; i++) if (have[i] !== MAGIC[i]) return 'bad';

@@ -1,7 +1,3 @@
-// A connection that another node has dialled, for what that node sends:
-//
-//   hello ──answer──▶ confirmation ──▶ open ──▶ ended
-//     └──────refused──────┴─────────────────────▶ ended
 import { RaftError } from '../errors.js';
 import type { Lane, NodeId } from '../multi/ports.js';
 import { FrameStreamReader, KEEPALIVE_FRAME, LENGTH_BYTES } from './frame-stream.js';
@@ -19,15 +15,20 @@ import type { DisconnectReason, RefusalReason } from './peer-events.js';
 import { addressOf, certificateProblem, describeError, plainBytes, type Socket } from './sockets.js';
 import type { TransportContext } from './transport-context.js';
 
-/** What a connection needs of its transport. */
 export interface IncomingHost {
   isPeer(nodeId: NodeId): boolean;
   isReadingPaused(lane: Lane): boolean;
-  /** The handshake is complete: from here on it stands for (peer, lane). */
+  /** The handshake is complete, and this is now the connection for (peer, lane). */
   opened(connection: IncomingConnection): void;
   ended(connection: IncomingConnection): void;
 }
 
+/**
+ * A connection that a peer has dialled, on which this node receives.
+ *
+ *     hello ──reply──▶ confirmation ──▶ open ──▶ ended
+ *       └──────refused──────┴──────────────────▶ ended
+ */
 export class IncomingConnection {
   readonly #context: TransportContext;
   readonly #host: IncomingHost;
@@ -59,7 +60,7 @@ export class IncomingConnection {
     socket.on('data', (chunk: Uint8Array) => this.#read(plainBytes(chunk)));
   }
 
-  /** Who is at the other end; known once the connection is open. */
+  /** Valid once the connection is open. */
   get peer(): NodeId {
     return this.#hello!.from;
   }
@@ -73,12 +74,12 @@ export class IncomingConnection {
   }
 
   resumeReading(): void {
-    // Bytes that wait are read before the next interval ends.
+    // Buffered bytes will be read before the next keepalive interval ends.
     if (this.#keepalive !== undefined) this.#keepalive.heard = true;
     this.#socket.resume();
   }
 
-  /** Ends it, for a reason that the other side may guess. */
+  /** Closes the connection without sending the reason to the peer. */
   end(reason: DisconnectReason, detail: string): void {
     if (this.#state !== 'open') return;
     this.#stop();
@@ -104,7 +105,7 @@ export class IncomingConnection {
     this.#handshake = new HandshakeReader();
     if (this.#state === 'hello') this.#greet(message);
     else this.#confirm(message);
-    // What came behind this message belongs to the next step.
+    // The remaining bytes belong to the next state.
     if (message.rest.length > 0) this.#read(message.rest);
   }
 
@@ -172,7 +173,7 @@ export class IncomingConnection {
       clock,
       lifeIntervalMs,
       () => {
-        // Nothing can be heard while nothing is read.
+        // Silence means nothing while reading is paused.
         if (this.#socket.isPaused()) this.#keepalive!.heard = true;
         if (this.#socket.writableLength === 0) this.#socket.write(KEEPALIVE_FRAME);
       },
@@ -201,7 +202,7 @@ export class IncomingConnection {
     receiver?.onFrame(this.peer, this.lane, frame);
   }
 
-  /** Says why, then closes. */
+  /** Sends the reason, then closes. */
   #refuse(reason: Exclude<Verdict, 'accepted'>, detail: string): void {
     this.#socket.end(this.#context.reply(reason, detail));
     this.#context.destroyLater(this.#socket);
@@ -216,7 +217,7 @@ export class IncomingConnection {
 
   #closed(): void {
     if (this.#state === 'open') this.end(this.#lastError === '' ? 'closed' : 'error', this.#lastError);
-    // Before it was open: it left without a word, and nobody counts on it.
+    // Closed during the handshake, which needs no event.
     else if (this.#state !== 'ended') this.#stop();
   }
 

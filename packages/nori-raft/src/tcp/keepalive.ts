@@ -1,13 +1,15 @@
-// Notices that the other side of a connection has vanished without a word: TCP alone may take a quarter of an hour for that.
-//
-// It counts intervals, not milliseconds: a node whose own event loop stood still for a while does not blame its peers, as
-// what they sent meanwhile is read between two intervals.
 import type { DriverClock } from '../multi/ports.js';
 
 const SILENT_INTERVALS_MAX = 4;
 
+/**
+ * Detects a dead connection, for which TCP alone may take a quarter of an hour.
+ *
+ * It counts intervals rather than milliseconds. So a node whose own event loop was blocked does not blame its peers: it
+ * reads their data between two intervals.
+ */
 export class Keepalive {
-  /** To be set whenever anything has been read. */
+  /** Set this whenever bytes are read. */
   heard = true;
   readonly #clock: DriverClock;
   readonly #intervalMs: number;
@@ -16,7 +18,7 @@ export class Keepalive {
   #silent = 0;
   #timer: { cancel(): void } | undefined;
 
-  /** @param onInterval time for a sign of life of one's own */
+  /** @param onInterval called when this side should send a keepalive */
   constructor(clock: DriverClock, intervalMs: number, onInterval: () => void, onSilent: () => void) {
     this.#clock = clock;
     this.#intervalMs = intervalMs;

@@ -1,7 +1,7 @@
-// What is used of `node:net`, so that simulations can put something else in its place.
+// The part of `node:net` that the transport uses, so that simulations can replace it.
 import { connect, createServer, type Server, type Socket } from 'node:net';
 
-/** Connections without TLS. */
+/** Creates connections without TLS. */
 export interface Net {
   connect(options: { readonly host: string; readonly port: number }, onConnect: () => void): Socket;
   createServer(options: { readonly noDelay?: boolean; readonly keepAlive?: boolean }): Server;

@@ -1,4 +1,4 @@
-// Options of the TCP transport, with their defaults and limits.
+// Options of the TCP transport, their defaults and their validation.
 import { RaftError } from '../errors.js';
 import type { DriverClock, NodeId } from '../multi/ports.js';
 import { checkHandshakeString } from './handshake-codec.js';
@@ -6,17 +6,17 @@ import { type Net, systemNet } from './net.js';
 import { parsePeerAddress } from './peer-address.js';
 import type { PeerEvent } from './peer-events.js';
 
-/** Certificates for both sides: every node proves to every other one who it is. TLS 1.3. */
+/** Certificates for mutual TLS 1.3. */
 export interface PeerTlsOptions {
-  /** Certificates of the authorities that are trusted, PEM. */
+  /** The trusted CA certificates, as PEM. */
   readonly ca: string | Uint8Array;
-  /** This node's certificate, for servers and clients alike, PEM. */
+  /** This node's certificate, as PEM. It is used both as server and as client. */
   readonly cert: string | Uint8Array;
-  /** The key to it, PEM. */
+  /** Its private key, as PEM. */
   readonly key: string | Uint8Array;
   /**
-   * Whether a certificate must name the node id of the node that shows it, as a DNS name of its alternative names (or
-   * as its common name, if it has none). Default true. Otherwise any certificate of the authorities serves any node.
+   * Whether a peer's certificate must contain its node ID, as a DNS subject alternative name or, if it has none, as its
+   * common name. Default true. Otherwise any certificate from the trusted CAs is valid for any node.
    */
   readonly checkNodeName?: boolean;
 }
@@ -24,22 +24,22 @@ export interface PeerTlsOptions {
 /** Options of `TcpTransport`. */
 export interface TcpTransportOptions {
   readonly nodeId: NodeId;
-  /** Nodes of different clusters refuse each other. */
+  /** Connections between different clusters are refused. */
   readonly clusterId: string;
   /**
-   * Names the log of this node: made once with the log, the same at every start. A node that comes back with another
-   * one has lost its log, and with it its promises.
+   * Identifies this node's log, and stays the same across restarts. A node that returns with another incarnation has
+   * lost its log, and with it its votes and acknowledged entries.
    */
   readonly incarnation: string;
-  /** Where to listen: `host:port`, IPv6 in brackets, port 0 for any. */
+  /** The address to listen on: `host:port`, with IPv6 in brackets. Port 0 picks a free port. */
   readonly listen: string;
   readonly clock: DriverClock;
   /** A source of randomness in [0, 1). */
   readonly random: () => number;
   readonly tls?: PeerTlsOptions;
   /**
-   * Whether to talk to `peer`, which shows `incarnation`. `known` is what it showed this transport before, if anything.
-   * Default: only if both are the same, or there is nothing known. A node that remembers across restarts compares here.
+   * Whether to accept `peer` with `incarnation`. `known` is the incarnation that this transport last saw for it, if
+   * any. Default: accept if there is none or they are equal. Use this to compare with a durable record.
    */
   readonly acceptIncarnation?: (peer: NodeId, incarnation: string, known: string | undefined) => boolean;
   /**
@@ -47,25 +47,25 @@ export interface TcpTransportOptions {
    * undefined. `connected` is the incarnation at the other end of this node's open control connection to that id.
    */
   readonly deferIncarnation?: (peer: NodeId, incarnation: string, connected: string | undefined) => string | undefined;
-  /** Is told of connections that come and go, of refusals, of frames that are dropped. Must not throw. */
+  /** Receives connection events, refusals and dropped frames. Must not throw. */
   readonly onEvent?: (event: PeerEvent) => void;
-  /** Bytes of one frame. Default 8 MiB, which MultiRaft needs. The same on all nodes. */
+  /** Maximum frame size, which must be the same on all nodes. Default 8 MiB, which MultiRaft requires. */
   readonly frameBytesMax?: number;
-  /** Bytes that wait for a peer on its control connection. Default 16 MiB; not below `frameBytesMax`. */
+  /** Queue limit of a peer's control connection. Default 16 MiB; at least `frameBytesMax`. */
   readonly controlQueueBytesMax?: number;
-  /** Bytes that wait for a peer on its bulk connection. Default 64 MiB; not below `frameBytesMax`. */
+  /** Queue limit of a peer's bulk connection. Default 64 MiB; at least `frameBytesMax`. */
   readonly bulkQueueBytesMax?: number;
-  /** How long a connection may take until both sides have agreed. Default 5,000. */
+  /** Timeout for connecting and completing the handshake. Default 5,000. */
   readonly connectTimeoutMs?: number;
-  /** First wait before a connection is tried again; doubles with each failure, and varies by half. Default 100. */
+  /** Initial reconnect delay. It doubles with each failure, with jitter of up to half. Default 100. */
   readonly retryDelayMinMs?: number;
-  /** Longest such wait. Default 2,000. */
+  /** Maximum reconnect delay. Default 2,000. */
   readonly retryDelayMaxMs?: number;
-  /** How often each side of a connection shows that it is alive; four times without end it. Default 2,000. */
+  /** Keepalive interval. A connection is closed after four silent intervals. Default 2,000. */
   readonly lifeIntervalMs?: number;
-  /** How long `close` lets what is queued go out. Default 500. */
+  /** How long `close` flushes queued frames. Default 500. */
   readonly closeTimeoutMs?: number;
-  /** In the place of `node:net` where there is no `tls`: for simulations. */
+  /** Replaces `node:net` when `tls` is not set. For simulations. */
   readonly net?: Net;
 }
 
@@ -112,7 +112,7 @@ export function resolveTcpOptions(options: TcpTransportOptions): ResolvedTcpOpti
   return resolved;
 }
 
-/** What timers can wait. */
+/** The longest delay that timers support. */
 const DELAY_MAX_MS = 2 ** 31 - 1;
 
 function checkRange(name: string, value: number, min: number, max: number): void {

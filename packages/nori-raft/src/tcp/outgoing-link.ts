@@ -1,10 +1,3 @@
-// What a node sends to one peer on one lane: a connection that it dials, again and again, and a bounded queue before it.
-//
-//   waiting ──dial──▶ connecting ──accepted──▶ open
-//      ▲                  │                     │
-//      └──────────────────┴────── failed ◀──────┘          any of them ──close──▶ closed
-//
-// Frames are accepted while connecting and open. Whatever ends a connection also loses its queue: Raft sends again.
 import { RaftError } from '../errors.js';
 import type { Lane, NodeId } from '../multi/ports.js';
 import { FrameStreamReader, framesToWrite, KEEPALIVE_FRAME, LENGTH_BYTES } from './frame-stream.js';
@@ -22,9 +15,18 @@ import type { DisconnectReason, RefusalReason } from './peer-events.js';
 import { addressOf, describeError, dial, plainBytes, type Socket } from './sockets.js';
 import type { TransportContext } from './transport-context.js';
 
-/** Bytes written at once; at least one frame. What waits behind them is not the operating system's yet. */
+/** Limit of one socket write, which has at least one frame. */
 const WRITE_BYTES_MAX = 1024 * 1024;
 
+/**
+ * The sending side for one peer and lane: a bounded queue, and a connection that is redialled when it fails.
+ *
+ *     waiting ──dial──▶ connecting ──accepted──▶ open
+ *        ▲                  │                     │
+ *        └──────────────────┴────── failed ◀──────┘          any state ──close──▶ closed
+ *
+ * Frames are accepted while connecting and while open. The queue is lost with the connection, and Raft resends.
+ */
 export class OutgoingLink {
   readonly #context: TransportContext;
   readonly #peer: NodeId;
@@ -33,7 +35,7 @@ export class OutgoingLink {
   readonly #queueBytesMax: number;
   #state: 'waiting' | 'connecting' | 'open' | 'closed' = 'waiting';
   #socket: Socket | undefined;
-  /** Retry, or the time a handshake may take. */
+  /** The reconnect timer or the handshake timeout. */
   #timer: { cancel(): void } | undefined;
   #keepalive: Keepalive | undefined;
   #failures = 0;
@@ -68,12 +70,12 @@ export class OutgoingLink {
     if (this.#queuedBytes + length > this.#queueBytesMax) return this.#drop(length, 'queue-full');
     this.#queue.push(frame);
     this.#queuedBytes += length;
-    // At once, since whoever sends may have much to do yet. All that comes while a write is under way goes together.
+    // Write at once, because the caller may keep the event loop busy. Frames sent during a write are batched.
     if (this.#state === 'open' && !this.#writing) this.#flush();
     return true;
   }
 
-  /** Tries to connect now: at first, and when there is a sign that the peer is back. */
+  /** Connects now, skipping any remaining backoff. */
   dial(): void {
     if (this.#state !== 'waiting') return;
     this.#timer?.cancel();
@@ -125,7 +127,7 @@ export class OutgoingLink {
     });
   }
 
-  /** Lets what is queued go out. Resolves when the peer has read it, or the connection has ended. */
+  /** Flushes the queue. Resolves when the peer has read it or the connection has ended. */
   async close(): Promise<void> {
     if (this.#state !== 'open') {
       this.destroy();
@@ -138,7 +140,7 @@ export class OutgoingLink {
     await drained;
   }
 
-  /** Ends it at once. */
+  /** Closes without flushing. */
   destroy(): void {
     this.#state = 'closed';
     const socket = this.#socket;
@@ -146,14 +148,14 @@ export class OutgoingLink {
     socket?.destroy();
   }
 
-  /** The peer is not one any more, or has moved. */
+  /** Closes because the peer was removed or has a new address. */
   remove(): void {
     const wasOpen = this.#state === 'open';
     this.destroy();
     if (wasOpen) this.#emitDisconnected('removed', '');
   }
 
-  /** @returns whether both sides agree now */
+  /** @returns whether the handshake succeeded */
   #checkReply(reply: Reply): boolean {
     const { clusterId } = this.#context.options;
     const { nodeId, incarnation, verdict } = reply;
@@ -250,7 +252,7 @@ export class OutgoingLink {
     return all;
   }
 
-  /** Everything is written: the peer closes its side when it has read it. */
+  /** Half-closes after the last write. The peer closes its side once it has read everything. */
   #endGracefully(socket: Socket): void {
     this.#state = 'closed';
     this.#reset();
@@ -258,7 +260,7 @@ export class OutgoingLink {
     socket.end();
   }
 
-  /** Says why to the peer, then closes. */
+  /** Sends the reason, then closes. */
   #refuse(reason: Exclude<Verdict, 'accepted'>, detail: string): void {
     this.#socket?.end(this.#context.reply(reason, detail));
     this.#refused('us', reason, detail);
@@ -296,10 +298,13 @@ export class OutgoingLink {
     this.#context.emit({ type: 'disconnected', peer: this.#peer, lane: this.#lane, direction: 'out', reason, detail });
   }
 
-  /** Forgets the connection and makes the next one later. @returns when */
+  /**
+   * Drops the connection and schedules a reconnect.
+   * @returns the delay
+   */
   #retry(): number {
     const { clock, random, retryDelayMinMs, retryDelayMaxMs } = this.#context.options;
-    // A connection that lasted was a good one.
+    // Reset the backoff after a long-lived connection.
     if (this.#state === 'open' && clock.monotonic() - this.#openedMs >= retryDelayMaxMs) this.#failures = 0;
     const delayMs = Math.min(retryDelayMaxMs, retryDelayMinMs * 2 ** Math.min(this.#failures, 30));
     const retryMs = delayMs * (0.5 + random() / 2);

@@ -1,4 +1,4 @@
-// Addresses of peers as text: `host:port`, IPv6 in brackets.
+// Parses and formats peer addresses: `host:port`, with IPv6 in brackets.
 import { RaftError } from '../errors.js';
 
 export interface PeerAddress {

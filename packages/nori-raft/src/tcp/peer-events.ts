@@ -1,7 +1,7 @@
-// What a TCP transport tells about its connections.
+// Events and counters of the TCP transport.
 import type { Lane, NodeId } from '../multi/ports.js';
 
-/** `out`: connections that this node dialled, for what it sends. `in`: those that it accepted. */
+/** `out`: dialled by this node, for sending. `in`: accepted by it, for receiving. */
 export type ConnectionDirection = 'in' | 'out';
 
 /** Why a handshake failed; see docs/formats/peer-connection.md. */
@@ -16,30 +16,30 @@ export type RefusalReason =
   | 'incarnation'
   /** Not accepted for now, for example because another process is connected under this node id. */
   | 'deferred'
-  /** The TLS handshake failed before ours began. */
+  /** The TLS handshake failed. */
   | 'tls'
-  /** The other side did not say what it should in time. */
+  /** The handshake timed out. */
   | 'timeout'
-  /** Too many connections that have not said yet who they are. */
+  /** Too many connections have not completed the handshake. */
   | 'busy';
 
 export type DisconnectReason =
-  /** The other side closed it. */
+  /** The peer closed the connection. */
   | 'closed'
   /** The operating system or TLS reported an error. */
   | 'error'
-  /** Nothing was heard for four intervals. */
+  /** Nothing was received for four keepalive intervals. */
   | 'silent'
-  /** The other side sent what it must not. */
+  /** The peer violated the protocol. */
   | 'bad-bytes'
-  /** The same node has made a new connection. */
+  /** The same node has opened a new connection. */
   | 'replaced'
-  /** The node is not among the peers any more, or has another address. */
+  /** The node is no longer a peer, or has a new address. */
   | 'removed';
 
 export type DropReason = 'unknown-peer' | 'unreachable' | 'queue-full';
 
-/** What happens to connections. */
+/** An event of the transport's connections. */
 export type PeerEvent =
   | { readonly type: 'connected'; readonly peer: NodeId; readonly lane: Lane; readonly direction: ConnectionDirection }
   | {
@@ -50,7 +50,7 @@ export type PeerEvent =
       readonly reason: DisconnectReason;
       readonly detail: string;
     }
-  /** A connection could not be made; it is tried again after `retryMs`. */
+  /** A connection attempt failed, and is retried after `retryMs`. */
   | {
       readonly type: 'dial-failed';
       readonly peer: NodeId;
@@ -58,7 +58,10 @@ export type PeerEvent =
       readonly detail: string;
       readonly retryMs: number;
     }
-  /** A handshake failed; `by` says who refused. With direction `in`, `peer` is what the other side claims to be. */
+  /**
+   * A handshake failed; `by` is the side that refused. With direction `in`, `peer` is the unverified ID that was
+   * claimed.
+   */
   | {
       readonly type: 'refused';
       readonly by: 'us' | 'peer';
@@ -70,7 +73,7 @@ export type PeerEvent =
       /** The incarnation of a peer that refused this node's dial. */
       readonly incarnation?: string;
     }
-  /** A frame was not accepted by `send`. */
+  /** `send` dropped a frame. */
   | {
       readonly type: 'dropped';
       readonly peer: NodeId;
@@ -79,14 +82,14 @@ export type PeerEvent =
       readonly reason: DropReason;
     };
 
-/** Totals since the transport was made. */
+/** Totals since the transport was created. */
 export interface TransportCounters {
-  /** Handed to the operating system. */
+  /** Passed to the operating system. */
   framesSent: number;
   bytesSent: number;
   framesReceived: number;
   bytesReceived: number;
-  /** Refused by `send`. */
+  /** Dropped by `send`. */
   framesDropped: number;
   /** Accepted by `send` and lost with a connection. */
   framesLost: number;
@@ -94,6 +97,6 @@ export interface TransportCounters {
   disconnects: number;
   dialFailures: number;
   refusals: number;
-  /** Connections dropped, after the handshake, because of what the other side sent. */
+  /** Connections closed after the handshake because the peer violated the protocol. */
   badConnections: number;
 }

@@ -1,4 +1,4 @@
-// Sockets as the operating system has them, with or without TLS: all that this package knows of node:net and node:tls.
+// Creates sockets and listeners, with or without TLS.
 import type { Server, Socket } from 'node:net';
 import {
   checkServerIdentity,
@@ -13,10 +13,10 @@ import type { PeerAddress } from './peer-address.js';
 
 export type { Server, Socket };
 
-/** Below our own signs of life, for what the operating system can do by itself. */
+/** TCP keepalive, in addition to the transport's own keepalives. */
 const KEEP_ALIVE_DELAY_MS = 10_000;
 
-/** Dials `peer`. `onConnect` is called once bytes can be sent, and the peer's certificate is known to be right. */
+/** Dials `peer`. `onConnect` is called once the socket is writable and any certificate is verified. */
 export function dial(options: ResolvedTcpOptions, peer: NodeId, address: PeerAddress, onConnect: () => void): Socket {
   const { host, port } = address;
   const { net, tls } = options;
@@ -37,11 +37,11 @@ export function dial(options: ResolvedTcpOptions, peer: NodeId, address: PeerAdd
   return socket.setNoDelay(true).setKeepAlive(true, KEEP_ALIVE_DELAY_MS);
 }
 
-/** What a {@link Server} made by {@link createListener} reports. */
+/** Callbacks of {@link createListener}. */
 export interface ListenerEvents {
-  /** A connection was made; nothing is known of it yet. Comes before `onSocket`, with the same socket if there is no TLS. */
+  /** A TCP connection was accepted. Precedes `onSocket`, which gets the same socket if there is no TLS. */
   onConnection(raw: Socket): void;
-  /** Bytes can be received; with TLS, the certificate is of an authority that is trusted. */
+  /** The socket is ready. With TLS, its certificate is from a trusted CA. */
   onSocket(socket: Socket): void;
   onTlsError(error: Error, address: string): void;
 }
@@ -74,7 +74,7 @@ export function createListener(options: ResolvedTcpOptions, events: ListenerEven
   return server;
 }
 
-/** Why the certificate shown on `socket` does not belong to `nodeId`; undefined if it does, or need not. */
+/** Why the certificate on `socket` is not valid for `nodeId`; undefined if it is, or if names are not checked. */
 export function certificateProblem(options: ResolvedTcpOptions, socket: Socket, nodeId: NodeId): string | undefined {
   if (options.tls?.checkNodeName !== true) return undefined;
   if (!(socket instanceof TLSSocket)) return 'there is no certificate';
@@ -85,7 +85,7 @@ export function addressOf(socket: Socket): string {
   return socket.remoteAddress === undefined ? '' : `${socket.remoteAddress} port ${socket.remotePort}`;
 }
 
-/** What went wrong, also when several addresses were tried. */
+/** An error's message, including those of an AggregateError from trying several addresses. */
 export function describeError(error: Error): string {
   if (error.message !== '') return error.message;
   return error instanceof AggregateError
@@ -93,7 +93,7 @@ export function describeError(error: Error): string {
     : String((error as { code?: unknown }).code);
 }
 
-/** What was read, as a plain Uint8Array. */
+/** A plain Uint8Array view of a Buffer. */
 export function plainBytes(chunk: Uint8Array): Uint8Array {
   return new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.byteLength);
 }

@@ -1,14 +1,14 @@
-// What the connections of one transport share: who the node is, whom it knows, whom to tell.
 import type { Lane, NodeId, PeerReceiver } from '../multi/ports.js';
 import { encodeReply, type Hello, type Reply, type Verdict } from './handshake-codec.js';
 import type { ResolvedTcpOptions } from './options.js';
 import type { PeerEvent, TransportCounters } from './peer-events.js';
 import type { Socket } from './sockets.js';
 
+/** The state that a transport's connections share: options, known incarnations, counters and callbacks. */
 export class TransportContext {
   readonly options: ResolvedTcpOptions;
   receiver: PeerReceiver | undefined;
-  /** Set by `close`: nobody is told anything any more. */
+  /** Set by `close`. Suppresses all further callbacks. */
   closing = false;
   readonly counters: TransportCounters = {
     framesSent: 0,
@@ -23,11 +23,11 @@ export class TransportContext {
     refusals: 0,
     badConnections: 0,
   };
-  /** Every socket that is not closed yet, whatever it is for. */
+  /** All open sockets. */
   readonly sockets = new Set<Socket>();
   /** The incarnation at the other end of each open outgoing control connection. */
   readonly connected = new Map<NodeId, string>();
-  /** What each peer has shown. */
+  /** The last incarnation seen for each peer. */
   readonly #incarnations = new Map<NodeId, string>();
 
   constructor(options: ResolvedTcpOptions) {
@@ -56,7 +56,7 @@ export class TransportContext {
     return ['incarnation', `log "${incarnation}" of "${peer}" is not the one it had before`];
   }
 
-  /** The handshake with `peer` has succeeded. */
+  /** Records a successful handshake. */
   remember(peer: NodeId, incarnation: string): void {
     this.#incarnations.set(peer, incarnation);
   }
@@ -67,7 +67,7 @@ export class TransportContext {
     socket.once('close', () => this.sockets.delete(socket));
   }
 
-  /** A socket with a last word on its way is given some time to send it. */
+  /** Gives a socket time to send its final message, then destroys it. */
   destroyLater(socket: Socket): void {
     const { clock, connectTimeoutMs } = this.options;
     const timer = clock.setTimer(connectTimeoutMs, () => socket.destroy(), { unref: true });

@@ -1,16 +1,10 @@
-// Hands records to nori-wal, one flight at a time: what comes while one is under way goes together as the next one, as a batch of
-// which all or nothing survives.
-//
-// Nothing is appended behind a flight before it is known how it ended. Later records build on earlier ones: if an earlier one finds
-// no space, those behind it must not be stored either, though there may be space for them. So when a flight fails for
-// lack of space, it and all that waits is undone, from the last step back, and memory is as the disk is.
 import type { Clock } from 'nori-io';
 import { payloadPosition, type Wal } from 'nori-wal';
 import { RaftError } from '../errors.js';
 import type { Step } from './group-memory.js';
 import { asRaftError, noSpace } from './storage-error.js';
 
-/** Records of a flight beyond the first do not make it larger than this: the next flight shall not wait for long. */
+/** Limits the latency of a batch. A single record may be larger. */
 const BATCH_BYTES_MAX = 8 * 1024 * 1024;
 
 interface Pending {
@@ -24,14 +18,20 @@ interface Pending {
   reject(error: RaftError): void;
 }
 
-/** See the top of this file. */
+/**
+ * Appends records to nori-wal, one atomic batch at a time. Records queued meanwhile form the next batch.
+ *
+ * A batch starts only after the previous one has finished, because later records depend on earlier ones. If a record
+ * finds no space, those after it must not be stored even if they would fit. So when a batch fails, it and all queued
+ * records are undone in reverse order, and memory matches the disk again.
+ */
 export class AppendQueue {
   readonly #wal: Wal;
   readonly #clock: Clock;
   readonly #durability: 'sync' | 'batch' | 'os';
-  /** Under way. */
+  /** In flight. */
   #batch: Pending[] = [];
-  /** Not yet. */
+  /** Queued for later batches. */
   #waiting: Pending[] = [];
   #failure: RaftError | undefined;
 
@@ -41,19 +41,19 @@ export class AppendQueue {
     this.#durability = durability;
   }
 
-  /** Why nothing is written any more. */
+  /** The permanent failure, if any. */
   get failure(): RaftError | undefined {
     return this.#failure;
   }
 
-  /** When the oldest record that is not durable was given here, on the monotonic clock. */
+  /** When the oldest record in flight was queued, on the monotonic clock. */
   get oldestStartedMs(): number | undefined {
     return this.#batch[0]?.startedMs;
   }
 
   /**
-   * Appends a record of `bytes`, of which `headBytes` come before the data of its entries. Its steps have been carried out in memory.
-   * Resolves when it is durable and they are settled.
+   * Queues a record of `bytes`, of which `headBytes` precede the entry data. Its steps have already been applied in
+   * memory. Resolves when the record is durable and the steps are settled.
    */
   push(parts: readonly Uint8Array[], bytes: number, headBytes: number, steps: readonly Step[]): Promise<void> {
     let resolve!: () => void;
@@ -76,7 +76,7 @@ export class AppendQueue {
     return promise;
   }
 
-  /** As the last record ends, or nothing if all is durable. */
+  /** Settles like the last queued record, or at once if there is none. */
   last(): Promise<void> {
     return (this.#waiting.at(-1) ?? this.#batch.at(-1))?.promise ?? Promise.resolve();
   }
@@ -120,7 +120,7 @@ export class AppendQueue {
       const bodiesAt = payloadPosition(position, bytes) + headBytes;
       for (let j = 0; j < steps.length; j++) steps[j]!.settle(position, bodiesAt);
     }
-    // The disk first, then those who wait.
+    // Start the next write before running callbacks.
     if (this.#waiting.length > 0) this.#start();
     for (let i = 0; i < batch.length; i++) batch[i]!.resolve();
   }
@@ -138,7 +138,7 @@ export class AppendQueue {
   }
 }
 
-/** Whatever else than a full disk it was: nobody knows what is stored. */
+/** The error for any failure other than lack of space, after which the stored state is unknown. */
 export function finalError(cause: unknown): RaftError {
   const { message } = asRaftError(cause);
   return new RaftError(

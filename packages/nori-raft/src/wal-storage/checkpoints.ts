@@ -1,18 +1,3 @@
-// When checkpoints are written, which entries they carry, and what of the log they let go.
-//
-// A checkpoint begins a new *span* of the log. Groups know in which span their oldest entry is. When a checkpoint is durable,
-// everything before it is needed for nothing but the entries behind the starts that it states: the log is truncated below the
-// oldest span that holds any of them.
-//
-//   span 3              4                    5             6
-//   |··a·b··············|c··c·c··c·····c·····|··c·····c····|···        c is hot and compacted, a and b are cold:
-//    └ pinned by a and b                                    └ the checkpoint that begins span 6 carries them
-//
-// Entries that state machines hold are kept for replicas that are away (../multi/log/retention-window.ts). They pin the log, too, but nobody carries or
-// flushes anything for them: when the log has got too long, they are dropped, the oldest first.
-//
-// Carrying costs writes, so it has a budget: half of what was written since the last checkpoint. What does not fit, as the long
-// log of a group whose state machine does not become durable, is left where it is; disk space is then bounded by that.
 import type { Wal } from 'nori-wal';
 import { RaftError } from '../errors.js';
 import type { Entry } from '../types.js';
@@ -22,17 +7,16 @@ import type { ResolvedWalOptions } from './options.js';
 import { type HeadWriter, type LogIdentity, recordParts } from './record-format.js';
 import type { FoundSpan } from './recovery.js';
 
-/** A checkpoint is no larger than this part of what is written between two, whatever the size of segments. */
+/** Checkpoints are spaced so that each takes at most this fraction of the bytes written between two. */
 const CHECKPOINT_SHARE = 1 / 4;
-/** Entries that one checkpoint carries at most, whatever the size of segments: it is one record. */
+/** Limit of carried bytes, because a checkpoint is a single record. */
 const CARRIED_BYTES_MAX = 256 * 1024 * 1024;
 
-/** The log takes at most this part of the space that there is for it, when it is kept for replicas that are away. */
+/** Retention for other replicas may use this fraction of the space available to the log. */
 const KEPT_SHARE = 1 / 4;
-/** Nor is it kept with more entries than these: each has a row of 32 bytes in memory. */
+/** Retention also ends at this many entries, each of which takes 32 bytes of memory. */
 const KEPT_ENTRIES_MAX = 2 * 1024 * 1024;
 
-/** What checkpoints are made of, and where they go. */
 export interface CheckpointSource {
   readonly identity: LogIdentity;
   readonly spans: readonly FoundSpan[];
@@ -44,26 +28,43 @@ export interface CheckpointSource {
   readonly tombstones: ReadonlyMap<number, number>;
 }
 
-/** See the top of this file. */
+/**
+ * Writes checkpoints and truncates the log.
+ *
+ * A checkpoint starts a new *span* of the log, and each group knows the span of its oldest entry. Once a checkpoint is
+ * durable, earlier records are needed only for uncompacted entries. The log is truncated before the oldest span that
+ * has any.
+ *
+ *     span 3              4                    5             6
+ *     |··a·b··············|c··c·c··c·····c·····|··c·····c····|···     c is hot and compacted, a and b are cold
+ *      └ pinned by a and b                                    └ this checkpoint carries their entries
+ *
+ * To *carry* entries is to rewrite them in a checkpoint, so that a cold group does not pin old segments. The budget for
+ * this is half of the bytes written since the last checkpoint. Entries that exceed it, such as the long log of a state
+ * machine that never flushes, stay in place and determine the disk usage.
+ *
+ * Entries retained only for other replicas (../multi/log/log-retention.ts) also pin the log, but they cause no carrying
+ * or flushing. When the log grows too long they are dropped, oldest first.
+ */
 export class Checkpoints {
   readonly #source: CheckpointSource;
-  /** Spans whose beginning is durable, ascending; the first one is the oldest that is needed. */
+  /** Spans whose checkpoint is durable, ascending. The first is the oldest still needed. */
   #spans: FoundSpan[];
-  /** The span that is written now. */
+  /** The current span. */
   #span: number;
   #spansMade: number;
   #bytesSince = 0;
-  /** Bytes of the last checkpoint, without what it carried. */
+  /** Size of the last checkpoint, without carried data. */
   #checkpointBytes = 0;
-  /** Below here, the log was let go by a checkpoint. */
+  /** The position before which the log has been truncated. */
   #neededFrom: number;
-  /** Something is compacted that no checkpoint says. */
+  /** Whether anything was compacted since the last checkpoint. */
   #isCompacted = false;
   #isReviewing = false;
   #closing = false;
   #written = 0;
   #entriesCarried = 0;
-  /** Bytes that the disk has for the log, as of the last checkpoint. */
+  /** Disk space available to the log, as of the last checkpoint. */
   #spaceBytes = Number.POSITIVE_INFINITY;
 
   constructor(source: CheckpointSource) {
@@ -78,7 +79,6 @@ export class Checkpoints {
     return this.#source.identity;
   }
 
-  /** Number of the span that is written now. */
   get span(): number {
     return this.#span;
   }
@@ -91,7 +91,7 @@ export class Checkpoints {
     return this.#entriesCarried;
   }
 
-  /** Bytes of the log from the oldest entry on that a state machine does not hold. */
+  /** Bytes of log from the oldest entry that its state machine has not made durable. */
   get neededBytes(): number {
     const { groups, wal } = this.#source;
     let oldest: number | undefined;
@@ -102,7 +102,7 @@ export class Checkpoints {
     return oldest === undefined ? 0 : wal.end - (this.#positionOf(oldest) ?? wal.start);
   }
 
-  /** So many bytes were queued. It may be time for a checkpoint. */
+  /** Counts queued bytes, and writes a checkpoint if one is due. */
   wrote(bytes: number): void {
     this.#bytesSince += bytes;
     const { segmentBytesMax } = this.#source.options;
@@ -111,12 +111,12 @@ export class Checkpoints {
     void this.write(this.#carried()).catch(() => undefined);
   }
 
-  /** So many bytes that were queued found no space. */
+  /** Uncounts queued bytes whose write was undone. */
   unwrote(bytes: number): void {
     this.#bytesSince -= bytes;
   }
 
-  /** Something was compacted or removed: at the end of the turn, see whether that frees a segment. */
+  /** After a compaction or removal: writes a checkpoint in the next event loop iteration if that frees a segment. */
   review(): void {
     this.#isCompacted = true;
     if (this.#isReviewing || this.#closing) return;
@@ -131,12 +131,12 @@ export class Checkpoints {
     });
   }
 
-  /** Drops all that is kept for replicas that are away. */
+  /** Drops all entries retained only for other replicas. */
   dropKept(): void {
     for (const group of this.#source.groups.values()) if (group.makeRoom(this.#span)) this.review();
   }
 
-  /** Writes the last one, if anything has happened since the one before, and waits for everything. Does not fail. */
+  /** Writes a final checkpoint if anything has changed, and waits for all writes. Never rejects. */
   async close(): Promise<void> {
     this.#closing = true;
     const { queue } = this.#source;
@@ -144,7 +144,7 @@ export class Checkpoints {
     await queue.last().catch(() => undefined);
   }
 
-  /** Queues a checkpoint of what memory holds now, with the entries in `carried`: all of their groups. */
+  /** Queues a checkpoint of the state in memory. `carried` has all entries of the groups to carry. */
   write(carried: ReadonlyMap<GroupMemory, readonly Entry[]> = new Map()): Promise<void> {
     const { writer, queue, identity } = this.#source;
     const spanBefore = this.#span;
@@ -195,8 +195,8 @@ export class Checkpoints {
   }
 
   /**
-   * All entries of groups that keep too much of the log, the oldest first, as many as the budget allows.
-   * @throws RaftError `RAFT_CORRUPT_STATE`, `RAFT_STORAGE_FAILED`: they cannot be read
+   * Selects the groups that pin too much log, oldest first and within the budget, and reads their entries.
+   * @throws RaftError `RAFT_CORRUPT_STATE`, `RAFT_STORAGE_FAILED` if they cannot be read
    */
   #carried(): ReadonlyMap<GroupMemory, readonly Entry[]> {
     const { groups, wal, options } = this.#source;
@@ -213,12 +213,12 @@ export class Checkpoints {
     let budget = Math.min(this.#bytesSince / 2, CARRIED_BYTES_MAX);
     for (const { group } of pinning) {
       budget -= group.bytes;
-      // Those behind it are kept by it anyway.
+      // This group keeps pinning the log, so carrying newer ones would free nothing.
       if (budget < 0) break;
       try {
         carried.set(group, group.allEntries());
       } catch (error) {
-        // No file can be opened for them now: they stay where they are until the next checkpoint.
+        // No file can be opened to read them. They stay in place until the next checkpoint.
         if (error instanceof RaftError && error.code === 'RAFT_NO_SPACE') break;
         throw error;
       }
@@ -226,7 +226,7 @@ export class Checkpoints {
     return carried;
   }
 
-  /** Drops what is kept for replicas that are away, where the log has got too long. */
+  /** Drops entries retained for other replicas while the log exceeds its limits. */
   #makeRoom(): void {
     const { wal, options, groups } = this.#source;
     const bytesMax = Math.min(options.keptBytesMax, this.#spaceBytes * KEPT_SHARE);
@@ -255,9 +255,9 @@ export class Checkpoints {
     this.#spans.splice(0, index);
     const { position } = this.#spans[0]!;
     this.#neededFrom = Math.max(this.#neededFrom, position);
-    // With `os` the checkpoint may be lost with the power yet, and the log could not be opened without what is before it.
+    // With durability `os`, sync first. A power loss could otherwise lose the checkpoint after the truncation.
     const synced = options.durability === 'os' ? wal.sync() : Promise.resolve();
-    // Files that cannot be removed are tried again with the next checkpoint.
+    // Files that cannot be removed are retried at the next checkpoint.
     void synced.then(() => wal.truncateBefore(position)).catch(() => undefined);
   }
 
@@ -271,7 +271,7 @@ export class Checkpoints {
     return oldest;
   }
 
-  /** Where a span begins, or, as long as it is not durable, the one before it; undefined if none is. */
+  /** The start of a span or, if its checkpoint is not durable yet, of the nearest earlier one. */
   #positionOf(span: number): number | undefined {
     const spans = this.#spans;
     for (let i = spans.length - 1; i >= 0; i--) if (spans[i]!.span <= span) return spans[i]!.position;

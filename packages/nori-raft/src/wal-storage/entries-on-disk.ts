@@ -1,24 +1,25 @@
-// Entries that memory keeps nothing of but where they are: applied ones, which are read again only for a replica that has fallen
-// behind, or to be carried.
+// The index of applied entries whose data is only on disk. They are read again only for a lagging follower, or to be
+// carried by a checkpoint.
 //
-//   written ─► durable, at a known place ─► applied: a row of StoredEntries ─► compacted
-//              (DataPlaces)                 read(): Entry
+//   written ─► durable, position known ─► applied, evicted ─► compacted
+//              (DataPositions)            (StoredEntries)
 import { crc32c } from 'nori-io';
 import { WalError } from 'nori-wal';
 import { entryBytesWith } from '../entry-size.js';
 import type { Entry } from '../types.js';
 import { corrupt } from './storage-error.js';
 
-/** Fills a buffer with what the log has on disk from a position on, unchecked. */
+/** Fills a buffer from a log position, without verifying checksums. */
 export type ReadLog = (position: number, buffer: Uint8Array) => void;
 
 /**
- * Numbers of a row: term; running total of data bytes including this entry, doubled, plus one for a configuration
- * change; position of the data; its CRC-32C. The running total gives the size of any range in constant time.
+ * A row has four numbers: the term; the running total of data bytes including this entry, doubled, plus one for a
+ * configuration change; the data's position; and its CRC-32C. The running total gives the size of any range in constant
+ * time.
  */
 const ROW = 4;
 const [TERM, TOTAL, POSITION, CRC] = [0, 1, 2, 3];
-/** Numbers of a chunk. */
+/** Numbers per chunk. */
 const CHUNK = 32 * ROW;
 /** Reading across a gap of this size costs about as much as another system call. */
 const GAP_BYTES_MAX = 4096;
@@ -27,14 +28,15 @@ const NO_CHUNKS: Float64Array[] = [];
 const NO_ROWS = new Float64Array(0);
 
 /**
- * Entries of one log, one after the other, whose data is on disk alone. They are rows of numbers in chunks of memory outside of V8's heap: a
- * node has hundreds of thousands of them, which V8 would copy while they are young, and keep until it collects the whole heap.
+ * A contiguous range of one group's entries whose data is only on disk. They are rows in typed arrays outside V8's
+ * heap. As objects, a node's hundreds of thousands of entries would be copied by minor collections and then stay until
+ * a major one.
  */
 export class StoredEntries {
   #chunks = NO_CHUNKS;
   /** The last chunk. */
   #last = NO_ROWS;
-  /** Of the first entry's row, in the first chunk. */
+  /** Offset of the first entry's row in the first chunk. */
   #head = 0;
   #first: number;
   #next: number;
@@ -42,33 +44,33 @@ export class StoredEntries {
   #droppedBytes = 0;
   #totalBytes = 0;
 
-  /** @param first index of the first entry to come */
+  /** @param first the index of the first entry to be pushed */
   constructor(first: number) {
     this.#first = first;
     this.#next = first;
   }
 
-  /** Index of the first entry; of the next one if there is none. */
+  /** The index of the first entry; equals `next` if there is none. */
   get first(): number {
     return this.#first;
   }
 
-  /** Index of the entry that would come next. */
+  /** The index after the last entry. */
   get next(): number {
     return this.#next;
   }
 
-  /** Bytes of their data. */
+  /** Total data size. */
   get bytes(): number {
     return this.#totalBytes - this.#droppedBytes;
   }
 
-  /** What they count for, by `entryBytes`. */
+  /** Total size by `entryBytes`. */
   get countedBytes(): number {
     return this.bytes + (this.#next - this.#first) * entryBytesWith(0);
   }
 
-  /** Takes the next entry, whose data begins at `position`. */
+  /** Adds the next entry, whose data starts at `position`. */
   push({ term, type, data }: Entry, position: number): void {
     const row = this.#place(this.#next) % CHUNK;
     if (row === 0) this.#grow();
@@ -95,7 +97,7 @@ export class StoredEntries {
     return this.bytesBetween(index, index + 1);
   }
 
-  /** Bytes of data of the entries in [from, to) that are here. */
+  /** Data size of the stored entries in [from, to). */
   bytesBetween(from: number, to: number): number {
     return from < to ? this.#totalBefore(to) - this.#totalBefore(from) : 0;
   }
@@ -113,7 +115,10 @@ export class StoredEntries {
     return this.#checked(index, data);
   }
 
-  /** The entries in [from, to). Those that lie close together take one read. @throws as {@link StoredEntries.read} */
+  /**
+   * The entries in [from, to). Entries close together share one read.
+   * @throws as {@link StoredEntries.read}
+   */
   readRange(from: number, to: number, readLog: ReadLog): Entry[] {
     const entries: Entry[] = [];
     for (let first = from; first < to; first = from + entries.length) {
@@ -143,14 +148,14 @@ export class StoredEntries {
     return { term: this.term(index), index, type, data };
   }
 
-  /** The data of an entry was written once more. Entries that were dropped meanwhile do not matter. */
+  /** Updates the position of an entry that was carried. Ignores entries dropped meanwhile. */
   move(index: number, position: number): void {
     if (index < this.#first) return;
     const place = this.#place(index);
     this.#chunkOf(place)[(place % CHUNK) + POSITION] = position;
   }
 
-  /** Drops all up to `index`, which may lie behind the last one: the next one then comes behind it. */
+  /** Drops the entries up to `index`. If that is beyond the last one, the range continues at `index + 1`. */
   drop(index: number): void {
     const end = Math.min(index + 1, this.#next);
     this.#droppedBytes = this.#totalBefore(end);
@@ -176,13 +181,13 @@ export class StoredEntries {
     return this.#chunks[Math.floor(place / CHUNK)]!;
   }
 
-  /** Where an entry's row begins, in numbers, as if all chunks were one. */
+  /** Offset of an entry's row, as if all chunks were concatenated. */
   #place(index: number): number {
     return this.#head + (index - this.#first) * ROW;
   }
 }
 
-/** The bytes of the log in [start, end); undefined: they are not in one segment. */
+/** The log's bytes in [start, end); undefined if they are not in one segment. */
 function readRun(start: number, end: number, readLog: ReadLog): Uint8Array | undefined {
   const buffer = new Uint8Array(end - start);
   try {
@@ -196,23 +201,24 @@ function readRun(start: number, end: number, readLog: ReadLog): Uint8Array | und
 }
 
 const NO_RUNS: readonly number[] = [];
-/** Runs that were passed are cut off when there are so many, and more than are left. */
+/** Consumed runs are removed once there are this many and they outnumber the rest. */
 const PASSED_RUNS_MIN = 32;
 
 /**
- * Where the data of durable entries lies that are in memory. Entries that were written together lie side by side: a *run* is the index of
- * the first one that has not been passed, and the position of its data. Mostly there is one, which has fields of its own.
+ * The disk positions of durable entries that are still in memory. Entries written together are adjacent, and form a
+ * *run*: the index of its first unconsumed entry and the position of that entry's data. Usually there is one run, which
+ * has its own fields.
  */
 export class DataPositions {
   /** Index of the first run; 0: there is none. */
   #index = 0;
   #position = 0;
-  /** The runs behind it: index and position, ascending. */
+  /** Further runs, as ascending (index, position) pairs. */
   #later: readonly number[] = NO_RUNS;
-  /** Of the first of them, in the array. */
+  /** Offset of the first unconsumed pair. */
   #head = 0;
 
-  /** Entries from `first` on are durable, with their data from `position` on. They replace what was there. */
+  /** Records that the entries from `first` on are durable, with data from `position` on. Replaces later runs. */
   add(first: number, position: number): void {
     if (this.#index === 0 || this.#index >= first) {
       this.#index = first;
@@ -229,7 +235,7 @@ export class DataPositions {
     later.push(first, position);
   }
 
-  /** Nothing is known any more of entries that are there: they stay in memory. */
+  /** Forgets all positions. The affected entries then stay in memory. */
   clear(): void {
     this.#index = 0;
     this.#dropLater();
@@ -240,7 +246,7 @@ export class DataPositions {
     this.#head = 0;
   }
 
-  /** Goes past an entry, the oldest there is. Returns the position of its data; undefined if it is not known. */
+  /** Consumes the oldest entry. Returns the position of its data, if known. */
   pass(index: number, dataBytes: number): number | undefined {
     while (this.#head < this.#later.length && this.#later[this.#head]! <= index) {
       this.#index = this.#later[this.#head]!;

@@ -1,15 +1,3 @@
-// The log of one group in memory: what its core reads. It shows a write at once; a write that fails is taken back.
-//
-//   compacted | applied: on disk alone | in memory ......... |
-//             start (term, index)      #stored.next          lastIndex
-//
-// Of entries that are applied memory keeps no data, only where it is on disk (entries-on-disk.ts): a node would hold all that it wrote since its
-// tables were last written, a second time, and V8 would collect its whole heap again and again to be rid of it. A group at rest has a
-// handful of fields and no entries: there are a thousand.
-//
-// *Marks* say where in the log on disk the entries are, by the span (checkpoint to checkpoint) they were written in: pairs of the
-// first index and the number of the span, both ascending. Looked up by the position of the oldest entry only.
-
 import { NO_ENTRIES } from '../core/message.js';
 import { entriesBytes, entryBytes, entryBytesWith, fittingCount } from '../entry-size.js';
 import type { GroupLog, GroupWrite } from '../multi/ports.js';
@@ -17,63 +5,74 @@ import type { Entry, EntryId, HardState } from '../types.js';
 import { type DataPositions, type ReadLog, StoredEntries } from './entries-on-disk.js';
 import { misuse } from './storage-error.js';
 
-/** Something that was changed in memory ahead of the disk. */
+/** A change that was applied in memory before it is durable. */
 export interface Step {
-  /** It is durable, in a record at this position whose data of entries begins at `bodiesAt`. */
+  /** The change is durable, in the record at `position` whose entry data starts at `bodiesAt`. */
   settle(position: number, bodiesAt: number): void;
-  /** It failed. Steps are undone from the last one back. */
+  /** The write failed. Steps are undone in reverse order. */
   undo(): void;
 }
 
-/** What a group's memory is made of, as recovery hands it over. */
+/** The state of a group as recovered from the log. */
 export interface GroupContent {
   readonly hardState: HardState;
   readonly start: EntryId;
-  /** The first entries, of which memory has no data. */
+  /** The older entries, whose data is only on disk. */
   readonly stored: StoredEntries;
-  /** Those behind them. */
+  /** The entries after those. */
   readonly entries: Entry[];
   readonly spanStarts: number[];
   readonly positions: DataPositions;
 }
 
-/** Shared by all groups that have none in memory: never written to. */
+/** Shared by all groups without entries in memory. Never modified. */
 const NONE: Entry[] = [];
 const NO_SPAN_STARTS: number[] = [];
 
-/** See the top of this file. */
+/**
+ * The in-memory log of one group, which its core reads. A write is visible at once, and is undone if it fails.
+ *
+ *     compacted | applied, only on disk | in memory ......... |
+ *               start (term, index)     #stored.next          lastIndex
+ *
+ * For applied entries only the disk position is kept (entries-on-disk.ts). Otherwise a node would hold a second copy of
+ * everything written since its state machines last flushed, which causes frequent major garbage collections.
+ *
+ * `#spanStarts` records the span (checkpoint to checkpoint) in which entries were written, as ascending (first index,
+ * span) pairs.
+ */
 export class GroupMemory implements GroupLog {
   readonly groupId: number;
   readonly replicaId: number;
-  // Fields rather than objects: each object more is a place more that the processor has to fetch for a write.
+  // Separate fields instead of objects, to save a cache miss per write.
   #term: number;
   #vote: number;
   #commit: number;
-  /** Number of the last write that named this group: one write names a group once. */
+  /** The number of the last write that included this group, to detect duplicates within one write. */
   lastWrite = 0;
   #startTerm: number;
   #startIndex: number;
   #stored: StoredEntries;
-  /** Those behind them. */
+  /** The entries after `#stored`. */
   #entries: Entry[];
-  /** Of `#entries`, by `entryBytes`. */
+  /** Size of `#entries` by `entryBytes`. */
   #bytes: number;
-  /** Term of the last entry, which each write asks for; undefined: look it up. */
+  /** Cached term of the last entry, which each write needs. */
   #lastTerm: number | undefined;
   #spanStarts: number[];
   readonly #positions: DataPositions;
   readonly #readLog: ReadLog;
   /** Entries up to here are applied and durable. */
   #released = 0;
-  /** Entries up to here are durable in the state machine: if they are still there, then for other replicas. */
+  /** Entries up to here are durable in the state machine, and are retained only for other replicas. */
   #storedTo = 0;
-  /** Of those, the ones up to here are kept as long as there is room. */
+  /** Entries up to here may be dropped when the log needs space. */
   #spareTo = 0;
-  /** Times that entries are being written once more. Until they are, nobody knows where they will be. */
+  /** Number of checkpoints in flight that carry these entries. Their positions are unknown meanwhile. */
   #carrying = 0;
-  /** Entries up to here are durable, and part of the log as it is now. */
+  /** The current entries are durable up to here. */
   #durableLast: number;
-  /** Grows when the log is cut or begun anew: what was under way then says nothing of what is durable. */
+  /** Incremented when the log is truncated or reset, so that earlier writes do not advance `#durableLast`. */
   #version = 0;
 
   constructor(groupId: number, replicaId: number, content: GroupContent, readLog: ReadLog) {
@@ -95,7 +94,7 @@ export class GroupMemory implements GroupLog {
     this.#spanStarts = this.entryCount === 0 ? NO_SPAN_STARTS : spanStarts;
   }
 
-  // What a core reads.
+  // Read by the core.
 
   get hardState(): HardState {
     return { term: this.#term, vote: this.#vote, commit: this.#commit };
@@ -134,7 +133,10 @@ export class GroupMemory implements GroupLog {
     return bytes;
   }
 
-  /** As {@link GroupLog.entries}, of entries that are there. @throws RaftError `RAFT_CORRUPT_STATE`, `RAFT_STORAGE_FAILED` */
+  /**
+   * {@link GroupLog.entries} for a valid range.
+   * @throws RaftError `RAFT_CORRUPT_STATE`, `RAFT_STORAGE_FAILED`
+   */
   #read(from: number, end: number, bytesMax: number): readonly Entry[] {
     const { next } = this.#stored;
     let to = from;
@@ -146,7 +148,7 @@ export class GroupMemory implements GroupLog {
     return to > next ? read.concat(this.#entries.slice(Math.max(0, from - next), to - next)) : read;
   }
 
-  // What the storage reads.
+  // Read by the storage.
 
   get start(): EntryId {
     return { term: this.#startTerm, index: this.#startIndex };
@@ -161,7 +163,7 @@ export class GroupMemory implements GroupLog {
     return this.#stored.countedBytes + this.#bytes;
   }
 
-  /** Bytes of data that is on disk alone. */
+  /** Size of the data that is only on disk. */
   get bytesOnDisk(): number {
     return this.#stored.bytes;
   }
@@ -171,7 +173,7 @@ export class GroupMemory implements GroupLog {
     return this.#spanStarts[1];
   }
 
-  /** Span of the oldest entry that this replica itself would need after a restart; undefined if there is none. */
+  /** The span of the oldest entry that this replica needs after a restart, if any. */
   get neededSpan(): number | undefined {
     if (this.#storedTo >= this.lastIndex()) return undefined;
     const spanStarts = this.#spanStarts;
@@ -185,10 +187,10 @@ export class GroupMemory implements GroupLog {
     return this.#read(this.firstIndex(), this.lastIndex() + 1, Number.POSITIVE_INFINITY);
   }
 
-  // What changes it.
+  // Changes.
 
   /**
-   * Says whether a write can follow what is there, before anything of it takes effect. Returns the bytes of its data.
+   * Validates a write against the log without changing anything. Returns the size of its entry data.
    * @throws RaftError `RAFT_MISUSE`
    */
   check({ hardState, snapshot, entries }: GroupWrite): number {
@@ -202,7 +204,7 @@ export class GroupMemory implements GroupLog {
     const startIndex = snapshot?.index ?? this.#startIndex;
     const bytes = this.#checkEntries(entries, startTerm, startIndex, snapshot !== undefined, term);
     const last = entries.at(-1)?.index ?? (snapshot ? startIndex : this.lastIndex());
-    // Without a hard state of its own, the write raises the commit to the start.
+    // A write without a hard state raises the commit index to the start of the log.
     const commit = hardState ? this.#committed(hardState.commit) : Math.max(this.#commit, startIndex);
     if (commit < Math.max(this.#commit, startIndex) || commit > last) {
       throw this.#refuse(
@@ -212,7 +214,7 @@ export class GroupMemory implements GroupLog {
     return bytes;
   }
 
-  /** A hard state as it is stored. What is compacted is committed, though a write that waited for its turn did not know. */
+  /** The hard state to store. Compacted entries are committed, even if a queued write has an older commit index. */
   asStored(hardState: HardState | undefined): HardState | undefined {
     if (hardState === undefined || hardState.commit >= this.#startIndex) return hardState;
     const { term, vote, commit } = hardState;
@@ -224,8 +226,8 @@ export class GroupMemory implements GroupLog {
   }
 
   /**
-   * Carries out a write that was checked.
-   * @param bodyOffset where the data of its entries begins in that of the whole record
+   * Applies a validated write in memory.
+   * @param bodyOffset the offset of its entry data within the record's data
    */
   write({ hardState, snapshot, entries }: GroupWrite, span: number, bodyOffset: number): Step {
     const step = new WriteStep(this, this.hardState, this.lastIndex(), entries[0]?.index ?? 0, bodyOffset);
@@ -244,7 +246,9 @@ export class GroupMemory implements GroupLog {
     return this.#drop(Math.min(index, wantedFrom - 1));
   }
 
-  /** Drops what was written up to the end of a span and is kept only as long as there is room. Returns whether there was any. */
+  /**
+   * Drops the entries written up to the end of `span` that only other replicas need. Returns whether any were dropped.
+   */
   makeRoom(span: number): boolean {
     const spanStarts = this.#spanStarts;
     let at = 0;
@@ -254,8 +258,8 @@ export class GroupMemory implements GroupLog {
   }
 
   /**
-   * Drops entries up to `index`, as far as they are durable. Whoever says that they are durable in the state machine also says
-   * that they are committed. Returns whether there were any.
+   * Drops the durable entries up to `index`. They are applied, and therefore committed. Returns whether any were
+   * dropped.
    */
   #drop(index: number): boolean {
     const to = Math.min(index, this.#durableLast);
@@ -271,7 +275,7 @@ export class GroupMemory implements GroupLog {
     return true;
   }
 
-  /** Entries up to `index` are applied: as far as they are durable, their data need not stay in memory. */
+  /** Evicts the data of durable entries up to `index`, which are applied. */
   release(index: number): void {
     if (this.#carrying > 0) return;
     const to = Math.min(index, this.#durableLast);
@@ -280,7 +284,7 @@ export class GroupMemory implements GroupLog {
     while (stored.next <= to) {
       const entry = this.#entries[count]!;
       const position = this.#positions.pass(entry.index, entry.data.length);
-      // Nobody knows where it is: it stays, and so do those behind it, until it is compacted or carried.
+      // Its position is unknown, so it and later entries stay in memory until they are compacted or carried.
       if (position === undefined) break;
       stored.push(entry, position);
       count += 1;
@@ -289,7 +293,7 @@ export class GroupMemory implements GroupLog {
     if (to > this.#released) this.#released = to;
   }
 
-  /** The first `count` entries do not stay in memory. */
+  /** Removes the first `count` entries from memory. */
   #evict(count: number): void {
     const entries = this.#entries;
     if (count === entries.length) {
@@ -301,8 +305,9 @@ export class GroupMemory implements GroupLog {
   }
 
   /**
-   * All entries, `carried`, are written once more, in `span`. Those in memory get memory of their own, since they are to stay for long.
-   * @param bodyOffset as for {@link GroupMemory.write}
+   * Records that all entries, `carried`, are being rewritten in `span`. Entries in memory will live long, so their data
+   * is copied out of larger buffers.
+   * @param bodyOffset as in {@link GroupMemory.write}
    */
   carry(carried: readonly Entry[], span: number, bodyOffset: number): Step {
     const [stored, entries] = [this.#stored, this.#entries];
@@ -326,7 +331,7 @@ export class GroupMemory implements GroupLog {
     };
   }
 
-  /** The data of `carried` is there from `position` on, too, and will soon be nowhere else. What was `stored` then still is. */
+  /** Points the `carried` entries to their new copy at `position`. The old copy will soon be deleted. */
   #carried(carried: readonly Entry[], stored: StoredEntries, position: number): void {
     let at = position;
     for (const { index, data } of carried) {
@@ -339,13 +344,13 @@ export class GroupMemory implements GroupLog {
     }
   }
 
-  /** Called by the step of a write. */
+  /** Called when a write is durable. */
   settled({ version, lastAfter, firstEntry }: WriteStep, dataAt: number): void {
     if (firstEntry > 0) this.#positions.add(firstEntry, dataAt);
     if (version === this.#version) this.#durableLast = lastAfter;
   }
 
-  /** Called by the step of a write. */
+  /** Called when a write has failed. */
   undone({ hardState, lastBefore, before, cutFrom, cut, spanStarts }: WriteStep): void {
     this.#version += 1;
     if (before) {
@@ -356,15 +361,15 @@ export class GroupMemory implements GroupLog {
       this.#entries = before.entries;
       this.#bytes = before.bytes;
       this.#released = before.released;
-      // A checkpoint may have moved them meanwhile, which looked at the new log.
+      // A checkpoint may have changed the positions meanwhile, based on the reset log.
       this.#positions.clear();
     } else {
       this.#cutAt(cutFrom ?? lastBefore + 1);
       this.#push(cut);
     }
-    // What was committed stays so.
+    // Compacted entries stay committed.
     this.#setHardState(hardState);
-    // All that was under way is undone, the oldest last.
+    // All writes in flight are being undone, the oldest last.
     this.#durableLast = this.lastIndex();
     if (spanStarts) this.#spanStarts = spanStarts;
     this.#cutSpanStarts(this.lastIndex() + 1);
@@ -402,7 +407,7 @@ export class GroupMemory implements GroupLog {
     return bytes;
   }
 
-  /** As it is stored, see {@link GroupMemory.asStored}. */
+  /** See {@link GroupMemory.asStored}. */
   #setHardState({ term, vote, commit }: HardState): void {
     this.#term = term;
     this.#vote = vote;
@@ -451,7 +456,7 @@ export class GroupMemory implements GroupLog {
     if (entries.length === 0) return;
     this.#lastTerm = entries[entries.length - 1]!.term;
     this.#bytes += entriesBytes(entries);
-    // A copy has room for no more than it holds, an array that grows for sixteen.
+    // A copy allocates exactly its length, while a growing array allocates 16 extra slots.
     if (this.#entries.length === 0) this.#entries = entries.slice();
     else for (let i = 0; i < entries.length; i++) this.#entries.push(entries[i]!);
   }
@@ -468,7 +473,7 @@ export class GroupMemory implements GroupLog {
     while (spanStarts.length > 0 && spanStarts[spanStarts.length - 2]! >= index) spanStarts.length -= 2;
   }
 
-  /** Drops marks of spans that hold nothing of the log any more. */
+  /** Drops the starts of spans that no longer hold any entries. */
   #dropSpanStarts(): void {
     const first = this.firstIndex();
     let count = 0;
@@ -482,7 +487,7 @@ export class GroupMemory implements GroupLog {
   }
 }
 
-/** A log that was begun anew, as it was. */
+/** The log as it was before a reset. */
 interface LogBefore {
   readonly start: EntryId;
   readonly stored: StoredEntries;
@@ -491,19 +496,19 @@ interface LogBefore {
   readonly released: number;
 }
 
-/** A write as one group sees it: what there was before. */
+/** The undo information of one group's write. */
 class WriteStep implements Step {
   readonly #group: GroupMemory;
   readonly hardState: HardState;
   readonly lastBefore: number;
-  /** Index of the first entry written; 0: there is none. */
+  /** The index of the first entry written; 0: none. */
   readonly firstEntry: number;
   readonly #bodyOffset: number;
   lastAfter = 0;
   version = 0;
-  /** The whole log, when it was begun anew. */
+  /** Set if the write reset the log. */
   before: LogBefore | undefined = undefined;
-  /** Where entries were replaced, and those that were. */
+  /** The index at which the write truncated the log, and the entries removed. */
   cutFrom: number | undefined = undefined;
   cut: readonly Entry[] = NO_ENTRIES;
   spanStarts: number[] | undefined = undefined;

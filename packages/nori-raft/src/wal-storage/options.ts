@@ -1,4 +1,4 @@
-// Options of a log, their defaults and their check.
+// Options of WalStorage, their defaults and their validation.
 import { type Clock, type FileSystem, nodeFileSystem, systemClock } from 'nori-io';
 import { type Meter, noopMeter } from 'nori-observe';
 import { RaftError } from '../errors.js';
@@ -8,47 +8,48 @@ const MIB = 1024 * 1024;
 
 /** Options of `WalStorage.open`. */
 export interface WalStorageOptions {
-  /** The log's directory, for it alone; created if missing. */
+  /** A directory used only for this log. Created if missing. */
   readonly dir: string;
-  /** The node that the log belongs to. A log that was made by another one is refused. */
+  /** The node that owns the log. Opening another node's log fails. */
   readonly nodeId: NodeId;
-  /** Its cluster, once it is known. A log without one takes it on; one of another cluster is refused. */
+  /** The cluster ID, once known. A log without one adopts it; opening another cluster's log fails. */
   readonly clusterId?: string;
   /** Source of randomness in [0, 1), for the incarnation of a new log. */
   readonly random: () => number;
-  /** Default: the real one. */
+  /** Default: the real file system. */
   readonly fs?: FileSystem;
-  /** Default: the real one. */
+  /** Default: the system clock. */
   readonly clock?: Clock;
-  /** Default: none. Gets nori-wal's metrics and events. */
+  /** Receives nori-wal's metrics and events. Default: none. */
   readonly meter?: Meter;
-  /** A segment that would grow beyond this many bytes is followed by a new one. Default 128 MiB, at least 4 KiB. */
+  /** Size at which a new segment starts. Default 128 MiB, at least 4 KiB. */
   readonly segmentBytesMax?: number;
   /**
-   * `sync` (default): a write begins at once. `batch`: an idle log waits for the end of the turn of the event loop, so that writes of
-   * one turn share an fdatasync. Both are acknowledged after it; what is written meanwhile always goes together with the next. `os`: acknowledged
-   * when the operating system has it, without an fdatasync: after a loss of power the log may lack what was acknowledged, votes
-   * included, and the promises of Raft do not hold any more. For data that may be lost.
+   * - `sync` (default): a write starts at once, and resolves after fdatasync.
+   * - `batch`: like `sync`, but an idle log waits for the end of the event loop iteration, so that more writes share
+   *   one fdatasync. In both modes, writes that arrive during one are batched into the next.
+   * - `os`: a write resolves once the operating system has it, without fdatasync. A power loss can then lose
+   *   acknowledged entries and votes, which voids Raft's guarantees. Use it only for data that may be lost.
    */
   readonly durability?: 'sync' | 'batch' | 'os';
   /**
-   * How many bytes of the log a group that is hardly written may keep from being dropped, before its entries are written once more at
-   * the end. Default: two segments.
+   * How many bytes of log a rarely written group may pin before its entries are rewritten at the end of the log.
+   * Default: two segments.
    */
   readonly pinnedBytesMax?: number;
   /**
-   * How long the log may get, in bytes, for replicas that lag or are down. Beyond it, what only they need is dropped,
-   * the oldest first. It is at most a quarter of what the disk has free for it, too. Default: 4 GiB.
+   * How long the log may grow, in bytes, for replicas that lag or are down. Beyond this, or beyond a quarter of the
+   * disk space available to the log, entries that only they need are dropped, oldest first. Default 4 GiB.
    */
   readonly keptBytesMax?: number;
-  /** Whether to take the file `LOCK` in the directory. Default true; false if the caller holds a lock of its own. */
+  /** Whether to lock the directory with a `LOCK` file. Default true; pass false if the caller holds its own lock. */
   readonly lock?: boolean;
 }
 
 /** Options with every default filled in. */
 export type ResolvedWalOptions = Readonly<Required<WalStorageOptions>>;
 
-/** Checks options and fills in the defaults. @throws RaftError `RAFT_INVALID_OPTION` */
+/** @throws RaftError `RAFT_INVALID_OPTION` */
 export function resolveWalOptions(options: WalStorageOptions): ResolvedWalOptions {
   const segmentBytesMax = options.segmentBytesMax ?? 128 * MIB;
   const resolved: ResolvedWalOptions = {

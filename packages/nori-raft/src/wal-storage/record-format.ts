@@ -1,8 +1,8 @@
-// The records of the log, and how they are written. The layout is in docs/formats/raft-log.md.
+// Encodes log records (docs/formats/raft-log.md).
 //
-// A record is given to nori-wal in parts, a head and the data of the entries where it is, so that data is copied once at most:
-// by nori-wal when the record is small, here when it is large and its entries are small (a large record's parts are written one by
-// one, and checksummed one by one), and not at all when entries are large.
+// A record goes to nori-wal in parts, a head followed by entry data, so that data is copied at most once. nori-wal
+// copies small records. For a large record it writes and checksums each part separately, so small entries are gathered
+// here first, and large ones are not copied.
 import { VARINT_BYTES_MAX, writeVarint } from 'nori-io';
 import type { Entry, EntryId, HardState } from '../types.js';
 
@@ -22,24 +22,24 @@ export const CHECKPOINT_CARRIED = 2;
 
 export const INCARNATION_BYTES = 16;
 
-/** nori-wal copies records up to this size, and writes the parts of larger ones from where they are. */
+/** nori-wal copies records up to this size, and writes the parts of larger ones in place. */
 const COPIED_RECORD_BYTES_MAX = 64 * 1024;
-/** In large records, entries from this size on are written from where they are. */
+/** In a large record, entries of at least this size are not copied. */
 const OWN_PART_BYTES_MIN = 16 * 1024;
 
-/** Whose log it is. */
+/** The owner of a log. */
 export interface LogIdentity {
   readonly nodeId: string;
-  /** Empty: not known yet. */
+  /** Empty if not known yet. */
   readonly clusterId: string;
   /** 32 hexadecimal digits. */
   readonly incarnation: string;
 }
 
-/** What a write says of one group. */
+/** One group's part of a write record. */
 export interface GroupChange {
   readonly groupId: number;
-  /** 0 unless it is created or removed. */
+  /** 0 unless the group is created or removed. */
   readonly replicaId: number;
   readonly created: boolean;
   readonly removed: boolean;
@@ -48,7 +48,7 @@ export interface GroupChange {
   readonly entries: readonly Entry[];
 }
 
-/** What a checkpoint says of one group. */
+/** One group's part of a checkpoint. */
 export interface GroupCheckpoint {
   readonly groupId: number;
   readonly replicaId: number;
@@ -56,25 +56,25 @@ export interface GroupCheckpoint {
   readonly hardState: HardState;
   readonly start: EntryId;
   readonly lastIndex: number;
-  /** All entries of the log, if it is carried. */
+  /** All entries of the group, if the checkpoint carries them. */
   readonly carried: readonly Entry[] | undefined;
 }
 
 const encoder = new TextEncoder();
 
-/** Writes the head of one record after the other. */
+/** Encodes record heads into a reusable buffer. */
 export class HeadWriter {
   #bytes = new Uint8Array(1024);
   #length = 0;
 
-  /** A copy of what was written, and begins anew. */
+  /** Returns a copy of the head, and resets the writer. */
   take(): Uint8Array {
     const taken = this.#bytes.slice(0, this.#length);
     this.#length = 0;
     return taken;
   }
 
-  /** Begins a write that says something of so many groups. */
+  /** Starts a write record. */
   beginWrite(groupCount: number): void {
     this.#length = 0;
     this.#reserve(1 + VARINT_BYTES_MAX);
@@ -82,7 +82,7 @@ export class HeadWriter {
     this.#varint(groupCount);
   }
 
-  /** What it says of one group; `lifeFlag` and `replicaId` if the group is created or removed. */
+  /** Adds one group. Pass `lifeFlag` and `replicaId` if it is created or removed. */
   change(
     groupId: number,
     start: EntryId | undefined,
@@ -103,7 +103,7 @@ export class HeadWriter {
     this.#entries(entries);
   }
 
-  /** Begins a checkpoint of so many groups, removed ones included. */
+  /** Starts a checkpoint. `groupCount` includes removed groups. */
   beginCheckpoint({ nodeId, clusterId, incarnation }: LogIdentity, groupCount: number): void {
     this.#length = 0;
     const node = encoder.encode(nodeId);
@@ -135,7 +135,7 @@ export class HeadWriter {
     if (carried) this.#entries(carried);
   }
 
-  /** A removed group in a checkpoint. */
+  /** Adds a tombstone to a checkpoint. */
   removed(groupId: number, replicaId: number): void {
     this.#reserve(1 + 2 * VARINT_BYTES_MAX);
     this.#u8(CHECKPOINT_REMOVED);
@@ -187,7 +187,7 @@ export class HeadWriter {
   }
 }
 
-/** The parts of a record: its head, then the data of all entries of all lists, `bodyBytes` in all. */
+/** The parts of a record: its head, then the data of all entries, which totals `bodyBytes`. */
 export function recordParts(
   head: Uint8Array,
   lists: readonly (readonly Entry[])[],
@@ -197,7 +197,7 @@ export function recordParts(
   return head.length + bodyBytes <= COPIED_RECORD_BYTES_MAX ? partsAsTheyAre(head, lists) : partsGathered(head, lists);
 }
 
-/** Data that lies side by side in one buffer, as that of entries received together does, becomes one part. */
+/** Adjacent data in one buffer, such as that of entries from one frame, becomes one part. */
 function partsAsTheyAre(head: Uint8Array, lists: readonly (readonly Entry[])[]): Uint8Array[] {
   const parts = [head];
   let run: Uint8Array = head;
@@ -226,7 +226,7 @@ function partsAsTheyAre(head: Uint8Array, lists: readonly (readonly Entry[])[]):
   return parts;
 }
 
-/** The head and small data are gathered in one buffer; large data stays where it is. */
+/** Gathers the head and small entries in one buffer. Large entries are not copied. */
 function partsGathered(head: Uint8Array, lists: readonly (readonly Entry[])[]): Uint8Array[] {
   let gatheredBytes = head.length;
   for (const entries of lists) {

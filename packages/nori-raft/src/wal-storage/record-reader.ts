@@ -1,8 +1,7 @@
-// Reads the records of the log. What they claim is checked against the record's own bytes; whether records fit each other is the
-// business of recovery.ts.
+// Decodes log records, validating each against its own length. recovery.ts checks consistency between records.
 //
-// The data of a group's entries in a record is copied into a buffer of its own: the record lies in a chunk of the file that it
-// shares with others, and an entry that is kept for long must not keep all of that in memory.
+// Each group's entry data is copied to its own buffer. A record is a view of a large chunk of the file, which a
+// long-lived entry must not keep in memory.
 import { readVarint, VarintCursor } from 'nori-io';
 import { NO_ENTRIES } from '../core/message.js';
 import { RaftError } from '../errors.js';
@@ -24,14 +23,12 @@ import {
 } from './record-format.js';
 import { corrupt } from './storage-error.js';
 
-/** A record, decoded. */
 export type LogRecord =
   | { readonly kind: 'write'; readonly groups: readonly GroupChange[] }
   | { readonly kind: 'checkpoint'; readonly identity: LogIdentity; readonly groups: readonly GroupCheckpoint[] };
 
 /**
- * Decodes a record.
- * @param position of the record, for errors
+ * @param position the record's position, for error messages
  * @throws RaftError `RAFT_CORRUPT_STATE`, `RAFT_UNSUPPORTED_FORMAT`
  */
 export function decodeRecord(bytes: Uint8Array, position: number): LogRecord {
@@ -52,7 +49,7 @@ export function decodeRecord(bytes: Uint8Array, position: number): LogRecord {
   return kind === KIND_WRITE ? reader.write() : reader.checkpoint();
 }
 
-/** Entries whose data has not been reached yet. */
+/** Entries whose data has not been read yet. */
 interface EntryList {
   readonly entries: Entry[];
   readonly lengths: number[];
@@ -134,9 +131,9 @@ class RecordReader {
     return { groupId, replicaId, removed: false, hardState, start, lastIndex, carried };
   }
 
-  /** The terms and lengths of entries; their data follows behind all heads. */
+  /** Reads the terms and lengths of entries. Their data follows all heads. */
   #entries(count: number, firstIndex: number): Entry[] {
-    // Each takes two bytes at least: a count that lies must not take memory.
+    // Bound the count by the remaining bytes before allocating.
     if (count > this.#bytes.length - this.#at) throw this.#damaged(`${count} entries do not fit`);
     const list: EntryList = { entries: [], lengths: [], bytes: 0 };
     let term = 0;

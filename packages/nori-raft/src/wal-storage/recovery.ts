@@ -1,5 +1,3 @@
-// Rebuilds all groups from the records of the log, in one pass. What the log holds when it has been truncated from the front, and
-// what a reader must refuse, is in docs/formats/raft-log.md, "What is kept".
 import { payloadPosition } from 'nori-wal';
 import { NO_ENTRIES } from '../core/message.js';
 import { payloadBytes } from '../entry-size.js';
@@ -11,34 +9,37 @@ import type { GroupChange, GroupCheckpoint, LogIdentity } from './record-format.
 import { decodeRecord } from './record-reader.js';
 import { corrupt } from './storage-error.js';
 
-/** Whose log it should be; undefined: anybody's. */
+/** The expected owner of the log; undefined accepts any. */
 export type ExpectedOwner = Pick<LogIdentity, 'nodeId' | 'clusterId'> | undefined;
 
-/** A group as it was found. */
+/** A recovered group. */
 export interface FoundGroup {
   readonly groupId: number;
   readonly replicaId: number;
-  /** Undefined: it was removed. */
+  /** Undefined if it was removed. */
   readonly content: GroupContent | undefined;
 }
 
-/** A checkpoint and where it is: marks of groups name spans by number. */
+/** The number and start position of a span. */
 export interface FoundSpan {
   readonly span: number;
   readonly position: number;
 }
 
-/** What a log was found to hold. */
+/** The result of recovery. */
 export interface FoundLog {
   readonly identity: LogIdentity;
   readonly groups: readonly FoundGroup[];
-  /** Ascending; the last one goes on. The first one begins with the log. */
+  /** Ascending. The first starts with the log, and the last is the current span. */
   readonly spans: readonly FoundSpan[];
-  /** It ends with a checkpoint. */
+  /** Whether the last record is a checkpoint. */
   readonly isCheckpointed: boolean;
 }
 
-/** See the top of this file. */
+/**
+ * Rebuilds all groups from the log's records in one pass. docs/formats/raft-log.md, "Reading a truncated log", has the
+ * rules.
+ */
 export class Recovery {
   readonly #owner: ExpectedOwner;
   readonly #releaseIntervalBytes: number;
@@ -50,15 +51,19 @@ export class Recovery {
   #bytesSinceRelease = 0;
 
   /**
-   * @param releaseIntervalBytes after so much memory lets go of the data of committed entries that were read before the last time. So it
-   * holds what is to be applied again, which are mostly the newest entries, and not all of a log that was kept long for other replicas
+   * @param releaseIntervalBytes after each this many bytes, the data of committed entries read before the previous
+   * interval is evicted. Memory then holds the newest entries, which are the likely ones to be replayed, rather than a
+   * long log retained for other replicas
    */
   constructor(owner: ExpectedOwner, releaseIntervalBytes: number) {
     this.#owner = owner;
     this.#releaseIntervalBytes = releaseIntervalBytes;
   }
 
-  /** Takes the records as they come. @throws RaftError `RAFT_CORRUPT_STATE`, `RAFT_UNSUPPORTED_FORMAT`, `RAFT_WRONG_NODE` */
+  /**
+   * Processes the next records.
+   * @throws RaftError `RAFT_CORRUPT_STATE`, `RAFT_UNSUPPORTED_FORMAT`, `RAFT_WRONG_NODE`
+   */
   read(records: readonly { readonly position: number; readonly data: Uint8Array }[]): void {
     for (const { position, data } of records) {
       this.#position = position;
@@ -76,7 +81,10 @@ export class Recovery {
     }
   }
 
-  /** What it amounts to; undefined if the log is new. @throws RaftError `RAFT_CORRUPT_STATE` */
+  /**
+   * Returns the result; undefined if the log is new.
+   * @throws RaftError `RAFT_CORRUPT_STATE`
+   */
   finish(): FoundLog | undefined {
     if (this.#spans.length === 0) return undefined;
     const position = this.#position;
@@ -93,7 +101,7 @@ export class Recovery {
     for (const change of changes) {
       let group = this.#groups.get(change.groupId);
       if (!group) {
-        // Once a checkpoint was read, all groups are known.
+        // After the first checkpoint, all groups are known.
         if (this.#identity && !change.created) {
           throw corrupt(`group ${change.groupId} is written and was never created`, position);
         }
@@ -154,7 +162,7 @@ function wrongNode(what: string, found: string, expected: string): RaftError {
   );
 }
 
-/** One group as far as it is known: of a truncated log the first records say what happened, and not yet to what. */
+/** The partial state of one group. In a truncated log, writes may precede the group's first checkpoint. */
 class RecoveredGroup {
   /** 0: not known yet. */
   #replicaId = 0;
@@ -163,14 +171,14 @@ class RecoveredGroup {
   #start: EntryId | undefined;
   /** Undefined: the next entry may have any index. */
   #stored: StoredEntries | undefined;
-  /** Those behind them. */
+  /** The entries after `#stored`. */
   #entries: Entry[] = [];
-  /** Entries up to here were there at the last {@link RecoveredGroup.release}. */
+  /** The last index at the previous {@link RecoveredGroup.release}. */
   #seenTo = 0;
   #spanStarts: number[] = [];
   #positions = new DataPositions();
 
-  /** Takes what a write says, whose entries have their data at position `dataAt`. Returns what is wrong with it. */
+  /** Applies a write whose entry data is at position `dataAt`. Returns a description of any inconsistency. */
   write(change: GroupChange, span: number, dataAt: number): string | undefined {
     const { created, removed, replicaId, start, hardState, entries } = change;
     if (created) {
@@ -199,7 +207,7 @@ class RecoveredGroup {
     return problem ?? this.#checkCommit();
   }
 
-  /** Holds a checkpoint against what is known, and takes from it what is not. Returns what is wrong with it. */
+  /** Validates a checkpoint against the known state, and fills in the rest. Returns any inconsistency. */
   checkpoint(checkpoint: GroupCheckpoint, span: number, dataAt: number): string | undefined {
     const { replicaId, removed, hardState, start, lastIndex, carried } = checkpoint;
     const isKnown = this.#replicaId !== 0;
@@ -237,7 +245,7 @@ class RecoveredGroup {
     if (this.#isRemoved) return { groupId, replicaId, content: undefined };
     const [start, hardState, stored, entries] = [this.#start, this.#hardState, this.#stored, this.#entries];
     const [spanStarts, positions] = [this.#spanStarts, this.#positions];
-    // Every group is in a checkpoint or was created since: these say all of it.
+    // Each group is in a checkpoint or was created after one, and both provide its full state.
     if (!start || !hardState || stored === undefined) throw corrupt(`group ${groupId} is in no checkpoint`, position);
     if (stored.first > start.index + 1) {
       throw corrupt(`entries ${start.index + 1} to ${stored.first - 1} of group ${groupId} are missing`, position);
@@ -350,7 +358,7 @@ class RecoveredGroup {
     return index < stored.next ? stored.term(index) : this.#entries[index - stored.next]?.term;
   }
 
-  /** Drops what was compacted. What of the rest is not there may turn out not to be needed. */
+  /** Drops compacted entries. Remaining entries may be missing, as long as a later record makes them unnecessary. */
   #dropTo(index: number, lastIndex: number): void {
     const stored = this.#stored;
     if (stored === undefined || lastIndex === index) {

@@ -1,4 +1,4 @@
-// What goes wrong with the log, as RaftErrors.
+// Converts log failures to RaftErrors.
 import { IoError } from 'nori-io';
 import { WalError, type WalErrorCode } from 'nori-wal';
 import { RaftError, type RaftErrorCode } from '../errors.js';
@@ -16,7 +16,7 @@ const CODES: Partial<Record<WalErrorCode, RaftErrorCode>> = {
   WAL_CLOSED: 'RAFT_CLOSED',
 };
 
-/** What to throw for what nori-wal threw: a fresh error for each caller, with nori-wal's as its cause. */
+/** Wraps an error of nori-wal in a new RaftError, with the original as its cause. */
 export function asRaftError(error: unknown): RaftError {
   if (error instanceof RaftError) return error;
   const code = (error instanceof WalError && CODES[error.code]) || 'RAFT_STORAGE_FAILED';
@@ -24,7 +24,7 @@ export function asRaftError(error: unknown): RaftError {
   return new RaftError(code, `${message}.`.replace(/\.\.$/, '.'), 0, error);
 }
 
-/** What to throw if a write has left nothing behind and may be tried again: the disk is full, or no file can be opened for it now. */
+/** RAFT_NO_SPACE if the write stored nothing and may be retried: the disk is full, or no file can be opened. */
 export function noSpace(cause: unknown): RaftError | undefined {
   if (!(cause instanceof WalError)) return undefined;
   const isFileMissing = cause.cause instanceof IoError && cause.cause.code === 'IO_TOO_MANY_FILES';
@@ -32,7 +32,7 @@ export function noSpace(cause: unknown): RaftError | undefined {
   return new RaftError('RAFT_NO_SPACE', asRaftError(cause).message, 0, cause);
 }
 
-/** The log contradicts itself, or does not say what it must. */
+/** The log is inconsistent or incomplete. */
 export function corrupt(what: string, position: number, cause?: unknown): RaftError {
   return new RaftError(
     'RAFT_CORRUPT_STATE',

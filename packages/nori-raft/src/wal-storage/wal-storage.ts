@@ -1,11 +1,3 @@
-// The durable logs of all groups of a node, in one nori-wal. The format is in docs/formats/raft-log.md.
-//
-//   write ─► check ─► memory shows it ─► AppendQueue ─► one record, one fdatasync for all groups ─► durable
-//                         │                                  │
-//                         └──────── taken back ◄─────────────┴─ no space
-//
-// Who reads a log (GroupMemory) sees a write at once. What must reach the disk in order goes through the queue in the order in which
-// memory was changed, checkpoints too: a checkpoint states memory as it is when it is queued, and is right where it lands.
 import { readLog, Wal, WalError } from 'nori-wal';
 import { NO_ENTRIES } from '../core/message.js';
 import { payloadBytes } from '../entry-size.js';
@@ -21,30 +13,33 @@ import { HeadWriter, INCARNATION_BYTES, IS_CREATED, IS_REMOVED, recordParts } fr
 import { type FoundLog, Recovery } from './recovery.js';
 import { asRaftError, misuse, noSpace, unknownGroup } from './storage-error.js';
 
-/** Largest record: more than a turn ever holds, since every group limits what it has uncommitted. */
+/** Larger than any Ready cycle's write, because each group limits its uncommitted bytes. */
 const RECORD_BYTES_MAX = 2 ** 30;
-/** How often `verify` begins anew when the log is truncated under it. */
+/** Attempts of `verify`, which restarts when the log is truncated concurrently. */
 const VERIFY_ATTEMPTS_MAX = 5;
 
-/** State of a log. */
+/** Sizes and counters of a {@link WalStorage}. */
 export interface WalStorageStats {
   readonly segments: number;
-  /** Bytes of the segments. */
+  /** Total size of the segments. */
   readonly bytes: number;
-  /** Of these, from the oldest entry on that its state machine has not made durable. What is before it is kept for other replicas. */
+  /**
+   * The part of `bytes` from the oldest entry that its state machine has not made durable. The rest is retained for
+   * other replicas.
+   */
   readonly neededBytes: number;
-  /** Bytes on disk beside them: room ahead, and files kept for new segments. */
+  /** Additional disk space: preallocation, and files kept for reuse as segments. */
   readonly spareBytes: number;
-  /** Groups, without those that were removed. */
+  /** Excludes removed groups. */
   readonly groups: number;
   readonly entries: number;
-  /** Bytes of these entries, by `entryBytes`, less the data that is on disk alone. */
+  /** Size of the entries by `entryBytes`, excluding data that is only on disk. */
   readonly bytesInMemory: number;
   /** Checkpoints written since the log was opened. */
   readonly checkpoints: number;
-  /** Entries that were written once more, since the log was opened, because they kept old segments. */
+  /** Entries rewritten in checkpoints since the log was opened, because they pinned old segments. */
   readonly entriesCarried: number;
-  /** A write failed for good. */
+  /** Whether a write has failed permanently. */
   readonly failed: boolean;
 }
 
@@ -57,10 +52,28 @@ export interface WalStorageVerification {
   readonly entries: number;
 }
 
-/** See the top of this file. */
+/**
+ * The durable logs of all groups of a node, in one nori-wal (docs/formats/raft-log.md).
+ *
+ * A write takes these steps:
+ * 1. Each group's part is validated. An invalid write changes nothing.
+ * 2. It is applied to each group's `GroupMemory`, where the core sees it at once. This yields undo steps.
+ * 3. All groups' parts are encoded as one record, which `AppendQueue` appends and syncs.
+ * 4. On success, the entries' disk positions are recorded, so their data can be evicted once applied. On failure, this
+ *    write and all later ones are undone in memory.
+ * 5. `Checkpoints` periodically records the state of all groups, and truncates the segments that none needs.
+ *
+ * Invariants:
+ * - Records reach the disk in the order in which memory changed. So a checkpoint, which describes memory when it is
+ *   queued, is correct at its position in the log.
+ * - After a crash, the log holds all acknowledged writes and a prefix of the others, each complete for all groups.
+ * - A segment is deleted only after a durable checkpoint has made it unnecessary.
+ * - Lack of space is the only failure after which writes continue.
+ * - A tombstone is in every later checkpoint until a replica with a higher ID replaces it.
+ */
 export class WalStorage implements RaftStorage {
   readonly nodeId: string;
-  /** Tells this log from one that was begun anew under the same node id: 32 hexadecimal digits, made with the log. */
+  /** 32 random hexadecimal digits, chosen when the log is created. They distinguish two logs of the same node ID. */
   readonly incarnation: string;
   readonly storedGroups: readonly StoredGroup[];
   readonly #options: ResolvedWalOptions;
@@ -105,9 +118,10 @@ export class WalStorage implements RaftStorage {
   }
 
   /**
-   * Opens the log in `options.dir`, reading it once, or makes one. A torn tail, which was never acknowledged, is cut off.
-   * @throws RaftError `RAFT_WRONG_NODE`, `RAFT_CORRUPT_STATE`, `RAFT_STORAGE_LOCKED`, `RAFT_UNSUPPORTED_FORMAT`, `RAFT_NO_SPACE` (a
-   * new log only), `RAFT_INVALID_OPTION`, `RAFT_STORAGE_FAILED`
+   * Opens and replays the log in `options.dir`, or creates one. A torn tail, which was never acknowledged, is
+   * truncated.
+   * @throws RaftError `RAFT_WRONG_NODE`, `RAFT_CORRUPT_STATE`, `RAFT_STORAGE_LOCKED`, `RAFT_UNSUPPORTED_FORMAT`,
+   * `RAFT_NO_SPACE` (a new log only), `RAFT_INVALID_OPTION`, `RAFT_STORAGE_FAILED`
    */
   static async open(options: WalStorageOptions): Promise<WalStorage> {
     const resolved = resolveWalOptions(options);
@@ -140,12 +154,12 @@ export class WalStorage implements RaftStorage {
     }
   }
 
-  /** The torn tail that was cut off when the log was opened, which nobody had been told was stored; undefined: there was none. */
+  /** The unacknowledged torn tail that was truncated when the log was opened, if any. */
   get cut(): { readonly file: string; readonly offset: number; readonly bytes: number } | undefined {
     return this.#wal.recovery.cut;
   }
 
-  /** The cluster that the log belongs to; empty if it has not been told. */
+  /** The log's cluster ID; empty if none has been set. */
   get clusterId(): string {
     return this.#checkpoints.identity.clusterId;
   }
@@ -156,10 +170,10 @@ export class WalStorage implements RaftStorage {
   }
 
   /**
-   * See {@link RaftStorage.write}. When a write finds no space, those that were waiting behind it fail with it, since they were
-   * made upon it; logs read as they did before.
-   * @throws RaftError (by the promise) `RAFT_NO_SPACE`, `RAFT_STORAGE_FAILED`, `RAFT_CLOSED`; `RAFT_MISUSE` and `RAFT_UNKNOWN_GROUP`,
-   * which change nothing
+   * See {@link RaftStorage.write}. When a write finds no space, the writes queued after it fail too, because they
+   * depend on it. The logs then read as they did before.
+   * @throws RaftError (as a rejection) `RAFT_NO_SPACE`, `RAFT_STORAGE_FAILED`, `RAFT_CLOSED`; or `RAFT_MISUSE` and
+   * `RAFT_UNKNOWN_GROUP`, which change nothing
    */
   write(writes: readonly GroupWrite[]): Promise<void> {
     try {
@@ -190,9 +204,9 @@ export class WalStorage implements RaftStorage {
   }
 
   /**
-   * Makes a replica, durably.
-   * @throws RaftError (by the promise) `RAFT_GROUP_EXISTS`, `RAFT_REPLICA_REMOVED` (a replica with this id or a higher one was here),
-   * `RAFT_MISUSE`, and as {@link write}
+   * Creates a replica durably.
+   * @throws RaftError (as a rejection) `RAFT_GROUP_EXISTS`, `RAFT_REPLICA_REMOVED` (a replica with this ID or a higher
+   * one was removed), `RAFT_MISUSE`, and as {@link write}
    */
   async createGroup({ groupId, replicaId, bootstrap }: NewGroup): Promise<void> {
     this.#checkOpen();
@@ -229,7 +243,10 @@ export class WalStorage implements RaftStorage {
     ]);
   }
 
-  /** See {@link RaftStorage.removeGroup}. Removing what is removed already is fine. @throws RaftError as {@link write} */
+  /**
+   * See {@link RaftStorage.removeGroup}. Idempotent.
+   * @throws RaftError as {@link write}
+   */
   async removeGroup(groupId: number): Promise<void> {
     this.#checkOpen();
     if (this.#tombstones.has(groupId)) return this.#queue.last();
@@ -250,15 +267,16 @@ export class WalStorage implements RaftStorage {
   }
 
   /**
-   * See {@link RaftStorage.compact}. Drops what is durable here, too; an index beyond that drops all of it. Of a group that was removed
-   * nothing is left to drop. @throws RaftError `RAFT_UNKNOWN_GROUP`
+   * See {@link RaftStorage.compact}. Only entries that are durable in this log are dropped, even if `index` is beyond
+   * them. Does nothing for a removed group.
+   * @throws RaftError `RAFT_UNKNOWN_GROUP`
    */
   compact(groupId: number, index: number, wantedFrom: number = index + 1, storedTo: number = index): void {
     if (this.#tombstones.has(groupId)) return;
     if (this.#group(groupId).compact(index, wantedFrom, storedTo)) this.#checkpoints.review();
   }
 
-  /** Drops at once what is kept as long as there is room, since there is none. */
+  /** Drops all entries retained only for other replicas. Call it when the disk is full. */
   dropKept(): void {
     this.#checkpoints.dropKept();
   }
@@ -291,7 +309,7 @@ export class WalStorage implements RaftStorage {
   }
 
   /**
-   * Reads the whole log from disk and checks all of it, while it is written.
+   * Reads and validates the whole log from disk. Writes may continue meanwhile.
    * @throws RaftError `RAFT_CORRUPT_STATE`, `RAFT_STORAGE_FAILED`
    */
   async verify(): Promise<WalStorageVerification> {
@@ -318,7 +336,7 @@ export class WalStorage implements RaftStorage {
     }
   }
 
-  /** Makes everything durable, writes a checkpoint, closes the files and gives up the lock, in this order. Idempotent. */
+  /** Finishes pending writes, writes a checkpoint, closes the files and releases the lock. Idempotent. */
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
@@ -332,7 +350,7 @@ export class WalStorage implements RaftStorage {
     const isNew = found.spans.length === 0;
     if (found.isCheckpointed && !isIdentityNew) return;
     const written = this.#checkpoints.write();
-    // A log that exists can be opened on a full disk.
+    // An existing log can be opened on a full disk.
     await written.catch((error: RaftError) => {
       if (isNew || isIdentityNew || error.code !== 'RAFT_NO_SPACE') throw error;
     });
@@ -356,7 +374,7 @@ export class WalStorage implements RaftStorage {
     try {
       this.#checkpoints.wrote(bytes);
     } catch (error) {
-      // What is to be carried cannot be read.
+      // The entries to carry could not be read.
       return done.then(() => {
         throw error;
       });
@@ -364,7 +382,7 @@ export class WalStorage implements RaftStorage {
     return done;
   }
 
-  /** Checks all writes, before any takes effect, and finds their `groups`. Returns the bytes of their data. */
+  /** Validates all writes before any takes effect, and fills `groups`. Returns the size of their entry data. */
   #check(writes: readonly GroupWrite[], groups: GroupMemory[]): number {
     const number = ++this.#writes;
     let bytes = 0;
@@ -376,7 +394,7 @@ export class WalStorage implements RaftStorage {
       groups.push(group);
       bytes += group.check(write);
     }
-    // Heads are a small part of it.
+    // Leave room for the heads, which are much smaller.
     if (bytes > RECORD_BYTES_MAX / 2) throw misuse(`A write has ${bytes} bytes, over ${RECORD_BYTES_MAX / 2}.`);
     return bytes;
   }
@@ -394,7 +412,7 @@ export class WalStorage implements RaftStorage {
   }
 }
 
-/** A write may name a group and have nothing to store for it. */
+/** A write may list a group without any change for it. */
 function isEmpty({ hardState, snapshot, entries }: GroupWrite): boolean {
   return hardState === undefined && snapshot === undefined && entries.length === 0;
 }
@@ -406,7 +424,7 @@ function isNumber(value: number, min: number): boolean {
 function newLog({ nodeId, clusterId, random }: ResolvedWalOptions): FoundLog {
   let incarnation = '';
   for (let i = 0; i < INCARNATION_BYTES; i++) {
-    // The byte that is stored, whatever `random` gives.
+    // Mask to a byte, so that the text matches the stored value even if `random` is out of range.
     incarnation += ((random() * 256) & 0xff).toString(16).padStart(2, '0');
   }
   return { identity: { nodeId, clusterId, incarnation }, groups: [], spans: [], isCheckpointed: false };

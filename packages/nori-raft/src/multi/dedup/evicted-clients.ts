@@ -1,23 +1,18 @@
-// Clients that a group has forgotten, each with the greatest sequence that was applied for it, for as long as a copy of a request may be
-// under way. Three generations take turns, at most one turn an entry: a leader's clock that jumps ahead shortens the time by one only.
-//
-// Generations only grow, so that a view of how things were at a mark costs nothing.
-
-/** How long clients are gathered in one generation: longer than a copy is under way. */
+/** Duration of one generation. It exceeds the time for which a duplicate can be in flight. */
 export const GENERATION_MS = 60_000;
 export const GENERATIONS = 3;
 
-/** Clients in the order in which they were forgotten. One may be there again, with a greater sequence: the later one counts. */
+/** Clients in eviction order. If a client appears twice, the later and greater sequence counts. */
 export interface EvictedGeneration {
-  /** Group time at which it began; it ended when the next newer one did. */
+  /** Group time at which the generation began. It ended when the next one began. */
   readonly sinceMs: number;
   readonly clients: readonly string[];
   readonly sequences: readonly number[];
-  /** So many of both count. */
+  /** Number of valid elements in both arrays. */
   readonly count: number;
 }
 
-/** {@link GENERATIONS} of them, newest first. */
+/** {@link GENERATIONS} generations, newest first. */
 export type EvictedState = readonly EvictedGeneration[];
 
 interface Generation {
@@ -29,12 +24,18 @@ interface Generation {
 
 const begin = (sinceMs: number): Generation => ({ sinceMs, clients: [], sequences: [], greatest: new Map() });
 
-/** See the top of this file. */
+/**
+ * Clients evicted from the deduplication table, each with its greatest applied sequence. They are kept for as long as a
+ * duplicate request may be in flight.
+ *
+ * Three generations rotate, at most once per entry, so a forward jump of a leader's clock shortens the retention by one
+ * generation only. Generations are append-only, so a view of them at a mark needs no copy.
+ */
 export class EvictedClients {
   readonly #clientsMax: number;
   #generations: readonly Generation[];
 
-  /** @param clientsMax of a generation: with more it ends early */
+  /** @param clientsMax a generation with this many clients ends early */
   constructor(clientsMax: number, timeMs: number, state?: EvictedState) {
     this.#clientsMax = clientsMax;
     this.#generations =
@@ -47,7 +48,7 @@ export class EvictedClients {
           });
   }
 
-  /** The greatest sequence that was applied for a client; 0: it is not remembered. */
+  /** The greatest applied sequence of a client, or 0 if it is not recorded. */
   greatestOf(client: string): number {
     for (const { greatest } of this.#generations) {
       const sequence = greatest.get(client);
@@ -61,8 +62,8 @@ export class EvictedClients {
   }
 
   /**
-   * Begins a new generation if it is time to, and lets go of the oldest.
-   * @returns the group time before which all were forgotten that are let go of; 0: there were none
+   * Starts a new generation if one is due, and drops the oldest.
+   * @returns the group time before which all dropped clients were evicted, or 0 if none was dropped
    */
   rotate(timeMs: number): number {
     const { sinceMs, clients } = this.#generations[0]!;
@@ -72,7 +73,7 @@ export class EvictedClients {
     return oldest.clients.length === 0 ? 0 : next.sinceMs;
   }
 
-  /** How things are now; stays as it is. */
+  /** An immutable view of the current state. */
   get state(): EvictedState {
     return this.#generations.map(({ sinceMs, clients, sequences }) => ({
       sinceMs,

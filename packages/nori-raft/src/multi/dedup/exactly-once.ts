@@ -1,18 +1,3 @@
-// Makes any state machine apply each request once, however often it is proposed.
-//
-// A proposal may be lost, or its answer may be: then the client proposes again, and the log may hold the same request
-// twice. `exactlyOnce(machine)` is a state machine in front of `machine` that lets the first through and answers the others
-// with the first one's result. Entries must be made by `encodeRequest`, or by an `OutcomeSession`, which counts for a client.
-//
-// What it remembers is part of the replicated state, and bounded (outcome-table.ts says how it forgets safely):
-//
-//   - In snapshots it stands in front of the machine's own bytes.
-//   - A machine that outlives a restart must keep it with its marks: each `mark` that it is given, by `applied` or by
-//     `stage`, has an `attachment()`, the bytes to store in the same durable write as the mark; `machine.mark` gives them
-//     back. A machine that begins at index 1 after every restart, and has the whole log applied again, need not care.
-//
-// Layouts are in docs/formats/raft-outcomes.md.
-
 import { RaftError } from '../../errors.js';
 import { isPromise } from '../../realms.js';
 import type { Entry } from '../../types.js';
@@ -28,27 +13,39 @@ import {
 import { decodeRequest, isOfFirstVersion, isOfLaterVersion } from './request-codec.js';
 import { readPrefixed, withPrefix } from './snapshot-prefix.js';
 
-/** What became of a request. */
+/** The outcome of a request. */
 export type Outcome<Result> =
-  /** It is applied: by this entry or an earlier one, once. */
+  /** Applied once, by this entry or an earlier one. */
   | { readonly status: 'applied'; readonly result: Result }
-  /** It was applied, by an earlier entry, and its result was over 4 KiB, which is not kept. */
+  /** Applied by an earlier entry. Its result exceeded 4 KiB and was not stored. */
   | { readonly status: 'result-forgotten' }
-  /** It was not applied by this entry. Whether it was before cannot be known any more. */
+  /** Not applied by this entry. It can no longer be determined whether an earlier entry applied it. */
   | { readonly status: 'unknown' }
-  /** It was not applied by this entry: its client has said before that it is resolved. */
+  /** Not applied by this entry: the client has already declared the request resolved. */
   | { readonly status: 'below-floor' }
-  /** It was not applied: the entry is none that `encodeRequest` makes. */
+  /** Not applied: the entry was not made by `encodeRequest`. */
   | { readonly status: 'malformed' };
 
-/** Options of {@link exactlyOnce}. Both functions must give the same at all replicas. */
+/** Options of {@link exactlyOnce}. Both functions must give the same results on all replicas. */
 export interface ExactlyOnceOptions<Result> {
-  /** A result as bytes, to be kept for retries; over 4 KiB it is not kept. */
+  /** Encodes a result to be stored for retries. Results over 4 KiB are not stored. */
   encodeResult(result: Result): Uint8Array;
   decodeResult(bytes: Uint8Array): Result;
 }
 
-/** Makes `machine` apply each request once. All replicas of a group must be wrapped, from its first entry on. */
+/**
+ * Wraps a state machine so that each request is applied once, however often it is proposed.
+ *
+ * A client retries when a proposal or its response is lost, so the log may hold a request twice. The wrapper passes the
+ * first copy to `machine` and returns the stored result for the others. Entries must come from {@link encodeRequest} or
+ * an `OutcomeSession`. Wrap all replicas of a group, from its first entry on.
+ *
+ * The deduplication table is bounded and is part of the replicated state (docs/formats/raft-outcomes.md):
+ * - In a snapshot it precedes the machine's own bytes.
+ * - A durable machine must store it with its applied state. Each `mark` passed to `applied` or `stage` has an
+ *   `attachment()`: write these bytes atomically with the mark, and return them from `machine.mark`. A machine that
+ *   replays the whole log from index 1 after each restart can ignore it.
+ */
 export function exactlyOnce<Result>(
   machine: StateMachine<Result>,
   options: ExactlyOnceOptions<Result>,
@@ -61,16 +58,16 @@ const BELOW_FLOOR = { status: 'below-floor' } as const;
 const MALFORMED = { status: 'malformed' } as const;
 const RESULT_FORGOTTEN = { status: 'result-forgotten' } as const;
 
-/** An entry's verdict, or where it will be found: at a slot, or, if undefined, in the next result. */
+/** An entry's outcome, or where to find it: in a slot or, if undefined, in the machine's next result. */
 type Pending<Result> = Outcome<Result> | OutcomeSlot | undefined;
 
-/** {@link exactlyOnce}, with bounds that tests can reach. */
+/** Implements {@link exactlyOnce}. Tests pass smaller limits. */
 export class ExactlyOnceMachine<Result> implements StateMachine<Outcome<Result>> {
   readonly #machine: StateMachine<Result>;
   readonly #options: ExactlyOnceOptions<Result>;
   readonly #limits: OutcomeLimits;
   #table: OutcomeTable;
-  /** Of the last mark: the table's settled state is of there. */
+  /** Index of the last mark, which is the index of the table's settled state. */
   #markIndex: number;
 
   constructor(machine: StateMachine<Result>, options: ExactlyOnceOptions<Result>, limits = OUTCOME_LIMITS) {
@@ -86,7 +83,7 @@ export class ExactlyOnceMachine<Result> implements StateMachine<Outcome<Result>>
     return this.#machine.mark;
   }
 
-  /** For tests: what is remembered now. */
+  /** For tests. */
   get table(): OutcomeTable {
     return this.#table;
   }
@@ -94,7 +91,7 @@ export class ExactlyOnceMachine<Result> implements StateMachine<Outcome<Result>>
   refuses(data: Uint8Array): RaftError | undefined {
     const isLater = isOfLaterVersion(data);
     const request = isLater ? undefined : decodeRequest(data);
-    // Replicas that do not know the version would fail on it, also if it only looks like one.
+    // Replicas that do not know the version would fail on this entry, even if it only resembles a request.
     if (isLater || (request === undefined && !isOfFirstVersion(data))) {
       const message = 'This proposal is no request: make it by encodeRequest, or by an OutcomeSession.';
       return new RaftError('RAFT_MISUSE', message);
@@ -143,7 +140,7 @@ export class ExactlyOnceMachine<Result> implements StateMachine<Outcome<Result>>
       const slot = slots[i];
       if (slot === undefined) continue;
       const bytes = this.#options.encodeResult(results[i]!);
-      // A copy: the bytes may be part of a larger buffer, or be used again.
+      // Copy: the bytes may be reused, or be part of a larger buffer.
       if (bytes.length <= this.#limits.resultBytesMax) slot.result = Uint8Array.from(bytes);
     }
     let next = 0;

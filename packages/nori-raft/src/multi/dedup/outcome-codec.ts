@@ -1,5 +1,5 @@
-// The outcomes that a group remembers as bytes, for marks and snapshots (docs/formats/raft-outcomes.md). Strict: what is
-// decoded obeys the bounds, contradicts itself nowhere, and encodes to the same bytes again.
+// Encodes the deduplication table for marks and snapshots (docs/formats/raft-outcomes.md). Decoding is strict: the
+// result is within the limits, is consistent, and encodes to the same bytes.
 import { RaftError } from '../../errors.js';
 import { badFrame, WireReader } from '../wire/wire-reader.js';
 import { varintSize, WireWriter } from '../wire/wire-writer.js';
@@ -13,14 +13,14 @@ import {
 } from './outcome-table.js';
 import { CLIENT_ID_BYTES, readClient, TIME_MAX_MS, writeClient } from './request-codec.js';
 
-/** With clients that were forgotten; 1: of groups all of whose requests had version 1. */
+/** Format 2 includes evicted clients. Format 1 is for groups that have only seen version 1 requests. */
 const FORMAT = 2;
 const FORMAT_WITHOUT_EVICTED = 1;
-/** A client: its id, five numbers and a count, one byte each at least. */
+/** A client's ID, five numbers and a count, each of at least one byte. */
 const CLIENT_BYTES_MIN = CLIENT_ID_BYTES + 6;
 const VARINT_BYTES_MAX = 8;
 
-/** A state, and the index of the entry up to which it stands. */
+/** The table's state as of a log index. */
 export interface IndexedOutcomes {
   readonly index: number;
   readonly state: OutcomeState;
@@ -54,7 +54,7 @@ export function encodeOutcomes({ index, state }: IndexedOutcomes): Uint8Array {
   return out.bytes;
 }
 
-/** No encoded state is longer. */
+/** Upper bound of an encoded state. */
 export function outcomeBytesMax({ clientsMax, outcomesMax, evictedMax, resultBytesMax }: OutcomeLimits): number {
   const client = CLIENT_ID_BYTES + 6 * VARINT_BYTES_MAX;
   const evicted = CLIENT_ID_BYTES + VARINT_BYTES_MAX;
@@ -135,7 +135,7 @@ function readEvicted(reader: WireReader, limits: OutcomeLimits, timeMs: number):
     const sinceMs = reader.varint();
     if (sinceMs > endMs) throw badFrame(reader.at, 'forgotten clients are out of order');
     endMs = sinceMs;
-    // One request may have many clients forgotten at once.
+    // One request may evict many clients at once.
     const count = reader.count(limits.evictedMax + limits.clientsMax, CLIENT_ID_BYTES + 1);
     const clients: string[] = [];
     const sequences: number[] = [];
@@ -171,6 +171,6 @@ function readResult(reader: WireReader, { resultBytesMax }: OutcomeLimits): Uint
   if (length > reader.left) throw badFrame(reader.at, 'a result ends too soon');
   const { at } = reader;
   reader.at += length;
-  // A copy: the bytes around it are not to be kept for its sake.
+  // Copy, so that the result does not keep the whole buffer alive.
   return reader.bytes.slice(at, reader.at);
 }

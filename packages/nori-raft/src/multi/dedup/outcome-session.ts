@@ -1,21 +1,3 @@
-// A client of groups whose state machines are wrapped by `exactlyOnce`: counts its requests, and makes the attempts.
-//
-//   const session = new OutcomeSession(crypto.getRandomValues(new Uint8Array(16)));
-//   const request = session.request(payload);
-//   try {
-//     for (;;) {
-//       const attempt = request.attempt(clock.now(), clock.monotonic());
-//       try {
-//         return (await group.propose(attempt)).result; // an Outcome
-//       } catch (error) {
-//         if (!worthTryingAgain(error)) throw error;    // the same request, a new attempt, perhaps at another leader
-//       }
-//     }
-//   } finally {
-//     request.resolve(); // answered, or given up: never attempted again
-//   }
-//
-// Use one session for each group: sequences count per client and group.
 import { RaftError } from '../../errors.js';
 import { OUTCOME_LIMITS } from './outcome-table.js';
 import { CLIENT_ID_BYTES, encodeRequest, type RequestIdentity, type RequestVersion } from './request-codec.js';
@@ -24,35 +6,55 @@ import { CLIENT_ID_BYTES, encodeRequest, type RequestIdentity, type RequestVersi
 export interface OutcomeRequest {
   readonly sequence: number;
   /**
-   * Data for one proposal. Propose it once, and within a minute: for the next try make a new attempt, except when the
-   * error says that the proposal certainly did not happen.
-   * @param nowMs the wall clock, milliseconds since the epoch
-   * @param monotonicMs a clock that does not jump; the age is the longer of what the two have advanced. Default: `nowMs`,
-   * which is right only if the wall clock is never set back
-   * @throws RaftError RAFT_MISUSE when it is resolved, or the payload empty
+   * Encodes the data for one proposal. Propose it once, within a minute. For a retry, make a new attempt, unless the
+   * error guarantees that the proposal was not applied.
+   * @param nowMs wall clock, in milliseconds since the epoch
+   * @param monotonicMs a monotonic clock. The request's age is the larger of the two clocks' advances. Default:
+   * `nowMs`, which is correct only if the wall clock is never set back
+   * @throws RaftError RAFT_MISUSE if the request is resolved or the payload is empty
    */
   attempt(nowMs: number, monotonicMs?: number): Uint8Array;
   /**
-   * As {@link OutcomeRequest.attempt}, for those who are not on the leader's machine: what to send there with the payload,
-   * for the leader to call `encodeRequest` with its own clock.
+   * Like {@link OutcomeRequest.attempt}, for a remote client. Send the identity with the payload; the leader calls
+   * `encodeRequest` with its own clock.
    */
   identity(nowMs: number, monotonicMs?: number): RequestIdentity;
-  /** It is never attempted again: answered, or given up. An attempt still under way may be applied, or refused. */
+  /** Declares that the request will not be attempted again. An attempt in flight may still be applied or rejected. */
   resolve(): void;
 }
 
-/** One client's requests to one group. */
+/**
+ * A client session for a group whose state machine is wrapped by `exactlyOnce`. It numbers requests and encodes their
+ * attempts. Use one session per group: sequences count per client and group.
+ *
+ * ```ts
+ * const session = new OutcomeSession(crypto.getRandomValues(new Uint8Array(16)));
+ * const request = session.request(payload);
+ * try {
+ *   for (;;) {
+ *     const attempt = request.attempt(clock.now(), clock.monotonic());
+ *     try {
+ *       return (await group.propose(attempt)).result; // an Outcome
+ *     } catch (error) {
+ *       if (!isRetryable(error)) throw error; // else a new attempt, perhaps at another leader
+ *     }
+ *   }
+ * } finally {
+ *   request.resolve(); // completed or abandoned: never attempted again
+ * }
+ * ```
+ */
 export class OutcomeSession {
   readonly clientId: Uint8Array;
   #next = 1;
   #floor = 1;
-  /** Of the sequences from the floor on, by their remainders: 1 is resolved. */
+  /** A ring of flags for the sequences from the floor on; 1 means resolved. */
   readonly #resolved = new Uint8Array(OUTCOME_LIMITS.outcomesPerClientMax);
   readonly #version: RequestVersion | undefined;
 
   /**
-   * @param clientId 16 random bytes, new each time a session is made
-   * @param version of the requests, as {@link encodeRequest} has it: 2 for groups all of whose replicas know it
+   * @param clientId 16 random bytes, new for each session
+   * @param version see {@link encodeRequest}; use 2 once all replicas of the group support it
    * @throws RaftError RAFT_INVALID_OPTION
    */
   constructor(clientId: Uint8Array, version?: RequestVersion) {
@@ -63,12 +65,12 @@ export class OutcomeSession {
     this.#version = version;
   }
 
-  /** All requests below are resolved. */
+  /** The lowest unresolved sequence. */
   get floor(): number {
     return this.#floor;
   }
 
-  /** @throws RaftError RAFT_BUSY while the oldest unresolved request is 1,024 back: a group remembers no more */
+  /** @throws RaftError RAFT_BUSY if the oldest unresolved request is 1,024 back, the most that a group stores */
   request(payload: Uint8Array): OutcomeRequest {
     if (this.#next - this.#floor >= this.#resolved.length) {
       throw new RaftError(

@@ -1,41 +1,23 @@
-// What a group remembers of its clients' requests, so that a retry is never applied a second time. Changed only by applying
-// entries, in order, so that all replicas decide alike.
-//
-// Of each client the table keeps the outcomes at or above its floor. What it had to forget it remembers as bounds:
-//
-//   floor              below it the client itself has said that nobody asks any more
-//   evicted sequence   of outcomes forgotten because the client had too many, or when the client itself was forgotten
-//   forgotten clients  with the greatest sequence of each, for as long as a copy may be under way (forgotten-clients.ts)
-//   watermark          a time, for clients forgotten longer ago; see `#forgetLongestIdle`
-//
-// What is not found and may be among what was forgotten is `unknown` and never applied. A retry's "first sent" is
-// its entry's time less the age that the client states, so no client's clock is compared with any other. An age of 0 says
-// that the request was never sent before, which proves nothing: the copy that says so may arrive after its own retry.
-//
-// A record that begins after others were forgotten may be of a client that was among them. It inherits the watermark.
-//
-// A group begins to remember forgotten clients with its first request of version 2. Before, the watermark stands for all of them, and a
-// first attempt counts as new.
 import { EvictedClients, type EvictedState } from './evicted-clients.js';
 import type { DecodedRequest, RequestVersion } from './request-codec.js';
 
 type Identity = NonNullable<DecodedRequest['identity']>;
 
-/** Bounds of a table. The same at all replicas: decisions depend on them. */
+/** Limits of the table. Decisions depend on them, so they must be equal on all replicas. */
 export interface OutcomeLimits {
-  /** Clients remembered; beyond it the one idle for longest is forgotten. */
+  /** Beyond this many clients, the longest idle one is evicted. */
   readonly clientsMax: number;
-  /** Outcomes of all clients together, likewise. At least `outcomesPerClientMax`. */
+  /** Beyond this many results in total, the longest idle client is evicted. At least `outcomesPerClientMax`. */
   readonly outcomesMax: number;
-  /** Outcomes of one client; beyond it its oldest is forgotten. */
+  /** Beyond this many results, a client's oldest is evicted. */
   readonly outcomesPerClientMax: number;
-  /** Forgotten clients that are gathered before the oldest of them are let go of early. */
+  /** A generation of evicted clients ends early at this size. */
   readonly evictedMax: number;
-  /** A result that takes more bytes is not kept, only that there was one. */
+  /** For a larger result, the table only records that the request was applied. */
   readonly resultBytesMax: number;
 }
 
-/** Constants, not options: with different bounds replicas would diverge. */
+/** Constants rather than options, because replicas with different limits would diverge. */
 export const OUTCOME_LIMITS: OutcomeLimits = {
   clientsMax: 1024,
   outcomesMax: 4096,
@@ -44,39 +26,38 @@ export const OUTCOME_LIMITS: OutcomeLimits = {
   resultBytesMax: 4096,
 };
 
-/** Bound of what is not part of ages: the way from the client to the log, and differences between leaders' clocks. */
+/** Allowance for what ages do not include: the delay from client to log, and clock skew between leaders. */
 export const CLOCK_MARGIN_MS = 60_000;
-/** A client that has been idle for so long has no retries under way, even if a leader's clock has jumped by that much. */
+/** A client idle for this long has no retries in flight, even if a leader's clock has jumped by as much. */
 export const LONG_IDLE_MS = 10 * 60_000;
 
-/** The place of an outcome. Filled once the state machine has applied the request. */
+/** Holds a request's result once the state machine has applied it. */
 export interface OutcomeSlot {
-  /** Encoded; undefined: not known yet, or over `resultBytesMax`. */
+  /** The encoded result; undefined if it is not known yet or exceeds `resultBytesMax`. */
   result: Uint8Array | undefined;
 }
 
-/** What a table knows of a client. */
 export interface ClientRecord {
   floor: number;
-  /** Index and time of the last entry that was recorded. */
+  /** Index and time of the client's last recorded entry. */
   lastIndex: number;
   lastTimeMs: number;
-  /** The greatest sequence forgotten while the client was not; 0: none. */
+  /** The greatest sequence whose result was evicted; 0: none. */
   evictedSequence: number;
-  /** The table's watermark when the record began. */
+  /** The table's watermark when this record was created. */
   readonly watermarkMs: number;
   /** By sequence, in log order. */
   readonly outcomes: Map<number, OutcomeSlot>;
 }
 
-/** The content of a table at an index. */
+/** The contents of a table at an index. */
 export interface OutcomeState {
   /** The greatest time of any entry so far. */
   readonly timeMs: number;
   readonly watermarkMs: number;
-  /** In the order of their last indexes. */
+  /** Ordered by last index. */
   readonly clients: ReadonlyMap<string, ClientRecord>;
-  /** Undefined: all requests had version 1 so far. */
+  /** Undefined while all requests have had version 1. */
   readonly evicted: EvictedState | undefined;
 }
 
@@ -87,24 +68,48 @@ export const EMPTY_OUTCOME_STATE: OutcomeState = {
   evicted: undefined,
 };
 
-/** The outcomes that one group remembers. */
+/**
+ * A group's deduplication table: the results of its clients' recent requests.
+ *
+ * For each entry, `ExactlyOnceMachine`:
+ * 1. calls `admit`, which returns a duplicate's stored result, rejects the request, or admits it;
+ * 2. calls `record` for an admitted request, which may evict other results, and fills the slot after applying it;
+ * 3. calls `settle` at each mark. `settled` is the table as of that mark, for the durable state and snapshots.
+ *
+ * What the table drops, it summarises in bounds:
+ *
+ *     floor             the client will not retry sequences below it
+ *     evicted sequence  the greatest one dropped because the client had too many results, or was itself evicted
+ *     evicted clients   the greatest sequence of each, while a duplicate may be in flight
+ *     watermark         a time that covers clients evicted longer ago
+ *
+ * Invariants:
+ * - The table changes only by applying entries in log order, so all replicas decide alike.
+ * - A request that is not found but may have been dropped is `unknown`, and is never applied.
+ * - A retry's first send time is the group's time minus the age that the client states, so client clocks are never
+ *   compared. Age 0 proves nothing: a first attempt may arrive after its own retry.
+ * - A new record inherits the watermark, because its client may have been evicted before.
+ *
+ * A group tracks evicted clients from its first version 2 request on. Until then the watermark covers all of them, and
+ * a first attempt counts as new.
+ */
 export class OutcomeTable {
   readonly #limits: OutcomeLimits;
-  /** In the order of last use, longest idle first. */
+  /** Ordered by last use, longest idle first. */
   #clients: Map<string, ClientRecord>;
   #outcomeCount = 0;
   #timeMs: number;
   #watermarkMs: number;
-  /** How things were at the last {@link OutcomeTable.settle}: clients that have changed since, and the two times. */
+  /** The records as of the last {@link OutcomeTable.settle}, for clients that have changed since. */
   readonly #before = new Map<string, ClientRecord | undefined>();
   #settledTimeMs: number;
   #settledWatermarkMs: number;
   #evicted: EvictedClients | undefined;
   #settledEvicted: EvictedState | undefined;
-  /** While the state has none: those whose forgetting this replica has seen itself. No entry is decided by them. */
+  /** Before version 2: the evictions that this replica has observed. Not replicated, so it never decides an entry. */
   #seenEvicted: EvictedClients | undefined;
 
-  /** Takes over the maps of `state`. */
+  /** Takes ownership of the maps in `state`. */
   constructor(limits: OutcomeLimits, state: OutcomeState = EMPTY_OUTCOME_STATE) {
     this.#limits = limits;
     this.#clients = new Map(state.clients);
@@ -124,8 +129,8 @@ export class OutcomeTable {
   }
 
   /**
-   * Whether a first attempt is a copy of a request that was applied for a client that has been forgotten since, as far as this replica has seen.
-   * For its leader, which need not propose it.
+   * Whether a first attempt duplicates an applied request of a client that this replica has seen evicted. The leader
+   * then does not propose it.
    */
   isLateDuplicate({ client, sequence, ageMs }: Identity): boolean {
     if (this.#seenEvicted === undefined || ageMs > 0 || this.#clients.has(client)) return false;
@@ -133,8 +138,8 @@ export class OutcomeTable {
   }
 
   /**
-   * Decides about a request: its place if it was applied before, undefined if it is to be applied now. Then call
-   * {@link OutcomeTable.record} before anything else.
+   * Returns the slot of a duplicate, a reason to reject the request, or undefined if it must be applied. In the last
+   * case, call {@link OutcomeTable.record} next.
    */
   admit(
     { client, sequence, floor, ageMs, timeMs }: Identity,
@@ -160,7 +165,7 @@ export class OutcomeTable {
     return isRetry && firstSentMs <= record.watermarkMs ? 'unknown' : undefined;
   }
 
-  /** Makes a place for the outcome of a request that is applied by the entry at `index`. */
+  /** Creates the slot for a request that the entry at `index` applies. */
   record({ client, sequence, floor }: Identity, index: number): OutcomeSlot {
     this.#copyOnWrite(client);
     let record = this.#clients.get(client);
@@ -190,7 +195,7 @@ export class OutcomeTable {
     return this.#evicted === undefined ? 0 : this.#evicted.greatestOf(client);
   }
 
-  /** From now on {@link OutcomeTable.settled} is what is now. All places are filled. */
+  /** Makes the current state the {@link OutcomeTable.settled} one. All slots must be filled. */
   settle(): void {
     this.#before.clear();
     this.#settledTimeMs = this.#timeMs;
@@ -198,7 +203,7 @@ export class OutcomeTable {
     this.#settledEvicted = this.#evicted?.state;
   }
 
-  /** What was when {@link OutcomeTable.settle} was last called: a view, good until the next call of anything else. */
+  /** A view of the state at the last {@link OutcomeTable.settle}, valid until the next call on the table. */
   get settled(): OutcomeState {
     return {
       timeMs: this.#settledTimeMs,
@@ -215,7 +220,7 @@ export class OutcomeTable {
     return new Map(clients.sort(([, a], [, b]) => a.lastIndex - b.lastIndex));
   }
 
-  /** To be called before a client's record changes. */
+  /** Call before changing a client's record. */
   #copyOnWrite(client: string): void {
     if (this.#before.has(client)) return;
     const record = this.#clients.get(client);
@@ -226,7 +231,7 @@ export class OutcomeTable {
     this.#copyOnWrite(client);
     const { outcomes } = record;
     this.#outcomeCount -= outcomes.size;
-    // The shorter way: mostly the floor rises by few, and many outcomes are kept.
+    // Iterate over the smaller set. Usually the floor rises a little and many results remain.
     if (floor - record.floor < outcomes.size) for (let s = record.floor; s < floor; s++) outcomes.delete(s);
     else for (const sequence of outcomes.keys()) if (sequence < floor) outcomes.delete(sequence);
     this.#outcomeCount += outcomes.size;
@@ -243,11 +248,11 @@ export class OutcomeTable {
   }
 
   /**
-   * Where forgotten clients are remembered the watermark follows once they are let go of. Else it stands for them at once:
+   * With evicted clients tracked, the watermark rises when their generation is dropped. Otherwise it rises at once.
    *
-   * All that was applied for the client was first sent before its last time plus the margin. The watermark lies further
-   * ahead, at now plus the margin, unless the client has long been idle: so a leader's clock that has jumped ahead does no
-   * harm. But a watermark ahead of now makes retries of new clients unknown, which a client long gone is not worth.
+   * All applied requests of the client were first sent before its last time plus the margin. The watermark is set to
+   * now plus the margin instead, which tolerates a leader whose clock has jumped ahead. But a watermark in the future
+   * makes retries of new clients `unknown`, so it is not raised that far for a long-idle client.
    */
   #evictLongestIdle(): void {
     for (const [client, record] of this.#clients) {

@@ -1,37 +1,37 @@
-// Requests as the data of log entries, for state machines that `exactlyOnce` wraps (docs/formats/raft-outcomes.md):
+// Encodes requests for `exactlyOnce` as entry data (docs/formats/raft-outcomes.md):
 //
 //   0xe0 + version | flags u8 | client id (16) | sequence | sequence - floor | age | time | payload to the end
 //
-// Without identity, what lies between flags and payload is missing. Every request has exactly one encoding.
+// Without an identity, the payload follows the flags directly. Every request has exactly one encoding.
 import { RaftError } from '../../errors.js';
 import { badFrame, WireReader } from '../wire/wire-reader.js';
 import { varintSize, WireWriter } from '../wire/wire-writer.js';
 
-/** Which request of which client this is. */
+/** A request's idempotency key (client ID and sequence), with the client's retry state. */
 export interface RequestIdentity {
-  /** 16 random bytes, never used by another client, nor by this one after it has lost its count of sequences. */
+  /** 16 random bytes. No other client may use them, nor this one after it has lost its sequence counter. */
   readonly clientId: Uint8Array;
-  /** Counts the client's requests, from 1. All attempts of a request have the same. */
+  /** The client's request counter, from 1. It is the same in all attempts of a request. */
   readonly sequence: number;
-  /** The client will never again attempt requests below; from 1 to `sequence`. */
+  /** The lowest unacknowledged sequence: the client will not retry lower ones. From 1 to `sequence`. */
   readonly floor: number;
-  /** Milliseconds since the request was first attempted; 0: this is the first attempt. */
+  /** Milliseconds since the first attempt; 0 in the first attempt. */
   readonly ageMs: number;
 }
 
-/** {@link RequestIdentity}, and when it is proposed. */
+/** A {@link RequestIdentity} with the time of the proposal. */
 export interface TimedIdentity extends RequestIdentity {
-  /** The wall clock of the leader, or of whoever proposes: milliseconds since the epoch. */
+  /** The proposer's wall clock, in milliseconds since the epoch. */
   readonly timeMs: number;
 }
 
 /**
- * By which rules a request is applied. 2: however late a copy arrives, it is not applied again. 1, which replicas of nori-raft 0.0 know: a first
- * attempt counts as new if its client was forgotten, unless the leader has seen that and refuses it. They stop at the first request of 2.
+ * The deduplication rules of a request. With version 2, a duplicate is not applied again however late it arrives. With
+ * version 1, a first attempt of an evicted client counts as new, unless the leader saw the eviction and rejects it.
+ * Replicas of nori-raft 0.0 support version 1 only, and fail at the first version 2 request.
  */
 export type RequestVersion = 1 | 2;
 
-/** A request as it is applied. */
 export interface DecodedRequest {
   readonly version: RequestVersion;
   readonly identity: (Omit<TimedIdentity, 'clientId'> & { readonly client: string }) | undefined;
@@ -39,17 +39,17 @@ export interface DecodedRequest {
 }
 
 export const CLIENT_ID_BYTES = 16;
-/** Times and ages end in the year 10889: sums of them stay exact. */
+/** Limits times to the year 10889, so that their sums stay exact. */
 export const TIME_MAX_MS = 2 ** 48;
 const MARKER = 0xe0;
 const LATEST: RequestVersion = 2;
 const HAS_IDENTITY = 1;
 
 /**
- * The data of an entry that asks a state machine wrapped by `exactlyOnce` to apply `payload`, once.
- * @param identity undefined: nobody will attempt it again, so nothing is remembered
- * @param version default 1; 2 once all replicas of the group know it
- * @throws RaftError RAFT_MISUSE when a field is out of range, or the payload empty
+ * Encodes `payload` as entry data for a state machine wrapped by `exactlyOnce`.
+ * @param identity undefined for a request that is never retried, and therefore not recorded
+ * @param version default 1; use 2 once all replicas of the group support it
+ * @throws RaftError RAFT_MISUSE if a field is out of range or the payload is empty
  */
 export function encodeRequest(
   identity: TimedIdentity | undefined,
@@ -85,21 +85,21 @@ export function encodeRequest(
   return out.bytes;
 }
 
-/** Whether the bytes look like nothing that has come after version 1: all versions agree on what they are. */
+/** Whether the bytes resemble no version after 1, so that all releases interpret them alike. */
 export function isOfFirstVersion(data: Uint8Array): boolean {
   const first = data[0] ?? 0;
   return (first & 0xf0) !== MARKER || first <= (MARKER | 1);
 }
 
-/** Whether the bytes are a request of a later version, or look like one. */
+/** Whether the bytes resemble a request of a version that this release does not support. */
 export function isOfLaterVersion(data: Uint8Array): boolean {
   const first = data[0] ?? 0;
   return (first & 0xf0) === MARKER && first > (MARKER | LATEST);
 }
 
 /**
- * Undefined when the bytes are no request, and never will be in any version: all replicas agree on that.
- * @throws RaftError RAFT_UNSUPPORTED_FORMAT for a later version's: replicas that know it apply it, so this one must stop
+ * Returns undefined for bytes that are malformed in every version, so that all replicas agree.
+ * @throws RaftError RAFT_UNSUPPORTED_FORMAT for a later version: newer replicas apply it, so this one must stop
  */
 export function decodeRequest(data: Uint8Array): DecodedRequest | undefined {
   if (isOfLaterVersion(data)) {
@@ -134,7 +134,7 @@ function readRequest(reader: WireReader): DecodedRequest {
   return { version, identity, payload: reader.bytes.subarray(reader.at, reader.end) };
 }
 
-/** A client id as a key of maps: one character a byte. */
+/** Reads a client ID as a map key, one character per byte. */
 export function readClient(reader: WireReader): string {
   if (reader.left < CLIENT_ID_BYTES) throw badFrame(reader.at, 'it ends too soon');
   const id = reader.bytes.subarray(reader.at, reader.at + CLIENT_ID_BYTES);

@@ -1,8 +1,6 @@
-// A snapshot's bytes with the outcomes of clients in front (docs/formats/raft-outcomes.md):
+// Prepends the deduplication table to a snapshot, and splits it off again (docs/formats/raft-outcomes.md):
 //
 //   magic "nroc" | length u32 | outcomes | the state machine's own bytes
-//
-// Splits them again, whatever the sizes of the chunks they come in.
 
 import type { SnapshotSource } from '../ports.js';
 import { WireWriter } from '../wire/wire-writer.js';
@@ -12,7 +10,7 @@ import type { OutcomeLimits } from './outcome-table.js';
 const MAGIC = [0x6e, 0x72, 0x6f, 0x63];
 const HEAD_BYTES = MAGIC.length + 4;
 
-/** `source` with `outcomes` in front. */
+/** Returns `source` with `outcomes` prepended. */
 export function withPrefix(outcomes: Uint8Array, source: SnapshotSource): SnapshotSource {
   const out = new WireWriter(HEAD_BYTES + outcomes.length);
   for (const byte of MAGIC) out.u8(byte);
@@ -35,15 +33,18 @@ async function* readFrom(prefix: Uint8Array, source: SnapshotSource, offset: num
   yield* source.read(Math.max(0, offset - prefix.length));
 }
 
-/** A snapshot whose outcomes have come; the rest is to be read. */
+/** A snapshot whose prefix has been read. */
 export interface PrefixedChunks {
   readonly prefix: Uint8Array;
   readonly rest: AsyncIterable<Uint8Array>;
-  /** The rest is not wanted. */
+  /** Stops reading the rest. */
   cancel(): Promise<void>;
 }
 
-/** Reads the outcomes off the front. @throws RaftError RAFT_CORRUPT_STATE, and what `chunks` throws */
+/**
+ * Reads the prefix of a snapshot.
+ * @throws RaftError RAFT_CORRUPT_STATE, and whatever `chunks` throws
+ */
 export async function readPrefixed(chunks: AsyncIterable<Uint8Array>, limits: OutcomeLimits): Promise<PrefixedChunks> {
   const iterator = chunks[Symbol.asyncIterator]();
   const cancel = async () => {
@@ -73,7 +74,7 @@ async function* restOf(first: Uint8Array, iterator: AsyncIterator<Uint8Array>): 
   yield* { [Symbol.asyncIterator]: () => iterator };
 }
 
-/** Takes exact numbers of bytes from chunks; only what has come takes room. */
+/** Reads exact byte counts from chunks. It allocates only for bytes that have arrived. */
 class ChunkBuffer {
   readonly #iterator: AsyncIterator<Uint8Array>;
   #chunks: Uint8Array[] = [];
@@ -83,7 +84,7 @@ class ChunkBuffer {
     this.#iterator = iterator;
   }
 
-  /** The bytes that have come and were not taken. */
+  /** The bytes received and not yet taken. */
   get left(): Uint8Array {
     return this.#chunks[0] ?? new Uint8Array(0);
   }

@@ -1,7 +1,7 @@
-// Bytes that wait on a node, of all its groups: to be proposed, to be stored, to be applied. Where too much waits, nothing more is taken.
 import { mustAscend } from 'nori-observe/invariants';
 import type { LogQueue } from '../log/log-queue.js';
 
+/** Backpressure for a node: bytes waiting to be proposed, stored or applied, over all groups. */
 export class Backlog {
   readonly #limits: { readonly proposalBytesMax: number; readonly unappliedBytesMax: number };
   readonly #log: LogQueue;
@@ -14,17 +14,20 @@ export class Backlog {
     this.#log = log;
   }
 
-  /** Too much waits to be stored or applied for more to come from leaders. */
+  /** Whether appends from leaders must be dropped. */
   get isFull(): boolean {
     return this.unappliedBytes + this.#log.bytes > this.#limits.unappliedBytesMax;
   }
 
-  /** Leaders should send no more for now: what is on its way fills the rest. */
+  /** Whether leaders should pause. The appends already in flight will fill the remaining space. */
   get isFilling(): boolean {
     return 2 * (this.unappliedBytes + this.#log.bytes) > this.#limits.unappliedBytesMax;
   }
 
-  /** Takes room for a proposal, or says no. */
+  /**
+   * Reserves space for a proposal.
+   * @returns false if a limit is exceeded
+   */
   takeProposal(bytes: number): boolean {
     const { proposalBytesMax, unappliedBytesMax } = this.#limits;
     if (this.unappliedBytes > unappliedBytesMax) return false;

@@ -1,23 +1,24 @@
-// How fast entries are read from disk for replicas that were away. The event loop stands still meanwhile: a piece at a time, and pauses between
-// them, in which everybody else is served.
-
-/** Of one piece. */
+/** Size of one burst. */
 const BYTES_MAX = 2 * 1024 * 1024;
-/** Above what a node writes at its busiest, or nobody would ever catch up. */
+/** Must exceed a node's peak write rate, or followers would never catch up. */
 const BYTES_PER_MS = 200 * 1024;
 
+/**
+ * A token bucket for reading applied entries from disk for lagging followers. These reads block the event loop, so they
+ * are done in bursts with pauses for other work.
+ */
 export class CatchUpLimiter {
   #bytes = BYTES_MAX;
   #atMs = 0;
 
-  /** Whether more may be read now; if not, whoever needs it asks again with its next answer to a heartbeat. */
+  /** Whether a read may start now. If not, the follower's next heartbeat response triggers a retry. */
   mayRead(nowMs: number): boolean {
     this.#bytes = Math.min(BYTES_MAX, this.#bytes + (nowMs - this.#atMs) * BYTES_PER_MS);
     this.#atMs = nowMs;
     return this.#bytes > 0;
   }
 
-  /** So much was read. */
+  /** Charges a read to the bucket. */
   read(bytes: number): void {
     this.#bytes -= bytes;
   }

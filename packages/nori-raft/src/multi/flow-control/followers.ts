@@ -1,5 +1,3 @@
-// The followers of a group that this node leads: how many bytes each lacks, and whether it gets entries now, later,
-// or a snapshot instead.
 import type { FlowControl } from '../../core/options.js';
 import { type FollowerProgress, isResponding } from '../../core/progress.js';
 import { jointVote } from '../../core/quorum.js';
@@ -17,7 +15,6 @@ const ASSUMED_ENTRY_BYTES = 1024;
 /** Election timeouts that a follower waits for a cheaper snapshot while its node receives no other. */
 const SHORTCUT_WAIT_TIMEOUTS = 10;
 
-/** What {@link Followers} needs of its group. */
 export interface FollowedGroup {
   readonly groupId: number;
   readonly replicaId: number;
@@ -28,6 +25,10 @@ export interface FollowedGroup {
   resumeAppends(replicaId: number): void;
 }
 
+/**
+ * Flow control for the followers of a group that this node leads. It estimates how many bytes each one lacks, and
+ * decides whether to send entries, wait, or send a snapshot instead.
+ */
 export class Followers implements FlowControl, WindowUser {
   readonly #host: GroupHost<never>;
   readonly #group: FollowedGroup;
@@ -131,7 +132,7 @@ export class Followers implements FlowControl, WindowUser {
   }
 
   snapshotEnded(replicaId: number, isRefused: boolean): void {
-    // A busy receiver is asked again.
+    // A busy receiver is retried.
     if (isRefused) return;
     this.#shortcuts ??= new Map();
     this.#shortcuts.set(replicaId, 'spent');

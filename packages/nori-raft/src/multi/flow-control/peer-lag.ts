@@ -1,4 +1,3 @@
-// How far other nodes are behind in the groups that this node leads.
 import type { NodeId } from '../ports.js';
 
 /** How far one node is behind. Only its voting replicas count, and byte counts are estimates. */
@@ -21,6 +20,7 @@ interface LedGroup {
   readonly followers: { forEachDebt(visit: DebtVisitor): void };
 }
 
+/** Measures how far other nodes lag in the groups that this node leads. */
 export class PeerLags {
   readonly #groups: ReadonlyMap<number, LedGroup>;
   readonly #acknowledgedBytes = new Map<NodeId, number>();

@@ -1,13 +1,3 @@
-// Limits the bytes of appends in flight to each peer, over all groups, so that the transport's queue never overflows
-// and drops them.
-//
-// Appends are of two classes. *Live* appends carry entries that the leader has not applied yet, and may fill the whole
-// window. *Catch-up* appends carry older entries, and only get about what the peer acknowledges in a second, so live
-// appends and snapshots do not queue behind a long backlog. Groups that find no room wait in line, one append a turn.
-//
-// Acknowledgements free the window. Appends that will never be acknowledged (lost, or of a past term) are not tracked
-// one by one: the window is recounted from the groups instead.
-
 import type { DriverClock, NodeId } from '../ports.js';
 import type { CatchUpLimiter } from './catch-up-limiter.js';
 
@@ -38,10 +28,10 @@ class Window {
   liveRunBytes = 0;
   catchUpBytesMax: number;
   snapshotStartedMs = Number.NEGATIVE_INFINITY;
-  /** Who waits, in order, and for which replica. */
+  /** The waiting groups in order, each with the replica that it wants to send to. */
   readonly live = new Map<WindowUser, number>();
   readonly catchUp = new Map<WindowUser, number>();
-  /** The line whose head is being resumed: its next append does not queue again. */
+  /** The queue whose head is being resumed. Its next append does not queue again. */
   granted: Map<WindowUser, number> | undefined;
 
   constructor(catchUpBytesMax: number) {
@@ -49,6 +39,18 @@ class Window {
   }
 }
 
+/**
+ * Limits the bytes of appends in flight to each peer, over all groups, so that the transport's queue never overflows
+ * and drops them.
+ *
+ * Appends are of two classes. *Live* appends carry entries that the leader has not applied yet, and may fill the whole
+ * window. *Catch-up* appends carry older entries, and only get about what the peer acknowledges in a second, so live
+ * appends and snapshots do not queue behind a long backlog. Groups that find no room are queued and served round-robin,
+ * one append each.
+ *
+ * Acknowledgements free the window. Appends that will never be acknowledged (lost, or of a past term) are not tracked
+ * individually: the window is recounted from the groups instead.
+ */
 export class SendWindows {
   readonly #clock: DriverClock;
   readonly #bytesMax: number;
@@ -71,7 +73,7 @@ export class SendWindows {
     this.#reviewedMs = clock.monotonic();
   }
 
-  /** Whether one append may be sent now. If not, `user` is resumed when its turn comes. */
+  /** Whether one append may be sent now. If not, `user` is queued and resumed later. */
   admit(node: NodeId, user: WindowUser, replicaId: number, isCatchUp: boolean): boolean {
     const window = this.#windowOf(node);
     const queue = isCatchUp ? window.catchUp : window.live;

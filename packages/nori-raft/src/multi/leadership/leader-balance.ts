@@ -1,16 +1,16 @@
-// Hands leaderships to the replicas that are meant to have them, a few at a time.
 import type { GroupDriver } from '../group-driver.js';
 import type { ResolvedMultiOptions } from '../multi-options.js';
 import type { LeaderTransfers } from './leader-transfers.js';
 
 type Transfers = Pick<LeaderTransfers, 'acceptsTransfers' | 'start'>;
 
+/** Transfers leaderships back to the preferred replicas, at a limited rate. */
 export class LeaderBalance {
   readonly #transfers: Transfers;
   readonly #options: ResolvedMultiOptions;
-  /** Groups that lead and would rather be led by another. */
+  /** Groups led here whose preferred leader is another replica. */
   readonly #misplaced = new Set<GroupDriver>();
-  /** Transfers that may begin now; they are earned with time. */
+  /** Token bucket of transfers. */
   #transfersLeft = 0;
 
   constructor(options: ResolvedMultiOptions, transfers: Transfers) {
@@ -18,14 +18,14 @@ export class LeaderBalance {
     this.#options = options;
   }
 
-  /** The role of a group has changed, or who is to lead it. */
+  /** Called when a group's role or preferred leader changes. */
   note(group: GroupDriver): void {
     const { role, replicaId, preferredLeader } = group;
     if (role === 'leader' && preferredLeader !== 0 && preferredLeader !== replicaId) this.#misplaced.add(group);
     else this.#misplaced.delete(group);
   }
 
-  /** Once a tick. */
+  /** Called on each tick. */
   tick(nowMs: number, mayTransfer: boolean): void {
     const { transfersPerSecond, tickMs, electionTimeoutMs, maxClockDrift } = this.#options;
     const settledMs = 2 * electionTimeoutMs * (1 + maxClockDrift);
@@ -43,15 +43,15 @@ export class LeaderBalance {
       const { progress, transferee, lastIndex } = group.status();
       const preferred = progress.find(({ id }) => id === preferredLeader);
       if (preferred === undefined || preferred.learner || transferee !== 0) continue;
-      // The next leader would have to begin anew with it.
+      // The next leader would have to restart the snapshot transfer.
       if (progress.some(({ state }) => state === 'snapshot')) continue;
       if (preferred.state !== 'replicate') group.preferredSinceMs = undefined;
       else group.preferredSinceMs ??= nowMs;
-      // Who has just come back is not elected before that: proposals would be refused meanwhile, in vain.
+      // A restarted replica cannot be elected before then, and the transfer would block proposals for nothing.
       if (group.preferredSinceMs === undefined || nowMs - group.preferredSinceMs < settledMs) continue;
       if (!preferred.recentActive || preferred.match < lastIndex) continue;
       this.#transfers.start(group, preferredLeader);
-      // Who does not take it is asked again when all others have had their turn.
+      // Move the group to the end of the queue, in case the target does not take over.
       this.#misplaced.delete(group);
       this.#misplaced.add(group);
       if (--this.#transfersLeft < 1) return;

@@ -1,9 +1,3 @@
-// Chooses the targets of the leadership transfers that a node starts by itself.
-//
-// A group refuses proposals from the start of a transfer until the target has all entries and is elected. So a target
-// must be nearly up to date, and a node that declined or ignored a transfer is retried with exponential backoff, one
-// group at a time.
-
 import { type FollowerProgress, isResponding } from '../../core/progress.js';
 import type { PeerLags } from '../flow-control/peer-lag.js';
 import type { GroupDriver } from '../group-driver.js';
@@ -25,6 +19,13 @@ interface Backoff {
   trial: GroupDriver | undefined;
 }
 
+/**
+ * Chooses the targets of the leadership transfers that a node starts by itself.
+ *
+ * A group rejects proposals from the start of a transfer until the target has all entries and is elected. So a target
+ * must be nearly up to date, and a node that declined or ignored a transfer is retried with exponential backoff, one
+ * group at a time.
+ */
 export class LeaderTransfers {
   readonly #clock: DriverClock;
   readonly #lags: PeerLags;
@@ -130,7 +131,8 @@ export const transferLeaderships = (groups: Iterable<GroupDriver>, transfers: Le
 };
 
 /**
- * Offers each leadership to its candidates, the best first, until none is left that another replica could take.
+ * Transfers the leaderships of a node that is about to close, so that no group waits for an election. Tries each
+ * group's candidates, best first, until no leadership is left that another replica could take.
  * @param groups the groups of this node; called on each poll
  * @returns how many are still led here: they have no follower, or none took over within `timeoutMs`
  */

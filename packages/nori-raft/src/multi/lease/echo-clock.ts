@@ -1,10 +1,13 @@
-// How old is what another node said? Frames carry the clock of their sender, and give back the last clock that came the other way: who sees
-// its own time again knows that the frame was begun after it. No two clocks are ever compared (docs/formats/raft-frame.md).
 import type { LeaseClock } from './lease-clock.js';
 
-/** Times are counted from a number that each process draws from this one on, so that none is taken for that of another process. */
+/** Each process counts from a random origin above this, so that it never mistakes another's timestamps for its own. */
 const ORIGIN_MIN = 2 ** 50;
 
+/**
+ * Bounds the age of a frame without comparing two clocks (docs/formats/raft-frame.md). Each frame carries its sender's
+ * clock and echoes the last clock received from the other side. A node that sees its own timestamp echoed knows that
+ * the frame was started after that time.
+ */
 export class EchoClock {
   readonly #clock: LeaseClock;
   readonly #origin: number;
@@ -14,12 +17,12 @@ export class EchoClock {
     this.#origin = ORIGIN_MIN + Math.floor(random() * 2 * ORIGIN_MIN);
   }
 
-  /** What is sent. */
+  /** The timestamp to send. */
   now(): number {
     return this.#origin + Math.floor(this.#clock.leaseNowMs());
   }
 
-  /** The time on the clock of leases that has come back; undefined: none, or that of another process. */
+  /** Converts an echo to the lease clock. Undefined if there is no echo or it belongs to another process. */
   timeOf(echo: number): number | undefined {
     const ms = echo - this.#origin;
     return ms >= 0 && ms <= this.#clock.leaseNowMs() ? ms : undefined;

@@ -1,21 +1,24 @@
-// What a replica has applied, in terms of time: heartbeats that are current (docs/formats/raft-frame.md) say up to which index everything is
-// there that was acknowledged before they were sent. Where none is for a while, the leader is asked. A leader knows it by its lease.
-
 import type { QuiescibleCore } from '../quiescence/quiescible-core.js';
 import type { LeaseClock } from './lease-clock.js';
 
+/**
+ * Tracks how stale a replica's state is.
+ *
+ * A *current* heartbeat (docs/formats/raft-frame.md) carries an index that covers every write acknowledged before it
+ * was sent. A follower that receives none for a while requests a read index instead. A leader relies on its lease.
+ */
 export class Freshness {
   readonly #quiescence: QuiescibleCore;
   readonly #clock: LeaseClock;
-  /** Once this is applied, the replica has all from before `#dueMs`; 0: there is nothing to wait for. */
+  /** Once this index is applied, the replica has all writes acknowledged before `#dueMs`. 0: nothing is pending. */
   #dueIndex = 0;
   #dueMs = 0;
   readonly #requestAfterMs: number;
   readonly #sinceMs: number;
-  /** When the leader was asked last, or this began. */
+  /** When a read index was last requested, or this object was created. */
   #requestedMs: number;
 
-  /** @param askAfterMs how long nothing may be known before the leader is asked */
+  /** @param requestAfterMs how long to wait for a current heartbeat before requesting a read index */
   constructor(quiescence: QuiescibleCore, clock: LeaseClock, requestAfterMs: number) {
     this.#quiescence = quiescence;
     this.#clock = clock;
@@ -24,10 +27,10 @@ export class Freshness {
     this.#requestedMs = this.#sinceMs;
   }
 
-  /** Everything that was acknowledged before `ms`, on the clock of leases, is at `index` or before. */
+  /** Records that all writes acknowledged before `ms`, on the lease clock, are at or before `index`. */
   note(index: number, ms: number): void {
     this.#settle();
-    // What is waited for stays: later heartbeats with later indexes would put it off for ever.
+    // Keep the pending index: replacing it with later ones could postpone it forever.
     if (this.#dueIndex !== 0) return;
     this.#dueIndex = index;
     this.#dueMs = ms;
@@ -35,9 +38,9 @@ export class Freshness {
   }
 
   /**
-   * A heartbeat has come that is not current. Under steady writes none may ever be, for a follower that is further away than others: it
-   * always lacks what was committed just now.
-   * @returns whether the leader is to be asked how far everything is
+   * Records a heartbeat that was not current. Under steady writes, a follower that is further away than the others
+   * always lacks the latest commit, so it may never receive a current one.
+   * @returns whether to request a read index
    */
   missed(nowMs: number): boolean {
     if (nowMs - Math.max(this.asOfMs, this.#requestedMs) < this.#requestAfterMs) return false;
@@ -45,26 +48,26 @@ export class Freshness {
     return true;
   }
 
-  /** The replica has all that was acknowledged before this time; -Infinity: unknown. */
+  /** The replica has all writes acknowledged before this time. -Infinity: unknown. */
   get asOfMs(): number {
     this.#settle();
     return this.#quiescence.asOfMs;
   }
 
-  /** As {@link RaftGroup.stalenessMs}. */
+  /** See {@link RaftGroup.stalenessMs}. */
   get stalenessMs(): number {
     if (this.#quiescence.hasAppliedAll && this.#clock.holds(this.#quiescence.leaseExpiresAtMs)) return 0;
     return this.#clock.leaseLatestMs() - this.asOfMs;
   }
 
-  /** For metrics: how long the replica has been behind for all that is known; if nothing is, since it was taken up. */
+  /** Staleness for metrics. If it is unknown, this is the time since the replica was opened. */
   behindMs(nowMs: number): number {
-    // A leader that is alone sends no heartbeats that would tell it.
+    // A leader without followers sends no heartbeats, so nothing else would record this.
     if (this.#clock.holds(this.#quiescence.leaseExpiresAtMs)) this.note(this.#quiescence.peek.commitIndex, nowMs);
     return nowMs - Math.max(this.asOfMs, this.#sinceMs);
   }
 
-  /** Whether everything that is acknowledged so far is committed at `commit`, or before it. */
+  /** Whether every write acknowledged so far is at or before `commit`. */
   isCurrent(commit: number): boolean {
     const core = this.#quiescence.peek;
     if (commit !== core.commitIndex || !this.#clock.holds(core.leaseExpiresAtMs)) return false;
@@ -72,17 +75,17 @@ export class Freshness {
     return true;
   }
 
-  /** Whether the replica has all that was acknowledged up to then on the clock of leases, as far as is known without asking anyone. */
+  /** Whether the lease proves that the replica has all writes acknowledged up to `latestMs` on the lease clock. */
   hadLeaseAt(latestMs: number): boolean {
     return this.#quiescence.hasAppliedAll && latestMs < this.#quiescence.leaseExpiresAtMs;
   }
 
-  /** As {@link RaftGroup.leaseRead}. A group at rest is not woken: what its followers have answered meanwhile is known. */
+  /** See {@link RaftGroup.leaseRead}. It does not wake a quiesced group. */
   leaseRead<T>(read: () => T): { readonly value: T } | undefined {
     const expiresAtMs = this.#quiescence.leaseExpiresAtMs;
     if (!this.#quiescence.hasAppliedAll || !this.#clock.holds(expiresAtMs)) return undefined;
     const value = read();
-    // The process may have been held up meanwhile.
+    // The process may have been paused during the read.
     return this.#clock.holds(expiresAtMs) ? { value } : undefined;
   }
 

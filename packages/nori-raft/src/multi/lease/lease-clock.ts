@@ -1,19 +1,23 @@
-// The two clocks of the core (README, "Leases"). Promises to others run on the monotonic clock, which may stand still while
-// the machine sleeps: they are then kept too long. What others promised runs on the larger of what the monotonic and the
-// wall clock have advanced, between any two looks: a lease then ends too early rather than too late.
-//
-// So whatever the wall clock gains on the monotonic one is added for good. Setting it back takes nothing away, and does not
-// make up for what it gains later: a clock that was set forward and back must not stand still until it has caught up.
 import type { DriverClock } from '../ports.js';
 
-/** Wall time comes in whole milliseconds: so much it may seem to gain and lose, again and again, while it does neither. */
+/** Wall time has millisecond resolution, so it can appear to gain and lose this much without drifting. */
 export const WALL_STEP_MS = 2;
 
+/**
+ * The core's two clocks (README, "Leases").
+ *
+ * Promises not to vote use the monotonic clock. It may stop while the machine is suspended, which only keeps a promise
+ * for longer. Leases use the lease clock, which advances between any two readings by the larger of the monotonic and
+ * wall clock deltas, so a lease expires early rather than late.
+ *
+ * Whatever the wall clock gains on the monotonic clock is added permanently. Setting the wall clock back neither
+ * subtracts anything nor offsets later gains.
+ */
 export class LeaseClock {
   readonly #clock: DriverClock;
   readonly #monotonicStartMs: number;
   readonly #wallStartMs: number;
-  /** The most that wall time was ahead of monotonic time, since it was last set back. */
+  /** The largest lead of wall time over monotonic time since the wall clock was last set back. */
   #aheadMs = 0;
   #gainedMs = 0;
 
@@ -23,12 +27,12 @@ export class LeaseClock {
     this.#wallStartMs = clock.now();
   }
 
-  /** Milliseconds since the start, for promises. */
+  /** Monotonic milliseconds since creation. */
   nowMs(): number {
     return this.#clock.monotonic() - this.#monotonicStartMs;
   }
 
-  /** Milliseconds since the start, for leases. Never goes back, whatever the wall clock does. */
+  /** Milliseconds since creation on the lease clock. Never decreases. */
   leaseNowMs(): number {
     const monotonicMs = this.nowMs();
     const aheadMs = this.#clock.now() - this.#wallStartMs - monotonicMs;
@@ -39,12 +43,12 @@ export class LeaseClock {
     return monotonicMs + this.#gainedMs;
   }
 
-  /** What the clock of leases may show at most. */
+  /** Upper bound of the lease clock. */
   leaseLatestMs(): number {
     return this.leaseNowMs() + WALL_STEP_MS;
   }
 
-  /** Whether a lease until then still holds for sure. The only voter's has no end, and needs no look at a clock. */
+  /** Whether a lease certainly still holds. A sole voter's lease is infinite and needs no clock reading. */
   holds(expiresAtMs: number): boolean {
     return expiresAtMs === Number.POSITIVE_INFINITY || this.leaseLatestMs() < expiresAtMs;
   }

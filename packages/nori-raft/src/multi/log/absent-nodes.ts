@@ -1,32 +1,34 @@
-// For which nodes this one keeps its logs: those that are away and may come back, and those that are back and may still lack something.
-//
-// Who leads a group knows who does not answer, and who lacks something; followers may lead next, and know only whom they are connected to. What
-// is noticed in one group counts for all groups of the node.
 import type { NodeId, PeerTransport } from '../ports.js';
 
-/** What a group knows of nodes. */
 export interface MonitoredGroup {
   readonly peers: ReadonlyMap<number, NodeId>;
-  /** Adds the nodes that lack much or do not respond to this leader to `lagging`, and the latter to `silent`, too. */
+  /** Adds nodes that lag or do not respond to this leader to `lagging`, and the latter also to `silent`. */
   addLagging(lagging: Set<NodeId>, silent: Set<NodeId>): void;
 }
 
+/**
+ * Tracks the nodes for which this node retains log entries: absent nodes that may return, and returned nodes that may
+ * still lag.
+ *
+ * A leader knows which replicas are silent or lagging. A follower, which may lead next, knows only which nodes it is
+ * connected to. An observation in one group counts for all groups of the node.
+ */
 export class AbsentNodes {
   readonly #transport: PeerTransport;
   readonly #keepMs: number;
-  /** Since when nodes have been silent or lagging. */
+  /** Since when each node has been silent or lagging. */
   readonly #sinceMs = new Map<NodeId, number>();
   readonly #silentSinceMs = new Map<NodeId, number>();
-  /** Nodes that are back, and until when they are waited for. */
+  /** Until when entries are retained for each node that has returned. */
   readonly #untilMs = new Map<NodeId, number>();
 
-  /** @param keepMs nodes that are away for longer are given up */
+  /** @param keepMs entries are not retained for a node that is absent for longer */
   constructor(transport: PeerTransport, keepMs: number) {
     this.#transport = transport;
     this.#keepMs = keepMs;
   }
 
-  /** Sees who has gone, and who has come back, of the nodes with replicas of these groups. */
+  /** Updates which of the nodes with replicas of these groups have left or returned. */
   poll(nowMs: number, groups: Iterable<MonitoredGroup>): void {
     const nodes = new Set<NodeId>();
     const lagging = new Set<NodeId>();
@@ -46,7 +48,7 @@ export class AbsentNodes {
         if (sinceMs === undefined) this.#sinceMs.set(node, nowMs);
       } else if (sinceMs !== undefined) {
         this.#sinceMs.delete(node);
-        // It may go again, or those that know what it lacks.
+        // It may leave again, or the leaders that know what it lacks may fail.
         this.#untilMs.set(node, nowMs + Math.min(nowMs - sinceMs, this.#keepMs));
       }
     }
@@ -54,13 +56,13 @@ export class AbsentNodes {
       for (const node of map.keys()) if (!nodes.has(node)) map.delete(node);
   }
 
-  /** A node has been silent for so long that it gets snapshots, should it come back. Lag alone does not count. */
+  /** Whether a node has been silent for so long that it will need snapshots. Lag alone does not count. */
   isGivenUp(node: NodeId, nowMs: number): boolean {
     const sinceMs = this.#silentSinceMs.get(node);
     return sinceMs !== undefined && nowMs - sinceMs >= this.#keepMs;
   }
 
-  /** Whether all replicas here keep their logs for a node, without knowing what it lacks. */
+  /** Whether all local replicas retain their logs for a node, without knowing what it lacks. */
   isAwaited(node: NodeId, nowMs: number): boolean {
     const sinceMs = this.#sinceMs.get(node);
     return sinceMs === undefined ? nowMs < (this.#untilMs.get(node) ?? 0) : nowMs - sinceMs < this.#keepMs;

@@ -1,21 +1,24 @@
-// Whether the disk of this node takes writes. While it is full, or stands still, no proposals are taken and others lead.
 import { RaftError } from '../../errors.js';
 import type { ResolvedMultiOptions } from '../multi-options.js';
 
-/** Milliseconds before a write that found no space is tried again. */
+/** Delay before retrying a write that found no space. */
 const NO_SPACE_RETRY_MS = 500;
 
+/**
+ * Tracks whether the node's disk accepts writes. While it is full or stalled, the node rejects proposals and sends
+ * nothing that would keep or make it a leader.
+ */
 export class DiskState {
   readonly #options: ResolvedMultiOptions;
   readonly #isWriting: () => boolean;
   readonly #filled: () => void;
   #noSpace: RaftError | undefined;
-  /** Set while the disk stands still. */
+  /** Set while the disk is stalled. */
   #stalled: RaftError | undefined;
 
   /**
-   * @param isWriting a write is under way, or is to be tried again
-   * @param filled called when the disk has become full
+   * @param isWriting whether a write is in flight or awaits a retry
+   * @param filled called when the disk becomes full
    */
   constructor(options: ResolvedMultiOptions, isWriting: () => boolean, filled: () => void) {
     this.#options = options;
@@ -32,22 +35,22 @@ export class DiskState {
     return this.#stalled === undefined && this.#noSpace === undefined;
   }
 
-  /** Why no proposals are taken on this node, or undefined. */
+  /** The error with which this node rejects proposals, if any. */
   get refusal(): RaftError | undefined {
-    // What the storage put aside may be there again since the last tick.
+    // The storage may have restored its reserve since the last tick.
     if (this.#noSpace !== undefined) this.#pollSpace();
     return this.#noSpace ?? this.#stalled;
   }
 
-  /** Once a tick. */
+  /** Called on each tick. */
   poll(): void {
-    // Entries that go on coming would keep a leader in office that cannot write.
+    // Detected on ticks: otherwise incoming entries would keep a leader in office that cannot write.
     const isStalled = this.#options.storage.stalledMs() >= this.#options.electionTimeoutMs;
     this.#pollSpace();
     this.#stalled = isStalled ? (this.#stalled ?? diskStalled()) : undefined;
   }
 
-  /** While a write is tried again, it knows better. */
+  /** A pending write is the better test for free space, so the storage is consulted only when there is none. */
   #pollSpace(): void {
     if (!this.#isWriting()) this.written();
   }
@@ -57,7 +60,7 @@ export class DiskState {
     this.#setNoSpace(this.#options.storage.refusal);
   }
 
-  /** A write has found no space. Resolves when it is to be tried again. */
+  /** Records that a write found no space. Resolves when it should be retried. */
   async waitForSpace(error: RaftError): Promise<void> {
     this.#setNoSpace(error);
     await this.pause();

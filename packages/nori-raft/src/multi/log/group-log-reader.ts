@@ -1,5 +1,3 @@
-// The log of a group as its core reads it: the state machine adds the configuration and snapshots.
-
 import { NO_ENTRIES } from '../../core/message.js';
 import { entriesBytes } from '../../entry-size.js';
 import type { ConfState, Entry, HardState, LogReader, Snapshot } from '../../types.js';
@@ -7,13 +5,14 @@ import type { CatchUpLimiter } from '../flow-control/catch-up-limiter.js';
 import type { DriverClock, GroupLog, Mark } from '../ports.js';
 import type { GroupSnapshots } from '../snapshot/group-snapshots.js';
 
+/** The core's view of a group's log. The configuration and snapshots come from the state machine. */
 export class GroupLogReader implements LogReader {
   readonly #log: GroupLog;
   readonly #mark: Mark;
   readonly #snapshots: GroupSnapshots;
   readonly #limiter: CatchUpLimiter;
   readonly #clock: DriverClock;
-  /** Entries up to here are applied: who asks for them wants them for another replica. */
+  /** Entries up to here are applied, so reads of them serve a follower's catch-up and are rate-limited. */
   appliedIndex: number;
 
   constructor(log: GroupLog, mark: Mark, snapshots: GroupSnapshots, limiter: CatchUpLimiter, clock: DriverClock) {

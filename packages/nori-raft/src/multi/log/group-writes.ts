@@ -1,5 +1,3 @@
-// What one group has given to the log, and what waits until it is durable there: messages that promise something, and what the core is to
-// be told, oldest first.
 import type { RaftCore } from '../../core/raft-core.js';
 import { none, withLast, withoutFirst } from '../../short-list.js';
 import type { Entry, EntryId, HardState, Message, Ready, Snapshot } from '../../types.js';
@@ -8,12 +6,11 @@ import type { QuiescibleCore } from '../quiescence/quiescible-core.js';
 import type { Applier } from '../ready/applier.js';
 import type { ReadyCycle, ScheduledGroup } from '../ready/ready-cycle.js';
 
-/** A Ready whose messages wait; or entries of {@link RaftCore.proposeAlone}, by the last of them. */
+/** A Ready that waits for a write, or the last entry of a {@link RaftCore.proposeAlone} batch. */
 type Unstored =
   | { readonly ready: Ready; readonly written: boolean }
   | { readonly ready: undefined; readonly written: true; readonly term: number; readonly index: number };
 
-/** What they need of their group. */
 export interface WritingGroup extends ScheduledGroup {
   readonly groupId: number;
   readonly quiescence: QuiescibleCore;
@@ -21,12 +18,16 @@ export interface WritingGroup extends ScheduledGroup {
   send(message: Message): void;
 }
 
+/**
+ * A group's log writes in flight, oldest first. When one is durable, this sends the votes and acknowledgements that
+ * waited for it and notifies the core.
+ */
 export class GroupWrites {
   readonly #host: GroupHost<WritingGroup>;
   readonly #group: WritingGroup;
   readonly #core: RaftCore;
   #unstored: readonly Unstored[] = none();
-  /** The core has told a commit index that was not worth a write of its own. */
+  /** The commit index has advanced, which does not justify a write of its own. */
   #hasLazyHardState = false;
 
   constructor(host: GroupHost<WritingGroup>, group: WritingGroup) {
@@ -39,7 +40,10 @@ export class GroupWrites {
     return this.#unstored.length === 0;
   }
 
-  /** Proposes at a leader that has nobody but itself, see {@link RaftCore.proposeAlone}. @returns undefined: it is not so simple now */
+  /**
+   * Proposes in a single-replica group; see {@link RaftCore.proposeAlone}.
+   * @returns undefined if the fast path does not apply
+   */
   proposeAlone(data: readonly Uint8Array[], cycle: ReadyCycle): EntryId | undefined {
     const entries = this.#core.proposeAlone(data);
     if (entries === undefined) return undefined;
@@ -49,14 +53,14 @@ export class GroupWrites {
     return last;
   }
 
-  /** Has everything stored that must be before the rest of `ready` is done. */
+  /** Adds the Ready's entries and hard state to the cycle's write. The rest of the Ready waits for that write. */
   store(ready: Ready, cycle: ReadyCycle): void {
     if (ready.entries.length > 0 || ready.mustSync) {
       this.#write(cycle, ready.hardState ?? this.#lazyHardState, ready.entries);
       this.#unstored = withLast(this.#unstored, { ready, written: true });
       return;
     }
-    // A commit index alone: it goes with the next write, or is learned again.
+    // Only the commit index changed. It goes with the next write, or is learned again after a crash.
     if (ready.hardState !== undefined) this.#hasLazyHardState = true;
     if (ready.afterAppend.length === 0 && ready.token.acks.length === 0) return;
     if (this.#unstored.length > 0) this.#unstored = withLast(this.#unstored, { ready, written: false });
@@ -73,7 +77,7 @@ export class GroupWrites {
     return this.#hasLazyHardState ? this.#core.lastHardState : undefined;
   }
 
-  /** The oldest write that was under way is durable. */
+  /** The oldest write in flight is durable. */
   stored(): void {
     const first = this.#take();
     if (first?.ready !== undefined) this.done(first.ready);
@@ -87,13 +91,13 @@ export class GroupWrites {
     return first;
   }
 
-  /** All is durable that the rest of `ready` waits for. */
+  /** Completes a Ready whose writes are durable. */
   done(ready: Ready): void {
     for (let i = 0; i < ready.afterAppend.length; i++) {
       const message = ready.afterAppend[i]!;
       if (!this.#host.deferredAcks.take(this.#group, message)) this.#group.send(message);
     }
-    // It may lead from now on: what has passed until then does not count for the check of its quorum.
+    // The replica may become leader now. Skip the earlier ticks first, so they do not count towards check quorum.
     this.#group.quiescence.wakeAndAdvance(this.#host.tick).appendDone(ready.token);
   }
 
@@ -105,7 +109,7 @@ export class GroupWrites {
     this.#host.scheduler.applyNext(this.#group);
   }
 
-  /** Begins the log anew behind the snapshot of `ready`, whose state is in its place. */
+  /** Resets the log at the Ready's snapshot, whose state is already installed. */
   restart(ready: Ready, { term, index }: Snapshot): Promise<void> {
     const hardState = ready.hardState ?? this.#lazyHardState;
     this.#hasLazyHardState = false;

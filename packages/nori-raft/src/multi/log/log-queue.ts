@@ -1,54 +1,55 @@
-// Writes of all groups on their way to the log: one write is under way at a time, and all that comes meanwhile is the next one.
-
 import { mustAscend } from 'nori-observe/invariants';
 import { payloadBytes } from '../../entry-size.js';
 import { RaftError } from '../../errors.js';
 import type { Entry } from '../../types.js';
 import type { GroupWrite, RaftStorage } from '../ports.js';
 
-/** Bytes of data in one write, if it is of more than one turn: much may have gathered while the disk stood still. */
+/** Limit for merging several cycles into one write. A lot may queue up while the disk is stalled. */
 const WRITE_BYTES_MAX = 64 * 1024 * 1024;
 
-/** What one turn, or one call, has to write. */
+/** The writes of one Ready cycle or one call. */
 export interface PendingWrite {
   readonly writes: readonly GroupWrite[];
-  /** Whose they are, one by one; undefined: of a group that is being created. */
+  /** The group of each write; undefined for a group that is being created. */
   readonly groups: readonly ({ readonly failure: RaftError | undefined } | undefined)[];
   readonly done: () => void;
   readonly failed: (error: RaftError) => void;
 }
 
-/** What the writer tells of. */
 export interface LogQueueHost {
   readonly storage: RaftStorage;
-  /** A write is durable, and those who wait for it have been told. */
+  /** A write is durable, and its callbacks have run. */
   written(): void;
-  /** There was no space for a write. Resolves when it is to be tried again. */
+  /** A write found no space. Resolves when it should be retried. */
   waitForSpace(error: RaftError): Promise<void>;
-  /** A write failed: nobody knows what is on disk. Must end the writer. */
+  /** A write failed, and the state of the disk is unknown. Must call {@link LogQueue.end}. */
   failed(cause: unknown): void;
 }
 
 interface Queued extends PendingWrite {
-  /** Of data. */
+  /** Bytes of entry data. */
   readonly bytes: number;
 }
 
+/**
+ * Group commit for the log writes of all groups. One write is in flight at a time, and everything queued meanwhile is
+ * merged into the next. A write that finds no space is retried; any other failure is fatal for the node.
+ */
 export class LogQueue {
   readonly #host: LogQueueHost;
   #pending: Queued[] = [];
   #writing = false;
   #end: RaftError | undefined;
-  /** Bytes of data that wait to be durable. */
+  /** Bytes of entry data that are not durable yet. */
   bytes = 0;
-  /** Writes that are durable. */
+  /** Number of completed writes. */
   writes = 0;
 
   constructor(host: LogQueueHost) {
     this.#host = host;
   }
 
-  /** A write is under way, or is to be tried again. */
+  /** Whether a write is in flight or awaits a retry. */
   get isWriting(): boolean {
     return this.#writing;
   }
@@ -65,14 +66,17 @@ export class LogQueue {
     if (!this.#writing) void this.#writeAll();
   }
 
-  /** Writes for one group alone. @param group undefined: it is being created */
+  /**
+   * Queues a write for one group.
+   * @param group undefined if the group is being created
+   */
   store(group: PendingWrite['groups'][number], write: GroupWrite): Promise<void> {
     return new Promise((resolve, reject) => {
       this.push({ writes: [write], groups: [group], done: resolve, failed: reject });
     });
   }
 
-  /** Nothing is written from now on but what is under way; all that waits fails with `error`. */
+  /** Fails all queued and future writes with `error`. The write in flight continues. */
   end(error: RaftError): void {
     this.#end ??= error;
     for (const { failed } of this.#pending.splice(0)) failed(this.#end);
@@ -104,12 +108,12 @@ export class LogQueue {
       await this.#host.waitForSpace(error);
       return;
     }
-    // If the end has come meanwhile, nobody waits for it any more but who is told so.
+    // If the queue has already ended, the failure only concerns the callbacks of this batch.
     if (this.#end === undefined) this.#host.failed(error);
     for (const { failed } of batch) failed(this.#end!);
   }
 
-  /** The oldest writes that wait, as many as make a write that is not too large. */
+  /** Takes the oldest queued writes, up to `WRITE_BYTES_MAX`. */
   #take(): Queued[] {
     const pending = this.#pending;
     if (pending.length > 1) {
@@ -124,13 +128,13 @@ export class LogQueue {
   }
 }
 
-/** A group that was removed, or has failed, while its writes waited for their turn has nothing to store any more. */
+/** Omits the writes of groups that were removed or failed while queued. */
 function writesOfLiveGroups({ writes, groups }: PendingWrite): readonly GroupWrite[] {
   if (groups.every((group) => group?.failure === undefined)) return writes;
   return writes.filter((_, i) => groups[i]?.failure === undefined);
 }
 
-/** One list for all lists, in their order, with one write a group. */
+/** Merges lists of writes, in order, into one list with one write per group. */
 export function mergeWrites(lists: readonly (readonly GroupWrite[])[]): readonly GroupWrite[] {
   if (lists.length === 1) return lists[0]!;
   const merged = new Map<number, GroupWrite>();
@@ -143,7 +147,6 @@ export function mergeWrites(lists: readonly (readonly GroupWrite[])[]): readonly
   return [...merged.values()];
 }
 
-/** Bytes of data of all entries. */
 function dataBytes(writes: readonly GroupWrite[]): number {
   let bytes = 0;
   for (let i = 0; i < writes.length; i++) bytes += payloadBytes(writes[i]!.entries);
@@ -153,7 +156,7 @@ function dataBytes(writes: readonly GroupWrite[]): number {
 function mergePair(earlier: GroupWrite, later: GroupWrite): GroupWrite {
   const { groupId } = later;
   const hardState = later.hardState ?? earlier.hardState;
-  // The log starts anew: what was to be written before is gone.
+  // A snapshot resets the log, which supersedes the earlier entries.
   if (later.snapshot !== undefined) return { ...later, hardState };
   return { groupId, hardState, snapshot: earlier.snapshot, entries: joined(earlier.entries, later.entries) };
 }

@@ -1,13 +1,3 @@
-// Which entries a leader asks its log to retain for its followers, although the state machine has made them durable.
-// It is only a request: the log's own size limits come first, and a follower that loses entries gets a snapshot.
-//
-// | follower                 | entries that it lacks are retained                                     |
-// |--------------------------|------------------------------------------------------------------------|
-// | receives a snapshot      | until the transfer ends                                                |
-// | installs one or responds | as long as it makes progress, however far behind it is                 |
-// | is silent                | until its node has been silent for `keepLogMs`                         |
-// | waits for a snapshot     | not at all: the snapshot will cover them                               |
-
 import { type FollowerProgress, isResponding } from '../../core/progress.js';
 import type { RaftCore } from '../../core/raft-core.js';
 import type { GroupHost } from '../group-host.js';
@@ -25,10 +15,21 @@ interface Position {
   readonly isInstalling: boolean;
 }
 
+/**
+ * Decides which entries a leader asks its log to retain for its followers, although the state machine has made them
+ * durable. The log's own size limits come first, and a follower that loses entries gets a snapshot.
+ *
+ * | follower                 | entries that it lacks are retained                     |
+ * |--------------------------|--------------------------------------------------------|
+ * | receives a snapshot      | until the transfer ends                                |
+ * | installs one or responds | as long as it makes progress, however far behind it is |
+ * | is silent                | until its node has been silent for `keepLogMs`         |
+ * | waits for a snapshot     | not at all: the snapshot will cover them               |
+ */
 export class LogRetention {
   readonly #host: GroupHost<never>;
   readonly #group: { nodeOf(replicaId: number): NodeId | undefined };
-  /** By replica, of those that lack durable entries. */
+  /** By replica, for followers that lack durable entries. */
   #positions: Map<number, Position> | undefined;
 
   constructor(host: GroupHost<never>, group: { nodeOf(replicaId: number): NodeId | undefined }) {
@@ -75,15 +76,25 @@ export class LogRetention {
   }
 }
 
-/** A node that is cut off is missed by leaders after two seconds; one that stops is missed at once. */
+/** Leaders detect a partitioned node after two seconds, and a stopped one at once. */
 const PERIOD_MS = 5_000;
 
+/**
+ * Retains the entries committed since a replica became absent, although the state machine has made them durable. An
+ * absence is detected some seconds late, so the newest entries are always retained.
+ *
+ *     dropped | retained ........................ |
+ *             #from         #next                 last index
+ *             5 to 10 s ago at most 5 s ago       both stop advancing while a replica is absent
+ *
+ * Every replica does this, because it may lead next. A leader also uses {@link LogRetention}.
+ */
 export class RetentionWindow {
   #from: number;
   #next: number;
   #movedMs: number;
 
-  /** @param firstIndex of the log as it was found: somebody may have been away before */
+  /** @param firstIndex first index of the recovered log: a replica may have been absent before the restart */
   constructor(firstIndex: number, nowMs: number) {
     this.#from = firstIndex;
     this.#next = firstIndex;
@@ -91,8 +102,8 @@ export class RetentionWindow {
   }
 
   /**
-   * Index from which on the log may be wanted by replicas that are away; undefined: there are no others. To be called every second or so.
-   * @param peers where they are
+   * The first index that absent replicas may need; undefined if there are no other replicas. Call it about once per
+   * second.
    */
   wantedFrom(
     core: RaftCore,
@@ -115,7 +126,6 @@ export class RetentionWindow {
     return hasOthers ? from : undefined;
   }
 
-  /** Index of the first entry that is kept. */
   #keptFrom(nowMs: number, commitIndex: number, isAnyAbsent: boolean): number {
     if (!isAnyAbsent && nowMs - this.#movedMs >= PERIOD_MS) {
       this.#from = this.#next;

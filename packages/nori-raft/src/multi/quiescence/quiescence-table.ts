@@ -1,26 +1,18 @@
-// Heartbeats of replicas at rest (../../core/quiescence.ts), exchanged without touching them: all there is to know of each stands in a few
-// columns of numbers, so that a thousand groups fit into the processor's cache, where their cores do not by far.
-//
-//   leader    every heartbeat interval  ──►  round + 1, one heartbeat to each that follows; answers ──►  answered
-//   follower  the same heartbeat again  ──►  heard, answered
-//
-// Heartbeats are Raft's own, one a group, follower and round; that they are the same as the last ones is checked for each. What is not
-// the same goes to the core, which is told first what there was meanwhile. Leaders at rest begin their rounds at the same ticks, so that
-// few frames hold them.
 import type { Activity, FollowerRest, LeaderRest } from '../../types.js';
 import { WALL_STEP_MS } from '../lease/lease-clock.js';
 import type { NodeId } from '../ports.js';
 import { emptyHeartbeat, type HeartbeatNumbers } from '../wire/frame-format.js';
 import type { Outbox } from '../wire/outbox.js';
 
-/** A group with more replicas beside its leader does not rest. */
+/** A group with more followers does not quiesce. */
 const FOLLOWERS_MAX = 6;
 
 const AWAKE = 0;
 const LEADS = 1;
 const FOLLOWS = 2;
 
-// Columns. From the sixth on those of a leader, and those of a follower in their place; `AS_OF` is of both, awake and at rest.
+// Columns of a replica's row. From the sixth on, leaders and followers use them differently. `AS_OF` is valid in every
+// state.
 const GROUP = 0;
 const SELF = 1;
 const TERM = 2;
@@ -28,68 +20,85 @@ const COMMIT = 3;
 const TRANSFER = 4;
 /** Number of the last round. */
 const ROUND = 5;
-/** Rounds begun at rest. */
+/** Rounds started while quiesced. */
 const ROUNDS = 6;
 const COUNT = 7;
-/** When it was last seen that a quorum is heard from; -1: not since it rests. */
+/** Tick of the last successful quorum check; -1: none since quiescing. */
 const CHECK_TICK = 8;
-/** How many others make a majority with it. */
+/** Number of other voters needed for a majority. */
 const OTHERS = 9;
-/** Until when it had a lease when it began to rest, and how long one lasts from the beginning of a round. */
+/** The lease expiry at the time of quiescing, and the duration of a lease from the start of a round. */
 const LEASE_BEFORE = 10;
 const LEASE_MS = 11;
 const LEADER = 5;
 const HEARD_MS = 6;
 const HEARD_TICK = 7;
 const NODE = 8;
-/** The replica has all that was acknowledged before this time. */
+/** The replica has all writes acknowledged before this time. */
 const AS_OF = 12;
 const COLUMNS = 13;
 
-// Columns of those that follow a leader at rest.
+// Columns for each follower of a quiesced leader.
 const REPLICA = 0;
 const ACKED_ROUND = 1;
 const FOLLOWER_NODE = 2;
-/** `HEARD`, `HEARD_BEFORE` and `VOTES`, added. */
+/** Bit set of `HEARD`, `HEARD_BEFORE` and `VOTES`. */
 const ACTIVITY = 3;
 const FOLLOWER_COLUMNS = 4;
 const FOLLOWERS = FOLLOWERS_MAX * FOLLOWER_COLUMNS;
 
-/** Since the leader has last asked itself whether it hears from a quorum. */
+/** The follower has responded since the last quorum check. */
 const HEARD = 1;
-/** Between that time and the one before. */
+/** It responded between the last two checks. */
 const HEARD_BEFORE = 2;
 const VOTES = 4;
 
 /**
- * A number from a column, for others to keep. V8 gives what comes out of a `Float64Array` memory of its own wherever it is kept, also if it is
- * a small integer; those that it knows for one need none.
+ * Converts a column value to a small integer if possible. V8 otherwise stores a value read from a `Float64Array` as a
+ * heap number wherever it is kept.
  */
 function whole(value: number): number {
   const small = value | 0;
   return small === value ? small : value;
 }
 
-/** What a leader says again and again, or a follower hears. */
+/** The heartbeat fields that stay constant while a group is quiesced. */
 export interface QuiescedHeartbeat {
   readonly term: number;
   readonly commit: number;
   readonly transfer: number;
 }
 
-/** A follower, and where it is. */
 export interface QuiescedFollower extends Activity {
   readonly id: number;
   readonly node: NodeId;
   readonly votes: boolean;
 }
 
-/** What a leader knows of its lease when it begins to rest, see `RaftCore`. */
+/** A leader's lease at the time of quiescing; see `RaftCore`. */
 export interface QuiescedLease {
   readonly leaseExpiresAtMs: number;
   readonly leaseMs: number;
 }
 
+/**
+ * Exchanges the heartbeats of quiesced (idle) replicas without running their cores. The state that this needs is held
+ * in typed arrays, so that a thousand groups fit in the CPU cache.
+ *
+ * 1. A leader quiesces when all followers have its whole log, all of it is applied, and no request is pending. A
+ *    follower quiesces after a heartbeat that left it nothing to do. `QuiescibleCore` copies their state here.
+ * 2. `tick` starts a round for each quiesced leader. All rounds start on the same tick, so they share few frames.
+ * 3. `take` handles a heartbeat that equals the previous one except for its round, and responds to it. For a leader, it
+ *    records the response.
+ * 4. Any other message, a request, an election timeout or a failed quorum check wakes the replica. The core first
+ *    receives the rounds, responses and ticks that it missed.
+ *
+ * Invariants:
+ * - Peers see ordinary Raft heartbeats, one per group, follower and round. They cannot tell that a replica is quiesced.
+ * - A woken core is in the same state as if it had exchanged the heartbeats itself.
+ * - A lease still runs from the start of a round that a quorum of that group acknowledged.
+ * - Nothing is sent while the disk is stalled or full.
+ */
 export class QuiescenceTable {
   readonly #heartbeatTicks: number;
   readonly #electionTicks: number;
@@ -102,14 +111,14 @@ export class QuiescenceTable {
   #rows = new Float64Array(64 * COLUMNS);
   #followers = new Float64Array(64 * FOLLOWERS);
   #end = 0;
-  /** When the last rounds began, oldest first, and the tick of the last. */
+  /** Start times of the latest rounds, oldest first. */
   #startsMs: number[] = [];
   #roundTick = 0;
   readonly #startsMax: number;
-  /** For the next heartbeat that is sent; not here while one is, since a transport may answer at once. */
+  /** A reusable heartbeat. It is taken out while in use, because a synchronous transport may re-enter. */
   #spare: HeartbeatNumbers | undefined;
 
-  /** @param electionTicks how often a leader asks itself whether it hears from a quorum; no lease lasts longer */
+  /** @param electionTicks the interval of quorum checks, which no lease exceeds */
   constructor(outbox: Outbox, heartbeatTicks: number, electionTicks: number) {
     this.#outbox = outbox;
     this.#heartbeatTicks = heartbeatTicks;
@@ -117,7 +126,10 @@ export class QuiescenceTable {
     this.#startsMax = Math.ceil(electionTicks / heartbeatTicks) + 3;
   }
 
-  /** Makes room for a replica; it is awake. @returns its slot */
+  /**
+   * Registers a replica, initially awake.
+   * @returns its slot
+   */
   add(groupId: number, replicaId: number): number {
     const slot = this.#free.pop() ?? this.#end++;
     if (slot === this.#states.length) this.#grow();
@@ -138,15 +150,15 @@ export class QuiescenceTable {
     this.#free.push(slot);
   }
 
-  /** The first tick from `tick` on at which rounds begin. */
+  /** The first tick at or after `tick` on which rounds start. */
   roundTickFrom(tick: number): number {
     return Math.ceil(tick / this.#heartbeatTicks) * this.#heartbeatTicks;
   }
 
   /**
-   * A leader that has a vote begins to rest.
-   * @param round the last one that began
-   * @returns false when there is no room for so many followers
+   * Quiesces a leader, which must be a voter.
+   * @param round the last round that it started
+   * @returns false if it has too many followers
    */
   quiesceLeader(
     slot: number,
@@ -190,12 +202,15 @@ export class QuiescenceTable {
     this.#states[slot] = FOLLOWS;
   }
 
-  /** The tick at which a follower at rest has last heard of its leader. */
+  /** The tick at which a quiesced follower last heard from its leader. */
   heardTick(slot: number): number {
     return whole(this.#rows[slot * COLUMNS + HEARD_TICK]!);
   }
 
-  /** A follower is woken. @returns when it heard of its leader meanwhile, or undefined */
+  /**
+   * Wakes a follower.
+   * @returns when it last heard from its leader while quiesced, if at all
+   */
   wakeFollower(slot: number): { readonly tick: number; readonly nowMs: number } | undefined {
     const row = slot * COLUMNS;
     this.#states[slot] = AWAKE;
@@ -203,7 +218,7 @@ export class QuiescenceTable {
     return nowMs < 0 ? undefined : { tick: whole(this.#rows[row + HEARD_TICK]!), nowMs };
   }
 
-  /** A leader that has rested from `sinceTick` to `tick` is woken. */
+  /** Wakes a leader that was quiesced from `sinceTick` to `tick`. */
   wakeLeader(slot: number, sinceTick: number, tick: number): LeaderRest {
     const row = slot * COLUMNS;
     this.#states[slot] = AWAKE;
@@ -230,8 +245,8 @@ export class QuiescenceTable {
   }
 
   /**
-   * A leader at rest asks itself whether it has heard from a majority, itself among them, since it did so last.
-   * @returns when it is to do so next; undefined: it has not, which is for its core to know
+   * Checks that a quiesced leader has heard from a majority, counting itself, since the last check.
+   * @returns the tick of the next check; undefined if the check failed and the core must be woken
    */
   checkQuorum(slot: number, tick: number): number | undefined {
     const followers = this.#followers;
@@ -249,7 +264,7 @@ export class QuiescenceTable {
     return this.roundTickFrom(tick + this.#electionTicks);
   }
 
-  /** Until when a leader at rest has a lease: of rounds that were answered at rest, or the one it had when it began to. */
+  /** A quiesced leader's lease expiry: from a round acknowledged since quiescing, or else its earlier lease. */
   leaseExpiresAtMs(slot: number): number {
     const before = this.#rows[slot * COLUMNS + LEASE_BEFORE]!;
     const leaseMs = this.#rows[slot * COLUMNS + LEASE_MS]!;
@@ -258,18 +273,18 @@ export class QuiescenceTable {
     return startMs === undefined ? before : Math.max(before, startMs + leaseMs);
   }
 
-  /** The replica has all that was acknowledged before this time on the clock of leases; -Infinity: unknown. */
+  /** The replica has all writes acknowledged before this time on the lease clock. -Infinity: unknown. */
   asOfMs(slot: number): number {
     return this.#rows[slot * COLUMNS + AS_OF]!;
   }
 
-  /** It is known of a replica that is awake. See {@link RestTable.asOfMs}. */
+  /** Advances {@link QuiescenceTable.asOfMs}. */
   setAsOf(slot: number, ms: number): void {
     const at = slot * COLUMNS + AS_OF;
     if (ms > this.#rows[at]!) this.#rows[at] = ms;
   }
 
-  /** When the last round began that a leader began at rest and a majority, itself among them, has answered; undefined: there was none. */
+  /** Start time of the latest round since quiescing that a majority has acknowledged, if any. */
   #confirmedStartMs(slot: number): number | undefined {
     const row = slot * COLUMNS;
     const last = this.#rows[row + ROUND]!;
@@ -286,7 +301,7 @@ export class QuiescenceTable {
     return ago < rounds ? this.#startsMs[this.#startsMs.length - 1 - ago] : undefined;
   }
 
-  /** How many of the voters that follow have answered `round` or a later one. */
+  /** Number of other voters that have acknowledged `round` or a later one. */
   #ackCount(slot: number, round: number): number {
     let answered = 0;
     const count = this.#rows[slot * COLUMNS + COUNT]!;
@@ -296,7 +311,10 @@ export class QuiescenceTable {
     return answered;
   }
 
-  /** Begins the rounds of this tick. @param isHeard whether anything may be sent: the disk does not stand still */
+  /**
+   * Starts the rounds that are due.
+   * @param canSend false while the disk is stalled or full
+   */
   tick(tick: number, leaseNowMs: number, canSend: boolean): void {
     if (tick % this.#heartbeatTicks !== 0) return;
     this.#roundTick = tick;
@@ -308,7 +326,7 @@ export class QuiescenceTable {
       const row = slot * COLUMNS;
       rows[row + ROUND]!++;
       rows[row + ROUNDS]!++;
-      // It has applied all there is.
+      // A quiesced leader has applied all entries, so only the lease matters.
       const isCurrent = leaseNowMs + WALL_STEP_MS < this.leaseExpiresAtMs(slot);
       if (isCurrent) rows[row + AS_OF] = leaseNowMs;
       if (canSend) this.#sendRound(slot, isCurrent);
@@ -336,9 +354,9 @@ export class QuiescenceTable {
   }
 
   /**
-   * Takes a heartbeat, or an answer, that is for a replica at rest and tells it nothing new.
-   * @param asOfMs it was sent after this time on the clock of leases; undefined: nobody knows
-   * @returns false: it is for the core
+   * Handles a heartbeat or response that has no news for a quiesced replica.
+   * @param asOfMs a time on the lease clock before it was sent, if known
+   * @returns false if the core must handle it
    */
   take(
     node: NodeId,

@@ -1,35 +1,35 @@
-// A core and the ticks that it was told of. While it rests RestTable exchanges its heartbeats; whoever wants something of it wakes it, and
-// then it is told what there was meanwhile.
 import type { RaftCore } from '../../core/raft-core.js';
 import type { Message } from '../../types.js';
 import type { NodeId } from '../ports.js';
 import type { QuiescedFollower, QuiescenceTable } from './quiescence-table.js';
 
-/** What it needs of its node. */
 export interface QuiescenceHost {
   readonly quiescenceTable: QuiescenceTable;
   /** Number of the last tick. */
   readonly tick: number;
 }
 
-/** What it needs of its group. */
 export interface QuiescibleGroup {
   readonly groupId: number;
   nodeOf(replicaId: number): NodeId | undefined;
-  /** The group is due at this tick, if not before. */
+  /** Schedules the group for this tick, unless it is due earlier. */
   dueAt(tick: number): void;
 }
 
+/**
+ * A core that can be quiesced, and whose ticks are delivered lazily. While it is quiesced, `QuiescenceTable` exchanges
+ * its heartbeats. Waking it replays what it missed.
+ */
 export class QuiescibleCore {
-  /** As it is: it may rest, and not know of the latest rounds, answers and times. Everything else is as it was when it began to. */
+  /** The core, without waking it. If it is quiesced, its rounds, responses and times are stale; the rest is current. */
   readonly peek: RaftCore;
   readonly #host: QuiescenceHost;
   readonly #group: QuiescibleGroup;
   readonly #slot: number;
   #quiescedAs: 'leader' | 'follower' | false = false;
-  /** How many ticks after it has last heard of its leader a follower at rest starts an election. */
+  /** A quiesced follower campaigns this many ticks after it last heard from its leader. */
   #electionTicks = 0;
-  /** The last tick that the core knows of. */
+  /** The last tick delivered to the core. */
   #syncedTick: number;
 
   constructor(host: QuiescenceHost, group: QuiescibleGroup, core: RaftCore) {
@@ -44,44 +44,46 @@ export class QuiescibleCore {
     return this.#quiescedAs !== false;
   }
 
-  /** The core, which knows all there is. */
+  /** The core, woken if it was quiesced. */
   get woken(): RaftCore {
     this.wake(this.#host.tick);
     return this.peek;
   }
 
-  /** As the core's, without waking it: of a thousand groups the cores are far from the processor. */
+  /** The core's lease expiry, without waking it. */
   get leaseExpiresAtMs(): number {
     return this.#quiescedAs === 'leader'
       ? this.#host.quiescenceTable.leaseExpiresAtMs(this.#slot)
       : this.peek.leaseExpiresAtMs;
   }
 
-  /** The replica has all that was acknowledged before this time on the clock of leases; -Infinity: unknown. */
+  /** The replica has all writes acknowledged before this time on the lease clock. -Infinity: unknown. */
   get asOfMs(): number {
     return this.#host.quiescenceTable.asOfMs(this.#slot);
   }
 
-  /** It is known that it has. */
   setAsOf(ms: number): void {
     this.#host.quiescenceTable.setAsOf(this.#slot, ms);
   }
 
-  /** All that is committed is applied: else a leader does not rest. */
+  /** Whether all committed entries are applied, which always holds for a quiesced leader. */
   get hasAppliedAll(): boolean {
     return this.#quiescedAs === 'leader' || this.peek.appliedIndex >= this.peek.commitIndex;
   }
 
-  /** The tick at which the core has something to do by itself. */
+  /** The tick at which the core's next timer expires. */
   get dueTick(): number {
     return this.#syncedTick + this.peek.ticksUntilDue;
   }
 
-  /** Tick number `tick` has come, and the core may have something to do. @returns the next tick of which that can be said */
+  /**
+   * Handles a tick at which a timer may expire.
+   * @returns the next such tick
+   */
   tick(tick: number, nowMs: number, leaseNowMs: number): number {
     const { quiescenceTable } = this.#host;
     if (this.#quiescedAs === 'follower') {
-      // The heartbeats that it has heard at rest put its election off.
+      // Heartbeats received while quiesced postpone the election.
       const dueTick = quiescenceTable.heardTick(this.#slot) + this.#electionTicks;
       if (dueTick > tick) return dueTick;
     } else if (this.#quiescedAs === 'leader') {
@@ -95,7 +97,7 @@ export class QuiescibleCore {
     return this.dueTick;
   }
 
-  /** Tells the core of everything up to `tick`, in which it had nothing to do. */
+  /** Wakes the core, and replays the heartbeats that were exchanged for it up to `tick`. */
   wake(tick: number): void {
     if (this.#quiescedAs === false) return;
     const core = this.peek;
@@ -114,7 +116,7 @@ export class QuiescibleCore {
     this.#quiescedAs = false;
   }
 
-  /** As {@link RestingCore.wake}, and of the ticks since it was awake. */
+  /** Like {@link QuiescibleCore.wake}, and also delivers the ticks that the core has skipped. */
   wakeAndAdvance(tick: number): RaftCore {
     this.wake(tick);
     this.#skipTicksTo(tick);
@@ -127,7 +129,10 @@ export class QuiescibleCore {
     this.#syncedTick = tick;
   }
 
-  /** Lets a leader rest, if it may. It has just told all followers what there is, as of `tick`. @returns when it is due then */
+  /**
+   * Quiesces a leader if possible. Its followers must be up to date as of `tick`.
+   * @returns the tick at which it is due next, or undefined if it stays awake
+   */
   quiesceAsLeader(tick: number): number | undefined {
     const core = this.peek;
     if (core.mayRest !== 'leader') return undefined;
@@ -148,7 +153,7 @@ export class QuiescibleCore {
     return quiescenceTable.roundTickFrom(tick + core.ticksUntilQuorumCheck);
   }
 
-  /** Lets a follower rest, if it may. It has just stepped this heartbeat from `node`, at `tick`. */
+  /** Quiesces a follower if possible, after it has stepped this heartbeat from `node` at `tick`. */
   quiesceAsFollower(node: NodeId, { from, term, commit, transfer }: Message, tick: number): void {
     const core = this.peek;
     if (core.mayRest !== 'follower' || core.leader !== from || core.term !== term) return;
@@ -157,7 +162,7 @@ export class QuiescibleCore {
     this.#quiescedAs = 'follower';
   }
 
-  /** Nothing is said for it any more. */
+  /** Removes the replica from the table. */
   end(): void {
     this.#quiescedAs = false;
     this.#host.quiescenceTable.remove(this.#group.groupId);

@@ -1,6 +1,3 @@
-// Takes committed entries of one group into its state machine, in order, a slice at a time: other work gets its turn in
-// between when it takes long. Configuration changes take effect in the core on the way.
-
 import { mustAscend, mustHold } from 'nori-observe/invariants';
 import type { RaftCore } from '../../core/raft-core.js';
 import { entriesBytes } from '../../entry-size.js';
@@ -10,34 +7,37 @@ import type { ConfState, Entry } from '../../types.js';
 import type { GroupHost } from '../group-host.js';
 import type { StateMachine } from '../ports.js';
 
-/** Entries applied at once, and their bytes, after which the time is looked at: entries may hold hundreds of operations. */
+/** Limits of one slice. The clock is checked between slices, because one entry may hold hundreds of operations. */
 const SLICE_ENTRIES = 64;
 const SLICE_BYTES = 32 * 1024;
-/** How long a turn may take. */
+/** Applying yields to the event loop after this long. */
 const YIELD_AFTER_MS = 4;
 
-/** Who is told of what has been applied. */
 export interface ApplyListener {
-  /** Entries up to (term, index) are applied; `config`: the last of them was a configuration change, and this holds now. */
+  /** Entries up to (term, index) are applied. `config` is set if the last one changed the configuration. */
   appliedTo(term: number, index: number, config: ConfState | undefined): void;
-  /** What the state machine has answered to one of them. */
+  /** The state machine's result for one entry. */
   onResult(entry: Entry, result: unknown): void;
-  /** Nothing is left to apply for now. */
+  /** No committed entries remain to be applied. */
   appliedAll(): void;
   fail(error: unknown): void;
 }
 
+/**
+ * Applies a group's committed entries to its state machine, in order and in slices. It yields to the event loop when
+ * applying takes long. Configuration changes take effect in the core as they are reached.
+ */
 export class Applier {
   readonly #host: GroupHost<never>;
   readonly #core: RaftCore;
   readonly #machine: StateMachine;
   readonly #listener: ApplyListener;
   #committed: readonly Entry[] = none();
-  /** Of the slice that is being applied; it is not among `#committed` any more. */
+  /** Size of the slice being applied, which has already left `#committed`. */
   #sliceBytes = 0;
   #running = false;
   #ended = false;
-  /** The state machine has begun to apply, and not been told yet how far it is then. */
+  /** `StateMachine.apply` has been called and `StateMachine.applied` has not: the state is ahead of its mark. */
   isApplying = false;
   #wake: (() => void) | undefined;
 
@@ -58,7 +58,7 @@ export class Applier {
     if (!this.#running && !this.#ended) this.#run();
   }
 
-  /** Resolves when the state machine is at rest. */
+  /** Resolves when no apply is in progress. */
   async settled(): Promise<void> {
     if (!this.#running) return;
     await new Promise<void>((resolve) => {
@@ -66,7 +66,7 @@ export class Applier {
     });
   }
 
-  /** Forgets what waits: a snapshot stands for it. */
+  /** Drops the queued entries, because a snapshot replaces them. */
   drop(): void {
     this.#host.backlog.unappliedBytes -= entriesBytes(this.#committed);
     this.#committed = none();
@@ -79,14 +79,14 @@ export class Applier {
     this.#wake?.();
   }
 
-  /** The slice that was being applied is not any more. */
+  /** Removes the current slice from the backlog. */
   #release(): void {
     this.#host.backlog.unappliedBytes -= this.#sliceBytes;
     this.#sliceBytes = 0;
     globalThis.NORI_CHECKS && mustAscend('0 <= unapplied bytes', 0, this.#host.backlog.unappliedBytes);
   }
 
-  /** Applies until there is nothing left, with pauses where something has to be waited for. */
+  /** Applies until the queue is empty, resuming after each asynchronous step. */
   #run(): void {
     this.#running = true;
     try {
@@ -117,7 +117,7 @@ export class Applier {
     if (!this.#ended) this.#listener.appliedAll();
   }
 
-  /** @returns what has to be waited for: the state machine, or the turns of others */
+  /** @returns a promise if the state machine is asynchronous or it is time to yield */
   #applyAll(): Promise<void> | undefined {
     let startMs: number | undefined;
     while (this.#committed.length > 0) {
@@ -134,7 +134,7 @@ export class Applier {
     return undefined;
   }
 
-  /** Applies up to SLICE_ENTRIES, or one configuration change. */
+  /** Applies up to `SLICE_ENTRIES` entries, or one configuration change. */
   #applySlice(): Promise<void> | undefined {
     const slice = this.#takeSlice();
     const first = slice[0]!;

@@ -1,12 +1,3 @@
-// Which groups of a node have something to do, and when it is done.
-//
-// Work is done in turns. Everything that happens (a frame, a tick, a proposal, a finished write) wakes the groups it
-// concerns; at the end of the current turn of the event loop all that are awake are asked what there is to do, together:
-//
-//   collect from all → one frame a peer and lane → one write → apply what is committed, while the disk works
-//
-// Messages that promise nothing go out before the write; votes and acknowledgements go out in the turn after it is durable.
-// One write is under way at a time; what turns bring meanwhile is the next one.
 import type { RaftError } from '../../errors.js';
 import type { Role } from '../../types.js';
 import type { LogQueue } from '../log/log-queue.js';
@@ -15,22 +6,21 @@ import type { Outbox } from '../wire/outbox.js';
 import { SlicedWork } from './sliced-work.js';
 import { type Ticking, TickWheel } from './tick-wheel.js';
 
-/** What a turn gathers. */
+/** The work collected in one Ready cycle. */
 export interface ReadyCycle {
   readonly writes: GroupWrite[];
-  /** Groups to be told when the turn's write is durable, once for each entry in `writes`. */
+  /** The group of each element of `writes`, notified when the write is durable. */
   readonly groups: ScheduledGroup[];
   /** Groups with committed entries to apply. */
   readonly applies: ScheduledGroup[];
 }
 
-/** What turns need of a group. */
 export interface ScheduledGroup extends Ticking {
   readonly role: Role;
   readonly failure: RaftError | undefined;
-  /** For the turns: among the groups with work. */
+  /** Owned by the scheduler: the group is queued for the next cycle. */
   isQueued: boolean;
-  /** For the turns: among the groups at which calls wait. */
+  /** Owned by the scheduler: the group is in the list of those with pending requests. */
   hasRequests: boolean;
   readonly requests: { readonly isEmpty: boolean };
   readonly applier: { run(): void };
@@ -42,23 +32,32 @@ export interface ScheduledGroup extends Ticking {
   expire(nowMs: number): void;
 }
 
+/**
+ * Runs the Ready cycles of a node. Each event (a frame, a tick, a proposal, a completed write) schedules the groups
+ * that it affects. At the end of the event loop iteration, one cycle processes all of them:
+ *
+ *     collect Readys → flush one frame per peer and lane → queue one log write → apply while the disk works
+ *
+ * Appends and heartbeats are sent before the write. Votes and acknowledgements are sent once it is durable. Leaders
+ * apply within the cycle, because clients are waiting. Followers apply in time slices afterwards.
+ */
 export class ReadyScheduler {
   readonly #clock: DriverClock;
   readonly #outbox: Outbox;
   readonly #log: LogQueue;
   readonly #wheel = new TickWheel<ScheduledGroup>();
-  /** Groups at which calls wait, or did at the last tick. */
+  /** Groups that have pending requests, or had some at the last tick. */
   readonly #withRequests: ScheduledGroup[] = [];
   #queued: ScheduledGroup[] = [];
-  /** Groups with something to apply at the end of the next turn. */
+  /** Groups to apply at the end of the next cycle. */
   #applies: ScheduledGroup[] = [];
-  /** Followers with something to apply, when others are served. */
+  /** Followers with entries to apply in the background. */
   readonly #followers: SlicedWork<ScheduledGroup>;
-  /** Groups whose logs may have entries that can be dropped. */
+  /** Groups whose logs are due for compaction. */
   readonly #compacting: SlicedWork<ScheduledGroup>;
   #isScheduled = false;
   #hasEnded = false;
-  /** Turns so far. */
+  /** Number of cycles so far. */
   count = 0;
 
   constructor(clock: DriverClock, outbox: Outbox, log: LogQueue) {
@@ -70,7 +69,7 @@ export class ReadyScheduler {
     this.#compacting = new SlicedWork(nowMs, (group) => group.compact(), 0.05);
   }
 
-  /** The group has work for the next turn. */
+  /** Queues the group for the next cycle. */
   wake(group: ScheduledGroup): void {
     if (group.isQueued || this.#hasEnded) return;
     group.isQueued = true;
@@ -78,25 +77,25 @@ export class ReadyScheduler {
     this.schedule();
   }
 
-  /** Somebody has called, and waits. */
+  /** Queues a group that has a new request, and starts checking its deadlines. */
   addRequest(group: ScheduledGroup): void {
     if (!group.hasRequests) this.#withRequests.push(group);
     group.hasRequests = true;
     this.wake(group);
   }
 
-  /** The group has committed entries to apply, once what waits to be written is on its way. */
+  /** Applies the group's committed entries in the next cycle, after its write has been queued. */
   applyNext(group: ScheduledGroup): void {
     this.#applies.push(group);
   }
 
-  /** The group is due at this tick, which is earlier than it was. */
+  /** Moves the group's next tick forward. */
   dueEarlier(group: ScheduledGroup, tick: number): void {
     group.dueTick = tick;
     this.#wheel.add(group);
   }
 
-  /** There will be a turn, whether groups are awake or not. */
+  /** Schedules a cycle, even if no group is queued. */
   schedule(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
@@ -111,13 +110,12 @@ export class ReadyScheduler {
     if (!this.#followers.isEmpty || !this.#compacting.isEmpty) this.schedule();
   };
 
-  /** Does what somebody waits for before the event loop's turn ends. Followers apply then, when answers have gone out. */
+  /** Runs a cycle without waiting for the end of the event loop iteration. Followers still apply later. */
   runNow(): void {
     if (this.#queued.length > 0 || this.#applies.length > 0) this.#runCycle();
     if (!this.#followers.isEmpty) this.schedule();
   }
 
-  /** Takes out of the groups what there is to do; leaders apply what is committed. */
   #runCycle(): void {
     if (this.#hasEnded) return;
     this.count++;
@@ -148,14 +146,14 @@ export class ReadyScheduler {
     }
   }
 
-  /** Tick number `tick` has come: for groups that have something to do by themselves, and for calls that are past their deadline. */
+  /** Ticks the groups that are due, and expires requests that are past their deadline. */
   tick(tick: number, nowMs: number, leaseNowMs: number): void {
     this.#wheel.advance(tick, (group) => {
       if (group.failure !== undefined) return false;
       group.tick(tick, nowMs, leaseNowMs);
       return true;
     });
-    // Whoever is told may call again at once.
+    // A rejected caller may add a request synchronously, so the list can grow during this loop.
     const addRequest = this.#withRequests;
     let kept = 0;
     for (let i = 0; i < addRequest.length; i++) {
@@ -167,14 +165,14 @@ export class ReadyScheduler {
     addRequest.length = kept;
   }
 
-  /** Has logs drop what they need no longer, a few now, the others after the next turns. */
+  /** Compacts the groups' logs: one slice now, the rest after later cycles. */
   compact(groups: Iterable<ScheduledGroup>): void {
     for (const group of groups) if (group.mayCompact) this.#compacting.add(group);
     this.#compacting.run();
     if (!this.#compacting.isEmpty) this.schedule();
   }
 
-  /** There are no more turns. */
+  /** Stops running cycles. */
   end(): void {
     this.#hasEnded = true;
   }

@@ -1,10 +1,9 @@
-// Work that nobody waits for: what followers apply, logs that are compacted. A slice of it is done in a turn of the event loop, since
-// whatever comes meanwhile, and somebody waits for, has to wait for the turn's end.
-
-/** How long a slice takes. */
 const SLICE_MS = 0.1;
 
-/** See the top of this file. */
+/**
+ * Runs background work, such as follower applies and log compaction, one time slice per event loop iteration. This
+ * keeps it from delaying requests that arrive meanwhile.
+ */
 export class SlicedWork<T> {
   readonly #nowMs: () => number;
   readonly #work: (item: T) => void;
@@ -12,8 +11,8 @@ export class SlicedWork<T> {
   #items: T[] = [];
 
   /**
-   * @param work does what there is to do for one item; must not throw
-   * @param shareMin so much of what there is gets done in a slice in any case, so that it does not pile up
+   * @param work processes one item; must not throw
+   * @param shareMin the fraction of the queue that each slice processes at least, so that work does not pile up
    */
   constructor(nowMs: () => number, work: (item: T) => void, shareMin: number) {
     this.#nowMs = nowMs;
@@ -29,7 +28,7 @@ export class SlicedWork<T> {
     this.#items.push(item);
   }
 
-  /** Does a slice, the oldest first. What is added meanwhile comes with the next. */
+  /** Runs one slice, oldest items first. Items added meanwhile wait for the next slice. */
   run(): void {
     const items = this.#items;
     if (items.length === 0) return;

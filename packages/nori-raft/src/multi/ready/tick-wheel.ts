@@ -1,33 +1,30 @@
-// Which groups have something to do by themselves, and at which tick: a ring of slots, one a tick, so that the groups that
-// have nothing to do are not even looked at.
-
-/** Slots, a power of two. Who is due later than the ring reaches is looked at once a round. */
+/** A power of two. An item due beyond the wheel's range is visited once per revolution. */
 const SLOTS = 64;
 
-/** What the wheel keeps with each item. */
 export interface Ticking {
-  /** The tick at which it is to be called. Tell the wheel when it comes earlier than it did. */
+  /** The tick at which the item is due. After lowering it, add the item to the wheel again. */
   dueTick: number;
-  /** For the wheel: the tick in whose slot it stands. */
+  /** Owned by the wheel: the tick of the slot that holds the item. */
   slotTick: number;
 }
 
+/** A timing wheel with one slot per tick. A tick visits only the groups that are due. */
 export class TickWheel<T extends Ticking> {
   readonly #slots: T[][] = Array.from({ length: SLOTS }, () => []);
   #tick = 0;
 
-  /** Makes sure that `item` is called at its `dueTick`, or at the next tick if that has passed. */
+  /** Schedules `item` for its `dueTick`, or for the next tick if that has passed. */
   add(item: T): void {
     const tick = Math.min(Math.max(item.dueTick, this.#tick + 1), this.#tick + SLOTS - 1);
     if (item.slotTick > this.#tick && item.slotTick <= tick) return;
-    // Where it stood before, it is passed over: `slotTick` tells.
+    // Its previous slot skips it, because `slotTick` no longer matches.
     item.slotTick = tick;
     this.#slots[tick % SLOTS]!.push(item);
   }
 
   /**
-   * Tick number `tick` has come, one more than the last.
-   * @param call does what is due and sets `dueTick` anew; false: the item is not wanted any more
+   * Advances by one tick, to `tick`.
+   * @param call handles a due item and updates its `dueTick`; returns false to remove the item
    */
   advance(tick: number, call: (item: T) => boolean): void {
     this.#tick = tick;
@@ -38,7 +35,7 @@ export class TickWheel<T extends Ticking> {
     for (let i = 0; i < items.length; i++) {
       const item = items[i]!;
       if (item.slotTick !== tick) continue;
-      // It may stand in this slot twice.
+      // The item may be in this slot twice.
       item.slotTick = 0;
       if (item.dueTick > tick || call(item)) this.add(item);
     }

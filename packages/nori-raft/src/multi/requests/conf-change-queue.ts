@@ -1,16 +1,15 @@
-// Calls of one group that wait for their configuration change to be applied.
 import type { RaftError } from '../../errors.js';
 import { none, withLast } from '../../short-list.js';
 import type { ConfState, EntryId } from '../../types.js';
 import { outcomeUnknown, proposalLost } from './request-errors.js';
 import { rejectExpired, unexpired, type Waiter } from './waiter.js';
 
-/** One of them. */
 interface Call {
   readonly id: EntryId;
   readonly waiter: Waiter<ConfState>;
 }
 
+/** A group's proposed configuration changes, waiting to be applied. */
 export class ConfChangeQueue {
   #waiting: readonly Call[] = none();
 
@@ -23,7 +22,7 @@ export class ConfChangeQueue {
     this.#waiting = withLast(this.#waiting, { id, waiter });
   }
 
-  /** Everything up to (term, index) is applied; `config`: what a change at that index has led to. */
+  /** Entries up to (term, index) are applied. `config` is the result of a change at that index. */
   applied(term: number, index: number, config: ConfState | undefined): void {
     if (this.#waiting.length === 0) return;
     const waiting = this.#waiting;
@@ -36,19 +35,18 @@ export class ConfChangeQueue {
     }
   }
 
-  /** A snapshot stands for everything up to `index`: what became of the changes among it, it does not say. */
+  /** A snapshot replaces the entries up to `index`, so the outcome of changes among them is unknown. */
   skippedTo(index: number): void {
     for (const { id, waiter } of this.#waiting) if (id.index <= index) waiter.reject(outcomeUnknown());
   }
 
-  /** Gives up what is past its deadline. */
+  /** Rejects changes that are past their deadline. */
   expire(nowMs: number): void {
     const waiting = this.#waiting;
     this.#waiting = unexpired(waiting, nowMs);
     rejectExpired(waiting, nowMs, outcomeUnknown);
   }
 
-  /** The end. */
   fail(error: RaftError): void {
     const waiting = this.#waiting;
     this.#waiting = none();

@@ -1,5 +1,3 @@
-// Who waits for an answer of one group: for a proposal, a read, or a change of the configuration. Everybody gets one, at the deadline at
-// the latest. Whether a call is taken at all, the group decides before.
 import type { RaftError } from '../../errors.js';
 import type { ConfState, EntryId } from '../../types.js';
 import type { GroupHost } from '../group-host.js';
@@ -10,10 +8,14 @@ import { ReadQueue } from './read-queue.js';
 import { outcomeUnknown } from './request-errors.js';
 import { type CallOptions, Waiter } from './waiter.js';
 
+/**
+ * A group's outstanding proposals, reads and configuration changes. Each is settled by its deadline at the latest.
+ * `GroupDriver` decides beforehand whether to admit a request.
+ */
 export class PendingRequests {
   readonly #host: GroupHost<never>;
   readonly proposals: ProposalQueue<unknown>;
-  // Of these most groups have none. Undefined: nobody waits.
+  // Created on demand: most groups have neither.
   #reads: ReadQueue | undefined;
   #confChanges: ConfChangeQueue | undefined;
 
@@ -36,7 +38,7 @@ export class PendingRequests {
       this.#deadline(options, nowMs),
       options.signal,
       (waiter, reason) => waiter.reject(waiter.sent ? outcomeUnknown(reason) : reason),
-      // A copy: the caller may use the buffer again, also when it has given up before the entry is written and sent.
+      // Copy the data: the caller may reuse its buffer, even after aborting before the entry is written and sent.
       (waiter) => this.proposals.push(new Uint8Array(data), waiter, nowMs),
     );
   }
@@ -58,7 +60,7 @@ export class PendingRequests {
     );
   }
 
-  /** Waits for the change of the configuration that was proposed as entry `id`. */
+  /** Waits for the configuration change that was proposed as entry `id`. */
   changeConfig(id: EntryId, options: CallOptions): Promise<ConfState> {
     return Waiter.promise<ConfState>(
       this.#deadline(options),
@@ -75,19 +77,22 @@ export class PendingRequests {
     return nowMs + (timeoutMs ?? this.#host.options.timeoutMs);
   }
 
-  /** Everything up to (term, index) is applied; `config`: what a change at that index has led to. What came of proposals is told beside. */
+  /**
+   * Entries up to (term, index) are applied. `config` is the result of a change at that index. Proposals complete
+   * separately, with their results.
+   */
   appliedTo(term: number, index: number, config: ConfState | undefined): void {
     this.#confChanges?.applied(term, index, config);
     this.#reads?.applied(index);
   }
 
-  /** A snapshot stands for everything up to `index`: what became of the calls among it, it does not say. */
+  /** A snapshot replaces the entries up to `index`, so the outcome of requests among them is unknown. */
   skippedTo(index: number): void {
     this.proposals.skippedTo(index);
     this.#confChanges?.skippedTo(index);
   }
 
-  /** Ends calls that are past their deadline. */
+  /** Rejects requests that are past their deadline. */
   expire(nowMs: number): void {
     if (this.proposals.pending > 0) this.#host.backlog.releaseProposals(this.proposals.expire(nowMs));
     this.#reads?.expire(nowMs, this.#host.options.electionTimeoutMs);
@@ -96,7 +101,7 @@ export class PendingRequests {
     if (this.#confChanges?.isEmpty === true) this.#confChanges = undefined;
   }
 
-  /** The end. */
+  /** Rejects all requests. */
   fail(error: RaftError): void {
     this.#host.backlog.releaseProposals(this.proposals.fail(error));
     this.#reads?.fail(error);

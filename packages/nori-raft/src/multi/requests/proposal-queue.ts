@@ -1,4 +1,3 @@
-// Proposals of one group on their way: waiting for their turn, then appended and waiting to be applied.
 import { mustAscend } from 'nori-observe/invariants';
 import type { RaftError } from '../../errors.js';
 import { none, withLast } from '../../short-list.js';
@@ -8,19 +7,18 @@ import { outcomeUnknown, proposalLost, timedOut } from './request-errors.js';
 import { type ProposalTimeline, Timelines } from './timelines.js';
 import { rejectExpired, unexpired, type Waiting } from './waiter.js';
 
-/** One proposal. */
 interface Proposal<Result> {
-  /** Nothing once it is appended. */
+  /** Emptied once the proposal is appended. */
   data: Uint8Array;
   readonly waiter: Waiting<Applied<Result>>;
-  /** When it was made. */
+  /** When it was proposed. */
   readonly sinceMs: number;
-  /** Of its entry; 0: not yet appended. */
+  /** Of its entry; 0 until it is appended. */
   term: number;
   index: number;
 }
 
-/** Whoever waits without a promise: told at once, on the stack of what settles it. */
+/** A waiter without a promise. Its callbacks run synchronously when it is settled. */
 export class DirectWaiter<Result> implements Waiting<Applied<Result>> {
   readonly deadlineMs: number;
   settled = false;
@@ -51,17 +49,18 @@ export class DirectWaiter<Result> implements Waiting<Applied<Result>> {
 
 const NO_DATA = new Uint8Array(0);
 
+/** A group's proposals: first queued for the next Ready cycle, then appended and waiting to be applied. */
 export class ProposalQueue<Result> {
   #queued: readonly Proposal<Result>[] = none();
-  /** In the order of their indexes. */
+  /** Ordered by index. */
   #appended: readonly Proposal<Result>[] = none();
   #head = 0;
   queuedBytes = 0;
-  /** Of proposals that are followed closely; undefined: none is. */
+  /** Created when the first traced proposal is appended. */
   timelines: Timelines | undefined;
   readonly #onApplied: (sinceMs: number) => void;
 
-  /** @param onApplied a proposal that was made then is applied */
+  /** @param onApplied called with the start time of each applied proposal */
   constructor(onApplied: (sinceMs: number) => void) {
     this.#onApplied = onApplied;
   }
@@ -80,8 +79,8 @@ export class ProposalQueue<Result> {
   }
 
   /**
-   * Proposes what waits, by way of `propose`, which returns the id of the last entry or throws.
-   * @returns bytes that wait no longer
+   * Passes the queued proposals as one batch to `propose`, which returns the ID of the last entry or throws.
+   * @returns the bytes that left the queue
    */
   append(propose: (data: readonly Uint8Array[]) => EntryId): number {
     const queued = this.#queued;
@@ -116,7 +115,7 @@ export class ProposalQueue<Result> {
     return bytes;
   }
 
-  /** The entry (term, index) is applied. Those that were to have its index or an earlier one are lost. */
+  /** Resolves the proposal of entry (term, index). Other proposals at or before that index are lost. */
   applied(term: number, index: number, result: Result): void {
     const appended = this.#appended;
     while (this.#head < appended.length) {
@@ -131,7 +130,7 @@ export class ProposalQueue<Result> {
     this.#trim();
   }
 
-  /** Lets go of what has been answered: many groups would keep much that is long over. */
+  /** Drops settled proposals, so that idle groups do not retain them. */
   #trim(): void {
     const appended = this.#appended;
     if (this.#head === appended.length) {
@@ -143,7 +142,7 @@ export class ProposalQueue<Result> {
     }
   }
 
-  /** Everything up to `index` is applied, and all results are told: what is still waiting there was overtaken. */
+  /** All entries up to `index` are applied and resolved. Proposals still waiting there were overwritten. */
   passed(index: number): void {
     while (this.#head < this.#appended.length && this.#appended[this.#head]!.index <= index) {
       this.#appended[this.#head++]!.waiter.reject(proposalLost());
@@ -151,22 +150,25 @@ export class ProposalQueue<Result> {
   }
 
   /**
-   * A leader that comes back appends where it had proposals in an earlier term. Those are not lost yet: another replica may still have them,
-   * be elected next, and commit them.
+   * A re-elected leader may append at indexes that it used in an earlier term. Those earlier proposals are not lost
+   * yet: another replica may still have them, be elected next, and commit them.
    */
   #sort(): void {
     this.#appended = this.#appended.slice(this.#head).sort((a, b) => a.index - b.index);
     this.#head = 0;
   }
 
-  /** A snapshot stands for everything up to `index`: what became of the proposals among it, it does not say. */
+  /** A snapshot replaces the entries up to `index`, so the outcome of proposals among them is unknown. */
   skippedTo(index: number): void {
     while (this.#head < this.#appended.length && this.#appended[this.#head]!.index <= index) {
       this.#appended[this.#head++]!.waiter.reject(outcomeUnknown());
     }
   }
 
-  /** Gives up what is past its deadline. @returns bytes that wait no longer */
+  /**
+   * Rejects proposals that are past their deadline.
+   * @returns the bytes that left the queue
+   */
   expire(nowMs: number): number {
     const queued = this.#queued;
     this.#queued = unexpired(queued, nowMs);
@@ -178,13 +180,16 @@ export class ProposalQueue<Result> {
       const { waiter } = this.#appended[i]!;
       if (waiter.deadlineMs <= nowMs) waiter.reject(outcomeUnknown());
     }
-    // Their places in the log may be gone, and never be taken again: the group would not rest for them.
+    // Drop settled proposals. Their indexes may never be applied, and they would keep the group from quiescing.
     while (this.#head < this.#appended.length && this.#appended[this.#head]!.waiter.settled) this.#head++;
     this.#trim();
     return bytes;
   }
 
-  /** The end: what was not appended fails with `error`, of the rest nobody knows. @returns bytes that wait no longer */
+  /**
+   * Rejects queued proposals with `error`, and appended ones with an unknown outcome.
+   * @returns the bytes that left the queue
+   */
   fail(error: RaftError): number {
     const queued = this.#queued;
     const appended = this.#appended;

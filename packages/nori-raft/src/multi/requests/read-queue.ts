@@ -1,4 +1,3 @@
-// Reads of one group that wait: for a round of heartbeats first, then until their index is applied.
 import type { RaftError } from '../../errors.js';
 import { none, withLast } from '../../short-list.js';
 import type { ReadState } from '../../types.js';
@@ -14,14 +13,14 @@ interface ReadIndexRequest {
   readonly sentAtMs: number;
 }
 
+/** A group's ReadIndex reads. Each waits for a heartbeat round, then for its index to be applied. */
 export class ReadQueue {
-  /** By the token of the core. All reads of a turn share one. */
+  /** By the core's read token. All reads of one Ready cycle share a request. */
   readonly #inflight = new Map<number, ReadIndexRequest>();
   #inflightCount = 0;
   #unsent: readonly Reader[] = none();
   #waiting: readonly (Reader & { readonly index: number })[] = none();
 
-  /** Reads that wait. */
   get size(): number {
     return this.#unsent.length + this.#waiting.length + this.#inflightCount;
   }
@@ -38,7 +37,7 @@ export class ReadQueue {
     this.#unsent = withLast(this.#unsent, { waiter });
   }
 
-  /** Asks for a read point, by way of `readIndex`, which returns a token or throws. */
+  /** Requests a read index for all unsent reads. `readIndex` returns a token or throws. */
   send(readIndex: () => number, nowMs: number): void {
     const readers = this.#unsent;
     this.#unsent = none();
@@ -56,7 +55,7 @@ export class ReadQueue {
     }
   }
 
-  /** Leadership changed: ask again. */
+  /** Requeues reads whose request failed because the leader changed. */
   failed(tokens: readonly number[]): void {
     for (const token of tokens) this.#requeue(this.#take(token));
   }
@@ -65,7 +64,7 @@ export class ReadQueue {
     for (const reader of readers) this.#unsent = withLast(this.#unsent, reader);
   }
 
-  /** Those whose question this is, which is asked no longer. */
+  /** Removes a request and returns its reads. */
   #take(token: number): readonly Reader[] {
     const readers = this.#inflight.get(token)?.readers ?? none();
     this.#inflight.delete(token);
@@ -83,7 +82,7 @@ export class ReadQueue {
     }
   }
 
-  /** Gives up what is past its deadline, and lets that be asked again which was asked `againAfterMs` ago: a message was lost. */
+  /** Rejects reads that are past their deadline. Requeues requests older than `retryAfterMs`, assuming message loss. */
   expire(nowMs: number, retryAfterMs: number): void {
     const error = () => timedOut('The read');
     for (const [token, { readers, sentAtMs }] of this.#inflight) {

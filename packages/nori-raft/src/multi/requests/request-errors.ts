@@ -1,11 +1,11 @@
-// Why a group does not take a call: before anything has happened, and with what to do.
+// Validation of requests to a group, and the errors with which they are rejected.
 import { RaftError } from '../../errors.js';
 import { isBytes } from '../../realms.js';
 import type { ResolvedMultiOptions } from '../multi-options.js';
 import type { RaftGroup } from '../raft-group.js';
 import type { CallOptions } from './waiter.js';
 
-/** Reads of one group that may wait at once. */
+/** Limit of pending reads per group. */
 export const READS_MAX = 65_536;
 
 export function notLeader({ groupId, leader, leaderNode, term }: RaftGroup): RaftError {
@@ -18,10 +18,10 @@ export function notLeader({ groupId, leader, leaderNode, term }: RaftGroup): Raf
   );
 }
 
-/** Why no entry can be made of `data`, or undefined. */
+/** Returns an error if `data` cannot become an entry. */
 export function checkProposalData(data: Uint8Array, { entryBytesMax }: ResolvedMultiOptions): RaftError | undefined {
   if (!isBytes(data)) {
-    // The log of the whole node would fail on it.
+    // Such data would fail the write, and with it the log of the whole node.
     return new RaftError('RAFT_MISUSE', `A proposal must be a Uint8Array; this is another kind of ${typeof data}.`);
   }
   if (data.length > entryBytesMax) {
@@ -37,7 +37,7 @@ export function checkProposalData(data: Uint8Array, { entryBytesMax }: ResolvedM
   );
 }
 
-/** Why a call is not begun: it was given up already, or would never be. */
+/** Returns an error if the signal is already aborted or the timeout is invalid. */
 export function checkCallOptions({ signal, timeoutMs }: CallOptions): Error | undefined {
   if (signal?.aborted === true) return signal.reason as Error;
   if (timeoutMs === undefined || timeoutMs >= 0) return undefined;

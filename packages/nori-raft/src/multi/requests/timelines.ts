@@ -1,20 +1,19 @@
-// When what happened to the proposals of one group that somebody follows closely: one in a thousand, if any.
 import type { NodeId } from '../ports.js';
 
-/** More are not followed: each answer of a replica looks at all. */
+/** Limit of traced proposals, because each acknowledgement scans all of them. */
 const TRACED_MAX = 64;
-/** Replicas that are later than that are not waited for. */
+/** Acknowledgements later than this are not recorded. */
 const TRACED_MS = 5000;
 
-/** When what happened to a proposal, on the monotonic clock of the options. */
+/** Timestamps of a traced proposal, on the monotonic clock of `MultiRaftOptions.clock`. */
 export interface ProposalTimeline {
-  /** Since when it is followed. */
+  /** When tracing started. */
   readonly sinceMs: number;
-  /** Its entry was durable on this node. */
+  /** When the entry became durable on this node. */
   storedMs?: number | undefined;
-  /** A majority had it. */
+  /** When the entry was committed. */
   committedMs?: number | undefined;
-  /** The others have said that they have it. */
+  /** When each other node acknowledged the entry. */
   readonly acknowledged: Map<NodeId, number>;
 }
 
@@ -23,16 +22,17 @@ interface Traced {
   readonly timeline: ProposalTimeline;
 }
 
+/** Records the timestamps of a group's traced proposals, which are a small sample of all. */
 export class Timelines {
   #traced: Traced[] = [];
 
-  /** A proposal has got its place in the log. */
+  /** Starts tracing an appended proposal. */
   add(index: number, timeline: ProposalTimeline): void {
     if (this.#traced.length === TRACED_MAX) this.#traced.shift();
     this.#traced.push({ index, timeline });
   }
 
-  /** The log is durable here up to `stored`, and agreed on up to `committed`. */
+  /** The log is locally durable up to `stored`, and committed up to `committed`. */
   moved(stored: number, committed: number, nowMs: number): void {
     let isLate = false;
     for (const { index, timeline } of this.#traced) {
@@ -43,7 +43,7 @@ export class Timelines {
     if (isLate) this.#traced = this.#traced.filter(({ timeline }) => nowMs - timeline.sinceMs <= TRACED_MS);
   }
 
-  /** Another node has the log up to `index`. */
+  /** Another node has acknowledged the log up to `upTo`. */
   acknowledged(node: NodeId, upTo: number, nowMs: number): void {
     for (const { index, timeline } of this.#traced) {
       if (index <= upTo && !timeline.acknowledged.has(node)) timeline.acknowledged.set(node, nowMs);

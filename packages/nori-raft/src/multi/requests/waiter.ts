@@ -1,25 +1,24 @@
-// Calls that wait for their outcome: with a deadline, an AbortSignal, and an end in any case.
+// Pending requests, each with a deadline and an optional AbortSignal.
 import type { RaftError } from '../../errors.js';
 import { none } from '../../short-list.js';
 import type { ProposalTimeline } from './timelines.js';
 
-/** How long a call may take, and who may end it. */
+/** Timeout and cancellation of a request. */
 export interface CallOptions {
   /** Default: `timeoutMs` of MultiRaft. */
   readonly timeoutMs?: number;
   readonly signal?: AbortSignal;
 }
 
-/** Signals of a polyfill know no reason. */
+/** Polyfilled signals have no `reason`. */
 const reasonOf = (signal: AbortSignal): unknown =>
   signal.reason ?? new DOMException('This operation was aborted', 'AbortError');
 
-/** Whoever waits, and can be told once. */
+/** A pending request, which is settled once. */
 export interface Waiting<T> {
   readonly deadlineMs: number;
-  /** Whether the call has been answered, one way or the other. */
   readonly settled: boolean;
-  /** It may happen from now on, whether anybody waits for it or not. */
+  /** The proposal was appended, so it may be applied even if the caller stops waiting. */
   sent: boolean;
   /** See {@link ProposalTimeline}. */
   readonly timeline?: ProposalTimeline | undefined;
@@ -27,7 +26,7 @@ export interface Waiting<T> {
   reject(error: unknown): void;
 }
 
-/** One call that waits for a promise. */
+/** A pending request that settles a promise. */
 export class Waiter<T> implements Waiting<T> {
   readonly deadlineMs: number;
   settled = false;
@@ -55,8 +54,8 @@ export class Waiter<T> implements Waiting<T> {
   }
 
   /**
-   * Makes a promise and hands its waiter to `start`.
-   * @param onAbort called when the signal fires before the answer; it must settle the waiter
+   * Creates a promise and passes its waiter to `start`.
+   * @param onAbort called if the signal fires first; it must settle the waiter
    */
   static promise<T>(
     deadlineMs: number,
@@ -84,12 +83,11 @@ export class Waiter<T> implements Waiting<T> {
   }
 }
 
-/** A call in a list. */
 interface Listed {
   readonly waiter: Waiting<never> | Waiting<unknown>;
 }
 
-/** Those that are still waited for at `nowMs`, in their order: the list itself if that is all of it. */
+/** The requests that are still pending at `nowMs`, in order. Returns `list` itself if all are. */
 export function unexpired<T extends Listed>(list: readonly T[], nowMs: number): readonly T[] {
   const isInTime = ({ waiter }: T) => !waiter.settled && waiter.deadlineMs > nowMs;
   if (list.every(isInTime)) return list;
@@ -98,8 +96,8 @@ export function unexpired<T extends Listed>(list: readonly T[], nowMs: number): 
 }
 
 /**
- * Rejects those that are past their deadline. Whoever is told may call again at once: put {@link inTime} in the place of the list
- * before.
+ * Rejects the requests that are past their deadline. A callback may add a request synchronously, so replace the list by
+ * {@link unexpired} first.
  */
 export function rejectExpired<T extends Listed>(list: readonly T[], nowMs: number, error: () => RaftError): void {
   for (const { waiter } of list) if (waiter.deadlineMs <= nowMs) (waiter as Waiting<unknown>).reject(error());

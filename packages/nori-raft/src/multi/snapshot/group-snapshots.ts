@@ -1,7 +1,3 @@
-// Snapshots of one group: those that its followers need, and the one that takes the place of its own state.
-//
-//   open → send          when the core wants one for a follower, if there is room for it
-//   receive → install    one that has arrived whole, if the core wants it: nothing of the group moves meanwhile
 import { RaftError } from '../../errors.js';
 import type { Message, Ready, Snapshot } from '../../types.js';
 import type { Followers } from '../flow-control/followers.js';
@@ -16,7 +12,6 @@ import type { OpenedSnapshot, SlotWaiter } from './snapshot-slots.js';
 
 const NO_DATA = new Uint8Array(0);
 
-/** What they need of their group. */
 export interface SnapshotGroup extends ScheduledGroup {
   readonly groupId: number;
   readonly machine: StateMachine;
@@ -29,16 +24,38 @@ export interface SnapshotGroup extends ScheduledGroup {
   fail(cause: unknown): void;
 }
 
+/**
+ * Creates and installs the snapshots of one group.
+ *
+ * On the leader:
+ * 1. The core needs a snapshot for a follower and calls `open`. That takes a slot from `SnapshotSlots` and calls
+ *    `StateMachine.snapshot`. Without a slot it returns undefined, and the core retries later.
+ * 2. The core emits a `snapshot` message without data. `send` passes the open snapshot to `SnapshotSender`, which
+ *    streams it in rate-limited chunks and reports the result to the core.
+ *
+ * On the follower:
+ * 1. `SnapshotReceiver` streams the chunks into `StateMachine.stage`. The live state is untouched.
+ * 2. `receive` steps the `snapshot` message. If the core does not need it, the staged snapshot is discarded.
+ * 3. Otherwise the next Ready carries it. `install` drops the queued entries, waits for a running apply, installs the
+ *    state, resets the log, and only then lets the core acknowledge.
+ *
+ * Invariants:
+ * - A snapshot is opened only between applies, when the state matches its mark.
+ * - The state is installed before the log is reset. After a crash in between, `MultiRaft.createGroup` finds the mark
+ *   ahead of the log and resets the log.
+ * - During an install the group runs no Ready cycle and serves no lease read. At most one install is in progress.
+ * - Each opened snapshot releases its source and its slot exactly once.
+ */
 export class GroupSnapshots implements SlotWaiter {
   readonly #host: GroupHost<SnapshotGroup>;
   readonly #group: SnapshotGroup;
   /** Snapshots that the core has requested and not yet sent, keyed by the placeholder without data that it holds. */
   readonly #opened = new Map<Snapshot, OpenedSnapshot>();
-  /** One was asked for in the middle of an application. */
+  /** A snapshot was requested during an apply. */
   #isDeferred = false;
   #staged: { readonly mark: Mark; readonly snapshot: StagedSnapshot } | undefined;
   isInstalling = false;
-  /** Resolves when the last that was installed is, or has failed. */
+  /** Resolves when the latest install has finished or failed. */
   installed: Promise<void> | undefined;
 
   constructor(host: GroupHost<SnapshotGroup>, group: SnapshotGroup) {
@@ -46,10 +63,10 @@ export class GroupSnapshots implements SlotWaiter {
     this.#group = group;
   }
 
-  /** @returns undefined: it cannot be now, and is asked for again */
+  /** @returns undefined if no snapshot can be opened now; the core retries */
   open(to: number): Snapshot | undefined {
     const { applier, machine } = this.#group;
-    // In the middle of an application the state is ahead of its mark.
+    // During an apply, the state is ahead of its mark.
     if (applier.isApplying) {
       this.#isDeferred = true;
       return undefined;
@@ -70,14 +87,14 @@ export class GroupSnapshots implements SlotWaiter {
     }
   }
 
-  /** Between two applications: under load there may be no other time. */
+  /** Called between applies. Under load, this may be the only chance to open a snapshot. */
   retryDeferred(): void {
     if (!this.#isDeferred) return;
     this.#isDeferred = false;
     this.retrySnapshots();
   }
 
-  /** There may be room for a snapshot that could not be opened. */
+  /** Lets the core retry the snapshots that could not be opened. */
   retrySnapshots(): void {
     if (this.#group.failure !== undefined) return;
     try {
@@ -95,7 +112,7 @@ export class GroupSnapshots implements SlotWaiter {
     else this.#host.sendSnapshot(this.#group, message, opened);
   }
 
-  /** One has arrived whole. `step` tells the core, which decides whether it is needed. */
+  /** Offers a fully staged snapshot. `step` passes it to the core, which decides whether it is needed. */
   async receive(mark: Mark, staged: StagedSnapshot, step: () => void): Promise<void> {
     if (this.#staged !== undefined || this.isInstalling || this.#group.failure !== undefined) {
       await staged.discard();
@@ -103,7 +120,7 @@ export class GroupSnapshots implements SlotWaiter {
     }
     this.#staged = { mark, snapshot: staged };
     step();
-    // If the core wants it, it comes with the next Ready.
+    // If the core accepts the snapshot, the next Ready carries it.
     this.#host.scheduler.wake(this.#group);
     await new Promise<void>((resolve) => this.#host.options.clock.nextTurn(resolve));
     if (this.#staged !== undefined && !this.isInstalling) {
@@ -126,14 +143,14 @@ export class GroupSnapshots implements SlotWaiter {
       if (staged === undefined || staged.mark.index !== index || staged.mark.term !== term) {
         throw new RaftError('RAFT_MISUSE', `A snapshot at ${index} is to be installed that was not received.`);
       }
-      // What was committed before is part of the snapshot.
+      // The snapshot includes all entries committed before it.
       applier.drop();
       await applier.settled();
       if (group.failure !== undefined) {
         await staged.snapshot.discard();
         return;
       }
-      // First the state with its mark, then the log (a mark beyond the log restarts the log at the mark).
+      // State first, then the log: on restart, a mark beyond the log resets the log at the mark.
       await staged.snapshot.install();
       if (group.failure !== undefined) return;
       await writes.restart(ready, snapshot);
@@ -151,7 +168,7 @@ export class GroupSnapshots implements SlotWaiter {
     this.#host.scheduler.wake(group);
   }
 
-  /** The end: what was opened and not sent is let go. */
+  /** Releases the snapshots that were opened but not sent. */
   end(): void {
     for (const { source, slot } of this.#opened.values()) {
       source.release();

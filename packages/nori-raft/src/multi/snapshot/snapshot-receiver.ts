@@ -1,5 +1,3 @@
-// Receives snapshots: chunks in order into the state machine's staging, at the pace at which that takes them. Only when all
-// is there does the core hear of it.
 import { blankMessage } from '../../core/message.js';
 import type { GroupDriver } from '../group-driver.js';
 import type { ResolvedMultiOptions } from '../multi-options.js';
@@ -7,17 +5,17 @@ import type { NodeId } from '../ports.js';
 import { encodeSnapshotAck } from '../wire/frame-encoder.js';
 import type { SnapshotAckStatus, SnapshotChunk } from '../wire/frame-format.js';
 
-/** A transfer of which nothing has come for so many election timeouts is given up. */
+/** A transfer is aborted after this many election timeouts without a chunk. */
 const GIVE_UP_TIMEOUTS = 30;
-/** Bytes of a transfer that wait to be taken. No sender has so much under way before it is answered: more counts as lost. */
+/** Limit of unconsumed bytes per transfer, above any sender's window. Further chunks are dropped. */
 const WAITING_BYTES_MAX = 64 * 1024 * 1024;
 
 interface Stream {
   readonly node: NodeId;
   readonly head: SnapshotChunk;
-  /** Chunks that have come and were not taken yet. */
+  /** Chunks received and not yet consumed. */
   readonly chunks: Uint8Array[];
-  /** Offset of the byte that is to come next, and of the one that is to be taken next. */
+  /** Offsets of the next byte to receive and of the next byte to consume. */
   received: number;
   taken: number;
   complete: boolean;
@@ -26,10 +24,14 @@ interface Stream {
   wake: (() => void) | undefined;
 }
 
+/**
+ * Streams incoming snapshot chunks, in order, into `StateMachine.stage`. Chunks are acknowledged as the state machine
+ * consumes them. The core sees the snapshot only once it is complete.
+ */
 export class SnapshotReceiver {
   readonly #options: ResolvedMultiOptions;
   readonly #groupOf: (groupId: number) => GroupDriver | undefined;
-  /** By group: one at a time. */
+  /** By group, which receives one snapshot at a time. */
   readonly #streams = new Map<number, Stream>();
   #nowMs = 0;
 
@@ -46,7 +48,7 @@ export class SnapshotReceiver {
     }
     let stream = this.#streams.get(chunk.groupId);
     if (stream !== undefined && (stream.head.streamId !== chunk.streamId || stream.node !== node)) {
-      // A later leader, or a later attempt, takes over.
+      // A newer leader or a newer attempt replaces the transfer.
       if (chunk.offset !== 0 || chunk.term < stream.head.term) {
         this.#acknowledge(node, chunk, 'refused', 0);
         return;
@@ -56,7 +58,7 @@ export class SnapshotReceiver {
     }
     if (stream === undefined) {
       if (chunk.snapshot.index <= group.appliedIndex) {
-        // What it stands for is here. A leader that was told no would offer it again and again: it does not know better.
+        // The replica already has this state. If it refused, the leader would offer the snapshot forever.
         this.#acknowledge(node, chunk, 'complete', 0);
         return;
       }
@@ -70,7 +72,7 @@ export class SnapshotReceiver {
     const known = stream.received - chunk.offset;
     const hasRoom = chunk.offset + chunk.bytes.length - stream.taken <= WAITING_BYTES_MAX;
     if (known >= 0 && (known < chunk.bytes.length || chunk.last) && !stream.complete && hasRoom) {
-      // After a resumption the first bytes of a chunk may be here already.
+      // After a resumption, the first bytes of a chunk may be duplicates.
       const bytes = chunk.bytes.subarray(known);
       stream.received += bytes.length;
       if (bytes.length > 0) stream.chunks.push(bytes);
@@ -127,7 +129,7 @@ export class SnapshotReceiver {
         status = 'complete';
       }
     } catch (error) {
-      // The sender gave up, or the state machine could not take it.
+      // The sender aborted, or the state machine could not stage the snapshot.
       if (stream.failure === undefined) {
         const { message } = error as Error;
         this.#options.onEvent({ type: 'raft.snapshot_failed', groupId: head.groupId, to: node, message });
@@ -137,7 +139,7 @@ export class SnapshotReceiver {
     this.#acknowledge(node, head, status, stream.taken);
   }
 
-  /** The chunks as the state machine takes them; each that is taken makes room for another one. */
+  /** Yields chunks to the state machine. Acknowledging each one opens the sender's window. */
   async *#chunks(stream: Stream): AsyncGenerator<Uint8Array> {
     for (;;) {
       const chunk = stream.chunks.shift();
@@ -169,7 +171,7 @@ export class SnapshotReceiver {
     try {
       this.#options.transport.send(node, 'control', frame);
     } catch {
-      // What a transport does not send is lost, as on any network: the sender asks again.
+      // Treat the acknowledgement as lost. The sender retries.
     }
   }
 }

@@ -1,6 +1,3 @@
-// Sends snapshots in chunks: a few at once, each with few chunks under way, all together at a bounded rate, so that entries
-// are not held up. A transfer whose answers stop coming begins again where the receiver stands; one that makes no headway at
-// all is given up, and the core tries anew.
 import type { Message } from '../../types.js';
 import type { GroupDriver } from '../group-driver.js';
 import type { ResolvedMultiOptions } from '../multi-options.js';
@@ -9,11 +6,11 @@ import { encodeSnapshotChunk } from '../wire/frame-encoder.js';
 import type { SnapshotAck, SnapshotHead } from '../wire/frame-format.js';
 import type { OpenedSnapshot, SnapshotEnd, SnapshotSlot } from './snapshot-slots.js';
 
-/** Chunks on their way to one receiver. */
+/** Chunks in flight per transfer. */
 const WINDOW_CHUNKS = 4;
-/** Chunks that may follow each other at once after a pause. */
+/** Chunks that may be sent back to back after a pause. */
 const BURST_CHUNKS = 2;
-/** Without an answer for so many election timeouts a transfer begins again where the receiver stands, or ends. */
+/** Election timeouts without an acknowledgement until a transfer resumes at the receiver's offset, or is aborted. */
 const RESUME_TIMEOUTS = 2;
 const GIVE_UP_TIMEOUTS = 20;
 /** Instead of `RESUME_TIMEOUTS` on a congested link, where chunks are late rather than lost. */
@@ -27,12 +24,12 @@ interface Stream {
   readonly term: number;
   readonly head: SnapshotHead;
   readonly source: SnapshotSource;
-  /** What the receiver has. */
+  /** Bytes that the receiver has acknowledged. */
   acked: number;
   sent: number;
-  /** The last chunk was sent: `sent` is the whole length. */
+  /** The last chunk was sent, so `sent` is the total length. */
   isWhole: boolean;
-  /** Counts resumptions; a reading of the source that sees it change stops. */
+  /** Counts resumptions. A read of the source stops when this changes. */
   attempt: number;
   ackedAtMs: number;
   resumedAtMs: number;
@@ -40,14 +37,19 @@ interface Stream {
   wake: (() => void) | undefined;
 }
 
+/**
+ * Sends snapshots in chunks. Each transfer has a small window and all share a rate limit, so that they do not delay
+ * appends. A transfer whose acknowledgements stop resumes at the receiver's offset. One that makes no progress is
+ * aborted, and the core retries.
+ */
 export class SnapshotSender {
   readonly #options: ResolvedMultiOptions;
   readonly #streams = new Map<number, Stream>();
-  /** Of a chunk. At a low rate no more than each stream may send in an election timeout: a receiver that hears less often seems lost. */
+  /** At a low rate, at most what one stream may send per election timeout. Otherwise it would appear stalled. */
   readonly #chunkBytes: number;
   #nextId: number;
   #nowMs = 0;
-  /** What may be sent now; below 0: how much too much was sent. */
+  /** Token bucket of bytes. Negative after an overshoot. */
   #budgetBytes = 0;
   #budgetAtMs: number;
 
@@ -60,7 +62,7 @@ export class SnapshotSender {
     this.#budgetAtMs = options.clock.monotonic();
   }
 
-  /** Takes over the source and the room for it. */
+  /** Takes ownership of the source and its slot. */
   send(group: GroupDriver, message: Message, { source, slot }: OpenedSnapshot): void {
     const { to } = message;
     this.#replace(group, to);
@@ -87,8 +89,8 @@ export class SnapshotSender {
   }
 
   /**
-   * An earlier transfer to the same replica is not what the core waits for any more: how it ends must not be taken for the end of the
-   * next one, which would be begun anew for that, and so on for ever.
+   * Closes an earlier transfer to the same replica without reporting it. The core would take its end for the end of the
+   * new transfer, and restart that one forever.
    */
   #replace(group: GroupDriver, to: number): void {
     for (const stream of [...this.#streams.values()])
@@ -108,7 +110,7 @@ export class SnapshotSender {
       stream.source.passed?.(ack.offset);
       stream.wake?.();
     } else if (stream.isWhole && ack.offset === stream.sent) {
-      // It has everything, and says so when it is asked: its state machine takes its time.
+      // The receiver has all bytes and is alive, but its state machine is still working.
       stream.ackedAtMs = this.#nowMs;
     }
   }
@@ -144,7 +146,7 @@ export class SnapshotSender {
     for (const stream of [...this.#streams.values()]) this.#end(stream, 'given-up', 'The node was closed.');
   }
 
-  /** Reads the source from where the receiver stands, and sends. */
+  /** Reads the source from the acknowledged offset, and sends it. */
   async #run(stream: Stream): Promise<void> {
     const { attempt } = stream;
     const isActive = () => !stream.done && stream.attempt === attempt;
@@ -178,7 +180,7 @@ export class SnapshotSender {
     }
   }
 
-  /** How long nothing may be sent, to stay below the rate: chunks go one by one, since entries wait behind each burst. */
+  /** The delay needed to stay within the rate. Chunks are paced one by one, because appends queue behind a burst. */
   #pauseMs(): number {
     const { clock, snapshotBytesPerSecond } = this.#options;
     const nowMs = clock.monotonic();
@@ -195,7 +197,7 @@ export class SnapshotSender {
     stream.isWhole = last;
     const { groupId, replicaId: from } = group;
     const frame = encodeSnapshotChunk({ groupId, from, to, term, snapshot, streamId, offset, last, bytes });
-    // A frame that is lost is sent again once the answers stop.
+    // A lost frame is resent when the acknowledgements stop.
     this.#options.transport.send(stream.slot.node, 'bulk', frame);
   }
 
@@ -210,7 +212,6 @@ export class SnapshotSender {
     else this.#options.onEvent({ type: 'raft.snapshot_failed', groupId, to, message });
   }
 
-  /** Nothing more is sent of it. */
   #close(stream: Stream, end: SnapshotEnd): void {
     stream.done = true;
     this.#streams.delete(stream.id);

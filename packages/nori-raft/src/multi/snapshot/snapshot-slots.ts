@@ -1,33 +1,26 @@
-// How many snapshots may be open or on their way: so many of a node, and to each receiver no more than it has shown room for. Each costs its
-// leader a copy of the state, which is for nothing if the receiver is full, as one that has just come is: all others send to it.
-//
-// Large ones go one after another, beside small ones: together they would all arrive late, and the log behind each of them is kept until then.
-//
-// A receiver that refuses is asked again a little later, with one snapshot; each that arrives lets one more follow. After a
-// failure, for want of space for example, it is left alone for longer and longer. Groups that got no room are called when there is some.
 import { mustAscend } from 'nori-observe/invariants';
 import type { DriverClock, NodeId, SnapshotSource } from '../ports.js';
 
-/** Between a refusal and the next snapshot to that receiver. */
+/** Delay after a refusal. */
 const RETRY_MS = 50;
-/** After a failure; doubled by each that follows, up to the most. */
+/** Delay after a failure. It doubles with each further failure. */
 const RETRY_FAILED_MS = 500;
 const RETRY_FAILED_MAX_MS = 10_000;
-/** From here on a snapshot is a large one: it takes seconds. */
+/** A snapshot of this size takes seconds to send. */
 const LARGE_BYTES = 64 * 1024 * 1024;
 
-/** What became of a snapshot. `failed`: it could not be read, or its receiver could not store it. */
+/** How a transfer ended. `failed`: the snapshot could not be read, or the receiver could not store it. */
 export type SnapshotEnd = 'arrived' | 'refused' | 'failed' | 'given-up';
 
-/** Who is called when there is room. */
+/** Notified when a slot is free. */
 export interface SlotWaiter {
   retrySnapshots(): void;
 }
 
-/** Room for one snapshot. */
+/** Permission to open and send one snapshot. */
 export interface SnapshotSlot {
   readonly node: NodeId;
-  /** Gives it back, once. */
+  /** Must be called exactly once. */
   release(end: SnapshotEnd): void;
 }
 
@@ -39,15 +32,25 @@ export interface OpenedSnapshot {
 
 interface Receiver {
   inflight: number;
-  /** How many may be under way. */
+  /** Current limit of `inflight`. */
   max: number;
-  /** Refusals and failures after which it is not asked yet. */
+  /** Number of backoff timers that are running. */
   pauses: number;
-  /** Failures since a snapshot arrived. */
+  /** Failures since the last success. */
   failures: number;
   readonly waiting: Set<SlotWaiter>;
 }
 
+/**
+ * Limits the snapshots that are open or in flight, per node and per receiver. Each snapshot costs the leader a copy of
+ * its state, which is wasted if the receiver is busy. A new node usually is, because all others send to it.
+ *
+ * - Large snapshots are sent one at a time, alongside small ones. In parallel they would all finish late, and the log
+ *   after each must be retained until then.
+ * - After a refusal, the receiver's limit drops and it is retried shortly. Each success raises the limit by one.
+ * - After a failure, such as a full disk, the receiver is retried with exponential backoff.
+ * - Groups that got no slot are notified when one is free.
+ */
 export class SnapshotSlots {
   readonly #clock: DriverClock;
   readonly #max: number;
@@ -61,7 +64,7 @@ export class SnapshotSlots {
     this.#max = snapshotsMax;
   }
 
-  /** Takes room for a snapshot of about `bytes` to `node`; without room `group` is called later. */
+  /** Takes a slot for a snapshot of about `bytes` to `node`. If none is free, `group` is notified later. */
   take(node: NodeId, group: SlotWaiter, bytes = 0): SnapshotSlot | undefined {
     let receiver = this.#receivers.get(node);
     if (receiver === undefined) {
@@ -114,10 +117,10 @@ export class SnapshotSlots {
     this.#clock.setTimer(forMs, resume, { unref: true });
   }
 
-  /** Calls as many as there is room for. */
+  /** Notifies waiters while slots are free. */
   #notifyWaiters(): void {
     for (const receiver of this.#receivers.values()) {
-      // Who is called and gets no room waits again, behind the others.
+      // A waiter that gets no slot goes to the end of the queue.
       for (let left = receiver.waiting.size; left > 0 && this.#hasRoom(receiver); left--) {
         const [group] = receiver.waiting;
         receiver.waiting.delete(group!);

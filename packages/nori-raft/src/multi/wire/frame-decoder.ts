@@ -1,5 +1,5 @@
-// Reads frames; layout in docs/formats/raft-frame.md. What comes from the network is not trusted: every count is held against
-// limits and against the bytes that are left before anything is allocated for it. Entry data stays where it is.
+// Decodes frames (docs/formats/raft-frame.md). The input is untrusted: each count is checked against the limits and the
+// remaining bytes before anything is allocated. Entry data is not copied.
 import { MessageRecord, NO_ENTRIES } from '../../core/message.js';
 import type { Entry, MessageType, Snapshot } from '../../types.js';
 import { isPlain } from './frame-encoder.js';
@@ -25,9 +25,9 @@ import { badFrame, checkCount, WireReader } from './wire-reader.js';
 const EMPTY = new Uint8Array(0);
 
 /**
- * Tells `visitor` what is in a frame. Data of entries and chunks are views of the frame, which must not change any more.
- * Messages stand each for itself: some may have been visited when a later one turns out to be malformed.
- * @throws RaftError RAFT_BAD_FRAME; and whatever the visitor throws
+ * Passes the contents of a frame to `visitor`. Entry and chunk data are views of the frame, which must not change
+ * afterwards. Some messages may have been visited before a later one turns out to be malformed.
+ * @throws RaftError RAFT_BAD_FRAME, and whatever the visitor throws
  */
 export function decodeFrame(frame: Uint8Array, visitor: FrameVisitor, limits: Partial<FrameLimits> = {}): void {
   const max: FrameLimits = { ...DEFAULT_FRAME_LIMITS, ...limits };
@@ -66,14 +66,14 @@ function readMessages(reader: WireReader, visitor: FrameVisitor, max: FrameLimit
   if (data.at !== data.bytes.length) throw badFrame(data.at, 'data is left over');
 }
 
-/** Where the data of the next entry begins, and how many entries may come. */
+/** Offset of the next entry's data, and how many more entries are allowed. */
 interface DataCursor {
   readonly bytes: Uint8Array;
   at: number;
   entriesLeft: number;
 }
 
-/** Numbers of the columns that are being read; used again and again, as is what visitors are shown. */
+/** Reused between calls, as is the heartbeat object that visitors receive. */
 let scratch: number[] = [];
 const reusedHeartbeat = emptyHeartbeat();
 
@@ -85,7 +85,7 @@ function readColumns(
   visitor: FrameVisitor,
 ): void {
   if (count === 0) return;
-  // Not a Float64Array: small integers then stay what they are.
+  // Not a Float64Array, which would turn small integers into heap numbers.
   const columns = scratch;
   scratch = [];
   let groupId = 0;

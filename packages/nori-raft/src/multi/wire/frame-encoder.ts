@@ -1,5 +1,5 @@
-// Makes frames of messages; layout in docs/formats/raft-frame.md. Sizes are computed as messages are added, so that a
-// frame is one allocation and entry data is copied once. One encoder serves for ever: `finish` empties it.
+// Encodes frames (docs/formats/raft-frame.md). Sizes are computed as messages are added, so a frame takes one
+// allocation and entry data is copied once.
 import { RaftError } from '../../errors.js';
 import type { Entry, Message, MessageType } from '../../types.js';
 import {
@@ -24,17 +24,17 @@ import { varintSize, WireWriter, zigzag } from './wire-writer.js';
 
 const TYPE_CODES = new Map(FRAME_TYPES.map((type, code) => [type, code]));
 
-/** More than a message takes besides its entries and configuration: type, flags, eleven numbers. */
+/** Upper bound for a message without its entries and configuration: type, flags and eleven numbers. */
 const MESSAGE_BYTES_MAX = 2 + 11 * 8;
 /** Flags and three numbers. */
 const ENTRY_HEAD_BYTES_MAX = 25;
 
-/** A heartbeat, or the answer to one, as far as it goes into the columns. */
+/** The fields of a heartbeat or heartbeat response that are stored in columns. */
 export type HeartbeatColumns = Pick<Message, 'from' | 'to' | 'term' | 'commit' | 'context' | 'transfer'>;
 
-/** Heartbeats or answers, their numbers one behind the other. */
+/** The heartbeats or responses of one section, as a flat list of numbers. */
 class ColumnSection {
-  /** The first `length` are in use; what is behind them is kept, so that nothing has to grow again. */
+  /** Only the first `length` are in use. The array is not shrunk, so that it need not grow again. */
   readonly numbers: number[] = [];
   length = 0;
   lastGroupId = 0;
@@ -43,7 +43,7 @@ class ColumnSection {
     return this.length / COLUMNS;
   }
 
-  /** @returns how many bytes it takes */
+  /** @returns the encoded size */
   add(groupId: number, m: HeartbeatColumns): number {
     const bytes = columnsSize(groupId - this.lastGroupId, m);
     const { numbers } = this;
@@ -66,7 +66,7 @@ class ColumnSection {
   }
 }
 
-/** Messages of one section, with the groups they are for. */
+/** The messages of one section, with their group IDs. */
 class Section {
   readonly groupIds: number[] = [];
   readonly messages: Message[] = [];
@@ -83,10 +83,10 @@ class Section {
 }
 
 /**
- * Gathers messages for one node and makes a frame of them. Messages and the data of their entries must not change until
- * {@link FrameEncoder.finish}.
+ * Collects messages for one node into a frame. Messages and their entry data must not change until
+ * {@link FrameEncoder.finish}, after which the encoder can be reused.
  *
- * A message of type `snapshot` goes without the snapshot's data: that is sent with {@link encodeSnapshotChunk}.
+ * A `snapshot` message is encoded without the snapshot's data; see {@link encodeSnapshotChunk}.
  */
 export class FrameEncoder {
   readonly #limits: FrameLimits;
@@ -104,7 +104,7 @@ export class FrameEncoder {
     this.#limits = { ...DEFAULT_FRAME_LIMITS, ...limits };
   }
 
-  /** Bytes of the frame if it were finished now. */
+  /** Size of the frame if it were finished now. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -114,7 +114,7 @@ export class FrameEncoder {
     return this.#current.count + this.#heartbeats.count + this.#responses.count + this.#others.messages.length;
   }
 
-  /** What the frame says of times: those of before its first message. See `FrameVisitor.times`. */
+  /** Sets the frame's timestamps, which must precede its first message. See `FrameVisitor.times`. */
   setTimes(clock: number, echo: number): void {
     this.#bytes += varintSize(clock) + varintSize(echo) - varintSize(this.#clock) - varintSize(this.#echo);
     this.#clock = clock;
@@ -130,9 +130,8 @@ export class FrameEncoder {
   }
 
   /**
-   * @param isCurrent of a heartbeat, see {@link HeartbeatNumbers.isCurrent}
-   * @throws RaftError RAFT_MISUSE when a number of the message is none, or the message does not fit (see
-   * {@link FrameEncoder.fits}); then it is not added
+   * @param isCurrent for heartbeats, see {@link HeartbeatNumbers.isCurrent}
+   * @throws RaftError RAFT_MISUSE if a field is invalid or the message does not fit; it is then not added
    */
   add(groupId: number, message: Message, isCurrent = false): void {
     if (!this.offer(groupId, message, isCurrent)) {
@@ -140,7 +139,7 @@ export class FrameEncoder {
     }
   }
 
-  /** As {@link FrameEncoder.add}. @returns false: it does not fit, and was not added */
+  /** Like {@link FrameEncoder.add}, but returns false if the message does not fit. */
   offer(groupId: number, message: Message, isCurrent = false): boolean {
     checkGroupId(groupId);
     const dataBytes = dataSize(message.entries);
@@ -156,13 +155,13 @@ export class FrameEncoder {
     return true;
   }
 
-  /** Whether there is room for one more heartbeat, or answer to one. */
+  /** Whether one more heartbeat or heartbeat response fits. */
   get fitsHeartbeat(): boolean {
     const { frameBytesMax, messagesMax } = this.#limits;
     return this.messageCount < messagesMax && this.#bytes + MESSAGE_BYTES_MAX <= frameBytesMax;
   }
 
-  /** As {@link FrameEncoder.add}, for a heartbeat or an answer to one; see {@link FrameEncoder.fitsHeartbeat}. */
+  /** Adds a heartbeat or heartbeat response. Check {@link FrameEncoder.fitsHeartbeat} first. */
   addHeartbeat(heartbeat: Readonly<HeartbeatNumbers>): void {
     this.#bytes += this.#columns(heartbeat.isResponse, heartbeat.isCurrent).add(heartbeat.groupId, heartbeat);
   }
@@ -172,7 +171,7 @@ export class FrameEncoder {
     return isCurrent ? this.#current : this.#heartbeats;
   }
 
-  /** The frame, in a buffer of its own. The encoder is empty afterwards. */
+  /** Returns the frame in a new buffer, and resets the encoder. */
   finish(): Uint8Array {
     const out = new WireWriter(this.#bytes);
     out.u8(FRAME_VERSION);
@@ -199,7 +198,6 @@ export class FrameEncoder {
     return out.bytes;
   }
 
-  /** Forgets what was added. */
   clear(): void {
     this.#current.clear();
     this.#heartbeats.clear();
@@ -213,7 +211,7 @@ export class FrameEncoder {
   }
 }
 
-/** @throws RaftError RAFT_MISUSE when a number or the configuration is none */
+/** @throws RaftError RAFT_MISUSE if a number or the configuration is invalid */
 export function encodeSnapshotChunk(chunk: SnapshotChunk): Uint8Array {
   const { groupId, from, to, term, snapshot, streamId, offset, last, bytes } = chunk;
   checkGroupId(groupId);
@@ -234,7 +232,7 @@ export function encodeSnapshotChunk(chunk: SnapshotChunk): Uint8Array {
   return out.bytes;
 }
 
-/** @throws RaftError RAFT_MISUSE when a number or the status is none */
+/** @throws RaftError RAFT_MISUSE if a number or the status is invalid */
 export function encodeSnapshotAck(ack: SnapshotAck): Uint8Array {
   const status = ACK_STATUSES.indexOf(ack.status);
   if (status < 1) throw new RaftError('RAFT_MISUSE', `"${String(ack.status)}" is no status.`);
@@ -248,7 +246,7 @@ export function encodeSnapshotAck(ack: SnapshotAck): Uint8Array {
   return out.bytes;
 }
 
-/** Whether it goes into the columns: a heartbeat, or an answer to one, that uses no other field. */
+/** Whether a message is stored in columns: a heartbeat or heartbeat response that uses no other field. */
 export function isPlain(m: Message): boolean {
   return (
     (m.type === 'heartbeat' || m.type === 'heartbeat-response') &&
@@ -308,7 +306,7 @@ function messageSize(groupId: number, m: Message): number {
   for (let i = 0; i < entries.length; i++) {
     const entry = entries[i]!;
     size += ENTRY_HEAD_BYTES_MIN - 1 + varintSize(entry.data.length);
-    // Computed in any case: it refuses what is no number.
+    // Always computed, because it also validates the index.
     const indexSize = varintSize(entry.index);
     if (entry.index !== index + 1) size += indexSize;
     if (entry.term !== term) size += varintSize(entry.term);

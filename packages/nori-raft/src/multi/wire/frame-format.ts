@@ -1,4 +1,4 @@
-// What frames carry, and the numbers of their format (docs/formats/raft-frame.md).
+// Types and constants of the frame format (docs/formats/raft-frame.md).
 import { MESSAGE_TYPES } from '../../core/message.js';
 import type { Message, MessageType, Snapshot } from '../../types.js';
 
@@ -8,19 +8,19 @@ export const FRAME_VERSION = 1;
 /** Second byte of every frame. */
 export const FRAME_KIND = { messages: 1, snapshotChunk: 2, snapshotAck: 3 } as const;
 
-/** Version, kind, four counts, the length of the data, and two times of a byte at least. */
+/** Version, kind, four counts, the data length, and two timestamps of at least one byte. */
 export const MESSAGES_HEADER_BYTES = 24;
 
-/** Numbers of a heartbeat, or of the answer to one, each in a column of its own; so it has this many bytes at least. */
+/** Fields of a heartbeat or heartbeat response, one per column. This is also its minimum size in bytes. */
 export const COLUMNS = 7;
 
-/** Positions are what is sent. Nothing is type 0. */
+/** The position is the wire code. Code 0 is unused. */
 export const FRAME_TYPES: readonly (MessageType | undefined)[] = [undefined, ...MESSAGE_TYPES];
 
 export const MESSAGE_FLAG = { reject: 1, snapshot: 2, all: 3 } as const;
 export const ENTRY_FLAG = { confChange: 1, index: 2, term: 4, all: 7 } as const;
 
-/** Positions are what is sent: append only. Nothing is status 0. */
+/** The position is the wire code, so append only. Code 0 is unused. */
 export const ACK_STATUSES: readonly (SnapshotAckStatus | undefined)[] = [
   undefined,
   'accepted',
@@ -29,16 +29,16 @@ export const ACK_STATUSES: readonly (SnapshotAckStatus | undefined)[] = [
   'failed',
 ];
 
-/** Group ids are below this, so that the difference of two is a safe integer even when doubled. */
+/** Group IDs are below this, so that a doubled difference of two is a safe integer. */
 export const GROUP_ID_END = 2 ** 32;
 
-/** Least bytes of a message, an entry head: no count may promise more than the bytes can hold. */
+/** Minimum sizes of a message and of an entry head, used to validate counts. */
 export const MESSAGE_BYTES_MIN = 13;
 export const ENTRY_HEAD_BYTES_MIN = 2;
 
-/** How much one frame may hold, where it is made and where it is read. */
+/** Limits of one frame, enforced by the encoder and the decoder. */
 export interface FrameLimits {
-  /** Bytes of a frame. Default 8 MiB. An entry must fit in with room to spare: keep `entryBytesMax` of the core below. */
+  /** Default 8 MiB. Keep the core's `entryBytesMax` well below it, so that any entry fits. */
   readonly frameBytesMax: number;
   /** Messages in a frame, heartbeats included. Default 65,536. */
   readonly messagesMax: number;
@@ -52,33 +52,31 @@ export const DEFAULT_FRAME_LIMITS: FrameLimits = Object.freeze({
   entriesMax: 131_072,
 });
 
-/** The head of a snapshot: what it stands for, without its bytes. */
+/** A snapshot's metadata, without its data. */
 export type SnapshotHead = Omit<Snapshot, 'data'>;
 
-/** A piece of a snapshot on its way to a replica. */
 export interface SnapshotChunk {
   readonly groupId: number;
   readonly from: number;
   readonly to: number;
-  /** Of the leader that sends it. */
+  /** The sending leader's term. */
   readonly term: number;
   /** The same in all chunks of a stream. */
   readonly snapshot: SnapshotHead;
-  /** Tells this transfer from others of the same group. */
+  /** Distinguishes this transfer from others of the same group. */
   readonly streamId: number;
-  /** Of the first byte of `bytes` in the snapshot. */
+  /** Offset of `bytes` in the snapshot. */
   readonly offset: number;
   readonly last: boolean;
   readonly bytes: Uint8Array;
 }
 
 /**
- * `accepted`: go on at the offset. `complete`: the snapshot is installed. `refused`: it is not wanted. `failed`: it could
- * not be received or installed; begin anew, if at all.
+ * `accepted`: continue at the offset. `complete`: the snapshot is installed. `refused`: it is not wanted. `failed`: it
+ * could not be received or installed; a retry must start over.
  */
 export type SnapshotAckStatus = 'accepted' | 'complete' | 'refused' | 'failed';
 
-/** What the receiver of a snapshot answers. */
 export interface SnapshotAck {
   readonly groupId: number;
   /** The replica that receives the snapshot. */
@@ -86,14 +84,14 @@ export interface SnapshotAck {
   readonly to: number;
   readonly streamId: number;
   readonly status: SnapshotAckStatus;
-  /** Offset of the byte that is wanted next. */
+  /** Offset of the next expected byte. */
   readonly offset: number;
 }
 
-/** A heartbeat, or an answer to one, as it stands in the columns. Objects of this kind are filled again and again: nobody may keep one. */
+/** A heartbeat or heartbeat response in column form. Instances are reused, so do not retain them. */
 export interface HeartbeatNumbers {
   isResponse: boolean;
-  /** Its sender held a lease, and had nothing committed beyond `commit`. */
+  /** The sender held a lease and had committed nothing beyond `commit`. */
   isCurrent: boolean;
   groupId: number;
   from: number;
@@ -104,7 +102,6 @@ export interface HeartbeatNumbers {
   transfer: number;
 }
 
-/** One that is yet to be filled. */
 export const emptyHeartbeat = (): HeartbeatNumbers => ({
   isResponse: false,
   isCurrent: false,
@@ -117,11 +114,11 @@ export const emptyHeartbeat = (): HeartbeatNumbers => ({
   transfer: 0,
 });
 
-/** Is told what is in a frame, in order. */
+/** Receives the contents of a frame, in order. */
 export interface FrameVisitor {
-  /** The clock of the sender when it began the frame, and the last one of the receiver that it knew; 0: none. */
+  /** The sender's clock when it started the frame, and the last receiver clock it had seen (0: none). */
   times?(clock: number, echo: number): void;
-  /** Takes a heartbeat, or an answer to one, before a message is made of it. False, or no such method: it comes as a message. */
+  /** Handles a heartbeat or response without allocating a message. If absent or false, `message` is called. */
   heartbeat?(heartbeat: Readonly<HeartbeatNumbers>): boolean;
   /** @param isCurrent see {@link HeartbeatNumbers.isCurrent} */
   message(groupId: number, message: Message, isCurrent: boolean): void;

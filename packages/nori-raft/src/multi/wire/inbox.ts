@@ -1,4 +1,3 @@
-// What comes from other nodes: frames are taken apart, and each message goes to its group.
 import type { Message } from '../../types.js';
 import type { GroupDriver } from '../group-driver.js';
 import type { GroupHost } from '../group-host.js';
@@ -8,23 +7,21 @@ import type { SnapshotReceiver } from '../snapshot/snapshot-receiver.js';
 import type { SnapshotSender } from '../snapshot/snapshot-sender.js';
 import { decodeFrame } from './frame-decoder.js';
 
-/** Messages that are kept for a group that is being created: the first vote requests and appends of a new group. */
+/** Messages buffered for a group that is being created: its first vote requests and appends. */
 const PARKED_MAX = 16;
 
 /**
- * Messages that no node sends. Snapshots come in chunks: one without its state could not be installed. Proposals are made at the leader,
- * whose state machine has a say.
+ * Message types that no node sends, and that are dropped. Snapshots arrive in chunks; one without its data could not be
+ * installed. Proposals are made at the leader, whose state machine must validate them.
  */
 const NEVER_SENT: ReadonlySet<string> = new Set(['snapshot', 'propose']);
 
-/** A message of a frame, for a group. */
 interface Received {
   readonly groupId: number;
   readonly message: Message;
   readonly isCurrent: boolean;
 }
 
-/** Where it goes. */
 export interface Receivers {
   readonly groups: ReadonlyMap<number, GroupDriver>;
   readonly echoClock: EchoClock;
@@ -32,10 +29,11 @@ export interface Receivers {
   readonly receiver: SnapshotReceiver;
 }
 
+/** Decodes frames from other nodes and dispatches each message to its group. */
 export class Inbox {
   readonly #host: GroupHost<GroupDriver>;
   readonly #to: Receivers;
-  /** For groups that are being created. */
+  /** Buffered messages of groups that are being created. */
   readonly #parked = new Map<number, { readonly from: NodeId; readonly message: Message }[]>();
   framesRefused = 0;
   unknownGroupMessages = 0;
@@ -49,7 +47,7 @@ export class Inbox {
   receive(from: NodeId, lane: Lane, frame: Uint8Array): void {
     const { clock, disk, options, outbox, quiescenceTable, tick, scheduler } = this.#host;
     const { echoClock, receiver, sender } = this.#to;
-    // Once a frame: all of it was sent before now.
+    // Read the clocks once per frame: all its messages were sent before now.
     const nowMs = clock.nowMs();
     const leaseNowMs = clock.leaseNowMs();
     const canSend = disk.isAlive;
@@ -76,20 +74,21 @@ export class Inbox {
       this.framesRefused++;
       options.onEvent({ type: 'raft.bad_frame', from, message: (error as Error).message });
     }
-    // Acknowledgements may have made room.
+    // Acknowledgements may have freed space in send windows.
     this.#host.windows.serve();
-    // Somebody waits for what acknowledgements commit, while entries are better written together with those of the next frames.
+    // Process acknowledgements at once, because clients wait for what they commit. Appends wait for the end of the
+    // event loop iteration, so that they share a write with those of later frames.
     if (lane === 'control') scheduler.runNow();
-    // Answers to heartbeats, of groups that need no turn.
+    // Flush the heartbeat responses of groups that need no Ready cycle.
     if (!outbox.isEmpty) scheduler.schedule();
   }
 
-  /** The group is being created: what comes for it is kept. */
+  /** Starts buffering messages for a group that is being created. */
   park(groupId: number): void {
     this.#parked.set(groupId, []);
   }
 
-  /** It is there, and gets what was kept for it; or it could not be created. */
+  /** Delivers the buffered messages, or drops them if the group could not be created. */
   unpark(groupId: number): void {
     const { clock } = this.#host;
     const group = this.#to.groups.get(groupId);
@@ -121,7 +120,8 @@ export class Inbox {
     }
     this.unknownGroupMessages++;
     if (!this.#parked.has(groupId)) this.#host.options.onUnknownGroup(groupId, from);
-    // It may be created because of this very message, which would come once more only after an election timeout.
+    // The callback may create the group for this message, which would otherwise be resent only after an election
+    // timeout.
     const parked = this.#parked.get(groupId);
     if (parked !== undefined && parked.length < PARKED_MAX) parked.push({ from, message });
   }

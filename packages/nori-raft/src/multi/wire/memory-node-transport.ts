@@ -1,16 +1,14 @@
-// Carries frames between nodes of one process: for tests, examples and simulations. When a frame arrives is up to an
-// injected function; whatever that does, frames keep their order per sender, receiver and lane, as on a socket.
 import { RaftError } from '../../errors.js';
 import type { Lane, NodeId, PeerReceiver, PeerTransport } from '../ports.js';
 
 /** Options of {@link MemoryNodeNetwork}. */
 export interface MemoryNodeNetworkOptions {
   /**
-   * Calls `deliver` later, never at once: once per frame. Give a clock's `nextTurn`, or a timer of random length to
-   * simulate delays. Default: `queueMicrotask`.
+   * Called once per frame; must call `deliver` later, never synchronously. Pass a clock's `nextTurn`, or a timer of
+   * random length to simulate delays. Default: `queueMicrotask`.
    */
   readonly schedule?: (deliver: () => void) => void;
-  /** Bytes on the way from one node to another on one lane; more are dropped. Default 64 MiB. */
+  /** Bytes in flight from one node to another on one lane. Further frames are dropped. Default 64 MiB. */
   readonly queueBytesMax?: number;
 }
 
@@ -19,7 +17,10 @@ interface Queue {
   bytes: number;
 }
 
-/** A network in memory. */
+/**
+ * An in-process network for tests, examples and simulations. An injected function decides when frames arrive. Frames
+ * stay in order per sender, receiver and lane, as on a socket.
+ */
 export class MemoryNodeNetwork {
   readonly #schedule: (deliver: () => void) => void;
   readonly #queueBytesMax: number;
@@ -32,7 +33,7 @@ export class MemoryNodeNetwork {
     this.#queueBytesMax = options.queueBytesMax ?? 64 * 1024 * 1024;
   }
 
-  /** A node's end of the network. After `close`, ask for a new one. */
+  /** Creates a node's transport. A closed transport cannot be restarted; create another. */
   transport(nodeId: NodeId): PeerTransport {
     let receiver: PeerReceiver | undefined;
     return {
@@ -56,20 +57,20 @@ export class MemoryNodeNetwork {
     };
   }
 
-  /** Nothing passes between the two any more; what is on its way is lost. Both are told. */
+  /** Partitions two nodes. Frames in flight are lost, and both nodes get `onUnreachable`. */
   disconnect(a: NodeId, b: NodeId): void {
     this.#cut.add(pairKey(a, b));
     this.#breakConnections(a, b);
     this.#breakConnections(b, a);
   }
 
-  /** Takes {@link MemoryNodeNetwork.disconnect} back. */
+  /** Undoes {@link MemoryNodeNetwork.disconnect}. */
   reconnect(a: NodeId, b: NodeId): void {
     this.#cut.delete(pairKey(a, b));
   }
 
   #send(from: NodeId, sender: PeerReceiver, to: NodeId, lane: Lane, frame: Uint8Array): boolean {
-    // A transport that was closed sends nothing, even if another one has taken its node's place.
+    // A closed transport sends nothing, even if a new one exists for its node.
     if (this.#receivers.get(from) !== sender || from === to) return false;
     if (!this.#receivers.has(to) || this.#cut.has(pairKey(from, to))) {
       this.#schedule(() => this.#tell(from, sender, to));
@@ -85,7 +86,7 @@ export class MemoryNodeNetwork {
     return true;
   }
 
-  /** Delivers the oldest frame of a lane: which one was sent with this call does not matter. */
+  /** Delivers the lane's oldest frame, whichever frame this delivery was scheduled for. */
   #deliver(queue: Queue, from: NodeId, to: NodeId, lane: Lane): void {
     const frame = queue.frames.shift();
     if (frame === undefined) return;
@@ -93,7 +94,7 @@ export class MemoryNodeNetwork {
     this.#receivers.get(to)?.onFrame(from, lane, frame);
   }
 
-  /** What `node` has sent to `peer`, or `peer` to `node`, is lost; `node` is told. */
+  /** Drops the frames in flight between two nodes, and notifies `node`. */
   #breakConnections(node: NodeId, peer: NodeId): void {
     for (const lane of ['control', 'bulk'] as const) {
       for (const key of [queueKey(node, peer, lane), queueKey(peer, node, lane)]) {
@@ -101,7 +102,7 @@ export class MemoryNodeNetwork {
         if (queue === undefined) continue;
         queue.frames = [];
         queue.bytes = 0;
-        // Deliveries under way find the old queue, which stays empty.
+        // Scheduled deliveries still refer to the old queue, which stays empty.
         this.#queues.delete(key);
       }
     }

@@ -1,27 +1,27 @@
-// Messages of one turn, gathered per node and lane, so that each peer gets one frame a lane and turn.
 import type { Message, MessageType } from '../../types.js';
 import type { EchoClock } from '../lease/echo-clock.js';
 import type { Lane, NodeId, PeerTransport } from '../ports.js';
 import { FrameEncoder } from './frame-encoder.js';
 import type { HeartbeatNumbers } from './frame-format.js';
 
-/** What tells whether a leader is alive, or makes one, must not wait behind entries. */
+/** These use the bulk lane, so that heartbeats and votes do not queue behind entries. */
 const BULK: ReadonlySet<MessageType> = new Set(['append', 'snapshot', 'propose']);
-/** A frame is sent when it has grown to this, so that it does not occupy a connection for long. */
+/** A frame is sent early at this size, so that it does not occupy the connection for long. */
 const FRAME_BYTES = 256 * 1024;
 
 interface Peer {
   readonly control: FrameEncoder;
   readonly bulk: FrameEncoder;
-  /** The clock of the last frame that came from there; 0: none. */
+  /** The clock in the last frame received from this peer; 0: none. */
   heardClock: number;
 }
 
+/** Batches the messages of a Ready cycle into one frame per peer and lane. */
 export class Outbox {
   readonly #transport: PeerTransport;
   readonly #clock: EchoClock;
   readonly #peers = new Map<NodeId, Peer>();
-  /** Peers that have something to be sent. */
+  /** Peers with unsent messages. */
   readonly #open = new Set<NodeId>();
   framesSent = 0;
   framesDropped = 0;
@@ -31,15 +31,15 @@ export class Outbox {
     this.#clock = clock;
   }
 
-  /** A frame has come, with this clock. */
+  /** Records the clock of a received frame, to be echoed. */
   heard(from: NodeId, clock: number): void {
     this.#peer(from).heardClock = clock;
   }
 
-  /** @param isCurrent of a heartbeat, see `HeartbeatNumbers.isCurrent` */
+  /** @param isCurrent for heartbeats, see `HeartbeatNumbers.isCurrent` */
   add(to: NodeId, groupId: number, message: Message, isCurrent: boolean): void {
     const peer = this.#peer(to);
-    // An append without entries tells the commit index: it is small, but must not overtake the entries before it.
+    // An empty append only carries the commit index. It is small, but must not overtake the entries before it.
     const lane: Lane = BULK.has(message.type) ? 'bulk' : 'control';
     const encoder = peer[lane];
     this.#begin(peer, encoder);
@@ -52,7 +52,7 @@ export class Outbox {
     else this.#open.add(to);
   }
 
-  /** As {@link Outbox.add}, without a message. */
+  /** Like {@link Outbox.add}, without allocating a message. */
   addHeartbeat(to: NodeId, heartbeat: Readonly<HeartbeatNumbers>): void {
     const peer = this.#peer(to);
     const { control } = peer;
@@ -62,7 +62,7 @@ export class Outbox {
     this.#open.add(to);
   }
 
-  /** The times of a frame are from before all that is in it. */
+  /** A frame's timestamps must precede all its messages. */
   #begin({ heardClock }: Peer, encoder: FrameEncoder): void {
     if (encoder.messageCount === 0) encoder.setTimes(this.#clock.now(), heardClock);
   }
@@ -80,10 +80,9 @@ export class Outbox {
     return this.#open.size === 0;
   }
 
-  /** Sends what has been gathered. */
   flush(): void {
     for (const to of this.#open) {
-      // First: a transport that answers at once may bring more for it.
+      // Delete first: a synchronous transport may cause more messages for this peer.
       this.#open.delete(to);
       const { control, bulk } = this.#peers.get(to)!;
       if (control.messageCount > 0) this.#send(to, 'control', control);
@@ -97,7 +96,7 @@ export class Outbox {
     try {
       isSent = this.#transport.send(to, lane, frame);
     } catch {
-      // Not worth the log, whose writes end in the same turn: what a transport does not send is lost, as on any network.
+      // Treat the frame as lost. An exception here would abort the cycle and with it the log writes.
     }
     if (isSent) this.framesSent++;
     else this.framesDropped++;

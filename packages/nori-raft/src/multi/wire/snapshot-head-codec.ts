@@ -1,4 +1,4 @@
-// The head of a snapshot (index, term, configuration) inside of frames; layout in docs/formats/raft-frame.md.
+// Encodes snapshot metadata (index, term, configuration) inside frames; see docs/formats/raft-frame.md.
 import { RaftError } from '../../errors.js';
 import type { ConfState } from '../../types.js';
 import type { SnapshotHead } from './frame-format.js';
@@ -7,7 +7,7 @@ import { varintSize, type WireWriter } from './wire-writer.js';
 
 const AUTO_LEAVE = 1;
 
-/** @throws RaftError RAFT_MISUSE when ids do not ascend from 1 */
+/** @throws RaftError RAFT_MISUSE unless the replica IDs are positive and ascending */
 export function snapshotHeadSize({ index, term, config }: SnapshotHead): number {
   let size = varintSize(index) + varintSize(term) + 1;
   for (const ids of listsOf(config)) size += idsSize(ids);

@@ -1,11 +1,10 @@
-// Reads what a peer has sent: everything is checked, nothing is copied.
 import { RaftError } from '../../errors.js';
 
-/** Reads a frame, or a part of it. All methods throw RaftError RAFT_BAD_FRAME naming the offset. */
+/** A bounds-checked, zero-copy reader for untrusted bytes. Methods throw RAFT_BAD_FRAME with the offset. */
 export class WireReader {
   readonly bytes: Uint8Array;
   at = 0;
-  /** Nothing is read from here on. */
+  /** Exclusive limit for reads. */
   end: number;
 
   constructor(bytes: Uint8Array) {
@@ -29,7 +28,7 @@ export class WireReader {
     return (bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24)) >>> 0;
   }
 
-  /** A byte with no other bits than those of `mask`. */
+  /** Reads a byte in which only the bits of `mask` may be set. */
   flags(mask: number): number {
     const flags = this.u8();
     if ((flags & ~mask) !== 0) throw badFrame(this.at - 1, `flags ${flags} are unknown`);
@@ -63,7 +62,7 @@ export class WireReader {
     throw badFrame(end, 'it ends too soon');
   }
 
-  /** How many things follow, of which each takes `bytesMin` bytes at least: a count that lies allocates nothing. */
+  /** Reads a count of items of at least `bytesMin` bytes each. It must fit the input, which bounds allocation. */
   count(max: number, bytesMin: number): number {
     const start = this.at;
     return checkCount(this.varint(), max, this.left / bytesMin, start);

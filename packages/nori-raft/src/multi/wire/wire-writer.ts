@@ -1,7 +1,9 @@
-// Writes into a buffer whose size was computed before. Numbers are not checked here: they are when sizes are computed.
 import { RaftError } from '../../errors.js';
 
-/** LEB128 without BigInt, below 2^53: two ways, as shifts work on 32 bits only. */
+/**
+ * Writes into a buffer of a precomputed size. Numbers are validated by {@link varintSize}, not here. Varints are LEB128
+ * below 2^53, without BigInt; large ones use division because shifts work on 32 bits only.
+ */
 export class WireWriter {
   readonly bytes: Uint8Array;
   at = 0;
@@ -45,9 +47,9 @@ export class WireWriter {
   }
 }
 
-/** @throws RaftError RAFT_MISUSE when it is no integer from 0 to 2^53 - 1 */
+/** @throws RaftError RAFT_MISUSE unless `value` is an integer from 0 to 2^53 - 1 */
 export function varintSize(value: number): number {
-  // Most are small: this path is short.
+  // Fast path: most numbers are small.
   const small = value >>> 0;
   if (small === value && small < 0x1000_0000) return small < 0x80 ? 1 : small < 0x4000 ? 2 : small < 0x20_0000 ? 3 : 4;
   if (!Number.isSafeInteger(value) || value < 0) {
@@ -58,7 +60,7 @@ export function varintSize(value: number): number {
   return value < 2 ** 49 ? 7 : 8;
 }
 
-/** Differences as numbers from 0 on: 0, -1, 1, -2, 2, ... */
+/** Maps 0, -1, 1, -2, 2, ... to 0, 1, 2, 3, 4, ... */
 export function zigzag(difference: number): number {
   return difference >= 0 ? 2 * difference : -2 * difference - 1;
 }

@@ -219,7 +219,7 @@ export class TcpTransport implements PeerTransport {
       return;
     }
     if (this.#accepted - this.#incoming.size >= UNKNOWN_CONNECTIONS_MAX) {
-      this.#refuseUnknown('busy', 'too many connections that have not said who they are', addressOf(raw));
+      this.#refuseUnknown('busy', 'too many connections have not completed the handshake', addressOf(raw));
       raw.destroy();
       return;
     }

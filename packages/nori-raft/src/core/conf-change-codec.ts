@@ -21,11 +21,11 @@ const EMPTY = new Uint8Array(0);
 export function encodeConfChange(change: ConfChange): Uint8Array {
   const { transition, steps, context = EMPTY } = change;
   const transitionCode = TRANSITIONS.indexOf(transition);
-  if (transitionCode < 0) throw invalid(`"${String(transition)}" is no transition`);
+  if (transitionCode < 0) throw invalid(`"${String(transition)}" is not a valid transition`);
   if (transitionCode === 0 && steps.length === 0 && context.length === 0) return EMPTY;
   let size = 2 + varintSize(steps.length) + context.length;
   for (const { id } of steps) {
-    if (!Number.isSafeInteger(id) || id < 0) throw invalid(`${id} is no replica id`);
+    if (!Number.isSafeInteger(id) || id < 0) throw invalid(`${id} is not a valid replica ID`);
     size += 1 + varintSize(id);
   }
   const out = new Uint8Array(size);
@@ -34,7 +34,7 @@ export function encodeConfChange(change: ConfChange): Uint8Array {
   let at = writeVarint(out, 2, steps.length);
   for (const { type, id } of steps) {
     const code = TYPES.indexOf(type);
-    if (code < 0) throw invalid(`"${String(type)}" is no type of change`);
+    if (code < 0) throw invalid(`"${String(type)}" is not a valid change type`);
     out[at++] = code;
     at = writeVarint(out, at, id);
   }
@@ -49,7 +49,7 @@ export function encodeConfChange(change: ConfChange): Uint8Array {
 export function decodeConfChange(data: Uint8Array): ConfChange {
   if (data.length === 0) return { transition: 'auto', steps: [] };
   if (data[0] !== VERSION) throw corrupt(0, `version ${data[0]} is unknown`);
-  if (data.length < 2) throw corrupt(1, 'it ends too soon');
+  if (data.length < 2) throw corrupt(1, 'the data is truncated');
   const transition = TRANSITIONS[data[1]!];
   if (transition === undefined) throw corrupt(1, `transition ${data[1]} is unknown`);
   const reader = { data, at: 2 };
@@ -58,7 +58,7 @@ export function decodeConfChange(data: Uint8Array): ConfChange {
   if (count > STEPS_MAX || count > (data.length - reader.at) / 2) throw corrupt(2, `${count} steps do not fit`);
   const steps: ConfChangeStep[] = [];
   for (let i = 0; i < count; i++) {
-    if (reader.at >= data.length) throw corrupt(reader.at, 'it ends too soon');
+    if (reader.at >= data.length) throw corrupt(reader.at, 'the data is truncated');
     const type = TYPES[data[reader.at]!];
     if (type === undefined) throw corrupt(reader.at, `type ${data[reader.at]} is unknown`);
     reader.at++;
@@ -81,7 +81,7 @@ function readVarint(reader: Reader): number {
   let scale = 1;
   for (;;) {
     const byte = reader.data[reader.at];
-    if (byte === undefined) throw corrupt(reader.at, 'it ends too soon');
+    if (byte === undefined) throw corrupt(reader.at, 'the data is truncated');
     reader.at++;
     value += (byte & 0x7f) * scale;
     if (value > Number.MAX_SAFE_INTEGER) throw corrupt(start, 'a number is above 2^53 - 1');
@@ -114,10 +114,10 @@ function varintSize(value: number): number {
 function corrupt(offset: number, why: string): RaftError {
   return new RaftError(
     'RAFT_CORRUPT_STATE',
-    `A configuration change is unreadable at offset ${offset}: ${why}. Stop this replica; restore it from another one.`,
+    `Malformed configuration change at offset ${offset}: ${why}. Stop this replica and restore it from another.`,
   );
 }
 
 function invalid(why: string): RaftError {
-  return new RaftError('RAFT_CONF_CHANGE_INVALID', `Configuration change refused: ${why}.`);
+  return new RaftError('RAFT_CONF_CHANGE_INVALID', `Configuration change rejected: ${why}.`);
 }

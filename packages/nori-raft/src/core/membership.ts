@@ -125,7 +125,7 @@ export function restoreMembership(config: ConfState, lastIndex: number, limits: 
   if (problem !== undefined) {
     throw new RaftError(
       'RAFT_CORRUPT_STATE',
-      `The stored configuration contradicts itself: ${problem}. Do not start this replica; replace it by a new one.`,
+      `The stored configuration is invalid: ${problem}. Replace this replica with a new one.`,
     );
   }
   const ids = new Set([...config.voters, ...config.votersOutgoing, ...config.learners]);
@@ -155,10 +155,10 @@ export function configProblem(config: ConfState): string | undefined {
     if (incoming.has(id) || outgoing.has(id)) return `${id} is both voter and learner`;
   }
   for (const id of learnersNext) {
-    if (!outgoing.has(id)) return `${id} is to become a learner, but is no outgoing voter`;
-    if (incoming.has(id)) return `${id} is to become a learner, but stays a voter`;
+    if (!outgoing.has(id)) return `${id} is in learnersNext but is not an outgoing voter`;
+    if (incoming.has(id)) return `${id} is in learnersNext but is also an incoming voter`;
   }
-  if (config.autoLeave && votersOutgoing.length === 0) return 'it is to be left, but is not joint';
+  if (config.autoLeave && votersOutgoing.length === 0) return 'autoLeave is set but it is not joint';
   return undefined;
 }
 
@@ -244,5 +244,5 @@ function ascending(a: number, b: number): number {
 }
 
 function refused(why: string): RaftError {
-  return new RaftError('RAFT_CONF_CHANGE_INVALID', `Configuration change refused: ${why}.`);
+  return new RaftError('RAFT_CONF_CHANGE_INVALID', `Configuration change rejected: ${why}.`);
 }

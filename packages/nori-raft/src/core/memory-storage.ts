@@ -107,7 +107,7 @@ export class MemoryStorage implements LogReader {
     if (index > kept) {
       throw new RaftError(
         'RAFT_MISUSE',
-        `Entries up to ${index} cannot be dropped: the snapshot for followers is of ${kept}. Call createSnapshot first.`,
+        `Cannot compact to index ${index}: the latest snapshot is at index ${kept}. Call createSnapshot first.`,
       );
     }
     this.#entries = this.#entries.slice(index - this.#dummy.index);

@@ -146,9 +146,9 @@ export function resolveOptions(options: RaftOptions): ResolvedOptions {
   };
   positiveInteger('id', id);
   if (typeof storage?.initialState !== 'function') refuse('storage must be a LogReader');
-  if (typeof random !== 'function') refuse('random must be a function that returns numbers from 0 to 1');
+  if (typeof random !== 'function') refuse('random must be a function that returns a number in [0, 1)');
   if (appliedIndex !== undefined && !(Number.isSafeInteger(appliedIndex) && appliedIndex >= 0)) {
-    refuse(`appliedIndex must be an integer from 0 on, not ${String(appliedIndex)}`);
+    refuse(`appliedIndex must be a non-negative integer, not ${String(appliedIndex)}`);
   }
   for (const name of [
     'electionTicks',
@@ -188,12 +188,12 @@ function checkLease(lease: LeaseOptions, checkQuorum: boolean): void {
   if (!(electionTimeoutMaxMs >= electionTimeoutMinMs && electionTimeoutMaxMs < Infinity)) {
     refuse('lease.electionTimeoutMaxMs must not be below electionTimeoutMinMs');
   }
-  if (!(maxClockDrift >= 0 && maxClockDrift < 1)) refuse('lease.maxClockDrift must be from 0 to below 1');
-  if (!Number.isFinite(nowMs)) refuse('lease.nowMs must be a time');
+  if (!(maxClockDrift >= 0 && maxClockDrift < 1)) refuse('lease.maxClockDrift must be in [0, 1)');
+  if (!Number.isFinite(nowMs)) refuse('lease.nowMs must be a finite number');
 }
 
 function positiveInteger(name: string, value: number): void {
-  if (!Number.isSafeInteger(value) || value < 1) refuse(`${name} must be an integer from 1 on, not ${String(value)}`);
+  if (!Number.isSafeInteger(value) || value < 1) refuse(`${name} must be a positive integer, not ${String(value)}`);
 }
 
 function refuse(what: string): never {

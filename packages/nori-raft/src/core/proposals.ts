@@ -27,7 +27,7 @@ function checkSize(r: Replica, { data }: Payload): void {
   if (data.length <= r.options.entryBytesMax) return;
   throw new RaftError(
     'RAFT_ENTRY_TOO_LARGE',
-    `An entry of ${data.length} bytes is over the limit of ${r.options.entryBytesMax} (entryBytesMax). Split it.`,
+    `An entry of ${data.length} bytes exceeds the limit of ${r.options.entryBytesMax} (entryBytesMax). Split it.`,
   );
 }
 
@@ -35,8 +35,8 @@ function append(r: Replica, payloads: readonly Payload[]): EntryId {
   if (!r.appendPayloads(payloads)) {
     throw new RaftError(
       'RAFT_PROPOSAL_DROPPED',
-      `${r.uncommittedBytes} bytes wait to be committed already (uncommittedBytesMax ${r.options.uncommittedBytesMax}). ` +
-        'Wait for some of them, then propose again.',
+      `Too many uncommitted bytes (${r.uncommittedBytes}; uncommittedBytesMax is ${r.options.uncommittedBytesMax}). ` +
+        'The proposal was not appended. Retry later.',
     );
   }
   broadcastAppend(r);
@@ -103,13 +103,13 @@ function checkMayPropose(r: Replica): void {
   if (r.progressOf(r.id) === undefined) {
     throw new RaftError(
       'RAFT_PROPOSAL_DROPPED',
-      'This replica has been removed from its group. Propose at another one.',
+      'This replica was removed from its group. The proposal was not appended. Retry at another replica.',
     );
   }
   if (r.transferee !== 0) {
     throw new RaftError(
       'RAFT_TRANSFER_IN_PROGRESS',
-      `Leadership is being handed over to replica ${r.transferee}. Try again there in a moment.`,
+      `Leadership is being transferred to replica ${r.transferee}. Retry there shortly.`,
       r.transferee,
     );
   }
@@ -129,8 +129,8 @@ export function throwNotLeader(r: Replica): never {
   throw new RaftError(
     'RAFT_NOT_LEADER',
     leader === 0
-      ? `Replica ${r.id} does not lead, and knows of no leader in term ${r.term}. Try again after an election.`
-      : `Replica ${r.id} does not lead; replica ${leader} does, in term ${r.term}. Ask there.`,
+      ? `Replica ${r.id} is not the leader, and no leader is known in term ${r.term}. Retry after an election.`
+      : `Replica ${r.id} is not the leader. Retry at replica ${leader}, the leader in term ${r.term}.`,
     leader,
   );
 }

@@ -344,7 +344,7 @@ export class RaftCore {
    */
   applyConfChange(entry: Entry): ConfState {
     if (entry.type !== 'conf-change')
-      throw new RaftError('RAFT_MISUSE', `Entry ${entry.index} is no configuration change.`);
+      throw new RaftError('RAFT_MISUSE', `Entry ${entry.index} is not a configuration change.`);
     this.#confChangesAppliedTo(entry.index);
     return applyConfChange(this.#r, entry.index, decodeConfChange(entry.data));
   }
@@ -544,7 +544,7 @@ export class RaftCore {
     if (index > r.log.applying) {
       throw new RaftError(
         'RAFT_MISUSE',
-        `Entry ${index} cannot be applied: entries are handed out up to ${r.log.applying}.`,
+        `Cannot report entry ${index} as applied: Ready has only returned entries up to ${r.log.applying}.`,
       );
     }
     if (this.#confChangesDue.length > 0 && this.#confChangesDue[0]! <= index) {

@@ -58,7 +58,7 @@ export class ReplicaLog {
 
   get lastTerm(): number {
     const term = this.term(this.#last);
-    if (term === undefined) throw corrupt(`it does not know the term of its last entry, ${this.#last}`);
+    if (term === undefined) throw corrupt(`the term of its last entry, ${this.#last}, is unknown`);
     return term;
   }
 
@@ -114,7 +114,7 @@ export class ReplicaLog {
     if (entries.length === 0) return;
     const first = entries[0]!.index;
     if (first <= this.committed) throw corrupt(`entry ${first} is committed (commit ${this.committed})`);
-    if (first > this.#last + 1) throw corrupt(`entry ${first} leaves a gap behind ${this.#last}`);
+    if (first > this.#last + 1) throw corrupt(`entry ${first} leaves a gap after ${this.#last}`);
     if (first <= this.#offset) {
       // The entries replace durable ones, or directly follow them.
       if (first < this.#offset) this.#termBefore = undefined;
@@ -147,7 +147,7 @@ export class ReplicaLog {
 
   commitTo(index: number): void {
     if (index <= this.committed) return;
-    if (index > this.#last) throw corrupt(`commit ${index} lies behind its end, ${this.#last}`);
+    if (index > this.#last) throw corrupt(`commit index ${index} is beyond the last index, ${this.#last}`);
     this.committed = index;
   }
 
@@ -312,6 +312,6 @@ export class ReplicaLog {
 function corrupt(what: string): RaftError {
   return new RaftError(
     'RAFT_CORRUPT_STATE',
-    `The log contradicts itself: ${what}. Stop this replica; restore it from another one.`,
+    `The log is inconsistent: ${what}. Stop this replica and restore it from another.`,
   );
 }

@@ -110,8 +110,8 @@ export class Replica implements Membership {
     if (hardState.commit > this.log.lastIndex) {
       throw new RaftError(
         'RAFT_CORRUPT_STATE',
-        `The stored commit index ${hardState.commit} lies behind the end of the log, ${this.log.lastIndex}: entries are ` +
-          'missing. Do not start this replica; replace it by a new one.',
+        `The stored commit index ${hardState.commit} is beyond the last index, ${this.log.lastIndex}. ` +
+          'Entries are missing. Replace this replica with a new one.',
       );
     }
     this.term = hardState.term;
@@ -121,8 +121,8 @@ export class Replica implements Membership {
       if (appliedIndex < this.log.applied || appliedIndex > this.log.committed) {
         throw new RaftError(
           'RAFT_CORRUPT_STATE',
-          `The state machine has applied up to ${appliedIndex}, but the log has ` +
-            `(${this.log.applied}, ${this.log.committed}] for it. Restore the one that is behind from a snapshot.`,
+          `The state machine has applied up to ${appliedIndex}, but the log's committed entries are ` +
+            `(${this.log.applied}, ${this.log.committed}]. Restore whichever is behind from a snapshot.`,
         );
       }
       this.log.appliedTo(appliedIndex, 0);
@@ -131,8 +131,8 @@ export class Replica implements Membership {
     if (this.behaviour.checksStoredTerm && this.log.lastTerm > this.term) {
       throw new RaftError(
         'RAFT_CORRUPT_STATE',
-        `The log ends with an entry of term ${this.log.lastTerm}, but the stored term is ${this.term}: a write was lost. ` +
-          'Do not start this replica; replace it by a new one.',
+        `The log ends with an entry of term ${this.log.lastTerm}, but the stored term is ${this.term}. ` +
+          'A write was lost. Replace this replica with a new one.',
       );
     }
     this.durableTerm = this.term;

@@ -531,8 +531,8 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     this.end(
       new RaftError(
         'RAFT_GROUP_FAILED',
-        `Group ${this.groupId} failed on this node: ${message} Its other replicas go on; restart the node, or replace ` +
-          'this replica.',
+        `Group ${this.groupId} failed on this node: ${message} ` +
+          'Its other replicas are unaffected. Restart the node, or replace this replica.',
         0,
         cause,
       ),
@@ -573,8 +573,8 @@ const FRESHNESS_HEARTBEATS = 3;
 const entriesLost = (): RaftError =>
   new RaftError(
     'RAFT_ENTRIES_LOST',
-    'It has acknowledged entries that its log does not have: the log is an older copy, or the disk has lost writes. Do not start this ' +
-      'replica again; replace it by a new one.',
+    'The log lacks entries that this replica has acknowledged: it is an older copy, or the disk has lost writes. ' +
+      'Do not restart this replica. Replace it with a new one.',
   );
 
 /** Not sent while the disk is stalled or full, because they would elect a leader or keep one in office. */

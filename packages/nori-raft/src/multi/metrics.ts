@@ -56,39 +56,39 @@ export class RaftMetrics {
     this.#byRole = Object.fromEntries(
       ROLES.map((role) => [role, meter.gauge('raft_groups', { role }, roles)]),
     ) as Record<Role, Gauge>;
-    const leaderless = { help: 'Replicas on this node that know of no leader.' };
+    const leaderless = { help: 'Replicas on this node with no known leader.' };
     this.#leaderless = meter.gauge('raft_groups_without_leader', {}, leaderless);
-    const term = { help: 'Highest term of a replica on this node: it rises with every election.' };
+    const term = { help: 'Highest term seen by any replica on this node.' };
     this.#term = meter.gauge('raft_term_max', {}, term);
-    const changes = { help: 'Times that a replica on this node has got to know a new leader.' };
+    const changes = { help: 'Leader changes observed by replicas on this node.' };
     this.#leaderChanges = meter.counter('raft_leader_changes_total', {}, changes);
     this.#elections = counters(
       'raft_elections_total',
       ['started', 'won'],
-      'Elections that replicas on this node began.',
+      'Elections started and won by replicas on this node.',
     );
     this.#snapshots = counters(
       'raft_snapshots_total',
       ['sent', 'installed', 'failed'],
-      'Snapshots of groups, to and from other nodes.',
+      'Raft snapshots sent, installed and failed.',
     );
     this.#frames = counters(
       'raft_frames_total',
       ['sent', 'dropped', 'refused'],
-      'Frames to other nodes: sent, or dropped for want of a connection or room; refused: from others, malformed.',
+      'Peer frames: sent, dropped (no connection or queue full), or refused (received but malformed).',
     );
-    const messages = { help: 'Messages of other replicas that were not used.' };
+    const messages = { help: 'Received Raft messages that were dropped as stale or invalid.' };
     this.#messagesDropped = meter.counter('raft_messages_dropped_total', {}, messages);
     this.#proposalBytes = meter.gauge(
       'raft_proposal_bytes',
       {},
-      { help: 'Bytes of proposals that wait for their turn.' },
+      { help: 'Bytes of proposals queued and not yet appended.' },
     );
-    const unapplied = { help: 'Bytes that are committed and not applied.' };
+    const unapplied = { help: 'Bytes of entries committed but not yet applied.' };
     this.#unappliedBytes = meter.gauge('raft_unapplied_bytes', {}, unapplied);
-    const staleness = { help: 'How far behind the replica is that is furthest behind.' };
+    const staleness = { help: 'Staleness of the stalest replica on this node.' };
     this.#staleness = meter.gauge('raft_staleness_max_seconds', {}, staleness);
-    const duration = { help: 'From a proposal to its application on the node that made it.' };
+    const duration = { help: 'Time from proposing an entry until it is applied on the proposing node.' };
     this.commitDuration = meter.histogram('raft_commit_duration_seconds', {}, duration);
   }
 

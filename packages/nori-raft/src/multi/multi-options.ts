@@ -109,14 +109,14 @@ export function resolveMultiOptions(options: MultiRaftOptions): ResolvedMultiOpt
     onEvent: options.onEvent ?? (() => {}),
     meter: options.meter ?? noopMeter,
   };
-  if (typeof resolved.nodeId !== 'string' || resolved.nodeId === '') refuse('nodeId must be a name');
+  if (typeof resolved.nodeId !== 'string' || resolved.nodeId === '') refuse('nodeId must be a non-empty string');
   for (const name of ['clock', 'storage', 'transport'] as const) {
     if (typeof resolved[name] !== 'object') refuse(`${name} is missing`);
   }
   if (resolved.transport.nodeId !== resolved.nodeId) {
-    refuse(`the transport is that of ${resolved.transport.nodeId}, not of ${resolved.nodeId}`);
+    refuse(`the transport belongs to node ${resolved.transport.nodeId}, not to ${resolved.nodeId}`);
   }
-  if (typeof resolved.random !== 'function') refuse('random must be a function that returns numbers from 0 to 1');
+  if (typeof resolved.random !== 'function') refuse('random must be a function that returns a number in [0, 1)');
   for (const name of [
     'heartbeatMs',
     'electionTimeoutMs',
@@ -135,7 +135,7 @@ export function resolveMultiOptions(options: MultiRaftOptions): ResolvedMultiOpt
     const value = resolved[name];
     if (!(value > 0 && value < Number.MAX_SAFE_INTEGER)) refuse(`${name} must be above 0, not ${String(value)}`);
   }
-  if (!(resolved.keepLogMs >= 0)) refuse(`keepLogMs must not be negative, as ${String(resolved.keepLogMs)} is`);
+  if (!(resolved.keepLogMs >= 0)) refuse(`keepLogMs must be at least 0, not ${String(resolved.keepLogMs)}`);
   for (const name of ['entryBytesMax', 'snapshotsMax', 'snapshotChunkBytes'] as const) {
     if (!Number.isInteger(resolved[name])) refuse(`${name} must be an integer, not ${resolved[name]}`);
   }
@@ -143,9 +143,9 @@ export function resolveMultiOptions(options: MultiRaftOptions): ResolvedMultiOpt
     if (resolved[name] > 7 * MIB) refuse(`${name} must not be above 7 MiB: it has to fit into a frame`);
   }
   if (resolved.proposalBytesMax > 256 * MIB) {
-    refuse('proposalBytesMax must not be above 256 MiB: what waits goes to the log in one write');
+    refuse('proposalBytesMax must not be above 256 MiB: queued proposals go to the log in one write');
   }
-  if (!(resolved.maxClockDrift >= 0 && resolved.maxClockDrift < 1)) refuse('maxClockDrift must be from 0 to below 1');
+  if (!(resolved.maxClockDrift >= 0 && resolved.maxClockDrift < 1)) refuse('maxClockDrift must be in [0, 1)');
   if (electionTimeoutMs < 2 * heartbeatMs) refuse('electionTimeoutMs must be at least twice heartbeatMs');
   // Three ticks per heartbeat are fine-grained enough to spread elections.
   const tickMs = heartbeatMs / 3;

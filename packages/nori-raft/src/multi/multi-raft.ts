@@ -195,7 +195,7 @@ export class MultiRaft {
     const { groupId } = options;
     this.#checkOpen();
     if (this.#inbox.isParking(groupId)) throw groupExists(groupId, 'it is being created');
-    if (this.#removing.has(groupId)) throw groupExists(groupId, 'its removal is under way');
+    if (this.#removing.has(groupId)) throw groupExists(groupId, 'its removal is in progress');
     this.#inbox.park(groupId);
     try {
       return await this.#create(options);
@@ -216,7 +216,7 @@ export class MultiRaft {
       await this.#changed(storage.createGroup({ groupId, replicaId, bootstrap }));
       this.#stored.set(groupId, { groupId, replicaId, removed: false });
     } else if (stored.removed) {
-      throw groupExists(groupId, `replica ${stored.replicaId} was removed from here, and ids are not used again`);
+      throw groupExists(groupId, `replica ${stored.replicaId} was removed from this node, and IDs cannot be reused`);
     } else if (stored.replicaId !== replicaId) {
       throw groupExists(groupId, `its replica here is ${stored.replicaId}, not ${replicaId}; remove that one first`);
     }
@@ -408,7 +408,7 @@ export class MultiRaft {
     const message = cause instanceof Error ? cause.message : String(cause);
     const failure = new RaftError(
       'RAFT_STORAGE_FAILED',
-      `The log of this node could not be written: ${message} End the process; see to the disk before it is started again.`,
+      `Writing the Raft log failed: ${message} Stop the process, and check the disk before restarting it.`,
       0,
       cause,
     );
@@ -489,8 +489,8 @@ function nodeClosed(): RaftError {
 function invalidBootstrapState(groupId: number): RaftError {
   return new RaftError(
     'RAFT_MISUSE',
-    `Group ${groupId} is new (bootstrap), and its state machine stands at index 0: it must begin at (term 1, index 1), with the first ` +
-      'configuration. A replica that joins later begins at 0, without bootstrap.',
+    `Group ${groupId} cannot be bootstrapped: its state machine is at index 0, not at (term 1, index 1) with the ` +
+      'initial configuration. Only a replica that joins later starts at 0, without bootstrap.',
   );
 }
 

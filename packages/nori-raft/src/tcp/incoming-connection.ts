@@ -50,7 +50,7 @@ export class IncomingConnection {
     const { clock, connectTimeoutMs, frameBytesMax } = context.options;
     this.#frames = new FrameStreamReader(frameBytesMax, (frame) => this.#receive(frame));
     this.#timer = clock.setTimer(connectTimeoutMs, () => {
-      this.#refused('us', 'timeout', `no agreement after ${connectTimeoutMs} ms`);
+      this.#refused('us', 'timeout', `handshake timed out after ${connectTimeoutMs} ms`);
       socket.destroy();
     });
     socket.on('error', (error) => {
@@ -98,7 +98,7 @@ export class IncomingConnection {
     const message = this.#handshake.push(bytes);
     if (message === undefined) return;
     if (message === 'bad') {
-      this.#refused('us', 'malformed', 'what was sent is no handshake');
+      this.#refused('us', 'malformed', 'the data is not a handshake');
       this.#socket.destroy();
       return;
     }
@@ -116,7 +116,7 @@ export class IncomingConnection {
     }
     const hello = decodeHello(body);
     if (hello === undefined) {
-      this.#refuse('malformed', 'the hello is unreadable');
+      this.#refuse('malformed', 'the hello is malformed');
       return;
     }
     this.#hello = hello;
@@ -146,7 +146,7 @@ export class IncomingConnection {
   #confirm({ version, body }: HandshakeMessage): void {
     const reply = version === PROTOCOL_VERSION ? decodeReply(body) : undefined;
     if (reply === undefined) {
-      this.#refused('us', 'malformed', 'the confirmation is unreadable');
+      this.#refused('us', 'malformed', 'the confirmation is malformed');
       this.#socket.destroy();
       return;
     }
@@ -177,7 +177,7 @@ export class IncomingConnection {
         if (this.#socket.isPaused()) this.#keepalive!.heard = true;
         if (this.#socket.writableLength === 0) this.#socket.write(KEEPALIVE_FRAME);
       },
-      () => this.end('silent', 'nothing was heard from it'),
+      () => this.end('silent', 'keepalive timed out'),
     );
     this.#context.remember(peer, this.#hello!.incarnation);
     if (this.#host.isReadingPaused(lane)) this.#socket.pause();

@@ -88,7 +88,7 @@ export class OutgoingLink {
     this.#socket = socket;
     this.#context.track(socket);
     this.#timer = options.clock.setTimer(options.connectTimeoutMs, () => {
-      this.#lastError = `no agreement after ${options.connectTimeoutMs} ms`;
+      this.#lastError = `handshake timed out after ${options.connectTimeoutMs} ms`;
       socket.destroy();
     });
     const handshake = new HandshakeReader();
@@ -109,7 +109,7 @@ export class OutgoingLink {
       const message = handshake.push(plainBytes(chunk));
       if (message === undefined) return;
       if (message === 'bad') {
-        this.#refuse('malformed', 'the answer is no handshake');
+        this.#refuse('malformed', 'the reply is not a handshake');
         return;
       }
       if (message.version !== PROTOCOL_VERSION) {
@@ -118,7 +118,7 @@ export class OutgoingLink {
       }
       const reply = decodeReply(message.body);
       if (reply === undefined) {
-        this.#refuse('malformed', 'the answer is unreadable');
+        this.#refuse('malformed', 'the reply is malformed');
         return;
       }
       if (!this.#checkReply(reply)) return;
@@ -193,7 +193,7 @@ export class OutgoingLink {
         if (!this.#wroteInInterval && this.#socket?.writableLength === 0) this.#socket.write(KEEPALIVE_FRAME);
         this.#wroteInInterval = false;
       },
-      () => this.#fail('silent', 'nothing was heard from it'),
+      () => this.#fail('silent', 'keepalive timed out'),
     );
     this.#context.remember(this.#peer, incarnation);
     if (this.#lane === 'control') this.#context.connected.set(this.#peer, incarnation);

@@ -13,7 +13,7 @@ export function parsePeerAddress(text: string): PeerAddress {
   const match = ADDRESS.exec(text);
   const port = Number(match?.[3]);
   if (match === null || port > 65_535) {
-    throw new RaftError('RAFT_INVALID_OPTION', `"${text}" is no address; write host:port, or [IPv6]:port.`);
+    throw new RaftError('RAFT_INVALID_OPTION', `"${text}" is not a valid address. Use host:port or [IPv6]:port.`);
   }
   return { host: match[1] ?? match[2]!, port };
 }

@@ -143,7 +143,7 @@ export function finalError(cause: unknown): RaftError {
   const { message } = asRaftError(cause);
   return new RaftError(
     'RAFT_STORAGE_FAILED',
-    `The raft log is no longer written, because what it holds on disk is unknown. ${message}`,
+    `The Raft log accepts no more writes, because its state on disk is unknown. ${message}`,
     0,
     cause,
   );

@@ -142,7 +142,7 @@ export class StoredEntries {
 
   #checked(index: number, data: Uint8Array): Entry {
     if (crc32c(data) !== this.#number(index, CRC)) {
-      throw corrupt(`entry ${index} is no longer what was written`, this.#number(index, POSITION));
+      throw corrupt(`entry ${index} fails its checksum`, this.#number(index, POSITION));
     }
     const type = this.#number(index, TOTAL) % 2 === 1 ? 'conf-change' : 'normal';
     return { term: this.term(index), index, type, data };

@@ -397,7 +397,7 @@ export class GroupMemory implements GroupLog {
       const entry = entries[i]!;
       if (entry.index !== index || entry.term < term || entry.term > termMax) {
         throw this.#refuse(
-          `entry ${entry.index} of term ${entry.term} stands where ${index} of terms ${term} to ${termMax} must`,
+          `expected entry ${index} of terms ${term} to ${termMax}, not entry ${entry.index} of term ${entry.term}`,
         );
       }
       term = entry.term;
@@ -483,7 +483,7 @@ export class GroupMemory implements GroupLog {
   }
 
   #refuse(why: string): Error {
-    return misuse(`The log of group ${this.groupId} cannot take this write: ${why}.`);
+    return misuse(`Invalid write to the log of group ${this.groupId}: ${why}.`);
   }
 }
 

@@ -67,15 +67,15 @@ export function resolveWalOptions(options: WalStorageOptions): ResolvedWalOption
     lock: options.lock ?? true,
   };
   const { nodeId, clusterId, random, durability, pinnedBytesMax, keptBytesMax } = resolved;
-  if (typeof nodeId !== 'string' || nodeId === '') refuse('nodeId must be a string that is not empty');
+  if (typeof nodeId !== 'string' || nodeId === '') refuse('nodeId must be a non-empty string');
   if (typeof clusterId !== 'string') refuse('clusterId must be a string');
-  if (typeof random !== 'function') refuse('random must be a function that returns numbers from 0 to 1');
+  if (typeof random !== 'function') refuse('random must be a function that returns a number in [0, 1)');
   if (!['sync', 'batch', 'os'].includes(durability)) refuse('durability must be "sync", "batch" or "os"');
-  if (!(pinnedBytesMax >= 0)) refuse(`pinnedBytesMax must not be negative, as ${pinnedBytesMax} is`);
-  if (!(keptBytesMax >= 0)) refuse(`keptBytesMax must not be negative, as ${keptBytesMax} is`);
+  if (!(pinnedBytesMax >= 0)) refuse(`pinnedBytesMax must be at least 0, not ${pinnedBytesMax}`);
+  if (!(keptBytesMax >= 0)) refuse(`keptBytesMax must be at least 0, not ${keptBytesMax}`);
   return Object.freeze(resolved);
 }
 
 function refuse(what: string): never {
-  throw new RaftError('RAFT_INVALID_OPTION', `Cannot open the raft log: ${what}.`);
+  throw new RaftError('RAFT_INVALID_OPTION', `Cannot open the Raft log: ${what}.`);
 }

@@ -36,13 +36,13 @@ export function decodeRecord(bytes: Uint8Array, position: number): LogRecord {
   if (kind !== KIND_WRITE && kind !== KIND_CHECKPOINT) {
     throw new RaftError(
       'RAFT_UNSUPPORTED_FORMAT',
-      `The log at position ${position} holds a record of kind ${kind}, which this version does not know. Use a newer one, or choose another directory.`,
+      `The log has a record of unknown kind ${kind} at position ${position}. Upgrade, or use another directory.`,
     );
   }
   if (kind === KIND_CHECKPOINT && bytes[1] !== CHECKPOINT_FORMAT) {
     throw new RaftError(
       'RAFT_UNSUPPORTED_FORMAT',
-      `The raft log's checkpoint at position ${position} is of format ${bytes[1]}, which this version does not know. Use a newer one.`,
+      `The checkpoint at position ${position} of the Raft log has the unsupported format ${bytes[1]}. Upgrade.`,
     );
   }
   const reader = new RecordReader(bytes, position);
@@ -164,7 +164,7 @@ class RecordReader {
         at += length;
       }
     }
-    if (this.#at !== this.#bytes.length) throw this.#damaged('it goes on behind its entries');
+    if (this.#at !== this.#bytes.length) throw this.#damaged('it has trailing bytes');
   }
 
   #hardState(): HardState {
@@ -194,7 +194,7 @@ class RecordReader {
 
   #u8(): number {
     const value = this.#bytes[this.#at++];
-    if (value === undefined) throw this.#damaged('it ends too soon');
+    if (value === undefined) throw this.#damaged('the data is truncated');
     return value;
   }
 
@@ -206,6 +206,6 @@ class RecordReader {
   }
 
   #damaged(what: string): RaftError {
-    return corrupt(`the record checks out, but ${what}`, this.#position);
+    return corrupt(`the record's checksum is valid, but ${what}`, this.#position);
   }
 }

@@ -124,7 +124,7 @@ export class Recovery {
       listed.add(groupId);
       let group = this.#groups.get(groupId);
       if (!group) {
-        if (this.#identity) throw corrupt(`a checkpoint knows of group ${groupId}, which was never created`, position);
+        if (this.#identity) throw corrupt(`a checkpoint lists group ${groupId}, which was never created`, position);
         group = new RecoveredGroup();
         this.#groups.set(groupId, group);
       }
@@ -133,7 +133,7 @@ export class Recovery {
       dataAt += payloadBytes(checkpoint.carried ?? NO_ENTRIES);
     }
     for (const groupId of this.#groups.keys()) {
-      if (!listed.has(groupId)) throw corrupt(`a checkpoint does not know of group ${groupId}`, position);
+      if (!listed.has(groupId)) throw corrupt(`a checkpoint omits group ${groupId}`, position);
     }
     this.#identity = identity;
   }
@@ -158,7 +158,7 @@ export class Recovery {
 function wrongNode(what: string, found: string, expected: string): RaftError {
   return new RaftError(
     'RAFT_WRONG_NODE',
-    `The raft log belongs to ${what} "${found}", not to "${expected}". Open it there, or choose another directory.`,
+    `The Raft log belongs to ${what} "${found}", not to "${expected}". Open it there, or choose another directory.`,
   );
 }
 
@@ -310,12 +310,12 @@ class RecoveredGroup {
     const last = this.#last;
     if (last !== undefined && first > last + 1) return `entries ${last + 1} to ${first - 1} are missing`;
     const start = this.#start;
-    if (start && first <= start.index) return `entry ${first} is written, and the log begins behind ${start.index}`;
+    if (start && first <= start.index) return `entry ${first} is written, and the log starts after ${start.index}`;
     if (this.#stored === undefined || first < this.#stored.first) {
       this.#stored = new StoredEntries(first);
       this.#entries = [];
     } else {
-      if (first < this.#stored.next) return `entry ${first} is written once more, and it was committed`;
+      if (first < this.#stored.next) return `entry ${first} is overwritten although it was committed`;
       this.#entries.length = first - this.#stored.next;
     }
     const spanStarts = this.#spanStarts;
@@ -342,12 +342,12 @@ class RecoveredGroup {
     const known = this.#hardState;
     if (!known) return undefined;
     if (term === known.term && vote === known.vote && commit === Math.max(known.commit, start.index)) return undefined;
-    return `the log says term ${known.term}, vote ${known.vote}, commit ${known.commit}, and it ${term}, ${vote}, ${commit}`;
+    return `(term, vote, commit) is (${known.term}, ${known.vote}, ${known.commit}), not (${term}, ${vote}, ${commit})`;
   }
 
   #checkStart({ term, index }: EntryId): string | undefined {
     const known = this.#start;
-    if (known && known.index > index) return `the log begins behind ${known.index}, not behind ${index}`;
+    if (known && known.index > index) return `the log starts after ${known.index}, not after ${index}`;
     const ours = known?.index === index ? known.term : this.#termAt(index);
     return ours === undefined || ours === term ? undefined : `entry ${index} is of term ${ours}, not ${term}`;
   }

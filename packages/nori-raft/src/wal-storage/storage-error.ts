@@ -36,7 +36,8 @@ export function noSpace(cause: unknown): RaftError | undefined {
 export function corrupt(what: string, position: number, cause?: unknown): RaftError {
   return new RaftError(
     'RAFT_CORRUPT_STATE',
-    `The raft log is damaged at position ${position}: ${what}. Restore its files from a copy, or replace the replicas of this node.`,
+    `The Raft log is damaged at position ${position}: ${what}. ` +
+      'Restore its files from a backup, or replace the replicas of this node.',
     0,
     cause,
   );

@@ -211,7 +211,7 @@ export class WalStorage implements RaftStorage {
   async createGroup({ groupId, replicaId, bootstrap }: NewGroup): Promise<void> {
     this.#checkOpen();
     if (!isNumber(groupId, 0) || !isNumber(replicaId, 1)) {
-      throw misuse(`Cannot create replica ${replicaId} of group ${groupId}: these are no ids.`);
+      throw misuse(`Cannot create replica ${replicaId} of group ${groupId}: invalid ID.`);
     }
     const existing = this.#groups.get(groupId);
     if (existing) {
@@ -220,7 +220,9 @@ export class WalStorage implements RaftStorage {
     }
     const tombstone = this.#tombstones.get(groupId);
     if (tombstone !== undefined && replicaId <= tombstone) {
-      const message = `Replica ${tombstone} of group ${groupId} was removed from this node. Use a replica id above it, not ${replicaId}.`;
+      const message =
+        `Replica ${tombstone} of group ${groupId} was removed from this node. ` +
+        `Use a higher replica ID, not ${replicaId}.`;
       throw new RaftError('RAFT_REPLICA_REMOVED', message);
     }
     const first = bootstrap ? 1 : 0;
@@ -408,7 +410,7 @@ export class WalStorage implements RaftStorage {
   #checkOpen(): void {
     const { failure } = this.#queue;
     if (failure) throw finalError(failure.cause);
-    if (this.#closing) throw new RaftError('RAFT_CLOSED', 'The raft log is closed. Open it again.');
+    if (this.#closing) throw new RaftError('RAFT_CLOSED', 'The Raft log is closed. Open it again.');
   }
 }
 

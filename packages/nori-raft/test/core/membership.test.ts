@@ -135,7 +135,7 @@ describe('Membership', () => {
     ],
     ['leaving what is not joint', () => leaveJoint(members({ voters: [1] })), "can't leave a non-joint config"],
   ])('Refused: %s', (_, run, why) => {
-    expect(refusal(run)).toBe(`Configuration change refused: ${why}.`);
+    expect(refusal(run)).toBe(`Configuration change rejected: ${why}.`);
   });
 
   test('The transition decides whether a change is joint', () => {

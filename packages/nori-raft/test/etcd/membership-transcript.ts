@@ -51,7 +51,7 @@ export function membershipTranscript(): (directive: Directive) => string {
       } else return 'unknown command';
     } catch (error) {
       if (!(error instanceof RaftError) || error.code !== 'RAFT_CONF_CHANGE_INVALID') throw error;
-      return `${error.message.replace(/^Configuration change refused: (.*)\.$/, '$1')}\n`;
+      return `${error.message.replace(/^Configuration change rejected: (.*)\.$/, '$1')}\n`;
     }
     const progress = members.progress.map((replica) => describeProgress(replica.status()));
     return `${describeConfig(members.config)}\n${progress.join('')}`;

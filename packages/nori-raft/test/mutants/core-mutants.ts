@@ -290,8 +290,8 @@ const ELECTION_MUTANTS: readonly Mutant[] = [
     'A pre-candidate of an old term is not told of the new one.',
     patch(
       'core/step',
-      "} else if (m.type === 'pre-vote') {\n    // A candidate",
-      '} else if (m.term < 0) {\n    // A candidate',
+      "} else if (m.type === 'pre-vote') {\n    // Otherwise",
+      '} else if (m.term < 0) {\n    // Otherwise',
     ),
   ),
   mutant(

@@ -449,7 +449,7 @@ describe('a handshake is refused, and both sides know why,', () => {
     await b.event('refused', { by: 'us', reason: 'timeout', direction: 'in' });
     const server = await BareServer.listen();
     b.transport.setPeers(new Map([['a', server.address]]));
-    expect((await b.event('dial-failed')).detail).toContain('no agreement');
+    expect((await b.event('dial-failed')).detail).toContain('handshake timed out');
   });
 });
 

@@ -84,7 +84,7 @@ describe('a record', () => {
       for (let length = 1; length < bytes.length; length++) {
         expect(() => decodeRecord(bytes.subarray(0, length), 0), `${length}`).toThrow(RaftError);
       }
-      expect(() => decodeRecord(Uint8Array.of(...bytes, 0), 0)).toThrow(/goes on/);
+      expect(() => decodeRecord(Uint8Array.of(...bytes, 0), 0)).toThrow(/trailing bytes/);
     }
   });
 });
@@ -129,7 +129,7 @@ describe('records that contradict each other', () => {
     const cases: [RegExp, ...((writer: HeadWriter) => void)[]][] = [
       [/group 0: entries 12 to 12 are missing/, change(0, undefined, undefined, entriesOf(13, 13, 3, 0))],
       [
-        /group 0: entry 4 is written, and the log begins behind 4/,
+        /group 0: entry 4 is written, and the log starts after 4/,
         change(0, undefined, undefined, entriesOf(4, 4, 3, 0)),
       ],
       [/group 0: entry 12 is of term 2/, change(0, undefined, undefined, entriesOf(12, 12, 2, 0))],
@@ -144,21 +144,21 @@ describe('records that contradict each other', () => {
       [/group 3: replica 9 is created after 9/, change(3, START, HARD, [], IS_CREATED, 9)],
       [/group 0: replica 8 is removed/, change(0, undefined, undefined, [], IS_REMOVED, 8)],
       [/checkpoint: the log ends at 11, not at 12/, check(HARD, START, 12)],
-      [/checkpoint: the log says term 3, vote 1, commit 4, and it 3, 1, 6/, check({ ...HARD, commit: 6 })],
-      [/checkpoint: the log begins behind 4, not behind 3/, check(HARD, { term: 2, index: 3 })],
+      [/checkpoint: \(term, vote, commit\) is \(3, 1, 4\), not \(3, 1, 6\)/, check({ ...HARD, commit: 6 })],
+      [/checkpoint: the log starts after 4, not after 3/, check(HARD, { term: 2, index: 3 })],
       [/checkpoint: entry 4 is of term 2, not 1/, check(HARD, { term: 1, index: 4 })],
       [/checkpoint: entry 6 is of term 3, not 2/, check({ ...HARD, commit: 6 }, { term: 2, index: 6 })],
       [/checkpoint: the log has replica 7/, check(HARD, START, 11, 8)],
       [/different nodes/, check(HARD, START, 11, 7, { ...IDENTITY, incarnation: 'f'.repeat(32) })],
       [
-        /does not know of group 0/,
+        /omits group 0/,
         (writer) => {
           writer.beginCheckpoint(IDENTITY, 1);
           writer.removed(3, 9);
         },
       ],
       [
-        /knows of group 8/,
+        /lists group 8/,
         (writer) => {
           writer.beginCheckpoint(IDENTITY, 1);
           writer.removed(8, 9);

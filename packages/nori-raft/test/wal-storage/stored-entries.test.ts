@@ -66,7 +66,7 @@ test('an entry that is not what was written is refused', () => {
   stored.push({ term: 1, index: 1, type: 'normal', data }, 7);
   expect(crc32c(data)).toBeGreaterThan(2 ** 31);
   expect(stored.read(1, (_, buffer) => buffer.set(data)).data).toEqual(data);
-  expect(() => stored.read(1, (_, buffer) => buffer.fill(9))).toThrow('no longer what was written');
+  expect(() => stored.read(1, (_, buffer) => buffer.fill(9))).toThrow('fails its checksum');
 });
 
 test('neighbouring entries take one read, and ranges are sized without any', () => {

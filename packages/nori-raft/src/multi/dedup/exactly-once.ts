@@ -93,12 +93,12 @@ export class ExactlyOnceMachine<Result> implements StateMachine<Outcome<Result>>
     const request = isLater ? undefined : decodeRequest(data);
     // Replicas that do not know the version would fail on this entry, even if it only resembles a request.
     if (isLater || (request === undefined && !isOfFirstVersion(data))) {
-      const message = 'This proposal is no request: make it by encodeRequest, or by an OutcomeSession.';
+      const message = 'The proposal is not an encoded request. Create it with encodeRequest or an OutcomeSession.';
       return new RaftError('RAFT_MISUSE', message);
     }
     if (request?.identity !== undefined && this.#table.isLateDuplicate(request.identity)) {
       const message =
-        'This first attempt of a request comes after a later one, and its client is forgotten: it may have been applied.';
+        'This first attempt arrived after a retry, and its client was evicted. The request may have been applied.';
       return new RaftError('RAFT_OUTCOME_UNKNOWN', message);
     }
     return request && this.#machine.refuses?.(request.payload);
@@ -134,7 +134,10 @@ export class ExactlyOnceMachine<Result> implements StateMachine<Outcome<Result>>
     results: readonly Result[],
   ): readonly Outcome<Result>[] {
     if (results.length !== slots.length) {
-      throw new RaftError('RAFT_MISUSE', `A state machine gave ${results.length} results for ${slots.length} entries.`);
+      throw new RaftError(
+        'RAFT_MISUSE',
+        `The state machine returned ${results.length} results for ${slots.length} entries.`,
+      );
     }
     for (let i = 0; i < slots.length; i++) {
       const slot = slots[i];
@@ -163,10 +166,7 @@ export class ExactlyOnceMachine<Result> implements StateMachine<Outcome<Result>>
 
   #attachment(index: number): Uint8Array {
     if (index !== this.#markIndex) {
-      throw new RaftError(
-        'RAFT_MISUSE',
-        `The attachment of the mark at ${index} was asked for after a later mark came.`,
-      );
+      throw new RaftError('RAFT_MISUSE', `The attachment of the mark at ${index} was requested after a later mark.`);
     }
     return encodeOutcomes({ index, state: this.#table.settled });
   }
@@ -185,7 +185,7 @@ export class ExactlyOnceMachine<Result> implements StateMachine<Outcome<Result>>
       source.release();
       throw new RaftError(
         'RAFT_MISUSE',
-        `A snapshot is of index ${source.index}, not of the mark, ${this.#markIndex}.`,
+        `The snapshot is at index ${source.index}, but the last mark is at ${this.#markIndex}.`,
       );
     }
     return withPrefix(this.#attachment(source.index), source);
@@ -214,12 +214,12 @@ export class ExactlyOnceMachine<Result> implements StateMachine<Outcome<Result>>
     if (bytes === undefined) {
       if (markIndex <= 1) return EMPTY_OUTCOME_STATE;
       throw corruptOutcomes(
-        `A state machine stands at index ${markIndex} without outcomes of clients: it must store mark.attachment() with ` +
-          'each mark, and give it back.',
+        `The state machine is at index ${markIndex} but has no deduplication table. ` +
+          'It must store mark.attachment() with each mark, and return it in its own mark.',
       );
     }
     const { index, state } = decodeOutcomes(bytes, this.#limits);
     if (index === markIndex) return state;
-    throw corruptOutcomes(`Outcomes of clients are of index ${index}, but came with a state at ${markIndex}.`);
+    throw corruptOutcomes(`The deduplication table is at index ${index}, but the state is at ${markIndex}.`);
   }
 }

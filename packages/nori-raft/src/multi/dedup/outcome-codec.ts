@@ -68,14 +68,14 @@ export function decodeOutcomes(bytes: Uint8Array, limits: OutcomeLimits): Indexe
   if (bytes.length > 0 && bytes[0] !== FORMAT && bytes[0] !== FORMAT_WITHOUT_EVICTED) {
     throw new RaftError(
       'RAFT_UNSUPPORTED_FORMAT',
-      `Client outcomes have format ${bytes[0]}, which this version does not know. Update this node.`,
+      `The deduplication table has the unsupported format ${bytes[0]}. Upgrade this node.`,
     );
   }
   try {
     return readOutcomes(new WireReader(bytes), limits);
   } catch (error) {
     if (!(error instanceof RaftError)) throw error;
-    throw corruptOutcomes('The outcomes of clients do not decode. Replace this replica by a new one.', error);
+    throw corruptOutcomes('The deduplication table is corrupt. Replace this replica with a new one.', error);
   }
 }
 
@@ -116,7 +116,7 @@ function readOutcomes(reader: WireReader, limits: OutcomeLimits): IndexedOutcome
   for (let i = 0; i < count; i++) {
     const client = readClient(reader);
     const record = readRecord(reader, limits, outcomesLeft);
-    if (clients.has(client)) throw badFrame(reader.at, 'a client is there twice');
+    if (clients.has(client)) throw badFrame(reader.at, 'a client appears twice');
     if (record.lastIndex <= lastIndex) throw badFrame(reader.at, 'clients are out of order');
     if (record.lastTimeMs > timeMs || record.watermarkMs > watermarkMs) throw badFrame(reader.at, 'a time is too late');
     lastIndex = record.lastIndex;
@@ -125,7 +125,7 @@ function readOutcomes(reader: WireReader, limits: OutcomeLimits): IndexedOutcome
   }
   if (lastIndex > index) throw badFrame(reader.at, 'an index is too high');
   const evicted = format === FORMAT ? readEvicted(reader, limits, timeMs) : undefined;
-  if (reader.left > 0) throw badFrame(reader.at, 'bytes are left over');
+  if (reader.left > 0) throw badFrame(reader.at, 'there are trailing bytes');
   return { index, state: { timeMs, watermarkMs, clients, evicted } };
 }
 
@@ -133,7 +133,7 @@ function readEvicted(reader: WireReader, limits: OutcomeLimits, timeMs: number):
   let endMs = timeMs;
   return Array.from({ length: GENERATIONS }, () => {
     const sinceMs = reader.varint();
-    if (sinceMs > endMs) throw badFrame(reader.at, 'forgotten clients are out of order');
+    if (sinceMs > endMs) throw badFrame(reader.at, 'generations of evicted clients are out of order');
     endMs = sinceMs;
     // One request may evict many clients at once.
     const count = reader.count(limits.evictedMax + limits.clientsMax, CLIENT_ID_BYTES + 1);
@@ -158,7 +158,8 @@ function readRecord(reader: WireReader, limits: OutcomeLimits, outcomesLeft: num
   const outcomes = new Map<number, OutcomeSlot>();
   for (let i = 0; i < count; i++) {
     const sequence = reader.varint();
-    if (sequence < floor || outcomes.has(sequence)) throw badFrame(reader.at, `sequence ${sequence} cannot be here`);
+    if (sequence < floor || outcomes.has(sequence))
+      throw badFrame(reader.at, `sequence ${sequence} is a duplicate or below the floor`);
     outcomes.set(sequence, { result: readResult(reader, limits) });
   }
   return { floor, lastIndex, lastTimeMs, evictedSequence, watermarkMs, outcomes };
@@ -168,7 +169,7 @@ function readResult(reader: WireReader, { resultBytesMax }: OutcomeLimits): Uint
   const length = reader.varint() - 1;
   if (length < 0) return undefined;
   if (length > resultBytesMax) throw badFrame(reader.at, 'a result is too long');
-  if (length > reader.left) throw badFrame(reader.at, 'a result ends too soon');
+  if (length > reader.left) throw badFrame(reader.at, 'a result is truncated');
   const { at } = reader;
   reader.at += length;
   // Copy, so that the result does not keep the whole buffer alive.

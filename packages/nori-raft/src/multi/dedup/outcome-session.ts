@@ -59,7 +59,10 @@ export class OutcomeSession {
    */
   constructor(clientId: Uint8Array, version?: RequestVersion) {
     if (clientId.length !== CLIENT_ID_BYTES) {
-      throw new RaftError('RAFT_INVALID_OPTION', `A client id has ${CLIENT_ID_BYTES} bytes, not ${clientId.length}.`);
+      throw new RaftError(
+        'RAFT_INVALID_OPTION',
+        `A client ID must have ${CLIENT_ID_BYTES} bytes, not ${clientId.length}.`,
+      );
     }
     this.clientId = new Uint8Array(clientId);
     this.#version = version;
@@ -75,7 +78,7 @@ export class OutcomeSession {
     if (this.#next - this.#floor >= this.#resolved.length) {
       throw new RaftError(
         'RAFT_BUSY',
-        `Request ${this.#floor} is not resolved, ${this.#resolved.length} requests ago: resolve it first.`,
+        `Request ${this.#floor} is unresolved and ${this.#resolved.length} requests old. Resolve it first.`,
       );
     }
     const sequence = this.#next++;

@@ -66,12 +66,13 @@ export function encodeRequest(
     return out.bytes;
   }
   const { clientId, sequence, floor, ageMs, timeMs } = identity;
-  if (clientId.length !== CLIENT_ID_BYTES) throw misuse(`a client id of ${clientId.length} bytes is none`);
+  if (clientId.length !== CLIENT_ID_BYTES) throw misuse(`the client ID has ${clientId.length} bytes, not 16`);
   if (!(Number.isSafeInteger(sequence) && Number.isSafeInteger(floor) && floor >= 1 && floor <= sequence)) {
-    throw misuse(`sequence ${sequence} with floor ${floor} is none`);
+    throw misuse(`sequence ${sequence} with floor ${floor} is invalid`);
   }
   for (const time of [ageMs, timeMs]) {
-    if (!(Number.isSafeInteger(time) && time >= 0 && time <= TIME_MAX_MS)) throw misuse(`${time} ms is no time or age`);
+    if (!(Number.isSafeInteger(time) && time >= 0 && time <= TIME_MAX_MS))
+      throw misuse(`${time} ms is not a valid time or age`);
   }
   let size = 2 + CLIENT_ID_BYTES + payload.length;
   const numbers = [sequence, sequence - floor, ageMs, timeMs];
@@ -105,7 +106,7 @@ export function decodeRequest(data: Uint8Array): DecodedRequest | undefined {
   if (isOfLaterVersion(data)) {
     throw new RaftError(
       'RAFT_UNSUPPORTED_FORMAT',
-      `A request in the log has format ${data[0]! & 0x0f}, which this version does not know. Update this node.`,
+      `A request in the log has the unsupported format ${data[0]! & 0x0f}. Upgrade this node.`,
     );
   }
   if (data[0] !== (MARKER | 1) && data[0] !== (MARKER | 2)) return undefined;
@@ -136,7 +137,7 @@ function readRequest(reader: WireReader): DecodedRequest {
 
 /** Reads a client ID as a map key, one character per byte. */
 export function readClient(reader: WireReader): string {
-  if (reader.left < CLIENT_ID_BYTES) throw badFrame(reader.at, 'it ends too soon');
+  if (reader.left < CLIENT_ID_BYTES) throw badFrame(reader.at, 'the data is truncated');
   const id = reader.bytes.subarray(reader.at, reader.at + CLIENT_ID_BYTES);
   reader.at += CLIENT_ID_BYTES;
   return String.fromCharCode(...id);

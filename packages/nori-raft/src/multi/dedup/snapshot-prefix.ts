@@ -54,12 +54,12 @@ export async function readPrefixed(chunks: AsyncIterable<Uint8Array>, limits: Ou
     const buffer = new ChunkBuffer(iterator);
     const head = await buffer.take(HEAD_BYTES);
     if (MAGIC.some((byte, i) => head[i] !== byte)) {
-      throw corruptOutcomes('A snapshot does not begin with outcomes of clients: its sender does not use exactlyOnce.');
+      throw corruptOutcomes('The snapshot has no deduplication table: its sender does not use exactlyOnce.');
     }
     const length = new DataView(head.buffer).getUint32(MAGIC.length, true);
     if (length > outcomeBytesMax(limits))
       throw corruptOutcomes(
-        `A snapshot says it has ${length} bytes of outcomes, which no version makes. Stop its sender.`,
+        `The snapshot's deduplication table of ${length} bytes exceeds the limit. Stop its sender.`,
       );
     const prefix = await buffer.take(length);
     return { prefix, rest: restOf(buffer.left, iterator), cancel };
@@ -94,7 +94,7 @@ class ChunkBuffer {
       const { value, done } = await this.#iterator.next();
       if (done === true)
         throw corruptOutcomes(
-          'A snapshot ends within its outcomes of clients: the state machine of its sender does not give all it has.',
+          'The snapshot ends inside its deduplication table: the sender produced a truncated snapshot.',
         );
       this.#chunks.push(value);
       this.#bytes += value.length;

@@ -80,7 +80,7 @@ export class DiskState {
 function diskStalled(): RaftError {
   return new RaftError(
     'RAFT_BUSY',
-    'The disk of this node has not ended a write for an election timeout: nothing is taken until it does. Try again in a ' +
-      'moment, at the next leader.',
+    'The disk of this node is stalled: a write has been in flight for an election timeout. ' +
+      'The request was not applied. Retry shortly at the next leader.',
   );
 }

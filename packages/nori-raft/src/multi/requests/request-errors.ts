@@ -9,11 +9,12 @@ import type { CallOptions } from './waiter.js';
 export const READS_MAX = 65_536;
 
 export function notLeader({ groupId, leader, leaderNode, term }: RaftGroup): RaftError {
+  const where = leaderNode === undefined ? '' : ` on node ${leaderNode}`;
   return new RaftError(
     'RAFT_NOT_LEADER',
     leader === 0
-      ? `Group ${groupId} has no leader that this node knows of (term ${term}). Try again after an election.`
-      : `Group ${groupId} is led by replica ${leader}${leaderNode === undefined ? '' : ` on node ${leaderNode}`}. Ask there.`,
+      ? `Group ${groupId} has no known leader in term ${term}. Retry after an election.`
+      : `Group ${groupId} is led by replica ${leader}${where}. Retry there.`,
     leader,
   );
 }
@@ -22,18 +23,18 @@ export function notLeader({ groupId, leader, leaderNode, term }: RaftGroup): Raf
 export function checkProposalData(data: Uint8Array, { entryBytesMax }: ResolvedMultiOptions): RaftError | undefined {
   if (!isBytes(data)) {
     // Such data would fail the write, and with it the log of the whole node.
-    return new RaftError('RAFT_MISUSE', `A proposal must be a Uint8Array; this is another kind of ${typeof data}.`);
+    return new RaftError('RAFT_MISUSE', `A proposal must be a Uint8Array, but this one has type ${typeof data}.`);
   }
   if (data.length > entryBytesMax) {
     return new RaftError(
       'RAFT_ENTRY_TOO_LARGE',
-      `An entry of ${data.length} bytes is over the limit of ${entryBytesMax} (entryBytesMax). Split it.`,
+      `An entry of ${data.length} bytes exceeds the limit of ${entryBytesMax} (entryBytesMax). Split it.`,
     );
   }
   if (data.length > 0) return undefined;
   return new RaftError(
     'RAFT_MISUSE',
-    'An empty proposal was made: entries without data are those of new leaders. Propose at least a byte.',
+    'A proposal must have at least one byte. Empty entries are reserved for new leaders.',
   );
 }
 
@@ -41,34 +42,34 @@ export function checkProposalData(data: Uint8Array, { entryBytesMax }: ResolvedM
 export function checkCallOptions({ signal, timeoutMs }: CallOptions): Error | undefined {
   if (signal?.aborted === true) return signal.reason as Error;
   if (timeoutMs === undefined || timeoutMs >= 0) return undefined;
-  return new RaftError('RAFT_MISUSE', `timeoutMs is ${timeoutMs}; it must be a number of milliseconds from 0 on.`);
+  return new RaftError('RAFT_MISUSE', `timeoutMs must be at least 0, not ${timeoutMs}.`);
 }
 
 export function busy(): RaftError {
   return new RaftError(
     'RAFT_BUSY',
-    'Too much waits on this node already, to be proposed (proposalBytesMax), to be applied (unappliedBytesMax) or to be ' +
-      `read (${READS_MAX} reads of a group). Try again in a moment.`,
+    'This node is overloaded: it has reached proposalBytesMax, unappliedBytesMax or the limit of ' +
+      `${READS_MAX} pending reads per group. The request was not applied. Retry shortly.`,
   );
 }
 
 export function outcomeUnknown(cause?: unknown): RaftError {
   return new RaftError(
     'RAFT_OUTCOME_UNKNOWN',
-    'The proposal was sent, and given up before its outcome was known: it may have happened, or may happen yet. ' +
-      'Repeat it only in a way that does no harm twice.',
+    'The outcome of the proposal is unknown: it was appended, and may have been applied or be applied later. ' +
+      'Retry it only if it is idempotent.',
     0,
     cause,
   );
 }
 
 export function timedOut(what: string): RaftError {
-  return new RaftError('RAFT_TIMEOUT', `${what} was not done in time; nothing has happened. Try again.`);
+  return new RaftError('RAFT_TIMEOUT', `${what} timed out and had no effect. Retry it.`);
 }
 
 export function proposalLost(): RaftError {
   return new RaftError(
     'RAFT_PROPOSAL_LOST',
-    'Another leader put a different entry in the place of the proposal: it did not happen. Propose it again.',
+    'An entry of another leader replaced the proposal, so it was not applied. Propose it again.',
   );
 }

@@ -141,7 +141,7 @@ export class GroupSnapshots implements SlotWaiter {
     try {
       const staged = this.#staged;
       if (staged === undefined || staged.mark.index !== index || staged.mark.term !== term) {
-        throw new RaftError('RAFT_MISUSE', `A snapshot at ${index} is to be installed that was not received.`);
+        throw new RaftError('RAFT_MISUSE', `Cannot install the snapshot at index ${index}: it was not received.`);
       }
       // The snapshot includes all entries committed before it.
       applier.drop();

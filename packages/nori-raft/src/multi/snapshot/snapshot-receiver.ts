@@ -85,7 +85,7 @@ export class SnapshotReceiver {
     this.#nowMs = nowMs;
     for (const [groupId, stream] of [...this.#streams]) {
       if (nowMs - stream.heardAtMs > GIVE_UP_TIMEOUTS * this.#options.electionTimeoutMs && !stream.complete) {
-        this.#fail(groupId, stream, 'The sender fell silent.');
+        this.#fail(groupId, stream, 'The sender timed out.');
       }
     }
   }

@@ -102,7 +102,7 @@ export class SnapshotSender {
     if (stream === undefined || stream.slot.node !== from || stream.group.groupId !== ack.groupId) return;
     if (ack.status === 'complete') this.#end(stream, 'arrived', '');
     else if (ack.status !== 'accepted') {
-      this.#end(stream, ack.status, `The receiver answered "${ack.status}".`);
+      this.#end(stream, ack.status, `The receiver responded with "${ack.status}".`);
     } else if (ack.offset > stream.acked && ack.offset <= stream.sent) {
       stream.group.followers.snapshotAcknowledged(stream.to, from, ack.offset, ack.offset - stream.acked);
       stream.acked = ack.offset;
@@ -120,7 +120,7 @@ export class SnapshotSender {
     this.#nowMs = nowMs;
     for (const stream of [...this.#streams.values()]) {
       if (nowMs - stream.ackedAtMs > GIVE_UP_TIMEOUTS * electionTimeoutMs) {
-        this.#end(stream, 'given-up', 'The receiver does not answer.');
+        this.#end(stream, 'given-up', 'The receiver timed out.');
       } else if (nowMs - Math.max(stream.ackedAtMs, stream.resumedAtMs) > this.#resumeAfterMs(stream)) {
         stream.resumedAtMs = nowMs;
         stream.attempt++;

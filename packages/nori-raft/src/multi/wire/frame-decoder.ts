@@ -55,15 +55,15 @@ function readMessages(reader: WireReader, visitor: FrameVisitor, max: FrameLimit
   const clock = reader.varint();
   const echo = reader.varint();
   const bytes = (current + heartbeats + responses) * COLUMNS + others * MESSAGE_BYTES_MIN;
-  if (bytes > reader.left) throw badFrame(2, 'the messages do not fit in what follows');
+  if (bytes > reader.left) throw badFrame(2, 'the message count exceeds the remaining bytes');
   visitor.times?.(clock, echo);
   readColumns(reader, 'heartbeat', true, current, visitor);
   readColumns(reader, 'heartbeat', false, heartbeats, visitor);
   readColumns(reader, 'heartbeat-response', false, responses, visitor);
   const data: DataCursor = { bytes: reader.bytes, at: reader.end, entriesLeft: max.entriesMax };
   for (let i = 0; i < others; i++) readMessage(reader, data, visitor);
-  if (reader.left > 0) throw badFrame(reader.at, 'bytes are left over');
-  if (data.at !== data.bytes.length) throw badFrame(data.at, 'data is left over');
+  if (reader.left > 0) throw badFrame(reader.at, 'there are trailing bytes');
+  if (data.at !== data.bytes.length) throw badFrame(data.at, 'there is trailing entry data');
 }
 
 /** Offset of the next entry's data, and how many more entries are allowed. */
@@ -183,8 +183,8 @@ function readEntries(
     const expected = index + 1;
     index = (flags & ENTRY_FLAG.index) === 0 ? expected : reader.varint();
     const ownTerm = (flags & ENTRY_FLAG.term) === 0 ? term : reader.varint();
-    if ((flags & ENTRY_FLAG.index) !== 0 && index === expected) throw badFrame(start, 'an index is given without need');
-    if ((flags & ENTRY_FLAG.term) !== 0 && ownTerm === term) throw badFrame(start, 'a term is given without need');
+    if ((flags & ENTRY_FLAG.index) !== 0 && index === expected) throw badFrame(start, 'an index is redundant');
+    if ((flags & ENTRY_FLAG.term) !== 0 && ownTerm === term) throw badFrame(start, 'a term is redundant');
     if (index > Number.MAX_SAFE_INTEGER) throw badFrame(start, 'an index is above 2^53 - 1');
     term = ownTerm;
     const length = checkCount(reader.varint(), Infinity, data.bytes.length - data.at, start);
@@ -220,7 +220,7 @@ function readSnapshotAck(reader: WireReader, visitor: FrameVisitor): void {
   const to = reader.varint();
   const streamId = reader.varint();
   const offset = reader.varint();
-  if (reader.left > 0) throw badFrame(reader.at, 'bytes are left over');
+  if (reader.left > 0) throw badFrame(reader.at, 'there are trailing bytes');
   visitor.snapshotAck({ groupId, from, to, streamId, status, offset });
 }
 

@@ -135,7 +135,7 @@ export class FrameEncoder {
    */
   add(groupId: number, message: Message, isCurrent = false): void {
     if (!this.offer(groupId, message, isCurrent)) {
-      throw new RaftError('RAFT_MISUSE', 'A message does not fit in the frame; ask `fits` before.');
+      throw new RaftError('RAFT_MISUSE', 'The message does not fit in the frame.');
     }
   }
 
@@ -235,7 +235,7 @@ export function encodeSnapshotChunk(chunk: SnapshotChunk): Uint8Array {
 /** @throws RaftError RAFT_MISUSE if a number or the status is invalid */
 export function encodeSnapshotAck(ack: SnapshotAck): Uint8Array {
   const status = ACK_STATUSES.indexOf(ack.status);
-  if (status < 1) throw new RaftError('RAFT_MISUSE', `"${String(ack.status)}" is no status.`);
+  if (status < 1) throw new RaftError('RAFT_MISUSE', `"${String(ack.status)}" is not a valid status.`);
   checkGroupId(ack.groupId);
   const numbers = [ack.groupId, ack.from, ack.to, ack.streamId, ack.offset];
   const out = new WireWriter(numbers.reduce((size, number) => size + varintSize(number), 3));
@@ -261,7 +261,7 @@ export function isPlain(m: Message): boolean {
 
 function checkGroupId(groupId: number): void {
   if (!Number.isSafeInteger(groupId) || groupId < 0 || groupId >= GROUP_ID_END) {
-    throw new RaftError('RAFT_MISUSE', `${groupId} is no group id.`);
+    throw new RaftError('RAFT_MISUSE', `${groupId} is not a valid group ID.`);
   }
 }
 
@@ -291,7 +291,7 @@ function writeColumns(out: WireWriter, { numbers, length }: ColumnSection): void
 
 function typeCode(type: MessageType): number {
   const code = TYPE_CODES.get(type);
-  if (code === undefined) throw new RaftError('RAFT_MISUSE', `"${String(type)}" is no type of message.`);
+  if (code === undefined) throw new RaftError('RAFT_MISUSE', `"${String(type)}" is not a valid message type.`);
   return code;
 }
 

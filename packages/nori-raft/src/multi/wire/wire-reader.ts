@@ -17,13 +17,13 @@ export class WireReader {
   }
 
   u8(): number {
-    if (this.at >= this.end) throw badFrame(this.at, 'it ends too soon');
+    if (this.at >= this.end) throw badFrame(this.at, 'the data is truncated');
     return this.bytes[this.at++]!;
   }
 
   u32(): number {
     const { bytes, at } = this;
-    if (this.end - at < 4) throw badFrame(at, 'it ends too soon');
+    if (this.end - at < 4) throw badFrame(at, 'the data is truncated');
     this.at = at + 4;
     return (bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24)) >>> 0;
   }
@@ -59,7 +59,7 @@ export class WireReader {
       if (at - start === 7) throw badFrame(start, 'a number is longer than 8 bytes');
       scale *= 0x80;
     }
-    throw badFrame(end, 'it ends too soon');
+    throw badFrame(end, 'the data is truncated');
   }
 
   /** Reads a count of items of at least `bytesMin` bytes each. It must fit the input, which bounds allocation. */
@@ -70,11 +70,11 @@ export class WireReader {
 }
 
 export function checkCount(count: number, max: number, fitting: number, offset: number): number {
-  if (count > max) throw badFrame(offset, `${count} are over the limit of ${max}`);
-  if (count > fitting) throw badFrame(offset, `${count} do not fit in what follows`);
+  if (count > max) throw badFrame(offset, `count ${count} is over the limit of ${max}`);
+  if (count > fitting) throw badFrame(offset, `count ${count} exceeds the remaining bytes`);
   return count;
 }
 
 export function badFrame(offset: number, why: string): RaftError {
-  return new RaftError('RAFT_BAD_FRAME', `A frame is unreadable at offset ${offset}: ${why}.`);
+  return new RaftError('RAFT_BAD_FRAME', `Malformed frame at offset ${offset}: ${why}.`);
 }

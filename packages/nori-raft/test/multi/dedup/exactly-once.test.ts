@@ -213,7 +213,7 @@ describe('exactlyOnce', () => {
     expect(open(undefined)).toThrow(expect.objectContaining({ code: 'RAFT_CORRUPT_STATE' }));
     const other = new DedupReplica();
     other.machine.applied({ ...mark, index: 4 });
-    expect(open(other.tally.mark.attachment!())).toThrow(/of index 4/);
+    expect(open(other.tally.mark.attachment!())).toThrow(/at index 4/);
     other.machine.applied(mark);
     expect(open(other.tally.mark.attachment!())).not.toThrow();
   });
@@ -258,7 +258,7 @@ describe('exactlyOnce', () => {
           yield utf8.encode('["of another machine"]');
         })(),
       ),
-    ).rejects.toThrow(/does not begin with outcomes/);
+    ).rejects.toThrow(/has no deduplication table/);
   });
 
   test('a transfer that is given up stages nothing, and its error comes through', async () => {

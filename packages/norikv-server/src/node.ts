@@ -462,6 +462,8 @@ class NodeLifecycle {
       clusterId: hexToBytes(this.#cluster?.clusterId ?? ''),
       shardCount: SHARD_COUNT,
       activeShards: this.#opened === undefined ? 0 : this.#activeShardsOf(this.#opened.store),
+      groupCount: this.#router?.groupCount ?? 0,
+      activeGroups: [...(this.#opened?.store.activeGroups() ?? [])].length,
       storage: this.#opened?.store.storage.stats() ?? NO_STORAGE,
       log: this.#opened?.log.stats() ?? { segments: 0, bytes: 0 },
     };

@@ -49,9 +49,10 @@ test('a member survives its clone and a foreign node on its addresses', OPTIONS,
   await cluster.startNode(3);
   await expect.poll(() => cluster.isRegistered(3), POLL).toBe(true);
   await cluster.kill(3);
-  const squatter = await foreign.takeAddresses(cluster);
+  await foreign.takeAddresses(cluster);
   await expect.poll(stateOfN3, POLL).toBe('dead');
-  await expect.poll(() => squatter.log.match(/Ignoring gossip of another cluster/g)?.length, POLL).toBe(1);
+  // Only the member is sure to notice: once it has dropped n3's gossip record, it sends nothing that names its cluster.
+  await expect.poll(() => cluster.node(1)!.log.match(/Ignoring gossip of another cluster/g)?.length, POLL).toBe(1);
   await foreign.stop();
   expect(refusalOf(await foreign.start(seeds).exited)).toBe('4 CLUSTER_MISMATCH');
 

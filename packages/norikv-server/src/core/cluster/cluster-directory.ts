@@ -45,6 +45,11 @@ export class ClusterDirectory {
   readonly #stop: (() => void) | undefined;
   #descriptor: NodeDescriptor;
   #seen: ReadonlyMap<string, SeenNode> = new Map();
+  /**
+   * The final state of members whose gossip record was dropped. Gossip drops the record of a node that has been gone
+   * for a long time, and that of a blank server which took a member's id and then chose another cluster.
+   */
+  readonly #dropped = new Map<string, 'dead' | 'left'>();
   /** What the cluster has agreed on; set once it is known. */
   #state: (() => MetaState) | undefined;
 
@@ -102,6 +107,10 @@ export class ClusterDirectory {
       const theirs = clusterOf(node.descriptor);
       if (own === '' || theirs === '' || theirs === own) seen.set(node.nodeId, node);
     }
+    for (const { nodeId, presence } of this.#seen.values()) {
+      if (seen.has(nodeId) || !this.#state?.().nodes.has(nodeId)) continue;
+      this.#dropped.set(nodeId, presence === 'left' ? 'left' : 'dead');
+    }
     this.#seen = seen;
   }
 
@@ -128,7 +137,7 @@ export class ClusterDirectory {
   presence(nodeId: string): Presence {
     if (nodeId === this.nodeId) return 'alive';
     const seen = this.#seen.get(nodeId);
-    if (seen === undefined) return 'unknown';
+    if (seen === undefined) return this.#dropped.get(nodeId) ?? 'unknown';
     // A blank server that uses a member's name is not that member.
     const isBlank = seen.descriptor?.clusterId === '' && (this.#state?.().nodes.get(nodeId)?.incarnation ?? '') !== '';
     return isBlank ? 'dead' : seen.presence;

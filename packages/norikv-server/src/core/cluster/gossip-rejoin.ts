@@ -32,7 +32,7 @@ export class GossipRejoin extends PeriodicTask {
   protected async runOnce(): Promise<void> {
     const { clock, directory, guard, state, seeds } = this.#deps;
     const ids = [...state().nodes.keys()];
-    const unheard = ids.filter((id) => directory.presence(id) === 'unknown');
+    const unheard = ids.filter((id) => id !== directory.nodeId && !directory.seen.has(id));
     const isRetryDue = clock.monotonic() - this.#lastJoinMs >= RETRY_GONE_MS && ids.some((id) => directory.isGone(id));
     if (unheard.length === 0 && ids.length > 0 && guard.isConfirmed && !isRetryDue) return;
     this.#lastJoinMs = clock.monotonic();

@@ -36,7 +36,8 @@ import { STEPS_MAX } from './read/scan.js';
 
 /** Added to the lock error when the caller passed `multithreading: true`. */
 const ONE_THREAD =
-  'NoriLevel has no multithreading: one thread opens a database to write, others open it with readOnly: true, or ask that one.';
+  'NoriLevel does not support multithreading. Only one thread can write; other ' +
+  'threads can open the database with readOnly: true.';
 const NO_SETTINGS: NoriLevelWriteOptions = {};
 /** Methods inherited from abstract-level. They are wrapped only to copy their arguments while the database opens. */
 const INHERITED = ['getMany', 'has', 'hasMany', 'clear', 'iterator', 'keys', 'values'] as const;

@@ -14,7 +14,7 @@ import type { TaskReply, TaskRequest } from './worker-executor.js';
 const NICENESS = 10;
 
 const OPERATIONS = {
-  flush: 'Cannot write a memtable',
+  flush: 'Cannot flush a memtable',
   compact: 'Cannot compact tables',
   export: 'Cannot export tables',
 };

@@ -210,7 +210,7 @@ export class Lsm extends KeyedStore {
     if (isNew && !createIfMissing) return this.keyspace(name);
     if (!isNew && Object.keys(settings).length === 0) return new Keyspace(database, known);
     if (!state.mappedKeys) {
-      const message = 'This database was created by a version without keyspaces. Copy its entries into a new one.';
+      const message = 'This database was created by a version without keyspaces. Copy its entries into a new database.';
       throw new LsmError('LSM_INVALID_ARGUMENT', message);
     }
     const id = isNew ? nextKeyspaceId(state.lastKeyspace) : known.keys.id;

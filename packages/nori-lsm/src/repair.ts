@@ -46,7 +46,7 @@ export interface RepairOptions {
 export const repair = async (options: RepairOptions): Promise<RepairReport> => {
   const { fs = nodeFileSystem, onProgress } = options;
   if (typeof options.dir !== 'string' || options.dir === '') {
-    throw new LsmError('LSM_INVALID_OPTIONS', 'dir must name a directory.');
+    throw new LsmError('LSM_INVALID_OPTIONS', 'dir must be a non-empty path.');
   }
   // The working directory may change during the repair.
   const dir = fs === nodeFileSystem ? resolve(options.dir) : options.dir;
@@ -68,7 +68,8 @@ export const repair = async (options: RepairOptions): Promise<RepairReport> => {
  */
 export const whileLocked = async <T>(fs: FileSystem, dir: string, body: () => Promise<T>): Promise<T> => {
   const stat = await fs.stat(dir);
-  if (stat?.kind !== 'directory') throw new LsmError('LSM_NOT_FOUND', `There is no directory ${dir}.`, { file: dir });
+  if (stat?.kind !== 'directory')
+    throw new LsmError('LSM_NOT_FOUND', `The directory ${dir} does not exist.`, { file: dir });
   // Check first, because the LOCK file of another store would be mistaken for ours.
   await rejectForeignStore(fs, dir);
   const lock = await takeLock({ fs, dir });

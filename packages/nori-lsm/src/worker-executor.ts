@@ -59,7 +59,9 @@ class Thread {
       const pending = [...this.#pending.values()];
       this.#pending.clear();
       for (const { reject } of pending) {
-        reject(new LsmError('LSM_IO_FAILED', 'The worker thread of nori-lsm ended; a new one is started.', { cause }));
+        reject(
+          new LsmError('LSM_IO_FAILED', 'A nori-lsm worker thread exited. The next task starts a new one.', { cause }),
+        );
       }
     };
     worker.on('error', fail);
@@ -216,8 +218,9 @@ export const workerEntry = (moduleUrl: string | undefined, exists: (path: string
   const from = moduleUrl === undefined ? 'a module without import.meta.url' : moduleUrl;
   throw new LsmError(
     'LSM_INVALID_OPTIONS',
-    `The file that worker threads run, lsm-worker.js, is not beside the code that needs it (${from}). If you bundle nori-lsm, ` +
-      'bundle nori-lsm/lsm-worker beside it, with webpack under importMeta: false; with Next.js name node_modules/nori-lsm/dist in ' +
-      'outputFileTracingIncludes (see Bundling in the README of nori-lsm). Or pass executor: inlineExecutor(…). In a checkout, build the package.',
+    `Cannot find the worker script lsm-worker.js next to ${from}. If you bundle nori-lsm, also bundle ` +
+      'nori-lsm/lsm-worker into the same directory. With webpack, set importMeta: false. With Next.js, add ' +
+      'node_modules/nori-lsm/dist to outputFileTracingIncludes. See Bundling in the README of nori-lsm. ' +
+      'Alternatively, pass executor: inlineExecutor(…). In a checkout, build the package.',
   );
 };

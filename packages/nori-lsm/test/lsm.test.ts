@@ -187,7 +187,7 @@ test('what the time of reading throws is told as the doing of the function given
   const told = expect.objectContaining({
     code: 'LSM_INTERNAL',
     cause,
-    message: expect.stringMatching(/^expiry.readNowMs, a function given to open, threw: no time$/),
+    message: expect.stringMatching(/^The expiry.readNowMs callback threw: no time$/),
   });
   expect(() => db.getSync('a')).toThrow(told);
   expect(() => db.cursor()).toThrow(told);

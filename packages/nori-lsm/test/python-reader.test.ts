@@ -1,11 +1,12 @@
 // A reader in another language, written from docs/formats alone, sees in golden databases what this version sees.
-import { execFile, spawnSync } from 'node:child_process';
+import { execFile } from 'node:child_process';
 import { cp, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { describe, expect, test } from 'vitest';
+import { lacking, runs } from '../../../test/prerequisites.js';
 import { Lsm } from '../src/index.js';
 import { hex } from './support.js';
 
@@ -13,9 +14,7 @@ const run = promisify(execFile);
 const script = fileURLToPath(new URL('../../../examples/python/read_database.py', import.meta.url));
 const golden = (name: string): string => fileURLToPath(new URL(`./golden/${name}`, import.meta.url));
 
-const hasPython = spawnSync('python3', ['--version']).status === 0;
-
-describe.skipIf(!hasPython)('the reader in Python', () => {
+describe.skipIf(lacking(runs('python3', '--version'), 'install Python 3'))('the reader in Python', () => {
   for (const [name, wal] of [
     ['v1-own-log', true],
     ['v1-marks', false],

@@ -95,7 +95,8 @@ export const toBytes = (bytes: Bytes): Uint8Array => {
   const utf8 = encoder.encode(bytes);
   if (utf8.length !== bytes.length && LONE_SURROGATE.test(bytes)) {
     throw invalid(
-      'A key with half a character (a lone surrogate) has no UTF-8: cut text between characters, or give bytes',
+      'The key contains a lone surrogate, which UTF-8 cannot encode. Split ' +
+        'strings between characters, or pass bytes',
     );
   }
   return utf8;
@@ -108,7 +109,7 @@ export const toBytes = (bytes: Bytes): Uint8Array => {
 export const checkBytes = (bytes: unknown, what: string, allowed = 'a Uint8Array or a string'): Uint8Array => {
   if (!isBytes(bytes)) throw invalid(`${what} must be ${allowed}`);
   if (bytes.length === 0 && isTaken(bytes)) {
-    throw invalid(`${what} has lost its memory: it was transferred to a stream or a thread. Transfer a copy instead`);
+    throw invalid(`${what} is detached: its memory was transferred to a stream or a thread. Transfer a copy instead`);
   }
   return bytes;
 };

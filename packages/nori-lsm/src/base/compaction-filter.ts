@@ -53,7 +53,7 @@ export type CompactionFilterFactory = (context: {
 export const filterSpec = ({ module, exportName, data }: CompactionFilterOptions): CompactionFilterSpec => {
   const url = typeof module === 'string' ? module : module?.href;
   if (typeof url !== 'string' || url === '')
-    throw new LsmError('LSM_INVALID_OPTIONS', 'compactionFilter.module must name a module.');
+    throw new LsmError('LSM_INVALID_OPTIONS', 'compactionFilter.module must be a module URL.');
   try {
     structuredClone(data);
   } catch (cause) {
@@ -71,9 +71,9 @@ export const loadFilter = async (spec: CompactionFilterSpec, outputLevel: number
   try {
     const exports = (await import(module)) as Readonly<Record<string, unknown>>;
     const factory = exports[exportName];
-    if (typeof factory !== 'function') throw new TypeError(`${module} exports no function ${exportName}`);
+    if (typeof factory !== 'function') throw new TypeError(`${module} does not export a function named ${exportName}`);
     const filter: unknown = (factory as CompactionFilterFactory)({ data, outputLevel });
-    if (typeof filter !== 'function') throw new TypeError(`${exportName} of ${module} returned no function`);
+    if (typeof filter !== 'function') throw new TypeError(`${exportName} of ${module} did not return a function`);
     return guarded(filter as CompactionFilter);
   } catch (thrown) {
     throw callbackError('compactionFilter', thrown);
@@ -90,5 +90,8 @@ const guarded =
       throw callbackError('compactionFilter', thrown);
     }
     if (decision === 'keep' || decision === 'drop' || isBytes(decision)) return decision;
-    throw callbackError('compactionFilter', new TypeError(`it returned ${String(decision)}`));
+    throw callbackError(
+      'compactionFilter',
+      new TypeError(`the filter returned ${String(decision)} instead of keep, drop or a Uint8Array`),
+    );
   };

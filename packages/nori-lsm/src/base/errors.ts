@@ -65,7 +65,7 @@ export class LsmError extends Error {
 
 /** The error for a table file that was removed or replaced while the database was open. */
 export const missingTableError = (file: string, cause: unknown): LsmError => {
-  const what = `${file} was removed, or another file took its place, while the database was open. Restore it from a backup.`;
+  const what = `${file} was removed or replaced while the database was open. Restore it from a backup.`;
   return new LsmError('LSM_MISSING_TABLE', what, { file, cause });
 };
 
@@ -96,7 +96,7 @@ export const toLsmError = (error: unknown, operation: string): LsmError => {
   if (code === 'WAL_NO_SPACE' || code === 'IO_NO_SPACE') {
     return new LsmError(
       'LSM_NO_SPACE',
-      `${operation}: no space is left on the device. Free some; it goes on by itself.`,
+      `${operation}: no space is left on the device. Free disk space; the database resumes automatically.`,
       details,
     );
   }
@@ -110,14 +110,14 @@ export const toLsmError = (error: unknown, operation: string): LsmError => {
   if (code.startsWith('IO_')) return new LsmError('LSM_IO_FAILED', `${operation}: ${why}`, details);
   return new LsmError(
     'LSM_INTERNAL',
-    `${operation}: ${why}. This is a defect; please report it with its cause.`,
+    `${operation}: ${why}. This is a bug in nori-lsm; please report it with the error's cause.`,
     details,
   );
 };
 
 /** Wraps an error thrown by one of the caller's callbacks. */
 export const callbackError = (name: string, thrown: unknown): LsmError =>
-  new LsmError('LSM_INTERNAL', `${name}, a function given to open, threw: ${(thrown as Error)?.message ?? thrown}`, {
+  new LsmError('LSM_INTERNAL', `The ${name} callback threw: ${(thrown as Error)?.message ?? thrown}`, {
     cause: thrown,
   });
 

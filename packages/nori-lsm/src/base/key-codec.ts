@@ -97,7 +97,7 @@ export const keyspaceOf = (stored: Uint8Array, start: number, length: number): n
 const fitting = (key: Uint8Array, bytes: number): Uint8Array => {
   const most = KEY_BYTES_MAX - bytes;
   if (key.length <= most) return key;
-  const message = `Such a key may have at most ${most} bytes, because it is stored ${bytes} longer; this one has ${key.length}.`;
+  const message = `The key has ${key.length} bytes. Its limit is ${most}, because it is stored with ${bytes} more.`;
   throw new LsmError('LSM_KEY_TOO_LARGE', message);
 };
 

@@ -36,8 +36,7 @@ export const rangeOf = (options: KeyBounds): KeyRange => {
  * Validates and encodes a bound or seek key.
  * @throws LsmError `LSM_INVALID_ARGUMENT`
  */
-export const boundOf = (bound: Bytes): Uint8Array =>
-  checkBytes(toBytes(bound), 'A bound of a range, or a key to seek,');
+export const boundOf = (bound: Bytes): Uint8Array => checkBytes(toBytes(bound), 'A range bound or seek key');
 
 /** Copies the options and their bounds, for a scan that reads them after the call has returned. */
 export const withOwnBounds = <T extends KeyBounds>(options: T): T => {

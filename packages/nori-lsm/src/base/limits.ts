@@ -41,13 +41,10 @@ const fitted = (bound: Uint8Array): Uint8Array | undefined =>
 /** Throws if a key or value exceeds its size limit. */
 export const checkEntrySize = (keyBytes: number, valueBytes: number): void => {
   if (keyBytes > KEY_BYTES_MAX) {
-    throw new LsmError('LSM_KEY_TOO_LARGE', `A key may have at most ${KEY_BYTES_MAX} bytes, this one has ${keyBytes}.`);
+    throw new LsmError('LSM_KEY_TOO_LARGE', `The key has ${keyBytes} bytes; the limit is ${KEY_BYTES_MAX}.`);
   }
   if (valueBytes > VALUE_BYTES_MAX) {
-    throw new LsmError(
-      'LSM_VALUE_TOO_LARGE',
-      `A value may have at most ${VALUE_BYTES_MAX} bytes, this one has ${valueBytes}.`,
-    );
+    throw new LsmError('LSM_VALUE_TOO_LARGE', `The value has ${valueBytes} bytes; the limit is ${VALUE_BYTES_MAX}.`);
   }
 };
 
@@ -56,7 +53,8 @@ export const checkBatchSize = (count: number, bytes: number): void => {
   if (count <= BATCH_OPERATIONS_MAX && bytes <= BATCH_BYTES_MAX) return;
   throw new LsmError(
     'LSM_BATCH_TOO_LARGE',
-    `A batch may have ${BATCH_OPERATIONS_MAX} operations and ${BATCH_BYTES_MAX} bytes, this one has ${count} and ${bytes}.`,
+    `The batch has ${count} operations and ${bytes} bytes; the limits are ` +
+      `${BATCH_OPERATIONS_MAX} and ${BATCH_BYTES_MAX}.`,
   );
 };
 

@@ -37,7 +37,7 @@ export const openSource = async (name: string, dir: string): Promise<Source> => 
   const { ClassicLevel, Level } = found.ClassicLevel || found.Level ? found : (found.default ?? {});
   const Class = ClassicLevel ?? Level;
   if (Class === undefined)
-    throw new LsmError('LSM_NOT_FOUND', `The package ${name} has no class ClassicLevel or Level.`);
+    throw new LsmError('LSM_NOT_FOUND', `The package ${name} exports neither ClassicLevel nor Level.`);
   const source = new Class(dir, { keyEncoding: 'buffer', valueEncoding: 'buffer' });
   try {
     await source.open({ createIfMissing: false });

@@ -33,7 +33,7 @@ export interface Command {
 export const readArguments = (name: string, command: Command, args: readonly string[]): Arguments => {
   const { values, positionals } = parse(command, args);
   if (positionals.length !== command.positionals.length) {
-    throw usageFailure(`${name} takes ${command.positionals.join(' ')}; see nori-lsm ${name} --help`);
+    throw usageFailure(`${name} requires ${command.positionals.join(' ')}; see nori-lsm ${name} --help`);
   }
   return {
     positionals,

@@ -8,7 +8,7 @@ const POLL_MS = 200;
 
 export const compact: Command = {
   usage: 'DIR',
-  summary: 'Flushes, and merges everything, so that what is deleted or expired gives up its space',
+  summary: 'Flush and compact all tables to free the space of deleted and expired entries',
   help: [],
   options: {},
   positionals: ['DIR'],

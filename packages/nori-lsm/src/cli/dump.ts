@@ -13,17 +13,17 @@ const CHUNK_LENGTH = 64 * 1024;
 export const dump: Command = {
   usage:
     'DIR [--keyspace NAME] [--prefix P] [--gte K] [--lt K] [--limit N] [--reverse] [--keys] [--encoding E] [--json]',
-  summary: 'Prints entries, one a line: key, tab, value',
+  summary: 'Print entries, one per line: key, tab, value',
   help: [
-    ['--keyspace NAME', 'of this keyspace; default: of the default one'],
-    ['--prefix P', 'only keys that begin so'],
-    ['--gte K, --lt K', 'only keys from K on; only keys before K'],
+    ['--keyspace NAME', 'read this keyspace instead of the default one'],
+    ['--prefix P', 'only keys that start with P'],
+    ['--gte K, --lt K', 'only keys at or after K; only keys before K'],
     ['--limit N', 'at most N entries'],
-    ['--reverse', 'from the largest key to the smallest'],
-    ['--keys', 'keys alone'],
-    ['--encoding E', 'of what is printed, and of P and K: utf8 (default), hex or base64'],
-    ['', 'utf8: \\t \\n \\r \\\\, and \\xHH for other control characters and what is no UTF-8'],
-    ['--json', 'an object a line: key and value in base64, and expiresAtMs if there is one'],
+    ['--reverse', 'print in descending key order'],
+    ['--keys', 'print keys only'],
+    ['--encoding E', 'encoding of the output and of P and K: utf8 (default), hex or base64'],
+    ['', 'utf8 escapes: \\t \\n \\r \\\\, and \\xHH for other control characters and invalid UTF-8'],
+    ['--json', 'one object per line: key and value in base64, and expiresAtMs if set'],
   ],
   options: {
     keyspace: { type: 'string' },

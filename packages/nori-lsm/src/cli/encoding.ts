@@ -79,7 +79,7 @@ const unescaped = (text: string): Uint8Array => {
     if (!part.startsWith('\\')) parts.push(encoder.encode(part));
     else if (part.length === 4) parts.push(Uint8Array.of(Number.parseInt(part.slice(2), 16)));
     else if (LONG[part[1] ?? ''] !== undefined) parts.push(Uint8Array.of(LONG[part[1]!]!));
-    else throw usageFailure(`${text}: a backslash must begin \\t, \\n, \\r, \\\\ or \\xHH`);
+    else throw usageFailure(`${text}: a backslash must start one of \\t, \\n, \\r, \\\\ or \\xHH`);
   }
   return Buffer.concat(parts);
 };

@@ -22,10 +22,10 @@ interface Copied {
 
 export const importCommand: Command = {
   usage: '--from classic-level SOURCE DIR [--no-verify]',
-  summary: 'Copies a database of classic-level (LevelDB) into DIR, which must be empty or not there',
+  summary: 'Copy a classic-level (LevelDB) database into DIR, which must be empty or not exist',
   help: [
-    ['--from PACKAGE', 'classic-level or level, as installed in the working directory'],
-    ['--no-verify', 'do not compare all entries afterwards'],
+    ['--from PACKAGE', 'classic-level or level; must be installed in the working directory'],
+    ['--no-verify', 'skip comparing all entries after the import'],
   ],
   options: { from: { type: 'string' }, 'no-verify': { type: 'boolean' } },
   positionals: ['SOURCE', 'DIR'],
@@ -54,7 +54,7 @@ const checkPlaces = async (from: string, to: string): Promise<void> => {
   const found = await nodeFileSystem.stat(to);
   if (found === undefined) return;
   if (found.kind === 'directory' && (await nodeFileSystem.readdir(to)).every(isIgnorable)) return;
-  throw new LsmError('LSM_EXISTS', `${to} is there already, and is no empty directory. Nothing was changed.`, {
+  throw new LsmError('LSM_EXISTS', `${to} already exists and is not an empty directory. Nothing was changed.`, {
     file: to,
   });
 };
@@ -77,9 +77,8 @@ const importInto = async (source: Source, dir: string, mustVerify: boolean): Pro
       await db.close();
     }
   } catch (error) {
-    writeError(
-      `What was imported into ${dir} is not complete. Remove it before you try again: rm -r '${dir.replaceAll("'", "'\\''")}'`,
-    );
+    const quoted = `'${dir.replaceAll("'", "'\\''")}'`;
+    writeError(`The import into ${dir} is incomplete. Remove it before you retry: rm -r ${quoted}`);
     throw error;
   }
 };
@@ -125,7 +124,7 @@ const compare = async (source: Source, db: Lsm, copied: Copied): Promise<void> =
   try {
     for await (const [key, value] of entriesOf(source)) {
       if (!cursor.valid || compareKeys(cursor.key, key) !== 0 || compareKeys(cursor.value, value) !== 0) {
-        throw different(`entry ${count + 1} of the source is not what was imported`);
+        throw different(`entry ${count + 1} does not match`);
       }
       cursor.next();
       count++;
@@ -141,7 +140,10 @@ const compare = async (source: Source, db: Lsm, copied: Copied): Promise<void> =
 };
 
 const different = (what: string): LsmError =>
-  new LsmError('LSM_INTERNAL', `The two sides differ: ${what}. Did another program write to the source meanwhile?`);
+  new LsmError(
+    'LSM_INTERNAL',
+    `The import differs from the source: ${what}. Check that no other program is writing to the source.`,
+  );
 
 async function* entriesOf(source: Source): AsyncGenerator<[key: Uint8Array, value: Uint8Array]> {
   const iterator = source.iterator({ highWaterMarkBytes: BATCH_BYTES, fillCache: false });

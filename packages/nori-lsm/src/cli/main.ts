@@ -13,7 +13,7 @@ import { verify } from './verify.js';
 
 const COMMANDS: Readonly<Record<string, Command>> = { dump, verify, stats, compact, import: importCommand, repair };
 
-const EXIT_CODES = 'Exit codes: 0 done, 1 failed (verify, repair: also damage was found), 2 wrong usage';
+const EXIT_CODES = 'Exit codes: 0 success, 1 failure (or corruption found by verify or repair), 2 invalid usage';
 
 const helpOf = (name: string, { usage, summary, help }: Command): string => {
   const width = Math.max(0, ...help.map(([option]) => option.length));
@@ -23,17 +23,18 @@ const helpOf = (name: string, { usage, summary, help }: Command): string => {
 
 const helpOfAll = (): string => {
   const lines = Object.entries(COMMANDS).map(([name, { usage, summary }]) => `  ${name} ${usage}\n      ${summary}\n`);
-  return `Usage: nori-lsm COMMAND …\n\n${lines.join('')}\nnori-lsm COMMAND --help tells more. --version prints the version.\n${EXIT_CODES}\n`;
+  const more = 'Run nori-lsm COMMAND --help for its options, or nori-lsm --version for the version.';
+  return `Usage: nori-lsm COMMAND …\n\n${lines.join('')}\n${more}\n${EXIT_CODES}\n`;
 };
 
 const run = async (args: readonly string[]): Promise<ExitCode> => {
   const [name, ...rest] = args;
-  if (name === undefined) throw usageFailure('a command is missing; nori-lsm --help lists them');
+  if (name === undefined) throw usageFailure('no command given; see nori-lsm --help');
   if (name === '--help' || name === '-h') await writeOut(helpOfAll());
   else if (name === '--version') await writeOut(`${version}\n`);
   else {
     const command = Object.hasOwn(COMMANDS, name) ? COMMANDS[name] : undefined;
-    if (command === undefined) throw usageFailure(`there is no command ${name}; nori-lsm --help lists them`);
+    if (command === undefined) throw usageFailure(`unknown command ${name}; see nori-lsm --help`);
     if (!rest.includes('--help') && !rest.includes('-h')) return command.run(readArguments(name, command, rest));
     await writeOut(helpOf(name, command));
   }

@@ -10,13 +10,13 @@ const PHASES = {
   tables: 'checked tables',
   rewrite: 'rewrote tables',
   merge: 'merged tables',
-  log: 'writes of the log',
+  log: 'salvaged WAL writes',
 };
 
 export const repair: Command = {
   usage: 'DIR [--json]',
-  summary: 'Salvages what can be read of a damaged database; what it replaces or gives up goes to DIR/lost',
-  help: [['--json', 'the report as one object; keys in base64']],
+  summary: 'Salvage the readable data of a corrupt database and move replaced files to DIR/lost',
+  help: [['--json', 'print the report as one JSON object, with keys in base64']],
   options: { json: { type: 'boolean' } },
   positionals: ['DIR'],
   async run(args) {
@@ -46,8 +46,8 @@ const asJson = (_: string, value: unknown): unknown => {
 const asText = (report: RepairReport): string => {
   if (!report.damaged) return `sound: ${report.tablesSound} tables; nothing was changed\n`;
   const lines = report.problems.map((problem) => `found ${problemLine(problem)}`);
-  if (report.manifest === 'rebuilt') lines.push('The list of tables was made anew, of all tables that were found.');
-  if (report.manifest === 'current-mended') lines.push('CURRENT names the newest manifest again.');
+  if (report.manifest === 'rebuilt') lines.push('The manifest was rebuilt from the table files.');
+  if (report.manifest === 'current-mended') lines.push('CURRENT was rewritten to name the newest manifest.');
   lines.push(...report.tables.flatMap(tableLines));
   const { log } = report;
   if (log.outcome === 'salvaged') {
@@ -55,9 +55,9 @@ const asText = (report: RepairReport): string => {
       log.operationsMissing === 0 ? '' : `, ${log.operationsMissing} sequence numbers between them are missing`;
     lines.push(`log: ${log.operationsKept} writes kept${missing}`);
   } else if (log.outcome === 'kept')
-    lines.push(`log: sound, ${log.operationsKept} writes to be taken when it is opened`);
-  for (const { id, name } of report.recoveredKeyspaces) lines.push(`keyspace ${id} is named ${name} now`);
-  lines.push(`${report.tablesSound} tables were sound`, ...report.notes.map((note) => `note: ${note}`));
+    lines.push(`log: intact, ${log.operationsKept} writes will be replayed at the next open`);
+  for (const { id, name } of report.recoveredKeyspaces) lines.push(`keyspace ${id} was recovered as ${name}`);
+  lines.push(`${report.tablesSound} tables were intact`, ...report.notes.map((note) => `note: ${note}`));
   lines.push(`${report.moved.length} files are in ${report.lostDir}`);
   return `${lines.join('\n')}\n`;
 };
@@ -73,4 +73,7 @@ const tableLines = (table: RepairedTable): string[] => {
 };
 
 const rangeText = ({ from, to }: LostRange): string =>
-  `from ${from === undefined ? 'the first one' : show(from, 'utf8')} to ${to === undefined ? 'the last one' : show(to, 'utf8')}`;
+  `from ${boundText(from, 'the first key')} to ${boundText(to, 'the last key')}`;
+
+const boundText = (key: Uint8Array | undefined, unknown: string): string =>
+  key === undefined ? unknown : show(key, 'utf8');

@@ -11,9 +11,8 @@ import { formatTable, mib, writeOut } from './output.js';
 
 export const stats: Command = {
   usage: 'DIR [--json]',
-  summary:
-    'Prints levels, sizes, the last sequence number, keyspaces, deletes of ranges under way and how many marks there are',
-  help: [['--json', 'one object']],
+  summary: 'Print levels, sizes, the last sequence number, keyspaces, and counts of range tombstones and marks',
+  help: [['--json', 'print one JSON object']],
   options: { json: { type: 'boolean' } },
   positionals: ['DIR'],
   async run(args) {
@@ -59,10 +58,10 @@ const asText = ({ stats: found, keyspaces, marks, logBytes }: Summary): string =
     rows.push([`L${level}`, String(tables), mib(bytes), target, score.toFixed(2)]);
   }
   const tables = found.levels.reduce((sum, level) => sum + level.tables, 0);
-  const inMemory = found.memtableEntries === 0 ? '' : `, ${found.memtableEntries} entries of it not in tables yet`;
+  const inMemory = found.memtableEntries === 0 ? '' : `, ${found.memtableEntries} entries not flushed yet`;
   const lines = [
     `tables: ${tables}, ${mib(found.tableBytes)}`,
-    logBytes === undefined ? 'log: none of its own' : `log: ${mib(logBytes)}${inMemory}`,
+    logBytes === undefined ? 'log: none (wal: false)' : `log: ${mib(logBytes)}${inMemory}`,
     `space amplification: ${found.spaceAmplification.toFixed(2)}`,
     `compaction debt: ${mib(found.pendingCompactionBytes)}`,
     `last sequence number: ${found.lastSequence}`,

@@ -9,8 +9,8 @@ import { mib, Progress, writeReport } from './output.js';
 
 export const verify: Command = {
   usage: 'DIR [--json]',
-  summary: 'Checks every block of every table, the manifest and the whole log',
-  help: [['--json', 'one object']],
+  summary: 'Check every block of every table, the manifest and the WAL',
+  help: [['--json', 'print one JSON object']],
   options: { json: { type: 'boolean' } },
   positionals: ['DIR'],
   async run(args) {
@@ -53,10 +53,10 @@ const asText = (found: Examination): string => {
   const counts = countsOf(found);
   const lines = found.problems.map((problem) => problemLine(problem));
   const log =
-    found.log.state === 'none' ? 'no own log' : `log: ${counts.logSegments} segments, ${counts.logRecords} records`;
+    found.log.state === 'none' ? 'no WAL' : `log: ${counts.logSegments} segments, ${counts.logRecords} records`;
   lines.push(`${counts.tables} tables, ${counts.entries} entries, ${mib(counts.bytes)}; ${log}`);
   if (counts.unlistedTables > 0)
-    lines.push(`${counts.unlistedTables} tables are leftovers of a crash; opening removes them`);
+    lines.push(`${counts.unlistedTables} orphan tables are not in the manifest; the next open deletes them`);
   lines.push(found.problems.length === 0 ? 'sound' : `${found.problems.length} problems`);
   return `${lines.join('\n')}\n`;
 };

@@ -45,40 +45,44 @@ export class LsmMetrics {
   constructor(meter: Meter) {
     this.meter = meter;
     this.memtableBytes = meter.gauge('lsm_memtable_size_bytes', {}, { help: 'Bytes used in the active memtable.' });
-    this.sealedMemtables = meter.gauge('lsm_sealed_memtables', {}, { help: 'Memtables that wait for their flush.' });
+    this.sealedMemtables = meter.gauge('lsm_sealed_memtables', {}, { help: 'Sealed memtables waiting to be flushed.' });
     this.writtenBytes = meter.counter('lsm_written_bytes_total', {}, { help: 'Bytes of keys and values written.' });
-    this.flushSeconds = meter.histogram('lsm_flush_duration_seconds', {}, { help: 'Time from seal to table.' });
-    this.flushedBytes = meter.counter('lsm_flushed_bytes_total', {}, { help: 'Bytes of tables made from memtables.' });
+    this.flushSeconds = meter.histogram(
+      'lsm_flush_duration_seconds',
+      {},
+      { help: 'Time from sealing a memtable to installing its SSTable.' },
+    );
+    this.flushedBytes = meter.counter('lsm_flushed_bytes_total', {}, { help: 'Bytes of SSTables written by flushes.' });
     this.flushFailures = meter.counter(
       'lsm_flush_failures_total',
       {},
-      { help: 'Flushes that failed and are retried.' },
+      { help: 'Failed flush attempts. Flushes are retried.' },
     );
     this.compactionReadBytes = meter.counter(
       'lsm_compaction_read_bytes_total',
       {},
-      { help: 'Bytes compactions read.' },
+      { help: 'Bytes read by compactions.' },
     );
     this.compactionWrittenBytes = meter.counter(
       'lsm_compaction_written_bytes_total',
       {},
-      { help: 'Bytes compactions wrote.' },
+      { help: 'Bytes written by compactions.' },
     );
     this.compactionFailures = meter.counter(
       'lsm_compaction_failures_total',
       {},
-      { help: 'Compactions that failed and are retried.' },
+      { help: 'Failed compaction attempts. Compactions are retried.' },
     );
     this.expiryFailures = meter.counter(
       'lsm_expiry_failures_total',
       {},
-      { help: 'Times the function that tells what may be dropped as expired has thrown.' },
+      { help: 'Exceptions thrown by the expiry.durableNowMs callback.' },
     );
-    this.stalls = meter.counter('lsm_stalls_total', {}, { help: 'Times writes had to wait.' });
-    this.stallSeconds = meter.histogram('lsm_stall_duration_seconds', {}, { help: 'How long writes had to wait.' });
-    this.#tables = perLevel((level) => meter.gauge('lsm_sstables', { level }, { help: 'Tables in a level.' }));
+    this.stalls = meter.counter('lsm_stalls_total', {}, { help: 'Write stalls.' });
+    this.stallSeconds = meter.histogram('lsm_stall_duration_seconds', {}, { help: 'Duration of write stalls.' });
+    this.#tables = perLevel((level) => meter.gauge('lsm_sstables', { level }, { help: 'SSTables per level.' }));
     this.#levelBytes = perLevel((level) =>
-      meter.gauge('lsm_level_size_bytes', { level }, { help: 'Bytes of the tables in a level.' }),
+      meter.gauge('lsm_level_size_bytes', { level }, { help: 'Bytes of SSTables per level.' }),
     );
   }
 
@@ -86,7 +90,7 @@ export class LsmMetrics {
     const key = `${level} ${result}`;
     let histogram = this.#compactionSeconds.get(key);
     if (histogram === undefined) {
-      const help = 'Time a compaction out of a level took.';
+      const help = 'Duration of compactions, by input level.';
       histogram = this.meter.histogram('lsm_compaction_duration_seconds', { level: String(level), result }, { help });
       this.#compactionSeconds.set(key, histogram);
     }
@@ -96,7 +100,13 @@ export class LsmMetrics {
   /** Reports a snapshot or cursor that was garbage-collected without being closed. */
   leaked({ kind, seq }: Pick<Pin, 'kind' | 'seq'>, openMs: number, atMs: number): void {
     const { meter } = this;
-    meter.counter('lsm_leaked_total', { kind }, { help: 'Snapshots and cursors dropped without being closed.' }).inc();
+    meter
+      .counter(
+        'lsm_leaked_total',
+        { kind },
+        { help: 'Snapshots and cursors that were garbage-collected without being closed.' },
+      )
+      .inc();
     if (meter.wantsEvents) meter.event({ type: 'lsm.snapshot_leaked', atMs, held: kind, sequence: seq, openMs });
   }
 

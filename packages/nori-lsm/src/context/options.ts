@@ -56,8 +56,8 @@ export const resolveOptions = (options: LsmOptions, workerExecutor: () => TaskEx
   const fs = options.fs ?? nodeFileSystem;
   const clock = options.clock ?? systemClock;
   const wal = options.wal ?? true;
-  if (typeof options.dir !== 'string' || options.dir === '') throw invalid('dir must name a directory');
-  if (wal && options.collectMarks !== undefined) throw invalid('collectMarks needs wal: false');
+  if (typeof options.dir !== 'string' || options.dir === '') throw invalid('dir must be a non-empty path');
+  if (wal && options.collectMarks !== undefined) throw invalid('collectMarks requires wal: false');
   const readOnly = options.readOnly ?? false;
   if (readOnly) checkReadOnly(options);
   const l0Trigger = integer(options, 'l0Trigger', 8, 1, 1_000);
@@ -124,7 +124,7 @@ export const checkDurability = (
     throw new LsmError(code, `durability must be one of ${DURABILITIES.join(', ')}, not ${String(durability)}.`);
   }
   if (!wal && durability !== 'none') {
-    throw new LsmError(code, `Without its own log (wal: false) durability can only be none.`);
+    throw new LsmError(code, 'With wal: false, durability can only be none.');
   }
   return durability;
 };
@@ -133,7 +133,7 @@ export const checkDurability = (
 const resolveCompression = (choice: Compression | readonly Compression[]): readonly Compression[] => {
   const choices = Array.isArray(choice) ? (choice as readonly Compression[]) : [choice as Compression];
   if (choices.length === 0 || choices.length > LEVELS) {
-    throw invalid(`compression must be one, or 1 to ${LEVELS}, from L0 on, not ${choices.length}`);
+    throw invalid(`compression must list 1 to ${LEVELS} codecs, one per level from L0, not ${choices.length}`);
   }
   for (const each of choices) {
     try {
@@ -151,7 +151,7 @@ const resolveCompression = (choice: Compression | readonly Compression[]): reado
 const checkReadOnly = (options: LsmOptions): void => {
   for (const name of ['errorIfExists', 'collectMarks', 'onDurable'] as const) {
     const value = options[name];
-    if (value !== undefined && value !== false) throw invalid(`${name} does not go with readOnly`);
+    if (value !== undefined && value !== false) throw invalid(`${name} cannot be combined with readOnly`);
   }
 };
 

@@ -53,7 +53,7 @@ export const writeCheckpoint = async (fs: FileSystem, source: CheckpointSource, 
  * @throws LsmError `LSM_EXISTS`, `LSM_INVALID_ARGUMENT`
  */
 export const makeEmptyDirectory = async (fs: FileSystem, dir: string): Promise<void> => {
-  if (typeof dir !== 'string' || dir === '') throw invalid('dir must name a directory');
+  if (typeof dir !== 'string' || dir === '') throw invalid('dir must be a non-empty path');
   const found = await fs.stat(dir);
   if (found === undefined) await fs.mkdir(dir);
   else if (found.kind !== 'directory' || !(await fs.readdir(dir)).every(isIgnorable)) {
@@ -63,7 +63,7 @@ export const makeEmptyDirectory = async (fs: FileSystem, dir: string): Promise<v
 };
 
 const notEmpty = (dir: string): LsmError =>
-  new LsmError('LSM_EXISTS', `${dir} is there already, and is no empty directory. Nothing was changed.`);
+  new LsmError('LSM_EXISTS', `${dir} already exists and is not an empty directory. Nothing was changed.`);
 
 /** Hard-links a file, or copies it if that fails, for example across file systems. */
 export const linkOrCopy = async (fs: FileSystem, from: string, to: string): Promise<void> => {

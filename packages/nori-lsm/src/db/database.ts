@@ -101,7 +101,7 @@ export class Database {
     if (this.#directoryLost !== undefined) throw lostError(this.options.dir, this.#directoryLost);
     if (!this.options.readOnly) return;
     const { dir } = this.options;
-    throw new LsmError('LSM_READ_ONLY', `${dir} is open with readOnly: open it without that to write to it.`);
+    throw new LsmError('LSM_READ_ONLY', `${dir} is open read-only. Reopen it without readOnly to write.`);
   }
 
   /** Resolves when writes are not stalled. */
@@ -187,10 +187,13 @@ export class Database {
   apply(batch: WriteBatch): void {
     this.assertWritable();
     if (this.#pipeline !== undefined) {
-      throw new LsmError('LSM_INVALID_ARGUMENT', 'apply is for databases opened with wal: false. Use batch.');
+      throw new LsmError('LSM_INVALID_ARGUMENT', 'apply requires a database opened with wal: false. Use batch.');
     }
     if (this.engine.writeController.isHeld) {
-      throw new LsmError('LSM_BUSY', 'Tables are being taken in at this moment. Await whenWritable, then apply again.');
+      throw new LsmError(
+        'LSM_BUSY',
+        'The batch was not applied because tables are being ingested. Await whenWritable, then retry.',
+      );
     }
     this.engine.apply(batch);
   }
@@ -234,7 +237,7 @@ export class Database {
     try {
       await this.#track(writeCheckpoint(this.options.fs, { dir: this.options.dir, edit }, dir));
     } catch (error) {
-      throw toLsmError(error, `Cannot make a checkpoint in ${dir}`);
+      throw toLsmError(error, `Cannot create a checkpoint in ${dir}`);
     } finally {
       current.release();
     }
@@ -264,7 +267,7 @@ export class Database {
     try {
       return await this.#track(ingest(target, paths, options));
     } catch (error) {
-      throw toLsmError(error, 'Cannot take tables');
+      throw toLsmError(error, 'Cannot ingest tables');
     }
   }
 
@@ -366,7 +369,7 @@ export class Database {
       await Promise.allSettled(this.#activeOperations);
       await this.#wal?.close();
     } catch (error) {
-      throw toLsmError(error, `Cannot close ${this.options.dir} in order`);
+      throw toLsmError(error, `Cannot close ${this.options.dir} cleanly`);
     } finally {
       await this.versions.close();
       this.options.executor.release();
@@ -474,7 +477,7 @@ export class Database {
 const lostError = (dir: string, cause: IoError): LsmError =>
   new LsmError(
     'LSM_DIRECTORY_LOST',
-    `${dir} is no longer written: ${cause.message}. Close it, and open what is there.`,
+    `Writes to ${dir} are disabled: ${cause.message}. Close the database and reopen it.`,
     {
       file: cause.path,
       cause,

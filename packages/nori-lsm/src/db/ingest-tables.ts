@@ -130,7 +130,7 @@ const takeTable = async (
   isVerified: boolean,
 ): Promise<TableProperties | undefined> => {
   if ((await fs.stat(path))?.kind !== 'file') {
-    throw new LsmError('LSM_NOT_FOUND', `There is no table at ${path}. Nothing was taken.`, { file: path });
+    throw new LsmError('LSM_NOT_FOUND', `There is no table file at ${path}. Nothing was ingested.`, { file: path });
   }
   await linkOrCopy(fs, path, own);
   const reader = await openForeign(fs, own, path);
@@ -140,7 +140,7 @@ const takeTable = async (
     if (properties.entries !== properties.keys) {
       throw new LsmError(
         'LSM_INVALID_TABLE',
-        `${path} has several versions of a key; a table to be taken must have each key once. Nothing was taken.`,
+        `${path} has several versions of a key, but an ingested table must have each key once. Nothing was ingested.`,
         { file: path },
       );
     }
@@ -150,7 +150,7 @@ const takeTable = async (
     }
     return properties;
   } catch (error) {
-    throw toLsmError(error, `Cannot take ${path}`);
+    throw toLsmError(error, `Cannot ingest ${path}`);
   } finally {
     await reader.close();
   }
@@ -167,8 +167,11 @@ const openForeign = async (fs: FileSystem, own: string, path: string): Promise<S
     }
     return await SSTableReader.open({ fs, path: own });
   } catch (error) {
-    if (codeOf(error) !== 'SSTABLE_NOT_A_TABLE') throw toLsmError(error, `Cannot take ${path}`);
-    throw new LsmError('LSM_INVALID_TABLE', `${path} is no table. Nothing was taken.`, { file: path, cause: error });
+    if (codeOf(error) !== 'SSTABLE_NOT_A_TABLE') throw toLsmError(error, `Cannot ingest ${path}`);
+    throw new LsmError('LSM_INVALID_TABLE', `${path} is not an SSTable. Nothing was ingested.`, {
+      file: path,
+      cause: error,
+    });
   }
 };
 
@@ -177,7 +180,7 @@ const checkDisjoint = (prepared: readonly PreparedTable[]): void => {
     if (compareKeys(prepared[i - 1]!.properties.largestKey, prepared[i]!.properties.smallestKey) < 0) continue;
     throw new LsmError(
       'LSM_TABLES_OVERLAP',
-      'Two of the tables to be taken overlap. Take them one after the other, the newer one last. Nothing was taken.',
+      'Two of the tables overlap. Nothing was ingested. Ingest them separately, the newer one last.',
     );
   }
 };
@@ -201,7 +204,9 @@ export const ingestEdit = (versions: VersionSet, plan: IngestPlan): VersionEdit 
   const added = plan.tables.map((table) => {
     const lowest = lowestLevel(versions, table.properties);
     if (plan.level !== undefined && plan.level > lowest) {
-      const message = `A table cannot be in level ${plan.level}: tables in its range are in level ${lowest + 1} or above. Nothing was taken.`;
+      const message =
+        `A table cannot go to level ${plan.level} because it overlaps tables in ` +
+        `level ${lowest + 1} or above. Nothing was ingested.`;
       throw new LsmError('LSM_TABLES_OVERLAP', message);
     }
     return { level: plan.level ?? lowest, meta: ingestedMeta(table, plan.sequence) };

@@ -54,7 +54,7 @@ export const ingest = async (
     throw new LsmError('LSM_INVALID_ARGUMENT', `level must be an integer from 0 to ${LEVELS - 1}, not ${level}.`);
   }
   const marks = copiedMarks(options.marks ?? []);
-  if (marks.length > 0 && target.options.wal) throw new LsmError('LSM_INVALID_ARGUMENT', 'marks need wal: false.');
+  if (marks.length > 0 && target.options.wal) throw new LsmError('LSM_INVALID_ARGUMENT', 'marks require wal: false.');
   const { keys } = target;
   const replace = options.replace === undefined ? undefined : deletedRange(options.replace, keys);
   const { background } = target.engine;

@@ -150,7 +150,7 @@ export class Flusher {
     const log = this.#log;
     // Tables must not hold writes that the WAL could still lose. Sync before writing the table, or a permanently failed
     // WAL would leave an orphan table per attempt.
-    if (log !== undefined) await retrier.run('Cannot sync the log', () => log.sync(), failed);
+    if (log !== undefined) await retrier.run('Cannot sync the WAL', () => log.sync(), failed);
     const result =
       sealed.memtable.entries.count === 0
         ? undefined
@@ -186,7 +186,7 @@ export class Flusher {
   async #truncateLog({ logPosition, endsSegment }: SealedMemtable): Promise<void> {
     if (logPosition === undefined) return;
     await this.#log?.truncateBefore(logPosition, { keepSpares: !endsSegment }).catch((thrown: unknown) => {
-      this.#background.report(toLsmError(thrown, 'Cannot cut the log'));
+      this.#background.report(toLsmError(thrown, 'Cannot truncate the WAL'));
     });
   }
 

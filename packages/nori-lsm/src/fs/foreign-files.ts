@@ -28,17 +28,17 @@ export const describeForeignStore = (
   current: string | undefined,
 ): string | undefined => {
   if (names.some((name) => ROCKSDB_FILES.test(name))) {
-    return `${dir} is a database of RocksDB. Nothing was changed. Copy its entries with a program that opens both.`;
+    return `${dir} is a RocksDB database. Nothing was changed. Copy its entries with a program that opens both stores.`;
   }
   if (names.some((name) => LEVELDB_FILES.test(name)) || (current !== undefined && LEVELDB_CURRENT.test(current))) {
-    const command = `npx nori-lsm import --from classic-level ${dir} NEW_DIR`;
-    return `${dir} is a database of LevelDB (classic-level, level). Nothing was changed. Copy it into a new directory: ${command}`;
+    const command = `nori-lsm import --from classic-level ${dir} NEW_DIR`;
+    return `${dir} is a LevelDB database (classic-level, level). Nothing was changed. To copy it, run: ${command}`;
   }
   if (names.includes('data.mdb')) {
-    return `${dir} is a database of LMDB. Nothing was changed. Copy its entries with a program that opens both.`;
+    return `${dir} is an LMDB database. Nothing was changed. Copy its entries with a program that opens both stores.`;
   }
   if (names.includes('NORIKV')) {
-    return `${dir} is the data directory of a node of norikv-server. Nothing was changed. Its tables are in ${dir}/store-0/tables.`;
+    return `${dir} is a norikv-server data directory. Nothing was changed. Its tables are in ${dir}/store-0/tables.`;
   }
   return undefined;
 };

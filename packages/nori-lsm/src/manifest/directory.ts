@@ -69,7 +69,7 @@ export const inspectDirectory = async (fs: FileSystem, dir: string): Promise<Dir
     const file = `${dir}/${CURRENT}`;
     throw new LsmError(
       'LSM_CORRUPT_MANIFEST',
-      `${file} is missing though there are tables. Restore it from a backup.`,
+      `${file} is missing, but other database files exist. Restore it from a backup.`,
       {
         file,
         offset: 0,
@@ -78,7 +78,9 @@ export const inspectDirectory = async (fs: FileSystem, dir: string): Promise<Dir
   }
   const what =
     describeForeignStore(dir, names, undefined) ??
-    `${dir} is no database: it holds other files (${others.slice(0, 3).join(', ')}). Nothing was changed; choose another directory.`;
+    `${dir} is not a database and contains other files ` +
+      `(${others.slice(0, 3).join(', ')}). Nothing was changed. Choose another ` +
+      'directory.';
   throw new LsmError('LSM_NOT_A_DATABASE', what, { file: dir });
 };
 
@@ -130,13 +132,17 @@ const readCurrent = async (fs: FileSystem, dir: string): Promise<number> => {
   const text = decode(await readWhole(fs, file));
   const version = OURS.exec(text)?.[1];
   const corrupt = (): LsmError =>
-    new LsmError('LSM_CORRUPT_MANIFEST', `${file} is damaged. Restore it from a backup.`, { file, offset: 0 });
+    new LsmError('LSM_CORRUPT_MANIFEST', `${file} is corrupt. Restore it from a backup.`, { file, offset: 0 });
   if (version === undefined) {
     await rejectForeignStore(fs, dir);
     if (!/nori|lsm|MANIFEST/.test(text)) {
-      throw new LsmError('LSM_NOT_A_DATABASE', `${dir} is no database of this kind: its CURRENT is not ours.`, {
-        file,
-      });
+      throw new LsmError(
+        'LSM_NOT_A_DATABASE',
+        `${dir} is not a nori-lsm database: its CURRENT file has an unknown format.`,
+        {
+          file,
+        },
+      );
     }
     throw corrupt();
   }

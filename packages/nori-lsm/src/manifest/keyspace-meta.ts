@@ -23,7 +23,7 @@ export const checkKeyspaceName = (name: string): string => {
   if (bytes >= 1 && bytes <= NAME_BYTES_MAX) return name;
   throw new LsmError(
     'LSM_INVALID_ARGUMENT',
-    `The name of a keyspace must be a string of 1 to ${NAME_BYTES_MAX} bytes of UTF-8, not ${JSON.stringify(name)}.`,
+    `A keyspace name must be a string of 1 to ${NAME_BYTES_MAX} bytes of UTF-8, not ${JSON.stringify(name)}.`,
   );
 };
 
@@ -64,7 +64,9 @@ export const keyspaceTables = (
  */
 export const nextKeyspaceId = (last: number): number => {
   if (last < KEYSPACE_ID_MAX) return last + 1;
-  const message = `A database can have had ${KEYSPACE_ID_MAX} keyspaces in its life, and this one has. Copy it into a new one.`;
+  const message =
+    `All ${KEYSPACE_ID_MAX} keyspace IDs have been used, and IDs are not ` +
+    'reused. Copy the data into a new database.';
   throw new LsmError('LSM_INVALID_ARGUMENT', message);
 };
 

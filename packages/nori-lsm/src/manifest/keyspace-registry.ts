@@ -70,4 +70,4 @@ export class KeyspaceRegistry {
 export const scopes = new WeakMap<object, KeyspaceState>();
 
 const unknownKeyspace = (name: string | undefined): LsmError =>
-  new LsmError('LSM_UNKNOWN_KEYSPACE', `There is no keyspace ${JSON.stringify(name)}. openKeyspace creates it.`);
+  new LsmError('LSM_UNKNOWN_KEYSPACE', `Keyspace ${JSON.stringify(name)} does not exist. Create it with openKeyspace.`);

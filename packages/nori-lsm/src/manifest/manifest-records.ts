@@ -34,7 +34,7 @@ export const encodeFileHeader = (number: number): Uint8Array => {
 const checkFileHeader = (bytes: Uint8Array, number: number, file: string): void => {
   const isMagic = bytes.length >= FILE_HEADER_BYTES && MAGIC.every((byte, i) => bytes[i] === byte);
   if (!isMagic || crc32c(bytes, 0, 28) !== readU32LE(bytes, 28) || readU64LE(bytes, 16) !== number) {
-    throw corrupt(file, 0, 'its header is damaged');
+    throw corrupt(file, 0, 'its header is invalid');
   }
   const version = readU32LE(bytes, 8);
   if (version !== FORMAT_VERSION || readU32LE(bytes, 12) !== 0) {
@@ -85,7 +85,7 @@ export interface ManifestScan {
 export const scanManifest = (bytes: Uint8Array, number: number, file: string): ManifestScan => {
   checkFileHeader(bytes, number, file);
   const scan = scanRecords(bytes, number, FILE_HEADER_BYTES, file);
-  if (scan.records[0]?.kind !== RECORD.snapshot) throw corrupt(file, FILE_HEADER_BYTES, 'its first record is damaged');
+  if (scan.records[0]?.kind !== RECORD.snapshot) throw corrupt(file, FILE_HEADER_BYTES, 'its first record is invalid');
   return scan;
 };
 
@@ -134,7 +134,7 @@ const isLostAcknowledgement = (bytes: Uint8Array, number: number, offset: number
 const refuseIfAcknowledged = (bytes: Uint8Array, number: number, bad: number, file: string): void => {
   for (let offset = bad + 1; offset + RECORD_HEADER_BYTES <= bytes.length; offset++) {
     if (recordAt(bytes, number, offset) !== undefined) {
-      throw corrupt(file, bad, `a record is damaged, and the valid record at ${offset} shows that it was durable`);
+      throw corrupt(file, bad, `the record is invalid, but a valid record follows at offset ${offset}`);
     }
   }
 };

@@ -154,7 +154,7 @@ class Decoder {
 
   varint(): number {
     const next = readVarint(this.#bytes, this.#at, this.#cursor);
-    if (next < 0) throw malformed('a number is cut off or not minimal');
+    if (next < 0) throw malformed('a varint is truncated or not minimal');
     this.#at = next;
     return this.#cursor.value;
   }
@@ -168,11 +168,11 @@ class Decoder {
   }
 
   end(): void {
-    if (!this.atEnd) throw malformed('a field is longer than its contents');
+    if (!this.atEnd) throw malformed('a field has trailing bytes');
   }
 
   #take(length: number): Uint8Array {
-    if (length > this.#bytes.length - this.#at) throw malformed('a length goes beyond the end');
+    if (length > this.#bytes.length - this.#at) throw malformed('a length exceeds the record');
     const taken = this.#bytes.slice(this.#at, this.#at + length);
     this.#at += length;
     return taken;
@@ -278,7 +278,7 @@ const refuseIfRequired = (id: number): void => {
   if (id % 2 === 0) return;
   throw new LsmError(
     'LSM_UNSUPPORTED_VERSION',
-    `The manifest uses a feature (field ${id}) that this version does not know. Open the database with a newer version.`,
+    `The manifest uses an unsupported feature (field ${id}). Open the database with a newer version.`,
   );
 };
 

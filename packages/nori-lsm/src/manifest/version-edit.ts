@@ -137,9 +137,8 @@ export class ManifestState {
  */
 export const copiedMarks = (marks: Iterable<readonly [id: number, mark: Uint8Array]>): [number, Uint8Array][] =>
   Array.from(marks, ([id, mark]) => {
-    if (!Number.isSafeInteger(id) || id < 0) throw invalid(`The id of a mark must be a whole number, not ${id}`);
+    if (!Number.isSafeInteger(id) || id < 0) throw invalid(`A mark ID must be a non-negative integer, not ${id}`);
     return [id, copyOf(checkBytes(mark, 'A mark', 'a Uint8Array'))];
   });
 
-const contradiction = (what: string): LsmError =>
-  new LsmError('LSM_CORRUPT_MANIFEST', `A record of the manifest ${what}.`);
+const contradiction = (what: string): LsmError => new LsmError('LSM_CORRUPT_MANIFEST', `A manifest record ${what}.`);

@@ -130,7 +130,7 @@ export class VersionSet {
     }
     if (added.length > 0) await this.#options.fs.syncDir(this.#options.dir);
     globalThis.NORI_CHECKS &&
-      mustAscend('what is flushed stays so', this.flushedSeq, edit.flushedSeq ?? this.flushedSeq);
+      mustAscend('flushedSeq never decreases', this.flushedSeq, edit.flushedSeq ?? this.flushedSeq);
     await this.manifest.append({ nextNumber: this.#nextNumber, ...edit });
     const before = this.#current;
     this.#current = before.edited(new Set((edit.removed ?? []).map(({ number }) => number)), added);

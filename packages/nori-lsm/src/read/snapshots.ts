@@ -32,7 +32,7 @@ export class SnapshotList {
   /** @throws LsmError `LSM_INVALID_ARGUMENT` if the snapshot is closed or belongs to another database */
   seqOf(snapshot: Snapshot): number {
     if (snapshot instanceof SnapshotHandle && snapshot.isOpenIn(this)) return snapshot.seq;
-    throw invalid('A snapshot must be open, and of this database');
+    throw invalid('The snapshot is closed or belongs to another database');
   }
 
   /** How long the oldest has been open, in milliseconds; 0 if none is. */

@@ -75,7 +75,7 @@ export const openDirectory = async (options: ResolvedOptions): Promise<OpenDirec
 const inspectWanted = async ({ fs, dir, createIfMissing, errorIfExists }: ResolvedOptions): Promise<DirectoryState> => {
   const seen = await inspectDirectory(fs, dir);
   if (seen.kind === 'database' && errorIfExists)
-    throw new LsmError('LSM_EXISTS', `A database exists in ${dir} already, and errorIfExists is true.`);
+    throw new LsmError('LSM_EXISTS', `A database already exists in ${dir}, and errorIfExists is true.`);
   if (seen.kind !== 'database' && !createIfMissing) {
     throw new LsmError('LSM_NOT_FOUND', `A database does not exist in ${dir}, and createIfMissing is false.`);
   }
@@ -113,10 +113,10 @@ export const takeLock = async ({ fs, dir }: Pick<ResolvedOptions, 'fs' | 'dir'>)
       holder === undefined ? 'another process' : `process ${holder.pid} on ${holder.hostname} (${holder.command})`;
     // This happens when a server reloads its modules, or when another thread opens the database.
     const what = holder?.isOwn
-      ? `${dir} is open in this very process. Use what is open, or close it first`
-      : `${dir} is in use by ${who}. End it first, or use another directory`;
+      ? `${dir} is already open in this process. Use the open instance, or close it first`
+      : `${dir} is in use by ${who}. Stop that process, or use another directory`;
     const detail = (error as Error).message;
-    throw new LsmError('LSM_LOCKED', `${what}; to read beside it, open with readOnly: true. (${detail})`, {
+    throw new LsmError('LSM_LOCKED', `${what}. To read it concurrently, open it with readOnly: true. (${detail})`, {
       file: `${dir}/${LOCK_FILE}`,
       cause: error,
     });

@@ -91,18 +91,16 @@ const asRetryable = (thrown: unknown, dir: string): LsmError | undefined => {
 
 /** The error for a table that the writer deleted after its descriptor was evicted. */
 const removedSince = (file: string, cause: unknown): LsmError => {
-  const what = `${file} was removed by the writer of the database since this view was opened. Open it again; with a larger maxOpenFiles views keep more.`;
+  const what =
+    `The writer deleted ${file} after this read-only view was opened. Reopen the ` +
+    'view. A larger maxOpenFiles keeps more tables readable.';
   return new LsmError('LSM_CHANGED', what, { file, cause });
 };
 
 const changing = (dir: string, cause: LsmError): LsmError =>
-  new LsmError(
-    'LSM_CHANGED',
-    `${dir} was changed by its writer each of ${ATTEMPTS_MAX} times it was read. Try again.`,
-    {
-      cause,
-    },
-  );
+  new LsmError('LSM_CHANGED', `The writer changed ${dir} during each of ${ATTEMPTS_MAX} attempts to open it. Retry.`, {
+    cause,
+  });
 
 /** Keeps the manifest and the open table files between attempts. */
 class ViewOpener {
@@ -160,7 +158,7 @@ class ViewOpener {
     const { fs, dir } = this.#options;
     const state = await inspectDirectory(fs, dir);
     if (state.kind === 'database') return state.manifest;
-    throw new LsmError('LSM_NOT_FOUND', `A database does not exist in ${dir}, and readOnly creates none.`);
+    throw new LsmError('LSM_NOT_FOUND', `A database does not exist in ${dir}, and readOnly does not create one.`);
   }
 
   /** Replays the unflushed WAL records into memtables. */
@@ -180,6 +178,6 @@ class ViewOpener {
     if (isKnown) checkManifestNotStale(replay, state, `${dir}/${manifestName(newer.number)}`);
     const { firstMissing = Number.POSITIVE_INFINITY } = replay;
     if (isKnown && Math.max(newer.state.flushedSeq, newer.state.usedSeq) < firstMissing) return;
-    throw new LsmError('LSM_CHANGED', `${dir} was flushed by its writer while it was read. Open it again.`);
+    throw new LsmError('LSM_CHANGED', `The writer flushed ${dir} while it was being opened. Retry.`);
   }
 }

@@ -31,11 +31,15 @@ export const gapBeforeLog = (log: LogExtent, logPosition: number | undefined): s
   // The WAL is truncated only after a flush, and a flush records a position.
   if (logPosition === undefined) return start > 0 && records === 0 ? lostBefore(log) : undefined;
   if (start <= logPosition && end > logPosition) return undefined;
-  return `The tables contain the log up to position ${logPosition}, but the log goes from ${start} to ${end}: a part of it is lost.`;
+  return (
+    `The tables cover the WAL up to position ${logPosition}, but the WAL ` +
+    `spans ${start} to ${end}. Part of the WAL is lost.`
+  );
 };
 
 const lostBefore = ({ start }: LogExtent): string =>
-  `The tables contain nothing of the log, but the log begins at ${start}: what was before is lost, or the manifest's last records are.`;
+  `The manifest records no flush, but the WAL starts at position ${start}. Either the ` +
+  'start of the WAL or the last manifest records are lost.';
 
 /**
  * Rejects a manifest that has lost its last records. It looks like a valid older one, and recovery would delete the
@@ -48,7 +52,7 @@ export const checkManifestNotStale = (
   file: string,
 ): void => {
   if (largestKeyspace <= lastKeyspace) return;
-  const what = `${file} has lost its last records: the log speaks of keyspace ${largestKeyspace}, which it does not know.`;
+  const what = `${file} has lost its last records: the WAL refers to unknown keyspace ${largestKeyspace}.`;
   throw new LsmError('LSM_CORRUPT_MANIFEST', `${what} Repair the database, or restore it from a backup.`, { file });
 };
 
@@ -80,7 +84,7 @@ export class LogReplay {
       const header = readLogHeader(data);
       if (header.lastSeq <= this.#flushedSeq) continue;
       if (header.firstSeq <= engine.lastSeq) {
-        const message = `The record at position ${position} of the log goes back behind the one before it. Restore the database from a backup.`;
+        const message = `The WAL record at position ${position} is out of sequence. Restore the database from a backup.`;
         throw new LsmError('LSM_CORRUPT_LOG', message);
       }
       const isGap = header.firstSeq > engine.lastSeq + 1 && header.firstSeq > this.#usedSeq + 1;

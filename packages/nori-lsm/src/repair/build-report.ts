@@ -4,14 +4,15 @@ import type { TableFinding } from './examine-tables.js';
 import type { LostFolder } from './lost-folder.js';
 import type { RecoveredKeyspace, RepairedLog, RepairedTable, RepairReport } from './report.js';
 
+const REBUILD_EFFECTS =
+  'Entries that were deleted, dropped or replaced may reappear. Ingested entries now use the sequence ' +
+  'numbers in their files, so they may hide newer entries or be hidden by older ones.';
 const NO_MANIFEST =
-  'What only the manifest knew is lost: marks, names and settings of keyspaces, when tables were ingested, which ranges were deleted and keyspaces ' +
-  'dropped. Entries that a delete, a deleted range, a dropped keyspace or an ingestion had hidden may be back; entries that were ingested may be hidden ' +
-  'by older ones, or hide newer ones: they count by the sequence numbers in their files.';
+  'The manifest is lost, and with it the marks, names and settings of keyspaces, the order of ' +
+  `ingestions, range deletes and keyspace drops. ${REBUILD_EFFECTS}`;
 const OLDER_MANIFEST =
-  'What only the newest records of the manifest knew is lost: marks, keyspaces and their settings, when tables were ingested, which ranges were ' +
-  'deleted and keyspaces dropped since then. Entries that those or deletes had hidden may be back; entries that were ingested since may be hidden by older ' +
-  'ones, or hide newer ones: they count by the sequence numbers in their files.';
+  'The newest manifest records are lost, and with them recent marks, keyspaces and their settings, the ' +
+  `order of ingestions, range deletes and keyspace drops. ${REBUILD_EFFECTS}`;
 
 /**
  * @param lost undefined if nothing was corrupt
@@ -60,28 +61,32 @@ const notesOf = (found: Examination): string[] => {
   const hasLost = hasLostEntries(found);
   if (hasLost) {
     notes.push(
-      'Entries in the key ranges that are lost may show older values again, and deleted entries may be back: what had replaced or deleted them was lost.',
+      'Keys in the lost ranges may have older values again, and deleted keys ' +
+        'may reappear, because the newer writes were lost.',
     );
   }
   if (log.state === 'damaged') {
     notes.push(
-      'Writes behind the damage of the log are kept, although writes before them are lost: what is there now may be a state that the database never was in.',
+      'WAL records after the corruption were kept, although earlier ones are lost. ' +
+        'The database may now be in a state that it never had.',
     );
   }
   if (mustRebuild) notes.push(manifest.found === undefined ? NO_MANIFEST : OLDER_MANIFEST);
   if (manifest.found?.state.ownLog === false && (hasLost || mustRebuild)) {
     notes.push(
-      'The marks are those of before: they tell the owner of the log that tables hold what they may have lost. Replay the log from further back if it reaches there.',
+      'The marks are unchanged and may describe data that the tables have lost. Replay ' +
+        'your log from an earlier position if you still have it.',
     );
   }
   if (found.absent.length > 0) {
     const names = found.absent.join(', ');
     notes.push(
-      `The older manifest lists tables that are not there: ${names}. They were probably merged into those that are; if not, what they held is lost.`,
+      `The stale manifest lists missing tables: ${names}. They were probably compacted ` +
+        'into the existing tables. If not, their data is lost.',
     );
   }
   if (!mustRebuild && found.unlisted.length > 0 && found.problems.length > 0) {
-    notes.push(`Tables that the manifest does not list were moved too, as leftovers: ${found.unlisted.join(', ')}.`);
+    notes.push(`Orphan tables that the manifest does not list were also moved: ${found.unlisted.join(', ')}.`);
   }
   return notes;
 };

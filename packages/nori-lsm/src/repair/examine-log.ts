@@ -76,11 +76,11 @@ export const examineLog = async (fs: FileSystem, dir: string, tables: TablesKnow
     const wholeLog = state === 'sound' && tables !== undefined ? wholeOf(walk, tables) : undefined;
     return { state, problems, segments, records, start, ...countsOf(walk), wholeLog };
   } catch (error) {
-    const damage = toLsmError(error, 'Cannot read the log');
+    const damage = toLsmError(error, 'Cannot read the WAL');
     if (damage.code !== 'LSM_CORRUPT_LOG' && codeOf(damage.cause) !== 'WAL_IO_FAILED') throw damage;
     const walk = newWalk();
     const { segments, records, start, problems } = await salvageLog(options(walk));
-    const found = problems.map((problem) => toLsmError(problem, 'The log is damaged'));
+    const found = problems.map((problem) => toLsmError(problem, 'The WAL is corrupt'));
     const all = [...(found.length > 0 ? found : [damage]), ...walk.problems];
     return { state: 'damaged', problems: all, segments, records, start, ...countsOf(walk), wholeLog: undefined };
   }

@@ -135,7 +135,7 @@ const complete = (dir: string, found: Omit<Examination, 'problems'>): Examinatio
   const { manifest, tables, log, mustRebuild } = found;
   const problems = [...manifest.problems, ...tables.flatMap((table) => table.problems), ...log.problems];
   if (mustRebuild && manifest.found !== undefined) {
-    const what = 'The manifest is older than the tables and the log that are there: its last records are lost.';
+    const what = 'The manifest is older than the tables and the WAL: its last records are lost.';
     problems.unshift(new LsmError('LSM_CORRUPT_MANIFEST', what, { file: `${dir}/CURRENT`, offset: 0 }));
   }
   return { ...found, problems };
@@ -163,7 +163,7 @@ const rejectForeign = async (
       await file.close();
     }
   }
-  throw new LsmError('LSM_NOT_A_DATABASE', `Nothing in ${dir} is of a database of this kind. Nothing was changed.`, {
+  throw new LsmError('LSM_NOT_A_DATABASE', `${dir} contains no nori-lsm files. Nothing was changed.`, {
     file: dir,
   });
 };

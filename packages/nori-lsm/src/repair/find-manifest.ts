@@ -53,7 +53,7 @@ const readCurrent = async (fs: FileSystem, dir: string): Promise<number | LsmErr
     const error = damageOf(thrown, file);
     // An unrecognized CURRENT may be corrupt or foreign. The other files decide that later.
     if (error.code === 'LSM_NOT_A_DATABASE' && (await fs.stat(dir))?.kind === 'directory') {
-      const what = (await fs.stat(file)) === undefined ? 'missing' : 'damaged, or not of this kind';
+      const what = (await fs.stat(file)) === undefined ? 'missing' : 'corrupt or in an unknown format';
       return new LsmError('LSM_CORRUPT_MANIFEST', `${file} is ${what}.`, { file, offset: 0 });
     }
     if (error.code !== 'LSM_CORRUPT_MANIFEST') throw error;

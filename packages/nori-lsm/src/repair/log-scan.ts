@@ -50,7 +50,7 @@ export class LogScan {
     if (lastSeq <= this.#flushedSeq) return undefined;
     const before = this.#lastSeq ?? firstSeq - 1;
     if (firstSeq <= before) {
-      this.#problem(`The record at position ${position} of the log goes back behind the one before it.`);
+      this.#problem(`The WAL record at position ${position} is out of sequence.`);
       return undefined;
     }
     this.missing += firstSeq - before - 1;
@@ -67,7 +67,7 @@ export class LogScan {
       return header;
     } catch (error) {
       if (!(error instanceof LsmError) || error.code !== 'LSM_CORRUPT_LOG') throw error;
-      this.#problem(`Position ${position} of the log: ${error.message}`);
+      this.#problem(`WAL position ${position}: ${error.message}`);
       return undefined;
     }
   }

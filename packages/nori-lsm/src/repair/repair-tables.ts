@@ -103,5 +103,8 @@ const openManifest = async (
   const manifest = await Manifest.open(fs, dir, number);
   if (manifest.isSettled) return manifest;
   // With an unsettled manifest, a crash could restore an older state whose tables are in the lost folder.
-  throw new LsmError('LSM_NO_SPACE', `Cannot repair ${dir}: no space is left on the device. Free some and try again.`);
+  throw new LsmError(
+    'LSM_NO_SPACE',
+    `Cannot repair ${dir}: no space is left on the device. Free disk space and retry.`,
+  );
 };

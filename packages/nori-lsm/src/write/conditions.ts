@@ -40,12 +40,12 @@ export const conditionOf = (key: Uint8Array, conditions: WriteConditions, keys: 
   if (ifVersion === undefined && 'ifVersion' in conditions) {
     // Usually the result of `getEntry(key)?.version` for an absent key. The caller does not want an unconditional
     // write.
-    throw invalid('ifVersion is given, but undefined. 0 stands for a key that is absent');
+    throw invalid('ifVersion is undefined. Pass 0 to require that the key is absent');
   }
   if (ifVersion === undefined) return ifAbsent ? { key, version: 0, keys } : undefined;
-  if (ifAbsent) throw invalid('ifAbsent and ifVersion exclude each other');
+  if (ifAbsent) throw invalid('ifAbsent and ifVersion cannot be combined');
   if (!Number.isSafeInteger(ifVersion) || ifVersion < 0) {
-    throw invalid(`ifVersion must be a version, as getEntry and cursors tell them, or 0, not ${ifVersion}`);
+    throw invalid(`ifVersion must be 0 or a version from getEntry or a cursor, not ${ifVersion}`);
   }
   return { key, version: ifVersion, keys };
 };
@@ -92,8 +92,8 @@ export class ConditionEvaluator {
 
 const conditionFailed = (key: Uint8Array, version: number, found: number): LsmError => {
   const what = found === 0 ? 'is absent' : `has version ${found}`;
-  const wanted = version === 0 ? 'absent' : `of version ${version}`;
-  const message = `Nothing was written: key ${shown(key)} ${what}, and was to be ${wanted}. Read it again and decide anew.`;
+  const wanted = version === 0 ? 'absent' : `version ${version}`;
+  const message = `Nothing was written: key ${shown(key)} ${what}, expected ${wanted}. Read it again before you retry.`;
   return new LsmError('LSM_CONDITION_FAILED', message, { key });
 };
 

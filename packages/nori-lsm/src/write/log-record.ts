@@ -159,7 +159,8 @@ export const readLogHeader = (record: Uint8Array): LogRecordHeader => {
   if (record[0] !== VERSION || (record[1]! & ~HAS_RANGES) !== 0) {
     throw new LsmError(
       'LSM_UNSUPPORTED_VERSION',
-      `A record of the log has version ${record[0]}, flags ${record[1]}; this version reads 1, 0 or 1. Open the database with a newer version.`,
+      `A WAL record has version ${record[0]} and flags ${record[1]}; only version 1 with flags ` +
+        '0 or 1 is supported. Open the database with a newer version.',
     );
   }
   const count = readU32LE(record, 4);
@@ -167,7 +168,7 @@ export const readLogHeader = (record: Uint8Array): LogRecordHeader => {
   const lastSeq = firstSeq + count - 1;
   // The count determines an allocation, so check it against the record's length.
   const isPossible = count > 0 && count <= (record.length - LOG_HEADER_BYTES) / OPERATION_BYTES_MIN;
-  if (!isPossible || firstSeq === 0 || !Number.isSafeInteger(lastSeq)) throw malformed('its header is not possible');
+  if (!isPossible || firstSeq === 0 || !Number.isSafeInteger(lastSeq)) throw malformed('its header is invalid');
   const hasRanges = record[1] === HAS_RANGES;
   return { count, firstSeq, lastSeq, footprint: batchFootprint(count, record.length), hasRanges };
 };
@@ -289,7 +290,7 @@ const operationAt = (record: Uint8Array, start: number, index: number): Readonly
     valueLength > VALUE_BYTES_MAX ||
     end > record.length
   ) {
-    throw malformed(`operation ${index} is not possible`);
+    throw malformed(`operation ${index} is invalid`);
   }
   operation.kind = kind;
   operation.expiresAtMs = expiresAtMs;
@@ -302,9 +303,9 @@ const operationAt = (record: Uint8Array, start: number, index: number): Readonly
 
 const varintAt = (record: Uint8Array, at: number): number => {
   const next = readVarint(record, at, cursor);
-  if (next < 0) throw malformed('a number is cut off');
+  if (next < 0) throw malformed('a varint is truncated');
   return next;
 };
 
 const malformed = (what: string): LsmError =>
-  new LsmError('LSM_CORRUPT_LOG', `A record of the log is malformed: ${what}. Restore the database from a backup.`);
+  new LsmError('LSM_CORRUPT_LOG', `A WAL record is malformed: ${what}. Restore the database from a backup.`);

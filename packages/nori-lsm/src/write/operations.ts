@@ -52,7 +52,7 @@ export const addOperations = (
     assertObject(operation, 'An operation');
     const { keyspace } = operation;
     const { keys, settings } = context.scopeOf(keyspace);
-    if (operation.type === 'deleteRange') refuseConditions(operation, 'A delete of a range');
+    if (operation.type === 'deleteRange') refuseConditions(operation, 'A range delete');
     if (operation.type === 'deleteRange') addRangeDelete(operation, keys, target);
     else {
       const key = keys.toStored(checkedKey(operation.key));
@@ -97,7 +97,7 @@ const conditionIn = (key: Uint8Array, operation: KeyOperation, keys: KeyCodec): 
 export const refuseConditions = (from: object, what: string): void => {
   assertObject(from, 'options');
   if ('ifAbsent' in from || 'ifVersion' in from)
-    throw invalid(`${what} takes no conditions; state them with operations`);
+    throw invalid(`${what} does not accept conditions. Put them on put, delete or check operations`);
 };
 
 /** Adds a range delete, unless the range is empty. */
@@ -117,7 +117,7 @@ export const deletedRange = (
 ): readonly [start: Uint8Array, end: Uint8Array] | undefined => {
   const { gte, gt, lte, lt, prefix } = bounds;
   if ((gte ?? gt ?? lte ?? lt ?? prefix) === undefined) {
-    throw invalid("A delete of a range needs a bound or a prefix; { gte: '' } deletes everything");
+    throw invalid("A range delete requires a bound or a prefix. Use { gte: '' } to delete everything");
   }
   const range = rangeOf(bounds);
   // An empty upper bound means an empty range here, but "unbounded" in the result.
@@ -151,7 +151,7 @@ export const storedBatch = (batch: WriteBatch, keys: KeyCodec): WriteBatch => {
 const assertWhole = ({ keys, values, count, bytes }: WriteBatch): void => {
   let found = 0;
   for (let row = 0; row < count; row++) found += keys[row]!.length + values[row]!.length;
-  if (found !== bytes) throw invalid('Keys or values of the batch were transferred or resized since they were added');
+  if (found !== bytes) throw invalid('Keys or values of the batch were transferred or resized after they were added');
 };
 
 const isStored = ({ keys, kinds }: WriteBatch, row: number, map: KeyCodec): boolean =>

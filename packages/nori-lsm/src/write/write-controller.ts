@@ -73,15 +73,11 @@ export class WriteController {
     if (error.code === 'LSM_NO_SPACE') return error;
     const { file, offset } = error;
     const what = this.#reason === 'memtables' ? 'Flushing' : 'Compaction';
-    return new LsmError(
-      'LSM_BACKGROUND_ERROR',
-      `${what} does not get on, so nothing more can be written: ${error.message}`,
-      {
-        file,
-        offset,
-        cause: error,
-      },
-    );
+    return new LsmError('LSM_BACKGROUND_ERROR', `${what} is failing, so writes are rejected: ${error.message}`, {
+      file,
+      offset,
+      cause: error,
+    });
   }
 
   /** Rejects all waiters. */

@@ -369,7 +369,7 @@ export class WritePipeline {
       },
       (thrown: unknown) => {
         group.state = 'failed';
-        group.error = toLsmError(thrown, 'Cannot write to the log');
+        group.error = toLsmError(thrown, 'Cannot write to the WAL');
         if (!group.isApplied) this.#target.rollBack(group.bytes!);
         this.#advance();
       },

@@ -206,7 +206,7 @@ test('a database without own log is read with its marks', async () => {
   await db.close();
   expect((await run(['dump', dir])).out).toBe('a\t1\n');
   expect(JSON.parse((await run(['stats', dir, '--json'])).out)).toMatchObject({ ownLog: false, marks: 1 });
-  expect((await run(['verify', dir])).out).toContain('no own log');
+  expect((await run(['verify', dir])).out).toContain('no WAL');
 });
 
 test('a database that is open can be read, and is left alone', async () => {

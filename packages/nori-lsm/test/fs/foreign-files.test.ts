@@ -68,7 +68,7 @@ describe('a sound database of another store is called what it is', () => {
     directory({ CURRENT: 'MANIFEST-000005\n', IDENTITY: 'id', LOCK: '', 'OPTIONS-000007': '', '000009.sst': 'x' });
 
   test.each([
-    ['LevelDB', levelDb, /LevelDB.*npx nori-lsm import --from classic-level/],
+    ['LevelDB', levelDb, /LevelDB.*nori-lsm import --from classic-level/],
     ['RocksDB', rocksDb, /RocksDB/],
     ['LMDB', () => directory({ 'data.mdb': 'x', 'lock.mdb': '' }), /LMDB/],
     ['a node of norikv-server', () => directory({ NORIKV: '{}', LOCK: '' }), /norikv-server/],

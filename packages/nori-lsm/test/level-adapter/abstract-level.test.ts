@@ -334,6 +334,6 @@ test('multithreading is said to be none where a second opener is refused', async
   const second = new NoriLevel(first.location, { multithreading: true });
   const error = await second.open().catch((thrown: Error) => thrown);
   expect(error).toMatchObject({ cause: { code: 'LEVEL_LOCKED', cause: { code: 'LSM_LOCKED' } } });
-  expect(String((error as Error).cause)).toMatch(/no multithreading.*this very process.*readOnly: true/);
+  expect(String((error as Error).cause)).toMatch(/not support multithreading.*in this process.*readOnly: true/);
   await first.close();
 });

@@ -6,6 +6,7 @@ import { rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
+import { skipping } from '../../../../test/prerequisites.js';
 import { Lsm, LsmError } from '../../src/index.js';
 
 const SIZE = '16m';
@@ -33,7 +34,7 @@ const keyOf = (number: number): string => `key ${String(number).padStart(6, '0')
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 for (const wal of [true, false]) {
-  test.skipIf(!canMount)(
+  test.skipIf(skipping(!canMount, 'run as root on Linux, to mount a tmpfs'))(
     `a full disk refuses writes, reads go on, writes resume by themselves (wal: ${wal})`,
     {
       timeout: 120_000,

@@ -121,7 +121,7 @@ test('a database that may be read but not written to is said to open with readOn
   const fs = new MemoryFileSystem();
   await (await open(fs)).close();
   fs.lock = () => Promise.reject(new IoError('IO_PERMISSION', 'Cannot lock: it is not permitted', { path: DIR }));
-  await expect(open(fs)).rejects.toThrow(/not permitted\. To read what is there, open it with readOnly: true/);
+  await expect(open(fs)).rejects.toThrow(/not permitted\. To read the database, open it with readOnly: true/);
   await expect(open(fs, { dir: '/data/new' })).rejects.toThrow(/not permitted\.?$/);
 });
 

@@ -186,7 +186,7 @@ test('without a manifest what was deleted may be back from tables that had been 
   const report = await repair({ dir: DIR, fs: killed });
   const again = await open(killed, { wal: false });
   expect(entriesOf(again)).toContain('k11=value');
-  expect(report.notes.join()).toMatch(/Entries that a delete, .* had hidden may be back/);
+  expect(report.notes.join()).toMatch(/Entries that were deleted, .* may reappear/);
   await again.close();
 });
 
@@ -232,7 +232,7 @@ test('an older manifest gives what it has: keyspaces, ranges, the place of inges
   await fs.unlink(`${DIR}/${first}`);
   const report = await repair({ dir: DIR, fs });
   expect(report).toMatchObject({ manifest: 'rebuilt', recoveredKeyspaces: [{ id: 3, name: 'recovered-3' }] });
-  expect(report.notes.join()).toContain('What only the newest records of the manifest knew is lost');
+  expect(report.notes.join()).toContain('The newest manifest records are lost');
   const again = await open(fs, { wal: false });
   expect(again.keyspaces()).toEqual(['recovered-3', 'users']);
   expect(again.keyspace('users').settings).toEqual({ ttlMs: 1e9 });

@@ -300,7 +300,7 @@ export const checkKept = async (
     if (found === undefined && !isGone) problems.push(`${name} is lost, though write ${at} was not damaged`);
   }
   if (db.stats().lastSequence < newest) problems.push(`sequence number ${newest} would be given twice`);
-  if (isRebuilt && isBack) expect(report.notes.join()).toContain('had hidden may be back');
+  if (isRebuilt && isBack) expect(report.notes.join()).toContain('replaced may reappear');
   expect(problems).toEqual([]);
 };
 

@@ -349,7 +349,7 @@ test('without a manifest all tables are merged by their sequence numbers', async
   await fs.unlink(`${DIR}/${manifest}`);
   const report = await repair({ dir: DIR, fs });
   expect(report.manifest).toBe('rebuilt');
-  expect(report.notes.some((note) => note.includes('What only the manifest knew is lost'))).toBe(true);
+  expect(report.notes.some((note) => note.includes('The manifest is lost'))).toBe(true);
   const again = await Lsm.open({ dir: DIR, fs });
   const entries = Array.from(again.scanSync(), ([key, value]) => `${text(key)} ${text(value)}`);
   expect(entries).toEqual(['k1 old', 'k2 new', 'k4 in the log']);
@@ -487,7 +487,7 @@ test('a manifest that has lost its last records is made anew of the tables that 
   await overwrite(fs, `${DIR}/${name}`, before);
   const report = await repair({ dir: DIR, fs });
   expect(report).toMatchObject({ manifest: 'rebuilt', tables: [] });
-  expect(report.notes.some((note) => note.includes('lists tables that are not there'))).toBe(true);
+  expect(report.notes.some((note) => note.includes('lists missing tables'))).toBe(true);
   const again = await Lsm.open({ dir: DIR, fs, wal: false });
   expect(Array.from(again.scanSync(), ([, value]) => text(value))).toEqual(['two', 'two', 'two', 'three']);
   // The marks are those that the older manifest had: its owner replays more than it must.

@@ -49,7 +49,6 @@ const readAll = async (db: Lsm): Promise<Record<string, string>> => {
   expect((await db.verify()).problems).toEqual([]);
   expect(db.stats().stalled).toBeUndefined();
   expect(db.stalled).toBe(false);
-  expect(db.durableMarks().size).toBeGreaterThanOrEqual(0);
   return found;
 };
 
@@ -59,15 +58,18 @@ test('after a crash at any moment a view changes nothing and sees what opening f
   timeout: 60_000,
 }, async () => {
   await withSeed(SEED, async () => {
+    let viewsWithMarks = 0;
     for (let round = 0; round < 15; round++) {
       const rng = new Rng(SEED + round);
-      const wal = rng.chance(0.8);
+      const wal = round % 5 !== 0;
       const live = new MemoryFileSystem();
       const crashed: MemoryFileSystem[] = [];
       live.onOperation = ({ index }) => {
         if (index > 20 && rng.chance(0.02)) crashed.push(live.crash(rng));
       };
-      const db = await Lsm.open({ ...smallOptions(rng), dir: DIR, fs: live, wal });
+      let seals = 0;
+      const marks = wal ? {} : { collectMarks: () => [[1, Uint8Array.of(++seals)] as const] };
+      const db = await Lsm.open({ ...smallOptions(rng), dir: DIR, fs: live, wal, ...marks });
       for (let i = 0; i < 150; i++) {
         const key = `key ${rng.int(60)}`;
         if (rng.chance(0.2)) await db.delete(key);
@@ -83,15 +85,19 @@ test('after a crash at any moment a view changes nothing and sees what opening f
         const before = fs.stats();
         const view = await openReadOnlyView(fs, { memtableBytes: rng.pick([1024, 1 << 20]) });
         const seen = await readAll(view);
+        const seenMarks = view.durableMarks();
+        if (seenMarks.size > 0) viewsWithMarks++;
         await view.close();
         expect(forbidden.hits).toBe(0);
         expect(fs.stats().mutations).toBe(before.mutations);
         forbidden.remove();
         const opened = await Lsm.open({ dir: DIR, fs, wal });
         expect(entriesOf(opened)).toEqual(seen);
+        expect(opened.durableMarks()).toEqual(seenMarks);
         await opened.close();
       }
     }
+    expect(viewsWithMarks).toBeGreaterThan(0);
   });
 });
 

@@ -24,7 +24,7 @@ from ._core import (
     reason,
 )
 from ._endpoints import Endpoints
-from ._errors import NoriError, error
+from ._errors import NoriError, closed_error
 from ._operations import Frames, Operation, abandon, settle, take, timed_out
 from ._rows import Delete, Get, Page, Put, scan_request
 from ._types import Bytes, Consistency, Deletion, Entry, Seconds, Version, Written
@@ -153,7 +153,7 @@ class AsyncClient(Core):
             self._sweeper.cancel()
         for operation in self._pending():
             abandon(operation)
-            self._settle(operation, error("CLIENT_CLOSED", "The client was closed"))
+            self._reply(operation, closed_error())
         await asyncio.gather(*(connection.close() for connection in self._connections))
 
     async def __aenter__(self) -> "AsyncClient":
@@ -200,17 +200,14 @@ class AsyncClient(Core):
                     await asyncio.sleep(delay)
                 attempted = failed
         finally:
-            for operation in operations:
-                operation.finished = True
-                if operation.sequence:
-                    self._identity.end(operation.sequence)
+            self._finish(operations)
         return [operation.outcome for operation in operations]
 
     def _send(self, operation: Operation) -> None:
         operation.address = None
         operation.waiter = self._loop.create_future()
         if self._closed:
-            self._settle(operation, error("CLIENT_CLOSED", "The client was closed"))
+            self._reply(operation, closed_error())
             return
         if operation.deadline < self._sweep_at:
             self._sweep_later(operation.deadline)
@@ -243,7 +240,7 @@ class AsyncClient(Core):
                     self._wake()
                 raise
 
-    def _settle(self, operation: Operation, outcome: Any) -> None:
+    def _reply(self, operation: Operation, outcome: Any) -> None:
         if operation.waiter is not None and not operation.waiter.done():
             operation.waiter.set_result(outcome)
 
@@ -268,7 +265,7 @@ class AsyncClient(Core):
             if operation.finished or operation.waiter.done():
                 continue
             if operation.deadline <= now:
-                self._settle(operation, timed_out(operation, self._reasons()))
+                self._reply(operation, timed_out(operation, self._reasons()))
             else:
                 next_at = min(next_at, operation.deadline)
         self._sweeper, self._sweep_at = None, math.inf
@@ -305,7 +302,7 @@ class _Connection:
                 self.is_connected, delay = False, RECONNECT_DELAY_MIN
             self._client._connection_errors[self._address] = cause
             for operation, outcome in self.frames.fail_in_flight(cause):
-                self._client._settle(operation, outcome)
+                self._client._reply(operation, outcome)
             await asyncio.sleep(delay)
             delay = min(RECONNECT_DELAY_MAX, delay * 2)
 
@@ -321,7 +318,7 @@ class _Connection:
                 sender = asyncio.ensure_future(self._send(call))
                 while (message := await call.read()) is not grpc.aio.EOF:
                     for operation, outcome in self.frames.decode(message):
-                        self._client._settle(operation, outcome)
+                        self._client._reply(operation, outcome)
             return reason(await call.details(), await call.code())
         except grpc.aio.AioRpcError as failure:
             return reason(failure.details(), failure.code())

@@ -85,6 +85,13 @@ class Core:
         seconds = self._timeout if timeout is None else to_seconds("timeout", timeout)
         return Operation(rows, seconds, self._identity.begin() if rows[0].writes else 0, atomic)
 
+    def _finish(self, operations: Iterable[Operation]) -> None:
+        """Ends operations whose caller no longer waits, and lets the floor pass their sequences."""
+        for operation in operations:
+            operation.finished = True
+            if operation.sequence:
+                self._identity.end(operation.sequence)
+
     def _reasons(self) -> str:
         return "; ".join(f"{address}: {cause}" for address, cause in self._connection_errors.copy().items())
 

@@ -73,3 +73,8 @@ def error(
 ) -> NoriError:
     """Creates an error of the class that matches ``code``."""
     return _CLASSES.get(code, NoriError)(code, message, current=current, retry_after=retry_after)
+
+
+def closed_error() -> NoriError:
+    """The error of an operation that was pending when its client was closed."""
+    return error("CLIENT_CLOSED", "The client was closed")

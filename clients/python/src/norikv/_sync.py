@@ -22,7 +22,7 @@ from ._core import (
     reason,
 )
 from ._endpoints import Endpoints
-from ._errors import NoriError, error
+from ._errors import NoriError, closed_error
 from ._operations import Frames, Operation, settle, take, timed_out
 from ._rows import Delete, Get, Page, Put, scan_request
 from ._types import Bytes, Consistency, Deletion, Entry, Seconds, Version, Written
@@ -163,7 +163,7 @@ class Client(Core):
         for connection in self._connections:
             connection.close()
         for operation in waiting:
-            _settle(operation, error("CLIENT_CLOSED", "The client was closed"))
+            _reply(operation, closed_error())
 
     def __enter__(self) -> "Client":
         return self
@@ -198,10 +198,7 @@ class Client(Core):
                     time.sleep(delay)
                 attempted = failed
         finally:
-            for operation in operations:
-                operation.finished = True
-                if operation.sequence:
-                    self._identity.end(operation.sequence)
+            self._finish(operations)
         return [operation.outcome for operation in operations]
 
     def _wait(self, operation: Operation) -> Any:
@@ -221,7 +218,7 @@ class Client(Core):
                 self._queue.append(operation)
                 self._wake()
                 return
-        _settle(operation, error("CLIENT_CLOSED", "The client was closed"))
+        _reply(operation, closed_error())
 
     def _wake(self) -> None:
         """Wakes one connection unless one is already waking, so that concurrent operations share a frame."""
@@ -246,7 +243,7 @@ class Client(Core):
                 self._work.wait()
 
 
-def _settle(operation: Operation, outcome: Any) -> None:
+def _reply(operation: Operation, outcome: Any) -> None:
     operation.reply = outcome
     operation.waiter.release()
 
@@ -282,7 +279,7 @@ class _Connection(threading.Thread):
 
     def _fail_in_flight(self, frames: Frames, cause: str) -> None:
         for operation, outcome in frames.fail_in_flight(cause):
-            _settle(operation, outcome)
+            _reply(operation, outcome)
 
     def _exchange(self, frames: Frames) -> tuple[str, bool]:
         """Sends and receives until the stream ends. Returns the reason, and whether it had connected."""
@@ -301,7 +298,7 @@ class _Connection(threading.Thread):
                 self._client._connected.set()
             for message in call:
                 for operation, outcome in frames.decode(message):
-                    _settle(operation, outcome)
+                    _reply(operation, outcome)
             return "the node ended the stream", is_connected
         except grpc.RpcError as failure:
             return reason(failure.details(), failure.code()), is_connected

@@ -1,10 +1,11 @@
 #!/bin/sh
-# Makes the virtual environment in which the client is tested, and holds the client to its tools. Needs the network once.
+# Creates the virtual environment, then lints, type-checks and tests the client. Needs the network on the first run.
 set -e
 cd "$(dirname "$0")"
 if ! cmp -s requirements.txt .venv/requirements.txt; then
   python3 -m venv --clear --without-pip .venv
-  python3 -m pip --python .venv/bin/python install --quiet --disable-pip-version-check --no-compile --only-binary :all: -r requirements.txt
+  python3 -m pip --python .venv/bin/python install --quiet --disable-pip-version-check --no-compile \
+    --only-binary :all: -r requirements.txt
   cp requirements.txt .venv/
 fi
 .venv/bin/ruff check --quiet .

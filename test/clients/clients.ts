@@ -1,57 +1,88 @@
-// All clients, and how the program of each is made and started.
-import { spawnSync } from 'node:child_process';
+// The SDKs under test: the toolchain that each needs, and how its conformance driver is built and started.
+import { execFile, spawnSync } from 'node:child_process';
+import { promisify } from 'node:util';
+import { runs } from '../prerequisites.js';
+import { readText, root } from '../workspace.js';
+
+export interface Toolchain {
+  /** Whether every tool is installed, runs and is new enough. */
+  readonly isUsable: boolean;
+  readonly remedy: string;
+  /** Lints and tests the SDK and builds its driver. Runs once; later calls get the same result. */
+  prepare(): Promise<void>;
+}
 
 export interface TestedClient {
   readonly name: string;
-  /** Programs without which it cannot be tested. */
-  readonly tools: readonly string[];
-  /** Makes ready what the program needs; from the root of the repository. */
-  readonly prepare?: readonly string[];
-  /** The program, from the root of the repository. */
-  readonly testee: readonly string[];
-  /** Operations that it does not have. */
+  /** Absent if Node.js is enough. */
+  readonly toolchain?: Toolchain;
+  /** The command that starts the driver, from the root of the repository. */
+  readonly driver: readonly string[];
+  /** Operations that the SDK does not offer. */
   readonly without?: readonly string[];
 }
 
+/** Whether a command succeeds and prints a version of at least `min` after `label`. */
+const hasVersion = (min: string, [command, ...args]: readonly string[], label: string): boolean => {
+  const { status, stdout, stderr } = spawnSync(command!, args, { cwd: root, encoding: 'utf8', timeout: 60_000 });
+  if (status !== 0) return false;
+  const found = new RegExp(`${label}(\\d+(?:\\.\\d+)*)`).exec(stdout + stderr)?.[1];
+  return found !== undefined && found.localeCompare(min, 'en', { numeric: true }) >= 0;
+};
+
+const toolchain = (folder: string, isUsable: boolean, remedy: string): Toolchain => {
+  const script = `clients/${folder}/prepare.sh`;
+  const prepare = async (): Promise<void> => {
+    try {
+      await promisify(execFile)('sh', [script], { cwd: root, timeout: 540_000, maxBuffer: 2 ** 26 });
+    } catch (error) {
+      const { stdout, stderr } = error as { stdout?: string; stderr?: string };
+      throw new Error(`${script} failed${isUsable ? '' : `; ${remedy}`}\n${stdout}${stderr}`);
+    }
+  };
+  let prepared: Promise<void> | undefined;
+  return { isUsable, remedy, prepare: () => (prepared ??= prepare()) };
+};
+
+const GO_MIN = /^go (\d+\.\d+)/m.exec(readText('clients/go/go.mod'))![1]!;
+const GO = toolchain(
+  'go',
+  hasVersion(GO_MIN, ['go', 'version'], 'version go') && runs('gofmt'),
+  `install Go ${GO_MIN} or later`,
+);
+
+// The client itself runs on Python 3.9, but its pinned development tools do not. prepare.sh uses `pip --python`.
+const PYTHON = toolchain(
+  'python',
+  hasVersion('3.10', ['python3', '--version'], 'Python ') &&
+    hasVersion('22.3', ['python3', '-m', 'pip', '--version'], 'pip ') &&
+    runs('python3', '-c', 'import venv'),
+  'install Python 3.10 or later with pip 22.3 or later',
+);
+
+const JAVA = toolchain(
+  'java',
+  hasVersion('17', ['javac', '-version'], 'javac ') &&
+    hasVersion('17', ['java', '-version'], 'version "') &&
+    hasVersion('3.8', ['mvn', '-B', '--version'], 'Apache Maven '),
+  'install JDK 17 or later and Maven 3.8 or later',
+);
+
 const VENV = 'clients/python/.venv/bin/python';
-/** Debian's gRPC and protobuf are the oldest that the client works with: it is tested with them, too, where they are. */
-const hasGrpc = (interpreter: string): boolean =>
-  spawnSync(interpreter, ['-c', 'import google.protobuf, grpc']).status === 0;
+/** Debian's grpcio and protobuf are the oldest supported versions, so one client uses them if they are installed. */
+const OLDEST = runs('/usr/bin/python3', '-c', 'import google.protobuf, grpc') ? '/usr/bin/python3' : VENV;
 
 const python = (interpreter: string, client: string): string[] => [
   ...['env', 'PYTHONPATH=clients/python/src'],
   ...[interpreter, 'clients/python/conformance.py', client],
 ];
+const node = (entry: string): string[] => [process.execPath, 'test/clients/node-driver.mjs', entry];
 
 export const CLIENTS: readonly TestedClient[] = [
-  { name: 'norikv-client', tools: [], testee: [process.execPath, 'test/clients/node-testee.mjs', 'index'] },
-  {
-    name: 'norikv-client/web',
-    tools: [],
-    testee: [process.execPath, 'test/clients/node-testee.mjs', 'web'],
-    without: ['batch'],
-  },
-  {
-    name: 'Go',
-    tools: ['go'],
-    prepare: ['sh', 'clients/go/prepare.sh'],
-    testee: ['clients/go/dist/conformance'],
-  },
-  {
-    name: 'Python, asyncio',
-    tools: ['python3'],
-    prepare: ['clients/python/prepare.sh'],
-    testee: python(VENV, 'asyncio'),
-  },
-  {
-    name: 'Python, threads',
-    tools: ['python3'],
-    testee: python(hasGrpc('/usr/bin/python3') ? '/usr/bin/python3' : VENV, 'threads'),
-  },
-  {
-    name: 'Java',
-    tools: ['javac', 'mvn'],
-    prepare: ['sh', 'clients/java/prepare.sh'],
-    testee: ['java', '@clients/java/target/driver.args'],
-  },
+  { name: 'norikv-client', driver: node('index') },
+  { name: 'norikv-client/web', driver: node('web'), without: ['batch'] },
+  { name: 'Go', toolchain: GO, driver: ['clients/go/dist/conformance'] },
+  { name: 'Python, asyncio', toolchain: PYTHON, driver: python(VENV, 'asyncio') },
+  { name: 'Python, threads', toolchain: PYTHON, driver: python(OLDEST, 'threads') },
+  { name: 'Java', toolchain: JAVA, driver: ['java', '@clients/java/target/driver.args'] },
 ];

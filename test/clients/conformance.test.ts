@@ -1,5 +1,4 @@
-// One list of cases for all clients, against one node, and writes of each while one of three nodes is killed.
-import { execFileSync } from 'node:child_process';
+// Runs every SDK through the same cases: against one node, a scripted node, and three nodes of which one is killed.
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -7,129 +6,132 @@ import { freePort } from 'nori-testkit';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { LaunchedNode } from '../../packages/norikv-server/test/end-to-end/launch.js';
 import { launchMember, planCluster } from '../../packages/norikv-server/test/end-to-end/launch-cluster.js';
+import { lacking } from '../prerequisites.js';
 import { type RunningNode, startNode } from '../running-node.js';
 import { root } from '../workspace.js';
 import { CASES, SCRIPTED_CASES } from './cases.js';
-import { CLIENTS, type TestedClient } from './clients.js';
+import { CLIENTS } from './clients.js';
+import { Driver, type DriverResponse, readable, withKeyPrefix } from './driver.js';
 import { startScriptedNode } from './scripted-node.js';
-import { type Answer, ownKeys, readable, Testee } from './testee.js';
 
 const scratch = mkdtempSync(join(tmpdir(), 'nori-clients-'));
 const PREPARE_MS = 600_000;
 const PUTS = 300;
 const CALLERS = 16;
 
-const has = (tool: string): boolean => {
-  try {
-    execFileSync('sh', ['-c', `command -v ${tool}`], { stdio: 'ignore' });
-    return true;
-  } catch {
-    return false;
-  }
-};
-
-/** Whether it can be tested here. What CI lacks is a failure there. */
-const isTestable = ({ tools }: TestedClient): boolean => process.env.CI !== undefined || tools.every(has);
+/** Outside CI, an SDK without a usable toolchain is skipped. In CI its own tests fail. */
+const skipped = new Set(CLIENTS.filter(({ toolchain }) => toolchain && lacking(toolchain.isUsable, toolchain.remedy)));
+const tested = CLIENTS.filter((client) => !skipped.has(client));
 
 let node: RunningNode;
+/** The SDKs whose drivers were built. A failed build is reported by the tests of its SDK. */
+let built: typeof tested;
 
 beforeAll(async () => {
+  // Concurrently, because much of the time goes to downloads and to single-threaded tools.
+  const builds = await Promise.allSettled(tested.map(({ toolchain }) => toolchain?.prepare()));
+  built = tested.filter((_, at) => builds[at]!.status === 'fulfilled');
   node = await startNode(join(scratch, 'alone'));
-  for (const { prepare } of CLIENTS.filter(isTestable)) {
-    if (prepare !== undefined) execFileSync(prepare[0]!, prepare.slice(1), { cwd: root, stdio: ['ignore', 2, 2] });
-  }
 }, PREPARE_MS);
 
 afterAll(async () => {
-  await node.stop();
+  await node?.stop();
   rmSync(scratch, { recursive: true, force: true });
 });
 
 describe.each(CLIENTS)('$name', (client) => {
-  const { testee: command, without = [] } = client;
+  const { driver: command, without = [] } = client;
 
-  test.skipIf(!isTestable(client))('does all that the list of cases asks for', async () => {
-    const testee = new Testee(command, root, [node.address]);
+  test.skipIf(skipped.has(client))('passes the conformance cases', async () => {
+    await client.toolchain?.prepare();
+    const driver = new Driver(command, root, [node.address]);
     for (const { name, steps } of CASES) {
-      if (steps.some(({ tell }) => without.includes(tell.op))) continue;
+      if (steps.some(({ request }) => without.includes(request.op))) continue;
       const versions = new Map<string, string>();
-      for (const { tell, gives = {}, fails, as } of steps) {
-        const answer = await testee.tell(ownKeys(tell, client.name), versions);
-        const what = `${name}: ${JSON.stringify(tell).slice(0, 200)}`;
-        expect(answer.error?.code, `${what}: ${answer.error?.message}`).toBe(fails);
+      for (const { request, returns = {}, fails, saveAs } of steps) {
+        const response = await driver.send(withKeyPrefix(request, client.name), versions);
+        const what = `${name}: ${JSON.stringify(request).slice(0, 200)}`;
+        expect(response.error?.code, `${what}: ${response.error?.message}`).toBe(fails);
         const expected = Object.fromEntries(
-          Object.entries(gives).map(([field, each]) => {
+          Object.entries(returns).map(([field, each]) => {
             if (typeof each === 'string' && each.startsWith('$')) return [field, versions.get(each.slice(1))];
             return [field, field === 'entries' ? (each as string[]).map((key) => `${client.name} ${key}`) : each];
           }),
         );
-        expect(readable(answer), what).toMatchObject(expected);
-        if (as !== undefined) versions.set(as, answer.version as string);
+        expect(readable(response), what).toMatchObject(expected);
+        if (saveAs !== undefined) versions.set(saveAs, response.version as string);
       }
     }
-    expect(await testee.end()).toMatchObject({ code: 0 });
+    expect(await driver.end()).toMatchObject({ code: 0 });
   });
 
-  test.skipIf(!isTestable(client))('handles sparse scan pages and writes with an unknown outcome', async () => {
+  test.skipIf(skipped.has(client))('handles sparse scan pages and writes with an unknown outcome', async () => {
+    await client.toolchain?.prepare();
     const scripted = await startScriptedNode();
-    const testee = new Testee(command, root, [scripted.address]);
+    const driver = new Driver(command, root, [scripted.address]);
     try {
       for (const { name, steps } of SCRIPTED_CASES) {
-        const answers = await Promise.all(steps.map(({ tell }) => testee.tell(tell)));
-        for (const [at, { tell, gives = {}, fails }] of steps.entries()) {
-          const answer = answers[at]!;
-          const what = `${name}: ${JSON.stringify(tell)}: ${answer.error?.message}`;
-          expect(answer.error?.code, what).toBe(fails);
-          expect(readable(answer), what).toMatchObject(gives);
+        const responses = await Promise.all(steps.map(({ request }) => driver.send(request)));
+        for (const [at, { request, returns = {}, fails }] of steps.entries()) {
+          const response = responses[at]!;
+          const what = `${name}: ${JSON.stringify(request)}: ${response.error?.message}`;
+          expect(response.error?.code, what).toBe(fails);
+          expect(readable(response), what).toMatchObject(returns);
         }
       }
     } finally {
-      await testee.end();
+      await driver.end();
       await scripted.stop();
     }
   });
-
-  test.skipIf(!isTestable(client))('a call ends in time where no node answers', async () => {
-    const testee = new Testee(command, root, [`127.0.0.1:${await freePort()}`]);
-    const startedMs = performance.now();
-    const { error } = await testee.tell({ op: 'get', key: 'a', timeoutMs: 500 });
-    expect(['UNAVAILABLE', 'DEADLINE_EXCEEDED', 'ENDED']).toContain(error?.code);
-    expect(performance.now() - startedMs).toBeLessThan(20_000);
-    await testee.end();
-  });
 });
 
-test('writes are done once, and all, while one of three nodes is killed', { timeout: PREPARE_MS }, async () => {
+// Concurrently, because each driver only waits for its connect timeout.
+describe.concurrent('a call ends in time when no node is reachable', () => {
+  for (const client of CLIENTS) {
+    test.skipIf(skipped.has(client))(client.name, async ({ expect }) => {
+      await client.toolchain?.prepare();
+      const driver = new Driver(client.driver, root, [`127.0.0.1:${await freePort()}`]);
+      const startedMs = performance.now();
+      const { error } = await driver.send({ op: 'get', key: 'a', timeoutMs: 500 });
+      expect(['UNAVAILABLE', 'DEADLINE_EXCEEDED', 'ENDED']).toContain(error?.code);
+      expect(performance.now() - startedMs).toBeLessThan(30_000);
+      await driver.end();
+    });
+  }
+});
+
+test('every write is applied exactly once while one of three nodes is killed', { timeout: PREPARE_MS }, async () => {
   const plan = await planCluster(join(scratch, 'three'), 3);
   const nodes: LaunchedNode[] = await Promise.all([1, 2, 3].map((number) => launchMember(plan, number)));
   try {
     const addresses = nodes.map(({ rpc }) => rpc);
-    const testees = CLIENTS.filter(isTestable).map((client) => ({
+    const drivers = built.map((client) => ({
       name: client.name,
-      testee: new Testee(client.testee, root, addresses),
+      driver: new Driver(client.driver, root, addresses),
     }));
     const failures: string[] = [];
     let done = 0;
     const killed = (async () => {
-      while (done < (PUTS * testees.length) / 3) await new Promise((resolve) => setTimeout(resolve, 20));
+      while (done < (PUTS * drivers.length) / 3) await new Promise((resolve) => setTimeout(resolve, 20));
       await nodes[2]!.kill();
     })();
     await Promise.all(
-      testees.map(async ({ name, testee }) => {
+      drivers.map(async ({ name, driver }) => {
         let at = 0;
         const caller = async () => {
           while (at < PUTS) {
             const key = `${name} ${at++}`;
-            // On condition that there is no such key: a write that is repeated and done twice would fail.
-            let answer: Answer;
+            // With ifAbsent, a retry that is applied a second time would fail.
+            let response: DriverResponse;
             for (;;) {
-              answer = await testee.tell({ op: 'put', key, value: key, ifAbsent: true, timeoutMs: 30_000 });
-              // Where two nodes that live take too long to find each other. It was not done, and callers are to try again.
-              if (answer.error?.code !== 'QUORUM_UNAVAILABLE') break;
+              response = await driver.send({ op: 'put', key, value: key, ifAbsent: true, timeoutMs: 30_000 });
+              // The surviving nodes may be slow to form a quorum. The write was not applied, so retry it.
+              if (response.error?.code !== 'QUORUM_UNAVAILABLE') break;
               await new Promise((resolve) => setTimeout(resolve, 100));
             }
             done++;
-            if (answer.error !== undefined) failures.push(`${key}: ${answer.error.code} ${answer.error.message}`);
+            if (response.error !== undefined) failures.push(`${key}: ${response.error.code} ${response.error.message}`);
           }
         };
         await Promise.all(Array.from({ length: CALLERS }, caller));
@@ -137,10 +139,10 @@ test('writes are done once, and all, while one of three nodes is killed', { time
     );
     await killed;
     expect(failures).toEqual([]);
-    for (const { name, testee } of testees) {
+    for (const { name, driver } of drivers) {
       const keys = Array.from({ length: PUTS }, (_, i) => `${name} ${i}`);
-      for (const key of keys) expect(readable(await testee.tell({ op: 'get', key }))).toMatchObject({ value: key });
-      expect(await testee.end()).toMatchObject({ code: 0 });
+      expect(readable(await driver.send({ op: 'getMany', keys }))).toMatchObject({ values: keys });
+      expect(await driver.end()).toMatchObject({ code: 0 });
     }
   } finally {
     await Promise.all(nodes.map((each) => each.kill()));

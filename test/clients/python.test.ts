@@ -1,4 +1,4 @@
-// The Python client carries the protocol's messages, compiled, and the license: its folder is all that pip gets to see.
+// pip sees only clients/python, so that folder has its own copies of the compiled protocol and of the license.
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,13 +10,13 @@ const protocol = join(root, 'packages/norikv-protocol');
 const BUILD = ['build', 'proto', '--path', 'proto/norikv/v1/kv.proto', '--exclude-source-info'];
 const INTO = ['--as-file-descriptor-set', '-o'];
 
-test('the messages of the Python client are those of the .proto files', () => {
+test('messages.binpb of the Python client matches the .proto files', () => {
   const buf = join(protocol, 'node_modules/.bin/buf');
   const built = execFileSync(buf, [...BUILD, ...INTO, '-#format=binpb'], { cwd: protocol });
-  const renew = `In packages/norikv-protocol run: npx buf ${[...BUILD, ...INTO].join(' ')} ../../${FILE}`;
-  expect(built.equals(readFileSync(join(root, FILE))), renew).toBe(true);
+  const remedy = `In packages/norikv-protocol run: npx buf ${[...BUILD, ...INTO].join(' ')} ../../${FILE}`;
+  expect(built.equals(readFileSync(join(root, FILE))), remedy).toBe(true);
 });
 
-test('the license of the Python client is that of the repository', () => {
+test('the license of the Python client matches that of the repository', () => {
   expect(readText('clients/python/LICENSE')).toBe(readText('LICENSE'));
 });

@@ -1,4 +1,4 @@
-// The server's client port in front of a node that misbehaves in ways which a real cluster shows only by chance.
+// The server's client port in front of a node with scripted faults, which a real cluster shows only by chance.
 
 import type { ErrorCodeName } from 'norikv-protocol';
 import { systemClock } from '../../packages/nori-io/src/index.js';

@@ -1,21 +1,21 @@
-// The program of a client that is tested: see clients/README.md.
+// Runs the conformance driver of an SDK as a child process. clients/README.md describes the protocol.
 import { type ChildProcess, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 
-export interface Answer {
+export interface DriverResponse {
   readonly id: number;
   readonly error?: { readonly code: string; readonly message: string; readonly current?: string };
   readonly [field: string]: unknown;
 }
 
 const base64 = (text: string): string => Buffer.from(text).toString('base64');
-const OF_KEYS = new Set(['key', 'keys', 'prefix', 'start', 'end', 'operations']);
-const TEXTS = new Set(['key', 'value', 'prefix', 'start', 'end']);
+const KEY_FIELDS = new Set(['key', 'keys', 'prefix', 'start', 'end', 'operations']);
+const BASE64_FIELDS = new Set(['key', 'value', 'prefix', 'start', 'end']);
 
-/** Texts become base64, named versions what they are. */
+/** Encodes keys and values as base64, and replaces `$name` with the saved version. */
 const encode = (value: unknown, versions: ReadonlyMap<string, string>, name = ''): unknown => {
   if (typeof value === 'string') {
-    if (name === 'keys' || TEXTS.has(name)) return base64(value);
+    if (name === 'keys' || BASE64_FIELDS.has(name)) return base64(value);
     return value.startsWith('$') ? versions.get(value.slice(1)) : value;
   }
   if (Array.isArray(value)) return value.map((each) => encode(each, versions, name));
@@ -23,21 +23,22 @@ const encode = (value: unknown, versions: ReadonlyMap<string, string>, name = ''
   return Object.fromEntries(Object.entries(value).map(([key, each]) => [key, encode(each, versions, key)]));
 };
 
-/** The same step with keys of one client alone: a prefix, behind which hash tags still count. */
-export const ownKeys = (step: Readonly<Record<string, unknown>>, client: string): Record<string, unknown> => {
+/** Prefixes the keys of a request with the SDK's name, so that SDKs can share a node. Hash tags still apply. */
+export const withKeyPrefix = (step: Readonly<Record<string, unknown>>, client: string): Record<string, unknown> => {
   const own = (value: unknown, name = 'key'): unknown => {
-    if (Array.isArray(value)) return value.map((each) => (name === 'operations' ? ownKeys(each, client) : own(each)));
+    if (Array.isArray(value))
+      return value.map((each) => (name === 'operations' ? withKeyPrefix(each, client) : own(each)));
     return value === '' ? value : `${client} ${value}`;
   };
-  const named = Object.entries(step).filter(([name]) => OF_KEYS.has(name));
+  const named = Object.entries(step).filter(([name]) => KEY_FIELDS.has(name));
   return { ...step, ...Object.fromEntries(named.map(([name, value]) => [name, own(value, name)])) };
 };
 
-export class Testee {
+export class Driver {
   readonly #process: ChildProcess;
-  readonly #waiting = new Map<number, (answer: Answer) => void>();
+  readonly #waiting = new Map<number, (response: DriverResponse) => void>();
   readonly #ended: Promise<number | null>;
-  #said = '';
+  #stderr = '';
   #code: number | null | undefined;
   #last = 0;
 
@@ -46,16 +47,16 @@ export class Testee {
     this.#process = spawn(program!, [...args, ...addresses], { cwd, stdio: ['pipe', 'pipe', 'pipe'] });
     this.#process.stdin!.on('error', () => {});
     this.#process.stderr!.on('data', (chunk) => {
-      this.#said = (this.#said + String(chunk)).slice(-4000);
+      this.#stderr = (this.#stderr + String(chunk)).slice(-4000);
     });
     createInterface({ input: this.#process.stdout! }).on('line', (line) => {
-      const answer = JSON.parse(line) as Answer;
-      this.#waiting.get(answer.id)?.(answer);
-      this.#waiting.delete(answer.id);
+      const response = JSON.parse(line) as DriverResponse;
+      this.#waiting.get(response.id)?.(response);
+      this.#waiting.delete(response.id);
     });
     this.#ended = new Promise((resolve) => {
       this.#process.once('error', (error) => {
-        this.#said += String(error);
+        this.#stderr += String(error);
         resolve(-1);
       });
       this.#process.once('close', resolve);
@@ -66,12 +67,12 @@ export class Testee {
     });
   }
 
-  #afterEnd(id: number): Answer {
-    return { id, error: { code: 'ENDED', message: `The program ended with ${this.#code}: ${this.#said}` } };
+  #afterEnd(id: number): DriverResponse {
+    return { id, error: { code: 'ENDED', message: `The driver exited with ${this.#code}: ${this.#stderr}` } };
   }
 
-  /** Tells it one step. @param versions what names stand for */
-  tell(step: object, versions: ReadonlyMap<string, string> = new Map()): Promise<Answer> {
+  /** Sends one request. `versions` has the saved versions by name. */
+  send(step: object, versions: ReadonlyMap<string, string> = new Map()): Promise<DriverResponse> {
     const id = ++this.#last;
     if (this.#code !== undefined) return Promise.resolve(this.#afterEnd(id));
     return new Promise((resolve) => {
@@ -80,23 +81,23 @@ export class Testee {
     });
   }
 
-  /** Resolves with its exit code, and what it complained about. */
-  async end(): Promise<{ readonly code: number | null; readonly said: string }> {
+  /** Closes the driver's input. Resolves to its exit code and the end of its stderr. */
+  async end(): Promise<{ readonly code: number | null; readonly stderr: string }> {
     this.#process.stdin!.end();
     const killer = setTimeout(() => this.#process.kill('SIGKILL'), 20_000);
     const code = await this.#ended;
     clearTimeout(killer);
-    return { code, said: this.#said };
+    return { code, stderr: this.#stderr };
   }
 }
 
 const text = (value: unknown): unknown => (typeof value === 'string' ? Buffer.from(value, 'base64').toString() : value);
 
-/** An answer as cases name it: texts, keys of a scan, the current version of an error. */
-export const readable = (answer: Answer): Record<string, unknown> => ({
-  ...answer,
-  ...('value' in answer ? { value: text(answer.value) } : {}),
-  ...('values' in answer ? { values: (answer.values as unknown[]).map(text) } : {}),
-  ...('entries' in answer ? { entries: (answer.entries as { key: unknown }[]).map(({ key }) => text(key)) } : {}),
-  ...(answer.error?.current === undefined ? {} : { current: answer.error.current }),
+/** Decodes a response to the form that cases use: strings, the keys of a scan, and the current version of an error. */
+export const readable = (response: DriverResponse): Record<string, unknown> => ({
+  ...response,
+  ...('value' in response ? { value: text(response.value) } : {}),
+  ...('values' in response ? { values: (response.values as unknown[]).map(text) } : {}),
+  ...('entries' in response ? { entries: (response.entries as { key: unknown }[]).map(({ key }) => text(key)) } : {}),
+  ...(response.error?.current === undefined ? {} : { current: response.error.current }),
 });

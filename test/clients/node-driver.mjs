@@ -1,4 +1,4 @@
-// norikv-client as clients/README.md wants it: what `index` exports, or `web`, as the first argument says.
+// The conformance driver of norikv-client (see clients/README.md). The first argument selects `index` or `web`.
 import { createInterface } from 'node:readline';
 
 const [entry, ...endpoints] = process.argv.slice(2);
@@ -61,16 +61,16 @@ const operations = {
 const running = new Set();
 for await (const line of createInterface({ input: process.stdin })) {
   const { id, op, ...request } = JSON.parse(line);
-  const answer = operations[op](request).then(
+  const response = operations[op](request).then(
     (result) => ({ id, ...result }),
     ({ code, message, details }) => {
       const current = details?.current;
       return { id, error: { code, message, ...(current === undefined ? {} : { current: toText(current) }) } };
     },
   );
-  const told = answer.then((result) => process.stdout.write(`${JSON.stringify(result)}\n`));
-  running.add(told);
-  told.finally(() => running.delete(told));
+  const written = response.then((result) => process.stdout.write(`${JSON.stringify(result)}\n`));
+  running.add(written);
+  written.finally(() => running.delete(written));
 }
 await Promise.all(running);
 await db.close();

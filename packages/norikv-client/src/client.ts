@@ -1,12 +1,7 @@
 // The public API. Methods validate their arguments and submit operations to the dispatcher.
 import { type KeyHasher, loadKeyHasher } from 'norikv-protocol';
-import { Dispatcher } from './dispatcher.js';
-import { Operation, type OperationRow } from './operation.js';
-import { type NoriClientOptions, resolveOptions } from './options.js';
-import { batchRows, checkAtomic, deleteRow, getRow, putRow } from './requests.js';
-import { scan } from './scan.js';
-import { checkOptions, checkSignal, checkTimeout, toConsistency, toMaxStaleness } from './shared/checks.js';
-import { errorText, invalidArgument, NoriError } from './shared/errors.js';
+import { checkOptions, checkSignal, checkTimeout, toConsistency, toMaxStaleness } from './common/checks.js';
+import { errorText, invalidArgument, NoriError } from './common/errors.js';
 import type {
   BatchOperation,
   BatchOptions,
@@ -23,8 +18,13 @@ import type {
   PutResult,
   ScanEntry,
   ScanOptions,
-} from './shared/types.js';
-import { toJson, toText } from './shared/values.js';
+} from './common/types.js';
+import { toJson, toText } from './common/values.js';
+import { Dispatcher } from './dispatcher.js';
+import { Operation, type OperationRow } from './operation.js';
+import { type NoriClientOptions, resolveOptions } from './options.js';
+import { batchRows, checkAtomic, deleteRow, getRow, putRow } from './requests.js';
+import { scan } from './scan.js';
 import { ClusterWatch } from './watch.js';
 
 const NO_OPTIONS = Object.freeze({});

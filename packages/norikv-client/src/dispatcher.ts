@@ -1,6 +1,11 @@
 import type { Meter } from 'nori-observe';
 import { clearTimeout, monotonic, now, setImmediate, setTimeout } from 'nori-observe/time';
 import type { ClusterView as ViewMessage } from 'norikv-protocol';
+import { AbortRegistry } from './common/abort-registry.js';
+import { errorText, NoriError, type NoriErrorCode, type NoriErrorDetails, withoutStack } from './common/errors.js';
+import { isDefinitive, RetryBudget, retryDelayMs } from './common/retry.js';
+import type { ClientStats } from './common/types.js';
+import { WriteIdentity } from './common/write-identity.js';
 import { Deadlines } from './deadlines.js';
 import { LatencyHistogram } from './latency.js';
 import { ANY_SHARD, type AttemptFailure, type Operation, STATE } from './operation.js';
@@ -8,11 +13,6 @@ import type { ResolvedOptions } from './options.js';
 import { ClusterMap } from './routing/cluster-map.js';
 import { HedgedReads, type HedgeHost } from './routing/hedged-reads.js';
 import { Routes } from './routing/routes.js';
-import { AbortRegistry } from './shared/abort-registry.js';
-import { errorText, NoriError, type NoriErrorCode, type NoriErrorDetails, withoutStack } from './shared/errors.js';
-import { isDefinitive, RetryBudget, retryDelayMs } from './shared/retry.js';
-import type { ClientStats } from './shared/types.js';
-import { WriteIdentity } from './shared/write-identity.js';
 import { type Channel, type ChannelHost, isMismatch } from './transport/channel.js';
 
 /** Failed attempts per endpoint after which `connect` gives up, once `connectRetryMs` has passed. */

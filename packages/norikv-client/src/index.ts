@@ -1,9 +1,8 @@
 // norikv-client: the NoriKV client for Node.js.
 
 export { NoriClient } from './client.js';
-export type { NoriClientOptions } from './options.js';
-export type { Endpoint } from './shared/address.js';
-export { type Attempt, NoriError, type NoriErrorCode, type NoriErrorDetails } from './shared/errors.js';
+export type { Endpoint } from './common/address.js';
+export { type Attempt, NoriError, type NoriErrorCode, type NoriErrorDetails } from './common/errors.js';
 export type {
   BatchOperation,
   BatchOptions,
@@ -27,4 +26,5 @@ export type {
   ScanOptions,
   StoreView,
   Version,
-} from './shared/types.js';
+} from './common/types.js';
+export type { NoriClientOptions } from './options.js';

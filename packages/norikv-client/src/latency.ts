@@ -1,4 +1,4 @@
-import type { LatencySummary } from './shared/types.js';
+import type { LatencySummary } from './common/types.js';
 
 const PER_OCTAVE = 16;
 const BUCKETS = PER_OCTAVE * 32;

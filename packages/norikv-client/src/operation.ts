@@ -1,7 +1,7 @@
 import { Consistency, type ErrorCodeName } from 'norikv-protocol';
+import { type Attempt, keepAttempt, type NoriError } from './common/errors.js';
+import type { BatchResult, Version } from './common/types.js';
 import type { DeadlineEntry } from './deadlines.js';
-import { type Attempt, keepAttempt, type NoriError } from './shared/errors.js';
-import type { BatchResult, Version } from './shared/types.js';
 
 /** The states of an {@link Operation}. */
 export const STATE = { fresh: 0, queued: 1, sent: 2, parked: 3, done: 4 } as const;

@@ -1,9 +1,9 @@
 import { connect, isIPv6 } from 'node:net';
 import { type Meter, noopMeter } from 'nori-observe';
 import { PORTS } from 'norikv-protocol';
-import { addressOf, type Endpoint, parseEndpointList } from './shared/address.js';
-import { checkInteger, TIMEOUT_MAX_MS } from './shared/checks.js';
-import { invalidArgument, valueText } from './shared/errors.js';
+import { addressOf, type Endpoint, parseEndpointList } from './common/address.js';
+import { checkInteger, TIMEOUT_MAX_MS } from './common/checks.js';
+import { invalidArgument, valueText } from './common/errors.js';
 
 /** Options of `NoriClient.connect`. */
 export interface NoriClientOptions {

@@ -1,9 +1,9 @@
 // Builds the rows of the Node client and validates batches. Small keys and values are copied into shared slabs.
 import { LIMITS } from 'norikv-protocol';
+import { invalidArgument, NoriError } from './common/errors.js';
+import { rowBuilders } from './common/rows.js';
+import type { BatchOperation } from './common/types.js';
 import type { OperationRow } from './operation.js';
-import { invalidArgument, NoriError } from './shared/errors.js';
-import { rowBuilders } from './shared/rows.js';
-import type { BatchOperation } from './shared/types.js';
 import { Slab } from './slab.js';
 
 export const { toBytes, getRow, putRow, deleteRow } = rowBuilders(new Slab());

@@ -1,11 +1,11 @@
 import { create, toBinary } from '@bufbuild/protobuf';
 import { hashTagOf, OPERATION_KIND, type ScanRequest, ScanRequestSchema, type ScanResponse } from 'norikv-protocol';
+import { checkOptions, checkTimeout } from './common/checks.js';
+import { runScan, type ScanSource, scanRange } from './common/scan-pages.js';
+import type { ScanEntry, ScanOptions } from './common/types.js';
 import type { Dispatcher } from './dispatcher.js';
 import { ANY_SHARD, Operation } from './operation.js';
 import { toBytes } from './requests.js';
-import { checkOptions, checkTimeout } from './shared/checks.js';
-import { runScan, type ScanSource, scanRange } from './shared/scan-pages.js';
-import type { ScanEntry, ScanOptions } from './shared/types.js';
 
 const NO_BYTES = new Uint8Array(0);
 

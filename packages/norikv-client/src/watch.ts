@@ -1,6 +1,6 @@
+import { NoriError } from './common/errors.js';
+import type { ClusterView } from './common/types.js';
 import type { Dispatcher } from './dispatcher.js';
-import { NoriError } from './shared/errors.js';
-import type { ClusterView } from './shared/types.js';
 
 /**
  * Yields the current cluster view and each newer one. A slow consumer skips intermediate views, never the newest. It

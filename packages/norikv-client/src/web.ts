@@ -1,8 +1,8 @@
 // norikv-client/web: the NoriKV client for browsers, service workers and edge functions. It may import only from web/
 // and shared/, which use no Node APIs, and types from elsewhere.
 
-export type { Endpoint } from './shared/address.js';
-export { type Attempt, NoriError, type NoriErrorCode, type NoriErrorDetails } from './shared/errors.js';
+export type { Endpoint } from './common/address.js';
+export { type Attempt, NoriError, type NoriErrorCode, type NoriErrorDetails } from './common/errors.js';
 export type {
   Bytes,
   Consistency,
@@ -17,6 +17,6 @@ export type {
   ScanEntry,
   ScanOptions,
   Version,
-} from './shared/types.js';
+} from './common/types.js';
 export { NoriClient } from './web/client.js';
 export type { NoriClientOptions } from './web/options.js';

@@ -1,11 +1,11 @@
 import fc from 'fast-check';
 import { LIMITS } from 'norikv-protocol';
 import { describe, expect, test } from 'vitest';
+import { AbortRegistry } from '../src/common/abort-registry.js';
+import { backoffMs, RetryBudget, retryDelayMs } from '../src/common/retry.js';
 import { LatencyHistogram } from '../src/latency.js';
 import { Operation, STATE } from '../src/operation.js';
 import { resolveOptions } from '../src/options.js';
-import { AbortRegistry } from '../src/shared/abort-registry.js';
-import { backoffMs, RetryBudget, retryDelayMs } from '../src/shared/retry.js';
 import { Slab } from '../src/slab.js';
 import { InFlight } from '../src/transport/in-flight.js';
 import { OperationQueue } from '../src/transport/operation-queue.js';

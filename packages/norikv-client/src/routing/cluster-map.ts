@@ -1,6 +1,6 @@
 import { KEY_HASH_NAME, LIMITS, NodeState, type ClusterView as ViewMessage } from 'norikv-protocol';
-import { NoriError } from '../shared/errors.js';
-import type { ClusterView, NodeView } from '../shared/types.js';
+import { NoriError } from '../common/errors.js';
+import type { ClusterView, NodeView } from '../common/types.js';
 
 const STATES: Readonly<Record<number, NodeView['state']>> = {
   [NodeState.ALIVE]: 'alive',

@@ -1,11 +1,11 @@
 import { clearTimeout, nextTick, setImmediate, setTimeout } from 'nori-observe/time';
 import { OPERATION_KIND, type ClusterView as ViewMessage } from 'norikv-protocol';
+import { errorText, NoriError } from '../common/errors.js';
+import { backoffMs } from '../common/retry.js';
+import type { ChannelStats } from '../common/types.js';
+import type { WriteIdentity } from '../common/write-identity.js';
 import { type AttemptFailure, type Operation, type OperationHolder, STATE } from '../operation.js';
 import type { ResolvedOptions } from '../options.js';
-import { errorText, NoriError } from '../shared/errors.js';
-import { backoffMs } from '../shared/retry.js';
-import type { ChannelStats } from '../shared/types.js';
-import type { WriteIdentity } from '../shared/write-identity.js';
 import { Connection } from './connection.js';
 import { OperationQueue } from './operation-queue.js';
 import { Pipeline, type PipelineHost, type StreamEnd } from './pipeline.js';

@@ -3,8 +3,8 @@ import { createClient, type Transport } from '@connectrpc/connect';
 import { createGrpcTransport } from '@connectrpc/connect-node';
 import { clearTimeout, monotonic, setImmediate, setTimeout } from 'nori-observe/time';
 import { Admin, type ClusterView, LIMITS, Meta, PORTS } from 'norikv-protocol';
+import { errorText } from '../common/errors.js';
 import type { ResolvedOptions } from '../options.js';
-import { errorText } from '../shared/errors.js';
 
 const WINDOW_BYTES = 8 * 1024 * 1024;
 const STREAM_WINDOW_BYTES = 4 * 1024 * 1024;

@@ -11,9 +11,9 @@ import {
   ScanResponseSchema,
   validateResultFrame,
 } from 'norikv-protocol';
+import { errorText } from '../common/errors.js';
+import type { BatchResult, Version } from '../common/types.js';
 import { type AttemptFailure, type Operation, STATE } from '../operation.js';
-import { errorText } from '../shared/errors.js';
-import type { BatchResult, Version } from '../shared/types.js';
 import type { InFlight } from './in-flight.js';
 
 /** Receives the outcome of each attempt. */

@@ -1,6 +1,6 @@
 import { encodeOperationFrame, OPERATION_KIND, type OperationColumns } from 'norikv-protocol';
+import type { WriteIdentity } from '../common/write-identity.js';
 import type { Operation, OperationRow } from '../operation.js';
-import type { WriteIdentity } from '../shared/write-identity.js';
 
 const { get: GET, put: PUT, scan: SCAN } = OPERATION_KIND;
 const INITIAL_ROWS = 1024;

@@ -1,8 +1,8 @@
 import { type ClientHttp2Session, type ClientHttp2Stream, constants } from 'node:http2';
 import { now as wallNow } from 'nori-observe/time';
 import { LIMITS, MessageSplitter, ProtocolError } from 'norikv-protocol';
+import type { WriteIdentity } from '../common/write-identity.js';
 import { type Operation, STATE } from '../operation.js';
-import type { WriteIdentity } from '../shared/write-identity.js';
 import { FrameReader, type ResultListener } from './frame-reader.js';
 import { FrameWriter } from './frame-writer.js';
 import { InFlight } from './in-flight.js';

@@ -1,5 +1,5 @@
 import { LIMITS } from 'norikv-protocol';
-import { toConsistency } from '../shared/checks.js';
+import { toConsistency } from '../common/checks.js';
 import {
   type Attempt,
   errorText,
@@ -7,9 +7,9 @@ import {
   NoriError,
   type NoriErrorCode,
   type NoriErrorDetails,
-} from '../shared/errors.js';
-import { isDefinitive, retryDelayMs } from '../shared/retry.js';
-import { WriteIdentity } from '../shared/write-identity.js';
+} from '../common/errors.js';
+import { isDefinitive, retryDelayMs } from '../common/retry.js';
+import { WriteIdentity } from '../common/write-identity.js';
 import { type Endpoint, Endpoints } from './endpoints.js';
 import { getRequest, type Identity } from './messages.js';
 import type { ResolvedOptions } from './options.js';

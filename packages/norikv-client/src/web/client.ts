@@ -1,9 +1,9 @@
 // The public API of the web client. Each operation is one request to any node, which forwards it to the leader.
-import { AbortRegistry } from '../shared/abort-registry.js';
-import { checkOptions, checkSignal, checkTimeout, toConsistency, toMaxStaleness } from '../shared/checks.js';
-import { invalidArgument, NoriError } from '../shared/errors.js';
-import { rowBuilders } from '../shared/rows.js';
-import { runScan, type ScanPage, type ScanRange, type ScanSource, scanRange } from '../shared/scan-pages.js';
+import { AbortRegistry } from '../common/abort-registry.js';
+import { checkOptions, checkSignal, checkTimeout, toConsistency, toMaxStaleness } from '../common/checks.js';
+import { invalidArgument, NoriError } from '../common/errors.js';
+import { rowBuilders } from '../common/rows.js';
+import { runScan, type ScanPage, type ScanRange, type ScanSource, scanRange } from '../common/scan-pages.js';
 import type {
   Bytes,
   DeleteOptions,
@@ -15,8 +15,8 @@ import type {
   PutResult,
   ScanEntry,
   ScanOptions,
-} from '../shared/types.js';
-import { toJson, toText } from '../shared/values.js';
+} from '../common/types.js';
+import { toJson, toText } from '../common/values.js';
 import { Call, CallContext, type Rpc } from './call.js';
 import { deleteRequest, getRequest, putRequest, responses, scanRequest } from './messages.js';
 import { type NoriClientOptions, resolveOptions } from './options.js';

@@ -1,9 +1,9 @@
 // Hand-written codecs for the messages of norikv/v1/kv.proto and norikv/v1/types.proto. With protobuf-es the bundle
 // would be several times larger. A property test compares the two.
 import { FieldReader } from 'norikv-protocol';
+import type { ScanPage, ScanRange } from '../common/scan-pages.js';
+import type { DeleteResult, GetResult, Version } from '../common/types.js';
 import type { OperationRow } from '../operation.js';
-import type { ScanPage, ScanRange } from '../shared/scan-pages.js';
-import type { DeleteResult, GetResult, Version } from '../shared/types.js';
 
 const NO_BYTES = new Uint8Array(0);
 

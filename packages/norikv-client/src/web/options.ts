@@ -1,6 +1,6 @@
-import { addressOf, type Endpoint, parseEndpointList } from '../shared/address.js';
-import { checkTimeout } from '../shared/checks.js';
-import { invalidArgument, valueText } from '../shared/errors.js';
+import { addressOf, type Endpoint, parseEndpointList } from '../common/address.js';
+import { checkTimeout } from '../common/checks.js';
+import { invalidArgument, valueText } from '../common/errors.js';
 
 /** Options of `NoriClient.connect`. */
 export interface NoriClientOptions {

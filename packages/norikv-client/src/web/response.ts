@@ -1,8 +1,8 @@
 // Interprets HTTP responses to unary Connect calls. A node responds with protobuf, or with a JSON error that contains
 // an `ErrorDetail`. Anything else comes from a proxy or an unrelated server.
 import { type ErrorCodeName, errorCodeName, PORTS } from 'norikv-protocol';
-import { errorText } from '../shared/errors.js';
-import type { Version } from '../shared/types.js';
+import { errorText } from '../common/errors.js';
+import type { Version } from '../common/types.js';
 import { responses } from './messages.js';
 import { pageUrl } from './options.js';
 

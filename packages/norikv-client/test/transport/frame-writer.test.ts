@@ -1,8 +1,8 @@
 import { fromBinary } from '@bufbuild/protobuf';
 import { Consistency, OPERATION_KIND, OperationFrameSchema } from 'norikv-protocol';
 import { expect, test } from 'vitest';
+import { WriteIdentity } from '../../src/common/write-identity.js';
 import { Operation } from '../../src/operation.js';
-import { WriteIdentity } from '../../src/shared/write-identity.js';
 import { FrameWriter } from '../../src/transport/frame-writer.js';
 
 const PREFIX_BYTES = 5;

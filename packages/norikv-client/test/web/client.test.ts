@@ -1,6 +1,6 @@
 // The web client against a fake cluster with injected faults.
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import type { NoriError } from '../../src/shared/errors.js';
+import type { NoriError } from '../../src/common/errors.js';
 import { NoriClient, type NoriClientOptions } from '../../src/web.js';
 import { FakeWeb, noResponse, refusal, silence, type WebRequest } from '../support/fake-web.js';
 

@@ -1,6 +1,6 @@
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
-import { WriteIdentity } from '../../src/shared/write-identity.js';
+import { WriteIdentity } from '../../src/common/write-identity.js';
 
 test('each client has its own 16-byte ID', () => {
   const [a, b] = [new WriteIdentity(), new WriteIdentity()];

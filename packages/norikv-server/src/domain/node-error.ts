@@ -1,32 +1,31 @@
-// The one error of the node: a stable code from norikv-protocol's table, what happened, and what to do.
 import type { ErrorCodeName } from 'norikv-protocol';
 import type { Version } from './kv/version.js';
 
-/** Who leads a shard. */
+/** The leader of a Raft group. */
 export interface LeaderHint {
   readonly id: string;
   readonly address: string;
-  /** The term in which it does; missing: it is only the one that is to lead. */
+  /** The term in which it leads. Missing: it is only the expected leader. */
   readonly term?: number;
 }
 
 /** What an error may carry besides its code and message. */
 export interface NodeErrorDetails {
-  /** Version the key has, for `VERSION_MISMATCH` and `ALREADY_EXISTS`. */
+  /** The key's current version, for `VERSION_MISMATCH` and `ALREADY_EXISTS`. */
   readonly current?: Version | undefined;
-  /** Who leads the shard, for `NOT_LEADER`. */
+  /** For `NOT_LEADER`. */
   readonly leader?: LeaderHint | undefined;
   /** How long to wait before trying again, for `RESOURCE_EXHAUSTED` and `UNAVAILABLE`. */
   readonly retryAfterMs?: number | undefined;
-  /** Another node was asked, and nobody knows whether it has heard: what it was asked for may have been done. */
+  /** A call to another node got no response, so it may have been executed. */
   readonly isLost?: boolean;
   readonly cause?: unknown;
 }
 
-/** What callers are told all the time. Where that came from says nothing, and a stack takes as long as the operation. */
+/** Routine errors. Their stack traces are of no use, and capturing one takes as long as the operation. */
 const WITHOUT_STACK: ReadonlySet<ErrorCodeName> = new Set(['NOT_LEADER', 'VERSION_MISMATCH', 'ALREADY_EXISTS']);
 
-/** A failed operation, as every transport reports it. */
+/** A failed operation, as every transport reports it. The code is from norikv-protocol's table and is stable. */
 export class NodeError extends Error {
   override readonly name = 'NodeError';
   readonly current: Version | undefined;
@@ -50,7 +49,7 @@ export class NodeError extends Error {
   }
 }
 
-/** The error itself if it is the node's own, else an `INTERNAL` one that says the same. */
+/** Returns a `NodeError` unchanged, and wraps anything else as `INTERNAL` with the same message. */
 export const asNodeError = (error: unknown): NodeError =>
   error instanceof NodeError
     ? error

@@ -1,5 +1,5 @@
-// The driving port: what transports (frames, unary calls, REST) ask of the node. Operations are handed in synchronously
-// and answered through a sink by tag, so that a frame of hundreds costs no promise and no closure per operation.
+// The interface between the transports (pipeline, unary RPC, REST) and the node. Operations are submitted synchronously
+// and results arrive on a sink by tag, so a frame of hundreds needs no promise or closure per operation.
 
 import type { WriteIdentity, WriteOperation } from '../domain/kv/operation.js';
 import type { Version } from '../domain/kv/version.js';
@@ -13,39 +13,39 @@ export type { WriteIdentity, WriteOperation } from '../domain/kv/operation.js';
 /** How fresh a read must be: see `Consistency` in the protocol. */
 export type ReadConsistency = 'lease' | 'linearizable' | 'stale_ok';
 
-/** How fresh, if it need not be of the latest state. */
+/** The consistency that a read requires. */
 export interface ReadFreshness {
   readonly consistency: ReadConsistency;
-  /** With `stale_ok`: all that was acknowledged so many milliseconds ago is to be seen. 0: no bound. */
+  /** With `stale_ok`: the read must see every write acknowledged this many milliseconds ago. 0: no bound. */
   readonly maxStalenessMs: number;
 }
 
-/** Receives the results of operations, in any order, synchronously or later. Every tag is answered exactly once. */
+/** Receives the results of operations in any order, synchronously or later. Each tag gets exactly one result. */
 export interface ResultSink {
-  /** A get found a value. `value` stays valid; it must not be changed. */
+  /** A get found a value. `value` stays valid and must not be modified. */
   value(tag: number, value: Uint8Array, term: number, index: number): void;
-  /** A get found none. */
+  /** A get found no value. */
   absent(tag: number): void;
-  /** A put or delete was committed and applied; `existed`: a delete found its key. Always true for puts. */
+  /** A put or delete was committed and applied. `existed` is false only for a delete of a missing key. */
   written(tag: number, term: number, index: number, existed: boolean): void;
   /** The operation failed. */
   failed(tag: number, error: NodeError): void;
 }
 
-/** A write: one operation, or several of one shard that happen together or not at all. */
+/** One operation, or an atomic batch of operations on one shard. */
 export interface WriteRequest {
   readonly operations: readonly WriteOperation[];
   readonly identity: WriteIdentity | undefined;
-  /** On the node's monotonic clock; past it the write is not started any more. Infinity: none. */
+  /** On the node's monotonic clock. The write is not proposed after it. Infinity: no deadline. */
   readonly deadlineMs: number;
   readonly sink: ResultSink;
-  /** Set by the transport when the caller has gone or cancelled: a write not yet started is answered `CANCELLED`. */
+  /** Set by the transport when the caller cancels or disconnects. A write not yet proposed fails with `CANCELLED`. */
   cancelled: boolean;
-  /** Undefined, as for most: nobody follows it. */
+  /** Undefined unless the write is traced. */
   readonly trace?: Trace | undefined;
 }
 
-/** One page of a scan. Keys are user keys; bounds as in the protocol's `ScanRequest`. */
+/** A request for one page of a scan. Keys are user keys, and bounds are as in the protocol's `ScanRequest`. */
 export interface ScanQuery extends ReadFreshness {
   readonly prefix: Uint8Array;
   readonly start: Uint8Array | undefined;
@@ -53,26 +53,25 @@ export interface ScanQuery extends ReadFreshness {
   readonly end: Uint8Array | undefined;
   readonly endInclusive: boolean;
   readonly reverse: boolean;
-  /** 1 to 10,000; 0: 1,000. */
+  /** From 1 to 10,000. 0 selects the default of 1,000. */
   readonly limit: number;
   readonly token: Uint8Array;
   readonly deadlineMs: number;
   readonly signal: AbortSignal | undefined;
 }
 
-/** What a scan found. */
 export interface ScanPage {
   readonly entries: readonly { readonly key: Uint8Array; readonly value: Uint8Array; readonly version: Version }[];
   /** Empty when the range is exhausted. */
   readonly nextToken: Uint8Array;
 }
 
-/** The cluster as clients must know it; fields as in the protocol's `ClusterView`. */
+/** The routing table for clients. Its fields match the protocol's `ClusterView`. */
 export interface ClusterSnapshot {
   readonly clusterId: Uint8Array;
-  /** Of what the cluster has agreed on; the same on all nodes. */
+  /** The version of the meta state. An epoch means the same on all nodes. */
   readonly epoch: number;
-  /** Counts this node's views: grows with every change of any kind. */
+  /** A local counter that grows with every change of the view. */
   readonly revision: number;
   readonly shardCount: number;
   readonly replicationFactor: number;
@@ -81,17 +80,17 @@ export interface ClusterSnapshot {
     readonly state: 'alive' | 'suspect' | 'dead' | 'left';
     readonly version: string;
     readonly httpAddress: string;
-    /** It is giving its replicas away, to be removed then. */
+    /** The node is being decommissioned: its replicas move away, and then it is removed. */
     readonly leaving: boolean;
   }[];
   readonly stores: readonly { readonly nodeId: string; readonly store: number; readonly address: string }[];
-  /** One a shard: position in `stores` plus one; 0: unknown. */
+  /** Per shard: the leader's position in `stores`, plus one. 0: unknown. */
   readonly shardLeaders: readonly number[];
-  /** One a shard: the Raft term in which that store leads; 0: nobody said so, it is the one that is to lead. */
+  /** Per shard: the leader's Raft term. 0: the entry is only the expected leader. */
   readonly shardTerms: readonly number[];
-  /** One a shard: how many replicas it has. */
+  /** Per shard: the number of replicas. */
   readonly replicaCounts: readonly number[];
-  /** Of all shards, one after the other: positions in `stores` plus one, the one that is to lead first. */
+  /** The replicas of all shards, concatenated, as positions in `stores` plus one. The preferred leader is first. */
   readonly replicas: readonly number[];
 }
 
@@ -101,9 +100,9 @@ export interface NodeStatus {
   readonly version: string;
   readonly uptimeMs: number;
   readonly ready: boolean;
-  /** Why the node is not ready, or refuses writes; empty when all is well. */
+  /** Why the node is not ready or refuses writes. Empty if it is ready. */
   readonly reasons: readonly string[];
-  /** What is wrong with the node or its cluster, the worst first. */
+  /** The problems of the node and its cluster, most severe first. */
   readonly problems: readonly Problem[];
   readonly clusterId: Uint8Array;
   readonly shardCount: number;
@@ -117,20 +116,20 @@ export interface NodeStatus {
   readonly log: { readonly segments: number; readonly bytes: number };
 }
 
-/** How far a node is with leaving the cluster. */
+/** The progress of a decommission. */
 export interface Departure {
-  /** Those that it still has. */
+  /** The number of shards that still have a replica on the node. */
   readonly replicas: number;
-  /** It does not belong to the cluster any more. */
+  /** The node is no longer a member of the cluster. */
   readonly removed: boolean;
 }
 
-/** The node as transports see it. Arguments are checked by the node: transports only decode. */
+/** The node as the transports see it. Transports only decode; the node validates the arguments. */
 export interface KvNode {
   /**
-   * Answers `value`, `absent` or `failed` on `sink`; at once wherever possible.
+   * Calls `value`, `absent` or `failed` on `sink`, synchronously where possible.
    * @param maxStalenessMs see {@link ReadFreshness}; default 0
-   * @param trace of those that are followed
+   * @param trace set if the read is traced
    */
   get(
     key: Uint8Array,
@@ -141,16 +140,19 @@ export interface KvNode {
     maxStalenessMs?: number,
     trace?: Trace,
   ): void;
-  /** Answers each operation of the request on its sink after the write is durable and applied. */
+  /** Reports each operation on the request's sink. Success is reported once the write is committed and applied. */
   write(request: WriteRequest): void;
   /** @throws NodeError */
   scan(query: ScanQuery): Promise<ScanPage>;
   status(): NodeStatus;
   cluster(): ClusterSnapshot;
-  /** Calls `listener` after each change of the cluster; returns the way to stop. */
+  /** Calls `listener` after each change of the cluster view. Returns the function that unsubscribes. */
   onClusterChange(listener: () => void): () => void;
   /** Writes all memtables to tables. */
   flush(): Promise<void>;
-  /** Has a node of the cluster leave it for good, or stay after all; tells how far that is. @throws NodeError */
+  /**
+   * Starts or cancels the permanent removal of a node, and returns its progress.
+   * @throws NodeError
+   */
   decommission(nodeId: string, isLeaving: boolean): Promise<Departure>;
 }

@@ -1,19 +1,19 @@
-// The driven port to consensus. Entries of all groups of a store are proposed a *turn* at a time; each becomes durable,
-// is agreed, and is then applied in its group's order through the `NodeMachine`, on every replica alike.
+// The interface to consensus. The store proposes entries of all its groups in batches. Each entry is persisted,
+// committed and then applied in log order to a `ReplicatedStateMachine` on every replica.
 
 import type { GroupConfig } from '../domain/cluster/group-config.js';
 import type { GroupId } from '../domain/cluster/groups.js';
 import type { NodeError } from '../domain/node-error.js';
 import type { EntryTimeline } from './trace.js';
 
-/** An entry on its way into the log. */
+/** An entry to append to a group's log. */
 export interface Proposal {
   readonly group: GroupId;
-  /** What every replica applies. It belongs to the log from here on. */
+  /** The log takes ownership of these bytes. */
   readonly data: Uint8Array;
-  /** Handed back with what applying the entry came to, or with why it was refused. */
+  /** Passed back to `onApplied` or `onRefused`. */
   readonly context: unknown;
-  /** Undefined: nobody follows it. */
+  /** Undefined unless a write of the entry is traced. */
   readonly timeline?: EntryTimeline | undefined;
 }
 
@@ -24,66 +24,66 @@ export interface EntryPosition {
   readonly index: number;
 }
 
-/** How far a group is applied, and who replicates it there. */
+/** A group's applied position, and its configuration there. */
 export interface GroupPosition {
   readonly term: number;
   readonly index: number;
-  /** Undefined: as when the group was made. */
+  /** Undefined: still the initial configuration. */
   readonly config: GroupConfig | undefined;
 }
 
-/** The state of a group at one position, to be sent to another node. */
+/** The state of a group at one position, for transfer to another node. */
 export interface GroupSnapshot extends GroupPosition {
   readonly config: GroupConfig;
-  /** The same bytes each time, from `offset` on, in chunks. */
+  /** Yields the bytes from `offset` on. Every call sees the same bytes. */
   read(offset: number): AsyncIterable<Uint8Array>;
-  /** What lies before `offset` is not asked for again. */
+  /** The bytes before `offset` will not be read again. */
   passed?(offset: number): void;
   release(): void;
 }
 
-/** The state of a group that has arrived, and is not in force yet. */
+/** A snapshot that has been received but not installed. */
 export interface StagedGroup {
-  /** Takes the place of the group's state and position: durably, and as one. */
+  /** Replaces the group's state and position, atomically and durably. */
   install(): Promise<void>;
   discard(): Promise<void>;
 }
 
-/** What the log drives. */
+/** The state machine of one or more groups. */
 export interface ReplicatedStateMachine {
-  /** Where a group stood when the storage was opened; undefined: nothing of it is there. */
+  /** The group's applied position. Undefined: this node has no state of the group. */
   position(group: GroupId): GroupPosition | undefined;
-  /** Applies a committed entry. What it returns is handed to {@link ReplicatedStateMachine.onApplied}, on the node that proposed it. */
+  /** Applies a committed entry. On the proposing node, the result goes to {@link ReplicatedStateMachine.onApplied}. */
   apply(entry: EntryPosition, data: Uint8Array): unknown;
-  /** Everything of a group up to there is applied, entries that are the log's own included. */
+  /** Everything up to `position` is applied, including Raft's own entries. */
   advance(group: GroupId, position: GroupPosition & { readonly config: GroupConfig }): void;
-  /** The group as applied now; a group of which nothing was applied is at the given position. */
+  /** Captures the group as it is applied now. A group that has applied nothing is taken to be at `position`. */
   snapshot(group: GroupId, position: GroupPosition & { readonly config: GroupConfig }): GroupSnapshot;
-  /** About how large that would be. */
+  /** The approximate size of a snapshot. */
   snapshotBytes(group: GroupId): number;
-  /** Receives a snapshot of another node, without touching the group. */
+  /** Receives a snapshot from another node without changing the group. */
   stage(group: GroupId, chunks: AsyncIterable<Uint8Array>): Promise<StagedGroup>;
-  /** Up to where a group is durable: the log may drop what is before. */
+  /** The last index that is durable outside the log. The log may be truncated up to it. */
   durableIndex(group: GroupId): number;
-  /** An entry this node proposed was applied here. */
+  /** An entry that this node proposed has been applied here. */
   onApplied(context: unknown, result: unknown): void;
-  /** An entry this node proposed was not applied; the error says whether it may still be. */
+  /** A proposal of this node has failed. The error's code states whether it may still be applied. */
   onRefused(context: unknown, error: NodeError): void;
 }
 
 /** The state machine of all data groups, which also receives the log's status changes. */
 export interface StoreStateMachine extends ReplicatedStateMachine {
-  /** Groups of which something is there, ascending. */
+  /** The groups that have state on this node, ascending. */
   activeGroups(): Iterable<GroupId>;
-  /** Nothing of the group is needed here any more: lets go of all of it, durably. */
+  /** Durably deletes all state of the group. */
   drop(group: GroupId): Promise<void>;
-  /** {@link ReplicatedLog.refusal} has come, or gone. */
+  /** {@link ReplicatedLog.refusal} has been set or cleared. */
   onRefusalChanged(): void;
-  /** The log may accept writes that it had held back, or no entry that this node proposed is on its way any more. */
+  /** The log may accept writes that it had held back, or this node's last proposal in flight has completed. */
   onCapacity(): void;
-  /** The log has failed and takes no turn any more. */
+  /** The log has failed and accepts no more proposals. */
   onLogFailed(error: NodeError): void;
-  /** Resolves when more entries may be applied; undefined: at once. */
+  /** Backpressure on applying: resolves when more entries may be applied. Undefined: they may be applied now. */
   writable(): Promise<void> | undefined;
 }
 
@@ -91,7 +91,7 @@ export interface StoreStateMachine extends ReplicatedStateMachine {
 export interface LogStats {
   readonly segments: number;
   readonly bytes: number;
-  /** Of these, what tables do not hold yet. The rest is kept for other nodes. */
+  /** The bytes that are not in tables yet. The rest is retained for other nodes. */
   readonly neededBytes: number;
 }
 
@@ -102,88 +102,94 @@ export interface PeerLag {
   readonly bytes: number;
   /** This node slows writes so that the peer can catch up. */
   readonly isPaced: boolean;
-  /** Its debt grew even at the pacing floor. */
+  /** Its backlog grew even at the pacing floor. */
   readonly isAbandoned: boolean;
   /** It is far behind and acknowledges nothing: it is down, frozen or unable to store. */
   readonly isStalled: boolean;
-  /** Groups with fewer than three voters in which its replica does not vote yet. Default: none. */
+  /** The number of groups with fewer than three voters in which its replica is not a voter yet. Default: 0. */
   readonly missingVoters?: number;
   /** This node has no connection to it. Default: it has one. */
   readonly isDisconnected?: boolean;
 }
 
-/** What a restart found. */
+/** What the log recovered at startup. */
 export interface ReplayReport {
   /** Groups that have a replica here. */
   readonly groups: number;
   readonly entriesReplayed: number;
-  /** A torn tail that was cut off: what nobody had been told was stored. */
+  /** A torn tail that was truncated. None of it had been acknowledged. */
   readonly cut: { readonly file: string; readonly offset: number; readonly bytes: number } | undefined;
 }
 
-/** The log of a store. */
+/** The Raft logs of all groups of a node. */
 export interface ReplicatedLog {
   /**
-   * Takes up the groups that are here. Once, before anything else. Resolves when those that need no other node lead and have
-   * applied all that was committed.
+   * Opens the stored groups. Must be called once, before any other method. Resolves when each group whose only voter is
+   * on this node has a leader and has applied all committed entries.
    */
   start(machine: StoreStateMachine): Promise<ReplayReport>;
-  /** False while so much is on its way that more would only wait, and once the log has failed or is closed. */
+  /** False while the limit of bytes in flight is reached, and once the log has failed or is closed. */
   readonly accepting: boolean;
   /**
-   * Bytes that a group may add to a turn that already has `packedBytes`; the last request may exceed them. At 0 its
+   * Bytes that a group may add to a batch that already has `packedBytes`; the last request may exceed them. At 0 its
    * writes wait until {@link StoreStateMachine.onCapacity} is called. Time entries are exempt.
    */
   allowance(group: GroupId, packedBytes: number): number;
   /** Bytes per second to which pacing limits the group, together with other groups; Infinity: it is not paced. */
   pacedRate(group: GroupId): number;
-  /** True while an entry that this node proposed is on its way. */
+  /** True while a proposal of this node is in flight. */
   readonly busy: boolean;
-  /** Proposes one turn. Never throws: a failure comes as `refused` for each entry. */
+  /** Proposes a batch. Never throws: a failure is reported through `onRefused` for each entry. */
   propose(batch: readonly Proposal[]): void;
   /**
-   * Undefined: this node knows who leads the group. Else resolves when it does, or has waited long enough to say that
-   * nobody does. Makes the group's replica, if this node is to have one.
+   * Resolves when the group's leader is known, or after a timeout. Returns undefined if there is nothing to wait for.
+   * Creates this node's replica if it is the group's expected leader.
    */
   awaitLeader(group: GroupId): Promise<void> | undefined;
-  /** The term in which this node leads the group; undefined: it does not. */
+  /** The term in which this node leads the group; undefined if it does not. */
   leaderTerm(group: GroupId): number | undefined;
-  /** Whether nobody else could lead the group: what this node holds to needs nobody's consent, and no entry. */
+  /** Whether this node leads the group as its only voter, so that no other node can become leader. */
   isSoleVoter(group: GroupId): boolean;
-  /** Whether this node led the group when it last looked: for those who ask of all groups, and then make sure of the few. */
+  /** A cached form of `leaderTerm`, for callers that filter all groups and then confirm the few that remain. */
   mayLead(group: GroupId): boolean;
-  /** Whether this node never had a replica of the group, nor is about to: it has promised nothing, and voted for nobody. */
+  /** Whether this node has never had a replica of the group and is not creating one. It has then cast no vote. */
   isBlank(group: GroupId): boolean;
-  /** Why this node cannot serve the group: who leads it, or that nobody does. */
+  /** The error for a group that this node does not lead: a redirect to the leader, or that there is none. */
   notLeader(group: GroupId): NodeError;
   /**
-   * Calls `read`, and returns what it returned if that is linearizable without asking anyone. Undefined if not, whether it
-   * was called or not: {@link ReplicatedLog.readBarrier} then.
+   * Calls `read` and returns its result if the leader lease makes it linearizable. Otherwise returns undefined, whether
+   * or not `read` was called, and the caller must use {@link ReplicatedLog.readBarrier}.
    */
   leaseRead<T>(group: GroupId, read: () => T): { readonly value: T } | undefined;
   /**
-   * For reads of many groups. What it returns tells of a group whether applied state holds, without asking anyone, everything that was
-   * acknowledged before this call; if not: {@link ReplicatedLog.readBarrier}.
+   * For reads of many groups. The returned function tests whether a group's lease guarantees that the applied state
+   * contains every write acknowledged before this call. If it does not, use {@link ReplicatedLog.readBarrier}.
    */
   leases(): (group: GroupId) => boolean;
-  /** How old applied state can be: it holds everything that was acknowledged so many milliseconds ago. Infinity: nobody knows. */
+  /** The applied state contains every write acknowledged this many milliseconds ago. Infinity: unknown. */
   stalenessMs(group: GroupId): number;
-  /** Resolves when applied state holds everything that was acknowledged before the call. @throws NodeError */
+  /**
+   * Resolves when the applied state contains every write acknowledged before the call.
+   * @throws NodeError
+   */
   readBarrier(group: GroupId): Promise<void>;
-  /** Replicas that this node has, whether they are at work or not. */
+  /** The replicas stored on this node, running or not. */
   localReplicas(): Iterable<{ readonly group: GroupId; readonly replicaId: number }>;
-  /** Ends this node's replica of a group for good, which has no part in it any more, and lets go of its state. @throws NodeError */
+  /**
+   * Permanently deletes this node's replica and its state, after its removal from the group.
+   * @throws NodeError
+   */
   retire(group: GroupId): Promise<void>;
   /** Why writes are refused at the moment; undefined when they are not. */
   readonly refusal: NodeError | undefined;
-  /** The tables beside the log have no space: gives up what is put aside for that. */
+  /** Frees the ballast file, because the tables on the same disk have run out of space. */
   releaseBallast(): void;
-  /** Rejects never, resolves with the error that makes going on unsafe (a failed fsync). */
+  /** Resolves with an error after which it is unsafe to continue, such as a failed fsync. Never rejects. */
   readonly failed: Promise<Error>;
   stats(): LogStats;
   /**
-   * Lets other nodes lead what this one leads, as far as there are any that can; before {@link ReplicatedLog.close}. Resolves to how many
-   * groups were handed over, and how many nobody took.
+   * Transfers this node's leaderships to other nodes, before {@link ReplicatedLog.close}. Resolves with the number of
+   * groups that were transferred, and the number that no other node took.
    */
   transferLeaderships(): Promise<{ readonly handedOver: number; readonly kept: number }>;
   close(): Promise<void>;

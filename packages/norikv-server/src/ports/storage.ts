@@ -1,71 +1,71 @@
-// The driven port to the state of all shards of a store: an ordered map per group, with versions, expiry and marks.
-// It has no log of its own: the replicated log is (docs/decisions.md). Writes are staged and then committed
-// together; what is committed is in memory, and becomes durable with the next flush, together with the marks.
+// The interface to the data of all groups: one ordered map per group, with versions, expiry and an applied state.
+//
+// The storage has no write-ahead log, because the Raft log serves as one (docs/decisions.md). Writes are staged and
+// then committed to memory together. The next flush makes them durable, along with the groups' applied states.
 import type { GroupId } from '../domain/cluster/groups.js';
 
-/** A stored key. */
+/** The value and version of a key. */
 export interface StoredValue {
-  /** Valid for ever; must not be changed. */
+  /** Stays valid, and must not be modified. */
   readonly value: Uint8Array;
   readonly term: number;
   readonly index: number;
-  /** Absolute, on the shard's time; 0: never. */
+  /** In the group's time. 0: never. */
   readonly expiresAtMs: number;
 }
 
 /**
- * Walks the keys of one group at a time, in one direction, over the state at the moment it was opened. Expired keys are
- * shown: who reads decides by `expiresAtMs`.
+ * Iterates over one group at a time, in one direction, on a snapshot taken when the cursor was opened. It includes
+ * expired keys: the caller filters by `expiresAtMs`.
  */
 export interface StorageCursor {
   /**
-   * Places the cursor on the group's first key at or after `key` (reverse: its last at or before it);
-   * without a key on its first (reverse: its last). The keys end before `before`, which is not among them, until the next seek.
-   * Keys that were given must not be changed while the cursor is open.
+   * Moves to the group's first key at or after `key` (reverse: its last key at or before it). Without a key, moves to
+   * its first key (reverse: its last). Until the next seek, iteration stops at `before`, which is excluded. The
+   * arguments must not be modified while the cursor is open.
    */
   seek(group: GroupId, key: Uint8Array | undefined, before?: Uint8Array): void;
-  /** Moves on. */
   next(): void;
-  /** True if the last move has not come to its key yet, for all that is deleted on the way: `resume` goes on with it. */
+  /** The last move was suspended among deleted keys before it reached a live one. `resume` continues it. */
   readonly isSuspended: boolean;
   resume(): void;
-  /** While a move is interrupted: the last key that it has passed entirely, if any. It skipped no key that exists. */
+  /** While a move is suspended: the last key that it has passed entirely, if any. It skipped no live key. */
   passedKey(): Uint8Array | undefined;
-  /** False while it is under way, and once the group has no further key, or none before the end that the seek named. */
+  /** False while a move is suspended, and at the end of the group or of the range given to `seek`. */
   readonly valid: boolean;
-  /** The user key under the cursor; stays valid, must not be changed. */
+  /** The current user key. It stays valid, and must not be modified. */
   key(): Uint8Array;
-  /** When the entry under the cursor expires; 0: never. */
+  /** When the current entry expires. 0: never. */
   readonly expiresAtMs: number;
-  /** The value and version under the cursor; stays valid. */
+  /** The current value and version. They stay valid. */
   entry(): StoredValue;
   close(): void;
 }
 
-/** What the store owes its storage, given when it is opened. */
+/** Callbacks from the storage to the store. */
 export interface StorageHooks {
-  /** The applied time of a group's shard: what expired by then is hidden. */
+  /** The group's applied time. Reads hide the keys that have expired by then. */
   groupTimeMs(group: GroupId): number;
-  /** The applied times that are durable, for compaction to drop what expired by then. Indexed by group. */
+  /** The durable applied times, indexed by group. Compaction drops the keys that have expired by then. */
   durableGroupTimesMs(): Float64Array;
-  /** The marks of all groups that changed since the last call, describing exactly what is committed now. */
+  /** The applied states of the groups changed since the last call. They describe exactly what is committed now. */
   collectAppliedStates(seal: number): Iterable<readonly [group: GroupId, mark: Uint8Array]>;
-  /** All marks collected for seals up to `seal` are durable, with everything they describe. */
+  /** The applied states collected for all seals up to `seal` are durable, and so is the data that they describe. */
   onDurable(seal: number): void;
 }
 
-/** Everything of one group, as it was committed at one moment. */
+/** All keys of one group at one moment. */
 export interface GroupExport {
-  /** The same bytes each time, from `offset` on, in chunks. */
+  /** Yields the bytes from `offset` on. Every call sees the same bytes. */
   read(offset: number): AsyncIterable<Uint8Array>;
-  /** What lies before `offset` is not asked for again. */
+  /** The bytes before `offset` will not be read again. */
   passed(offset: number): void;
   release(): void;
 }
 
-/** A copy of a group that has arrived and is not in its place yet. */
+/** An export that has been received but not installed. */
 export interface ReceivedGroup {
-  /** Replaces the group's keys and mark by it: durably, and as one. */
+  /** Replaces the group's keys and applied state, atomically and durably. */
   install(appliedState: Uint8Array): Promise<void>;
   discard(): Promise<void>;
 }
@@ -94,11 +94,11 @@ export interface StorageStats {
   readonly blockCacheBytes: number;
 }
 
-/** The state of a store. */
+/** The key-value storage of a node. */
 export interface Storage {
-  /** Durable marks found when the storage was opened. */
+  /** The durable applied states, as found when the storage was opened. */
   appliedStates(): ReadonlyMap<GroupId, Uint8Array>;
-  /** The applied value of a key; undefined if there is none or it has expired by its shard's applied time. */
+  /** The value of a key. Undefined if it is missing, or has expired by its group's applied time. */
   get(group: GroupId, key: Uint8Array): StoredValue | undefined;
   /** Stages a put. Arguments are copied. */
   stagePut(group: GroupId, key: Uint8Array, value: Uint8Array, term: number, index: number, expiresAtMs: number): void;
@@ -110,29 +110,32 @@ export interface Storage {
   readonly stalled: boolean;
   /** Resolves once the storage is not stalled. */
   whenWritable(): Promise<void>;
-  /** Why writes must be refused now (for instance: no space left); undefined when all is well. */
+  /** Why writes must be refused now, such as a full disk. Undefined if they need not be. */
   readonly refusal: string | undefined;
-  /** Memory cannot be written to tables for want of space, though writes may still be taken. */
+  /** Flushes fail for lack of space, although the memtable may still accept writes. */
   readonly isFull: boolean;
   cursor(reverse: boolean): StorageCursor;
   /**
-   * Copies a group as it is committed now; reading it may come later.
-   * @param inParts whether all nodes know copies whose tables come in parts
+   * Captures a group as it is committed now. The bytes can be read later.
+   * @param inParts whether all nodes can read an export that is sent in parts
    */
   exportGroup(group: GroupId, inParts: boolean): GroupExport;
-  /** About how large such a copy is. */
+  /** The approximate size of an export. */
   groupBytes(group: GroupId): number;
-  /** Receives what {@link GroupExport.read} of another node gave, without touching the group. @throws if the chunks end too early */
+  /**
+   * Receives another node's {@link GroupExport} without changing the group.
+   * @throws if the chunks are truncated
+   */
   receiveGroup(group: GroupId, chunks: AsyncIterable<Uint8Array>): Promise<ReceivedGroup>;
-  /** Removes all keys of a group, and its mark: durably, and as one. */
+  /** Deletes a group's keys and applied state, atomically and durably. */
   dropGroup(group: GroupId): Promise<void>;
-  /** Makes everything committed durable, marks included, and resolves after `onDurable`. */
+  /** Makes everything committed durable, including the applied states. Resolves after `onDurable`. */
   flush(): Promise<void>;
   /** The tables in which at least one key has expired. Reads a few blocks of each, the first time only. */
   expiringTables(hasReached: HasReached): Promise<readonly ExpiringTable[]>;
   /** About how many of the bytes that were committed since the last seal have expired. */
   expiredMemtableBytes(hasReached: HasReached): number;
-  /** Gives memory back that a storage without writes need not hold. */
+  /** Releases memory that an idle storage does not need. */
   releaseMemory(): Promise<void>;
   stats(): StorageStats;
   close(): Promise<void>;

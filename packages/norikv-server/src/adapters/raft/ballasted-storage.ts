@@ -1,20 +1,24 @@
-// The log on disk, with a ballast to give up when a write finds no space. What is under way is then stored at once in the space that the
-// ballast had; nothing new is taken until the ballast is there again. Without one, what is under way waits for space.
 import { type GroupWrite, type NewGroup, RaftError, type RaftStorage } from 'nori-raft';
 import type { WalStorage } from 'nori-raft/wal-storage';
 import type { Ballast } from '../storage/ballast.js';
 
-/** The part of the ballast's space that may be written to; the rest is for closing, and for the tables. */
+/** The share of the ballast's space that the log may use. The rest is for closing files and for the tables. */
 const RESERVE_SHARE = 1 / 2;
 
+/**
+ * The Raft log on disk, with a {@link Ballast} to survive a full disk.
+ *
+ * When a write finds no space, the ballast is released and the writes in flight use its space. New writes are refused
+ * until the ballast has been restored. Without a ballast, the writes in flight wait for space.
+ */
 export class BallastedStorage implements RaftStorage {
   readonly #wal: WalStorage;
   readonly #ballast: Ballast;
-  /** The last write found no space. */
+  /** Set while the last write failed for lack of space. */
   #failed: RaftError | undefined;
   #refusal: RaftError | undefined;
   #writtenSince = 0;
-  /** Called when {@link BallastedStorage.refusal} comes or goes. */
+  /** Called when {@link BallastedStorage.refusal} is set or cleared. */
   onRefusal: () => void = () => {};
 
   constructor(wal: WalStorage, ballast: Ballast) {
@@ -62,7 +66,7 @@ export class BallastedStorage implements RaftStorage {
     this.#updateRefusal();
   }
 
-  /** There is no space, here or in the tables beside it. Resolves with whether some could be made. */
+  /** Called when the tables have run out of space. Resolves with whether there was a ballast to release. */
   releaseBallast(): Promise<boolean> {
     return this.#onDiskFull(undefined);
   }

@@ -1,8 +1,7 @@
-// Calls that wait until somebody leads a group, or for so long that nobody will.
 import type { Clock, TimerHandle } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
 
-/** Two elections: whoever can be elected has been by then. */
+/** Long enough for two elections. A group that has a quorum has a leader by then. */
 const TIMEOUT_MS = 4_000;
 
 interface Waiting {
@@ -11,6 +10,7 @@ interface Waiting {
   readonly timer: TimerHandle;
 }
 
+/** Lets requests wait until their group has a leader, up to a timeout. */
 export class LeaderWaiters {
   readonly #clock: Clock;
   readonly #waiting = new Map<GroupId, Waiting>();
@@ -19,7 +19,7 @@ export class LeaderWaiters {
     this.#clock = clock;
   }
 
-  /** Resolves when the group is settled, or patience has run out; the same promise for all who wait. */
+  /** Resolves when the group has a leader, or on timeout. All callers share one promise. */
   wait(group: GroupId): Promise<void> {
     const waiting = this.#waiting.get(group);
     if (waiting !== undefined) return waiting.promise;

@@ -1,4 +1,4 @@
-// The transport of a node that is alone: there is nobody to send to.
+// The transport of a single-node cluster. It sends nothing.
 import type { PeerTransport } from 'nori-raft';
 
 export const noPeers = (nodeId: string): PeerTransport => ({

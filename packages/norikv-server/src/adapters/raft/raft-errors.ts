@@ -1,16 +1,16 @@
-// What nori-raft reports, in the words of the node: did it happen, may it still, and what to do.
+// Maps nori-raft's errors to the node's error codes, which state whether a request was or may still be applied.
 import { RaftError } from 'nori-raft';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 
 const RETRY_AFTER_MS = 50;
 
-/** The leader of a group has just gone, and there is no other one yet. Whoever asks again hears of it when there is, or that there is none. */
+/** The group has just lost its leader. A retry waits for the election, or learns that there is no quorum. */
 export const leaderChanging = (): NodeError =>
   new NodeError('UNAVAILABLE', "The shard's leader is changing; nothing was done. Try again.", {
     retryAfterMs: RETRY_AFTER_MS,
   });
 
-/** The error of a write that was handed to the log. */
+/** The error for a write that was proposed. */
 export const writeError = (cause: unknown, notLeader: () => NodeError): NodeError => {
   if (!(cause instanceof RaftError))
     return new NodeError('INTERNAL', String((cause as Error)?.message ?? cause), { cause });
@@ -48,7 +48,7 @@ export const writeError = (cause: unknown, notLeader: () => NodeError): NodeErro
   }
 };
 
-/** The disk of the log is full. */
+/** The log's disk is full. */
 export const noSpace = (cause: RaftError): NodeError =>
   new NodeError(
     'RESOURCE_EXHAUSTED',
@@ -56,13 +56,13 @@ export const noSpace = (cause: RaftError): NodeError =>
     { cause },
   );
 
-/** The error of a replica that could not be made or taken up. */
+/** The error for a replica that could not be created, opened or removed. */
 export const replicaError = (cause: unknown): NodeError => {
   if (!(cause instanceof RaftError)) return asNodeError(cause);
   return cause.code === 'RAFT_NO_SPACE' ? noSpace(cause) : unavailable(cause);
 };
 
-/** The error of a read that had to ask the group. */
+/** The error for a failed read barrier. */
 export const readError = (cause: unknown, notLeader: () => NodeError): NodeError => {
   if (cause instanceof RaftError && cause.code === 'RAFT_NOT_LEADER') return notLeader();
   if (cause instanceof RaftError && cause.code === 'RAFT_TIMEOUT') {

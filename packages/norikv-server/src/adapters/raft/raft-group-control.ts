@@ -1,4 +1,3 @@
-// GroupControl over a group of nori-raft.
 import { type ConfChange, RaftError, type RaftGroup } from 'nori-raft';
 import type { GroupConfig } from '../../domain/cluster/group-config.js';
 import { NodeError } from '../../domain/node-error.js';
@@ -7,6 +6,7 @@ import type { GroupControl } from '../../ports/group-control.js';
 /** Entries that a replica may lack and still count as caught up. */
 const LAG_MAX = 64;
 
+/** {@link GroupControl} for a group of nori-raft. */
 export class RaftGroupControl implements GroupControl {
   readonly group: RaftGroup;
   /** Replicas that were offered the leadership in the current round. */
@@ -31,7 +31,7 @@ export class RaftGroupControl implements GroupControl {
   isCaughtUp(replicaId: number): boolean {
     const { progress, lastIndex } = this.group.status();
     const replica = progress.find(({ id }) => id === replicaId);
-    // In any other state it may have nothing at all, and a short log would make that look like little.
+    // In any other state the replica may have no data at all, which a short log would make look like a small lag.
     return replica?.state === 'replicate' && replica.recentActive && replica.match + LAG_MAX >= lastIndex;
   }
 

@@ -1,7 +1,3 @@
-// The replicated log of a store: nori-raft's MultiRaft behind the ReplicatedLog port. Each entry is proposed to its group; what is
-// durable, agreed and applied comes back through the state machine, on this node and on all others alike.
-//
-// A replica is made when it is first needed, from the descriptor that names this node (Placement).
 import type { Clock, TimerHandle } from 'nori-io';
 import type { Counter, Meter } from 'nori-observe';
 import { MultiRaft, type PeerTransport, type ProposalOutcome, type RaftEvent, type RaftGroup } from 'nori-raft';
@@ -31,17 +27,19 @@ import { RaftGroupControl } from './raft-group-control.js';
 import { RaftMachineAdapter } from './raft-machine-adapter.js';
 import { WritePacer } from './write-pacer.js';
 
-/** Twice nori-raft's default: under load no group is at rest, and half as many heartbeats give more writes (docs/decisions.md). */
+/**
+ * Twice nori-raft's default. No group is quiesced under load, where fewer heartbeats raise throughput
+ * (docs/decisions.md).
+ */
 const HEARTBEAT_MS = 300;
-/** Most shards are small: what takes time is not their bytes, which have a limit of their own. */
+/** Concurrent snapshots. The time for a small group is mostly overhead, and snapshot bytes have their own limit. */
 const SNAPSHOTS_MAX = 8;
-/** Bytes of an entry: a request of the greatest length, behind others that share the entry. */
+/** The largest entry: a request of the maximum size, after the other requests that share the entry. */
 const ENTRY_BYTES_MAX = 6 * 1024 * 1024;
 /** How often the lag of peers and of this node's own replicas is sampled. */
 const SAMPLE_INTERVAL_MS = 500;
 const PACING_FLOOR_PERCENT = 25;
 
-/** What a log is made of. */
 export interface RaftLogDependencies {
   readonly nodeId: string;
   readonly storage: BallastedStorage;
@@ -54,25 +52,45 @@ export interface RaftLogDependencies {
   readonly logger: Logger;
   /** Share of the earlier write rate that pacing always admits. Default: 25. */
   readonly pacingFloorPercent?: number | undefined;
-  /** How long the log is kept for nodes that are away. Default: not at all. */
+  /** How long the log is retained for unreachable nodes. Default: not at all. */
   readonly keepLogMs?: number | undefined;
   /** The state machine of the meta group. Default: the node has none. */
   readonly meta?: ReplicatedStateMachine | undefined;
-  /** The leaders of some groups have changed, as far as this node knows. */
+  /** Called when this node learns that the leader of a group has changed. */
   readonly onLeadersChanged?: () => void;
 }
 
-/** {@link ReplicatedLog} over nori-raft. */
+/**
+ * {@link ReplicatedLog} on nori-raft's `MultiRaft`.
+ *
+ * The life of a proposal:
+ *
+ *  1. The store asks for an `allowance`. {@link InFlightBudget} limits the bytes that are proposed but not applied, and
+ *     {@link WritePacer} limits the rate while a follower catches up.
+ *  2. `propose` charges both and passes the entry to the group's local replica.
+ *  3. nori-raft persists, replicates and commits the entry. Every replica then applies it through a
+ *     {@link RaftMachineAdapter}.
+ *  4. {@link InFlightProposal} reports the result or failure to the state machine, and releases the budget.
+ *
+ * A replica is created on first use, from the descriptor in {@link Placement}: on the expected leader by a request, and
+ * on other nodes by the first message for the group.
+ *
+ * Invariants:
+ *
+ *  - Every proposal ends in exactly one call of `onApplied` or `onRefused`.
+ *  - A node has at most one replica of a group. A new one is created only after the old one's state is deleted.
+ *  - A failure of the disk or of any group stops the whole log and resolves `failed`.
+ */
 export class RaftLog implements ReplicatedLog {
   readonly failed: Promise<Error>;
   readonly #deps: RaftLogDependencies;
   readonly #leaderWaiters: LeaderWaiters;
   readonly #creating = new Map<GroupId, Promise<void>>();
-  /** Replicas that are being ended for good. */
+  /** Replicas that are being deleted. */
   readonly #retiring = new Map<GroupId, Promise<void>>();
-  /** By group: 1 if this node leads it. Looking into a thousand groups takes a millisecond. */
+  /** By group: 1 if this node leads it. A cache, because scans test every group and there can be 1,024. */
   readonly #led = new Uint8Array(GROUP_COUNT_MAX);
-  /** Groups of which this node has, or had, a replica; those that were removed included. */
+  /** Groups of which this node has or had a replica. */
   readonly #touched = new Set<GroupId>();
   readonly #controls = new Map<GroupId, RaftGroupControl>();
   readonly #leaseReads: Counter;
@@ -117,7 +135,7 @@ export class RaftLog implements ReplicatedLog {
     this.#store = store;
     this.#deps.storage.onRefusal = () => this.#refusalChanged();
     const { nodeId, clock, storage, transport, random, keepLogMs = 0 } = this.#deps;
-    // A replica was ended, and the node with it before its state was let go of. Others may ask for the next one as soon as they can.
+    // Finish deletions that a crash interrupted. Peers can request a new replica as soon as the transport starts.
     const active = new Set(store.activeGroups());
     for (const { group, removed } of branded(storage.storedGroups)) {
       if (removed && active.has(group)) await store.drop(group);
@@ -152,27 +170,28 @@ export class RaftLog implements ReplicatedLog {
     }
     await Promise.all([...groups].map((group) => this.#openReplica(group)));
     this.#scheduleSample();
-    // Of groups that others take part in there may be no leader for long.
+    // Do not wait for groups with other voters: they may have no leader for a long time.
     await Promise.all([...groups].filter((group) => this.#isOnlyVoter(group)).map((group) => this.#awaitReplay(group)));
     return { groups: groups.size, entriesReplayed, cut: storage.cut };
   }
 
-  /** Waits until a group of which this node has the only replica leads and has applied what it had committed. */
+  /** Waits until a group whose only voter is on this node has a leader and has applied its committed entries. */
   async #awaitReplay(group: GroupId): Promise<void> {
     for (;;) {
       await this.awaitLeader(group);
       try {
         return await this.readBarrier(group);
       } catch (error) {
-        // What it had committed may have given it others.
+        // The replayed entries may have added voters.
         if (!this.#isOnlyVoter(group)) return;
-        // It will lead, but after a change of its replicas it votes for nobody at first, and may have needed all patience for that.
+        // The replica will become leader. After a configuration change it withholds its vote at first, which can
+        // outlast the wait for a leader.
         if (!this.#open || !(error instanceof NodeError && error.retryAfterMs !== undefined)) throw error;
       }
     }
   }
 
-  /** Whether a group has the replica on this node and no other, as far as is applied. */
+  /** Whether the local replica is the only voter in the group's applied configuration. */
   #isOnlyVoter(group: GroupId): boolean {
     const replica = this.#multi.group(group);
     if (replica === undefined) return false;
@@ -180,17 +199,17 @@ export class RaftLog implements ReplicatedLog {
     return voters.length === 1 && votersOutgoing.length === 0 && voters[0] === replica.replicaId;
   }
 
-  /** Makes this node's replica of a group, or takes it up; undefined: it has none. */
+  /** Creates or opens this node's replica of a group. Undefined: it is open already, or cannot be opened now. */
   #openReplica(group: GroupId): Promise<void> | undefined {
     const creating = this.#creating.get(group);
     if (creating !== undefined) return creating;
-    // A new replica must not begin with the state of the old one while that is being let go of.
+    // A new replica must not start from the state of an old one that is still being deleted.
     const retiring = this.#retiring.get(group);
     if (retiring !== undefined) return retiring.then(() => this.#openReplica(group));
     if (!this.#open || this.#multi.group(group) !== undefined) return undefined;
     const replica = this.#deps.placement.replicaOf(group);
     if (replica === undefined) return undefined;
-    // This node has another one already: the old one, which is to be retired first.
+    // An older replica of the group is still stored here, and must be retired first.
     const stored = this.#multi.storedGroup(group);
     if (stored !== undefined && !stored.removed && stored.replicaId !== replica.replicaId) return undefined;
     this.#touched.add(group);
@@ -257,12 +276,12 @@ export class RaftLog implements ReplicatedLog {
     if (this.#budget.isExhausted) this.#hasHeldWrites = true;
   }
 
-  /** Who is told what becomes of proposals. */
+  /** The state machine that applies a group's entries. */
   machineOf(group: GroupId): ReplicatedStateMachine {
     return group === META_GROUP ? (this.#deps.meta ?? this.#store) : this.#store;
   }
 
-  /** A proposal of so many bytes is not under way any more. */
+  /** Called when a proposal is no longer in flight. */
   done(group: GroupId, bytes: number, epoch: number): void {
     this.#budget.release(group, bytes, epoch);
     if (--this.#inFlight === 0) this.#store.onCapacity();
@@ -272,26 +291,26 @@ export class RaftLog implements ReplicatedLog {
   awaitLeader(group: GroupId): Promise<void> | undefined {
     const replica = this.#multi.group(group);
     if (replica !== undefined) return replica.leader !== 0 ? undefined : this.#leaderWaiters.wait(group);
-    // A new group is made where it shall be led: there it has a leader at once.
+    // A new group is created on its expected leader, where it has a leader at once.
     if (this.#isLedElsewhere(group)) return undefined;
     return this.#openReplica(group)?.then(() => this.awaitLeader(group));
   }
 
-  /** No replica was made here yet, and another node is the one that is to lead the group. */
+  /** Whether no replica is being created here and another node is the expected leader. */
   #isLedElsewhere(group: GroupId): boolean {
     if (this.#creating.has(group)) return false;
     const expected = this.#deps.placement.expectedLeader(group);
     return expected !== undefined && expected !== this.#deps.nodeId;
   }
 
-  /** Who leads a group, as far as this node knows from the group itself. */
+  /** The group's leader, as known to the local replica. */
   leaderOf(group: GroupId): { readonly nodeId: string; readonly term: number } | undefined {
     const replica = this.#multi.group(group);
     const nodeId = replica?.leaderNode;
     return replica === undefined || nodeId === undefined ? undefined : { nodeId, term: replica.term };
   }
 
-  /** A group as such; undefined: it has no replica here, or none yet. */
+  /** Controls the group's membership and leadership. Undefined: there is no local replica. */
   control(group: GroupId): RaftGroupControl | undefined {
     const replica = this.#multi?.group(group);
     if (replica === undefined) return undefined;
@@ -335,7 +354,7 @@ export class RaftLog implements ReplicatedLog {
     return new NodeError('QUORUM_UNAVAILABLE', message);
   }
 
-  /** Why a call failed that began while this node led the group. */
+  /** The error for a request that began while this node led the group. */
   deposed(group: GroupId): NodeError {
     return this.#multi.group(group)?.leader === 0 ? leaderChanging() : this.notLeader(group);
   }
@@ -424,7 +443,7 @@ export class RaftLog implements ReplicatedLog {
     } else if (event.type === 'raft.snapshot_installed') {
       (event.groupId === META_GROUP ? this.#metaSnapshots : this.#dataSnapshots).inc();
     } else if (event.type === 'raft.group_failed') {
-      // What is in memory is no longer what the log says.
+      // The state in memory no longer matches the log.
       this.#stop(
         event.code === 'RAFT_ENTRIES_LOST'
           ? dataOutdated('Others count on entries that this node has acknowledged and does not have')
@@ -495,7 +514,7 @@ export class RaftLog implements ReplicatedLog {
     if (!this.#open) return { handedOver: 0, kept: 0 };
     const before = this.#multi.stats().leading;
     const kept = await this.#multi.handOver();
-    // While other nodes stop as well, this one may have been given some.
+    // This node may have received leaderships meanwhile from other nodes that are stopping.
     return { handedOver: Math.max(0, before - this.#multi.stats().leading), kept };
   }
 
@@ -512,7 +531,7 @@ function* branded<T extends { readonly groupId: number }>(
   for (const each of stored) yield { ...each, group: asGroupId(each.groupId) };
 }
 
-/** One proposal on its way. */
+/** Receives the outcome of one proposal. */
 class InFlightProposal implements ProposalOutcome<unknown> {
   readonly #log: RaftLog;
   readonly #group: GroupId;

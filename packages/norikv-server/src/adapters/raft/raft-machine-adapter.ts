@@ -1,19 +1,22 @@
-// One group of the store, as nori-raft drives it: where it stands, applying its entries, how far it is durable.
 import type { Entry, Mark, SnapshotSource, StagedSnapshot, StateMachine } from 'nori-raft';
 import type { GroupConfig } from '../../domain/cluster/group-config.js';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { ReplicatedStateMachine, StoreStateMachine } from '../../ports/replicated-log.js';
 
-/** What a new group's log begins with: an entry that holds its first configuration. */
+/** The log of a new group starts with an entry that holds its initial configuration. */
 const BOOTSTRAP_POSITION = { term: 1, index: 1 };
 
+/**
+ * Presents one group of a {@link ReplicatedStateMachine} as nori-raft's `StateMachine`, whose `mark` is the applied
+ * position and configuration. Applying waits while the store's storage is stalled.
+ */
 export class RaftMachineAdapter implements StateMachine<unknown> {
   readonly #group: GroupId;
   readonly #machine: ReplicatedStateMachine;
   readonly #store: StoreStateMachine;
   readonly #initialConfig: GroupConfig;
 
-  /** @param first who replicated the group when it was made; nobody for a replica that joins later */
+  /** @param initialConfig the group's initial replicas; empty for a replica that joins later */
   constructor(group: GroupId, machine: ReplicatedStateMachine, store: StoreStateMachine, initialConfig: GroupConfig) {
     this.#store = store;
     this.#group = group;

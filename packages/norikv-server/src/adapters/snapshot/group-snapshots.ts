@@ -1,5 +1,3 @@
-// Copies of groups: a group's keys exported as tables, sent as their bytes, and taken in on another node in the place of what was
-// there (docs/formats/group-snapshot.md).
 import { type Clock, type FileSystem, IoError } from 'nori-io';
 import { type IngestOptions, type Lsm, LsmError } from 'nori-lsm';
 import type { GroupId } from '../../domain/cluster/groups.js';
@@ -8,17 +6,28 @@ import type { GroupExport, ReceivedGroup } from '../../ports/storage.js';
 import { type Directories, IN_PARTS, SnapshotExport } from './snapshot-export.js';
 
 const TABLES_MAX = 1 << 20;
-/** On a full disk. */
+/** How often a full disk is tried again. */
 const RETRY_AFTER_MS = 200;
-/** Left free beside a large copy that comes, for the log and for memory that is written to tables meanwhile. */
+/** Space that must stay free beside a large incoming snapshot, for the log and for flushes. */
 const SPARE_BYTES_MAX = 128 * 2 ** 20;
 
+/**
+ * Transfers the keys of a group between nodes as SSTables (docs/formats/group-snapshot.md).
+ *
+ *  1. The sender takes an LSM snapshot. {@link SnapshotExport} writes the group's keys to temporary tables and streams
+ *     their bytes.
+ *  2. The receiver checks its free space, writes the tables to a temporary directory and fsyncs them.
+ *  3. Installing ingests the tables in place of the group's key range, together with the group's applied state.
+ *
+ * The group is unchanged until step 3, which is atomic. A crash earlier leaves only temporary files, and the next start
+ * deletes them.
+ */
 export class GroupSnapshots implements Directories {
   readonly #lsm: Lsm;
   readonly #fs: FileSystem;
   readonly #clock: Clock;
   readonly #dir: string;
-  /** Directories in use, by number: those that were emptied are used again. */
+  /** The numbers of the temporary directories in use. An emptied directory is reused. */
   readonly #used = new Set<number>();
 
   private constructor(lsm: Lsm, fs: FileSystem, clock: Clock, dir: string) {
@@ -28,7 +37,7 @@ export class GroupSnapshots implements Directories {
     this.#dir = dir;
   }
 
-  /** What a process that has died left behind is removed. */
+  /** Deletes the temporary files of an earlier process. */
   static async open(lsm: Lsm, fs: FileSystem, clock: Clock, dir: string): Promise<GroupSnapshots> {
     await fs.mkdir(dir);
     const snapshots = new GroupSnapshots(lsm, fs, clock, dir);
@@ -36,12 +45,12 @@ export class GroupSnapshots implements Directories {
     return snapshots;
   }
 
-  /** @param inParts whether the receiver knows copies whose tables come in parts */
+  /** @param inParts whether the receiver can read an export that is sent in parts */
   export(group: GroupId, inParts: boolean): GroupExport {
     return new SnapshotExport({ lsm: this.#lsm, fs: this.#fs, dirs: this, prefix: prefixOf(group) }, inParts);
   }
 
-  /** About how large a copy would be. */
+  /** The approximate size of an export. */
   bytesOf(group: GroupId): number {
     return this.#lsm.approximateSize({ prefix: prefixOf(group) });
   }
@@ -66,7 +75,7 @@ export class GroupSnapshots implements Directories {
     }
   }
 
-  /** A replica must not end because the disk is full: waits for space. */
+  /** Waits for space, because a full disk must not fail the replica. */
   async #ingest(paths: readonly string[], options: IngestOptions): Promise<void> {
     for (;;) {
       try {
@@ -79,12 +88,12 @@ export class GroupSnapshots implements Directories {
     }
   }
 
-  /** Puts nothing in the place of a group. A mark without bytes stands for none. */
+  /** Deletes a group by replacing it with no tables. An empty applied state stands for none. */
   async drop(group: GroupId): Promise<void> {
     await this.#ingest([], { replace: { prefix: prefixOf(group) }, marks: [[group, new Uint8Array(0)]] });
   }
 
-  /** Writes the tables of a copy into files of their own, and makes them durable. */
+  /** Writes each table of a snapshot to its own file, durably. */
   async #write(dir: string, chunks: AsyncIterable<Uint8Array>): Promise<string[]> {
     const source = new ChunkReader(chunks);
     const count = (await source.exactly(4)).getUint32(0);
@@ -125,14 +134,14 @@ export class GroupSnapshots implements Directories {
     }
   }
 
-  /** Said before gigabytes are written in vain: whoever sends them asks again later. */
+  /** Fails before gigabytes are written in vain. The sender retries later. */
   async #assertRoom(dir: string, bytes: number): Promise<void> {
     const freeBytes = await this.#fs.freeBytes(dir);
     const neededBytes = bytes + Math.min(bytes, SPARE_BYTES_MAX);
     if (freeBytes < neededBytes) throw noSpace(`it needs ${mib(neededBytes)} free, and the disk has ${mib(freeBytes)}`);
   }
 
-  /** A directory that is empty, or not there. */
+  /** Reserves a temporary directory, which is empty or does not exist. */
   allocate(): string {
     let number = 0;
     while (this.#used.has(number)) number++;
@@ -140,7 +149,7 @@ export class GroupSnapshots implements Directories {
     return `${this.#dir}/${number}`;
   }
 
-  /** Empties a directory and gives it back. What cannot be removed now is at the next start. */
+  /** Empties a directory and releases it. If that fails, the next start deletes the files. */
   async remove(dir: string): Promise<void> {
     try {
       await this.#empty(dir);
@@ -154,7 +163,7 @@ export class GroupSnapshots implements Directories {
   }
 }
 
-/** Takes pieces of wanted lengths out of chunks of any. */
+/** Reads pieces of given lengths from a stream of arbitrary chunks. */
 class ChunkReader {
   readonly #iterator: AsyncIterator<Uint8Array>;
   #left: Uint8Array = new Uint8Array(0);

@@ -1,29 +1,27 @@
-// A copy of a group on its way to another node: its keys as tables, a part at a time, each of which is removed once it has arrived. So the copy of
-// a large group needs little space. Nodes that want to know in advance how long each table is get all in one part.
 import type { FileSystem } from 'nori-io';
 import type { Lsm, Snapshot } from 'nori-lsm';
 import { NodeError } from '../../domain/node-error.js';
 import type { GroupExport } from '../../ports/storage.js';
 
 const CHUNK_BYTES = 256 * 1024;
-/** Bytes of the tables of a part. Two parts are there at once: one is sent, and the next is ready. */
+/** Bytes of tables in one part. Two parts exist at a time: the one being sent and the next. */
 const PART_BYTES = 64 * 1024 * 1024;
-/** Stands for the number of tables where that is not known in advance. */
+/** Sent in place of the number of tables when that is not known in advance. */
 export const IN_PARTS = 0xffff_ffff;
 
-/** Directories for tables that come and go. */
+/** Temporary directories for exported tables. */
 export interface Directories {
   allocate(): string;
   remove(dir: string): Promise<void>;
 }
 
-/** What is exported, and where to. */
+/** The source of an export, and where its tables are written. */
 export interface ExportedGroup {
   readonly lsm: Lsm;
   readonly fs: FileSystem;
   readonly dirs: Directories;
   readonly prefix: Uint8Array;
-  /** Of a part. Default: 64 MiB. */
+  /** The size of a part. Default: 64 MiB. */
   readonly partBytes?: number;
 }
 
@@ -32,7 +30,7 @@ interface Table {
   readonly bytes: number;
 }
 
-/** Bytes that are sent one after another, and where the tables among them lie. */
+/** A section of the stream: literal bytes and table files, in order. */
 interface Part {
   readonly dir?: string;
   readonly pieces: readonly (Uint8Array | Table)[];
@@ -43,19 +41,24 @@ interface PlacedPart extends Part {
   readonly end: number;
 }
 
+/**
+ * Streams the keys of a group as SSTables. It exports one part at a time and deletes each part once the receiver has
+ * it, so a large group needs little temporary space. Older nodes need all table lengths in advance, so for them
+ * everything is one part.
+ */
 export class SnapshotExport implements GroupExport {
   readonly #group: ExportedGroup;
   readonly #snapshot: Snapshot;
   readonly #source: AsyncGenerator<Part>;
-  /** What has not passed yet. */
+  /** The parts that the receiver may still request. */
   readonly #parts: PlacedPart[] = [];
   #end = 0;
   #isComplete = false;
-  /** The next part is being made, or could not be. */
+  /** The export of the next part. It stays set if that failed. */
   #exporting: Promise<void> | undefined;
   #isReleased = false;
 
-  /** Of the group as it is now. */
+  /** Captures the group as it is now. */
   constructor(group: ExportedGroup, inParts: boolean) {
     this.#group = group;
     this.#snapshot = group.lsm.snapshot();
@@ -71,7 +74,7 @@ export class SnapshotExport implements GroupExport {
         await this.#exportNext();
         continue;
       }
-      // While this one is sent. Whoever comes to its end hears of what went wrong.
+      // Export the next part while this one is sent. A failure surfaces when the reader gets there.
       if (part === this.#parts.at(-1)) this.#exportNext().catch(() => {});
       let start = part.start;
       for (const piece of part.pieces) {

@@ -1,48 +1,49 @@
-// A ballast file: space on the disk that is given up when a write finds none, so that what is under way can still be stored and files can be
-// closed. While it is gone the node takes no writes; it is written anew as soon as there is room for it, and for a little more.
-//
-//   absent → present ⇄ given up        absent: the node has just begun, or there was never room for it
 import type { Clock, FileSystem, TimerHandle } from 'nori-io';
 
-/** How often room for it is looked for. */
+/** How often creating the file is retried. */
 const RETRY_MS = 1_000;
-/** It takes at most this part of what is free when it is made. */
+/** The file takes at most this share of the free space. */
 const FREE_SHARE = 1 / 16;
-/** It comes back when there is room for this many of it. */
+/** The file is recreated once the free space is this multiple of its size. */
 const RESTORE_FACTOR = 1.5;
 const CHUNK_BYTES = 1024 * 1024;
 
-/** How a ballast is made. */
 export interface BallastOptions {
   readonly path: string;
-  /** Size wanted; small disks get less. 0: none. */
+  /** The requested size. A small disk gets less. 0 disables the ballast. */
   readonly bytes: number;
   readonly fs: FileSystem;
   readonly clock: Clock;
 }
 
+/**
+ * A file that reserves disk space. It is deleted when a write finds the disk full, so that the writes in flight can
+ * complete and files can be closed. The node refuses new writes until there is space to recreate it, with a margin.
+ *
+ *     absent → present ⇄ released      absent: the node has just started, or there was never enough space
+ */
 export class Ballast {
   readonly #options: BallastOptions;
-  #state: 'absent' | 'present' | 'given-up' = 'absent';
-  /** What the file has, or had. */
+  #state: 'absent' | 'present' | 'released' = 'absent';
+  /** The size of the file, also while it is released. */
   #bytes = 0;
   #timer: TimerHandle | undefined;
   #work: Promise<void> = Promise.resolve();
   #closed = false;
-  /** Called when it is there again. */
+  /** Called when a released file has been recreated. */
   onRestored: () => void = () => {};
 
   private constructor(options: BallastOptions) {
     this.#options = options;
   }
 
-  /** Finds the file; if there is none it is made soon, not now: a start does not wait for it. */
+  /** Adopts an existing file. A missing one is created in the background, so that startup does not wait. */
   static async open(options: BallastOptions): Promise<Ballast> {
     const ballast = new Ballast(options);
     const { fs, path, bytes } = options;
     const found = await fs.stat(path);
     const size = found?.kind === 'file' ? found.sizeBytes : 0;
-    // A smaller one than there would be now was cut short by a crash, or is from before more was asked for.
+    // A file smaller than a new one would be was truncated by a crash, or predates a larger setting.
     if (size > 0 && size <= bytes && size >= fitting(bytes, size + (await fs.freeBytes(dirOf(path)).catch(() => 0)))) {
       ballast.#bytes = size;
       ballast.#state = 'present';
@@ -53,19 +54,19 @@ export class Ballast {
     return ballast;
   }
 
-  /** Bytes that are, or were, put aside. */
+  /** The size of the file, also while it is released. */
   get bytes(): number {
     return this.#bytes;
   }
 
   get isReleased(): boolean {
-    return this.#state === 'given-up';
+    return this.#state === 'released';
   }
 
-  /** Gives the space back to the disk. Resolves with whether there was any. */
+  /** Deletes the file. Resolves with whether there was one. */
   async release(): Promise<boolean> {
     if (this.#state !== 'present') return false;
-    this.#state = 'given-up';
+    this.#state = 'released';
     const { fs, path } = this.#options;
     await (this.#work = fs.unlink(path).catch(() => {}));
     this.#schedule();
@@ -89,13 +90,13 @@ export class Ballast {
         return;
       }
     } catch {
-      // No room after all; or a disk that has other troubles, of which the log will tell.
+      // The disk filled up meanwhile, or has another fault that the Raft log will report.
       if ((await fs.stat(path).catch(() => undefined)) !== undefined) await fs.unlink(path).catch(() => {});
     }
     this.#schedule();
   }
 
-  /** @returns whether there was room for it */
+  /** @returns whether there was enough space */
   async #write(): Promise<boolean> {
     const { fs, path } = this.#options;
     const free = await fs.freeBytes(dirOf(path));
@@ -117,7 +118,7 @@ export class Ballast {
     return true;
   }
 
-  /** Stops what is under way; the file stays. */
+  /** Stops the background work. The file stays. */
   async close(): Promise<void> {
     this.#closed = true;
     this.#timer?.cancel();
@@ -125,13 +126,13 @@ export class Ballast {
   }
 }
 
-/** What a disk with so much space gets of the bytes that are wanted. */
+/** The ballast size for a disk with this much free space. */
 const fitting = (wantedBytes: number, freeBytes: number): number =>
   Math.min(wantedBytes, Math.floor(freeBytes * FREE_SHARE));
 
 const dirOf = (path: string): string => path.slice(0, path.lastIndexOf('/'));
 
-/** Bytes that no file system makes smaller. */
+/** Incompressible bytes, so that a compressing file system reserves the full size. */
 const noise = (length: number, seed: number): Uint8Array => {
   const words = new Uint32Array(Math.ceil(length / 4));
   let state = (seed ^ 0x9e3779b9) | 1;

@@ -1,6 +1,3 @@
-// The storage port over nori-lsm without its own log. A key is stored as its group (2 bytes, big-endian) and the user key;
-// a value as the term and index that wrote it (two varints) and the user's bytes. Expiry is the LSM's, judged by
-// each shard's own time. Seals are named by the number of the memtable they close.
 import type { Clock, FileSystem } from 'nori-io';
 import { type Cursor, Lsm, LsmError, type TaskExecutor, WriteBatch } from 'nori-lsm';
 import type { Meter } from 'nori-observe';
@@ -23,16 +20,15 @@ import { GroupSnapshots } from '../snapshot/group-snapshots.js';
 import { MemtableExpiries } from './memtable-expiries.js';
 
 const GROUP_BYTES = 2;
-/** Entries that a move of a cursor looks at in one go: far fewer than take a slice of a scan. */
+/** Entries that a cursor examines before it suspends a move. That takes far less than a scan's time slice. */
 const CURSOR_STEPS_MAX = 64;
 /** About what a memtable needs for an entry besides its key and value. */
 const ENTRY_OVERHEAD_BYTES = 48;
 const SCRATCH_KEEP_BYTES_MAX = 4 * 1024 * 1024;
 
-/** How the storage is opened. */
 export interface LsmStorageOptions {
   readonly dir: string;
-  /** For copies of groups on their way. */
+  /** Holds the temporary tables of snapshot transfers. */
   readonly snapshotsDir: string;
   readonly fs: FileSystem;
   readonly clock: Clock;
@@ -43,7 +39,14 @@ export interface LsmStorageOptions {
   readonly executor?: TaskExecutor;
 }
 
-/** {@link Storage} over one nori-lsm. */
+/**
+ * {@link Storage} on one nori-lsm tree whose own write-ahead log is disabled.
+ *
+ *  - A stored key is the group ID (2 bytes, big-endian) followed by the user key.
+ *  - A stored value is the term and index of its write (two varints) followed by the user's bytes.
+ *  - Expiry is nori-lsm's, evaluated against each group's own time.
+ *  - Applied states are nori-lsm's marks, and a seal has the number of the memtable that it closes.
+ */
 export class LsmStorage implements Storage {
   readonly #lsm: Lsm;
   readonly #snapshots: GroupSnapshots;
@@ -59,7 +62,7 @@ export class LsmStorage implements Storage {
     this.#snapshots = snapshots;
   }
 
-  /** Opens the storage; its lock is the caller's. */
+  /** Opens the storage. The caller holds the directory lock. */
   static async open(options: LsmStorageOptions, hooks: StorageHooks): Promise<LsmStorage> {
     let opened: Lsm | undefined;
     const memtableExpiries = new MemtableExpiries();
@@ -129,7 +132,7 @@ export class LsmStorage implements Storage {
 
   #stageKey(group: GroupId, key: Uint8Array): Uint8Array {
     const to = this.#staging;
-    // V8 copies faster between places that are alike within 8 bytes: a key's new value takes the place of the one before it.
+    // V8 copies faster if source and target have the same 8-byte alignment, as when a value overwrites an older one.
     to.align();
     const start = to.length;
     to.u8(group >>> 8);
@@ -234,12 +237,12 @@ export class LsmStorage implements Storage {
   }
 }
 
-/** A key of one group after another, in memory that is used again. */
+/** Prefixes one user key with different group IDs, in a reused buffer. */
 class StoredKeyBuffer {
   #stored = new Uint8Array(0);
   #key: Uint8Array | undefined;
 
-  /** The key as it is stored in a group; none: what lies before all keys of the group. Good until the next call. */
+  /** Returns the stored key, or the group's bare prefix without a key. Valid until the next call. */
   in(group: number, key: Uint8Array | undefined): Uint8Array {
     if (key !== this.#key || this.#stored.length === 0) {
       this.#key = key;
@@ -257,7 +260,7 @@ class GroupCursor implements StorageCursor {
   readonly #reverse: boolean;
   readonly #from = new StoredKeyBuffer();
   readonly #before = new StoredKeyBuffer();
-  /** The key under the cursor, once it was asked for: each asking would copy it. */
+  /** Caches the current key, because each access to the cursor's key copies it. */
   #key: Uint8Array | undefined;
 
   constructor(cursor: Cursor, reverse: boolean) {
@@ -267,7 +270,7 @@ class GroupCursor implements StorageCursor {
 
   seek(group: GroupId, key: Uint8Array | undefined, before?: Uint8Array): void {
     this.#key = undefined;
-    // No user key is empty: the bare prefix of a group lies before its first key, and after the last one of the group before.
+    // No user key is empty, so a group's bare prefix sorts before its first key and after the previous group's last.
     const first = this.#reverse && key === undefined ? group + 1 : group;
     const last = this.#reverse || before !== undefined ? group : group + 1;
     try {

@@ -1,9 +1,3 @@
-// What a scan reads on this node: which groups may be read here now, and their keys. Each group is read in short runs by one
-// cursor that is placed anew for each, so that a page costs a seek per group and no more than a run of keys in memory. Of a short
-// page most groups have no key: once it could be filled, nothing is read of a group but whether it has a nearer one (scan-nearest). Small
-// values are kept from the run if most of them are going to be needed; others are read when their turn comes. All of it is the state at one moment.
-// A run that meets many deleted or expired keys ends with a placeholder for the last one. The merge thus advances all
-// groups evenly through such keys, and can end the page among them.
 import type { Clock } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { asNodeError, type NodeError } from '../../domain/node-error.js';
@@ -16,19 +10,19 @@ import { NearestKeys } from './scan-nearest.js';
 import { compareKeys, isBeyond, type ScanRange } from './scan-range.js';
 import type { ScanSlicer } from './scan-slicer.js';
 
-/** Values up to this are kept while their key waits for its turn; a run ends at a larger one. */
+/** Values up to this size are buffered until the merge reaches their key. A run ends at a larger one. */
 const KEPT_VALUE_BYTES_MAX = 2048;
-/** Bytes of a run. */
+/** Bytes of values in one run. */
 const RUN_BYTES_MAX = 64 * 1024;
 /** Deleted or expired entries that the first run of a group skips. Each further run may skip twice as many. */
 const FIRST_SKIPS_MAX = 64;
 const SKIPS_MAX = 1024;
-/** About how many entries a cursor has passed when it interrupts a move. */
+/** About how many entries a cursor has passed when it suspends a move. */
 const SKIPS_PER_MOVE = 64;
 
 /**
- * Those of the groups that this node leads, once what is applied of them holds all that was acknowledged before the call. The others
- * are left out; so are those that cannot tell within `patienceMs`.
+ * Returns the groups that this node leads, once their applied state contains every write acknowledged before the call.
+ * A group whose read barrier fails or takes longer than `barrierTimeoutMs` is left out.
  */
 export const readableGroups = async (
   store: Store,
@@ -63,15 +57,14 @@ export const readableGroups = async (
       resolve();
     });
   });
-  // A replica that was taken away meanwhile has nothing to read any more.
+  // A replica that was removed during the wait has no data to read.
   return { readable: readable.filter((group) => store.leads(group)), failure };
 };
 
-/** How groups are to be read. */
 export interface GroupReading {
   readonly store: Store;
   readonly range: ScanRange;
-  /** Keys that are wanted of all groups together. */
+  /** The number of keys wanted from all groups together. */
   readonly limit: number;
   readonly slicer: ScanSlicer;
   readonly expiry: ScanExpiry;
@@ -84,7 +77,18 @@ interface OpenedGroup {
   readonly timeMs: number;
 }
 
-/** Reads the groups of one page. */
+/**
+ * Reads the local groups of one page from one cursor, and therefore from one moment's state.
+ *
+ * Each group is read in short runs, each of which starts with a seek. A page thus costs one seek per group, and holds
+ * one run per group in memory.
+ *
+ *  - Most groups contribute no key to a short page. Once enough keys are known to fill it, a group is only checked for
+ *    a nearer key ({@link NearestKeys}).
+ *  - Small values are buffered if most of them will be needed. Others are read when the merge reaches them.
+ *  - A run that meets many deleted or expired keys ends with a placeholder for the last one. The merge then advances
+ *    all groups evenly through such keys, and can end the page among them.
+ */
 export class LocalScanReader {
   readonly reading: GroupReading;
   /** Undefined: none of the groups has data. */
@@ -92,23 +96,23 @@ export class LocalScanReader {
   readonly #sources: OpenedGroup[] = [];
   /** Undefined: there are too few groups to fill a page with the first key of each. */
   readonly #nearest: NearestKeys | undefined;
-  /** Keys of a run. */
+  /** The number of keys in one run. */
   readonly runKeys: number;
   readonly keepsValues: boolean;
 
-  /** The state that is read is that of now. */
+  /** Captures the current state. */
   constructor(groups: readonly GroupId[], reading: GroupReading) {
     this.reading = reading;
     const { store } = reading;
     for (const group of groups) {
-      // Nothing is to be found where nothing was ever applied.
+      // A group that has applied nothing has no keys.
       if (!store.isActive(group)) continue;
       this.#sources.push({ group, index: store.position(group)?.index ?? 0, timeMs: store.groupTimeMs(group) });
     }
     const perGroup = reading.limit / Math.max(1, this.#sources.length);
     this.runKeys = Math.ceil(perGroup * 1.25) + (perGroup < 1 ? 0 : 1);
     this.keepsValues = perGroup > 0.5;
-    // One more than the page has room for: whether there is a further page is to be known.
+    // One more than the limit, to learn whether another page follows.
     const wanted = reading.limit + 1;
     if (wanted < this.#sources.length) this.#nearest = new NearestKeys(wanted, reading.range.reverse);
     if (this.#sources.length > 0) this.#cursor = store.storage.cursor(reading.range.reverse);
@@ -131,12 +135,12 @@ export class LocalScanReader {
     return runs;
   }
 
-  /** The runs hold every key up to this one, and not all behind it; undefined: they hold all. */
+  /** The runs are complete only up to this key. Undefined: they are complete. */
   get completeTo(): Uint8Array | undefined {
     return this.#nearest?.last;
   }
 
-  /** Brings a cursor to its next key, past all that is deleted before it. */
+  /** Resumes a suspended cursor until it has passed the deleted keys. */
   async finishMove(cursor: StorageCursor): Promise<void> {
     const { slicer } = this.reading;
     while (cursor.isSuspended) {
@@ -146,7 +150,10 @@ export class LocalScanReader {
     }
   }
 
-  /** A replica that was removed since would look empty to a new reader. @throws NodeError `NOT_LEADER` */
+  /**
+   * Detects a replica removed since, which would look empty to a new reader.
+   * @throws NodeError `NOT_LEADER`
+   */
   checkReplicas(): void {
     const { store } = this.reading;
     for (const { group, index } of this.#sources) {
@@ -177,7 +184,7 @@ class GroupRun implements ScanRun {
     this.#cursor = cursor;
   }
 
-  /** The run of a group; undefined: there is no key in the range that may be needed. */
+  /** Reads a group's first run. Undefined: it has no key in the range that the page may need. */
   static open(
     reader: LocalScanReader,
     source: OpenedGroup,
@@ -199,7 +206,7 @@ class GroupRun implements ScanRun {
     await this.#fill(after);
   }
 
-  /** Values that were not kept are read from the same cursor as the run. */
+  /** Reads a value that was not buffered, from the same cursor as the run. */
   current({ key, isExpired }: RunItem): StoredValue | undefined | Promise<StoredValue | undefined> {
     if (isExpired) {
       this.#reader.reading.expiry.noteDue(this.#expiry!, this.#dueMs);
@@ -207,7 +214,7 @@ class GroupRun implements ScanRun {
     }
     const cursor = this.#cursor;
     cursor.seek(this.#source.group, key);
-    // A key that has been written again and again since, perhaps.
+    // The key may have many newer versions to skip.
     return cursor.isSuspended ? this.#reader.finishMove(cursor).then(() => cursor.entry()) : cursor.entry();
   }
 
@@ -220,9 +227,9 @@ class GroupRun implements ScanRun {
   }
 
   /**
-   * Reads the next run from where the cursor stands.
+   * Reads the next run from the cursor's position.
    * @param after a key to leave out: the exclusive start of the range, or the end of the previous run
-   * @returns a promise if the run is not complete yet, or the event loop is due a turn
+   * @returns a promise if the run is not complete yet, or the scan must yield to the event loop
    */
   #fill(after: Uint8Array | undefined): Promise<void> | undefined {
     const { range, slicer } = this.#reader.reading;
@@ -240,7 +247,7 @@ class GroupRun implements ScanRun {
         if (isBeyond(key, range)) break;
         if (isNew(key)) {
           if (verdict === 'due') {
-            // If the merge gets this far, the page is read again. Nothing behind this key is needed until then.
+            // If the merge gets this far, the page is read again. No later key is needed until then.
             this.#dueMs = cursor.expiresAtMs;
             this.items.push({ key, stored: undefined, isExpired: true });
             break;
@@ -248,7 +255,7 @@ class GroupRun implements ScanRun {
           const valueBytes = this.#add(key);
           bytes += valueBytes;
           const isFull = bytes >= RUN_BYTES_MAX || this.items.length === this.#reader.runKeys;
-          // The cursor does not go on: the next run begins with a seek.
+          // Do not advance the cursor: the next run starts with a seek.
           if (isFull || valueBytes > KEPT_VALUE_BYTES_MAX) return undefined;
         }
       } else {

@@ -1,5 +1,3 @@
-// How many scans over all shards a node puts together at the same time: each reads a thousand groups, here and on the other nodes. With more at
-// once none would be ready before all are, and the first ones would be past their deadline by then. The others wait in order.
 import type { Clock, TimerHandle } from 'nori-io';
 import { NodeError } from '../../domain/node-error.js';
 import type { ScanQuery } from '../../ports/kv.js';
@@ -13,7 +11,12 @@ interface Waiting {
   readonly fail: (error: NodeError) => void;
 }
 
-/** See the top of this file. */
+/**
+ * Limits how many cluster-wide scans a node coordinates at once. The others wait in FIFO order.
+ *
+ * Each such scan reads every group, here and on the other nodes. With too many at once, none would finish before all
+ * do, and the first ones would miss their deadlines.
+ */
 export class ScanAdmission {
   readonly #clock: Clock;
   readonly #waiting = new Set<Waiting>();
@@ -24,8 +27,9 @@ export class ScanAdmission {
   }
 
   /**
-   * Calls `read` when it is its turn.
-   * @throws NodeError `RESOURCE_EXHAUSTED` when too many wait, `DEADLINE_EXCEEDED`, `CANCELLED`, and what `read` throws
+   * Calls `read` once a slot is free.
+   * @throws NodeError `RESOURCE_EXHAUSTED` if too many scans wait, `DEADLINE_EXCEEDED`, `CANCELLED`, and the errors of
+   * `read`
    */
   async run<T>(query: Pick<ScanQuery, 'deadlineMs' | 'signal'>, read: () => Promise<T>): Promise<T> {
     if (this.#running >= RUNNING_MAX) await this.#wait(query);

@@ -1,15 +1,18 @@
-// Which groups a page of a scan still has to hear of. A group is settled by whoever led it and read it, or by most of the replicas that
-// it began with, if they never had anything of it: a leader would have needed the vote of one of them. What they say is
-// true of the moment of the call, since they were asked after it.
-
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { GroupSet } from '../../domain/peer-calls/scan-part.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
 
+/**
+ * Tracks the groups that a page still needs, called open.
+ *
+ * A group is covered once a node has read it. It is also covered, as empty, once a majority of its initial replicas
+ * report that they were never created: a leader would have needed the vote of one of them. These reports were requested
+ * after the scan began, so they also hold for that moment.
+ */
 export class ScanCoverage {
   readonly open: GroupSet;
   readonly #peers: GroupPeers;
-  /** By group: which of its founders never had it, as bits by position. */
+  /** By group: a bit for each initial replica that was never created. */
   readonly #blank: Uint32Array;
   #openCount = 0;
 
@@ -23,12 +26,11 @@ export class ScanCoverage {
     }
   }
 
-  /** Groups that nobody has spoken for. */
   get openCount(): number {
     return this.#openCount;
   }
 
-  /** Somebody speaks for a group. False: somebody has before, and the page has room for one. */
+  /** Accepts one node's read of a group. Returns false if the group is already covered, because only one may count. */
   serve(group: GroupId): boolean {
     if (!this.open.has(group)) return false;
     this.open.delete(group);
@@ -36,7 +38,7 @@ export class ScanCoverage {
     return true;
   }
 
-  /** A node says that it never had anything of a group. */
+  /** Records that a node has never had a replica of the group. */
   blank(group: GroupId, nodeId: string): void {
     if (!this.open.has(group)) return;
     const initialHosts = this.#peers.initialHostsOf(group);

@@ -1,7 +1,3 @@
-// The parts of a page that other nodes have. Every node that can be asked is asked at once for what it leads of the groups that are
-// still open: nobody has to know who leads what, and who has just been elected is found as fast as who has led for long. What stays
-// open (a leader has died, or does not answer) is asked for again, of all who do not have a question already, this node included.
-
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import {
@@ -18,7 +14,7 @@ import type { RunItem, ScanRun } from './scan-merge.js';
 import type { PartContext } from './scan-part.js';
 import { readPart } from './scan-part.js';
 
-/** Two elections: who can be elected has been by then, and the caller may have more luck with another node. */
+/** Long enough for two elections. After that the caller is better off trying another node. */
 const GATHER_TIMEOUT_MS = 4_000;
 /**
  * How long a node may take for its part. It doubles after a slow failure: older versions cannot end a part among
@@ -29,18 +25,25 @@ const ROUND_MIN_MS = 25;
 const ROUND_MAX_MS = 200;
 const RETRY_AFTER_MS = 50;
 
-/** What is asked of each node, but for the groups. */
+/** The fields that the requests to all nodes share. */
 export type PartTemplate = Omit<PartRequest, 'groups' | 'timeoutMs'>;
 
+/**
+ * Collects the parts of a page from other nodes.
+ *
+ * It sends the set of open groups to all reachable nodes at once, and each reads those that it leads. The coordinator
+ * therefore needs no leader table, and finds a newly elected leader as fast as an old one. Groups that stay open, as
+ * after a leader's failure, are requested again from every node without a request in flight, including this one.
+ */
 export class ScanGathering {
   readonly #parts: { readonly items: readonly RunItem[]; readonly resume: Uint8Array | undefined }[] = [];
   readonly #context: PartContext;
   readonly #query: ScanQuery;
   readonly #template: PartTemplate;
   readonly #coverage: ScanCoverage;
-  /** Nodes that have a question, this one included. */
+  /** The nodes with a request in flight, possibly including this one. */
   readonly #inFlight = new Set<string>();
-  /** By node, where it is no longer {@link PART_TIMEOUT_MS}. */
+  /** Timeouts that have grown beyond {@link PART_TIMEOUT_MS}, by node. */
   readonly #timeoutsMs = new Map<string, number>();
   readonly #untilMs: number;
   #lastError: NodeError | undefined;
@@ -56,7 +59,10 @@ export class ScanGathering {
     this.#untilMs = Math.min(query.deadlineMs, context.clock.monotonic() + GATHER_TIMEOUT_MS);
   }
 
-  /** Asks all that can be asked for what is open. @param except groups that are not to be asked for */
+  /**
+   * Requests the open groups from the reachable nodes.
+   * @param except groups to leave out
+   */
   request(except: readonly GroupId[] = []): void {
     const { peers, router } = this.#context;
     if (this.#coverage.openCount <= except.length) return;
@@ -70,7 +76,7 @@ export class ScanGathering {
     this.#round++;
   }
 
-  /** One node with a replica for each open group: another one each time. */
+  /** For stale reads: picks one replica's node for each open group, a different one in each round. */
   #hosts(nodes: readonly string[], open: GroupSet): ReadonlyMap<string, GroupSet> {
     const { peers, router } = this.#context;
     const chosen = new Map<string, GroupSet>();
@@ -101,7 +107,7 @@ export class ScanGathering {
     this.#track(nodeId, response.then(decodePartResponse));
   }
 
-  /** This node may lead by now what it did not lead at first. */
+  /** This node may have become the leader of an open group since the scan began. */
   #readLocally(): void {
     const { peers, router } = this.#context;
     if (this.#inFlight.has(peers.nodeId)) return;
@@ -140,7 +146,7 @@ export class ScanGathering {
     const { router } = this.#context;
     const items: RunItem[] = [];
     for (const { key, value, version } of entries) {
-      // Of a group that changed its leader meanwhile, what came first counts: two states of it must not be mixed.
+      // If two nodes have read a group, only the first counts. Two states of one group must not be mixed.
       if (!isWhole && !taken.has(router.groupOf(key))) continue;
       items.push({ key, stored: { value, term: version.term, index: version.index, expiresAtMs: 0 } });
     }
@@ -151,12 +157,15 @@ export class ScanGathering {
     this.#lastError = error;
   }
 
-  /** What comes from now on is of no use any more. */
+  /** Ignores later responses. */
   close(): void {
     this.#done = true;
   }
 
-  /** Resolves with what other nodes have read when all groups are settled. @throws NodeError `UNAVAILABLE`, `DEADLINE_EXCEEDED`, `CANCELLED` */
+  /**
+   * Resolves with the remote parts once every group is covered.
+   * @throws NodeError `UNAVAILABLE`, `DEADLINE_EXCEEDED`, `CANCELLED`
+   */
   async finish(): Promise<readonly ScanRun[]> {
     for (let waitMs = ROUND_MIN_MS; this.#coverage.openCount > 0; waitMs = Math.min(2 * waitMs, ROUND_MAX_MS)) {
       await this.#wait(waitMs);
@@ -202,7 +211,7 @@ export class ScanGathering {
   }
 }
 
-/** What another node has read. Nothing more of it can be had than that: the page ends where it does. */
+/** The part that another node has read. It cannot be refilled, so the page ends where an incomplete part does. */
 class PartRun implements ScanRun {
   readonly items: readonly RunItem[];
   readonly exhausted = true;

@@ -1,13 +1,13 @@
-// Runs of any number of sources as one sorted sequence, up to a limit of entries and bytes.
+// Merges sorted runs from any number of sources, up to a limit of entries and bytes.
 import type { Version } from '../../domain/kv/version.js';
 import type { StoredValue } from '../../ports/storage.js';
 import { compareKeys } from './scan-range.js';
 import type { ScanSlicer } from './scan-slicer.js';
 
-/** A key that waits for its turn. */
+/** A key that waits to be merged. */
 export interface RunItem {
   readonly key: Uint8Array;
-  /** Undefined: {@link ScanRun.current} tells when its turn comes. */
+  /** Undefined: {@link ScanRun.current} reads the value when the merge reaches the key. */
   readonly stored: StoredValue | undefined;
   /** It has expired by the clock but not by its group's applied time. */
   readonly isExpired?: true;
@@ -21,29 +21,27 @@ export interface ScanRun {
   at: number;
   /** No items follow the last one. */
   readonly exhausted: boolean;
-  /** The source may have keys behind this one that the run does not give. Undefined: it gives all. */
+  /** The source may have keys after this one that the run omits. Undefined: it omits none. */
   readonly completeTo?: Uint8Array | undefined;
-  /** The value of an item that came without one; undefined: the key is not there. */
+  /** Reads the value of an item that has none. Undefined: the key is absent. */
   current(item: RunItem): StoredValue | undefined | Promise<StoredValue | undefined>;
-  /** Replaces the items by those behind the last one. */
+  /** Replaces the items with those that follow the last one. */
   refill(): void | Promise<void>;
 }
 
-/** A key as a scan gives it. */
 export interface ScanEntry {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
   readonly version: Version;
 }
 
-/** What came of a merge. */
 export interface Merged {
   readonly entries: readonly ScanEntry[];
-  /** The last key that was dealt with, if there may be others behind it; undefined: there are none. */
+  /** The last key that was processed, if more may follow. Undefined: the range is exhausted. */
   readonly resume: Uint8Array | undefined;
 }
 
-/** How much is wanted. The first entry is given whatever its size. */
+/** The first entry is returned whatever its size. */
 export interface MergeLimits {
   readonly entries: number;
   readonly bytes: number;
@@ -51,7 +49,7 @@ export interface MergeLimits {
 
 /**
  * @param localCompleteTo like {@link ScanRun.completeTo}, for all local runs together
- * @throws NodeError what reading a value throws, and what the slicer does
+ * @throws NodeError if a value cannot be read, or the scan is cancelled or past its deadline
  */
 export const mergeRuns = async (
   runs: readonly ScanRun[],
@@ -63,7 +61,7 @@ export const mergeRuns = async (
   const sign = reverse ? -1 : 1;
   let completeTo = localCompleteTo;
   const isPast = (key: Uint8Array): boolean => completeTo !== undefined && compareKeys(key, completeTo) * sign > 0;
-  // The page ends at the nearest key behind which any source is unknown.
+  // The page ends at the nearest key after which any source is incomplete.
   for (const run of runs) if (run.completeTo !== undefined && !isPast(run.completeTo)) completeTo = run.completeTo;
   const heap = new RunHeap(reverse);
   for (const run of runs) if (run.items.length > 0) heap.push(run);
@@ -100,7 +98,7 @@ export const mergeRuns = async (
   return { entries, resume: completeTo };
 };
 
-/** A binary heap of runs by the key each stands at. */
+/** A binary heap of runs, ordered by their current keys. */
 class RunHeap {
   readonly #runs: ScanRun[] = [];
   readonly #sign: number;
@@ -134,7 +132,7 @@ class RunHeap {
     this.sink();
   }
 
-  /** Puts the top, whose key has changed, in its place. */
+  /** Restores the heap order after the top run's key has changed. */
   sink(): void {
     const runs = this.#runs;
     const run = runs[0]!;

@@ -1,8 +1,10 @@
-// The keys nearest to where a scan begins, of all that were read so far: once there are as many as the page needs, no key behind the
-// last of them matters.
 import type { RunItem } from './scan-merge.js';
 import { compareKeys } from './scan-range.js';
 
+/**
+ * The first keys in scan order among all that were read so far. Once there are enough to fill the page, no key after
+ * the last of them matters.
+ */
 export class NearestKeys {
   readonly #count: number;
   readonly #sign: number;
@@ -14,12 +16,12 @@ export class NearestKeys {
     this.#sign = reverse ? -1 : 1;
   }
 
-  /** The last of them; undefined: there are fewer than needed. */
+  /** Undefined while there are fewer than `count` keys. */
   get last(): Uint8Array | undefined {
     return this.#keys[this.#count - 1];
   }
 
-  /** Keys in scan order; expired keys and placeholders do not count. */
+  /** Adds items that are in scan order. Expired keys and placeholders do not count. */
   add(items: readonly RunItem[]): void {
     const keys = this.#keys;
     for (const { key, isExpired, isSkipped } of items) {

@@ -1,4 +1,4 @@
-// This node's part of a scan that another node puts together: of the groups that are asked for, those that it leads, and may read now.
+// Reads this node's part of a page for a coordinator: the requested groups that it leads and may read now.
 import type { Clock } from 'nori-io';
 import { LIMITS } from 'norikv-protocol';
 import type { GroupId } from '../../domain/cluster/groups.js';
@@ -18,9 +18,9 @@ import { readableGroups } from './local-scan-reader.js';
 import { readMerged, SHARED_SKIP_BUDGET } from './scan-read.js';
 import { ScanSlicer } from './scan-slicer.js';
 
-/** Parts that are made at the same time. */
+/** The number of parts that a node reads at once. */
 const PARTS_MAX = 256;
-/** How long a group may take to tell whether it may be read; without it the part is made of the others. */
+/** How long a part waits for a group's read barrier. After that it leaves the group out. */
 export const BARRIER_MS_MAX = 400;
 const RETRY_AFTER_MS = 50;
 
@@ -33,17 +33,17 @@ export interface PartContext {
 }
 
 /**
- * Whether a node can say what is not in a group, however old the answer may be: it has a replica with something in it, or one from the
- * beginning. One that was added later knows nothing before it has caught up.
+ * Whether this node may serve a stale read of a group: its replica has applied state, or is an initial one. A replica
+ * that was added later would report every key as absent until it has caught up.
  */
 export const hasReplica = (group: GroupId, store: Store, peers: GroupPeers): boolean =>
   store.isActive(group) || peers.initialHostsOf(group).includes(peers.nodeId);
 
-/** Whether a node can answer a read of a group that may be as old as `maxStalenessMs`; 0: of any age. */
+/** Whether this node may serve a stale read within `maxStalenessMs`. 0: no bound. */
 export const isFreshEnough = (group: GroupId, maxStalenessMs: number, store: Store, peers: GroupPeers): boolean =>
   maxStalenessMs > 0 ? store.reads.isFresh(group, maxStalenessMs) : hasReplica(group, store, peers);
 
-/** Groups of a request that this node can speak for, as things stand. */
+/** Returns the groups that this node appears able to serve, and reports those that it never had to `onBlank`. */
 export const selectReadable = (
   groups: Iterable<GroupId>,
   { consistency, maxStalenessMs }: ReadFreshness,
@@ -60,7 +60,10 @@ export const selectReadable = (
   return readable;
 };
 
-/** Makes a node's part. @throws NodeError `DEADLINE_EXCEEDED` and what reading throws */
+/**
+ * Reads this node's part.
+ * @throws NodeError `DEADLINE_EXCEEDED`, and the errors of reading
+ */
 export const readPart = async (request: PartRequest, context: PartContext): Promise<PartResponse> => {
   const { store, clock } = context;
   const { groups, consistency, limit, bytesMax, timeoutMs } = request;
@@ -87,7 +90,7 @@ export const readPart = async (request: PartRequest, context: PartContext): Prom
   return { served, blank, resume, entries };
 };
 
-/** Answers other nodes. */
+/** Serves the part requests of other nodes. */
 export class ScanPartServer {
   readonly #context: PartContext;
   #running = 0;
@@ -96,7 +99,7 @@ export class ScanPartServer {
     this.#context = context;
   }
 
-  /** @throws NodeError, which travels */
+  /** @throws NodeError, which is sent to the caller */
   async handle(body: Uint8Array): Promise<Uint8Array> {
     if (this.#running >= PARTS_MAX) {
       const message = `This node makes ${this.#running} parts of scans already. Try again later.`;

@@ -1,10 +1,10 @@
-// Which keys a scan is about: prefix, bounds and resume token of a query as one range, and the token of the page that follows.
+// Resolves a query's prefix, bounds and resume token to one key range, and encodes the token for the next page.
 import { LIMITS } from 'norikv-protocol';
 import { NodeError } from '../../domain/node-error.js';
 import type { ScanQuery } from '../../ports/kv.js';
 import { keyProblem } from '../service/validation.js';
 
-/** The range of a query, resolved: both ends inclusive or exclusive, and where reading begins. */
+/** A key range and a direction. An undefined bound is open. */
 export interface ScanRange {
   readonly lower: Uint8Array | undefined;
   readonly lowerExclusive: boolean;
@@ -15,7 +15,7 @@ export interface ScanRange {
 
 export const compareKeys = (a: Uint8Array, b: Uint8Array): number => Buffer.compare(a, b);
 
-/** Whether a key lies behind the end of the range, in scan order. */
+/** Whether a key is past the end of the range, in scan order. */
 export const isBeyond = (key: Uint8Array, range: ScanRange): boolean => {
   const end = range.reverse ? range.lower : range.upper;
   if (end === undefined) return false;
@@ -57,7 +57,7 @@ export const rangeOf = (query: ScanQuery): ScanRange => {
     }
   }
   if (query.token.length > 0) {
-    // A token of another range must not lead out of this one.
+    // A token from another scan must not widen this range.
     const last = decodeToken(query.token);
     if (reverse) {
       if (upper === undefined || compareKeys(last, upper) <= 0) {
@@ -77,17 +77,17 @@ const prefixEnd = (prefix: Uint8Array): Uint8Array | undefined => {
   let length = prefix.length;
   while (length > 0 && prefix[length - 1] === 0xff) length--;
   if (length === 0) return undefined;
-  // Not by `slice`, which does not copy a Buffer.
+  // `slice` would not copy a Buffer.
   const end = new Uint8Array(prefix.subarray(0, length));
   end[length - 1]!++;
   return end;
 };
 
-/** There is no further page. */
+/** The token of the last page. */
 export const NO_TOKEN = new Uint8Array(0);
 const TOKEN_FORMAT = 1;
 
-/** A token is the last key that the page before has dealt with, behind a format byte. */
+/** A token is a format byte followed by the last key that the page processed. */
 export const encodeToken = (lastKey: Uint8Array): Uint8Array => {
   const token = new Uint8Array(lastKey.length + 1);
   token[0] = TOKEN_FORMAT;
@@ -95,7 +95,10 @@ export const encodeToken = (lastKey: Uint8Array): Uint8Array => {
   return token;
 };
 
-/** The key that {@link encodeToken} was given. @throws NodeError `INVALID_ARGUMENT` */
+/**
+ * Returns the key in a token.
+ * @throws NodeError `INVALID_ARGUMENT`
+ */
 export const decodeToken = (token: Uint8Array): Uint8Array => {
   if (token[0] !== TOKEN_FORMAT || token.length < 2 || token.length > LIMITS.keyBytesMax + 1) {
     throw new NodeError('INVALID_ARGUMENT', 'The scan token is not one this node gave; start the scan again.');

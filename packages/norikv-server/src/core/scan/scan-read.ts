@@ -14,7 +14,7 @@ import type { ScanSlicer } from './scan-slicer.js';
 
 /** How long a merge may skip deleted and expired keys before it ends the page. */
 export interface SkipBudget {
-  /** Of the time that is left until the deadline. */
+  /** A share of the time that is left until the deadline. */
   readonly share: number;
   readonly maxMs: number;
 }
@@ -38,8 +38,8 @@ export interface PageRead {
 }
 
 /**
- * @param sources groups that may be read now; the barrier is the caller's
- * @param remoteRuns gives the parts of other nodes, unread, each time it is called
+ * @param groups the groups to read; the caller has passed their read barriers
+ * @param remoteRuns returns the parts of other nodes, rewound, on each call
  * @throws NodeError
  */
 export const readMerged = async (

@@ -1,15 +1,12 @@
-// Keeps a scan from holding the event loop: work is cut into slices that let other work in between.
 import type { Clock } from 'nori-io';
 import { NodeError } from '../../domain/node-error.js';
 import type { ScanQuery } from '../../ports/kv.js';
 
 const SLICE_MS = 2;
-/** Steps between two looks at the clock. */
 const STEPS_PER_CLOCK_READ = 16;
-/** Bytes read between two looks at the clock. */
 const BYTES_PER_CLOCK_READ = 1024 * 1024;
 
-/** Lets other work in once a slice of time is used up, and ends the scan when its caller has gone. */
+/** Keeps a scan from blocking the event loop: yields after each time slice, and checks for cancellation then. */
 export class ScanSlicer {
   readonly #query: Pick<ScanQuery, 'deadlineMs' | 'signal'>;
   readonly #clock: Clock;
@@ -34,12 +31,12 @@ export class ScanSlicer {
     return this.#clock.monotonic() < this.#skipUntilMs;
   }
 
-  /** Counts bytes that were read since the last look at the clock. */
+  /** Counts bytes that were read, so that large values trigger an earlier clock check. */
   read(bytes: number): void {
     this.#bytes += bytes;
   }
 
-  /** Called after each step; undefined: go on. */
+  /** Call after each step. Returns a promise to await if the slice is used up. */
   pause(): Promise<void> | undefined {
     if (++this.#steps < STEPS_PER_CLOCK_READ && this.#bytes < BYTES_PER_CLOCK_READ) return undefined;
     this.#steps = 0;

@@ -1,15 +1,3 @@
-// One page of an ordered scan over all shards (docs/rules.md, 10). Shards are hashed, so neighbours in key order lie in different groups, and
-// their leaders on different nodes: the node that is asked reads the groups that it leads, has the other nodes read theirs at the same
-// time, and merges what comes.
-//
-//   scan-range      which keys            scan-groups   what is read here       scan-merge, scan-heap   in order
-//   scan-nearest    what a short page leaves unread
-//   scan-expiry     which keys have expired           scan-read     reads again once an expiry is committed
-//   scan-coverage   which groups          scan-part     for another node        scan-gathering          from other nodes
-//
-// Each key that is returned, or absent, is linearizable within the call: each group is read once, after the call has begun, by its leader.
-// A page may end before its limit: where the part of another node does, since its groups would have to be read a second time.
-// It also ends, possibly empty, when it has spent its time on deleted and expired keys.
 import { LIMITS } from 'norikv-protocol';
 import { type GroupId, groupIdAt } from '../../domain/cluster/groups.js';
 import type { ScanPage, ScanQuery } from '../../ports/kv.js';
@@ -30,9 +18,9 @@ import {
 } from './scan-read.js';
 import { ScanSlicer } from './scan-slicer.js';
 
-/** Up to this limit every node is asked for as much as the page can hold. */
+/** Up to this limit, every node is asked for a whole page. */
 const WHOLE_LIMIT_MAX = 128;
-/** What a node is asked for at least, where it is asked for a share. */
+/** The smallest byte limit for a node that is asked for a share of the page. */
 const SHARE_BYTES_MIN = 256 * 1024;
 
 /** What the coordinator of a scan needs. */
@@ -49,9 +37,25 @@ interface PageContext extends ScanContext {
 }
 
 /**
- * Reads one page.
- * @throws NodeError `INVALID_ARGUMENT`, `UNAVAILABLE`, `RESOURCE_EXHAUSTED`, `DEADLINE_EXCEEDED`, `CANCELLED`; `NOT_LEADER` if the keys are of one shard, which
- * another node leads
+ * Reads one page of an ordered scan (docs/rules.md, 10).
+ *
+ * A prefix with a whole hash tag needs one group. Otherwise the keys are hashed over all groups, whose leaders are on
+ * different nodes, and this node coordinates:
+ *
+ *  1. Resolve the query to a key range (scan-range.ts) and wait for admission (scan-admission.ts).
+ *  2. Request the remote groups from the other nodes (scan-gathering.ts), each of which reads a part (scan-part.ts).
+ *  3. Meanwhile pass the read barriers of the local groups and read them (local-scan-reader.ts).
+ *  4. Once every group is covered (scan-coverage.ts), merge the runs (scan-merge.ts).
+ *  5. If the page depends on an expiry that is not committed, commit it and reread the local groups (scan-read.ts).
+ *
+ * Invariants:
+ *
+ *  - Each group contributes one state to a page. Unless the scan is `stale_ok`, its leader read that state after the
+ *    call began, so each key that is returned or absent is linearizable within the call.
+ *  - A page may end before its limit. It ends where a remote part does, because continuing would read that part's
+ *    groups twice. It also ends, possibly empty, when it has spent its time on deleted and expired keys.
+ * @throws NodeError `INVALID_ARGUMENT`, `UNAVAILABLE`, `RESOURCE_EXHAUSTED`, `DEADLINE_EXCEEDED`, `CANCELLED`;
+ * `NOT_LEADER` if the keys are in one shard whose group another node leads
  */
 export const scanPage = async (query: ScanQuery, context: ScanContext): Promise<ScanPage> => {
   const problem = freshnessProblem(query.consistency, query.maxStalenessMs);
@@ -105,7 +109,7 @@ const readOf = ({ query, range, limit, slicer, store, clock }: PageContext, skip
   slicer,
 });
 
-/** What other nodes are asked for: of a large page their share and half as much again. */
+/** For a large page, each node is asked for one and a half times its even share. */
 const templateOf = ({ query, range, limit, peers }: PageContext): PartTemplate => {
   const share = Math.min(1, 1.5 / (peers.reachable().length + 1));
   const { scanPageBytesMax } = LIMITS;

@@ -1,4 +1,3 @@
-// The node behind the driving port: checks what transports hand in, finds the shard, and lets the store do it.
 import type { Clock } from 'nori-io';
 import { LIMITS } from 'norikv-protocol';
 import { type GroupId, SHARD_COUNT, type ShardId } from '../../domain/cluster/groups.js';
@@ -95,7 +94,7 @@ export class KvService implements KvNode {
     }
     const group = router.groupOf(key);
     if (maxStalenessMs > 0) {
-      // Who leads is fresh enough.
+      // If this replica is too stale, fall back to a lease read, which the leader serves.
       const isFresh = store.reads.isFresh(group, maxStalenessMs);
       store.reads.get(group, key, isFresh ? 'stale_ok' : 'lease', deadlineMs, sink, tag);
       return;
@@ -114,7 +113,7 @@ export class KvService implements KvNode {
     else backend!.store.write(group, request);
   }
 
-  /** The group that a request goes to, or why it cannot go anywhere. */
+  /** Validates a write and returns its group, or the error. */
   #admit(request: WriteRequest, router: Router): GroupId | NodeError {
     const { operations, identity } = request;
     if (identity !== undefined) {
@@ -169,7 +168,7 @@ export class KvService implements KvNode {
     return () => this.#listeners.delete(listener);
   }
 
-  /** Tells everyone who watches that the cluster view has changed. */
+  /** Notifies the listeners that the cluster view has changed. */
   clusterChanged(): void {
     for (const listener of [...this.#listeners]) listener();
   }

@@ -1,12 +1,11 @@
-// From a key to its shard, the group that has that, and the store that serves it: look-ups, so that shards may share groups, and a node may have several stores.
 import { hashTagOf, type KeyHasher } from 'norikv-protocol';
 import { asGroupId, asShardId, type GroupId, type ShardId } from '../../domain/cluster/groups.js';
 
-/** Finds the group and the store of a key. */
+/** Maps a key to its shard, and a shard to its Raft group. */
 export class Router {
   readonly #hasher: KeyHasher;
   readonly #groupOfShard: Readonly<Uint16Array>;
-  /** Of the shards, without the meta group. */
+  /** The number of data groups, without the meta group. */
   readonly groupCount: number;
 
   constructor(hasher: KeyHasher, groupOfShard: Readonly<Uint16Array>) {

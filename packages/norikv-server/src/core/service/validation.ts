@@ -1,4 +1,4 @@
-// What the node accepts. Every refusal names the field, the limit and what was given.
+// Request validation. Each function returns an `INVALID_ARGUMENT` error, or undefined if its argument is valid.
 import { LIMITS } from 'norikv-protocol';
 import type { WriteIdentity, WriteOperation } from '../../domain/kv/operation.js';
 import { NodeError } from '../../domain/node-error.js';
@@ -6,7 +6,6 @@ import type { ReadConsistency } from '../../ports/kv.js';
 
 const invalid = (message: string) => new NodeError('INVALID_ARGUMENT', message);
 
-/** @returns why the key cannot be one, or undefined */
 export const keyProblem = (key: Uint8Array): NodeError | undefined => {
   if (key.length === 0) return invalid('The key is empty; keys have 1 to 1024 bytes.');
   if (key.length > LIMITS.keyBytesMax) {
@@ -15,7 +14,6 @@ export const keyProblem = (key: Uint8Array): NodeError | undefined => {
   return undefined;
 };
 
-/** @returns why nothing can be that fresh, or undefined */
 export const freshnessProblem = (consistency: ReadConsistency, maxStalenessMs: number): NodeError | undefined => {
   if (maxStalenessMs === 0) return undefined;
   if (!isCount(maxStalenessMs)) return invalid(`max_staleness_ms is ${maxStalenessMs}; it must be a whole number.`);
@@ -25,7 +23,6 @@ export const freshnessProblem = (consistency: ReadConsistency, maxStalenessMs: n
   );
 };
 
-/** @returns why the operation cannot be done, or undefined */
 export const operationProblem = (operation: WriteOperation): NodeError | undefined => {
   const problem = keyProblem(operation.key);
   if (problem !== undefined) return problem;
@@ -47,7 +44,6 @@ export const operationProblem = (operation: WriteOperation): NodeError | undefin
   return undefined;
 };
 
-/** @returns why the identity cannot be one, or undefined */
 export const identityProblem = (identity: WriteIdentity): NodeError | undefined => {
   if (identity.clientId.length !== 2 * LIMITS.clientIdBytes) return invalid('The client id must have 16 bytes.');
   if (!isCount(identity.sequence) || identity.sequence === 0) {
@@ -60,6 +56,6 @@ export const identityProblem = (identity: WriteIdentity): NodeError | undefined 
   return undefined;
 };
 
-/** A thousand years: beyond it an expiry would not be a date. */
+/** A thousand years, which keeps every expiry a valid date. */
 const TTL_MS_MAX = 31_536_000_000_000;
 const isCount = (value: number): boolean => Number.isSafeInteger(value) && value >= 0;

@@ -1,8 +1,3 @@
-// What of a store is durable in tables, and what of its log is therefore not needed any more.
-//
-// When the storage seals a memtable it asks for the marks of all shards that have changed: at that moment they describe
-// exactly what is in memory and below. Beside the marks the shards' indexes and times are remembered under the seal's
-// number. Once the seal is durable, the log may be cut there, and compaction may drop what expired by those times.
 import { mustAscend } from 'nori-observe/invariants';
 import { GROUP_COUNT_MAX, type GroupId } from '../../domain/cluster/groups.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
@@ -15,41 +10,49 @@ interface SealedPosition {
   readonly timeMs: number;
 }
 
-/** Follows the seals of one store. */
+/**
+ * Tracks how much of each group is durable in SSTables, and therefore how much of its log may be truncated.
+ *
+ *  1. When the storage seals a memtable, it collects the applied state of every group that has changed. At that moment
+ *     those states describe exactly the sealed memtable and everything older.
+ *  2. The tracker records each group's applied index and time under the seal's number.
+ *  3. Once that seal is durable, the log may be truncated up to those indexes, and compaction may drop the keys that
+ *     had expired by those times.
+ */
 export class DurabilityTracker implements StorageHooks {
   readonly #groups: readonly (GroupStateMachine | undefined)[];
   readonly #durableTimesMs = new Float64Array(GROUP_COUNT_MAX);
   readonly #durableIndexes = new Float64Array(GROUP_COUNT_MAX);
   /** Seals that are not durable yet, by number, oldest first. */
   readonly #seals = new Map<number, readonly SealedPosition[]>();
-  /** Shards that are needed as they were at a time. */
+  /** Group times that compaction must not pass, because a snapshot still needs the keys that were live then. */
   readonly #pins = new Set<{ readonly group: GroupId; readonly timeMs: number }>();
 
-  /** @param groups by group; the store's own array */
+  /** @param groups the store's own array, indexed by group ID */
   constructor(groups: readonly (GroupStateMachine | undefined)[]) {
     this.#groups = groups;
   }
 
-  /** Takes note of a shard as its durable mark describes it. */
+  /** Records the position of a group that was loaded from its durable applied state. */
   restored(machine: GroupStateMachine): void {
     this.#durableTimesMs[machine.group] = machine.timeMs;
     this.#durableIndexes[machine.group] = machine.index;
   }
 
-  /** Nothing of a group is there any more. */
+  /** Resets a group whose data has been deleted. */
   forget(group: GroupId): void {
     this.#durableTimesMs[group] = 0;
     this.#durableIndexes[group] = 0;
   }
 
-  /** Up to where a group's log is contained in durable tables. */
+  /** The last log index of the group that is contained in durable tables. */
   durableIndex(group: GroupId): number {
     const index = this.#durableIndexes[group]!;
     globalThis.NORI_CHECKS && mustAscend('durable <= applied', index, this.#groups[group]?.index ?? 0);
     return index;
   }
 
-  /** The time of a group's durable mark. */
+  /** The time in the group's durable applied state. */
   durableTimeMs(group: GroupId): number {
     return this.#durableTimesMs[group]!;
   }
@@ -64,7 +67,7 @@ export class DurabilityTracker implements StorageHooks {
     return timesMs;
   }
 
-  /** Keeps what lives in a shard now, though it may expire; returns the way to end that. */
+  /** Keeps compaction from dropping keys that are live in the group now. Returns the function that releases the pin. */
   pin(group: GroupId): () => void {
     const pin = { group, timeMs: this.groupTimeMs(group) };
     this.#pins.add(pin);

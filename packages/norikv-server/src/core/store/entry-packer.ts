@@ -1,6 +1,3 @@
-// Packs the writes of a turn into log entries. A shard's writes share an entry, but never two that touch one key
-// (docs/rules.md, 7: a version names the one write that made it), and never one that is past its deadline or cancelled.
-
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
 import { type EntryFormat, encodeCommands } from '../../domain/kv/command.js';
@@ -10,43 +7,48 @@ import type { Proposal } from '../../ports/replicated-log.js';
 import type { EntryTimeline } from '../../ports/trace.js';
 import { failRequest } from './respond.js';
 
-/** Bytes of entries in one turn, beyond which the rest waits for the next. */
+/** Bytes of entries in one proposal batch. Further writes wait for the next batch. */
 const BATCH_BYTES_MAX = 4 * 1024 * 1024;
-/** Bytes of keys and values in one entry, beyond which a request begins another; a single request may be larger. */
+/** Bytes of keys and values after which the next request starts a new entry. A single request may be larger. */
 const ENTRY_BYTES_MAX = 1024 * 1024;
-/** Operations of one entry: they are applied in one go, within a few milliseconds. */
+/** An entry is applied without yielding to the event loop. This many operations take a few milliseconds. */
 const ENTRY_OPERATIONS_MAX = 512;
-/** The buffer is given back when a turn has grown it beyond this. */
+/** The buffer is released if a batch has grown it beyond this size. */
 const BUFFER_KEEP_BYTES_MAX = 8 * 1024 * 1024;
 
-/** Requests that wait for the next turn, by group, in order of arrival. */
+/** Requests that wait for the next batch, by group, in order of arrival. */
 export type PendingWrites = Map<GroupId, WriteRequest[]>;
 
-/** What {@link EntryPacker} needs to know of the moment and of each group. */
+/** The times and limits that apply to one batch. */
 export interface PackingContext {
   readonly monotonicMs: number;
   readonly entryFormat: EntryFormat;
-  /** The time an entry of the group gets. */
+  /** The timestamp for the group's next entry. */
   entryTimeMs(group: GroupId): number;
   /** Bytes that the group may add after `packedBytes` of other groups. Default: no limit. */
   allowance?(group: GroupId, packedBytes: number): number;
-  /** These requests of the group are no longer pending. */
+  /** Reports requests that were removed from the group's queue. */
   taken?(group: GroupId, requests: number, bytes: number): void;
 }
 
-/** Builds turns in one buffer that it uses again and again. */
+/**
+ * Packs pending writes into log entries, in one reused buffer.
+ *
+ * The writes of a group share an entry, but two writes to one key never do: a version identifies exactly one write
+ * (docs/rules.md, 7). A write that is cancelled or past its deadline is never packed.
+ */
 export class EntryPacker {
   readonly #writer = new ByteWriter(256 * 1024);
 
   /**
-   * Takes what fits from `pending` (in place) and returns the entries, or none if nothing is left to propose.
-   * Requests that must not be started any more are answered here.
+   * Removes the requests that fit from `pending` and returns their entries, possibly none. Fails the requests that are
+   * cancelled or past their deadline.
    */
   pack(pending: PendingWrites, context: PackingContext): Proposal[] {
     const writer = this.#writer;
     writer.reset(BUFFER_KEEP_BYTES_MAX);
     const entries: { group: GroupId; requests: WriteRequest[]; start: number; end: number }[] = [];
-    // A group with requests left over moves to the end of the map, so that groups take turns.
+    // A group with requests left over moves to the end of the map, so groups are served round-robin.
     let unvisited = pending.size;
     for (const [group, requests] of pending) {
       if (unvisited-- === 0 || writer.length >= BATCH_BYTES_MAX) break;
@@ -65,7 +67,7 @@ export class EntryPacker {
         entries.push({ group, requests: entryRequests, start, end: writer.length });
       }
     }
-    // The log keeps what it gets, and the writer writes on.
+    // The log keeps the entries and the buffer is reused, so copy them once.
     const all = writer.view().slice();
     return entries.map(({ group, requests, start, end }) => ({
       group,
@@ -76,7 +78,7 @@ export class EntryPacker {
   }
 }
 
-/** What the log is to tell of an entry, if any of its writes is traced. */
+/** Creates the timeline that the log fills in, if any write of the entry is traced. */
 const timelineOf = (requests: readonly WriteRequest[], sinceMs: number): EntryTimeline | undefined => {
   let timeline: EntryTimeline | undefined;
   for (let i = 0; i < requests.length; i++) {
@@ -88,7 +90,7 @@ const timelineOf = (requests: readonly WriteRequest[], sinceMs: number): EntryTi
   return timeline;
 };
 
-/** Bytes of keys and values of a request. */
+/** The total size of a request's keys and values. */
 export const requestBytes = (request: WriteRequest): number => {
   let bytes = 0;
   for (const { key, value } of request.operations) bytes += key.length + value.length;
@@ -96,8 +98,8 @@ export const requestBytes = (request: WriteRequest): number => {
 };
 
 /**
- * The first requests, until they reach `bytesMax`. Time entries, and requests that are only going to be failed, do not
- * wait for an allowance.
+ * Measures the requests at the head of a queue, until they reach `bytesMax`. Time entries, and requests that will only
+ * be failed, do not need an allowance.
  */
 const headOf = (
   requests: readonly WriteRequest[],
@@ -117,7 +119,7 @@ const headOf = (
 const isLate = (request: WriteRequest, monotonicMs: number): boolean =>
   request.cancelled || request.deadlineMs <= monotonicMs;
 
-/** The requests that may still be started; the others are answered. */
+/** Fails the requests that are cancelled or past their deadline, and returns the others. */
 const dropLate = (requests: WriteRequest[], monotonicMs: number): WriteRequest[] => {
   let late = false;
   for (const request of requests) late ||= isLate(request, monotonicMs);

@@ -1,20 +1,9 @@
-// Lets compaction reclaim expired keys on a node that receives no writes.
-//
-// Compaction drops a key only when its group's *durable* time has passed the expiry (docs/rules.md, 8). Writes move a
-// group's time and flushes make it durable, so an idle node would do neither. When enough of a table has expired:
-//
-//   1. the leaders of the table's groups commit a time entry;
-//   2. every replica flushes once it has applied these entries, which starts the compaction.
-//
-// Expired keys in the memtable are flushed first. That also releases their part of the log. Each node decides from its
-// own tables, and one without enough expired data writes nothing.
-
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { ExpiringTable, HasReached, Storage } from '../../ports/storage.js';
 
 /** Share of a table that must have expired, as for a compaction. The time advances again with each further share. */
 const EXPIRED_SHARE = 1 / 4;
-/** Less than this is left alone. */
+/** Less expired data than this is not worth reclaiming. */
 const RECLAIM_BYTES_MIN = 256 * 1024;
 /** A flush adds a table to level 0, which costs more in a large store. It must free this share of the store. */
 const FLUSH_STORE_SHARE = 1 / 256;
@@ -54,7 +43,18 @@ const milestonesOf = ({ fileBytes, expiriesMs, bytesPerExpiry }: ExpiringTable):
 const expiredBytesAt = (milestones: readonly Milestone[], timeMs: number): number =>
   milestones.findLast((milestone) => milestone.timeMs <= timeMs)?.bytes ?? 0;
 
-/** See the top of this file. */
+/**
+ * Lets compaction reclaim expired keys on a node that receives no writes.
+ *
+ * Compaction drops a key only when its group's *durable* time has passed the expiry (docs/rules.md, 8). Writes advance
+ * a group's time and flushes make it durable, so an idle node would do neither. When enough of a table has expired:
+ *
+ *  1. The leaders of the table's groups commit a time entry.
+ *  2. Every replica flushes once it has applied these entries, which starts the compaction.
+ *
+ * Expired keys in the memtable are flushed first. That also releases their part of the log. Each node decides from its
+ * own tables, and one without enough expired data writes nothing.
+ */
 export class ExpiryReclaimer {
   readonly #storage: Storage;
   readonly #groups: ReclaimedGroups;

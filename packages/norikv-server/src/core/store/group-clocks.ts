@@ -28,7 +28,7 @@ export class GroupClocks {
     this.cluster = cluster;
   }
 
-  /** Entries of the group get no time before this one from now on. */
+  /** Sets a lower bound for the timestamps of the group's later entries. */
   advanceTo(group: GroupId, timeMs: number): void {
     const leastMs = this.#timesMs[group]!;
     if (timeMs <= leastMs) return;

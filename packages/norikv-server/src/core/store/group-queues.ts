@@ -1,7 +1,3 @@
-// Writes that wait, in one queue for each group, under one bound for all groups.
-//
-// When the bound is reached, the longest queue loses its newest writes. Groups that cannot commit therefore never take
-// the room of those that can, however many of them there are.
 import { mustAscend } from 'nori-observe/invariants';
 import { GROUP_COUNT_MAX, type GroupId } from '../../domain/cluster/groups.js';
 import type { WriteRequest } from '../../ports/kv.js';
@@ -11,6 +7,12 @@ import { type PendingWrites, requestBytes } from './entry-packer.js';
 const BYTES_MAX = 64 * 1024 * 1024;
 const REQUESTS_MAX = 100_000;
 
+/**
+ * One queue of waiting writes per group, under one limit for all groups.
+ *
+ * When the limit is reached, the longest queue loses its newest writes. Groups that cannot commit therefore never take
+ * the space of those that can, however many of them there are.
+ */
 export class GroupQueues {
   readonly #bytesOf = new Float64Array(GROUP_COUNT_MAX);
   #byGroup: PendingWrites = new Map();

@@ -1,6 +1,3 @@
-// One shard's state machine: applies log entries, in order, to the storage. Everything a replica decides (conditions,
-// duplicates, versions, expiry) is decided here, from the entry and the applied state alone.
-
 import { decodeGroupConfig, encodeGroupConfig, type GroupConfig } from '../../domain/cluster/group-config.js';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { ByteReader } from '../../domain/codec/byte-reader.js';
@@ -15,38 +12,60 @@ import type { EntryPosition } from '../../ports/replicated-log.js';
 import type { Storage, StoredValue } from '../../ports/storage.js';
 
 /**
- * What became of a request: its outcome; that it was refused as a retry nobody can answer; or that the stored bytes
- * its conditions depend on cannot be read, in which case nothing was done and no outcome is kept. That only where the shard has no other
- * replicas, which could read theirs.
+ * The result of one request:
+ *  - An {@link Outcome}, of this attempt or of an earlier one.
+ *  - `below_floor` or `unknown`: a retry whose outcome is no longer stored. It was not applied.
+ *  - A `NodeError`: a condition depends on unreadable data. Nothing was written and no outcome is stored. This occurs
+ *    only in a group without other replicas, whose data might be readable.
  */
 export type ApplyResult = Outcome | 'below_floor' | 'unknown' | NodeError;
 
-/** Of groups that carry many shards: outcomes are in runs. */
+/** For multi-shard groups: outcomes are run-length encoded. */
 const FORMAT_WITH_RUNS = 4;
-/** With clients that were forgotten: of shards that have applied an entry of format 2. */
+/** For single-shard groups that have applied an entry of format 2: includes the evicted clients. */
 const FORMAT_WITH_EVICTED = 3;
 const FORMAT_WITH_CONFIG = 2;
-/** Read only: without a configuration. */
+/** Still read, but no longer written. */
 const FORMAT_WITHOUT_CONFIG = 1;
 const EXISTED: readonly boolean[] = [true];
 const DID_NOT_EXIST: readonly boolean[] = [false];
 
-/** The applied state of one shard besides its keys. */
+/**
+ * The replicated state machine of one Raft group. It holds the group's applied state: log position, time, configuration
+ * and deduplication table. The keys themselves are in {@link Storage}.
+ *
+ * Applying an entry is synchronous and has these steps:
+ *
+ *  1. Advance the group's time to the entry's timestamp.
+ *  2. Look up each request in the deduplication table. A duplicate gets its stored outcome.
+ *  3. Evaluate the conditions of the other requests. The requests of one entry touch different keys, so all of them are
+ *     evaluated against the state before the entry.
+ *  4. Write the successful requests to storage as one atomic batch.
+ *  5. Record the outcomes, then advance the log position.
+ *
+ * Invariants:
+ *
+ *  - Every decision depends only on the entry and the applied state, never on a local clock. All replicas therefore
+ *    decide alike.
+ *  - The group's time never decreases.
+ *  - Step 4 can seal a memtable, which collects the applied state. That state must describe the moment before the
+ *    entry, so step 5 comes last.
+ */
 export class GroupStateMachine {
   readonly group: GroupId;
   term = 0;
   /** Index of the last applied entry. */
   index = 0;
-  /** Who replicates the shard; undefined: who did when its group was made. */
+  /** The group's replicas. Undefined: still the initial ones. */
   config: GroupConfig | undefined;
-  /** The shard's time: that of the last applied entry. */
+  /** The group's time: the latest timestamp of an applied entry. */
   timeMs = 0;
-  /** True if the mark has changed since it was last collected. */
+  /** Whether the applied state has changed since the storage last collected it. */
   dirty = false;
   readonly #limits: DedupLimits;
   #dedup: DedupTable;
 
-  /** @param limits one of the two that there are, the same at all replicas: marks say only which */
+  /** @param limits one of the two predefined sets, the same on all replicas; the applied state records only which */
   constructor(group: GroupId, limits: DedupLimits = SINGLE_SHARD_LIMITS) {
     this.group = group;
     this.#limits = limits;
@@ -54,9 +73,9 @@ export class GroupStateMachine {
   }
 
   /**
-   * Applies an entry of time `entryTimeMs` by the rules of its format; gives a verdict for each of its commands.
-   * The position moves after the storage has the entry, so that a mark collected meanwhile describes what was before.
-   * @throws NodeError if stored bytes cannot be read that other replicas may read: nothing was done, and nothing may be applied after it
+   * Applies an entry by the rules of its format, and returns one result per command.
+   * @throws NodeError if stored data is unreadable and the group has other replicas. Nothing was written, and no later
+   * entry may be applied.
    */
   apply(
     entry: EntryPosition,
@@ -67,7 +86,7 @@ export class GroupStateMachine {
   ): ApplyResult[] {
     const timeMs = Math.max(entryTimeMs, this.timeMs);
     if (format > 1) this.#dedup.trackEvicted(timeMs);
-    /** Of all commands that are done and found their keys. */
+    /** Shared by all commands that succeed and found their keys. */
     const done: Outcome = {
       status: 'done',
       term: entry.term,
@@ -77,7 +96,7 @@ export class GroupStateMachine {
       timeMs,
     };
     const results = new Array<ApplyResult>(commands.length);
-    /** Outcomes of commands that were decided now. */
+    /** The outcomes of the commands that this entry decides. */
     const fresh = new Array<Outcome | undefined>(commands.length);
     for (let i = 0; i < commands.length; i++) {
       const { identity, operations } = commands[i]!;
@@ -108,14 +127,13 @@ export class GroupStateMachine {
     return results;
   }
 
-  /** Whether other replicas apply the same entries. */
   get #hasOtherReplicas(): boolean {
     if (this.config === undefined) return false;
     const { voters, votersOutgoing, learners } = this.config;
     return voters.length + votersOutgoing.length + learners.length > 1;
   }
 
-  /** Everything up to there is applied, entries included that are not the shard's: of elections, of changes of replicas. */
+  /** Advances the position past Raft's own entries: those of elections and configuration changes. */
   moveTo(term: number, index: number, config: GroupConfig): void {
     this.term = term;
     this.index = index;
@@ -123,7 +141,7 @@ export class GroupStateMachine {
     this.dirty = true;
   }
 
-  /** Appends the shard's mark (docs/formats/applied-state.md). */
+  /** Appends the applied state (docs/formats/applied-state.md). */
   encodeAppliedState(to: ByteWriter): void {
     if (this.#limits.rules === 2) to.u8(FORMAT_WITH_RUNS);
     else to.u8(this.#dedup.tracksEvicted ? FORMAT_WITH_EVICTED : FORMAT_WITH_CONFIG);
@@ -135,7 +153,7 @@ export class GroupStateMachine {
     this.#dedup.encode(to);
   }
 
-  /** @throws RangeError if the bytes are not a mark. */
+  /** @throws RangeError if the bytes are not an applied state */
   static fromAppliedState(group: GroupId, appliedState: Uint8Array): GroupStateMachine {
     const from = new ByteReader(appliedState);
     const format = from.u8();
@@ -154,7 +172,10 @@ export class GroupStateMachine {
   }
 }
 
-/** Decides a request whose outcome is not known yet. @param done its outcome if all goes well, and nothing was missing */
+/**
+ * Evaluates the conditions of a new request.
+ * @param done the outcome if they hold and no key was missing
+ */
 const decide = (
   operations: readonly WriteOperation[],
   group: GroupId,
@@ -210,7 +231,7 @@ const stage = (
   }
 };
 
-/** A stored value unless it has expired by `timeMs`. */
+/** Returns the stored value unless it has expired by `timeMs`. */
 const live = (stored: StoredValue | undefined, timeMs: number): StoredValue | undefined =>
   stored === undefined || (stored.expiresAtMs > 0 && stored.expiresAtMs <= timeMs) ? undefined : stored;
 

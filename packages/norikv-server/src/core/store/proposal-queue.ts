@@ -1,6 +1,3 @@
-// Writes on their way to the log of a store: gathered until the log takes a turn, packed into entries, and refused when there are too
-// many, when nobody can write, or when the node ends.
-
 import type { Clock } from 'nori-io';
 import type { Gauge, Meter } from 'nori-observe';
 import { EVICTED_CLIENTS_LEVEL } from '../../domain/cluster/features.js';
@@ -19,7 +16,7 @@ const RETRY_AFTER_MS = 50;
 const PACED_WAIT_SHARE = 0.75;
 const PACED_WAIT_MAX_MS = 10_000;
 const PACED_RETRY_AFTER_MS = 250;
-/** Stamps entries while the time is unknown. At time 0, a new group would take each retry for one it has forgotten. */
+/** The timestamp while the time is unknown. At time 0, a new group would treat every retry as evicted. */
 const UNKNOWN_TIME_MS = 86_400_000;
 
 const NO_SINK: ResultSink = { value() {}, absent() {}, written() {}, failed() {} };
@@ -31,18 +28,25 @@ const timeUnconfirmed = (): NodeError =>
     { retryAfterMs: 500 },
   );
 
-/** What a {@link ProposalQueue} is made of. */
 export interface ProposalQueueDependencies {
   readonly log: ReplicatedLog;
   readonly storage: Storage;
   readonly clock: Clock;
   readonly meter: Meter;
   readonly clocks: GroupClocks;
-  /** The feature level that all nodes have that may ever apply what is written. */
+  /** The lowest feature level of any node that may apply the entries. */
   readonly level: () => number;
 }
 
-/** See the top of this file. */
+/**
+ * Admission control and batching for writes on their way to the log.
+ *
+ * A write first waits until its group has a known leader. It then joins the group's queue, unless this node is not the
+ * leader, the disk is full, the queues are full, or pacing would delay it too long. Whenever the log accepts proposals,
+ * a microtask packs the queued writes of all groups into one batch.
+ *
+ * A write that this class fails was never proposed, so it is certain not to be applied.
+ */
 export class ProposalQueue {
   readonly #log: ReplicatedLog;
   readonly #storage: Storage;
@@ -52,19 +56,18 @@ export class ProposalQueue {
   readonly #packer = new EntryPacker();
   /** Writes that wait for the log. */
   readonly #pending = new GroupQueues();
-  /** Writes that wait to know who leads their group. */
+  /** Writes that wait until their group has a known leader. */
   readonly #awaitingLeader = new GroupQueues();
-  /** The groups whose leader is being waited for. */
   readonly #groupsAwaitingLeader = new Set<GroupId>();
   readonly #clocks: GroupClocks;
-  /** Writes of time on their way. */
+  /** Time entries that are queued or in flight. */
   readonly #timeRequests = new Set<TimeRequest>();
   #isBatchScheduled = false;
   #waitingForStorage = false;
   #waitingForTime = false;
-  /** Why no write can be taken any more. */
+  /** Why new writes are refused: the node is draining or the log has failed. */
   #stopReason: NodeError | undefined;
-  /** Why no write can be done any more, accepted or not. */
+  /** Why writes that were already accepted fail too. */
   #failure: NodeError | undefined;
   #drain: Promise<void> | undefined;
   #drained: (() => void) | undefined;
@@ -78,12 +81,11 @@ export class ProposalQueue {
     this.#pendingGauge = meter.gauge('kv_pending_writes', undefined, { help: 'Writes that wait for the log.' });
   }
 
-  /** Whether writes are no longer taken. */
   get isStopped(): boolean {
     return this.#stopReason !== undefined;
   }
 
-  /** Moves a shard's time to at least `timeMs` through its log, then calls `settled`. */
+  /** Advances a group's time to at least `timeMs` through its log, then calls `settled`. */
   commitTime(group: GroupId, timeMs: number, deadlineMs: number, settled: TimeRequest['settled']): void {
     this.#clocks.advanceTo(group, timeMs);
     const request: TimeRequest = {
@@ -100,12 +102,12 @@ export class ProposalQueue {
     this.write(group, request);
   }
 
-  /** Answers the writes of time that are under way: reads that wait for them need not wait for space. */
+  /** Fails the time entries in flight, so that the reads behind them do not wait for disk space. */
   failTimeRequests(error: NodeError): void {
     for (const request of this.#timeRequests) request.settled(error);
   }
 
-  /** Queues a write for the next turn, or refuses it. */
+  /** Queues a write for the next batch, or fails it. */
   write(group: GroupId, request: WriteRequest): void {
     if (this.#stopReason !== undefined) {
       failRequest(request, this.#stopReason);
@@ -264,7 +266,7 @@ export class ProposalQueue {
     );
   }
 
-  /** Answers everything that waits for a turn. */
+  /** Fails all writes that wait for the log. */
   #failPending(error: NodeError): void {
     const waiting = this.#pending.takeWhere(() => true);
     this.#pendingGauge.set(0);
@@ -272,20 +274,20 @@ export class ProposalQueue {
     this.#checkDrained();
   }
 
-  /** The log takes a turn again. */
+  /** Called when the log has capacity again. */
   wake(): void {
     if (this.#pending.requests > 0) this.#scheduleBatch();
     else this.#checkDrained();
   }
 
-  /** Nothing can be written any more: answers what waits, and refuses what comes. */
+  /** Fails the queued writes and all later ones. Called when the log has failed. */
   stop(error: NodeError): void {
     this.#stopReason = error;
     this.#failure = error;
     this.#failPending(error);
   }
 
-  /** Refuses new writes and resolves when those accepted are answered. */
+  /** Refuses new writes, and resolves when all accepted writes have completed. */
   drain(): Promise<void> {
     this.#stopReason ??= new NodeError(
       'UNAVAILABLE',
@@ -299,7 +301,7 @@ export class ProposalQueue {
     return this.#drain;
   }
 
-  /** No write waits or is on its way. */
+  /** No write is queued or in flight. */
   get #isIdle(): boolean {
     return this.#pending.requests === 0 && this.#awaitingLeader.requests === 0 && !this.#log.busy;
   }

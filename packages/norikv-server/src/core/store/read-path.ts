@@ -1,6 +1,3 @@
-// Reads of a store: answered from applied state, at once where this node has the group's lease or freshness does not matter, else after a
-// barrier. What has expired by now but not yet by its shard is settled first (docs/rules.md, 8).
-
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { asNodeError } from '../../domain/node-error.js';
 import type { ReadConsistency, ResultSink } from '../../ports/kv.js';
@@ -9,16 +6,24 @@ import type { Storage, StoredValue } from '../../ports/storage.js';
 import type { GroupClocks } from './group-clocks.js';
 import type { ProposalQueue } from './proposal-queue.js';
 
-/** What {@link ReadPath} is made of. */
 export interface ReadPathDependencies {
   readonly log: ReplicatedLog;
   readonly storage: Storage;
   readonly clocks: GroupClocks;
-  /** Takes the writes that move a shard's time on. */
+  /** Commits the time entries that make an expiry final. */
   readonly writes: ProposalQueue;
 }
 
-/** See the top of this file. */
+/**
+ * Serves reads from applied state.
+ *
+ *  - `stale_ok` reads storage at once.
+ *  - `lease` reads storage at once if this node holds the group's leader lease. Otherwise it acts as `linearizable`.
+ *  - `linearizable` first waits for a read barrier (ReadIndex).
+ *
+ * A value may have expired by the clock but not by its group's applied time. Except for `stale_ok`, the read then
+ * commits a time entry first, so that the value cannot reappear under another leader (docs/rules.md, 8).
+ */
 export class ReadPath {
   readonly #log: ReplicatedLog;
   readonly #storage: Storage;
@@ -32,7 +37,7 @@ export class ReadPath {
     this.#writes = writes;
   }
 
-  /** Answers `sink` from applied state, at once unless a barrier or an expiry must be waited for. */
+  /** Responds on `sink`, synchronously unless the read needs a barrier or a time entry. */
   get(
     group: GroupId,
     key: Uint8Array,
@@ -131,10 +136,11 @@ export class ReadPath {
   }
 
   /**
-   * A value has expired by now, but not yet by its shard: moves the shard's time on, then looks `again`,
-   * since a write that was under way may have replaced it while it lived. If the log has no space for that, a node that leads
-   * the shard alone calls the value `absent` all the same: no later entry of the shard gets a time before the expiry. Where others
-   * could lead it the read fails, since their clocks may be behind, and the value would come back.
+   * Commits a time entry for a value that has expired only by the clock, then calls `again`. The key must be read again
+   * because a write in flight may have replaced the value while it was live.
+   *
+   * If the log has no space for the entry, a sole voter calls `absent`: no later entry of the group gets an earlier
+   * time. With other voters the read fails, because the value would reappear under a leader whose clock is behind.
    */
   #commitExpiry(
     group: GroupId,
@@ -151,17 +157,20 @@ export class ReadPath {
     });
   }
 
-  /** What it returns tells whether a group may be read without asking anyone, by a read that began before this call. */
+  /** Returns a test of whether a read that began before this call may be served under a group's lease. */
   leases(): (group: GroupId) => boolean {
     return this.#log.leases();
   }
 
-  /** Whether applied state holds all that was acknowledged `maxStalenessMs` ago. */
+  /** Whether the applied state contains every write that was acknowledged `maxStalenessMs` ago. */
   isFresh(group: GroupId, maxStalenessMs: number): boolean {
     return this.#log.stalenessMs(group) <= maxStalenessMs;
   }
 
-  /** Resolves when applied state holds all that was acknowledged before the call. @throws NodeError */
+  /**
+   * Resolves when the applied state contains every write acknowledged before the call.
+   * @throws NodeError
+   */
   async barrier(group: GroupId): Promise<void> {
     const settled = this.#log.awaitLeader(group);
     if (settled !== undefined) await settled;

@@ -1,20 +1,20 @@
-// From a verdict of the state machine to the answers of a request's operations.
+// Turns the state machine's results into responses on a request's sink.
 import { NodeError } from '../../domain/node-error.js';
 import type { WriteRequest } from '../../ports/kv.js';
 import type { ApplyResult } from './group-state-machine.js';
 
-/** A write without operations: it only moves its shard's time on, and then calls back. */
+/** A write without operations. It only advances its group's time, and then calls `settled`. */
 export interface TimeRequest extends WriteRequest {
   settled(error: NodeError | undefined): void;
 }
 
-/** Answers every operation of a request with one error. */
+/** Fails every operation of a request with the same error. */
 export const failRequest = (request: WriteRequest, error: NodeError): void => {
   if (request.operations.length === 0) (request as TimeRequest).settled(error);
   for (const operation of request.operations) request.sink.failed(operation.tag, error);
 };
 
-/** Tells a request's sink what became of it. */
+/** Reports the result of an applied request. */
 export const respond = (request: WriteRequest, result: ApplyResult): void => {
   const { operations, sink } = request;
   if (operations.length === 0) {

@@ -1,5 +1,5 @@
-// A shard on its way to another node (docs/formats/group-snapshot.md): its mark, which says where it stands and what it remembers of
-// its clients, and behind it the copy of its keys that the storage gives.
+// The framing of a group snapshot (docs/formats/group-snapshot.md): the length of the group's applied state, that
+// state, and then the storage's export of the group's keys.
 
 import type { GroupConfig } from '../../domain/cluster/group-config.js';
 import type { GroupId } from '../../domain/cluster/groups.js';
@@ -11,7 +11,7 @@ import type { GroupStateMachine } from './group-state-machine.js';
 
 const LENGTH_BYTES = 4;
 
-/** The shard as applied now. */
+/** Captures the group as it is applied now. The bytes can be read later. */
 export const takeSnapshot = (
   machine: GroupStateMachine,
   config: GroupConfig,
@@ -39,7 +39,10 @@ export const takeSnapshot = (
   };
 };
 
-/** Receives what {@link takeSnapshot} gave. @throws NodeError `CORRUPTION` if it ends too early */
+/**
+ * Receives the bytes of {@link takeSnapshot}.
+ * @throws NodeError `CORRUPTION` if they are truncated
+ */
 export const receiveSnapshot = async (
   group: GroupId,
   chunks: AsyncIterable<Uint8Array>,

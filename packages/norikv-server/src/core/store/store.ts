@@ -1,5 +1,3 @@
-// A store: one log, one storage, and the shards they carry. Writes are answered when they are durable and applied (write-queue.ts), reads
-// from applied state (reads.ts). Everything here runs on one event loop and never awaits between looking and acting.
 import type { Clock, TimerHandle } from 'nori-io';
 import type { Gauge, Meter } from 'nori-observe';
 import { SNAPSHOT_PARTS_LEVEL } from '../../domain/cluster/features.js';
@@ -32,21 +30,20 @@ import { failRequest, respond, type TimeRequest } from './respond.js';
 import { receiveSnapshot, takeSnapshot } from './snapshot-format.js';
 
 /**
- * When so much of the log is not in tables yet it is made shorter by flushing, however little is in memory. A group may keep as much of it from
- * being dropped. What is kept for nodes that are away does not count.
+ * When this much of the log is not in tables yet, the store flushes however small the memtable is. A single group may
+ * also keep this much from being truncated. Log that is retained for unreachable nodes does not count.
  */
 export const LOG_BYTES_MAX = 1024 * 1024 * 1024;
 const MAINTENANCE_INTERVAL_MS = 1_000;
 /** Every so many maintenance rounds, the store checks for expired data. */
 const RECLAIM_EVERY_ROUNDS = 5;
-/** What clocks of machines that ask a time server do not differ by. */
+/** Clocks that are synchronized with a time server differ by much less. */
 const AHEAD_WARNING_MS = 5_000;
-/** How often a full disk is looked at again. */
+/** How often a full disk is checked again. */
 const RETRY_AFTER_MS = 100;
-/** At the end, when nobody waits for answers any more: how long accepted writes may take. Without a quorum they would take 10 s. */
+/** How long a shutdown waits for accepted writes, whose callers are gone by then. Without a quorum they take 10 s. */
 const DRAIN_TIMEOUT_MS = 500;
 
-/** What a store is made of. */
 export interface StoreDependencies {
   readonly log: ReplicatedLog;
   /** Opens the storage with the store's hooks. */
@@ -58,11 +55,35 @@ export interface StoreDependencies {
   readonly logger: Logger;
   /** The feature level that all nodes of the cluster have (domain/cluster/features.ts). */
   readonly level: () => number;
-  /** Of what new groups remember of their clients. */
+  /** The deduplication limits of new groups. */
   readonly dedupLimits: DedupLimits;
 }
 
-/** One log, one storage, and their shards. */
+/**
+ * All data groups of a node, on one Raft log and one LSM tree. A node has one store.
+ *
+ * The write path:
+ *
+ *  1. {@link ProposalQueue} admits the write, or fails it without proposing it.
+ *  2. `EntryPacker` packs the queued writes of all groups into a batch of log entries and stamps each with its group's
+ *     time.
+ *  3. The {@link ReplicatedLog} persists and replicates the entries. Each commits once a majority has stored it.
+ *  4. Every replica calls {@link Store.apply}. The {@link GroupStateMachine} deduplicates, evaluates conditions and
+ *     writes to the memtable.
+ *  5. On the node that proposed the entry, {@link Store.onApplied} responds to the callers.
+ *  6. A later flush writes the memtable together with the groups' applied states. {@link DurabilityTracker} then lets
+ *     the log be truncated.
+ *
+ * {@link ReadPath} serves reads.
+ *
+ * Invariants:
+ *
+ *  - A write is acknowledged only after it is committed and applied.
+ *  - The Raft log is the only write-ahead log. A restart loads each group's durable applied state and replays the log
+ *    from there.
+ *  - For each group, durable index <= applied index, and the log keeps every entry after the durable index.
+ *  - Everything runs on one event loop, and no `await` separates a check from the action that depends on it.
+ */
 export class Store implements StoreStateMachine {
   readonly #log: ReplicatedLog;
   readonly #clock: Clock;
@@ -74,14 +95,14 @@ export class Store implements StoreStateMachine {
   readonly #durability: DurabilityTracker;
   readonly #clocks: GroupClocks;
   readonly #aheadGauge: Gauge;
-  /** The log has been told that the clock is behind. */
+  /** The warning about a clock that is behind has been logged. */
   #isClockBehind = false;
   #storage!: Storage;
   #writes!: ProposalQueue;
   #reads!: ReadPath;
   #reclaimer!: ExpiryReclaimer;
   #maintenanceRounds = 0;
-  /** Groups that are being let go of: nobody may read what is left of them. */
+  /** Groups whose data is being deleted. What remains of them must not be read. */
   readonly #dropping = new Set<GroupId>();
   #maintenance: TimerHandle | undefined;
 
@@ -100,8 +121,8 @@ export class Store implements StoreStateMachine {
   }
 
   /**
-   * Opens storage, restores the shards from their marks and replays the log.
-   * @throws NodeError `CORRUPTION`, and what log and storage throw; the storage is closed again
+   * Opens the storage, restores each group from its applied state and replays the log. Closes the storage on failure.
+   * @throws NodeError `CORRUPTION`, and the errors of the log and the storage
    */
   static async open(deps: StoreDependencies): Promise<{ store: Store; report: ReplayReport }> {
     const store = new Store(deps);
@@ -158,57 +179,57 @@ export class Store implements StoreStateMachine {
     return this.#log.refusal?.message ?? this.#storage.refusal;
   }
 
-  /** Whether anything of a group is here. */
+  /** Whether this node has applied state of the group. */
   isActive(group: GroupId): boolean {
     return this.#groups[group] !== undefined && !this.#dropping.has(group);
   }
 
-  /** Whether nothing of a group ever was here: no replica that could have voted for a leader, and nothing stored. */
+  /** Whether this node has never had a replica of the group, so it has neither voted nor stored anything. */
   isBlank(group: GroupId): boolean {
     return this.#groups[group] === undefined && this.#log.isBlank(group);
   }
 
-  /** Why this node cannot serve a group. */
+  /** The error for a request to a group that this node does not lead. */
   notLeader(group: GroupId): NodeError {
     return this.#log.notLeader(group);
   }
 
-  /** Whether this node led a group when it last looked; quicker than {@link Store.leads}. */
+  /** A cached, cheaper form of {@link Store.leads}. */
   mayLead(group: GroupId): boolean {
     return this.#log.mayLead(group);
   }
 
-  /** Whether this node leads a group, as far as it knows. */
+  /** Whether this node believes that it leads the group. */
   leads(group: GroupId): boolean {
     return this.#log.leaderTerm(group) !== undefined;
   }
 
-  /** Whether a time has come in a group's shard: entries that are made from now on are not earlier. */
+  /** Whether the group's time has reached `timeMs`. If so, no later entry has an earlier timestamp. */
   hasReached(group: GroupId, timeMs: number): boolean {
     return this.#clocks.hasReached(group, timeMs);
   }
 
-  /** The applied time of a group's shard. */
+  /** The group's applied time. */
   groupTimeMs(group: GroupId): number {
     return this.#groups[group]?.timeMs ?? 0;
   }
 
-  /** Groups that have been written to, ascending. */
+  /** The groups that have applied state on this node, ascending. */
   *activeGroups(): IterableIterator<GroupId> {
     for (const machine of this.#groups) if (machine !== undefined) yield machine.group;
   }
 
-  /** Queues a write for the next turn of the log, or refuses it. */
+  /** Queues a write for the next proposal batch, or fails it. */
   write(group: GroupId, request: WriteRequest): void {
     this.#writes.write(group, request);
   }
 
-  /** Moves a shard's time to at least `timeMs` through its log, then calls `settled`. */
+  /** Advances a group's time to at least `timeMs` through its log, then calls `settled`. */
   commitTime(group: GroupId, timeMs: number, deadlineMs: number, settled: TimeRequest['settled']): void {
     this.#writes.commitTime(group, timeMs, deadlineMs, settled);
   }
 
-  // --- the state machine
+  // --- StoreStateMachine
 
   position(group: GroupId): GroupPosition | undefined {
     return this.#groups[group];
@@ -217,10 +238,10 @@ export class Store implements StoreStateMachine {
   snapshot(group: GroupId, position: GroupPosition & { readonly config: GroupConfig }): GroupSnapshot {
     const { term, index, config } = position;
     const machine = this.#machineOf(group);
-    // A group of which nothing was applied has been nowhere yet.
+    // A group that has applied nothing yet has no position of its own.
     if (machine.index < index) machine.moveTo(term, index, config);
     const snapshot = takeSnapshot(machine, config, this.#storage, { inParts: this.#level() >= SNAPSHOT_PARTS_LEVEL });
-    // It is read later, when the shard's time has moved on.
+    // The snapshot is read later, when more of its keys may have expired.
     const unpin = this.#durability.pin(group);
     return {
       ...snapshot,
@@ -261,7 +282,7 @@ export class Store implements StoreStateMachine {
     if (this.#groups[group] === undefined) return;
     this.#dropping.add(group);
     try {
-      // The shard stays until its keys are gone: its mark goes with whatever is flushed meanwhile.
+      // Keep the state machine until the keys are gone: a concurrent flush still stores its applied state.
       await this.#storage.dropGroup(group);
       this.#groups[group] = undefined;
       this.#durability.forget(group);
@@ -278,7 +299,7 @@ export class Store implements StoreStateMachine {
     return this.#storage.stalled ? this.#untilWritable() : undefined;
   }
 
-  /** A replica must not end because the disk is full: waits for space. */
+  /** Waits for space, because a full disk must not fail the replica. */
   async #untilWritable(): Promise<void> {
     while (this.#storage.stalled) {
       try {
@@ -344,7 +365,7 @@ export class Store implements StoreStateMachine {
     return machine;
   }
 
-  // --- upkeep
+  // --- Maintenance
 
   #scheduleMaintenance(): void {
     this.#maintenance = this.#clock.setTimer(MAINTENANCE_INTERVAL_MS, () => this.#maintain(), { unref: true });
@@ -357,13 +378,13 @@ export class Store implements StoreStateMachine {
     if (this.#storage.isFull) this.#log.releaseBallast();
     if (++this.#maintenanceRounds % RECLAIM_EVERY_ROUNDS === 0) this.#reclaimer.run();
     const done = () => this.#scheduleMaintenance();
-    // A flush that is under way is going to make it shorter; with one more behind it writers would have to wait.
+    // A running flush will shorten the log, and a second one behind it would stall writes.
     const isLogTooLong = this.#log.stats().neededBytes > LOG_BYTES_MAX && this.#storage.stats().memtables === 1;
     if (isLogTooLong) this.#storage.flush().then(done, done);
     else done();
   }
 
-  /** Where shards are ahead, this node's clock was set back, or that of another node is or was ahead. */
+  /** A group is ahead if this node's clock was set back, or if another node's clock is or was ahead. */
   #reportClockLag(): void {
     const aheadMs = this.#clocks.aheadMs();
     this.#aheadGauge.set(aheadMs / 1000);
@@ -376,24 +397,24 @@ export class Store implements StoreStateMachine {
     this.#isClockBehind = isClockBehind;
   }
 
-  // --- the end
+  // --- Shutdown
 
-  /** Refuses new writes and resolves when those accepted are answered. */
+  /** Refuses new writes, and resolves when all accepted writes have completed. */
   drain(): Promise<void> {
     this.#maintenance?.cancel();
     this.#reclaimer.stop();
     return this.#writes.drain();
   }
 
-  /** Writes what is in memory to tables. */
+  /** Flushes the memtables. */
   flush(): Promise<void> {
     return this.#storage.flush();
   }
 
   /**
-   * Drains, flushes if asked to, and closes log and storage, in this order. A flush that fails is no loss, since the log
-   * has everything: its error is returned, for the operator to know.
-   * @param options `timeoutMs`: given up when a flush takes longer. Default: never
+   * Drains, optionally flushes, and closes the log and then the storage. A failed flush loses nothing, because the log
+   * still has the writes. Its error is returned so that the caller can log it.
+   * @param options `timeoutMs` limits the wait for the flush. Default: no limit
    */
   async close(options: { readonly flush: boolean; readonly timeoutMs?: number }): Promise<unknown> {
     await this.#withTimeout(DRAIN_TIMEOUT_MS, this.drain());
@@ -407,7 +428,7 @@ export class Store implements StoreStateMachine {
     return unflushed;
   }
 
-  /** Resolves with `work`, or with an error when it takes longer. */
+  /** Resolves when `work` does, or with an error after the timeout. */
   async #withTimeout(timeoutMs: number | undefined, work: Promise<void> | undefined): Promise<Error | undefined> {
     if (work === undefined || timeoutMs === undefined) return work as Promise<undefined> | undefined;
     let timer: TimerHandle | undefined;

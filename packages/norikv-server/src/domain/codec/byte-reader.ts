@@ -1,7 +1,7 @@
-// Reads what a ByteWriter wrote. Every step is checked against the end: damaged bytes give a RangeError, never a hang,
-// a read past the end, or an allocation of a size that the bytes claim.
-
-/** A cursor over bytes. */
+/**
+ * Reads what a `ByteWriter` wrote, with a bounds check on every step. Corrupt input throws a RangeError. It never
+ * causes a hang, a read past the end, or an allocation of a size that the input claims.
+ */
 export class ByteReader {
   readonly #bytes: Uint8Array;
   #at: number;
@@ -47,7 +47,7 @@ export class ByteReader {
     return view;
   }
 
-  /** Passes by `expected` if it comes next, and says whether it did. */
+  /** Skips `expected` if it comes next, and returns whether it did. */
   skip(expected: Uint8Array): boolean {
     if (expected.length > this.remaining) return false;
     for (let i = 0; i < expected.length; i++) if (this.#bytes[this.#at + i] !== expected[i]) return false;
@@ -55,7 +55,7 @@ export class ByteReader {
     return true;
   }
 
-  /** A view of bytes that have their length before them. */
+  /** A view of length-prefixed bytes. */
   blob(): Uint8Array {
     return this.bytes(this.varint());
   }

@@ -1,4 +1,4 @@
-// Text in the formats of the node: UTF-8 with its length before it.
+// Text in the node's formats is length-prefixed UTF-8.
 import type { ByteReader } from './byte-reader.js';
 import type { ByteWriter } from './byte-writer.js';
 
@@ -7,7 +7,7 @@ const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 export const writeText = (text: string, to: ByteWriter): void => to.blob(encoder.encode(text));
 
-/** @throws RangeError if the bytes are no text. */
+/** @throws RangeError if the bytes are truncated or not valid UTF-8 */
 export const readText = (from: ByteReader): string => {
   const bytes = from.blob();
   try {

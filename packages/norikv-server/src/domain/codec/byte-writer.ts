@@ -1,8 +1,6 @@
-// A growing buffer that is written front to back and used again. Integers are varints of up to 53 bits (LEB128).
-
 const GROWTH_MIN_BYTES = 4096;
 
-/** Appends bytes and varints; `finish` gives a view that the next `reset` invalidates. */
+/** A growable, reusable append buffer. Integers are LEB128 varints of up to 53 bits. */
 export class ByteWriter {
   #bytes: Uint8Array;
   #length = 0;
@@ -16,13 +14,13 @@ export class ByteWriter {
     return this.#length;
   }
 
-  /** Forgets what was written; gives back a buffer that has grown beyond `keepBytesMax`. */
+  /** Empties the buffer, and releases it if it has grown beyond `keepBytesMax`. */
   reset(keepBytesMax = Number.POSITIVE_INFINITY): void {
     if (this.#bytes.length > keepBytesMax) this.#bytes = new Uint8Array(GROWTH_MIN_BYTES);
     this.#length = 0;
   }
 
-  /** Leaves out bytes, so that what comes next begins at a multiple of 8. */
+  /** Skips to the next multiple of 8 bytes. */
   align(): void {
     this.#length = (this.#length + 7) & ~7;
   }
@@ -56,13 +54,13 @@ export class ByteWriter {
     this.#length += value.length;
   }
 
-  /** Bytes with their length before them. */
+  /** Writes length-prefixed bytes. */
   blob(value: Uint8Array): void {
     this.varint(value.length);
     this.bytes(value);
   }
 
-  /** What stands from `start` to here; valid until the next `reset`, or until the buffer grows. */
+  /** A view from `start` to the end. Valid until the next `reset`, or until the buffer grows. */
   view(start = 0): Uint8Array {
     return this.#bytes.subarray(start, this.#length);
   }

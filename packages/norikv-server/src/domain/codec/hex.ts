@@ -1,8 +1,8 @@
-// Client ids are kept as hex strings, since strings can be keys of a Map.
+// Client IDs are held as hex strings, so that they can be Map keys.
 
 const DIGITS = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, '0'));
 
-/** Lower-case hex digits, two a byte. */
+/** Two lower-case hex digits per byte. */
 export const toHex = (bytes: Uint8Array): string => {
   let text = '';
   for (const byte of bytes) text += DIGITS[byte];

@@ -1,32 +1,34 @@
-// How much a group remembers of its clients' writes. Replicas decide by it, from the same entries and marks: so a group keeps for good the bounds
-// that it was made with, and a change needs new ones beside these.
 import { LIMITS } from 'norikv-protocol';
 
-/** Sizes are in any unit, the same for all. */
+/**
+ * The size limits of a deduplication table. All sizes in one set have the same unit.
+ *
+ * Replicas must evict alike, so a group keeps the limits that it was created with. Never change a set: add a new one.
+ */
 export interface DedupLimits {
   /**
-   * Which rules besides:
+   * The eviction rules:
    *
-   * 1  A client that has more than `clientRoom` loses its oldest outcomes. Their time, too, makes retries unknown.
-   * 2  It does so only while the group has more than `room`, and nobody is idle for a minute. Sequences alone say what was lost. If an entry has
-   *    a sequence twice, one outcome is kept; none of a sequence below the floor that the entry raises. Clients that were forgotten are
-   *    remembered from the beginning.
+   *  1. A client above `clientSizeMax` loses its oldest outcomes. Their timestamps also make earlier retries unknown.
+   *  2. A client loses outcomes only while the table is above `totalSizeMax` and no client has been idle for a minute.
+   *     Only sequences record what was evicted. If an entry has a sequence twice, one outcome is kept. None is kept for
+   *     a sequence below the floor that the entry raises. Evicted clients are tracked from the start.
    */
   readonly rules: 1 | 2;
-  /** Beyond it the client idle for longest is forgotten. */
+  /** Above this count, the least recently used client is evicted. */
   readonly clientsMax: number;
   readonly clientSizeMax: number;
-  /** Of all clients; beyond it clients are forgotten, too. */
+  /** The limit for all clients together. Clients are evicted above it, too. */
   readonly totalSizeMax: number;
-  /** How much more than needed is freed then, so that not every write has to look for the oldest. */
+  /** How much extra an eviction frees, so that not every write has to evict. */
   readonly slack: number;
   readonly clientSize: number;
   readonly outcomeSize: number;
-  /** Of an operation of a batch. */
+  /** The size of one operation of a batch. */
   readonly operationSize: number;
 }
 
-/** Of a group that carries one shard of 1,024: 4,096 outcomes, 1,024 of one client. */
+/** For a group with one of the 1,024 shards: 4,096 outcomes, and 1,024 per client. */
 export const SINGLE_SHARD_LIMITS: DedupLimits = {
   rules: 1,
   clientsMax: 1024,
@@ -41,7 +43,7 @@ export const SINGLE_SHARD_LIMITS: DedupLimits = {
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
-/** Of a group that carries many shards, or all. Sizes are bytes of memory, about. */
+/** For a group with several shards. Sizes are approximate bytes of memory. */
 export const MULTI_SHARD_LIMITS: DedupLimits = {
   rules: 2,
   clientsMax: Number.POSITIVE_INFINITY,

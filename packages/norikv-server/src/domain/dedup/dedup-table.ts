@@ -1,38 +1,20 @@
-// Exactly-once application of retried writes (docs/rules.md, 9), one instance a group, changed only by applying entries, so
-// that every replica decides alike. How much is kept, and who makes way, is in outcome-bounds.ts.
-//
-// For each client the group keeps the outcomes of its sequences at or above its floor. A retry is answered with the
-// first outcome. What was forgotten is remembered as bounds, and what may be among it is never applied:
-//
-//   floor              below it the client itself has said that nobody asks any more
-//   evicted sequence   of outcomes forgotten because the client had too many
-//   forgotten clients  with the greatest sequence of each, for as long as a copy of a write can be under way (forgotten-clients.ts)
-//   watermark          a time, for clients forgotten longer ago: a retry first sent before it is answered OUTCOME_UNKNOWN
-//
-// "First sent" of a retry is the entry's time less the age that the client states: no clock but the group's is involved. An age of 0 says
-// that a write is sent for the first time, and proves nothing: the copy that says so may have been held up on its way, and arrive after its
-// own retry. The watermark lies a margin ahead of the forgetting, since a retry's way to the node, and the difference between two leaders'
-// clocks, are not part of the age.
-//
-// Entries of format 1 know no forgotten clients: there a first copy counts as new, whatever was forgotten, and retries of clients that the group does
-// not know are unknown for a minute after any other client was forgotten. With the first entry of format 2 a group begins to remember them.
 import type { ByteReader } from '../codec/byte-reader.js';
 import type { ByteWriter } from '../codec/byte-writer.js';
 import { hexToBytes, toHex } from '../codec/hex.js';
 import type { WriteIdentity } from '../kv/operation.js';
 import { type DedupLimits, SINGLE_SHARD_LIMITS } from './dedup-limits.js';
-import { EvictedClients } from './evicted-clients.js';
+import { EvictedClientHistory } from './evicted-clients.js';
 import { decodeOutcome, encodeOutcome, type Outcome } from './outcome.js';
 import { OutcomeList } from './outcome-list.js';
 import { decodeRuns, encodeRuns } from './outcome-runs.js';
 
-/** Clients kept in a group of one shard. */
+/** The number of clients that a single-shard group keeps. */
 export const CLIENTS_PER_SHARD_MAX = SINGLE_SHARD_LIMITS.clientsMax;
-/** Clients idle for longer (by the time of entries) are forgotten. */
+/** A client is evicted after this much idle time, measured by entry timestamps. */
 export const CLIENT_RETENTION_MS = 10 * 60_000;
-/** Clients idle for so long hardly wait for an answer any more: the SDK gives up long before, unless it is told otherwise. */
+/** A client this idle is unlikely to await a response: by default the SDK gives up much earlier. */
 const QUIET_MS = 60_000;
-/** How far ahead of the forgetting the watermark lies: transit times, and differences between leaders' clocks. */
+/** The watermark's margin for transit times and for skew between the clocks of leaders. */
 export const CLOCK_MARGIN_MS = 60_000;
 
 /** What {@link DedupTable.admit} decides. */
@@ -41,57 +23,80 @@ export type Admission = Outcome | 'new' | 'below_floor' | 'unknown';
 interface ClientRecord {
   floor: number;
   lastTimeMs: number;
-  /** The greatest sequence forgotten for want of room; a lower one that is not found may have been applied. */
+  /** The greatest evicted sequence. A sequence up to it that has no outcome may have been applied. */
   evictedSequence: number;
-  /** At first, the group's watermark when the record was made; by rules 1 then the time of the newest outcome forgotten for want of room. */
+  /** The table's watermark when the record was created. Rules 1 raise it to the time of each evicted outcome. */
   watermarkMs: number;
   readonly outcomes: OutcomeList;
 }
 
-/** The outcomes one group remembers. */
+/**
+ * The deduplication table of one group, which makes retried writes apply exactly once (docs/rules.md, 9). Only applying
+ * entries changes it, so it is the same on all replicas.
+ *
+ * For each client it stores the outcomes of the sequences at or above the client's floor:
+ *
+ *  1. {@link DedupTable.admit} returns the stored outcome for a duplicate, or reports that the write is new.
+ *  2. The state machine applies a new write.
+ *  3. {@link DedupTable.record} stores the outcome, drops those below the floor and enforces the {@link DedupLimits}.
+ *
+ * Invariant: a write that may have been evicted is never applied. Every eviction leaves a bound behind:
+ *
+ *  - The floor: the client has declared that it retries nothing below it.
+ *  - The evicted sequence: the greatest one dropped because the client had too many outcomes.
+ *  - {@link EvictedClientHistory}: each evicted client's greatest sequence, while a duplicate can still be in flight.
+ *  - The watermark, for clients evicted longer ago: a retry first sent before it fails with `OUTCOME_UNKNOWN`.
+ *
+ * A retry was first sent at the entry's time minus the age that the client states, so only the group's clock is
+ * involved. An age of 0 proves nothing, because a delayed first attempt can arrive after its own retry. The watermark
+ * is set a margin after the eviction, because the age includes neither transit time nor skew between leaders.
+ *
+ * Entries of format 1 do not track evicted clients. There a first attempt always counts as new, and retries of unknown
+ * clients fail for a minute after any eviction. Tracking starts with a group's first entry of format 2.
+ */
 export class DedupTable {
   readonly #limits: DedupLimits;
-  /** In order of last use, longest idle first. */
+  /** Least recently used first. */
   readonly #clients = new Map<string, ClientRecord>();
-  /** The last of them, which is mostly the next one, too. */
+  /** Caches the most recently used client, which usually sends the next write too. */
   #newestId = '';
   #newest: ClientRecord | undefined;
-  /** Of all clients, as the bounds count it. */
+  /** The size of all clients, in the unit of the limits. */
   #size = 0;
   #watermarkMs = 0;
-  /** No client was used last before this. */
+  /** A lower bound for the last use of any client. */
   #oldestMs = 0;
-  /** Undefined: by rules 1, and all entries had format 1 so far. */
-  #evicted: EvictedClients | undefined;
+  /** Undefined under rules 1 until the first entry of format 2. */
+  #evicted: EvictedClientHistory | undefined;
 
   constructor(limits: DedupLimits = SINGLE_SHARD_LIMITS) {
     this.#limits = limits;
-    if (limits.rules === 2) this.#evicted = new EvictedClients(0);
+    if (limits.rules === 2) this.#evicted = new EvictedClientHistory(0);
   }
 
-  /** Whether clients that were forgotten are remembered as such: then {@link encode} writes them, too. */
+  /** Whether evicted clients are tracked. If so, {@link encode} writes them too. */
   get tracksEvicted(): boolean {
     return this.#evicted !== undefined;
   }
 
-  /** From now on, for good, clients that are forgotten leave their greatest sequence behind. */
+  /** Permanently enables the tracking of evicted clients. */
   trackEvicted(timeMs: number): void {
-    this.#evicted ??= new EvictedClients(timeMs);
+    this.#evicted ??= new EvictedClientHistory(timeMs);
   }
 
-  /** Clients remembered. */
   get clientCount(): number {
     return this.#clients.size;
   }
 
-  /** What they and their outcomes take, as the bounds count it. */
+  /** The size of all clients and outcomes, in the unit of the limits. */
   get size(): number {
     return this.#size;
   }
 
   /**
-   * Decides whether a write in an entry of time `timeMs` is to be applied. A write that is new must be followed by {@link record},
-   * unless it could not be decided. What is kept until then must decide the same again: a mark may have it, and the entry come anew.
+   * Decides whether to apply a write in an entry of time `timeMs`. A new write must be followed by {@link record},
+   * unless it could not be evaluated. The state in between must lead to the same decision again: it can be persisted,
+   * and the entry replayed on top of it.
    */
   admit(identity: WriteIdentity, timeMs: number): Admission {
     const { clientId, sequence, floor, ageMs } = identity;
@@ -111,14 +116,14 @@ export class DedupTable {
     return 'new';
   }
 
-  /** Remembers the outcome of a write that {@link admit} called new, and its floor. */
+  /** Stores the outcome and the floor of a write that {@link admit} reported as new. */
   record(identity: WriteIdentity, outcome: Outcome): void {
     const { clientId, sequence, floor } = identity;
     let client = this.#find(clientId);
     if (client === undefined) client = this.#add(clientId, floor, outcome.timeMs);
     else {
       if (client !== this.#newest) {
-        // To the end of the order of use.
+        // Move it to the end of the LRU order.
         this.#clients.delete(clientId);
         this.#append(clientId, client);
       }
@@ -137,13 +142,13 @@ export class DedupTable {
     }
   }
 
-  /** The greatest sequence that was applied for a client before it was forgotten; 0: none that is remembered. */
+  /** The greatest sequence that was applied for a client before its eviction. 0: none is known. */
   #evictedSequenceOf(clientId: string): number {
     return this.#evicted === undefined ? 0 : this.#evicted.greatestOf(clientId);
   }
 
   #add(clientId: string, floor: number, timeMs: number): ClientRecord {
-    // The client may have been here before, and been forgotten.
+    // The client may have been evicted earlier.
     const evictedSequence = this.#evictedSequenceOf(clientId);
     const watermarkMs = this.#watermarkMs;
     const outcomes = new OutcomeList(this.#limits.rules === 1);
@@ -163,7 +168,7 @@ export class DedupTable {
     this.#newest = client;
   }
 
-  /** What a client's outcomes take. */
+  /** The size of a client's outcomes. */
   #sizeOf({ size, operations }: OutcomeList): number {
     return size * this.#limits.outcomeSize + operations * this.#limits.operationSize;
   }
@@ -176,12 +181,12 @@ export class DedupTable {
     client.floor = floor;
   }
 
-  /** Makes room after a write of `client`. */
+  /** Evicts as needed after a write of `client`. */
   #enforceLimits(client: ClientRecord, timeMs: number): void {
     const { rules, clientSizeMax, totalSizeMax, slack } = this.#limits;
     if (rules === 1) this.#dropOldest(client, clientSizeMax);
     else if (this.#size > totalSizeMax) {
-      // Whoever has no write under way any more comes first, then the client itself if it has much, and only then others that are in use.
+      // Evict quiet clients first, then this client's own outcomes if it has many, and only then active clients.
       this.#evictIdle(timeMs, QUIET_MS);
       if (this.#size > totalSizeMax) {
         this.#dropOldest(
@@ -193,7 +198,7 @@ export class DedupTable {
     this.#evictIdle(timeMs, Number.NEGATIVE_INFINITY);
   }
 
-  /** Drops a client's oldest outcomes until the others take no more than `sizeMax`. */
+  /** Drops a client's oldest outcomes until the rest fit in `sizeMax`. */
   #dropOldest(client: ClientRecord, sizeMax: number): void {
     const { outcomes } = client;
     const size = this.#sizeOf(outcomes);
@@ -208,11 +213,14 @@ export class DedupTable {
     this.#size += this.#sizeOf(outcomes) - size;
   }
 
-  /** Forgets clients that are idle for too long, and if there is too much, those idle for `crowdedMs`; never the one that was just used. */
+  /**
+   * Evicts clients past their retention and, while the table is over a limit, those idle for `crowdedMs`. Never evicts
+   * the most recently used client.
+   */
   #evictIdle(timeMs: number, crowdedMs: number): void {
     const { clientsMax, totalSizeMax, slack, clientSize } = this.#limits;
     const isCrowded = this.#clients.size > clientsMax || this.#size > totalSizeMax;
-    // Looking at the oldest client costs more than all the rest: it has not been used for long.
+    // Avoid reading the oldest client. It has not been used for long, so that costs more than all the rest.
     if (!isCrowded && this.#oldestMs + CLIENT_RETENTION_MS > timeMs) return;
     const sizeMax = isCrowded ? totalSizeMax - slack : totalSizeMax;
     for (const [clientId, client] of this.#clients) {
@@ -227,7 +235,7 @@ export class DedupTable {
     }
   }
 
-  /** Appends everything, for the group's mark. Forgotten clients only if they are remembered. */
+  /** Appends the table, as part of the group's applied state. */
   encode(to: ByteWriter): void {
     to.varint(this.#watermarkMs);
     to.varint(this.#clients.size);
@@ -244,9 +252,9 @@ export class DedupTable {
   }
 
   /**
-   * @param tracksEvicted whether it did when it was encoded
-   * @param limits those of the table that was encoded
-   * @throws RangeError if the bytes are not what {@link encode} writes.
+   * @param tracksEvicted whether the encoded table tracked evicted clients
+   * @param limits those of the encoded table
+   * @throws RangeError if the bytes are not what {@link encode} writes
    */
   static decode(from: ByteReader, tracksEvicted: boolean, limits: DedupLimits = SINGLE_SHARD_LIMITS): DedupTable {
     const all = new DedupTable(limits);
@@ -267,7 +275,7 @@ export class DedupTable {
       all.#size += clientSize + all.#sizeOf(client.outcomes);
       all.#append(clientId, client);
     }
-    if (tracksEvicted) all.#evicted = EvictedClients.decode(from);
+    if (tracksEvicted) all.#evicted = EvictedClientHistory.decode(from);
     return all;
   }
 }

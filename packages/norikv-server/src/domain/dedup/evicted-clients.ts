@@ -1,29 +1,31 @@
-// Clients that a shard has forgotten for want of room, or because they were idle, each with the greatest sequence that was applied for it.
-//
-// A copy of a write can be under way for as long as a connection that is silent is kept: 40 s, after which it arrives whoever may have
-// given it up, and may say that it was never sent before. So what a shard forgets leaves this much behind for at least a minute of shard
-// time. Three generations take turns, at most one turn an entry: a leader's clock that jumps ahead makes the time shorter by one generation only.
 import type { ByteReader } from '../codec/byte-reader.js';
 import type { ByteWriter } from '../codec/byte-writer.js';
 import { hexToBytes, toHex } from '../codec/hex.js';
 
-/** How long clients are gathered in one generation. */
+/** How long one generation collects clients. */
 export const GENERATION_MS = 60_000;
 const GENERATIONS = 3;
-/** A generation ends early with so many: a thousand clients a second that are new, in one shard, for half a minute. */
+/** A generation ends early at this size: a thousand new clients per second in one group, for half a minute. */
 export const GENERATION_CLIENTS_MAX = 32_768;
 
 interface Generation {
-  /** Shard time at which it began; it ended when the next one did. */
+  /** The group time at which the generation began. It ended when the next one began. */
   readonly sinceMs: number;
-  /** By id. */
+  /** The greatest applied sequence, by client ID. */
   readonly sequences: Map<string, number>;
 }
 
 const generation = (sinceMs: number): Generation => ({ sinceMs, sequences: new Map() });
 
-/** See the top of this file. */
-export class EvictedClients {
+/**
+ * The clients that a group has evicted from its deduplication table, each with its greatest applied sequence.
+ *
+ * A duplicate can be in flight for as long as a silent connection stays open, which is 40 s. It arrives even if the
+ * client has given up, and may claim to be a first attempt. Evicted clients are therefore kept for at least a minute of
+ * group time, in three generations. An entry rotates them at most once, so a leader's clock that jumps ahead costs only
+ * one generation.
+ */
+export class EvictedClientHistory {
   /** Newest first. */
   readonly #generations: Generation[];
 
@@ -31,9 +33,9 @@ export class EvictedClients {
     this.#generations = generations;
   }
 
-  /** The greatest sequence that was applied for a client; 0: it is not remembered. */
+  /** The greatest sequence that was applied for a client. 0: the client is not known. */
   greatestOf(clientId: string): number {
-    // One that came back and was forgotten again is in more than one: the newest has all that the others have.
+    // A client that was evicted twice is in several generations. The newest has the greatest sequence.
     for (const { sequences } of this.#generations) {
       const sequence = sequences.get(clientId);
       if (sequence !== undefined) return sequence;
@@ -45,13 +47,16 @@ export class EvictedClients {
     this.#generations[0]!.sequences.set(clientId, greatestSequence);
   }
 
-  /** Whether {@link EvictedClients.rotate} is due. */
+  /** Whether {@link EvictedClientHistory.rotate} is due. */
   isDue(timeMs: number): boolean {
     const { sinceMs, sequences } = this.#generations[0]!;
     return timeMs >= sinceMs + GENERATION_MS || sequences.size >= GENERATION_CLIENTS_MAX;
   }
 
-  /** Lets go of the oldest generation. @returns the shard time before which its clients had been forgotten; 0: it had none */
+  /**
+   * Drops the oldest generation.
+   * @returns the group time before which its clients were evicted; 0 if it had none
+   */
   rotate(timeMs: number): number {
     const oldest = this.#generations.pop()!;
     const endedMs = this.#generations.at(-1)!.sinceMs;
@@ -70,13 +75,13 @@ export class EvictedClients {
     }
   }
 
-  /** @throws RangeError if the bytes are not what {@link EvictedClients.encode} writes. */
-  static decode(from: ByteReader): EvictedClients {
+  /** @throws RangeError if the bytes are not what {@link EvictedClientHistory.encode} writes. */
+  static decode(from: ByteReader): EvictedClientHistory {
     const generations = Array.from({ length: GENERATIONS }, () => {
       const one = generation(from.varint());
       for (let left = from.varint(); left > 0; left--) one.sequences.set(toHex(from.bytes(16)), from.varint());
       return one;
     });
-    return new EvictedClients(0, generations);
+    return new EvictedClientHistory(0, generations);
   }
 }

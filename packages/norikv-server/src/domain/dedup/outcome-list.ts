@@ -1,28 +1,29 @@
-// The outcomes of one client by sequence, in log order.
-//
-// Mostly there are few, which come and go with each write: these stand in arrays, which are searched. A Map would cost more, and keep the
-// tables that it has outgrown until V8 collects the whole heap. Many stand in a Map, so that no size makes a write slower.
 import type { Outcome } from './outcome.js';
 
-/** So many are searched as fast as a Map finds one. */
+/** Up to this size, a linear search is as fast as a Map. */
 const FEW_MAX = 32;
-/** A Map that has shrunk to so many is given up. */
+/** A Map that has shrunk to this size is converted back to arrays. */
 const FEW_AGAIN = 8;
 
-/** See the top of this file. */
+/**
+ * The outcomes of one client by sequence, in log order.
+ *
+ * Usually there are few, and each write adds and removes one. They are then held in arrays: a Map would cost more, and
+ * V8 keeps its outgrown tables until a full collection. A long list moves to a Map, so writes stay fast at any size.
+ */
 export class OutcomeList {
-  /** How many are searched at most. */
+  /** The size above which the list moves to a Map. */
   readonly #fewMax: number;
   #sequences: number[] = [];
   #outcomes: Outcome[] = [];
-  /** Instead of the arrays. */
+  /** Replaces the arrays while the list is long. */
   #many: Map<number, Outcome> | undefined;
-  /** Operations of all of them for which `existed` says something. */
+  /** The total length of the outcomes' `existed` arrays. */
   operations = 0;
   /** The greatest sequence that was ever added; 0: none. */
   greatest = 0;
 
-  /** @param isAlwaysLinear whether it always is, however many there are; only then may a sequence be added twice */
+  /** @param isAlwaysLinear never use a Map; only then may a sequence be added twice */
   constructor(isAlwaysLinear: boolean) {
     this.#fewMax = isAlwaysLinear ? Number.POSITIVE_INFINITY : FEW_MAX;
   }
@@ -32,11 +33,11 @@ export class OutcomeList {
   }
 
   get(sequence: number): Outcome | undefined {
-    // As mostly: a first attempt, in order.
+    // The common case: a first attempt that arrives in order.
     if (sequence > this.greatest) return undefined;
     if (this.#many !== undefined) return this.#many.get(sequence);
     const sequences = this.#sequences;
-    // A retry is looked for among the latest.
+    // A retry is most likely among the latest.
     for (let i = sequences.length - 1; i >= 0; i--) if (sequences[i] === sequence) return this.#outcomes[i];
     return undefined;
   }
@@ -61,12 +62,12 @@ export class OutcomeList {
     this.#outcomes = [];
   }
 
-  /** Drops all below `floor`. None is below `floorBefore`, unless it is always searched. */
+  /** Drops the outcomes below `floor`. Unless the list is always linear, none is below `floorBefore`. */
   dropBelow(floor: number, floorBefore: number): void {
     const many = this.#many;
     if (many === undefined) this.#dropFewBelow(floor);
     else {
-      // The shorter way. A floor mostly rises by little; one that was held up rises above all.
+      // Take the shorter loop. A floor usually rises a little, but one that was held back jumps past everything.
       if (floor - floorBefore < many.size) for (let s = floorBefore; s < floor; s++) this.#dropOfMany(many, s);
       else for (const sequence of many.keys()) if (sequence < floor) this.#dropOfMany(many, sequence);
       this.#settleMany(many);
@@ -105,7 +106,7 @@ export class OutcomeList {
     this.#outcomes = [...many.values()];
   }
 
-  /** Drops the oldest, one by one, until `isEnough`, or only the newest is left. */
+  /** Drops the oldest outcomes until `isEnough` returns true or only the newest is left. */
   dropOldest(isEnough: () => boolean, dropped: (sequence: number, outcome: Outcome) => void): void {
     const many = this.#many;
     if (many === undefined) {

@@ -1,18 +1,18 @@
-// The outcomes of one client in marks of groups that keep many (docs/formats/applied-state.md): those of consecutive sequences that one entry
-// decided alike are a run, and a run says only in what it differs from the one before.
+// Run-length encoding of one client's outcomes, for multi-shard groups (docs/formats/applied-state.md). A run is a
+// series of consecutive sequences with equal outcomes, and is encoded relative to the previous run.
 import type { ByteReader } from '../codec/byte-reader.js';
 import type { ByteWriter } from '../codec/byte-writer.js';
 import { decodeOutcome, encodeOutcome, type Outcome } from './outcome.js';
 import type { OutcomeList } from './outcome-list.js';
 
-/** How a run says its outcome: as the one before; plain, and later than the one before; in full. */
+/** Encodings of a run's outcome: equal to the previous one, a plain outcome as a delta, or in full. */
 const SAME = 0;
 const LATER = 1;
 const FULL = 2;
 const OUTCOME_MASK = 0x03;
-/** More than one sequence: their number follows. */
+/** The run has several sequences, and their count follows. */
 const HAS_COUNT = 0x04;
-/** The first sequence is counted from the floor, not from the end of the run before. */
+/** The first sequence is relative to the floor, not to the end of the previous run. */
 const FROM_FLOOR = 0x08;
 const EXISTED: readonly boolean[] = [true];
 const BEFORE_ALL: Outcome = {
@@ -24,7 +24,7 @@ const BEFORE_ALL: Outcome = {
   timeMs: 0,
 };
 
-/** Whether term, index and time say all: one operation, done, that found its key. */
+/** Whether term, index and time describe the outcome fully: one successful operation that found its key. */
 const isPlain = ({ status, existed, failedOperation }: Outcome): boolean =>
   status === 'done' && existed.length === 1 && existed[0] === true && failedOperation === 0;
 
@@ -36,13 +36,13 @@ const encodingOf = (outcome: Outcome, before: Outcome): number => {
   return outcome.term >= term && outcome.index >= index && outcome.timeMs >= timeMs ? LATER : FULL;
 };
 
-/** Appends how many outcomes there are, and the runs. None has a sequence below `floor`. */
+/** Appends the number of outcomes and then the runs. No sequence may be below `floor`. */
 export const encodeRuns = (outcomes: OutcomeList, floor: number, to: ByteWriter): void => {
   to.varint(outcomes.size);
-  /** Behind the last run that was written, whose outcome was `before`. */
+  /** The sequence after the last run that was written. That run's outcome is `before`. */
   let end = floor;
   let before = BEFORE_ALL;
-  /** The run that grows. */
+  /** The run that is being collected. */
   let first = floor;
   let next = floor;
   let current = BEFORE_ALL;
@@ -75,7 +75,7 @@ export const encodeRuns = (outcomes: OutcomeList, floor: number, to: ByteWriter)
 
 /**
  * Adds the outcomes to an empty list.
- * @throws RangeError if the bytes are not what {@link encodeRuns} writes, or say more than `countMax` outcomes
+ * @throws RangeError if the bytes are not what {@link encodeRuns} writes, or hold more than `countMax` outcomes
  */
 export const decodeRuns = (outcomes: OutcomeList, floor: number, countMax: number, from: ByteReader): void => {
   let left = from.varint();

@@ -1,16 +1,16 @@
-// What became of a write when it was applied, and its bytes in marks (docs/formats/applied-state.md).
+// The outcome of an applied write, and its encoding in the applied state (docs/formats/applied-state.md).
 import type { ByteReader } from '../codec/byte-reader.js';
 import type { ByteWriter } from '../codec/byte-writer.js';
 
 /** The result of a write's first application. Versions are (term, index); zero where the key had none. */
 export interface Outcome {
   readonly status: 'done' | 'version_mismatch' | 'already_exists';
-  /** Of the write if done, else the key's version that made its condition fail. */
+  /** On success, the write's version. Otherwise the key's version that failed the condition. */
   readonly term: number;
   readonly index: number;
-  /** Done: whether operation i found its key; those beyond the end did. Failed: none. */
+  /** On success, whether each operation found its key; those beyond the end did. Empty on failure. */
   readonly existed: readonly boolean[];
-  /** Failed: which operation. */
+  /** On failure, the position of the operation whose condition did not hold. */
   readonly failedOperation: number;
   /** The entry's time. */
   readonly timeMs: number;

@@ -1,21 +1,21 @@
-// What a log entry of a shard says, and its bytes (docs/formats/log-entry.md). An entry holds any number of requests
-// that are independent of each other and touch different keys; none at all is a *time entry*, which only moves the
-// shard's time on. Decisions (conditions, duplicates, expiry) are made when the entry is applied, never before.
+// Encodes the log entries of data groups (docs/formats/log-entry.md). An entry holds any number of independent requests
+// that touch different keys. An entry without requests is a *time entry*, which only advances the group's time.
+// Conditions, duplicates and expiry are decided when the entry is applied, never earlier.
 
 import type { ByteReader } from '../codec/byte-reader.js';
 import type { ByteWriter } from '../codec/byte-writer.js';
 import { hexToBytes, toHex } from '../codec/hex.js';
 import type { WriteIdentity, WriteOperation } from './operation.js';
 
-/** A request as the log carries it: of {@link WriteRequest} what matters to the outcome. */
+/** A request as the log stores it: the fields of a `WriteRequest` that affect its outcome. */
 export interface Command {
   readonly operations: readonly WriteOperation[];
   readonly identity: WriteIdentity | undefined;
 }
 
 /**
- * By which rules an entry is applied; the bytes behind it are the same. 2: shards remember clients that they have forgotten
- * (client-outcomes.ts).
+ * Selects the rules for applying an entry; the encoding is the same. From its first entry of format 2 on, a group
+ * tracks its evicted clients (domain/dedup/dedup-table.ts).
  */
 export type EntryFormat = 1 | 2;
 
@@ -49,7 +49,7 @@ export const encodeCommands = (commands: readonly Command[], to: ByteWriter, for
 let lastClientId = '';
 let lastClientIdBytes = hexToBytes(lastClientId);
 
-/** The writes of a turn come from few clients: mostly from the one before. */
+/** Caches the last conversion, because consecutive writes mostly come from one client. */
 const clientIdBytes = (clientId: string): Uint8Array => {
   if (clientId !== lastClientId) {
     lastClientId = clientId;
@@ -75,7 +75,10 @@ const encodeOperation = (operation: WriteOperation, to: ByteWriter): void => {
   if (operation.kind === 'put') to.blob(operation.value);
 };
 
-/** Reads the format with which the body of an entry begins. @throws RangeError if it is not known */
+/**
+ * Reads the format byte that starts the body of an entry.
+ * @throws RangeError if the format is unknown
+ */
 export const decodeEntryFormat = (from: ByteReader): EntryFormat => {
   const format = from.u8();
   if (format !== 1 && format !== 2) throw new RangeError(`log entry format ${format} is not known`);
@@ -106,7 +109,7 @@ export const decodeCommands = (from: ByteReader): Command[] => {
 let lastDecoded = new Uint8Array(16);
 let lastDecodedId = toHex(lastDecoded);
 
-/** As {@link clientIdBytes}: mostly the id of the request before, and then the same string. */
+/** Caches the last conversion, as {@link clientIdBytes} does, and so returns the same string. */
 const decodeClientId = (from: ByteReader): string => {
   if (!from.skip(lastDecoded)) {
     lastDecoded = from.bytes(16).slice();

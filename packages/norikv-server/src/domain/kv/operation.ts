@@ -1,25 +1,26 @@
-// What a write asks for, as the transports hand it in and as the log carries it.
 import type { Version } from './version.js';
 
 /** One put or delete. */
 export interface WriteOperation {
   readonly kind: 'put' | 'delete';
   readonly key: Uint8Array;
-  /** Empty for deletes. The node may keep a reference until the operation is answered. */
+  /** Empty for deletes. The node may keep a reference until the operation completes. */
   readonly value: Uint8Array;
-  /** Milliseconds to live; 0: for ever. */
+  /** The time to live. 0: the key never expires. */
   readonly ttlMs: number;
   readonly ifAbsent: boolean;
   readonly ifVersion: Version | undefined;
-  /** Names the operation to its sink. */
+  /** Identifies the operation to its sink. */
   readonly tag: number;
 }
 
-/** Identity of a write for exactly-once application. */
+/** The idempotency key of a write, which lets a group apply it exactly once (docs/rules.md, 9). */
 export interface WriteIdentity {
-  /** 16 bytes as 32 hex digits: the key under which outcomes are kept. */
+  /** 16 bytes as 32 hex digits. */
   readonly clientId: string;
   readonly sequence: number;
+  /** The lowest unacknowledged sequence. The client retries nothing below it. */
   readonly floor: number;
+  /** The time since the first attempt. 0 on the first attempt. */
   readonly ageMs: number;
 }

@@ -9,7 +9,11 @@ import {
   CLOCK_MARGIN_MS,
   DedupTable,
 } from '../../../src/domain/dedup/dedup-table.js';
-import { EvictedClients, GENERATION_CLIENTS_MAX, GENERATION_MS } from '../../../src/domain/dedup/evicted-clients.js';
+import {
+  EvictedClientHistory,
+  GENERATION_CLIENTS_MAX,
+  GENERATION_MS,
+} from '../../../src/domain/dedup/evicted-clients.js';
 import type { Outcome } from '../../../src/domain/dedup/outcome.js';
 
 const START_MS = 1_700_000_000_000;
@@ -202,7 +206,7 @@ test('a client forgotten long ago is only known by the time of its forgetting', 
 });
 
 test('generations end early when very many clients are forgotten', () => {
-  const forgotten = new EvictedClients(START_MS);
+  const forgotten = new EvictedClientHistory(START_MS);
   for (let i = 1; i <= GENERATION_CLIENTS_MAX; i++) forgotten.add(client(i), i);
   expect(forgotten.isDue(START_MS)).toBe(true);
   expect(forgotten.rotate(START_MS + 1)).toBe(0);

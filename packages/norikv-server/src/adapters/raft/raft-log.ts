@@ -258,12 +258,6 @@ export class RaftLog implements ReplicatedLog {
 
   propose(batch: readonly Proposal[]): void {
     this.#inFlight += batch.length;
-    const replicas: RaftGroup[] = [];
-    for (let i = 0; i < batch.length; i++) {
-      const replica = this.#multi.group(batch[i]!.group);
-      if (replica !== undefined) replicas.push(replica);
-    }
-    this.#multi.prefetch(replicas);
     for (let i = 0; i < batch.length; i++) {
       const { group, data, context, timeline } = batch[i]!;
       if (this.#led[group] === 1) this.#pacer.spend(group, data.length);

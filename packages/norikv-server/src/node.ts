@@ -1,5 +1,5 @@
-// The composition root. Builds the service from the store, the transports around the service, and takes them down in the opposite order. The store is put
-// together in wiring/store.ts, what ties a node to others (gossip, the meta group, peer connections) in wiring/cluster.ts.
+// The composition root: starts and stops a node. wiring/store.ts assembles its store, and wiring/cluster.ts its gossip,
+// meta group and peer transport.
 import { randomBytes as systemRandomBytes } from 'node:crypto';
 import { type Clock, type FileSystem, nodeFileSystem, systemClock } from 'nori-io';
 import type { TaskExecutor } from 'nori-lsm';
@@ -39,27 +39,27 @@ import type { NodeHost } from './wiring/node-host.js';
 import { type OpenedStore, openStore } from './wiring/store.js';
 import { systemHost } from './wiring/system-host.js';
 
-/** Of the memory there is: several memtables are held while they are written to tables. */
+/** The largest memtable, as a share of usable memory. Several memtables are held while they are flushed. */
 const MEMTABLE_SHARE_MAX = 1 / 16;
-/** By how much the memtables of a node may be smaller than asked for: else all nodes write and merge their tables at the same time. */
+/** Each node shrinks its memtables by a random share up to this, so that nodes do not flush and compact in step. */
 const MEMTABLE_SPREAD = 0.25;
 
 /**
- * Containers are killed 10 s after they were told to stop. So long a node may take until its memory is written to tables; the rest is for
- * closing files and for the end of the process, which take a second or two on a busy machine.
+ * The time from the start of a shutdown to the end of its flush. Containers are killed after 10 s, and closing files
+ * and exiting take a second or two on a busy machine.
  */
 const STOP_MS = 7_000;
-/** Of that, for what comes after the drain. */
+/** The least time that is left for the flush after the drain. */
 const FLUSH_MS = 2_000;
-/** How long a collector may take to answer when the node ends. */
+/** The timeout of the last export to a telemetry collector. */
 const LAST_TELEMETRY_MS = 500;
-/** For a configuration that does not name one. */
+/** The default of `maxClockSkewMs`. */
 const MAX_CLOCK_SKEW_MS = 2_000;
-/** Made by the build. This file lies as deep in `src` as what is made of it lies in `dist`; a bundle in CommonJS does not know where it lies. */
+/** A build output. The relative path holds from both `src` and `dist`. A CommonJS bundle has no `import.meta.url`. */
 const DASHBOARD_FILE = import.meta.url === undefined ? undefined : new URL('../dist/dashboard.html', import.meta.url);
 const NO_GROUPS = new Uint16Array(0);
 
-/** What the outside world is to a node; all but the logger default to the real one. */
+/** The injected dependencies of a node. All except the logger are optional and default to the real ones. */
 export interface NodeDependencies {
   readonly logger: Logger;
   readonly fs?: FileSystem;
@@ -68,39 +68,38 @@ export interface NodeDependencies {
   /** Source of randomness in [0, 1). */
   readonly random?: () => number;
   readonly executor?: TaskExecutor;
-  /** Where the node sends metrics and traces, beside the page that it serves. Default: nowhere. */
+  /** Where the node exports telemetry, in addition to serving `/metrics`. Default: nowhere. */
   readonly telemetry?: TelemetryOptions;
-  /** Gives the start up, however long it still would have waited for other nodes. */
+  /** Aborts the start, including any wait for other nodes. */
   readonly signal?: AbortSignal;
 }
 
-/** A node that serves. */
+/** A node that has started and serves requests. */
 export interface RunningNode {
   readonly nodeId: string;
-  /** host:port of the client port. */
+  /** The RPC port's address, as host:port. */
   readonly rpcAddress: string;
-  /** host:port of the HTTP port. */
+  /** The HTTP port's address, as host:port. */
   readonly httpAddress: string;
-  /** Resolves with the error that makes going on unsafe, if there ever is one; then end the process. */
+  /** Resolves with a fatal error, if one occurs. The caller must then end the process. */
   readonly failed: Promise<Error>;
-  /** For a node without load: writes memory to tables, and gives back what only the next load needs. */
+  /** For an idle node: flushes the memtables and frees memory that only a new load would need. */
   releaseMemory(): Promise<void>;
   /**
-   * Lets running requests finish, writes memory to tables, and closes. Idempotent.
-   * @throws StartupError `DATA_DIR_LOST` if there is no data directory any more to find what was written in
+   * Transfers leaderships, drains the requests in flight, flushes the memtables and closes the node. Idempotent.
+   * @throws StartupError `DATA_DIR_LOST` if the data directory was deleted or moved while the node ran
    */
   stop(reason: string): Promise<void>;
 }
 
 /**
- * Starts a node: data directory, ports, the cluster it belongs to, log and tables. Resolves when the node serves; one that forms a
- * cluster with others waits for them.
- * @throws StartupError, ListenError: one line for the operator; what was opened is closed again
+ * Starts a node and resolves when it serves. A node that bootstraps a cluster waits for the other initial members.
+ * @throws StartupError or ListenError, with one line for the operator. Everything that was opened is closed again.
  */
 export const startNode = (config: NodeConfig, dependencies: NodeDependencies): Promise<RunningNode> =>
   startNodeOn(systemHost, config, dependencies);
 
-/** {@link startNode} with other sockets than those of the system. */
+/** {@link startNode} with injected sockets, for the cluster simulation. */
 export const startNodeOn = async (
   host: NodeHost,
   config: NodeConfig,
@@ -115,7 +114,7 @@ export const startNodeOn = async (
   }
 };
 
-/** Damage, locks and formats of log and tables, in the words of a start that is refused. */
+/** Converts an error from opening the log or the tables into a {@link StartupError}. */
 const asStartupError = (dataDir: string, error: unknown): unknown => {
   const code = (error as { readonly code?: unknown }).code;
   if (!(error instanceof Error) || error instanceof StartupError || typeof code !== 'string') return error;
@@ -126,7 +125,20 @@ const asStartupError = (dataDir: string, error: unknown): unknown => {
   return new StartupError('DATA_DIR_NOT_WRITABLE', `${dataDir} cannot be used: ${error.message}`, { cause: error });
 };
 
-/** One node from its start to its end: what is opened is noted on the way, and closed in the opposite order. */
+/**
+ * One node, from start to stop. The start has these steps:
+ *
+ * 1. Check and lock the data directory.
+ * 2. Open the listeners. They serve liveness probes from now on, but no data until step 7.
+ * 3. Start gossip, and bootstrap, find or rejoin the cluster (`ClusterRuntime.open`).
+ * 4. Open the store and replay its log.
+ * 5. Join the meta group if the node is new, and wait for the meta state (`ClusterRuntime.start`).
+ * 6. Compare the clock with those of the other members.
+ * 7. Open the service and enable forwarding.
+ *
+ * Each step pushes its cleanup onto `#undo`, which a failed start runs in reverse. A graceful stop transfers
+ * leaderships, drains the listeners, leaves gossip, flushes the store, and releases the directory lock last.
+ */
 class NodeLifecycle {
   readonly #host: NodeHost;
   readonly #config: NodeConfig;
@@ -148,7 +160,7 @@ class NodeLifecycle {
   readonly #startedMs: number;
   readonly #undo: (() => Promise<unknown> | unknown)[] = [];
   readonly #service: KvService;
-  /** For callers who do not know who leads. */
+  /** Serves callers that do not route requests to leaders themselves. */
   readonly #forwarder: RequestForwarder;
   #listeners!: ReturnType<NodeHost['ports']>;
   #dataDir!: DataDir;
@@ -224,7 +236,7 @@ class NodeLifecycle {
     this.#undo.push(() => this.#dataDir.lock.release());
     await this.#listen();
     void this.#dataDir.lost.then((error) => this.#lose(error));
-    // Who waits for others must not wait on when it has failed.
+    // A fatal error must also end any wait for other nodes.
     const giveUp = new AbortController();
     void this.#failed.then((error) => giveUp.abort(error));
     const signal = AbortSignal.any([this.#signal, giveUp.signal]);
@@ -264,13 +276,13 @@ class NodeLifecycle {
     };
   }
 
-  /** What is written from now on is lost: nothing more is taken, and nothing said to be done. */
+  /** Writes to a lost directory cannot be recovered, so stop accepting and acknowledging requests at once. */
   #lose(error: StartupError): void {
     this.#fail(error);
     void this.#listeners.drain(0);
   }
 
-  /** Closes what a start that failed had opened. */
+  /** Closes what a failed start had opened. */
   async abandon(): Promise<void> {
     for (const step of this.#undo.reverse()) {
       try {
@@ -284,7 +296,7 @@ class NodeLifecycle {
     stopProcessMetrics();
     const { drainTimeoutMs } = this.#config;
     const untilMs = this.#clock.monotonic() + Math.max(STOP_MS, drainTimeoutMs + FLUSH_MS);
-    // While the ports still say who leads now.
+    // Before the drain, so that the listeners can still redirect clients to the new leaders.
     const led = await opened.log.transferLeaderships();
     if (led.handedOver > 0) this.#logger.info({ ...led }, 'Other nodes lead what this one has led');
     await this.#listeners.drain(drainTimeoutMs);
@@ -304,7 +316,7 @@ class NodeLifecycle {
     }
   }
 
-  /** The ports open before anything else: they say that the node lives, and their addresses are told to the others. */
+  /** The listeners open before the cluster, because they serve liveness probes and gossip needs their addresses. */
   async #listen(): Promise<void> {
     this.#listeners = this.#host.ports({
       config: this.#config,
@@ -324,7 +336,6 @@ class NodeLifecycle {
     await this.#listeners.listen();
   }
 
-  /** Finds out which cluster the node belongs to: its own, one that it forms with others, or one that takes it in. */
   #openCluster(signal: AbortSignal): Promise<ClusterRuntime> {
     return ClusterRuntime.open({
       host: this.#host,
@@ -344,7 +355,7 @@ class NodeLifecycle {
     });
   }
 
-  /** Opens the node's store and tells the operator what was found. */
+  /** Opens the store and logs what the replay found. */
   async #openStore(cluster: ClusterRuntime): Promise<OpenedStore> {
     const { nodeId, dataDir, memtableBytes, blockCacheBytes, logSegmentBytes, ballastBytes, fsync } = this.#config;
     const dirs = await this.#dataDir.store(0);
@@ -427,7 +438,7 @@ class NodeLifecycle {
   #sample(process: ProcessLook): void {
     const atMs = this.#nowMs();
     const measures = measuresOf(this.#registry, this.#service.writes, process.lateMs);
-    // What passes by itself is no fault: that the node starts, or catches up.
+    // Starting and catching up end on their own, so they are not reported as problems.
     const refusal = this.#opened?.store.refusal ?? this.#cluster?.refusal;
     const refusals = refusal === undefined ? [] : [refusal];
     const view = this.#view();
@@ -469,12 +480,12 @@ class NodeLifecycle {
     };
   }
 
-  /** Shards whose groups have something. */
+  /** The number of shards whose groups have state on this node. */
   #activeShardsOf(store: Store): number {
     return this.#cluster?.groupOfShard.filter((group) => store.isActive(asGroupId(group))).length ?? 0;
   }
 
-  /** Why nobody should count on this node now. */
+  /** Why the node is not ready. Undefined if it is. */
   #refusal(): string | undefined {
     if (this.#opened === undefined || this.#cluster === undefined) {
       return 'The node is starting and does not belong to a cluster yet';

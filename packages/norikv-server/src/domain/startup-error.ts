@@ -1,5 +1,3 @@
-// Why a node does not start: one line for the operator, with a stable code.
-
 /** Codes of {@link StartupError}. */
 export type StartupErrorCode =
   | 'DATA_DIR_LOCKED'
@@ -7,27 +5,27 @@ export type StartupErrorCode =
   | 'DATA_DIR_FOREIGN'
   | 'DATA_DIR_NEWER_FORMAT'
   | 'DATA_DIR_OTHER_NODE'
-  /** It was deleted, moved or replaced while the node ran. */
+  /** The directory was deleted, moved or replaced while the node ran. */
   | 'DATA_DIR_LOST'
   | 'DATA_CORRUPT'
-  /** The directory, or the nodes that were named, belong to another cluster. */
+  /** The directory and the nodes in `--join` belong to different clusters. */
   | 'CLUSTER_MISMATCH'
   | 'SHARD_COUNT_MISMATCH'
   | 'PROTOCOL_MISMATCH'
-  /** Another node of this name runs. */
+  /** Another running node has this id. */
   | 'NODE_ID_IN_USE'
-  /** The cluster knows a node of this name with another log: that is a lost or replaced data directory. */
+  /** A member with this id has a different log: the data directory was lost or replaced. */
   | 'NODE_ID_KNOWN'
-  /** Others know this node with later data than it has: its directory is an older copy. */
+  /** Peers know later data of this node: the directory is an outdated copy. */
   | 'DATA_OUTDATED'
-  /** The node has left the cluster for good. */
+  /** The node was removed from the cluster. */
   | 'NODE_REMOVED'
-  /** The nodes named cannot form a cluster. */
+  /** The nodes in `--join` cannot bootstrap a cluster. */
   | 'BOOTSTRAP_REFUSED'
   | 'ADDRESS_IN_USE'
   | 'ADDRESS_UNUSABLE';
 
-/** A node refuses to start; no data were changed. */
+/** Why a node refuses to start, or must exit: a stable code, and one line for the operator. No data was changed. */
 export class StartupError extends Error {
   override readonly name = 'StartupError';
 
@@ -40,7 +38,7 @@ export class StartupError extends Error {
   }
 }
 
-/** The node must not go on with the data directory that it has. @param evidence a clause */
+/** The `DATA_OUTDATED` error. @param evidence a clause that says how it was detected */
 export const dataOutdated = (evidence: string): StartupError =>
   new StartupError(
     'DATA_OUTDATED',

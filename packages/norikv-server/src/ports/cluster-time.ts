@@ -1,4 +1,4 @@
-// The port to the time that a store stamps entries with and judges expiry by.
+// The port to the time that a store uses for entry timestamps and expiry.
 
 /** Wall-clock time as a majority of the cluster's nodes has it. */
 export interface ClusterTime {

@@ -1,19 +1,18 @@
-// The driven port to one group as such: who leads it, who takes part, and changes of that.
 import type { GroupConfig } from '../domain/cluster/group-config.js';
 
-/** One group on this node. */
+/** The leadership and membership of one Raft group, as seen and changed through its local replica. */
 export interface GroupControl {
-  /** This node leads it. */
+  /** Whether this node is the leader. */
   readonly leads: boolean;
-  /** Undefined: nobody, as far as this node knows. */
+  /** Undefined if no leader is known. */
   readonly leaderNode: string | undefined;
-  /** Who takes part, as applied here. */
+  /** The configuration that the local replica has applied. */
   readonly config: GroupConfig;
-  /** At the leader: replicas that have all that is committed, or nearly. */
+  /** At the leader: whether a replica has all, or nearly all, committed entries. */
   isCaughtUp(replicaId: number): boolean;
-  /** Takes replicas in, to listen only, or lets them vote, all at once. Resolves when that is applied here. @throws NodeError */
+  /** Adds or promotes replicas in one configuration change. Resolves when it is applied here. @throws NodeError */
   add(replicaIds: readonly number[], as: 'learner' | 'voter'): Promise<void>;
-  /** Lets a replica vote in the place of another, which is taken out, both at once. @throws NodeError */
+  /** Promotes `by` and removes `replicaId` in one configuration change. @throws NodeError */
   replace(replicaId: number, by: number): Promise<void>;
   /**
    * At the leader: starts a leadership transfer to one of `candidates`, unless one is in progress. A replica can
@@ -21,10 +20,10 @@ export interface GroupControl {
    * @returns false when every candidate has been tried; the next call starts over
    */
   transferLeadership(candidates: readonly number[]): boolean;
-  /** Says which replica shall lead when it can. */
+  /** Sets the preferred leader. */
   prefer(replicaId: number): void;
-  /** Takes a replica out. @throws NodeError */
+  /** Removes a replica from the configuration. @throws NodeError */
   remove(replicaId: number): Promise<void>;
-  /** Says where a replica is. */
+  /** Records which node hosts a replica. */
   setPeer(replicaId: number, nodeId: string): void;
 }

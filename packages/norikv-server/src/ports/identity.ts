@@ -1,21 +1,19 @@
-// The driven port to what a node durably is: which cluster it belongs to, or is about to.
+// The port to a node's durable record of which cluster it belongs to.
 
-/** `accepted`: a proposal to form a cluster; `formed`: the node belongs to it; `joining`: it has asked to be taken in. */
+/** `accepted`: has accepted a bootstrap proposal; `formed`: is a member; `joining`: has asked to become one. */
 export type IdentityPhase = 'accepted' | 'formed' | 'joining';
 
-/** Which cluster a node belongs to. */
 export interface Identity {
   /** 16 bytes as hex. */
   readonly clusterId: string;
-  /** Missing in the oldest directories: formed. */
+  /** Absent in the oldest directories, where it means `formed`. */
   readonly phase?: IdentityPhase;
-  /** The first nodes of the cluster, if this node is one of them; missing beside a missing phase: this node alone. */
+  /** The initial members, if this node is one of them. If `phase` is absent too, this node was the only one. */
   readonly members?: readonly string[];
-  /** Raft groups that the shards of the cluster share; missing: each shard has its own. */
+  /** The number of data groups. Absent if each shard has its own. */
   readonly groups?: number;
 }
 
-/** Keeps an identity. */
 export interface IdentityStore {
   /** Undefined while the node is blank. */
   readonly identity: Identity | undefined;

@@ -1,49 +1,49 @@
-// The driven port to membership: who is there, as far as this node knows, and what they tell of themselves.
+// The port to gossip: the liveness and the descriptors of other nodes.
 
 /** Another node. */
 export interface Peer {
   readonly nodeId: string;
-  /** Where it gossips: host:port, an IP address as host. */
+  /** Its gossip address, as IP:port. */
   readonly address: string;
-  /** `suspect`: did not answer, and may still show that it lives; `dead`: has not; `left`: said goodbye. */
+  /** `suspect`: missed a probe and may still refute that; `dead`: did not refute it; `left`: stopped gracefully. */
   readonly state: 'alive' | 'suspect' | 'dead' | 'left';
-  /** What it tells of itself. Empty before the first word of its own. */
+  /** Its encoded `NodeDescriptor`. Empty until its own announcement has arrived. */
   readonly descriptor: Uint8Array;
 }
 
-/** What membership asks the node when two processes claim one id. */
+/** Resolves conflicts between two processes that claim one id. */
 export interface MembershipPolicy {
   /** Whether the meta group has this node at this gossip address. Such a process wins. */
   isRegisteredAt(nodeId: string, gossipAddress: string): boolean;
   /** Whether this node has a peer connection to that node. No other process replaces it meanwhile. */
   isConnected(nodeId: string): boolean;
-  /** Whether this process is the one that gives way if another one has its id. */
+  /** Whether this process exits if another one has its id. */
   isNewcomer(): boolean;
 }
 
-/** Membership of this node in a cluster. */
 export interface Membership {
-  /** Where others reach this node's gossip. */
+  /** This node's gossip address, as other nodes see it. */
   readonly address: string;
-  /** All others, those included that are gone and not forgotten. */
+  /** All other nodes, including those that are dead or have left but are still remembered. */
   peers(): readonly Peer[];
   /** Nodes of other clusters that were contacted directly, the latest one of each address. They are not members. */
   foreigners?(): readonly Peer[];
-  /** Changes what this node tells of itself. */
+  /** Replaces this node's descriptor and gossips it. */
   announce(descriptor: Uint8Array): void;
   /**
-   * Asks nodes at these addresses (host:port; names may have many addresses) for membership. True as soon as one answers, false when
-   * none does. @throws StartupError `NODE_ID_IN_USE` when another live node has this node's id
+   * Joins the gossip at these seeds (host:port; a name may resolve to many addresses). Resolves with whether any seed
+   * responded.
+   * @throws StartupError `NODE_ID_IN_USE` if another live node has this node's id
    */
   join(seeds: readonly string[]): Promise<boolean>;
-  /** The addresses that these host:port stand for, as {@link Peer.address} has them; those that stand for none are left out. */
+  /** Resolves seeds to the form of {@link Peer.address}, and omits those that do not resolve. */
   resolve(seeds: readonly string[]): Promise<ReadonlySet<string>>;
-  /** Calls `listener` after each change; returns the way to stop. */
+  /** Calls `listener` after each change. Returns a function that unsubscribes. */
   onChange(listener: () => void): () => void;
-  /** Resolves when membership has ended by itself: another node has this node's id. */
+  /** Resolves if gossip stops because another node has this node's id. */
   readonly failed: Promise<Error>;
-  /** Says goodbye and stops. */
+  /** Announces that this node is leaving, and stops. */
   leave(): Promise<void>;
-  /** Stops without a word. */
+  /** Stops without an announcement. */
   close(): Promise<void>;
 }

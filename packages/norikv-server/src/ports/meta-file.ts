@@ -1,8 +1,6 @@
-// The driven port to the file that holds what the cluster has agreed on, as this node has applied it.
-
-/** One file of a few KiB, replaced as a whole. */
+/** The file that holds the meta group's applied state. It has a few KiB and is replaced atomically. */
 export interface MetaFile {
-  /** What was saved last; undefined: nothing yet. @throws StartupError `DATA_CORRUPT` */
+  /** The last saved bytes, or undefined if there are none. @throws StartupError `DATA_CORRUPT` */
   load(): Promise<Uint8Array | undefined>;
   /**
    * Durable when it resolves; a crash leaves the old bytes or the new ones.

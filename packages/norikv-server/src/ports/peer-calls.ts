@@ -1,34 +1,34 @@
-// The driven port to other nodes, for what is neither Raft nor gossip: few and small questions, mostly by nodes that do not take part
-// in the meta group yet.
+// The port for calls between nodes: all peer traffic other than Raft and gossip (docs/formats/peer-call.md).
 
-/** What can be asked; numbers are what is sent. */
+/** The methods, with their numbers on the wire. */
 export const PEER_METHOD = {
-  /** Body: nothing. Answer: the whole meta state, as it is applied there. */
+  /** Body: empty. Response: the callee's meta state. */
   fetchMeta: 1,
-  /** Body: a command of the meta group. Answer: what it came to, and the meta state afterwards. */
+  /** Body: a meta command. Response: its result, and the meta state after it. */
   proposeMeta: 2,
-  /** Body and answer: domain/peer-calls/scan-part.ts. */
+  /** Body and response: domain/peer-calls/scan-part.ts. */
   scanPart: 3,
-  /** Body and answer: domain/peer-calls/forwarded-operation.ts. */
+  /** Body and response: domain/peer-calls/forwarded-operation.ts. */
   forward: 4,
-  /** Body and answer: JSON, see core/monitoring/cluster-watcher.ts. */
+  /** Body and response: JSON, see core/monitoring/cluster-watcher.ts. */
   report: 5,
-  /** Body: nothing. Response: domain/peer-calls/clock-reading.ts. */
+  /** Body: empty. Response: domain/peer-calls/clock-reading.ts. */
   readClock: 6,
   /** Body: a node id as UTF-8. Response: empty. See core/placement/slow-nodes.ts. */
   reportSlowNode: 7,
 } as const;
 
-/** One of {@link PEER_METHOD}. */
 export type PeerMethod = (typeof PEER_METHOD)[keyof typeof PEER_METHOD];
 
-/** Questions to other nodes. */
 export interface PeerCalls {
-  /** Nodes that can be asked now. */
+  /** The nodes that this one is connected to. */
   reachable(): readonly string[];
-  /** @throws NodeError what the other side says; `UNAVAILABLE` when it does not answer in time, `isLost` if it may have heard */
+  /**
+   * @throws NodeError the callee's error, or `UNAVAILABLE` if no response arrives. `isLost` is set if the callee may
+   *   have received the request.
+   */
   call(nodeId: string, method: PeerMethod, body: Uint8Array, timeoutMs: number): Promise<Uint8Array>;
 }
 
-/** Answers the questions of other nodes. @throws NodeError, which travels */
+/** Serves calls from other nodes. @throws NodeError, which is sent to the caller */
 export type PeerHandler = (from: string, method: number, body: Uint8Array) => Promise<Uint8Array>;

@@ -1,28 +1,27 @@
-// The driven port to placement: which groups have a replica on this node, and where the others are.
+// The port to placement: which groups have a replica on this node, and where their other replicas are.
 import type { GroupId } from '../domain/cluster/groups.js';
 
-/** A group as this node must know it to take part in it. */
+/** What a node needs to create its replica of a group. */
 export interface ReplicaDescriptor {
-  /** Of this node's replica; never used before in this group. */
+  /** The id of this node's replica, which the group has never used before. */
   readonly replicaId: number;
-  /** The replicas that the group began with. */
+  /** The group's initial voters. */
   readonly voters: readonly number[];
-  /** Replicas that listened only when the group began. */
+  /** The group's initial learners. */
   readonly learners: readonly number[];
   /** Node ids by replica id. */
   readonly peers: ReadonlyMap<number, string>;
-  /** The replica that leads when it can. */
+  /** The replica id of the preferred leader. */
   readonly preferredLeader: number;
-  /** One of the group's first replicas, as opposed to one that joined later. */
+  /** Whether this is one of the group's initial replicas. */
   readonly bootstrap: boolean;
 }
 
-/** Who has what. */
 export interface Placement {
-  /** This node's replica of a group; undefined: it has none, as far as is known. */
+  /** This node's replica of a group. Undefined if the local meta state lists none. */
   replicaOf(group: GroupId): ReplicaDescriptor | undefined;
-  /** The node that leads a group, or is going to, as long as nobody has heard otherwise; undefined: not known. */
+  /** The node that should lead a group while no leader is known. Undefined if there is none. */
   expectedLeader(group: GroupId): string | undefined;
-  /** Where clients of a node connect, as host:port; undefined: not known, or the node is not there. */
+  /** A node's client address as host:port. Undefined if it is unknown or the node is down. */
   clientAddressOf(nodeId: string): string | undefined;
 }

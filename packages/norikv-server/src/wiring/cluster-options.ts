@@ -1,4 +1,3 @@
-// What the parts that tie a node to others are made of.
 import type { Clock, FileSystem } from 'nori-io';
 import type { Meter } from 'nori-observe';
 import type { DataDir } from '../adapters/storage/data-dir.js';
@@ -6,7 +5,7 @@ import type { NodeConfig } from '../config/node-config.js';
 import type { Logger } from '../ports/logger.js';
 import type { NodeHost } from './node-host.js';
 
-/** What a node brings along. */
+/** The dependencies of `ClusterRuntime`. */
 export interface ClusterOptions {
   readonly host: NodeHost;
   readonly config: NodeConfig;

@@ -37,9 +37,22 @@ import type { StoreCluster } from './store.js';
 
 const JOIN_TIMEOUT_MS = 5_000;
 const DECOMMISSION_TIMEOUT_MS = 5_000;
-/** Refused connections that are told in the log, each once: strangers can claim any number of names. */
+/** Each distinct refusal is logged once. The set is bounded, because anyone who connects can claim any node id. */
 const LOGGED_REFUSALS_MAX = 1_000;
 
+/**
+ * Wires together everything that connects a node to its cluster: gossip, the meta group, the peer transport and the
+ * reconcilers. It starts in three steps, because the Raft log and the cluster depend on each other:
+ *
+ * 1. {@link ClusterRuntime.open} starts gossip, runs {@link ClusterBootstrap}, loads the meta state and records this
+ *    start. A blank node that is going to join first checks that its id is free (`requestJoin`).
+ * 2. {@link ClusterRuntime.storeDependencies} gives the store its placement and its transport, which needs the id of
+ *    the opened log.
+ * 3. {@link ClusterRuntime.start} proposes `join` if the node is new, starts the reconcilers, and waits for the meta
+ *    state.
+ *
+ * A peer call whose handler is not installed yet fails with `UNAVAILABLE`.
+ */
 export class ClusterRuntime {
   readonly failed: Promise<Error>;
   readonly #options: ClusterOptions;
@@ -48,7 +61,7 @@ export class ClusterRuntime {
   readonly #directory: ClusterDirectory;
   readonly #bootstrap: BootstrapResult;
   readonly #guard: IdentityGuard;
-  /** Undefined: this node has no peers, or has never acknowledged anything to them. */
+  /** Undefined if this node has no peers, or has never acknowledged anything to them. */
   readonly #quarantine: StartQuarantine | undefined;
   readonly #placement: MetaPlacement;
   readonly #client: MetaClient;
@@ -124,10 +137,10 @@ export class ClusterRuntime {
     });
   }
 
-  /** Finds out where the node belongs; waits for the nodes that are to form the cluster with it. @throws StartupError */
+  /** Determines the node's cluster. For a bootstrap it waits for the other initial members. @throws StartupError */
   static async open(options: ClusterOptions): Promise<ClusterRuntime> {
     const { clock, config, dataDir, logger, meter } = options;
-    // A blank directory has no store yet, and gets none before the node belongs somewhere.
+    // A blank directory gets its store only once the node has a cluster.
     const isBlank = dataDir.identity === undefined || dataDir.identity.phase === 'accepted';
     let meta = isBlank ? undefined : await openMeta(options);
     const others = [...(meta?.state.nodes.values() ?? [])].filter(({ id }) => id !== config.nodeId);
@@ -188,25 +201,24 @@ export class ClusterRuntime {
     return this.#bootstrap.clusterId;
   }
 
-  /** Why this node can decide nothing; undefined when it can, as far as it knows. */
+  /** Why the node is not ready to take part in the cluster. Undefined if it is. */
   get refusal(): string | undefined {
     const control = this.#log?.control(META_GROUP);
     if (control?.leaderNode === undefined) return 'No majority of the nodes of the cluster can be reached';
     return this.#isQuarantined() ? 'The node is checking its log against the leaders after a restart' : undefined;
   }
 
-  /** A node that leads the meta group without sending anything is its only voter, and needs nobody's check. */
+  /** A node that leads the meta group without sending anything is its only voter, so no leader can check its log. */
   #isQuarantined(): boolean {
     return this.#quarantine?.isActive === true && this.#log?.control(META_GROUP)?.leads !== true;
   }
 
-  /** The nodes that share the shards with this one. */
   get peers(): GroupPeers {
     const state = () => this.#meta.state;
     return new ClusterGroupPeers({ directory: this.#directory, state, calls: () => this.#transport });
   }
 
-  /** Has a node leave for good, or stay after all. @throws NodeError `INVALID_ARGUMENT`, `UNAVAILABLE` */
+  /** Starts or cancels the decommission of a node. @throws NodeError `INVALID_ARGUMENT`, `UNAVAILABLE` */
   async decommission(nodeId: string, isLeaving: boolean): Promise<Departure> {
     const command = { type: 'decommission', id: nodeId, isLeaving } as const;
     const { result, state } = await this.#client.propose(command, DECOMMISSION_TIMEOUT_MS);
@@ -215,22 +227,22 @@ export class ClusterRuntime {
     throw new NodeError('INVALID_ARGUMENT', result.why);
   }
 
-  /** From now on other nodes are answered that ask for parts of scans. */
+  /** Installs the handler of `scanPart` calls. */
   serveScans(handler: (body: Uint8Array) => Promise<Uint8Array>): void {
     this.#handleScan = handler;
   }
 
-  /** From now on what other nodes pass on is done. */
+  /** Installs the handler of `forward` calls. */
   serveForwarded(handler: (body: Uint8Array) => Promise<Uint8Array>): void {
     this.#handleForwarded = handler;
   }
 
-  /** From now on other nodes are told how this one does. */
+  /** Installs the handler of `report` calls. */
   serveReports(handler: (body: Uint8Array) => Promise<Uint8Array>): void {
     this.#report = handler;
   }
 
-  /** Responds to clock readings from now on, and reports each new connection to a peer. */
+  /** Installs the handler of `readClock` calls, and a callback for each new control connection. */
   serveClock(read: () => Promise<Uint8Array>, onConnected: () => void): void {
     this.#readClock = read;
     this.#onConnected = onConnected;
@@ -247,7 +259,7 @@ export class ClusterRuntime {
     return this.#transport;
   }
 
-  /** Which group has which shard, once the node knows what the cluster has agreed on. */
+  /** The group id of each shard. Empty until the meta state is known. */
   get groupOfShard(): Readonly<Uint16Array> {
     return this.#meta.state.groupOfShard;
   }
@@ -264,7 +276,7 @@ export class ClusterRuntime {
     return method === PEER_METHOD.forward ? this.#handleForwarded(body) : this.#client.handle(method, body);
   }
 
-  /** What a store of this node needs to be one of the cluster's. */
+  /** The cluster's side of `openStore`. */
   storeDependencies(): StoreCluster {
     return {
       transport: (log) => {
@@ -285,7 +297,7 @@ export class ClusterRuntime {
       placement: this.#placement,
       meta: this.#meta,
       level: () => this.#meta.state.level,
-      // After that others have its replicas.
+      // After this time a node's groups are re-replicated, so it no longer needs the log.
       keepLogMs: this.#options.config.replaceAfterMs,
       onLeadersChanged: () => {
         this.#view.changed();
@@ -295,7 +307,7 @@ export class ClusterRuntime {
     };
   }
 
-  /** Once the log runs: joins if need be, and resolves when this node knows what the cluster has agreed on. @throws StartupError */
+  /** Call it once the Raft log runs. Resolves when this node knows the meta state. @throws StartupError */
   async start(log: RaftLog, onViewChange: () => void, signal: AbortSignal): Promise<void> {
     this.#log = log;
     this.#onViewChange = onViewChange;
@@ -376,7 +388,7 @@ export class ClusterRuntime {
     this.#placementReconciler.wake();
   }
 
-  /** Sees to it that others are heard of: without them nobody can join. */
+  /** Starts before the join, which needs gossip to find the members. */
   #startGossipRejoin(): void {
     if (this.#membership === undefined) return;
     const { clock, logger, config } = this.#options;
@@ -411,7 +423,7 @@ export class ClusterRuntime {
     update();
   }
 
-  /** Asks the cluster to take this node in, until it answers. */
+  /** Proposes `join` until the meta group accepts or refuses it. */
   async #join(signal: AbortSignal): Promise<void> {
     const { dataDir, logger } = this.#options;
     for (;;) {
@@ -442,7 +454,7 @@ export class ClusterRuntime {
     if (event.type === 'connected' && event.lane === 'control') this.#onConnected();
     this.#quarantine?.onPeerEvent(event);
     if (event.type !== 'refused') return;
-    // Anybody can dial this node, so only the verdict of a peer that this node dialled counts.
+    // Any process can dial this node, so only the verdict of a peer that this node dialled counts.
     if (event.by === 'peer' && event.direction === 'out' && event.peer !== undefined) {
       if (event.reason === 'incarnation') this.#guard.onOutdated(event.peer, event.incarnation ?? '');
       if (event.reason === 'deferred') this.#guard.onDeferred(event.peer, event.detail);
@@ -451,12 +463,12 @@ export class ClusterRuntime {
     if (this.#loggedRefusals.has(key) || this.#loggedRefusals.size >= LOGGED_REFUSALS_MAX) return;
     this.#loggedRefusals.add(key);
     const { peer, by, reason, detail, address } = event;
-    // A node that has just come is not known everywhere yet.
+    // This is normal until gossip has spread the record of a new node.
     if (reason === 'unknown-node') logger.debug({ peer, by, reason, address }, 'A peer is not known yet');
     else logger.warn({ peer, by, reason, detail, address }, 'A connection between nodes was refused');
   }
 
-  /** Says goodbye: the others stop sending clients here at once. */
+  /** Announces that this node is leaving, so that the others stop routing clients to it at once. */
   async leave(): Promise<void> {
     this.#metaReconciler?.close();
     this.#placementReconciler?.close();
@@ -477,7 +489,7 @@ export class ClusterRuntime {
   }
 }
 
-/** Of how many shards a node has a replica. */
+/** The number of shards whose groups have a replica on a node. */
 const shardsOn = (state: MetaState, nodeId: string): number =>
   state.groupOfShard.filter((group) =>
     state.descriptorOf(asGroupId(group))!.replicas.some((replica) => replica.nodeId === nodeId),
@@ -521,7 +533,7 @@ const openMeta = async ({ dataDir, fs, clock }: ClusterOptions): Promise<MetaGro
   }
 };
 
-/** Whether the node belongs to a cluster of several, and was cut short before it knew of whom. */
+/** Whether the node has peers, but was stopped before its meta state listed them. */
 const hasUnknownPeers = ({ identity }: DataDir, meta: MetaGroup | undefined): boolean =>
   identity?.phase === 'joining' ||
   (identity?.phase === 'formed' && identity.members?.length !== 1 && meta?.state.settings === undefined);

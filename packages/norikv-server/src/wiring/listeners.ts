@@ -1,4 +1,3 @@
-// The two ports that clients use: gRPC and its kin, and HTTP. They open before anything else of a node: they say that it lives.
 import type { Clock } from 'nori-io';
 import type { Meter, MetricRegistry } from 'nori-observe';
 import type { EventHub } from '../adapters/http/event-hub.js';
@@ -15,12 +14,11 @@ import type { KvNode } from '../ports/kv.js';
 import type { Logger } from '../ports/logger.js';
 import type { Tracing } from '../ports/trace.js';
 
-/** What the ports are made of. */
 export interface ListenerDependencies {
   readonly config: NodeConfig;
-  /** For callers who know which node leads a key. */
+  /** Serves callers that route requests to leaders themselves. */
   readonly node: KvNode;
-  /** For those who do not. */
+  /** Serves all other callers, by forwarding. */
   readonly anybody: KvNode;
   readonly clock: Clock;
   readonly meter: Meter;
@@ -33,6 +31,7 @@ export interface ListenerDependencies {
   readonly slow: SlowOperations;
 }
 
+/** The node's two client-facing listeners: the RPC port and the HTTP port. */
 export class Listeners {
   readonly #readiness: Readiness;
   readonly #clientPort: ClientPort;
@@ -69,7 +68,7 @@ export class Listeners {
     this.httpAddress = formatAddress(await this.#httpPort.listen());
   }
 
-  /** Both let what is under way finish, then close. */
+  /** Waits for the requests in flight, then closes both listeners. */
   async drain(timeoutMs: number): Promise<void> {
     this.#readiness.drain();
     await Promise.all([this.#clientPort.drain(timeoutMs), this.#httpPort.drain(timeoutMs)]);

@@ -1,4 +1,4 @@
-// What a node tells others of itself when it comes: who it is, and where it can be reached.
+// Builds the descriptor that a starting node gossips.
 
 import { namesTooLong } from '../adapters/membership/swim-membership.js';
 import { formatAddress, parseAddress } from '../config/address.js';
@@ -33,7 +33,10 @@ export const initialDescriptor = (options: ClusterOptions): NodeDescriptor => ({
   stores: [{ client: options.config.rpcAdvertise || options.rpcAddress, peer: '' }],
 });
 
-/** What is told once the node belongs to a cluster must fit as well: by then it has made promises. @throws StartupError */
+/**
+ * Checks now that the descriptor will still fit once it names a cluster, when it is too late to refuse the start.
+ * @throws StartupError
+ */
 export const checkRoom = (descriptor: NodeDescriptor, { peerAddr, peerAdvertise }: NodeConfig): void => {
   const stores = descriptor.stores.map(({ client }) => ({ client, peer: peerAdvertise || formatAddress(peerAddr) }));
   const fullest = encodeDescriptor({
@@ -45,10 +48,7 @@ export const checkRoom = (descriptor: NodeDescriptor, { peerAddr, peerAdvertise 
   if (fullest.length > DESCRIPTOR_BYTES_MAX) throw namesTooLong();
 };
 
-/**
- * This node's addresses as others can use them: those that were given for them, else those listened on, where those that stand for
- * all addresses become the one that gossip has.
- */
+/** The addresses to advertise: the configured ones, or else the listen addresses. */
 export const addresses = (
   { rpcAddress, httpAddress, config }: ClusterOptions,
   gossip: string,
@@ -61,6 +61,7 @@ export const addresses = (
   };
 };
 
+/** Replaces a wildcard host with the host of the gossip address. */
 export const reachable = (text: string, gossip: string): string => {
   const address = parseAddress(text);
   const host = parseAddress(gossip)?.host;

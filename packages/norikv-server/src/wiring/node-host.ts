@@ -1,5 +1,3 @@
-// What a node opens sockets with, and what it learns of its process: those of the system (system-host.ts), or simulated ones in tests. Files, clocks and randomness are
-// given to it apart from these.
 import type { Meter, MetricRegistry } from 'nori-observe';
 import type { PeerTransport } from 'nori-raft';
 import type { TcpTransportOptions } from 'nori-raft/tcp-transport';
@@ -9,36 +7,38 @@ import type { Logger } from '../ports/logger.js';
 import type { Membership, MembershipPolicy } from '../ports/membership.js';
 import type { ListenerDependencies, Listeners } from './listeners.js';
 
-/** What membership is made of. */
 export interface MembershipOptions {
   readonly nodeId: string;
   readonly bind: Address;
   readonly descriptor: Uint8Array;
   readonly meter: Meter;
   readonly logger?: Logger;
-  /** Default: the process that started later gives way. */
+  /** Default: the process that started later exits. */
   readonly policy?: MembershipPolicy;
 }
 
 /** Connections to other nodes. */
 export interface PeerConnections extends PeerTransport {
-  /** Where it listens, with the port that was given to it. Empty before the start. */
+  /** The bound listen address. Empty before `start`. */
   readonly address: string;
-  /** Says who the peers are and where (host:port). */
+  /** Sets the peers and their addresses (host:port). */
   setPeers(addresses: ReadonlyMap<string, string>): void;
 }
 
-/** See the top of this file. */
+/**
+ * A node's sockets and process metrics: real ones in system-host.ts, simulated ones in tests. Files, clocks and
+ * randomness are injected separately, through `NodeDependencies`.
+ */
 export interface NodeHost {
-  /** Where clients reach the node. */
+  /** Creates the client-facing listeners. */
   ports(deps: ListenerDependencies): Pick<Listeners, 'rpcAddress' | 'httpAddress' | 'listen' | 'drain' | 'close'>;
-  /** @throws StartupError when the address cannot be used, or what is to be told does not fit */
+  /** Starts gossip. @throws StartupError if the address cannot be used or the descriptor is too large */
   membership(options: MembershipOptions): Promise<Membership>;
   peers(options: TcpTransportOptions): PeerConnections;
   /**
    * Adds metrics of the process and of the disk that holds `dir`.
    * @param look called every two seconds
-   * @returns the way to stop
+   * @returns a function that stops the sampling
    */
   watchProcess(registry: MetricRegistry, dir: string, look: (process: ProcessLook) => void): () => void;
 }

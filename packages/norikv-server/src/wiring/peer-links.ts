@@ -1,4 +1,4 @@
-// Connections of this node to the others that it knows.
+// Creates the node's peer transport.
 import type { PeerEvent } from 'nori-raft/tcp-transport';
 import { NodeTransport } from '../adapters/peer/peer-transport.js';
 import { formatAddress, parseAddress } from '../config/address.js';

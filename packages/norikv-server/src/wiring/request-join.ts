@@ -1,4 +1,3 @@
-// How a node that has nothing yet comes to a cluster that is there.
 import type { Clock } from 'nori-io';
 import { checkOthersReachable } from '../adapters/membership/own-addresses.js';
 import type { ClusterDirectory } from '../core/cluster/cluster-directory.js';
@@ -13,12 +12,13 @@ import { makeTransport, validAddresses } from './peer-links.js';
 
 const POLL_INTERVAL_MS = 50;
 const LOG_INTERVAL_MS = 5_000;
-/** A log that has made no promise yet. */
+/** The incarnation of a node that has no log yet. */
 const NO_LOG = 'blank';
 
 /**
- * A blank node asks the cluster whether it may come, before it writes anything.
- * @throws StartupError `NODE_ID_KNOWN` when the cluster has a node of its name
+ * Before a blank node writes anything, checks with a member that its id is free and reads the cluster's group count. It
+ * then stores the phase `joining`. A node that is refused here keeps its directory blank.
+ * @throws StartupError `NODE_ID_KNOWN`, `NODE_REMOVED`, `ADDRESS_UNUSABLE`
  */
 export const requestJoin = async (
   options: ClusterOptions,
@@ -63,7 +63,7 @@ export const requestJoin = async (
       transport.setPeers(validAddresses(directory));
       if (isRefused) throw known();
       let state: MetaState | undefined;
-      // Others may be about to join as well, and know nothing.
+      // Try each peer, because some may be joining too and have no meta state.
       for (const nodeId of transport.reachable()) state ??= await client.fetch(nodeId).catch(() => undefined);
       if (state?.nodes.has(config.nodeId)) throw known();
       if (state?.removedNodes.has(config.nodeId)) {

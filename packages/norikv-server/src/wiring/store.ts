@@ -1,4 +1,4 @@
-// What a node's store is made of: the log, the tables, and what ties them to the stores of other nodes.
+// Assembles a node's store from the WAL, the Raft log and the LSM tree.
 import type { Clock, FileSystem } from 'nori-io';
 import type { TaskExecutor } from 'nori-lsm';
 import type { Meter } from 'nori-observe';
@@ -21,11 +21,11 @@ import type { ReplayReport, ReplicatedStateMachine } from '../ports/replicated-l
 /** Where a store keeps its data, and the sizes it uses. */
 export interface StoreSettings {
   readonly nodeId: string;
-  /** Of the cluster, as hex. */
+  /** As hex. */
   readonly clusterId: string;
   readonly raftDir: string;
   readonly tablesDir: string;
-  /** For copies of groups on their way. */
+  /** For snapshots that are being sent or received. */
   readonly snapshotsDir: string;
   readonly memtableBytes: number;
   readonly blockCacheBytes: number;
@@ -40,7 +40,7 @@ export interface StoreSettings {
   readonly hasGroupPerShard: boolean;
 }
 
-/** What the outside world is to a store. */
+/** The injected dependencies of a store. */
 export interface StoreEnvironment {
   readonly fs: FileSystem;
   readonly clock: Clock;
@@ -54,27 +54,27 @@ export interface StoreEnvironment {
   readonly executor?: TaskExecutor | undefined;
 }
 
-/** What ties a store to the stores of other nodes. Without it the store is alone. */
+/** The cluster's side of a store. Without it the store runs alone. */
 export interface StoreCluster {
-  /** @param log names the store's log */
+  /** @param log the id of the store's log */
   readonly transport: (log: string) => PeerTransport;
   readonly placement: Placement;
   readonly meta?: ReplicatedStateMachine;
   readonly onLeadersChanged: () => void;
   /** The feature level that all nodes have. */
   readonly level: () => number;
-  /** How long the log is kept for nodes that are away. Default: not at all. */
+  /** How long the log is retained for a node that is down. Default: 0. */
   readonly keepLogMs?: number;
 }
 
-/** A store, and what its start found. */
+/** An open store, and the report of its log replay. */
 export interface OpenedStore {
   readonly store: Store;
   readonly log: RaftLog;
   readonly report: ReplayReport;
 }
 
-/** Builds a store: the log first, since a damaged one must stop the start before anything else is touched. */
+/** Opens the log first, because a damaged one must stop the start before anything else is touched. */
 export const openStore = async (
   settings: StoreSettings,
   environment: StoreEnvironment,

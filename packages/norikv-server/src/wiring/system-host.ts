@@ -1,4 +1,4 @@
-// The sockets of the system, and the process that the node runs in.
+// The NodeHost of a real process.
 import { collectProcessMetrics } from 'nori-observe/process';
 import { clearTimeout, monotonic, setTimeout } from 'nori-observe/time';
 import { TcpTransport } from 'nori-raft/tcp-transport';
@@ -7,7 +7,7 @@ import { diskSpace } from '../adapters/telemetry/disk-space.js';
 import { Listeners } from './listeners.js';
 import type { NodeHost } from './node-host.js';
 
-/** More often would be a tenth of what an idle node does. */
+/** Sampling more often would account for a tenth of an idle node's CPU time. */
 const SAMPLE_INTERVAL_MS = 2000;
 
 export const systemHost: NodeHost = {

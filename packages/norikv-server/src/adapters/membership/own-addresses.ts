@@ -1,12 +1,12 @@
-// The addresses of this node as others see them. What a machine calls itself may be an address that leads everybody else astray: the
-// defaults are such, and on Debian a machine's own name is (127.0.1.1 in /etc/hosts).
+// Detects loopback addresses that a node would advertise to other machines. The default addresses are loopback, and so
+// is a machine's own name on Debian (127.0.1.1 in /etc/hosts).
 import { formatAddress, isLoopback, parseAddress } from '../../config/address.js';
 import type { NodeConfig } from '../../config/node-config.js';
 import type { SeenNode } from '../../core/cluster/cluster-directory.js';
 import { StartupError } from '../../domain/startup-error.js';
 import type { Membership } from '../../ports/membership.js';
 
-/** `address`, which this machine has found for a name; if it is this node's gossip, then as others know it. */
+/** Maps a seed that resolved to loopback on this node's gossip port to the address that other nodes use, `own`. */
 export const asOthersKnowIt = (address: string, own: string): string => {
   const [found, known] = [parseAddress(address), parseAddress(own)];
   if (found === undefined || known === undefined || found.port !== known.port) return address;
@@ -14,8 +14,8 @@ export const asOthersKnowIt = (address: string, own: string): string => {
 };
 
 /**
- * Nodes on other machines must reach this one where they are told to.
- * @param named gossip addresses of the nodes that this one is to be together with
+ * Checks that this node advertises no loopback address if any of its seeds is on another machine.
+ * @param named the resolved seeds
  * @throws StartupError `ADDRESS_UNUSABLE`
  */
 export const checkReachable = async (
@@ -51,9 +51,9 @@ export const checkReachable = async (
 };
 
 /**
- * The nodes of the cluster that a new node comes to must be where they say, also from here. One that was alone until now may have named
- * addresses that were good enough for that.
- * @param own gossip address of the new node
+ * Checks that no member on another machine advertises a loopback address to a joining node. A node that has run alone
+ * so far may still have one.
+ * @param own the gossip address of the joining node
  * @throws StartupError `ADDRESS_UNUSABLE`
  */
 export const checkOthersReachable = (own: string, others: Iterable<SeenNode>): void => {

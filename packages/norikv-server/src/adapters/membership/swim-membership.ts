@@ -1,4 +1,4 @@
-// The Membership port over nori-swim: events become "something has changed", names of seeds become addresses.
+// The Membership port over nori-swim. It coalesces events into change notifications and resolves the names of seeds.
 import { lookup } from 'node:dns/promises';
 import { type AdmissionPolicy, type Announcement, Swim, SwimError, SwimJoinError } from 'nori-swim';
 import { formatAddress, parseAddress } from '../../config/address.js';
@@ -9,7 +9,7 @@ import type { Membership, MembershipPolicy, Peer } from '../../ports/membership.
 import type { MembershipOptions } from '../../wiring/node-host.js';
 import { asOthersKnowIt } from './own-addresses.js';
 
-/** All clusters share this name, as older releases require. The cluster id on a card is the node's realm. */
+/** All clusters share this name, as older releases require. The cluster id in a descriptor is the node's realm. */
 const GOSSIP_NAME = 'norikv';
 /** Bounds the foreign clusters that are logged and the foreign addresses that are remembered. */
 const FOREIGN_MAX = 256;
@@ -65,7 +65,7 @@ export class SwimMembership implements Membership {
     this.#ended = this.#follow(fail);
   }
 
-  /** @throws StartupError when the address cannot be used, or what is to be told does not fit */
+  /** @throws StartupError if the address cannot be used or the descriptor is too large */
   static async start({ nodeId, bind, descriptor, meter, logger, policy }: MembershipOptions): Promise<SwimMembership> {
     const foreigners = new Foreigners(logger);
     const options = { id: nodeId, bind: formatAddress(bind), metadata: descriptor, cluster: GOSSIP_NAME, meter };
@@ -85,7 +85,7 @@ export class SwimMembership implements Membership {
     };
     for await (const event of this.#swim.events()) {
       if (event.type === 'conflict') fail(idInUse(event.id, event.otherAddress));
-      // One exchange may tell of thousands of members, and whoever listens looks at all of them.
+      // One exchange can bring thousands of events, and each listener rereads all members, so notify once.
       if (isTold) setImmediate(tell);
       isTold = false;
     }

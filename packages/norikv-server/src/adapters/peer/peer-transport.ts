@@ -1,11 +1,3 @@
-// Traffic between the nodes of a cluster: Raft frames and the node's own calls, over the connections of nori-raft's
-// TCP transport (docs/formats/peer-connection.md). Call frames begin with 0x80 (docs/formats/peer-call.md).
-//
-// A request and its response travel on different connections, and either node can restart between them. So:
-// - The caller starts its call ids at a random number, and matches a response by id, node and method.
-// - The callee responds only to the process that asked, and only if no connection involved has ended since. This
-//   protects callers of older releases, whose ids start at 1 in every process.
-// - The caller fails a call as soon as a connection ends that its request or response may have used.
 import type { Clock, TimerHandle } from 'nori-io';
 import { type Lane, type PeerReceiver, type PeerTransport, RaftError } from 'nori-raft';
 import type { ConnectionDirection, PeerEvent } from 'nori-raft/tcp-transport';
@@ -20,18 +12,17 @@ import { PEER_METHOD, type PeerCalls, type PeerHandler, type PeerMethod } from '
 import type { NodeHost, PeerConnections } from '../../wiring/node-host.js';
 import { CallOutbox } from './call-outbox.js';
 
-/** What a transport is made of. */
 export interface NodeTransportOptions {
   readonly nodeId: string;
   readonly clusterId: string;
-  /** Of this node's log. */
+  /** Identifies this node's log and start. */
   readonly incarnation: string;
   /** host:port. */
   readonly listen: string;
   readonly connect: NodeHost['peers'];
   readonly clock: Clock;
   readonly random: () => number;
-  /** Whether to talk to a node that shows this incarnation of its log; `known`: what it has shown since this one started. */
+  /** Whether to accept a peer with this incarnation. `known` is the last one that this process accepted from it. */
   readonly accepts: (nodeId: string, incarnation: string, known: string | undefined) => boolean;
   readonly onEvent: (event: PeerEvent) => void;
   readonly handler: PeerHandler;
@@ -88,7 +79,21 @@ interface CallFrame {
   readonly body: Uint8Array;
 }
 
-/** nori-raft's transport with calls beside it. */
+/**
+ * Multiplexes Raft frames and the node's own calls over the connections of nori-raft's TCP transport
+ * (docs/formats/peer-connection.md). Call frames start with 0x80 (docs/formats/peer-call.md).
+ *
+ * 1. `call` picks a lane by size and queues the request in that lane's {@link CallOutbox}.
+ * 2. The callee runs its handler and queues the response in its own outbox to the caller.
+ * 3. The caller settles the call with the response, on timeout, or when a connection ends. A failure has `isLost` set
+ *    if the request had been sent.
+ *
+ * A request and its response use different connections, and either node can restart between them. Therefore:
+ * - The caller starts its call ids at a random number, and matches a response by id, node and method.
+ * - The callee responds only to the process that sent the request, and only if no connection involved has ended since.
+ *   This protects callers of older releases, whose ids start at 1 in every process.
+ * - The caller fails a call as soon as a connection ends that its request or response may have used.
+ */
 export class NodeTransport implements PeerTransport, PeerCalls {
   readonly nodeId: string;
   readonly #tcp: PeerConnections;
@@ -175,12 +180,12 @@ export class NodeTransport implements PeerTransport, PeerCalls {
     this.#failCalls(peer, connectionEnded(peer), (call) => lane === 'control' || call.lane === lane);
   }
 
-  /** Where it listens, with the port that was given to it. Empty before the start. */
+  /** The bound listen address. Empty before `start`. */
   get address(): string {
     return this.#tcp.address;
   }
 
-  /** Says who the peers are and where (host:port). Addresses that are none are left out. */
+  /** Sets the peers and their addresses (host:port). */
   setPeers(addresses: ReadonlyMap<string, string>): void {
     this.#tcp.setPeers(addresses);
   }

@@ -1,4 +1,4 @@
-// After a restart, a node listens to its Raft leaders before it sends anything or registers its start.
+// After a restart, a node waits for its Raft leaders' heartbeats before it sends anything or registers its start.
 //
 // A leader's heartbeat names an index that this node has acknowledged, so a node with an outdated log exits.
 // By then it has cast no vote, acknowledged no entry and registered no start, and the real node can still return.

@@ -1,4 +1,5 @@
-// A small file that is replaced as a whole: written beside, synced, renamed. Its bytes end with a CRC32C, little-endian.
+// A small file that is replaced atomically: written to a temporary file, synced and renamed. It ends with a
+// little-endian CRC-32C.
 import { crc32c, type FileSystem, IoError, readU32LE, writeU32LE } from 'nori-io';
 import { NodeError } from '../../domain/node-error.js';
 import { StartupError } from '../../domain/startup-error.js';
@@ -6,7 +7,7 @@ import type { MetaFile } from '../../ports/meta-file.js';
 
 const CHECKSUM_BYTES = 4;
 
-/** {@link MetaFile} at a path; the directory exists. */
+/** The file's directory must exist. */
 export class AtomicFile implements MetaFile {
   readonly #fs: FileSystem;
   readonly #path: string;

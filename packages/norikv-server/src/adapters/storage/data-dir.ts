@@ -1,14 +1,5 @@
-// A node's data directory (docs/formats/data-directory.md): who owns it, and in which format it is.
-//
-//   DIR/NORIKV          identity, JSON: { format, clusterId, nodeId, shardCount, createdAtMs, phase, members, groups,
-//                       start, ignoredAddresses }; missing until the node has accepted a proposal or joined a cluster
-//   DIR/LOCK, LOCK.*    held while a node runs (nori-io)
-//   DIR/store-0/raft    the replicated log of store 0
-//   DIR/store-0/snapshots  copies of shards on their way to or from other nodes
-//   DIR/store-0/tables  its tables
-//   DIR/store-0/meta    what the cluster has agreed on, as this node has applied it
-//
-// Looking comes before touching: a directory that is refused is left as it was.
+// Opens a node's data directory and maintains its identity file (layout: docs/formats/data-directory.md). All checks
+// precede the first write, so a directory that is refused is left unchanged.
 import { type DirectoryLock, type FileSystem, IoError, parentOf, syncParents } from 'nori-io';
 import { trimmed } from '../../config/text.js';
 import { SHARD_COUNT } from '../../domain/cluster/groups.js';
@@ -19,27 +10,27 @@ import type { Identity, IdentityPhase, IdentityStore } from '../../ports/identit
 
 /** The newest format this version writes and reads. */
 export const DATA_FORMAT = 2;
-/** Of clusters in which each shard has a group of its own: versions that know no other can read them. */
+/** The format for one group per shard, which releases without shared groups can read. */
 const DATA_FORMAT_WITHOUT_GROUPS = 1;
 
 const IDENTITY_TEMPORARY = 'NORIKV.tmp';
 const LOCK_FILE = 'LOCK';
-/** What may stand in a directory that is still blank: left by a first start that was cut short, … */
+/** Files that an interrupted first start may leave in a blank directory. */
 const BLANK_NAMES = new Set([IDENTITY_TEMPORARY, LOCK_FILE]);
-/** … by systems, and by tools whose files begin with a dot. */
+/** Files of operating systems and tools, which a blank directory may also contain. */
 const HARMLESS = /^(\..*|lost\+found|thumbs\.db|desktop\.ini|\$recycle\.bin|system volume information|@eadir)$/i;
-/** Values lie in the files as they are: whoever may not ask the node shall not read them there. */
+/** Values are stored unencrypted, so other local users must not be able to read the files. */
 const OWNER_ONLY = 0o700;
-/** A cluster may have been formed by 1,024 nodes, with names of 63 characters. */
+/** Allows for 1,024 initial members with ids of 63 characters. */
 const IDENTITY_BYTES_MAX = 128 * 1024;
 
-/** Who a data directory belongs to. */
+/** The contents of the identity file. */
 export interface DataIdentity extends Identity {
   readonly format: number;
   readonly nodeId: string;
   readonly shardCount: number;
   readonly createdAtMs: number;
-  /** The last start of the node; missing until the first one has got so far. */
+  /** The node's latest start. Absent until the first start records it. */
   readonly start?: NodeStart;
   /** Stored gossip addresses of other members that this node does not contact (core/cluster/relocation.ts). */
   readonly ignoredAddresses?: readonly string[];
@@ -53,34 +44,32 @@ export interface DataDir extends IdentityStore {
   readonly identity: DataIdentity | undefined;
   /** Makes a new identity durable. */
   saveIdentity(change: IdentityChange): Promise<DataIdentity>;
-  /** Makes the number of this start durable. On a full disk it has that of the last one. */
+  /** Makes this start durable. On a full disk the node keeps the previous start instead. */
   countStart(start: NodeStart): Promise<void>;
   /** Makes {@link DataIdentity.ignoredAddresses} durable, unless the disk is full. */
   ignoreAddresses(addresses: readonly string[]): Promise<void>;
   readonly lock: DirectoryLock;
   /**
-   * Resolves when the directory, or a part of it that the node writes to, is no longer in its place. Open files go on taking writes then,
-   * and nobody finds these again.
+   * Resolves when the directory, or a subdirectory that the node writes to, is deleted or moved. Open files would keep
+   * accepting writes that no restart could find.
    */
   readonly lost: Promise<StartupError>;
-  /** Looks at once whether it is {@link DataDir.lost}. */
+  /** Checks now whether the directory is {@link DataDir.lost}, and throws if so. */
   assertThere(): Promise<void>;
-  /** Directories of a store, created and durable. */
+  /** Durably creates the directories of a store. */
   store(number: number): Promise<StoreDirs>;
 }
 
-/** Directories of a store. */
 export interface StoreDirs {
   readonly raft: string;
   readonly tables: string;
   readonly meta: string;
-  /** Copies of groups on their way; emptied at each start. */
+  /** Snapshots that are being sent or received. Emptied at each start. */
   readonly snapshots: string;
-  /** Space put aside for the moment when the disk is full. */
+  /** The file that reserves space for a full disk. */
   readonly ballast: string;
 }
 
-/** What {@link openDataDir} needs. */
 export interface DataDirOptions {
   readonly fs: FileSystem;
   readonly dir: string;
@@ -89,8 +78,9 @@ export interface DataDirOptions {
 }
 
 /**
- * Where the data of a directory are: in it, or in one beside it whose name differs by white space or quotes at its ends. These come from
- * settings that were taken as they stood in a file with Windows line ends, and would seem lost once that file is mended.
+ * Returns `dir`, or a sibling that holds the data and whose name differs only by leading or trailing white space or
+ * quotes. Such a name comes from a setting that was taken verbatim from a file with Windows line endings. Its data
+ * would seem lost once that file is fixed.
  */
 export const findDataDir = async (fs: FileSystem, dir: string): Promise<string> => {
   const isOurs = async (path: string): Promise<boolean> =>
@@ -105,10 +95,7 @@ export const findDataDir = async (fs: FileSystem, dir: string): Promise<string> 
   return dir;
 };
 
-/**
- * Opens a node's data directory, or makes one of a directory that is missing or blank.
- * @throws StartupError saying which rule it breaks and what to do
- */
+/** Opens and locks a node's data directory, and creates it if it is missing. @throws StartupError */
 export const openDataDir = async (options: DataDirOptions): Promise<DataDir> => {
   const { fs, dir } = options;
   try {
@@ -161,7 +148,7 @@ export const openDataDir = async (options: DataDirOptions): Promise<DataDir> => 
   }
 };
 
-/** The identity of the directory if it has one; undefined if it is blank; throws if it is not for this node. */
+/** The directory's identity, or undefined if it is blank. Throws if this node must not use it. */
 const look = async (options: DataDirOptions): Promise<DataIdentity | undefined> => {
   const { fs, dir, nodeId } = options;
   const stat = await fs.stat(dir);
@@ -301,7 +288,7 @@ const lostError = (dir: string, cause: IoError): StartupError => {
   return new StartupError('DATA_DIR_LOST', `${what}. ${advice}.`, { cause });
 };
 
-/** Turns errors of the file system into what an operator needs to know. */
+/** Converts a file system error into a {@link StartupError}. */
 const explain = (dir: string, error: unknown): unknown => {
   if (!(error instanceof IoError)) return error;
   if (error.code === 'IO_LOCKED') {

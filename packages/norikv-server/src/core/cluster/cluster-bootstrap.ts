@@ -1,9 +1,3 @@
-// How a node comes to belong to a cluster when it starts: takes the steps that domain/cluster/bootstrap.ts decides, looks for the nodes that
-// were named until they answer, and checks that those it finds are ones it may be together with.
-//
-//   has an identity ── formed ──▶ belongs (after a look at the nodes that were named)
-//   alone (no --join) ──▶ founds a cluster of one
-//   blank ── with others ──▶ founds, or joins (then the caller asks the cluster)
 import type { Clock } from 'nori-io';
 import { type BootstrapNotice, type BootstrapState, membersKey, nextStep } from '../../domain/cluster/bootstrap.js';
 import { SHARD_COUNT } from '../../domain/cluster/groups.js';
@@ -16,11 +10,10 @@ import type { ClusterDirectory, SeenNode } from './cluster-directory.js';
 const POLL_INTERVAL_MS = 200;
 const JOIN_INTERVAL_MS = 1_000;
 const LOG_INTERVAL_MS = 5_000;
-/** How long a node that belongs to a cluster waits for an answer of the nodes named before it goes on without. */
+/** How long a restarting member waits for a response from its seeds before it continues without one. */
 const GREETING_MS = 1_500;
 const MEETING_MS = 20;
 
-/** What founding needs. */
 export interface BootstrapDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
@@ -30,26 +23,38 @@ export interface BootstrapDependencies {
   readonly join: readonly string[];
   /** The stored gossip addresses of the other members that this node may contact. */
   readonly storedAddresses: readonly string[];
-  /** The node is one of several members, and has not moved since it last registered. */
+  /** The node is one of several members, and its gossip address is the registered one. */
   readonly isSettledMember: boolean;
   readonly expect: number;
-  /** Raft groups that a new cluster is to have; undefined: one a shard. */
+  /** The number of Raft groups of a new cluster. Undefined: one per shard. */
   readonly groups: number | undefined;
   readonly newClusterId: () => string;
-  /** Whether the nodes at these gossip addresses can reach this one. @throws StartupError if not */
+  /** @throws StartupError if the nodes at these gossip addresses could not reach this one */
   readonly checkReachable: (named: ReadonlySet<string>) => Promise<void>;
   readonly signal: AbortSignal;
 }
 
-/** Where a node belongs. */
 export interface BootstrapResult {
   readonly clusterId: string;
-  /** Ascending; undefined: the node joined later, or is about to. */
+  /** Ascending. Undefined if the node joined later, or is joining. */
   readonly initialMembers: readonly string[] | undefined;
-  /** The cluster has yet to take this node in. */
+  /** The meta group has not admitted this node yet. */
   readonly isJoining: boolean;
 }
 
+/**
+ * Determines which cluster a starting node belongs to. It uses only gossip and the identity file, because Raft does not
+ * run yet. The seeds are the gossip addresses in `--join`.
+ *
+ * - Without gossip, a blank node bootstraps a cluster of one.
+ * - A node that belongs to a cluster, or is joining one, contacts its seeds briefly. If it finds only another cluster,
+ *   it fails with `CLUSTER_MISMATCH`, unless it is a member at its registered address.
+ * - Any other node polls its seeds and carries out the steps of `nextStep` (domain/cluster/bootstrap.ts), until it has
+ *   bootstrapped a cluster with them or has found one to join.
+ *
+ * An accepted proposal and a completed bootstrap are durable before they are announced. A join is only decided here:
+ * `requestJoin` checks the node's id, and `ClusterRuntime.start` proposes the node to the meta group.
+ */
 export class ClusterBootstrap {
   readonly #deps: BootstrapDependencies;
   #lastJoinMs = Number.NEGATIVE_INFINITY;
@@ -62,7 +67,7 @@ export class ClusterBootstrap {
     this.#lastTellMs = deps.clock.monotonic();
   }
 
-  /** Resolves when this node knows where it belongs. @throws StartupError when it belongs nowhere */
+  /** Resolves when the node's cluster is known. @throws StartupError if it can neither bootstrap nor join one */
   async run(): Promise<BootstrapResult> {
     const { identityStore, directory } = this.#deps;
     if (directory.membership === undefined) return this.#alone();
@@ -91,7 +96,7 @@ export class ClusterBootstrap {
     return this.#belong(identityStore.identity!);
   }
 
-  /** A node that belongs to a cluster looks whether the nodes named are of the same one. */
+  /** Checks that the seeds of a restarting node belong to its cluster. */
   async #return(identity: Identity): Promise<BootstrapResult> {
     const { directory, isSettledMember, storedAddresses } = this.#deps;
     const { clusterId } = identity;
@@ -112,7 +117,7 @@ export class ClusterBootstrap {
     const other = named.find(
       ({ descriptor }) => descriptor !== undefined && descriptor.clusterId !== '' && descriptor.clusterId !== clusterId,
     );
-    // A member that has stayed at its address waits for its own cluster, whatever --join leads to.
+    // A member that has stayed at its address waits for its own cluster, whichever cluster its seeds belong to.
     if (other === undefined || isSettledMember) return this.#belong(identity);
     await this.#greet(storedAddresses);
     if (foundOwn()) return this.#belong(identity);
@@ -136,7 +141,7 @@ export class ClusterBootstrap {
     }
     // The directory learns of the members a moment later.
     await this.#pause(MEETING_MS);
-    // A settled member outwaits a copy that holds its id (IdentityGuard).
+    // A settled member waits for a copy that holds its id to go away (IdentityGuard).
     if (!isSettledMember) this.#checkJoin();
   }
 
@@ -151,7 +156,7 @@ export class ClusterBootstrap {
     return { clusterId, initialMembers: initialMembers && [...initialMembers].sort(), isJoining: phase === 'joining' };
   }
 
-  /** What a proposal was accepted with holds. */
+  /** The group count stored with an accepted proposal overrides the configured one. */
   get #groups(): Pick<Identity, 'groups'> {
     const { identityStore, groups: wanted } = this.#deps;
     const groups = identityStore.identity === undefined ? wanted : identityStore.identity.groups;
@@ -162,7 +167,7 @@ export class ClusterBootstrap {
     this.#deps.directory.announce({ clusterId, phase: 'accepted', members: membersKey(members ?? []) });
   }
 
-  /** One look at the others. */
+  /** One poll of the seeds. Undefined: no result yet. */
   async #step(): Promise<BootstrapResult | undefined> {
     const { clock, directory, expect, join, identityStore, newClusterId } = this.#deps;
     this.#checkJoin();
@@ -205,7 +210,7 @@ export class ClusterBootstrap {
     }
   }
 
-  /** Where the nodes are that were named. @throws StartupError if they cannot reach this one */
+  /** Resolves the seeds to IP addresses. @throws StartupError if they could not reach this node */
   async #addresses(): Promise<ReadonlySet<string>> {
     const { checkReachable, directory, join } = this.#deps;
     const addresses = await directory.membership!.resolve(join);
@@ -213,14 +218,14 @@ export class ClusterBootstrap {
     return addresses;
   }
 
-  /** The nodes at these addresses, as far as they are there. */
+  /** The live nodes at these addresses. */
   #at(addresses: ReadonlySet<string>): SeenNode[] {
     return [...this.#deps.directory.seen.values()].filter(
       ({ address, presence }) => presence === 'alive' && addresses.has(address),
     );
   }
 
-  /** Looks for the nodes that were named; one try at a time. */
+  /** Starts a gossip join, unless one is in flight. */
   #joinSeeds(seeds: readonly string[]): void {
     const { clock, directory } = this.#deps;
     if (this.#joining !== undefined) return;
@@ -239,7 +244,7 @@ export class ClusterBootstrap {
     if (this.#joinFailure !== undefined) throw this.#joinFailure;
   }
 
-  /** What all nodes of a cluster must have in common. */
+  /** Checks the protocol version and the shard count. */
   #checkAlike(nodes: readonly SeenNode[]): void {
     for (const { nodeId, address, descriptor } of nodes) {
       if (descriptor === undefined) continue;
@@ -258,7 +263,7 @@ export class ClusterBootstrap {
     }
   }
 
-  /** Whoever forms the cluster must have been told the same. */
+  /** All bootstrapping nodes must be configured with the same group count. */
   #checkGroups(nodes: readonly SeenNode[]): void {
     const groups = this.#groups.groups ?? SHARD_COUNT;
     const isFounding = (phase: string) => phase === 'blank' || phase === 'accepted';

@@ -1,6 +1,3 @@
-// Where nodes are and whether they are there: what they tell of themselves through gossip, and where gossip has nothing, what the
-// cluster has agreed on. What gossip says of the dead holds at once.
-
 import { plainVersion, registeredVersion } from '../../domain/cluster/features.js';
 import type { NodeDescription } from '../../domain/cluster/meta-command.js';
 import type { MetaNode, MetaState } from '../../domain/cluster/meta-state.js';
@@ -12,18 +9,17 @@ import {
 } from '../../domain/cluster/node-descriptor.js';
 import type { Membership, Peer } from '../../ports/membership.js';
 
-/** A node as this one sees it. `unknown`: nothing was heard of it yet. */
+/** A node's liveness according to gossip. `unknown`: this process has never seen it. */
 export type Presence = Peer['state'] | 'unknown';
 
-/** What a directory is made of. */
 export interface DirectoryDependencies {
   readonly nodeId: string;
   readonly descriptor: NodeDescriptor;
-  /** Undefined: this node has no others. */
+  /** Undefined: the node runs alone, without gossip. */
   readonly membership: Membership | undefined;
 }
 
-/** What cards say of another node. */
+/** Another node's gossip record. */
 export interface SeenNode {
   readonly nodeId: string;
   readonly address: string;
@@ -38,6 +34,10 @@ const seenNode = ({ nodeId, address, state, descriptor }: Peer): SeenNode => ({
   descriptor: descriptor.length === 0 ? undefined : decodeDescriptor(descriptor),
 });
 
+/**
+ * The addresses and the liveness of all nodes. Gossip is the primary source, and the meta state supplies the addresses
+ * that gossip lacks. A death takes effect as soon as gossip reports it, without consensus.
+ */
 export class ClusterDirectory {
   readonly nodeId: string;
   readonly membership: Membership | undefined;
@@ -50,12 +50,12 @@ export class ClusterDirectory {
    * for a long time, and that of a blank server which took a member's id and then chose another cluster.
    */
   readonly #dropped = new Map<string, 'dead' | 'left'>();
-  /** What the cluster has agreed on; set once it is known. */
+  /** Undefined until {@link ClusterDirectory.follow}. */
   #state: (() => MetaState) | undefined;
 
   #ignored: readonly string[] = [];
 
-  /** Nodes that are heard of, and have not taken part for so long that nobody should wait for them. */
+  /** Whether a node has been disconnected for too long to wait for, although gossip may report it alive. */
   #isMissed: (nodeId: string) => boolean = () => false;
 
   constructor({ nodeId, descriptor, membership }: DirectoryDependencies) {
@@ -69,18 +69,18 @@ export class ClusterDirectory {
     });
   }
 
-  /** From now on what the cluster has agreed on fills the gaps. */
+  /** Starts using the meta state as the fallback source. */
   follow(state: () => MetaState): void {
     this.#state = state;
     this.#tell();
   }
 
-  /** This node's own card. */
+  /** This node's own descriptor. */
   get descriptor(): NodeDescriptor {
     return this.#descriptor;
   }
 
-  /** Changes this node's own card, and tells the others. */
+  /** Updates this node's descriptor and gossips it. */
   announce(change: Partial<NodeDescriptor>): void {
     this.#descriptor = { ...this.#descriptor, ...change };
     this.membership?.announce(encodeDescriptor(this.#descriptor));
@@ -88,14 +88,14 @@ export class ClusterDirectory {
     this.#tell();
   }
 
-  /** This node as the cluster is to know it. */
+  /** This node's record for a `register` or `join` command. */
   describe(incarnation: string): NodeDescription {
     const { version, http, stores } = this.#descriptor;
     const gossip = this.membership?.address ?? '';
     return { id: this.nodeId, incarnation, version: registeredVersion(version), gossip, http, stores };
   }
 
-  /** All others that gossip knows. */
+  /** The other nodes that gossip knows, except those of other clusters. */
   get seen(): ReadonlyMap<string, SeenNode> {
     return this.#seen;
   }
@@ -119,7 +119,7 @@ export class ClusterDirectory {
     return (this.membership?.foreigners?.() ?? []).map(seenNode);
   }
 
-  /** From now on the stored addresses of the members registered at these gossip addresses are not used. */
+  /** Stops using the stored addresses of the members that are registered at these gossip addresses. */
   ignoreStored(gossipAddresses: readonly string[]): void {
     this.#ignored = gossipAddresses;
   }
@@ -129,7 +129,7 @@ export class ClusterDirectory {
     return node === undefined || this.#ignored.includes(node.gossip) ? undefined : node;
   }
 
-  /** Where the meta group has a member's gossip; empty if that is unknown or ignored. */
+  /** A member's registered gossip address. Empty if it is unknown or ignored. */
   storedGossipOf(nodeId: string): string {
     return this.#stored(nodeId)?.gossip ?? '';
   }
@@ -138,28 +138,28 @@ export class ClusterDirectory {
     if (nodeId === this.nodeId) return 'alive';
     const seen = this.#seen.get(nodeId);
     if (seen === undefined) return this.#dropped.get(nodeId) ?? 'unknown';
-    // A blank server that uses a member's name is not that member.
+    // A blank server that uses a member's id is not that member.
     const isBlank = seen.descriptor?.clusterId === '' && (this.#state?.().nodes.get(nodeId)?.incarnation ?? '') !== '';
     return isBlank ? 'dead' : seen.presence;
   }
 
-  /** From now on nodes are {@link isMissed} that this function says it of. */
+  /** Sets the test for nodes that are {@link isMissed} without being gone. */
   miss(isMissed: (nodeId: string) => boolean): void {
     this.#isMissed = isMissed;
   }
 
-  /** Whether this node should not wait for another one to begin something. Others may get on with it well. */
+  /** Whether this node should stop expecting another one to start a group. Other nodes may still reach it. */
   isMissed(nodeId: string): boolean {
     return this.isGone(nodeId) || this.#isMissed(nodeId);
   }
 
-  /** Whether a node is known not to be there. */
+  /** Whether a node is dead or has left. */
   isGone(nodeId: string): boolean {
     const presence = this.presence(nodeId);
     return presence === 'dead' || presence === 'left';
   }
 
-  /** The card of a node of this node's cluster. */
+  /** A node's descriptor, if it names this node's cluster. */
   #descriptorOf(nodeId: string): NodeDescriptor | undefined {
     if (nodeId === this.nodeId) return this.#descriptor;
     const descriptor = this.#seen.get(nodeId)?.descriptor;
@@ -170,7 +170,6 @@ export class ClusterDirectory {
       : undefined;
   }
 
-  /** Where a node's stores are. */
   storesOf(nodeId: string): NodeDescriptor['stores'] {
     const stores = this.#descriptorOf(nodeId)?.stores;
     return stores !== undefined && stores.length > 0 ? stores : (this.#stored(nodeId)?.stores ?? []);
@@ -184,7 +183,7 @@ export class ClusterDirectory {
     return this.#descriptorOf(nodeId)?.version ?? plainVersion(this.#state?.().nodes.get(nodeId)?.version ?? '');
   }
 
-  /** Where the other nodes of the cluster, and those that want to belong to it, listen for their peers. */
+  /** The peer addresses of the other members and of the nodes that are joining, by node id. */
   peerAddresses(): ReadonlyMap<string, string> {
     const addresses = new Map<string, string>();
     const add = (nodeId: string) => {
@@ -196,7 +195,7 @@ export class ClusterDirectory {
     return addresses;
   }
 
-  /** Calls `listener` after each change; returns the way to stop. */
+  /** Calls `listener` after each change. Returns a function that unsubscribes. */
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);

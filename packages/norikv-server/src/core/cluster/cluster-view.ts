@@ -1,5 +1,3 @@
-// The cluster as clients must know it, put together from what was agreed on (nodes, shards, replicas), what gossip says (who is there,
-// where) and what the groups say (who leads). Rebuilt at most once an interval, and only when somebody asks.
 import type { Clock, TimerHandle } from 'nori-io';
 import { asGroupId, type GroupId, groupIdAt, groupIndexOf, SHARD_COUNT } from '../../domain/cluster/groups.js';
 import type { MetaState } from '../../domain/cluster/meta-state.js';
@@ -8,12 +6,11 @@ import type { ClusterSnapshot } from '../../ports/kv.js';
 import type { MetaPlacement } from '../placement/meta-placement.js';
 import type { ClusterDirectory, Presence } from './cluster-directory.js';
 
-/** Changes within this time are told together. */
+/** Changes within this time produce one new revision. */
 const GATHER_MS = 50;
 
 const STATES = { alive: 'alive', suspect: 'suspect', unknown: 'suspect', dead: 'dead', left: 'left' } as const;
 
-/** What a view is made of. */
 export interface ClusterViewDependencies {
   readonly clock: Clock;
   readonly clusterId: string;
@@ -21,10 +18,14 @@ export interface ClusterViewDependencies {
   readonly directory: ClusterDirectory;
   readonly placement: MetaPlacement;
   readonly leaderOf: (group: GroupId) => { readonly nodeId: string; readonly term: number } | undefined;
-  /** The view is another one. */
+  /** Called for each new revision. */
   readonly onChange: () => void;
 }
 
+/**
+ * Builds the cluster view that clients route by: members and replicas from the meta state, liveness and addresses from
+ * gossip, and leaders from Raft. The view is built on demand, at most once per revision.
+ */
 export class ClusterViewBuilder {
   readonly #deps: ClusterViewDependencies;
   #revision = 1;
@@ -36,7 +37,7 @@ export class ClusterViewBuilder {
     this.#deps = deps;
   }
 
-  /** Something that the view shows may have changed. */
+  /** Reports that an input of the view may have changed. */
   changed(): void {
     if (this.#timer !== undefined || this.#closed) return;
     this.#timer = this.#deps.clock.setTimer(
@@ -67,7 +68,7 @@ export class ClusterViewBuilder {
     const stores = [...state.nodes.keys()].flatMap((nodeId) =>
       directory.storesOf(nodeId).map(({ client }, store) => ({ nodeId, store, address: client })),
     );
-    /** Of each node's first store, plus one. */
+    /** The position of each node's first store in `stores`, from 1. */
     const positions = new Map(
       stores.flatMap(({ nodeId, store }, at) => (store === 0 ? [[nodeId, at + 1] as const] : [])),
     );

@@ -1,6 +1,6 @@
-// Repeats the gossip join while it can still find a member: at the stored addresses of members that were not heard of
-// since this start, and at the addresses of --join. It also repeats the join until this start is registered, to detect
-// an id conflict.
+// Repeats the gossip join while it can still find a member: at the stored addresses of members that gossip has no
+// record of, and at the addresses of --join. It also repeats the join until this start is registered, to detect an id
+// conflict.
 import type { MetaState } from '../../domain/cluster/meta-state.js';
 import { StartupError } from '../../domain/startup-error.js';
 import type { ClusterDirectory } from './cluster-directory.js';
@@ -11,7 +11,6 @@ const INTERVAL_MS = 1_000;
 /** A member that is down may return at a new address, which only a name in --join leads to. */
 const RETRY_GONE_MS = 10_000;
 
-/** What a keeper is made of. */
 export interface GossipRejoinDependencies extends PeriodicTaskDependencies {
   readonly directory: ClusterDirectory;
   readonly guard: Pick<IdentityGuard, 'isConfirmed' | 'onIdConflict'>;

@@ -1,4 +1,4 @@
-// The other nodes as those that have groups: by what the cluster has agreed on, and by who is there.
+// The GroupPeers port, over the meta state and the peer transport.
 
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { MetaState } from '../../domain/cluster/meta-state.js';
@@ -7,7 +7,6 @@ import type { GroupPeers } from '../../ports/group-peers.js';
 import { PEER_METHOD, type PeerCalls, type PeerMethod } from '../../ports/peer-calls.js';
 import type { ClusterDirectory } from './cluster-directory.js';
 
-/** What it is made of. */
 export interface GroupPeersDependencies {
   readonly directory: ClusterDirectory;
   readonly state: () => MetaState;

@@ -1,43 +1,41 @@
-// Looks after something now, at intervals, and whenever something has changed; never twice at a time. What fails is tried again.
 import type { Clock, TimerHandle } from 'nori-io';
 import { asNodeError } from '../../domain/node-error.js';
 import type { Logger } from '../../ports/logger.js';
 
-/** After changes that came while it was looked. Not at once: they come in swarms. */
+/** The delay before a rerun that was requested during a run. Changes come in bursts, which the delay batches. */
 const SOON_MS = 50;
 
-/** What every upkeep needs. */
 export interface PeriodicTaskDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
+/** A task that runs at an interval and on each {@link PeriodicTask.wake}. Runs never overlap. Failures are retried. */
 export abstract class PeriodicTask {
   readonly #deps: PeriodicTaskDependencies;
   readonly #what: string;
   readonly #intervalMs: number;
   #timer: TimerHandle | undefined;
   #running = false;
-  /** Something has changed while it was looked. */
+  /** `wake` was called during the current run. */
   #again = false;
   #closed = false;
   #lastLogged = '';
 
-  /** @param what for the log: `… could not be looked after` */
+  /** @param what names the task in the log */
   constructor(deps: PeriodicTaskDependencies, what: string, intervalMs: number) {
     this.#deps = deps;
     this.#what = what;
     this.#intervalMs = intervalMs;
   }
 
-  /** Sees what there is to do, and does it. */
   protected abstract runOnce(): Promise<void>;
 
   protected get isClosed(): boolean {
     return this.#closed;
   }
 
-  /** Looks now, or once more when it is done; and from then on at intervals. */
+  /** Runs the task now, or again after the current run, and then at the interval. */
   wake(): void {
     if (this.#closed) return;
     if (this.#running) {

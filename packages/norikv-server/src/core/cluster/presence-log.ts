@@ -1,15 +1,14 @@
-// Tells the operator, in the node's log, which other nodes have come and gone.
 import type { Logger } from '../../ports/logger.js';
 import type { ClusterDirectory, Presence } from './cluster-directory.js';
 
-/** What each state is told as; a suspicion is no news yet. */
+/** The log line of each state. Suspicions are not logged. */
 const NEWS: Partial<Record<Presence, { readonly level: 'info' | 'warn'; readonly text: string }>> = {
   alive: { level: 'info', text: 'is there' },
   dead: { level: 'warn', text: 'is dead: it does not answer any more' },
   left: { level: 'info', text: 'has left: it was stopped' },
 };
 
-/** Logs what changes from now on, until the directory is closed. */
+/** Logs each change in another node's liveness, until the directory is closed. */
 export const logPresence = (directory: ClusterDirectory, logger: Logger): void => {
   const told = new Map<string, Presence>();
   const look = () => {
@@ -17,10 +16,10 @@ export const logPresence = (directory: ClusterDirectory, logger: Logger): void =
       const news = NEWS[presence];
       if (news === undefined || told.get(nodeId) === presence) continue;
       told.set(nodeId, presence);
-      // `node` is who writes the line.
+      // The `node` field names the node that writes the log.
       logger[news.level]({ peer: nodeId, gossip: address }, `Node ${nodeId} ${news.text}`);
     }
-    // What gossip has forgotten.
+    // Forget the nodes whose gossip records were dropped.
     for (const nodeId of told.keys()) if (!directory.seen.has(nodeId)) told.delete(nodeId);
   };
   look();

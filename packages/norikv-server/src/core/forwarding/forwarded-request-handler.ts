@@ -1,4 +1,3 @@
-// The other side of passing-node.ts: does here what another node has passed on. It is never passed on again: whoever asked hears who leads.
 import type { Clock } from 'nori-io';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import {
@@ -11,7 +10,7 @@ import type { KvNode, ResultSink, WriteRequest } from '../../ports/kv.js';
 import type { Trace, Tracing } from '../../ports/trace.js';
 import type { SlowOperations } from '../monitoring/slow-operations.js';
 
-/** Gathers the results of one operation, or of several that happen together. */
+/** Collects the results of one request's operations, by tag. */
 class ResultCollector implements ResultSink {
   readonly #results: ForwardedResult[];
   readonly #done: (results: readonly ForwardedResult[]) => void;
@@ -50,7 +49,7 @@ const keyOf = ({ operation }: ForwardedOperation): Uint8Array | undefined => {
   return operation.kind === 'get' ? operation.key : operation.operations[0]?.key;
 };
 
-/** See the top of this file. */
+/** Executes requests that another node has forwarded. It never forwards them again, but responds `NOT_LEADER`. */
 export class ForwardedRequestHandler {
   readonly #node: KvNode;
   readonly #clock: Clock;
@@ -64,7 +63,7 @@ export class ForwardedRequestHandler {
     this.#slow = slow;
   }
 
-  /** @throws NodeError `INVALID_ARGUMENT` if the request cannot be understood */
+  /** @throws NodeError `INVALID_ARGUMENT` if the request cannot be decoded */
   async handle(request: Uint8Array): Promise<Uint8Array> {
     let forwarded: ForwardedOperation;
     try {
@@ -76,7 +75,7 @@ export class ForwardedRequestHandler {
     return encodeResults(await (traceparent ? this.#executeTraced(forwarded, traceparent) : this.#execute(forwarded)));
   }
 
-  /** Does it as a part of its caller's trace. */
+  /** Executes the request as a child span of its caller's trace. */
   async #executeTraced(forwarded: ForwardedOperation, traceparent: string): Promise<readonly ForwardedResult[]> {
     const operation = `passed on: ${forwarded.operation.kind}`;
     const startMs = this.#clock.monotonic();
@@ -87,7 +86,7 @@ export class ForwardedRequestHandler {
     const error = failed?.kind === 'failed' ? failed.error.code : undefined;
     const endMs = this.#clock.monotonic();
     const durationMs = endMs - startMs;
-    // The node that was asked tells of it, too, and does not know where the time went.
+    // The forwarding node also logs the slow operation, but only this node has the time breakdown.
     if (this.#slow !== undefined && durationMs >= this.#slow.slowMs) {
       this.#slow.add({ operation, status: error ?? 'OK', durationMs, key: keyOf(forwarded), trace });
     }

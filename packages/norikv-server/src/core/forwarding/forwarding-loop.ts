@@ -6,7 +6,7 @@
 //     │          └── no leader, no connection or no response ─▶ pause ─▶ try locally ─▶ response
 //     └──────────────────────── another node leads ─────────────────────────┘
 //
-// The target never forwards the request again (passed-operations.ts).
+// The target never forwards the request again (forwarded-request-handler.ts).
 import type { Clock } from 'nori-io';
 import type { Counter } from 'nori-observe';
 import type { GroupId } from '../../domain/cluster/groups.js';
@@ -127,7 +127,7 @@ export class ForwardingLoop {
       results = decodeResults(outcome);
     } catch (cause) {
       const error = asNodeError(cause);
-      // An older release cannot take forwarded requests. The caller is told who leads.
+      // An older release cannot take forwarded requests. The caller gets the leader hint.
       if (error.code === 'UNIMPLEMENTED') throw notForwarded(leader, 'It runs an older release.');
       if (error.isLost || error.code === 'INTERNAL') request.onUnknownOutcome?.(leader.id, cause);
       if (error.code !== 'UNAVAILABLE') throw error;

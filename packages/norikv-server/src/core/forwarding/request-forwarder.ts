@@ -1,5 +1,3 @@
-// The node as seen by callers who do not know which node leads a key. It tries each request locally, and hands those
-// that belong to another leader to the forwarder (forwarding/forwarder.ts).
 import type { Clock } from 'nori-io';
 import type { Counter, Meter } from 'nori-observe';
 import type { GroupId } from '../../domain/cluster/groups.js';
@@ -36,7 +34,10 @@ interface Forwarding {
   readonly groupOf: (key: Uint8Array) => GroupId;
 }
 
-/** Hands the answers on, but for refusals that mean another node: of these, `refused` is told once all operations have had theirs. */
+/**
+ * Passes the results of a local attempt to the caller, unless the request should be retried elsewhere or later. In that
+ * case it calls `refused` once, after every operation has been refused.
+ */
 class LocalAttemptSink implements ResultSink {
   readonly #sink: ResultSink;
   readonly #onResponse: () => void;
@@ -87,7 +88,20 @@ const inTrace = (trace: Trace | undefined) => trace && { traceparent: trace.trac
 
 const nothing = (): undefined => {};
 
-/** See the top of this file. */
+/**
+ * The {@link KvNode} for callers that do not route requests to leaders themselves.
+ *
+ * 1. Try the request on this node. Any result goes straight to the caller, except "not the leader" and "no leader yet".
+ * 2. Reserve room in the forwarding budget, or fail with `RESOURCE_EXHAUSTED`.
+ * 3. Forward the request to the leader, following redirects and failovers, and retry until the deadline
+ *    ({@link ForwardingLoop}).
+ *
+ * Invariants:
+ * - Each operation gets exactly one result.
+ * - A request takes at most one hop. The target responds `NOT_LEADER` instead of forwarding it again.
+ * - Every forwarded write carries an idempotency key, so it is applied at most once.
+ * - After an attempt with an unknown outcome, no error reports the write as not applied ({@link WriteAttempts}).
+ */
 export class RequestForwarder implements KvNode {
   readonly #node: KvNode;
   readonly #clock: Clock;
@@ -104,7 +118,7 @@ export class RequestForwarder implements KvNode {
     );
   }
 
-  /** From now on there are other nodes to pass operations on to. */
+  /** Enables forwarding. Until then every request is served locally. */
   connect(peers: GroupPeers, { groupOf, randomBytes }: ForwardingDependencies): void {
     this.#forwarding = {
       loop: new ForwardingLoop(this.#node, peers, this.#clock, this.#forwarded),
@@ -128,7 +142,7 @@ export class RequestForwarder implements KvNode {
       ask(sink);
       return;
     }
-    // A node without a replica asks the leader, the freshest: else what it says could be older than what it has said.
+    // A stale read is forwarded as a lease read. Another follower could return older data than an earlier response.
     const there = consistency === 'stale_ok' ? 'lease' : consistency;
     const operation = { kind: 'get', key, consistency: there, maxStalenessMs: 0 } as const;
     const refused = (error: NodeError): void => {
@@ -210,7 +224,7 @@ export class RequestForwarder implements KvNode {
     };
   }
 
-  /** The node asks others for their parts by itself, unless all keys are of one shard: then it refuses as for a get. */
+  /** Only a scan within one shard is forwarded. For a wider one the local node collects the parts itself. */
   async scan(query: ScanQuery): Promise<ScanPage> {
     try {
       return await this.#node.scan(query);

@@ -1,4 +1,3 @@
-// Gets commands to the leader of the meta group, wherever that is, and answers other nodes that ask for the same.
 import type { Clock } from 'nori-io';
 import { COMMAND_LEVELS, levelOf, plainVersion } from '../../domain/cluster/features.js';
 import { decodeMetaCommand, encodeMetaCommand, type MetaCommand } from '../../domain/cluster/meta-command.js';
@@ -15,7 +14,6 @@ import { MetaGroup, MetaProposal } from './meta-group.js';
 const CALL_TIMEOUT_MS = 3_000;
 const RETRY_DELAY_MS = 200;
 
-/** What a client is made of. */
 export interface MetaClientDependencies {
   readonly clock: Clock;
   readonly meta: MetaGroup;
@@ -26,12 +24,13 @@ export interface MetaClientDependencies {
   readonly calls: PeerCalls | undefined;
 }
 
-/** What became of a command, and the state after it. */
+/** The result of a command, and the meta state after it. */
 export interface MetaResponse {
   readonly result: MetaResult;
   readonly state: MetaState;
 }
 
+/** Proposes commands to the meta group through its leader, and serves the same requests for other nodes. */
 export class MetaClient {
   readonly #deps: MetaClientDependencies;
 
@@ -40,9 +39,8 @@ export class MetaClient {
   }
 
   /**
-   * Has a command agreed, through whichever node leads; tries until that works or the time is over. Commands that are asked for
-   * twice do no harm.
-   * @throws NodeError `UNAVAILABLE` when nobody led in time, `UNIMPLEMENTED` while a node of the cluster does not know the command
+   * Proposes a command, and retries until it is applied or the timeout expires. Commands are idempotent.
+   * @throws NodeError `UNAVAILABLE` on timeout, `UNIMPLEMENTED` while a member is too old to apply the command
    */
   async propose(command: MetaCommand, timeoutMs: number): Promise<MetaResponse> {
     const { clock } = this.#deps;
@@ -93,14 +91,14 @@ export class MetaClient {
     });
   }
 
-  /** The state as another node has applied it. @throws NodeError */
+  /** Fetches another node's meta state. @throws NodeError */
   async fetch(nodeId: string): Promise<MetaState> {
     const { calls } = this.#deps;
     if (calls === undefined) throw new NodeError('UNAVAILABLE', 'There are no other nodes.');
     return MetaState.decode(await calls.call(nodeId, PEER_METHOD.fetchMeta, new Uint8Array(0), CALL_TIMEOUT_MS));
   }
 
-  /** Answers other nodes. @throws NodeError, which travels */
+  /** Serves `fetchMeta` and `proposeMeta` calls. @throws NodeError, which is sent to the caller */
   async handle(method: number, body: Uint8Array): Promise<Uint8Array> {
     const { meta } = this.#deps;
     if (method === PEER_METHOD.fetchMeta) {
@@ -118,7 +116,7 @@ export class MetaClient {
   }
 }
 
-/** A node that does not know a command ends when it reads it in the log. */
+/** Refuses a command above the cluster's feature level: an older node would exit when it read the entry. */
 const notUnderstood = ({ type }: MetaCommand, { level, nodes }: MetaState): NodeError | undefined => {
   const needed = COMMAND_LEVELS[type];
   if (needed <= level) return undefined;

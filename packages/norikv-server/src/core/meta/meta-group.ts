@@ -1,5 +1,3 @@
-// The meta group on this node: applies its log to the state that the cluster has agreed on, and keeps that state in a file of its own,
-// which is replaced after each change. The log is needed only behind what the file holds.
 import type { Clock } from 'nori-io';
 import { decodeGroupConfig, encodeGroupConfig, type GroupConfig } from '../../domain/cluster/group-config.js';
 import { type GroupId, META_GROUP } from '../../domain/cluster/groups.js';
@@ -19,13 +17,13 @@ import type {
 } from '../../ports/replicated-log.js';
 
 const FORMAT = 1;
-/** Between two tries to store what has arrived, while the disk is full. */
+/** How often the save of a received snapshot is retried while the disk is full. */
 const SPACE_INTERVAL_MS = 500;
 const STATE_BYTES_MAX = 64 * 1024 * 1024;
 
 type Place = GroupPosition & { readonly config: GroupConfig };
 
-/** A command of this node on its way. */
+/** The context of a local proposal, which receives its result. */
 export class MetaProposal {
   constructor(
     readonly resolve: (result: MetaResult) => void,
@@ -33,13 +31,24 @@ export class MetaProposal {
   ) {}
 }
 
-/** The state machine of group 0. */
+/**
+ * The state machine of Raft group 0, which replicates the {@link MetaState} to every node.
+ *
+ * 1. `apply` changes the state in memory, and notifies the listeners if the epoch has changed.
+ * 2. `advance` starts a save of the whole state and its log position. The file is replaced atomically.
+ * 3. `durableIndex` reports the saved position, up to which the log may be truncated.
+ *
+ * Invariants:
+ * - The file and the log together hold every applied command, so a failed save loses nothing.
+ * - A received snapshot is durable before it replaces the state.
+ * - A borrowed state ({@link MetaGroup.lend}) is never saved, and commands are never applied to it.
+ */
 export class MetaGroup implements ReplicatedStateMachine {
   readonly #file: MetaFile;
   readonly #clock: Clock;
   readonly #listeners = new Set<() => void>();
   #state = new MetaState();
-  /** As another node has told it, until this one has applied as much. */
+  /** A newer state from another node, used until the local replica reaches its epoch. */
   #lent: MetaState | undefined;
   #position: Place | undefined;
   #savedIndex = 0;
@@ -52,7 +61,7 @@ export class MetaGroup implements ReplicatedStateMachine {
     this.#clock = clock;
   }
 
-  /** Takes up what the file has. @throws StartupError, RangeError if it cannot be understood */
+  /** Loads the saved state. @throws StartupError, or RangeError if the file cannot be decoded */
   static async open(file: MetaFile, clock: Clock): Promise<MetaGroup> {
     const group = new MetaGroup(file, clock);
     const bytes = await file.load();
@@ -60,25 +69,24 @@ export class MetaGroup implements ReplicatedStateMachine {
     return group;
   }
 
-  /** As applied here, or lent. Do not change it. */
+  /** The applied state, or a newer borrowed one. Callers must not change it. */
   get state(): MetaState {
     return this.#lent ?? this.#state;
   }
 
-  /** Calls `listener` after each change of the state; returns the way to stop. */
+  /** Calls `listener` after each change of the state. Returns a function that unsubscribes. */
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
 
-  /** A state that another node has told: it stands for this node's own until that has come as far. */
+  /** Uses another node's state until the local replica has caught up with it, so that a joining node can start. */
   lend(state: MetaState): void {
     if (state.epoch <= this.state.epoch) return;
     this.#lent = state;
     this.#notify();
   }
 
-  /** A command as the log takes it. */
   static proposal(command: MetaCommand, context: MetaProposal): Proposal {
     return { group: META_GROUP, data: encodeMetaCommand(command), context };
   }
@@ -185,7 +193,7 @@ export class MetaGroup implements ReplicatedStateMachine {
     this.#savedIndex = position.index;
   }
 
-  /** What has arrived from another node must be durable before the log begins anew behind it. */
+  /** A received snapshot must be durable before the log restarts after it. */
   async #saveOnceThereIsSpace(bytes: Uint8Array): Promise<void> {
     for (;;) {
       try {
@@ -197,18 +205,18 @@ export class MetaGroup implements ReplicatedStateMachine {
     }
   }
 
-  /** One save is under way at a time; what changes meanwhile is in the next one. */
+  /** One save is in flight at a time. The next one includes all changes made meanwhile. */
   #save(): void {
     this.#dirty = true;
     this.#saving ??= this.#saveAll().finally(() => {
       this.#saving = undefined;
-      // What was applied since the last look at it.
+      // An entry may have been applied since the loop last checked.
       if (this.#dirty && this.#position !== undefined) this.#save();
     });
   }
 
   async #saveAll(): Promise<void> {
-    // All that one turn applies goes together.
+    // Yield, so that one save covers the whole batch that is being applied.
     await undefined;
     while (this.#dirty && this.#position !== undefined) {
       this.#dirty = false;
@@ -223,7 +231,7 @@ export class MetaGroup implements ReplicatedStateMachine {
     }
   }
 
-  /** Resolves when the file holds what is applied, or could not be written. */
+  /** Resolves when the applied state is saved, or the save has failed. */
   async close(): Promise<void> {
     this.#isClosed = true;
     while (this.#saving !== undefined) await this.#saving;

@@ -1,6 +1,3 @@
-// What has to be done for the meta group, looked after at intervals and after changes. At its leader: the cluster is made of those who
-// founded it, every node gets a replica, and so many of them vote as there are to be. At every node: it is registered as it is.
-
 import { REPLICATION_FACTOR, SHARD_COUNT } from '../../domain/cluster/groups.js';
 import { isSameNode } from '../../domain/cluster/meta-command.js';
 import type { MetaResult, MetaState } from '../../domain/cluster/meta-state.js';
@@ -14,30 +11,33 @@ import type { MetaClient } from './meta-client.js';
 const INTERVAL_MS = 500;
 const PROPOSE_TIMEOUT_MS = 5_000;
 
-/** What a keeper is made of. */
 export interface MetaReconcilerDependencies extends PeriodicTaskDependencies, AbsencesDependencies {
   readonly client: MetaClient;
   readonly state: () => MetaState;
   readonly control: () => GroupControl | undefined;
-  /** The nodes that founded the cluster, if this one is one of them. */
+  /** Undefined unless this node is one of the initial members. */
   readonly initialMembers: readonly string[] | undefined;
-  /** Raft groups that the shards are to share. */
+  /** The number of data groups to bootstrap. */
   readonly groupCount: number;
-  /** Of this node's log. */
+  /** Identifies this node's log and start. */
   readonly incarnation: string;
-  /** How long a node may be away before another one votes in its place. */
+  /** How long a voter may be down before another node replaces it. */
   readonly replaceAfterMs: number;
   /** Whether this start may be registered yet. Default: at once. */
   readonly mayRegister?: () => boolean;
   /** The meta group has registered this start. */
   readonly onRegistered?: () => void;
-  /** This node must not go on. */
+  /** The meta group has refused this node, which must exit. */
   readonly onRefused: (result: MetaResult & { readonly ok: false }) => void;
 }
 
+/**
+ * Maintains the meta group's membership. Every node registers its current start and addresses. The leader also proposes
+ * the bootstrap command, gives every member a replica, and keeps the number of voters at {@link metaVoters}.
+ */
 export class MetaReconciler extends PeriodicTask {
   readonly #deps: MetaReconcilerDependencies;
-  /** The cluster has said since the start that this node belongs to it: what is stored here may be older than its removal. */
+  /** The meta group has accepted this start. The local state cannot prove that: it may predate the node's removal. */
   #isConfirmed = false;
   readonly #absences: Absences;
 
@@ -54,7 +54,7 @@ export class MetaReconciler extends PeriodicTask {
       if (group?.leads === true) await this.#form();
       return;
     }
-    // Also while others lead: who is back meanwhile has not been away all the time.
+    // Track downtime as a follower too, so that a new leader does not miss that a node was back in between.
     this.#absences.update(state().nodes.keys());
     const lost = new Set([...state().nodes.keys()].filter(this.#isLost));
     await this.#register();
@@ -73,7 +73,7 @@ export class MetaReconciler extends PeriodicTask {
     await client.propose({ type: 'form', settings, members: initialMembers }, PROPOSE_TIMEOUT_MS);
   }
 
-  /** The cluster is to know where this node is. */
+  /** Registers this start, and later each change of its addresses. */
   async #register(): Promise<void> {
     const { directory, state, client, incarnation, mayRegister, onRegistered, onRefused } = this.#deps;
     if (mayRegister?.() === false) return;
@@ -86,12 +86,12 @@ export class MetaReconciler extends PeriodicTask {
     else onRefused(result);
   }
 
-  /** Whether a node has been away for so long that it is not waited for any more. */
+  /** Whether a node has been down for `replaceAfterMs`. */
   readonly #isLost = (id: string): boolean => (this.#absences.awayMs(id) ?? 0) >= this.#deps.replaceAfterMs;
 
   /**
-   * One change at a time: a replica for every node, then enough voters. Nodes that are leaving or lost do not count: others vote in their place, so
-   * that the group never depends on them.
+   * Makes one configuration change: first a replica for every member, then enough voters, then removals. Voters that
+   * are leaving or lost do not count and are replaced, so that the quorum never depends on them.
    */
   async #reconcile(group: GroupControl, lost: ReadonlySet<string>): Promise<void> {
     const { directory } = this.#deps;
@@ -116,7 +116,7 @@ export class MetaReconciler extends PeriodicTask {
     );
     const successors = present.map(({ number }) => number).filter((number) => voters.includes(number));
     if (leaving !== undefined && successors.length > 0) {
-      // A leader that only listened from now on would leave the group to an election.
+      // A leader that demoted itself would force an election, so it transfers leadership first.
       if (leaving.id !== directory.nodeId) return group.add([leaving.number], 'learner');
       group.transferLeadership(successors);
       return;

@@ -1,9 +1,6 @@
-// Since when nodes are away. To be heard of is not enough to be there: a node that cannot start, and is started again and again, is heard of each
-// time. Who takes part can be connected to.
 import type { Clock } from 'nori-io';
 import type { ClusterDirectory } from '../cluster/cluster-directory.js';
 
-/** What absences are told by. */
 export interface AbsencesDependencies {
   readonly clock: Clock;
   readonly directory: ClusterDirectory;
@@ -11,6 +8,10 @@ export interface AbsencesDependencies {
   readonly connected: () => readonly string[];
 }
 
+/**
+ * Tracks how long each node has been down. A node is up only if gossip reports it alive or suspect and it has a peer
+ * connection. Gossip alone would miss a node in a crash loop, which announces itself at every start.
+ */
 export class Absences {
   readonly #deps: AbsencesDependencies;
   readonly #sinceMs = new Map<string, number>();
@@ -19,7 +20,7 @@ export class Absences {
     this.#deps = deps;
   }
 
-  /** Sees who has gone, and who has come back. */
+  /** Samples the state of these nodes. */
   update(nodeIds: Iterable<string>): void {
     const { clock, directory, connected } = this.#deps;
     const reached = new Set([directory.nodeId, ...connected()]);
@@ -30,7 +31,7 @@ export class Absences {
     }
   }
 
-  /** For how long a node had been away at the last look until now; undefined: it was there. */
+  /** How long a node has been down. Undefined if it was up at the last sample. */
   awayMs(nodeId: string): number | undefined {
     const sinceMs = this.#sinceMs.get(nodeId);
     return sinceMs === undefined ? undefined : this.#deps.clock.monotonic() - sinceMs;

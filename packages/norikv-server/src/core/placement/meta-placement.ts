@@ -1,19 +1,19 @@
-// Placement as the cluster has agreed on it: the replicas of shards from the state of the meta group, those of the meta group itself
-// from who founded the cluster, and later from who belongs to it.
+// The Placement port of a cluster. The replicas of data groups come from the meta state. Those of the meta group come
+// from the initial members at first, and from the current members later.
 
 import { type GroupId, META_GROUP } from '../../domain/cluster/groups.js';
 import type { GroupDescriptor, MetaState } from '../../domain/cluster/meta-state.js';
 import type { Placement, ReplicaDescriptor } from '../../ports/placement.js';
 import type { ClusterDirectory } from '../cluster/cluster-directory.js';
 
-/** Voters of the meta group, of so many nodes. Of two, one: two voters would stand still as soon as either is gone. */
+/** The number of meta voters for a cluster size. Two nodes get one: two voters could not survive either failure. */
 export const metaVoters = (nodes: number): number => (nodes >= 5 ? 5 : nodes >= 3 ? 3 : 1);
 
 export class MetaPlacement implements Placement {
   readonly #nodeId: string;
   readonly #state: () => MetaState;
   readonly #directory: ClusterDirectory;
-  /** Ascending; undefined: this node has joined later. */
+  /** Ascending. Undefined if this node joined later. */
   readonly #initialMembers: readonly string[] | undefined;
 
   constructor(state: () => MetaState, directory: ClusterDirectory, initialMembers: readonly string[] | undefined) {
@@ -39,7 +39,7 @@ export class MetaPlacement implements Placement {
     };
   }
 
-  /** The numbers that forming the cluster gives: by name, from 1. */
+  /** Numbers the initial members as the bootstrap command does: in the order of their ids, from 1. */
   #metaOfInitialMember(): ReplicaDescriptor | undefined {
     const initialMembers = this.#initialMembers!;
     const at = initialMembers.indexOf(this.#nodeId);
@@ -72,8 +72,8 @@ export class MetaPlacement implements Placement {
   }
 
   /**
-   * The first replica that is not known to be gone leads when nobody has heard otherwise. Who has a replica itself leaves it to one that the
-   * group began with, while there is one: the group may not have begun, and only these can begin it.
+   * The default leader of a group: its first replica that is not missed. A node with a replica of its own prefers an
+   * initial replica, because the group may not have started yet and only those can start it.
    */
   expectedLeaderOf(descriptor: GroupDescriptor | undefined): string | undefined {
     if (descriptor === undefined) return undefined;

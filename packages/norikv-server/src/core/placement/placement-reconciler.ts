@@ -1,5 +1,3 @@
-// Sees to it that shards are where they should be (../../domain/cluster/placement-plan.ts). The leader of the meta group decides on changes; each node
-// carries out what concerns the shards that it leads, tells its groups who is where, and ends replicas that have no part any more.
 import type { GroupConfig } from '../../domain/cluster/group-config.js';
 import { type GroupId, groupIndexOf, META_GROUP, REPLICATION_FACTOR } from '../../domain/cluster/groups.js';
 import type { GroupDescriptor, GroupReplica, MetaState } from '../../domain/cluster/meta-state.js';
@@ -15,24 +13,23 @@ import { SlowNodes, type SlowNodesOptions } from './slow-nodes.js';
 
 const INTERVAL_MS = 500;
 const PROPOSE_TIMEOUT_MS = 5_000;
-/** Shards of the cluster that change at a time. (How many snapshots are sent at once is the log's to say.) */
+/** The groups that may be moving at a time. The Raft log limits concurrent snapshots separately. */
 const CONCURRENT_MOVES_MAX = 64;
-/** Between two looks at a replica that catches up. */
+/** The delay between two steps of a move. */
 const STEP_DELAY_MS = 20;
-/** Who has not taken part for so long is not expected to lead what nobody leads. */
+/** A node that has been down this long is no longer expected to lead a group without a leader. */
 const MISSED_AFTER_MS = 3_000;
-/** A slow node may lose its connections now and then. One that is away for longer counts as down instead. */
+/** A slow node may lose its connections briefly. After this long it counts as down instead of slow. */
 const DOWN_AFTER_MS = 10_000;
-/** After so many steps a shard waits for the next look. */
+/** After this many steps a move waits for the next run. */
 const STEPS_MAX = 100;
 
-/** The log, and its groups as such. */
+/** The replicated log, with control over its groups. */
 export interface PlacedLog extends ReplicatedLog {
   control(group: GroupId): GroupControl | undefined;
   peerLag?(): readonly PeerLag[];
 }
 
-/** What a keeper is made of. */
 export interface PlacementReconcilerDependencies
   extends PeriodicTaskDependencies,
     AbsencesDependencies,
@@ -41,23 +38,38 @@ export interface PlacementReconcilerDependencies
   readonly client: MetaClient;
   readonly state: () => MetaState;
   readonly log: PlacedLog;
-  /** How long a node may be away before what it had is given to others. */
+  /** How long a node may be down before its groups are re-replicated. */
   readonly replaceAfterMs: number;
 }
 
+/**
+ * Moves replicas until each Raft configuration matches the placement in the meta state. It runs on every node.
+ *
+ * 1. The meta leader plans a move (`planChanges`) and commits `add-replica`, which gives a group one replica too many.
+ * 2. The group's leader adds the new replica as a learner and waits for it to catch up.
+ * 3. It promotes the learner and removes the surplus replica (`surplusOf`) in one configuration change. If the surplus
+ *    replica is its own, it transfers leadership first.
+ * 4. It commits `remove-replica` to the meta group.
+ * 5. The node of the removed replica sees that in the meta state and deletes the replica.
+ *
+ * Invariants:
+ * - The meta state and the Raft configuration are the only record of a move, so any new leader can continue it.
+ * - A replica is deleted only after it has left both the Raft configuration and the meta state.
+ * - Replica ids only grow and are never reused, so a lagging meta state cannot mistake a new replica for a removed one.
+ */
 export class PlacementReconciler extends PeriodicTask {
   readonly #deps: PlacementReconcilerDependencies;
   readonly #absences: Absences;
   readonly #slowNodes: SlowNodes;
-  /** What groups were told last, by shard. */
+  /** By group id: the descriptor that the local replica was last configured with. */
   readonly #configured: (GroupDescriptor | undefined)[] = [];
-  /** Shards as they were when all of their replicas voted, by number: they need not be looked at again. */
+  /** By group id: the last descriptor whose replicas were all voters. It needs no further check. */
   readonly #whole: (GroupDescriptor | undefined)[] = [];
-  /** Shards that are being changed. */
+  /** The groups with a move in progress on this node. */
   readonly #changing = new Set<GroupId>();
-  /** How many replicas nodes have, as of an epoch: asked for at every step of every shard that changes. */
+  /** The replica count of each node, cached per epoch because every step of every move needs it. */
   #loads: { readonly epoch: number; readonly byNode: ReadonlyMap<string, number> } | undefined;
-  /** With things as this says there was nothing to do. */
+  /** The fingerprint of the inputs of the last run, if that run found nothing to do. */
   #quiet = '';
 
   constructor(deps: PlacementReconcilerDependencies) {
@@ -74,7 +86,7 @@ export class PlacementReconciler extends PeriodicTask {
     this.#absences.update(state.nodes.keys());
     const isPresent = (id: string): boolean => (this.#absences.awayMs(id) ?? 0) < DOWN_AFTER_MS;
     this.#slowNodes.update(this.#deps.log.peerLag?.() ?? [], isPresent);
-    // Most of the time nothing has changed, and looking at a thousand shards is not for nothing.
+    // Skip the pass over all groups while the inputs are unchanged, which they nearly always are.
     const things = this.#describe(state);
     if (things === this.#quiet) return;
     this.#configureGroups(state);
@@ -91,7 +103,7 @@ export class PlacementReconciler extends PeriodicTask {
     return new Uint8Array(0);
   }
 
-  /** All that what is to be done depends on. */
+  /** A fingerprint of everything that a run depends on. */
   #describe({ epoch, nodes }: MetaState): string {
     const decides = this.#deps.log.control(META_GROUP)?.leads === true;
     return `${epoch} ${decides} ${[...nodes.keys()].map(this.#standingOf).join()}`;
@@ -101,7 +113,7 @@ export class PlacementReconciler extends PeriodicTask {
     const awayMs = this.#absences.awayMs(nodeId);
     const isLeaving = this.#deps.state().leavingNodes.has(nodeId);
     if (awayMs === undefined) return isLeaving || this.#isDrainedAsSlow(nodeId) ? 'leaving' : 'here';
-    // Who is to leave is not waited for.
+    // A decommissioned node that is down is replaced without waiting.
     return isLeaving || awayMs >= this.#deps.replaceAfterMs ? 'gone' : 'away';
   };
 
@@ -114,27 +126,27 @@ export class PlacementReconciler extends PeriodicTask {
     return [...nodes.keys()].filter(isUsable).length >= Math.max(REPLICATION_FACTOR, settings!.replicationFactor);
   }
 
-  /** Where replicas are, and which one is to lead. */
+  /** Gives each local replica the nodes of its peers and its preferred leader. */
   #configureGroups(state: MetaState): void {
     for (const group of state.groupIds()) {
       const descriptor = state.descriptorOf(group)!;
       if (this.#configured[group] === descriptor) continue;
       const control = this.#deps.log.control(group);
-      // It is told when it is made; until then there is nobody to tell.
+      // A replica that does not exist yet gets this configuration when it is created.
       if (control === undefined) continue;
       this.#configured[group] = descriptor;
       for (const { replicaId, nodeId } of descriptor.replicas) control.setPeer(replicaId, nodeId);
-      // Who is about to go must not be given what it has just handed over.
+      // Do not transfer leadership back to a replica that is being removed.
       const surplus = this.#surplus(group);
       control.prefer(descriptor.replicas.find(({ replicaId }) => replicaId !== surplus?.replicaId)!.replicaId);
     }
   }
 
-  /** Ends replicas of this node that the cluster has struck off. */
+  /** Deletes the local replicas that the meta state no longer lists. */
   async #retire(state: MetaState): Promise<void> {
     for (const { group, replicaId } of [...this.#deps.log.localReplicas()]) {
       const descriptor = state.descriptorOf(group);
-      // One that is not known yet was given after this state.
+      // An id at or above `nextReplicaId` was assigned after this state.
       if (descriptor === undefined || replicaId >= descriptor.nextReplicaId) continue;
       if (descriptor.replicas.some((replica) => replica.replicaId === replicaId)) continue;
       await this.#deps.log.retire(group);
@@ -142,7 +154,7 @@ export class PlacementReconciler extends PeriodicTask {
     }
   }
 
-  /** Sets to work on shards that are not as they should be. @returns whether there are none */
+  /** Starts a move for each group that differs from its placement. @returns whether no group differs */
   #change(state: MetaState): boolean {
     let isSettled = true;
     for (const group of state.groupIds()) {
@@ -160,7 +172,7 @@ export class PlacementReconciler extends PeriodicTask {
     return isSettled;
   }
 
-  /** The replica of a shard that is to go; undefined: it has none too many. */
+  /** The replica to remove from a group, if it has more than the replication factor. */
   #surplus(group: GroupId): GroupReplica | undefined {
     const state = this.#deps.state();
     const descriptor = state.descriptorOf(group)!;
@@ -169,7 +181,7 @@ export class PlacementReconciler extends PeriodicTask {
     return surplusOf(descriptor, this.#standingOf, this.#loads.byNode);
   }
 
-  /** Whether others than the replicas of a shard take part, or not all of them vote yet, as far as this node can tell, which has one of them. */
+  /** For a group with a local replica: whether a planned replica is not a voter yet, or a removed one is a member. */
   #isIncomplete(group: GroupId): boolean {
     const descriptor = this.#deps.state().descriptorOf(group)!;
     if (this.#whole[group] === descriptor) return false;
@@ -183,10 +195,10 @@ export class PlacementReconciler extends PeriodicTask {
     return false;
   }
 
-  /** Goes on until the shard is as it should be, or this node has no say in it. */
+  /** Takes steps until the group matches its placement or this node no longer leads it. */
   async #carryOut(group: GroupId): Promise<void> {
     const { log, placement, directory, clock, state } = this.#deps;
-    // Nobody has written to it: there is no leader yet that could change anything.
+    // A group that was never written to has no leader yet, so its expected leader starts it.
     if (
       log.control(group) === undefined &&
       placement.expectedLeaderOf(state().descriptorOf(group)) === directory.nodeId
@@ -200,14 +212,14 @@ export class PlacementReconciler extends PeriodicTask {
       try {
         await this.#step(group, surplus, control);
       } catch (error) {
-        // Mostly a change that has to wait for the one before.
+        // Usually the previous configuration change is still in progress.
         if (steps === STEPS_MAX - 1) throw error;
       }
       await new Promise<void>((resolve) => clock.setTimer(STEP_DELAY_MS, resolve, { unref: true }));
     }
   }
 
-  /** @param surplus the replica that is to go; undefined: none, but not all vote yet */
+  /** One step of a move. @param surplus the replica to remove; undefined if replicas only need to be added */
   async #step(group: GroupId, surplus: GroupReplica | undefined, control: GroupControl): Promise<void> {
     const descriptor = this.#deps.state().descriptorOf(group)!;
     const { replicas } = descriptor;
@@ -217,7 +229,7 @@ export class PlacementReconciler extends PeriodicTask {
     if (stray !== undefined) return control.remove(stray);
     const isSurplus = ({ replicaId }: GroupReplica) => replicaId === surplus?.replicaId;
     const members = [...voters, ...learners];
-    // Ids only grow: who is missing beside a younger one has been taken out.
+    // Ids only grow, so a replica that is missing while a younger one is a member has been removed.
     const youngest = Math.max(...members);
     const outside = replicas.filter(({ replicaId }) => !members.includes(replicaId));
     const removed = outside.find((replica) => replica.replicaId < youngest || isSurplus(replica));
@@ -235,8 +247,8 @@ export class PlacementReconciler extends PeriodicTask {
         ? control.remove(surplus.replicaId)
         : control.replace(surplus.replicaId, next.replicaId);
     }
-    // A leader that took itself out would leave the shard to an election.
-    // While it is handed over, nothing can be written: not to one that is not there.
+    // A leader that removed itself would force an election, so it transfers leadership first. Writes wait during a
+    // transfer, so only voters that have caught up are candidates.
     const successors = replicas.filter(
       (replica) => voters.includes(replica.replicaId) && !isSurplus(replica) && control.isCaughtUp(replica.replicaId),
     );
@@ -245,9 +257,9 @@ export class PlacementReconciler extends PeriodicTask {
       await control.add(idsOf(listening), 'voter');
   }
 
-  /** The replica is in no configuration any more: its node may let go of it. */
+  /** Records that a replica has left the Raft configuration, which allows its node to delete it. */
   async #recordRemoval(group: GroupId, replicaId: number, control: GroupControl): Promise<void> {
-    // Others may lead by now, and have taken it in again.
+    // Confirm the leadership first: a newer leader may have added the replica again.
     await this.#deps.log.readBarrier(group);
     const { voters, votersOutgoing, learners } = control.config;
     if ([...voters, ...votersOutgoing, ...learners].includes(replicaId)) return;
@@ -257,14 +269,14 @@ export class PlacementReconciler extends PeriodicTask {
     );
   }
 
-  /** @returns whether there is nothing to be decided here */
+  /** On the meta leader, plans and proposes the next changes. @returns whether none are needed */
   async #decide(state: MetaState): Promise<boolean> {
     const { log, client, logger } = this.#deps;
     const control = log.control(META_GROUP);
     if (control?.leads !== true) return true;
     const commands = planChanges(state, this.#standingOf, CONCURRENT_MOVES_MAX);
     if (commands.length === 0) return true;
-    // Others are to vote in the place of a node before it goes (MetaKeeper).
+    // MetaReconciler must replace a node as a meta voter before the node is removed.
     const votes = (id: string) => control.config.voters.includes(state.nodes.get(id)!.number);
     if (commands.some((command) => command.type === 'remove-node' && votes(command.id))) return false;
     logger.debug({ changes: commands.length }, 'Shards get other nodes');
@@ -273,9 +285,9 @@ export class PlacementReconciler extends PeriodicTask {
   }
 }
 
-/** A replica that takes part though it was struck off: who led the shard had not heard of that, and took it in. */
+/** A member that the meta state has removed. A leader with an outdated meta state can add one back. */
 const strayOf = ({ replicas, nextReplicaId }: GroupDescriptor, { voters, learners }: GroupConfig): number | undefined =>
-  // One that is not known yet was given after this state.
+  // An id at or above `nextReplicaId` was assigned after this state.
   [...voters, ...learners].find((id) => id < nextReplicaId && !replicas.some(({ replicaId }) => replicaId === id));
 
 const idsOf = (replicas: readonly GroupReplica[]): number[] => replicas.map(({ replicaId }) => replicaId);

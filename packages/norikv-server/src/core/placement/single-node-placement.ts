@@ -1,4 +1,4 @@
-// The placement of a cluster of one node: it has the only replica of every group.
+// The placement of a store without a cluster: it has the only replica of every group.
 import { GROUP_COUNT_MAX, type GroupId } from '../../domain/cluster/groups.js';
 import type { Placement, ReplicaDescriptor } from '../../ports/placement.js';
 

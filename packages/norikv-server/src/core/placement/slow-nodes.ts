@@ -15,7 +15,6 @@ const REPORT_INTERVAL_MS = 5_000;
  */
 const VERDICT_FACTOR = 12;
 
-/** Dependencies of {@link SlowNodes}. */
 export interface SlowNodesOptions {
   readonly clock: Clock;
   readonly logger: Logger;

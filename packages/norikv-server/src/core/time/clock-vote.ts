@@ -29,7 +29,7 @@ export const majorityTime = (
 /** What this node itself knows. */
 export interface OwnClock {
   readonly wallMs: number;
-  /** The time that it last confirmed; undefined since the start of the process. */
+  /** The time that it last confirmed. Undefined if this process has confirmed none. */
   readonly heldMs: number | undefined;
   /** The wall clock has jumped since then, or the monotonic clock has paused. */
   readonly hasJumped: boolean;

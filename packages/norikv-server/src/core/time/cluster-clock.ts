@@ -5,9 +5,9 @@ import type { PeerCalls } from '../../ports/peer-calls.js';
 import { fallbackTime, majorityTime, type PeerClock } from './clock-vote.js';
 import { readPeerClock } from './read-peer-clock.js';
 
-/** Between two rounds while the clock is known to be right. */
+/** The interval between rounds while the clocks agree. */
 const HEALTHY_INTERVAL_MS = 5_000;
-/** Between two rounds otherwise. */
+/** The interval between rounds otherwise. */
 const RETRY_INTERVAL_MS = 500;
 /** The longest round trip of a reading, unless the tolerated skew is smaller. */
 const READ_TIMEOUT_MS = 2_000;
@@ -53,9 +53,9 @@ export class ClusterClock implements ClusterTime {
   readonly #options: ClusterClockOptions;
   readonly #clock: Clock;
   #trustsOwnClock: boolean;
-  /** The cluster's time less the monotonic clock; undefined until the first confirmation. */
+  /** The cluster's time minus the monotonic clock. Undefined until the first confirmation. */
   #heldMs: number | undefined;
-  /** The wall clock less the monotonic clock, at the last confirmation. */
+  /** The wall clock minus the monotonic clock, at the last confirmation. */
   #checkedMs = 0;
   #dispute: PeerClock | undefined;
   /** Set while the time is unconfirmed. `done` is undefined once the confirmation is overdue. */

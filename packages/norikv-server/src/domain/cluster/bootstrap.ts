@@ -1,16 +1,4 @@
-// How a cluster comes into being (docs/rules.md, 6), as a state machine without I/O: given what a node has stored and what it sees of the
-// others, says what it stores next, what it tells them, and whether the cluster is formed.
-//
-//   blank ── sees all nodes named, none initialised ──▶ lowest id: proposes ─┐
-//     │                                                                     ▼
-//     ├── sees the proposal of the lowest id, of the same nodes ──────▶ accepted ── all have accepted ──▶ formed
-//     │
-//     └── sees a node of a cluster ──▶ joins that cluster, or is refused there
-//
-// Safe because: a proposal is accepted durably, at most one by each node; forming needs all of the nodes that it names; so two
-// proposals with a node in common cannot both be formed, and those that were named together have all nodes in common.
-
-/** The first nodes of a cluster, and its id. Stored before it is told. */
+/** The id and the initial members of a new cluster. A node stores it before it announces it. */
 export interface BootstrapProposal {
   /** 16 bytes as hex. */
   readonly clusterId: string;
@@ -18,51 +6,50 @@ export interface BootstrapProposal {
   readonly members: readonly string[];
 }
 
-/** What a node stores. */
+/** A node's durable bootstrap state. */
 export interface BootstrapState {
-  /** The proposal that this node has accepted, or made. */
+  /** The proposal that this node has made or accepted. */
   readonly accepted: BootstrapProposal | undefined;
-  /** All have accepted it: this node belongs to the cluster. */
+  /** All initial members have accepted the proposal. */
   readonly isFormed: boolean;
 }
 
-/** What a node tells all others while it waits, and after. */
+/** Another node's bootstrap state, from its descriptor. */
 export interface BootstrapNotice {
   readonly nodeId: string;
-  /** Empty: has accepted nothing. */
+  /** Empty if it has accepted no proposal. */
   readonly clusterId: string;
-  /** Of the proposal, as {@link membersKey} has it. */
+  /** The {@link membersKey} of its proposal. */
   readonly members: string;
   readonly isFormed: boolean;
 }
 
-/** What a node was told on its command line. */
+/** The bootstrap settings of a node. */
 export interface BootstrapOrder {
-  /** How many nodes form the cluster; only those that were named may. */
+  /** `--expect`: the number of initial members. */
   readonly expect: number;
-  /** This node is one of those that were named to form the cluster; others can only join it. */
+  /** Whether `--join` names this node. If not, it can join a cluster but not bootstrap one. */
   readonly isNamed: boolean;
 }
 
-/** What to do. */
 export type BootstrapStep =
-  /** Wait: for the nodes `missing`, if they are known by name, or for what `why` says. */
+  /** Wait for the reason `why`. `missing` lists the awaited nodes, if their ids are known. */
   | { readonly type: 'wait'; readonly missing: readonly string[]; readonly why: string }
-  /** Store this proposal as accepted, then tell. */
+  /** Store this proposal as accepted, then announce it. */
   | { readonly type: 'accept'; readonly proposal: BootstrapProposal }
-  /** Store that the cluster is formed. */
+  /** Store that the bootstrap is complete. */
   | { readonly type: 'form'; readonly proposal: BootstrapProposal }
-  /** There is a cluster already: ask it to take this node in. */
+  /** Join an existing cluster. */
   | { readonly type: 'join'; readonly clusterId: string; readonly through: string }
-  /** An operator must help. */
+  /** Exit: an operator must intervene. */
   | { readonly type: 'refuse'; readonly why: string };
 
-/** Characters of a {@link membersKey} at most: two numbers of 32 bits in base 36. */
+/** The maximum length of a {@link membersKey}: two 32-bit numbers in base 36. */
 export const MEMBERS_KEY_MAX = 14;
 
 /**
- * Names a set of nodes in a few bytes, so that it fits into gossip: two FNV-1a of 32 bits each. It
- * guards against nodes that were named differently, by mistake and not by design.
+ * A hash of a set of node ids that is short enough for gossip: two 32-bit FNV-1a hashes. It detects misconfigured
+ * nodes, and is no defence against crafted ids.
  */
 export const membersKey = (members: readonly string[]): string => {
   let low = 0x811c9dc5;
@@ -80,11 +67,17 @@ const refuse = (why: string): BootstrapStep => ({ type: 'refuse', why });
 const EMPTY_ALL = 'empty the data directories of all nodes that have not formed a cluster, and start them again';
 
 /**
- * The next step of a node that is not formed.
- * @param nodeId this node
- * @param state what it has stored
- * @param seen notices of the nodes that were named to form the cluster, this one's not among them; those that are alive
- * @param newClusterId called for a proposal of this node: 16 random bytes as hex
+ * The bootstrap protocol (docs/rules.md, 6) as a pure function: the next step of a node that has no cluster yet.
+ *
+ * 1. A blank node that sees a member of a cluster joins that cluster.
+ * 2. Otherwise it waits until it sees all expected nodes. The one with the lowest id then proposes a cluster id.
+ * 3. Each other node accepts the proposal if it is for the same set of nodes.
+ * 4. A node completes the bootstrap when all have accepted, or when another initial member has completed it.
+ *
+ * Each node durably accepts at most one proposal, and a bootstrap needs every node of its proposal. Two proposals that
+ * share a node can therefore never both complete.
+ * @param seen the live nodes in `--join`, without this one
+ * @param newClusterId returns 16 random bytes as hex, for a proposal of this node
  */
 export const nextStep = (
   nodeId: string,
@@ -153,7 +146,7 @@ const afterAccepting = (
       );
     } else if (notice.isFormed) isFormedElsewhere = true;
   }
-  // Who has formed has seen that all have accepted.
+  // A member that has completed the bootstrap has seen all acceptances.
   if (missing.length === 0 || isFormedElsewhere) return { type: 'form', proposal: accepted };
   return wait(`${missing.join(', ')} must accept cluster ${accepted.clusterId}`, missing);
 };

@@ -1,23 +1,23 @@
-// What the nodes of a cluster can read. While a cluster is upgraded node by node, older nodes go on applying the same log: they must
-// never meet an entry, a mark, a snapshot or a command that they do not know. So each node registers its *feature level* with its version,
-// and new forms are written only once all nodes of the cluster have reached theirs. What a replica decides never depends on the level
-// that its node happens to know, but on the form of what it applies: forms are read for ever, each by its own rules.
+// Feature levels. During a rolling upgrade older nodes keep applying the same logs, so they must never meet an entry,
+// applied state, snapshot or command that they cannot read. Each node therefore registers its level with its version,
+// and a format is written only once all members have its level. A replica's decisions depend only on the format of what
+// it applies, never on the level that its node currently knows. Every format stays readable with its own rules.
 //
-//   level 1   entries of format 1, marks of format 2, the meta commands from `form` to `replicate`
-//   level 2   entries of format 2, marks of format 3: shards remember clients that they have forgotten
-//   level 3   shards may share groups: the state of format 3, marks of format 4; the tables of a group are sent in parts
+// - Level 1: entry format 1, applied state format 2, and the meta commands from `form` to `replicate`.
+// - Level 2: entry format 2 and applied state format 3, which track evicted client sessions.
+// - Level 3: groups of several shards (meta state format 3, applied state format 4), and snapshots sent in parts.
 //
-// Nodes below the level of their cluster are not taken in (meta-state.ts), so a level that was reached stays.
+// The meta group refuses nodes below the cluster's level (meta-state.ts), so the level never falls.
 import type { MetaCommand } from './meta-command.js';
 
-/** Of this software. */
+/** The level of this build. */
 export const FEATURE_LEVEL = 3;
-/** From which on a shard's entries may have format 2. */
+/** The level that allows entry format 2. */
 export const EVICTED_CLIENTS_LEVEL = 2;
-/** From which on the tables of a group may be sent in parts. */
+/** The level that allows snapshots to be sent in parts. */
 export const SNAPSHOT_PARTS_LEVEL = 3;
 
-/** From which level on a command may be proposed. */
+/** The level that each command requires. */
 export const COMMAND_LEVELS: Readonly<Record<MetaCommand['type'], number>> = {
   form: 1,
   register: 1,
@@ -32,12 +32,12 @@ export const COMMAND_LEVELS: Readonly<Record<MetaCommand['type'], number>> = {
 
 const SUFFIX = /[+.]level\.(\d+)$/;
 
-/** A version as nodes register it: with the level as build metadata, as semantic versions have it. */
+/** A version with the level appended as semver build metadata, as nodes register it. */
 export const registeredVersion = (version: string, level = FEATURE_LEVEL): string =>
   `${version}${version.includes('+') ? '.' : '+'}level.${level}`;
 
-/** The version that people know. */
+/** A registered version without its level. */
 export const plainVersion = (registered: string): string => registered.replace(SUFFIX, '');
 
-/** The level of a node that registered so. Without one: 1. */
+/** The level in a registered version, or 1 if it has none. */
 export const levelOf = (registered: string): number => Number(SUFFIX.exec(registered)?.[1] ?? 1);

@@ -1,15 +1,14 @@
-// Who replicates a group, as its log has agreed: voters and learners by replica id. Part of each group's mark.
 import type { ByteReader } from '../codec/byte-reader.js';
 import type { ByteWriter } from '../codec/byte-writer.js';
 
-/** The replicas of a group; two halves of voters while it changes from one set to another. */
+/** A group's Raft configuration, by replica id. `votersOutgoing` is non-empty during joint consensus. */
 export interface GroupConfig {
   readonly voters: readonly number[];
   readonly votersOutgoing: readonly number[];
   readonly learners: readonly number[];
-  /** Voters of the outgoing half that become learners when it ends. */
+  /** Outgoing voters that become learners when the joint configuration ends. */
   readonly learnersNext: readonly number[];
-  /** The leader leaves the joint configuration by itself. */
+  /** The leader ends the joint configuration automatically. */
   readonly autoLeave: boolean;
 }
 
@@ -31,7 +30,7 @@ export const encodeGroupConfig = (config: GroupConfig, to: ByteWriter): void => 
   }
 };
 
-/** @throws RangeError if the bytes are no configuration. */
+/** @throws RangeError if the bytes are malformed */
 export const decodeGroupConfig = (from: ByteReader): GroupConfig => {
   const flags = from.u8();
   if (flags > 1) throw new RangeError(`configuration flags ${flags} are not known`);

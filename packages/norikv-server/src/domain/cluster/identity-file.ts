@@ -1,4 +1,2 @@
-// How a directory is known to hold the data of a node.
-
-/** The file in it that says whose data it is. */
+/** The file that marks a directory as a node's data directory (docs/formats/data-directory.md). */
 export const IDENTITY_FILE = 'NORIKV';

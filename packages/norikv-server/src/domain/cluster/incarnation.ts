@@ -1,11 +1,11 @@
-// What a node shows of itself to others: which log it has, and which of its starts this is. So they see whether it still has what it has
-// promised: a node that lost its log shows another one, and an older copy of its data directory shows a start that is past.
+// An incarnation identifies a node's log and its current start. Peers use it to detect lost acknowledgements: a node
+// that lost its log shows another log id, and an outdated copy of a data directory shows an earlier start.
 //
 //   LOG.NUMBER.ID.PARENT    PARENT is the id of the registered start that this one follows; older releases ignore it
 //   LOG.NUMBER.ID           the parent is not known
 //   LOG                     the start was not counted
 
-/** A start of a node, told apart from others of the same number by its id. */
+/** One start of a node. The random id distinguishes starts with the same number in copies of a directory. */
 export interface NodeStart {
   readonly number: number;
   readonly id: string;
@@ -14,10 +14,10 @@ export interface NodeStart {
 const NOT_COUNTED: NodeStart = { number: 0, id: '' };
 
 /**
- * The start after `last`. It is the same one as long as the cluster may not know of it: else two starts that it never heard of would make a node
- * that comes from an older copy look newer than what it is a copy of. A `last` that is before what the node is known by comes from a backup of the
- * file that has it.
- * @param known what the node is known by, as far as it knows itself; @param newId for the start, if it is another one
+ * The start that follows `last`. It is `last` again while the cluster may not have registered that one. Otherwise two
+ * unregistered starts could make an outdated copy look newer than its original. A `last` that precedes the registered
+ * start comes from a backup of the identity file.
+ * @param known the node's incarnation in its own copy of the meta state
  */
 export const nextStart = (last: NodeStart | undefined, known: string | undefined, newId: () => string): NodeStart => {
   const { number, id } = parse(known ?? '');
@@ -25,14 +25,14 @@ export const nextStart = (last: NodeStart | undefined, known: string | undefined
   return { number: number + 1, id: newId() };
 };
 
-/** What a node shows that has this log. @param registered its incarnation in its own copy of the meta state */
+/** The incarnation of a start. @param registered the node's incarnation in its own copy of the meta state */
 export const incarnationOf = (log: string, start: NodeStart = NOT_COUNTED, registered = ''): string => {
   if (start.number === 0) return log;
   const { number, id } = parse(registered);
   return `${log}.${start.number}.${start.id}${id !== '' && start.number === number + 1 ? `.${id}` : ''}`;
 };
 
-/** Whether the node that was known by one incarnation may show another: the same start of the same log, or a later one. */
+/** Whether `shown` has the log of `known`, and the same start or a later one. */
 export const mayFollow = (known: string, shown: string): boolean => {
   const [before, after] = [parse(known), parse(shown)];
   if (before.log !== after.log) return false;

@@ -1,8 +1,9 @@
-// Which nodes get the replicas of which shard when a cluster is made. Nodes stand on a ring in the order of a hash of their names;
-// shard s is led by the node at position s, and the other replicas follow at offsets that change with each turn of the ring, so that
-// what a dead node led is taken over by all others, not by its neighbour alone. Leaders and replicas are even to within one.
+// The initial placement of replicas. Nodes are ordered on a ring by a hash of their ids. The node at position g leads
+// group index g, and the other replicas follow at offsets that change with each pass around the ring. A dead node's
+// groups therefore fail over to all other nodes, not just to its neighbour. Leader and replica counts differ by at most
+// one.
 
-/** FNV-1a, 32 bits: where a node stands on the ring. */
+/** The 32-bit FNV-1a hash that orders the ring. */
 const ringHash = (name: string): number => {
   let hash = 0x811c9dc5;
   for (const byte of new TextEncoder().encode(name)) hash = Math.imul(hash ^ byte, 0x01000193) >>> 0;
@@ -12,22 +13,22 @@ const ringHash = (name: string): number => {
 const byRing = (a: string, b: string): number => ringHash(a) - ringHash(b) || (a < b ? -1 : 1);
 
 /**
- * The nodes of each shard's replicas, the one that shall lead first.
+ * The nodes of each group's replicas, the preferred leader first.
  * @param nodeIds distinct, at least one
- * @param replicas of each shard; at most as many as there are nodes
+ * @param replicas per group; at most the number of nodes
  */
 export const initialLayout = (nodeIds: readonly string[], groupCount: number, replicas: number): string[][] => {
   const ring = [...nodeIds].sort(byRing);
   const size = ring.length;
   const layout: string[][] = [];
   const rounds = Math.floor(groupCount / size);
-  // Replicas of the last turn, which may be cut short: who leads there is known before.
+  // Replica counts of the last, partial pass. Its leaders are known in advance.
   const load = ring.map((_, position) => (position < groupCount % size ? 1 : 0));
   for (let groupIndex = 0; groupIndex < groupCount; groupIndex++) {
     const round = Math.floor(groupIndex / size);
     const positions = [groupIndex % size];
     for (let i = 0; positions.length < replicas; i++) {
-      // In the last turn the least loaded go first.
+      // The partial pass picks the least loaded nodes.
       const next =
         round < rounds
           ? (groupIndex + 1 + ((round + i) % (size - 1))) % size
@@ -40,7 +41,7 @@ export const initialLayout = (nodeIds: readonly string[], groupCount: number, re
   return layout;
 };
 
-/** The position with the fewest replicas that is not taken, the next one on the ring first. */
+/** The free position with the fewest replicas. Ties go to the nearest one after `from`. */
 const leastLoaded = (load: readonly number[], taken: readonly number[], from: number): number => {
   let best = -1;
   for (let step = 1; step < load.length; step++) {

@@ -1,29 +1,27 @@
-// What entries of the meta group's log say, and their bytes (docs/formats/meta-group.md).
+// The commands in the meta group's log, and their encoding (docs/formats/meta-group.md).
 import { ByteReader } from '../codec/byte-reader.js';
 import { readText, writeText } from '../codec/byte-text.js';
 import { ByteWriter } from '../codec/byte-writer.js';
 
-/** Where one store of a node is reached; both as host:port. */
+/** The addresses of one store of a node, as host:port. */
 export interface StoreAddresses {
-  /** By clients. */
   readonly client: string;
-  /** By the stores of other nodes. */
   readonly peer: string;
 }
 
-/** A node as it describes itself. */
+/** The record that a node registers in the meta group. */
 export interface NodeDescription {
   readonly id: string;
-  /** Of the node's log and start (incarnation.ts): one that comes with others has lost what it promised. */
+  /** Identifies the node's log and start (incarnation.ts). */
   readonly incarnation: string;
-  /** Of the software. */
+  /** The software version, with its feature level. */
   readonly version: string;
   readonly gossip: string;
   readonly http: string;
   readonly stores: readonly StoreAddresses[];
 }
 
-/** Whether two descriptions say the same. */
+/** Compares everything except the ids. */
 export const isSameNode = (a: NodeDescription, b: NodeDescription): boolean =>
   a.incarnation === b.incarnation &&
   a.version === b.version &&
@@ -32,38 +30,38 @@ export const isSameNode = (a: NodeDescription, b: NodeDescription): boolean =>
   a.stores.length === b.stores.length &&
   a.stores.every(({ client, peer }, i) => client === b.stores[i]!.client && peer === b.stores[i]!.peer);
 
-/** What holds for the whole cluster. Only the number of replicas changes once it is made, and only upwards. */
+/** Fixed at bootstrap, except for the replication factor, which can rise. */
 export interface ClusterSettings {
   readonly shardCount: number;
-  /** Raft groups that the shards share. */
+  /** The number of data groups. */
   readonly groupCount: number;
   readonly replicationFactor: number;
   readonly protocolVersion: number;
 }
 
-/** A change of what the cluster has agreed on. */
+/** A change of the meta state. */
 export type MetaCommand =
-  /** Makes the cluster of these nodes and lays out all shards. The first command; later ones of its kind do nothing. */
+  /** Bootstraps the cluster and places all groups. Only the first such command has an effect. */
   | { readonly type: 'form'; readonly settings: ClusterSettings; readonly members: readonly string[] }
-  /** A node that belongs to the cluster says where it is now. */
+  /** Records a member's current start and addresses. */
   | { readonly type: 'register'; readonly node: NodeDescription }
-  /** A node that is new wants to belong to the cluster. */
+  /** Admits a new node. */
   | { readonly type: 'join'; readonly node: NodeDescription }
-  /** A node that has no replicas any more goes; its name does not come back. */
+  /** Removes a decommissioned node that has no replicas left. Its id can never be used again. */
   | { readonly type: 'remove-node'; readonly id: string }
-  /** Gives a node a replica of a shard, with an id of its own. */
+  /** Places a new replica of a group on a node. */
   | { readonly type: 'add-replica'; readonly groupIndex: number; readonly nodeId: string }
-  /** Takes a replica of a shard away; its id does not come back. */
+  /** Removes a replica from a group's placement. Its id is never reused. */
   | { readonly type: 'remove-replica'; readonly groupIndex: number; readonly replicaId: number }
-  /** Says which replica of a shard shall lead. */
+  /** Sets a group's preferred leader. */
   | { readonly type: 'prefer'; readonly groupIndex: number; readonly replicaId: number }
-  /** A node is to leave the cluster for good, or to stay after all. */
+  /** Starts or cancels the decommission of a node. */
   | { readonly type: 'decommission'; readonly id: string; readonly isLeaving: boolean }
-  /** Raises the number of replicas that each shard is to have. */
+  /** Raises the replication factor. */
   | { readonly type: 'replicate'; readonly replicationFactor: number };
 
 const FORMAT = 1;
-/** Positions are what is stored: append only. */
+/** The positions are stored in the log, so only append. */
 const TYPES: readonly MetaCommand['type'][] = [
   'form',
   'register',
@@ -75,11 +73,10 @@ const TYPES: readonly MetaCommand['type'][] = [
   'decommission',
   'replicate',
 ];
-/** Stands for `form` where several shards share a group: nodes that do not know that must not read it as the other one. */
+/** The type number of a `form` with several shards per group, which older nodes must reject rather than misread. */
 const FORM_WITH_GROUPS = 9;
 const STORES_MAX = 1024;
 
-/** Appends the description of a node. */
 export const encodeNode = (node: NodeDescription, to: ByteWriter): void => {
   for (const text of [node.id, node.incarnation, node.version, node.gossip, node.http]) writeText(text, to);
   to.varint(node.stores.length);
@@ -89,7 +86,7 @@ export const encodeNode = (node: NodeDescription, to: ByteWriter): void => {
   }
 };
 
-/** @throws RangeError if the bytes are no description of a node. */
+/** @throws RangeError if the bytes are malformed */
 export const decodeNode = (from: ByteReader): NodeDescription => {
   const [id, incarnation, version, gossip, http] = Array.from({ length: 5 }, () => readText(from)) as [
     string,
@@ -104,7 +101,6 @@ export const decodeNode = (from: ByteReader): NodeDescription => {
   return { id, incarnation, version, gossip, http, stores };
 };
 
-/** The bytes of a command. */
 export const encodeMetaCommand = (command: MetaCommand): Uint8Array => {
   const to = new ByteWriter(256);
   to.u8(FORMAT);
@@ -145,7 +141,7 @@ export const encodeMetaCommand = (command: MetaCommand): Uint8Array => {
   return to.view().slice();
 };
 
-/** @throws RangeError if the bytes are no command that this version knows. */
+/** @throws RangeError if the bytes are malformed or the command is unknown */
 export const decodeMetaCommand = (bytes: Uint8Array): MetaCommand => {
   const from = new ByteReader(bytes);
   const format = from.u8();

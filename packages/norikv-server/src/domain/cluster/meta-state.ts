@@ -1,5 +1,3 @@
-// What the cluster has agreed on: nodes, which of them have a replica of which shard, settings. The state machine of group 0, as data
-// and one function: the same commands in the same order give the same state on every node. Nothing in here asks a clock or a network.
 import { ByteReader } from '../codec/byte-reader.js';
 import { readText, writeText } from '../codec/byte-text.js';
 import { ByteWriter } from '../codec/byte-writer.js';
@@ -16,9 +14,9 @@ import {
   type NodeDescription,
 } from './meta-command.js';
 
-/** A node that belongs to the cluster. */
+/** A member of the cluster. */
 export interface MetaNode extends NodeDescription {
-  /** Its replica id in the meta group. Never used again. */
+  /** Its replica id in the meta group, which is never reused. */
   readonly number: number;
 }
 
@@ -29,20 +27,20 @@ export interface GroupReplica {
   readonly nodeId: string;
 }
 
-/** The replicas of a group; the first one shall lead when it can. */
+/** The placement of a group. The first replica is the preferred leader. */
 export interface GroupDescriptor {
   readonly replicas: readonly GroupReplica[];
-  /** Those that it began with. */
+  /** The ids of the replicas that the group was created with. */
   readonly initialReplicas: readonly number[];
   readonly nextReplicaId: number;
 }
 
-/** What applying a command came to. */
+/** The result of a command. */
 export type MetaResult =
   | { readonly ok: true }
   | { readonly ok: false; readonly code: MetaRefusal; readonly why: string };
 
-/** Why a command changed nothing. */
+/** Why a command was refused. */
 export type MetaRefusal =
   | 'NOT_FORMED'
   | 'UNKNOWN_NODE'
@@ -54,33 +52,35 @@ export type MetaRefusal =
   | 'TOO_OLD'
   | 'INVALID';
 
-/** Where each shard has a group of its own. */
+/** The format of a cluster with one group per shard. */
 const FORMAT = 2;
-/** With the groups of shards. */
+/** The format that includes the map from shards to groups. */
 const FORMAT_WITH_GROUPS = 3;
 const DONE: MetaResult = Object.freeze({ ok: true });
 const refuse = (code: MetaRefusal, why: string): MetaResult => ({ ok: false, code, why });
 
-/** {@link MetaState.apply} changes it; everything else only looks. */
+/**
+ * The cluster's metadata: members, replica placement and settings. Only {@link MetaState.apply} changes it, and it is
+ * deterministic: the same commands in the same order give the same state on every node.
+ */
 export class MetaState {
-  /** Index of the entry that made the last change; 0: there is no cluster yet. */
+  /** The index of the last entry that changed the state. 0 before the bootstrap. */
   #epoch = 0;
   #settings: ClusterSettings | undefined;
   #nextNumber = 1;
   readonly #nodes = new Map<string, MetaNode>();
-  /** Names that must not come back. */
   readonly #removed = new Map<string, number>();
   readonly #leaving = new Set<string>();
   #groups: GroupDescriptor[] = [];
   #groupOfShard: Uint16Array = new Uint16Array(0);
-  /** Undefined: the nodes have changed since it was counted. */
+  /** A cache, cleared when a node changes. */
   #level: number | undefined;
 
   get epoch(): number {
     return this.#epoch;
   }
 
-  /** Undefined until the cluster is made. */
+  /** Undefined before the bootstrap. */
   get settings(): ClusterSettings | undefined {
     return this.#settings;
   }
@@ -89,17 +89,17 @@ export class MetaState {
     return this.#nodes;
   }
 
-  /** Names of nodes that were removed, with their numbers. */
+  /** The ids of removed nodes, which cannot join again, with their numbers. */
   get removedNodes(): ReadonlyMap<string, number> {
     return this.#removed;
   }
 
-  /** Nodes that are to leave for good, once others have what they have. */
+  /** The nodes that are being decommissioned. */
   get leavingNodes(): ReadonlySet<string> {
     return this.#leaving;
   }
 
-  /** By place: that of group 1 first. */
+  /** The data groups, by group index. */
   get groups(): readonly GroupDescriptor[] {
     return this.#groups;
   }
@@ -114,12 +114,12 @@ export class MetaState {
     for (const groupIndex of this.#groups.keys()) yield groupIdAt(groupIndex);
   }
 
-  /** The group that has each shard. */
+  /** The group id of each shard. */
   get groupOfShard(): Readonly<Uint16Array> {
     return this.#groupOfShard;
   }
 
-  /** The feature level that all nodes have, also those that are away: they come back and read the log. It never falls. */
+  /** The lowest feature level of all members. Those that are down count, because they return and read the log. */
   get level(): number {
     this.#level ??= this.#nodes.size === 0 ? 1 : Math.min(...Array.from(this.#nodes.values(), levelOfNode));
     return this.#level;
@@ -226,7 +226,7 @@ export class MetaState {
   #removeNode(id: string, index: number): MetaResult {
     const node = this.#nodes.get(id);
     if (node === undefined) return this.#unknownNode(id);
-    // It may have been told to stay since that was decided.
+    // The decommission may have been cancelled since the removal was proposed.
     if (!this.#leaving.has(id)) return refuse('NODE_BUSY', `Node ${id} is not to leave.`);
     const busy = this.#groups.findIndex(({ replicas }) => replicas.some(({ nodeId }) => nodeId === id));
     if (busy >= 0) return refuse('NODE_BUSY', `Node ${id} still has a replica of Raft group ${groupIdAt(busy)}.`);
@@ -271,7 +271,7 @@ export class MetaState {
     const descriptor = this.#groups[groupIndex];
     if (descriptor === undefined) return refuse('INVALID', `Raft group ${groupIdAt(groupIndex)} does not exist.`);
     if (!this.#nodes.has(nodeId)) return this.#unknownNode(nodeId);
-    // Asked for twice: once is enough.
+    // A retried command changes nothing.
     if (descriptor.replicas.some((replica) => replica.nodeId === nodeId)) return DONE;
     const replicas = [...descriptor.replicas, { replicaId: descriptor.nextReplicaId, nodeId }];
     this.#groups[groupIndex] = { ...descriptor, replicas, nextReplicaId: descriptor.nextReplicaId + 1 };
@@ -344,7 +344,7 @@ export class MetaState {
     return to.view().slice();
   }
 
-  /** @throws RangeError if the bytes are not what {@link MetaState.encode} gives. */
+  /** @throws RangeError if the bytes are malformed */
   static decode(bytes: Uint8Array): MetaState {
     const from = new ByteReader(bytes);
     const format = from.u8();
@@ -413,7 +413,7 @@ const otherLog = (id: string): MetaResult =>
     `Node ${id} belongs to the cluster with other data: its data directory was lost, or replaced by an older copy. Start it with its own directory, or as a new node with another --node-id.`,
   );
 
-/** Who cannot read what the others may have written by now would end at once. */
+/** A node below the cluster's feature level would exit on the first entry that it cannot read. */
 const tooOld = ({ id, version }: NodeDescription): MetaResult =>
   refuse(
     'TOO_OLD',

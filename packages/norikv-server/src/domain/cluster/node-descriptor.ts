@@ -1,5 +1,5 @@
-// What a node tells all others of itself through membership gossip, in at most 512 bytes (docs/formats/node-card.md): which cluster it
-// belongs to or helps to form, where it is, and what it must have in common with them.
+// The metadata that a node publishes through gossip (docs/formats/node-card.md): its cluster, its addresses, and the
+// settings that all members must share.
 
 import { ByteReader } from '../codec/byte-reader.js';
 import { readText, writeText } from '../codec/byte-text.js';
@@ -7,38 +7,37 @@ import { ByteWriter } from '../codec/byte-writer.js';
 import type { BootstrapNotice } from './bootstrap.js';
 import type { StoreAddresses } from './meta-command.js';
 
-/** Version of what nodes say to each other: gossip, peer connections, entries of the meta group. */
+/** The version of the protocols between nodes: gossip metadata, peer connections and meta entries. */
 export const PROTOCOL_VERSION = 1;
 
-/** How far a node is. Positions are what is sent: append only. */
+/** The positions are sent on the wire, so only append. */
 const PHASES = ['blank', 'accepted', 'formed', 'joining'] as const;
 
-/** `blank`: has stored nothing; `accepted`: a proposal; `formed`: it belongs to the cluster; `joining`: it wants to. */
+/** `blank`: has no identity; `accepted`: has accepted a bootstrap proposal; `formed`: a member; `joining`: not yet. */
 export type NodePhase = (typeof PHASES)[number];
 
-/** A node's card. */
 export interface NodeDescriptor {
   readonly protocolVersion: number;
   readonly shardCount: number;
   readonly phase: NodePhase;
   /** As hex; empty while the node is blank. */
   readonly clusterId: string;
-  /** Names the nodes of the proposal that was accepted: `membersKey`. */
+  /** The `membersKey` of the accepted bootstrap proposal. */
   readonly members: string;
-  /** Of the software. */
+  /** The software version. */
   readonly version: string;
   /** host:port. */
   readonly http: string;
   /** `peer` is empty while the node does not listen for its peers yet. */
   readonly stores: readonly StoreAddresses[];
-  /** Raft groups that the shards of the node's cluster share, or are to share. Nodes that do not say so know only one a shard. */
+  /** The number of data groups. A descriptor without this field means one group per shard. */
   readonly groups: number;
 }
 
-/** The first byte of a card; it and the two numbers behind it stay where they are in all versions. */
+/** The first byte of a descriptor. It and the two varints after it keep their positions in all versions. */
 const FORMAT = 1;
 const STORES_MAX = 64;
-/** What gossip carries of a node. */
+/** The limit of gossip metadata. */
 export const DESCRIPTOR_BYTES_MAX = 512;
 
 export const encodeDescriptor = (descriptor: NodeDescriptor): Uint8Array => {
@@ -54,12 +53,12 @@ export const encodeDescriptor = (descriptor: NodeDescriptor): Uint8Array => {
     writeText(client, to);
     writeText(peer, to);
   }
-  // Behind what older nodes read.
+  // Appended last, where older nodes ignore it.
   if (descriptor.groups !== descriptor.shardCount) to.varint(descriptor.groups);
   return to.view().slice();
 };
 
-/** Undefined if the bytes are no card; of another protocol version, only the numbers are known. */
+/** Undefined if the bytes are malformed. For another protocol version, only the version and shard count are set. */
 export const decodeDescriptor = (bytes: Uint8Array): NodeDescriptor | undefined => {
   try {
     const from = new ByteReader(bytes);
@@ -92,10 +91,10 @@ export const decodeDescriptor = (bytes: Uint8Array): NodeDescriptor | undefined 
 export const clusterOf = (descriptor: NodeDescriptor | undefined): string =>
   descriptor?.phase === 'formed' || descriptor?.phase === 'joining' ? descriptor.clusterId : '';
 
-/** What a card says about forming a cluster. */
+/** The bootstrap state in a descriptor. */
 export const noticeOf = (nodeId: string, { phase, clusterId, members }: NodeDescriptor): BootstrapNotice => ({
   nodeId,
-  // Who is joining belongs to no cluster yet.
+  // A joining node is not a member yet.
   clusterId: phase === 'joining' ? '' : clusterId,
   members,
   isFormed: phase === 'formed',

@@ -1,21 +1,21 @@
-// Changes of who has which replica, once a cluster is made: what a node had that is gone for good, or is to leave, is given to others, and new
-// nodes get their share. Where a cluster was begun with fewer nodes than a shard is to have replicas, it gets them when there are enough. Each
-// shard changes in steps that leave it as safe as it was:
-//
-//   the leader of the meta group    a replica more, on the node with the fewest          planChanges
-//   the leader of the shard         it listens, catches up, votes in the place of        surplusOf
-//                                   the one that is too many, which is then struck off
-//
-// Nothing is kept of what is under way but the replica too many: whoever leads next goes on from there.
+// Plans placement changes as pure functions of the meta state: re-replication after a failure or a decommission,
+// raising the replication factor once there are enough nodes, and rebalancing of replicas and leaders.
+// `PlacementReconciler` carries them out. A move adds a replica before it removes one, so it never reduces redundancy.
 
 import { REPLICATION_FACTOR } from './groups.js';
 import type { MetaCommand } from './meta-command.js';
 import type { GroupDescriptor, GroupReplica, MetaState } from './meta-state.js';
 
-/** `away`: not there, but expected back. `gone`: for so long that it is to be replaced. `leaving`: there, and to be replaced all the same. */
+/**
+ * A node's role in a plan:
+ * - `here`: up, and can take replicas.
+ * - `away`: down, but expected back.
+ * - `gone`: down, and its replicas must be replaced.
+ * - `leaving`: up, but its replicas must move.
+ */
 export type NodeStanding = 'here' | 'away' | 'gone' | 'leaving';
 
-/** How many replicas each node has. */
+/** The replica count of each node. */
 export const replicaLoads = (state: MetaState): Map<string, number> => {
   const loads = new Map([...state.nodes.keys()].map((id) => [id, 0]));
   for (const { replicas } of state.groups) for (const { nodeId } of replicas) add(loads, nodeId, 1);
@@ -27,10 +27,12 @@ const add = (counts: Map<string, number>, id: string, by: number): void => {
 };
 
 /**
- * Which replica of a shard that has one too many is to go: one that is gone, else one whose node is leaving, else one that is away, else the
- * one on the fullest node. Not the youngest, which is what was decided, and may vote by now.
+ * Picks the replica to remove from a group that has one too many. In order of preference its node is `gone`, `leaving`,
+ * `away`, or has the most replicas. The last two rules skip the youngest replica, which the move has just added and
+ * which may be a voter by now.
  *
- * Who decides and who leads the shard may not have missed a node since the same time: what is away here is most likely what was to be replaced.
+ * The meta leader and the group's leader measure downtime separately, so a node that is only `away` here is probably
+ * the one that the meta leader is replacing.
  */
 export const surplusOf = (
   { replicas }: GroupDescriptor,
@@ -47,8 +49,8 @@ export const surplusOf = (
 };
 
 /**
- * What the cluster is to decide next; nothing when all is as it should be, or when it is not the time.
- * @param concurrentMovesMax shards that may change at a time
+ * The next commands to propose. Empty if the placement is balanced, or if a change must wait.
+ * @param concurrentMovesMax the groups that may be moving at a time
  */
 export const planChanges = (
   state: MetaState,
@@ -64,15 +66,16 @@ export const planChanges = (
   const emptied = [...state.leavingNodes].filter((id) => loads.get(id) === 0);
   if (emptied.length > 0) return emptied.map((id) => ({ type: 'remove-node', id }));
   const absent = nodesThat((standing, replicas) => (standing === 'away' || standing === 'gone') && replicas > 0);
-  /** Without a quorum a shard cannot change. */
+  /** A group without a quorum cannot change its configuration. */
   const hasQuorum = (replicas: readonly GroupReplica[]) =>
     replicationFactor - replicas.filter(({ nodeId }) => absent.includes(nodeId)).length > replicationFactor / 2;
   const changing = state.groups.filter(({ replicas }) => replicas.length > replicationFactor && hasQuorum(replicas));
   const room = concurrentMovesMax - changing.length;
-  // With two nodes down, whatever is changed may be what would have saved a shard; unless it has been said that they do not come back.
+  // With two nodes down, a change might discard the replica that would have saved a group. Wait, unless all of those
+  // nodes are decommissioned.
   const isUncertain = absent.length > 1 && !absent.every((id) => state.leavingNodes.has(id));
   if (room <= 0 || isUncertain || here.length < replicationFactor) return [];
-  /** For each replica that a node has, one elsewhere; not where that is under way already. */
+  /** Adds a replica elsewhere for each replica of a node, except in groups that are already moving. */
   const replace = (id: string) => {
     const lacking = (replicas: readonly GroupReplica[]) =>
       has(replicas, id) && replicas.length <= replicationFactor && hasQuorum(replicas) ? 1 : 0;
@@ -89,13 +92,13 @@ export const planChanges = (
   if (more.length > 0) return more;
   const [leaving] = nodesThat((standing, replicas) => standing === 'leaving' && replicas > 0);
   if (leaving !== undefined) return replace(leaving);
-  // What is under way will change how full nodes are; and a single copy gains nothing by moving.
+  // Moves in progress will change the counts, and an unreplicated cluster gains nothing from rebalancing.
   if (changing.length > 0 || replicationFactor < 2) return [];
   const moves = spread(state, here, loads, room);
   return moves.length > 0 ? moves : spreadLeaders(state, here, concurrentMovesMax);
 };
 
-/** As many replicas more for each shard as `lacking` says, on the nodes with the fewest that have none of it. */
+/** Adds `lacking` replicas to each group, on the least loaded nodes that have none of that group. */
 const give = (
   { groups }: MetaState,
   lacking: (replicas: readonly GroupReplica[]) => number,
@@ -117,7 +120,7 @@ const give = (
   return commands;
 };
 
-/** From the fullest node to the emptiest, until they are even to within one. */
+/** Moves replicas from the most loaded node to the least loaded, until the counts differ by at most one. */
 const spread = (
   { groups }: MetaState,
   here: readonly string[],
@@ -142,7 +145,7 @@ const spread = (
   return commands;
 };
 
-/** The same for those that shall lead. */
+/** Balances preferred leaders in the same way. */
 const spreadLeaders = ({ groups }: MetaState, here: readonly string[], room: number): MetaCommand[] => {
   const leads = new Map(here.map((id) => [id, 0]));
   for (const { replicas } of groups) add(leads, replicas[0]!.nodeId, 1);
@@ -150,7 +153,7 @@ const spreadLeaders = ({ groups }: MetaState, here: readonly string[], room: num
   const changed = new Set<number>();
   while (commands.length < room) {
     const to = least(here, leads)!;
-    // The fullest one may share no shard with the emptiest.
+    // The node with the most leaderships may share no group with the node that has the fewest.
     const choice = [...here]
       .sort((a, b) => leads.get(b)! - leads.get(a)!)
       .filter((from) => leads.get(from)! - leads.get(to)! >= 2)

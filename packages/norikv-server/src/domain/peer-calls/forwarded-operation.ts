@@ -1,4 +1,4 @@
-// An operation that one node passes on to the node that leads its key, and what came of it there (docs/formats/peer-call.md).
+// The encoding of a forwarded request and its results (docs/formats/peer-call.md).
 import { ERROR_TABLE, errorCodeName } from 'norikv-protocol';
 import { ByteReader } from '../codec/byte-reader.js';
 import { readText, writeText } from '../codec/byte-text.js';
@@ -12,10 +12,9 @@ const KIND = { get: 0, write: 1, scan: 2 } as const;
 const FLAG = { delete: 1, ifAbsent: 2, ifVersion: 4 } as const;
 const RESULT = { value: 0, absent: 1, written: 2, failed: 3, page: 4 } as const;
 const SCAN_FLAG = { start: 1, startExclusive: 2, end: 4, endInclusive: 8, reverse: 16 } as const;
-/** Bytes of an operation beside its key and value. */
+/** An upper estimate of an operation's size without its key and value. */
 const OPERATION_BYTES = 48;
 
-/** A read. */
 export interface ForwardedGet {
   readonly kind: 'get';
   readonly key: Uint8Array;
@@ -23,14 +22,14 @@ export interface ForwardedGet {
   readonly maxStalenessMs: number;
 }
 
-/** One write, or several that happen together. Their tags are their positions. */
+/** One write, or an atomic batch. Each operation's tag is its position. */
 export interface ForwardedWrite {
   readonly kind: 'write';
   readonly operations: readonly WriteOperation[];
   readonly identity: WriteIdentity | undefined;
 }
 
-/** A page of a scan whose keys are all of one shard. */
+/** One page of a scan within one shard. */
 export interface ForwardedScan {
   readonly kind: 'scan';
   readonly consistency: (typeof CONSISTENCIES)[number];
@@ -45,22 +44,20 @@ export interface ForwardedScan {
   readonly token: Uint8Array;
 }
 
-/** What is passed on. */
 export interface ForwardedOperation {
-  /** How long somebody waits; 0: for as long as it takes. */
+  /** 0: no timeout. */
   readonly timeoutMs: number;
-  /** Where it is in a trace; empty: in none. */
+  /** The trace context. Empty or absent if the request is not traced. */
   readonly traceparent?: string;
   readonly operation: ForwardedGet | ForwardedWrite | ForwardedScan;
 }
 
-/** What a scan found. */
 export interface ForwardedPage {
   readonly entries: readonly { readonly key: Uint8Array; readonly value: Uint8Array; readonly version: Version }[];
   readonly nextToken: Uint8Array;
 }
 
-/** What came of a read, of a scan, or of one operation of a write. */
+/** The result of a get, of a scan, or of one operation of a write. */
 export type ForwardedResult =
   | { readonly kind: 'value'; readonly value: Uint8Array; readonly version: Version }
   | { readonly kind: 'absent' }
@@ -135,7 +132,7 @@ export const encodeForwarded = ({ timeoutMs, traceparent = '', operation }: Forw
   for (const { key, value } of operations) bytes += key.length + value.length + OPERATION_BYTES;
   const to = new ByteWriter(bytes);
   to.varint(timeoutMs);
-  // Who asks: nobody says so yet.
+  // The caller field is reserved.
   writeText('', to);
   writeText(traceparent, to);
   to.u8(KIND[operation.kind]);
@@ -154,7 +151,7 @@ export const encodeForwarded = ({ timeoutMs, traceparent = '', operation }: Forw
   return to.view();
 };
 
-/** Keys and values are views of the bytes. @throws RangeError if the bytes are none */
+/** Keys and values are views into `bytes`. @throws RangeError if the bytes are malformed */
 export const decodeForwarded = (bytes: Uint8Array): ForwardedOperation => {
   const from = new ByteReader(bytes);
   const timeoutMs = from.varint();
@@ -252,7 +249,7 @@ export const encodeResults = (results: readonly ForwardedResult[]): Uint8Array =
   return to.view();
 };
 
-/** Values are views of the bytes. @throws RangeError if the bytes are none */
+/** Values are views into `bytes`. @throws RangeError if the bytes are malformed */
 export const decodeResults = (bytes: Uint8Array): ForwardedResult[] => {
   const from = new ByteReader(bytes);
   const results: ForwardedResult[] = [];

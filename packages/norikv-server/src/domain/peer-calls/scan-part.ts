@@ -1,12 +1,11 @@
-// What one node asks another for when it puts a page of a scan together: the other's part of it, and what that node could say about
-// which groups (docs/formats/peer-call.md).
+// The encoding of the request for one node's part of a scan page, and of its response (docs/formats/peer-call.md).
 
 import { type GroupId, groupIdAt, groupIndexOf } from '../cluster/groups.js';
 import { ByteReader } from '../codec/byte-reader.js';
 import { ByteWriter } from '../codec/byte-writer.js';
 import type { Version } from '../kv/version.js';
 
-/** Groups, but the meta group, as bits: group `n + 1` is bit `n % 8` of byte `n / 8`. */
+/** A bitmap of data groups: group `n + 1` is bit `n % 8` of byte `n / 8`. */
 export class GroupSet {
   readonly bits: Uint8Array;
 
@@ -44,17 +43,15 @@ export class GroupSet {
 
 const CONSISTENCIES = ['lease', 'linearizable', 'stale_ok'] as const;
 
-/** What is asked. */
 export interface PartRequest {
   readonly groups: GroupSet;
   readonly consistency: (typeof CONSISTENCIES)[number];
-  /** With `stale_ok`: what was acknowledged so long ago is to be seen; 0: no bound. */
+  /** With `stale_ok`: writes acknowledged this long ago must be included. 0: no bound. */
   readonly maxStalenessMs: number;
   readonly reverse: boolean;
   readonly limit: number;
-  /** Of keys and values together. */
+  /** Counts keys and values. */
   readonly bytesMax: number;
-  /** How long somebody waits for the answer. */
   readonly timeoutMs: number;
   readonly lower: Uint8Array | undefined;
   readonly lowerExclusive: boolean;
@@ -62,20 +59,18 @@ export interface PartRequest {
   readonly upperExclusive: boolean;
 }
 
-/** An entry of a part. */
 export interface PartEntry {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
   readonly version: Version;
 }
 
-/** What is answered. */
 export interface PartResponse {
-  /** Groups that `entries` speaks for. */
+  /** The groups that `entries` covers. */
   readonly served: GroupSet;
-  /** Groups of which the node never had a replica: it has voted for no leader, and stored nothing. */
+  /** The groups of which the node never had a replica, so it has cast no vote and stored nothing. */
   readonly blank: GroupSet;
-  /** Where the entries end though there may be more: the last key that was dealt with. Undefined: they are all. */
+  /** The last key that was examined, if more entries may follow. Undefined if the part is complete. */
   readonly resume: Uint8Array | undefined;
   /** In scan order. */
   readonly entries: readonly PartEntry[];
@@ -106,7 +101,7 @@ export const encodePartRequest = (request: PartRequest): Uint8Array => {
   return to.view();
 };
 
-/** @throws RangeError if the bytes are no request. */
+/** @throws RangeError if the bytes are malformed */
 export const decodePartRequest = (bytes: Uint8Array): PartRequest => {
   const from = new ByteReader(bytes);
   const consistency = CONSISTENCIES[from.u8()];
@@ -150,7 +145,7 @@ export const encodePartResponse = ({ served, blank, resume, entries }: PartRespo
   return to.view();
 };
 
-/** Keys and values are views of the bytes. @throws RangeError if the bytes are no answer. */
+/** Keys and values are views into `bytes`. @throws RangeError if the bytes are malformed */
 export const decodePartResponse = (bytes: Uint8Array): PartResponse => {
   const from = new ByteReader(bytes);
   const served = new GroupSet(from.blob());

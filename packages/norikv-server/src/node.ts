@@ -186,7 +186,7 @@ class NodeLifecycle {
     this.#signal = dependencies.signal ?? new AbortController().signal;
     this.#meter = this.#events.tap(this.#registry);
     const build = { version: VERSION, nodejs: process.version };
-    this.#meter.gauge('norikv_build_info', build, { help: 'Always 1: versions are its labels.' }).set(1);
+    this.#meter.gauge('norikv_build_info', build, { help: 'Always 1. The labels hold the NoriKV and Node.js versions.' }).set(1);
     const { nodeId } = config;
     const reportClock = clockReporter(this.#meter, this.#logger);
     this.#time = new ClusterClock({
@@ -230,7 +230,7 @@ class NodeLifecycle {
     const clock = this.#clock;
     const dir = await findDataDir(this.#fs, dataDir);
     if (dir !== dataDir) {
-      this.#logger.warn({}, `The data are in ${shown(dir)}. Stop the node and rename that directory to ${dataDir}`);
+      this.#logger.warn({}, `The data is in ${shown(dir)}. Stop the node and rename that directory to ${dataDir}`);
     }
     this.#dataDir = await openDataDir({ fs: this.#fs, dir, nodeId, nowMs: clock.now() });
     this.#undo.push(() => this.#dataDir.lock.release());
@@ -298,13 +298,13 @@ class NodeLifecycle {
     const untilMs = this.#clock.monotonic() + Math.max(STOP_MS, drainTimeoutMs + FLUSH_MS);
     // Before the drain, so that the listeners can still redirect clients to the new leaders.
     const led = await opened.log.transferLeaderships();
-    if (led.handedOver > 0) this.#logger.info({ ...led }, 'Other nodes lead what this one has led');
+    if (led.handedOver > 0) this.#logger.info({ ...led }, 'Transferred leadership to other nodes');
     await this.#listeners.drain(drainTimeoutMs);
     await cluster.leave();
     const timeoutMs = Math.max(0, untilMs - this.#clock.monotonic());
     const unflushed = await opened.store.close({ flush: true, timeoutMs });
     if (unflushed !== undefined) {
-      this.#logger.warn({ err: unflushed }, 'Memory was not written to tables; the next start replays the log instead');
+      this.#logger.warn({ err: unflushed }, 'Memtables were not flushed. The next start replays the log');
     }
     this.#time.close();
     await cluster.close();
@@ -393,7 +393,7 @@ class NodeLifecycle {
     if (cut !== undefined) {
       this.#logger.warn(
         { ...cut },
-        `The log ended in a torn record, as after a power loss: ${cut.bytes} bytes were cut from ${cut.file} at offset ${cut.offset}. Nothing acknowledged was lost`,
+        `The log ended in a torn record, as after a power loss. Truncated ${cut.bytes} bytes from ${cut.file} at offset ${cut.offset}. No acknowledged write was lost`,
       );
     }
     this.#logger.info({ groups, entriesReplayed, shards: this.#activeShardsOf(opened.store) }, 'Opened the store');

@@ -204,7 +204,7 @@ export class ClusterRuntime {
   /** Why the node is not ready to take part in the cluster. Undefined if it is. */
   get refusal(): string | undefined {
     const control = this.#log?.control(META_GROUP);
-    if (control?.leaderNode === undefined) return 'No majority of the nodes of the cluster can be reached';
+    if (control?.leaderNode === undefined) return 'The node cannot reach a majority of the cluster';
     return this.#isQuarantined() ? 'The node is checking its log against the leaders after a restart' : undefined;
   }
 
@@ -316,12 +316,12 @@ export class ClusterRuntime {
     const epochGauge = meter.gauge(
       'cluster_epoch',
       {},
-      { help: 'Counts what the cluster has decided on nodes and replicas.' },
+      { help: 'Meta group log index of the last change to members or replica placement.' },
     );
     const levelGauge = meter.gauge(
       'cluster_feature_level',
       {},
-      { help: 'What all nodes of the cluster can read. It rises when the last one is upgraded.' },
+      { help: 'Feature level that all members support. It rises when the last one is upgraded.' },
     );
     let epoch = 0;
     let level = 0;
@@ -464,8 +464,8 @@ export class ClusterRuntime {
     this.#loggedRefusals.add(key);
     const { peer, by, reason, detail, address } = event;
     // This is normal until gossip has spread the record of a new node.
-    if (reason === 'unknown-node') logger.debug({ peer, by, reason, address }, 'A peer is not known yet');
-    else logger.warn({ peer, by, reason, detail, address }, 'A connection between nodes was refused');
+    if (reason === 'unknown-node') logger.debug({ peer, by, reason, address }, 'A peer connection was refused because the node is not known yet');
+    else logger.warn({ peer, by, reason, detail, address }, 'A peer connection was refused');
   }
 
   /** Announces that this node is leaving, so that the others stop routing clients to it at once. */
@@ -528,7 +528,7 @@ const openMeta = async ({ dataDir, fs, clock }: ClusterOptions): Promise<MetaGro
     return await MetaGroup.open(new AtomicFile(fs, meta), clock);
   } catch (cause) {
     if (!(cause instanceof RangeError)) throw cause;
-    const why = `${meta} cannot be understood: ${cause.message}. It was written by another version, or by a defect.`;
+    const why = `${meta} cannot be decoded: ${cause.message}. Another version wrote it, or this is a bug.`;
     throw new StartupError('DATA_CORRUPT', why, { cause });
   }
 };

@@ -31,7 +31,7 @@ export const requestJoin = async (
   let groups = SHARD_COUNT;
   const transport = makeTransport(options, clusterId, NO_LOG, {
     accepts: () => true,
-    handler: () => Promise.reject(new Error('nothing can be asked here')),
+    handler: () => Promise.reject(new Error('This node is joining and serves no calls yet.')),
     onEvent: (event) => {
       if (
         event.type === 'refused' &&
@@ -51,7 +51,7 @@ export const requestJoin = async (
   const known = (): StartupError =>
     new StartupError(
       'NODE_ID_KNOWN',
-      `Cluster ${clusterId} has a node ${config.nodeId} already, and ${config.dataDir} is blank: start it with its own data directory, or as a new node with another --node-id.`,
+      `Cluster ${clusterId} already has a node ${config.nodeId}, but ${config.dataDir} is blank. Start the node with its own data directory, or as a new node with another --node-id.`,
     );
   try {
     await transport.start({ onFrame: () => {}, onUnreachable: () => {} });
@@ -67,7 +67,7 @@ export const requestJoin = async (
       for (const nodeId of transport.reachable()) state ??= await client.fetch(nodeId).catch(() => undefined);
       if (state?.nodes.has(config.nodeId)) throw known();
       if (state?.removedNodes.has(config.nodeId)) {
-        const why = `Node ${config.nodeId} was removed from cluster ${clusterId}, and names do not come back: choose another --node-id.`;
+        const why = `Node ${config.nodeId} was removed from cluster ${clusterId}, and its id cannot be reused. Choose another --node-id.`;
         throw new StartupError('NODE_REMOVED', why);
       }
       if (state?.settings !== undefined) groups = state.settings.groupCount;
@@ -75,7 +75,7 @@ export const requestJoin = async (
       if (clock.monotonic() - toldMs >= LOG_INTERVAL_MS) {
         toldMs = clock.monotonic();
         const peers = Object.fromEntries(validAddresses(directory));
-        logger.info({ peers }, 'Waiting to join the cluster: none of its nodes answers at its --peer-addr');
+        logger.info({ peers }, 'Waiting to join the cluster: no member responds at its peer address');
       }
       await pause(clock, signal);
     }

@@ -44,9 +44,9 @@ export const checkReachable = async (
       wrong.push(`${flag} ${text}${host === address.host ? '' : ` (${host})`}`);
   }
   if (wrong.length === 0) return;
-  const why = `The node at ${elsewhere} cannot reach this one: only this machine reaches ${wrong.join(', ')}`;
+  const why = `The node at ${elsewhere} cannot reach this node at a loopback address: ${wrong.join(', ')}`;
   const advice =
-    'Name addresses that other machines reach; /etc/hosts may give a wrong one for the name of this machine';
+    "Use addresses that other machines can reach. /etc/hosts may map this machine's name to a loopback address";
   throw new StartupError('ADDRESS_UNUSABLE', `${why}. ${advice}.`);
 };
 
@@ -70,7 +70,7 @@ export const checkOthersReachable = (own: string, others: Iterable<SeenNode>): v
     if (wrong.length === 0) continue;
     throw new StartupError(
       'ADDRESS_UNUSABLE',
-      `Node ${nodeId} at ${address} cannot be reached from here: only its own machine reaches ${wrong.join(', ')}. Start it again with addresses that other machines reach.`,
+      `Node ${nodeId} at ${address} advertises a loopback address, which this node cannot reach: ${wrong.join(', ')}. Restart it with addresses that other machines can reach.`,
     );
   }
 };

@@ -156,14 +156,14 @@ export class SwimMembership implements Membership {
 const idInUse = (id: string, where: string | undefined, cause?: unknown): StartupError =>
   new StartupError(
     'NODE_ID_IN_USE',
-    `Another node that runs${where === undefined ? '' : ` at ${where}`} has the id ${id}. A new node needs another --node-id. If this data directory is a copy, name only the nodes of the copy in --join.`,
+    `Another running node${where === undefined ? '' : ` at ${where}`} has the id ${id}. A new node needs another --node-id. If this data directory is a copy, name only the nodes of the copy in --join.`,
     { cause },
   );
 
 export const namesTooLong = (cause?: unknown): StartupError =>
   new StartupError(
     'ADDRESS_UNUSABLE',
-    'The names in --rpc-addr, --peer-addr and --http-addr are too long to be told to other nodes (512 bytes all together); use shorter ones.',
+    'The names in --rpc-addr, --peer-addr and --http-addr are too long for gossip metadata, which is limited to 512 bytes in total. Use shorter ones.',
     { cause },
   );
 
@@ -171,7 +171,7 @@ const asStartupError = (error: unknown, bind: string): unknown => {
   if (!(error instanceof SwimError)) return error;
   switch (error.code) {
     case 'SWIM_ADDRESS_IN_USE':
-      return new StartupError('ADDRESS_IN_USE', `${bind} is in use; name another address with --gossip-addr.`, {
+      return new StartupError('ADDRESS_IN_USE', `${bind} is in use. Choose another --gossip-addr.`, {
         cause: error,
       });
     case 'SWIM_METADATA_TOO_LARGE':

@@ -237,7 +237,7 @@ export class NodeTransport implements PeerTransport, PeerCalls {
       const id = ++this.#lastCall;
       const frame = encodeFrame({ kind: KIND.request, id, method, body });
       const timer = this.#clock.setTimer(timeoutMs, () =>
-        this.#failCall(peer, id, `Node ${nodeId} did not answer within ${timeoutMs} ms.`),
+        this.#failCall(peer, id, `Node ${nodeId} did not respond within ${timeoutMs} ms.`),
       );
       const call: PendingCall = { method, lane, resolve, reject, timer, isSent: false };
       peer.pending.set(id, call);
@@ -358,14 +358,14 @@ const decodeError = (body: Uint8Array): NodeError => {
     const address = readText(from);
     return new NodeError(code, message, id === '' ? {} : { leader: { id, address } });
   } catch (cause) {
-    return new NodeError('INTERNAL', 'The answer of another node cannot be understood.', { cause });
+    return new NodeError('INTERNAL', 'The error response of another node is malformed.', { cause });
   }
 };
 
 const asStartupError = (error: unknown, listen: string): unknown => {
   if (!(error instanceof RaftError) || error.code !== 'RAFT_LISTEN_FAILED') return error;
   if ((error.cause as NodeJS.ErrnoException | undefined)?.code === 'EADDRINUSE') {
-    return new StartupError('ADDRESS_IN_USE', `${listen} is in use; name another address with --peer-addr.`, {
+    return new StartupError('ADDRESS_IN_USE', `${listen} is in use. Choose another --peer-addr.`, {
       cause: error,
     });
   }

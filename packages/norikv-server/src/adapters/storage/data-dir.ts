@@ -154,7 +154,7 @@ const look = async (options: DataDirOptions): Promise<DataIdentity | undefined> 
   const stat = await fs.stat(dir);
   if (stat === undefined) return undefined;
   if (stat.kind !== 'directory') {
-    throw new StartupError('DATA_DIR_FOREIGN', `${dir} is not a directory; name another with --data-dir.`);
+    throw new StartupError('DATA_DIR_FOREIGN', `${dir} is not a directory. Choose another --data-dir.`);
   }
   const names = await fs.readdir(dir);
   if (!names.includes(IDENTITY_FILE)) {
@@ -164,14 +164,14 @@ const look = async (options: DataDirOptions): Promise<DataIdentity | undefined> 
     if (foreign === undefined) return undefined;
     throw new StartupError(
       'DATA_DIR_FOREIGN',
-      `${dir} holds files that are not NoriKV's (${foreign}); name an empty directory with --data-dir.`,
+      `${dir} contains files that are not NoriKV's (${foreign}). Set --data-dir to an empty directory.`,
     );
   }
   const identity = parse(dir, await readSmall(fs, `${dir}/${IDENTITY_FILE}`));
   if (identity.nodeId !== nodeId) {
     throw new StartupError(
       'DATA_DIR_OTHER_NODE',
-      `${dir} belongs to node ${identity.nodeId}, not ${nodeId}; start with --node-id ${identity.nodeId} or name another directory.`,
+      `${dir} belongs to node ${identity.nodeId}, not ${nodeId}. Start with --node-id ${identity.nodeId}, or use another --data-dir.`,
     );
   }
   return identity;
@@ -197,7 +197,7 @@ const parse = (dir: string, text: string): DataIdentity => {
   if (isKnown && typeof shardCount === 'number' && shardCount !== SHARD_COUNT) {
     throw new StartupError(
       'SHARD_COUNT_MISMATCH',
-      `${dir} has data of ${shardCount} shards, this version has ${SHARD_COUNT}; start the version that wrote it, or name another directory with --data-dir.`,
+      `${dir} has ${shardCount} shards, but this version uses ${SHARD_COUNT}. Start the version that wrote it, or use another --data-dir.`,
     );
   }
   const valid =
@@ -261,7 +261,7 @@ const storeDirs = async (fs: FileSystem, dir: string, number: number) => {
   if ((await fs.readdir(oldLog).catch(() => [])).length > 0) {
     throw new StartupError(
       'DATA_CORRUPT',
-      `${oldLog} holds writes of a development version that did not replicate, which this version cannot read: start the version that wrote them, or name another directory with --data-dir.`,
+      `${oldLog} holds the log of a development version without replication, which this version cannot read. Start the version that wrote it, or use another --data-dir.`,
     );
   }
   await fs.mkdir(dirs.raft);
@@ -284,7 +284,7 @@ const readSmall = async (fs: FileSystem, path: string): Promise<string> => {
 
 const lostError = (dir: string, cause: IoError): StartupError => {
   const what = `The data directory ${dir} is gone: ${cause.message}`;
-  const advice = 'Put it back in its place before the node starts again: else it starts with an empty one';
+  const advice = 'Restore it before restarting the node, or the node will start with an empty directory';
   return new StartupError('DATA_DIR_LOST', `${what}. ${advice}.`, { cause });
 };
 
@@ -292,7 +292,7 @@ const lostError = (dir: string, cause: IoError): StartupError => {
 const explain = (dir: string, error: unknown): unknown => {
   if (!(error instanceof IoError)) return error;
   if (error.code === 'IO_LOCKED') {
-    const message = `${error.message}; stop that one, or name another directory with --data-dir.`;
+    const message = `${error.message}. Stop that process, or use another --data-dir.`;
     return new StartupError('DATA_DIR_LOCKED', message, { cause: error });
   }
   return new StartupError('DATA_DIR_NOT_WRITABLE', `${dir} cannot be used: ${error.message}`, { cause: error });

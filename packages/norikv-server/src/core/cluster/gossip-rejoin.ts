@@ -23,7 +23,7 @@ export class GossipRejoin extends PeriodicTask {
   #lastJoinMs: number;
 
   constructor(deps: GossipRejoinDependencies) {
-    super(deps, 'Gossip', INTERVAL_MS);
+    super(deps, 'The gossip join', INTERVAL_MS);
     this.#deps = deps;
     this.#lastJoinMs = deps.clock.monotonic();
   }

@@ -54,7 +54,7 @@ export class ClusterGroupPeers implements GroupPeers {
 
   #call(nodeId: string, method: PeerMethod, request: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
     const calls = this.#deps.calls();
-    if (calls === undefined) return Promise.reject(new NodeError('UNAVAILABLE', 'There are no other nodes.'));
+    if (calls === undefined) return Promise.reject(new NodeError('UNAVAILABLE', 'This node has no peers.'));
     return calls.call(nodeId, method, request, timeoutMs);
   }
 }

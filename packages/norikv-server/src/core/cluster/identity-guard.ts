@@ -1,7 +1,7 @@
-// Decides which process is a member when two claim its id, and when this process must exit because of what peers say.
+// Decides which process is a member when two claim its id, and when refusals by peers make this process exit.
 //
 // The meta group's registration is the authority. A start that is connected keeps its place, the registered address
-// wins over any other, and a start that the meta group has confirmed never exits on the word of a single peer.
+// wins over any other, and a start that the meta group has confirmed never exits because of a single peer.
 import type { Clock } from 'nori-io';
 import { descendsFrom, mayFollow, skipsStarts } from '../../domain/cluster/incarnation.js';
 import type { MetaState } from '../../domain/cluster/meta-state.js';
@@ -146,6 +146,6 @@ export class IdentityGuard implements MembershipPolicy {
     const isRefused =
       (isShutOut && refusers > others / 2) ||
       (!this.#isConfirmed && (isCredible || (isShutOut && streakMs >= OUTDATED_TIMEOUT_MS)));
-    if (isRefused) node.fail(dataOutdated(`Node ${peer} knows later data of this node`));
+    if (isRefused) node.fail(dataOutdated(`Node ${peer} has seen newer data from this node`));
   }
 }

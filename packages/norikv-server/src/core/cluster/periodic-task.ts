@@ -59,7 +59,7 @@ export abstract class PeriodicTask {
     const err = asNodeError(cause);
     if (this.#closed || this.#lastLogged === err.message) return;
     this.#lastLogged = err.message;
-    this.#deps.logger.debug({ err }, `${this.#what} could not be looked after; trying again`);
+    this.#deps.logger.debug({ err }, `${this.#what} failed and will be retried`);
   }
 
   close(): void {

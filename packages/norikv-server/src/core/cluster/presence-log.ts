@@ -3,9 +3,9 @@ import type { ClusterDirectory, Presence } from './cluster-directory.js';
 
 /** The log line of each state. Suspicions are not logged. */
 const NEWS: Partial<Record<Presence, { readonly level: 'info' | 'warn'; readonly text: string }>> = {
-  alive: { level: 'info', text: 'is there' },
-  dead: { level: 'warn', text: 'is dead: it does not answer any more' },
-  left: { level: 'info', text: 'has left: it was stopped' },
+  alive: { level: 'info', text: 'is up' },
+  dead: { level: 'warn', text: 'is down: it stopped responding to gossip probes' },
+  left: { level: 'info', text: 'was stopped' },
 };
 
 /** Logs each change in another node's liveness, until the directory is closed. */

@@ -69,7 +69,7 @@ export class ForwardedRequestHandler {
     try {
       forwarded = decodeForwarded(request);
     } catch (cause) {
-      throw new NodeError('INVALID_ARGUMENT', 'The operation that was passed on cannot be understood.', { cause });
+      throw new NodeError('INVALID_ARGUMENT', 'The forwarded request is malformed. It was not applied.', { cause });
     }
     const { traceparent } = forwarded;
     return encodeResults(await (traceparent ? this.#executeTraced(forwarded, traceparent) : this.#execute(forwarded)));

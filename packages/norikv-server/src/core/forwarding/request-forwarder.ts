@@ -74,7 +74,7 @@ class LocalAttemptSink implements ResultSink {
   }
 }
 
-const missingResult = (): NodeError => new NodeError('INTERNAL', 'The other node has left out an answer.');
+const missingResult = (): NodeError => new NodeError('INTERNAL', 'The response to a forwarded request lacks a result.');
 
 const deliver = (sink: ResultSink, tag: number, result: ForwardedResult | undefined): void => {
   if (result === undefined || result.kind === 'page') sink.failed(tag, missingResult());
@@ -114,7 +114,7 @@ export class RequestForwarder implements KvNode {
     this.#forwarded = meter.counter(
       'kv_passed_on_total',
       {},
-      { help: 'Operations that were passed on to other nodes.' },
+      { help: 'Requests forwarded to another node, including retries.' },
     );
   }
 

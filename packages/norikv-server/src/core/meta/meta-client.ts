@@ -52,7 +52,7 @@ export class MetaClient {
         const failure = asNodeError(error);
         if (failure.code === 'UNIMPLEMENTED') throw failure;
         if (clock.monotonic() + RETRY_DELAY_MS > deadlineMs) {
-          throw new NodeError('UNAVAILABLE', `The cluster could not agree in time: ${failure.message}`, {
+          throw new NodeError('UNAVAILABLE', `The meta group did not commit the change in time: ${failure.message}`, {
             cause: error,
           });
         }
@@ -67,7 +67,7 @@ export class MetaClient {
     const { calls } = this.#deps;
     const reachable = calls?.reachable() ?? [];
     if (calls === undefined || reachable.length === 0) {
-      throw new NodeError('UNAVAILABLE', 'No node of the cluster can be reached.');
+      throw new NodeError('UNAVAILABLE', 'No other node of the cluster is reachable.');
     }
     const leader = control?.leaderNode;
     const target = leader !== undefined && reachable.includes(leader) ? leader : reachable[attempt % reachable.length]!;
@@ -94,7 +94,7 @@ export class MetaClient {
   /** Fetches another node's meta state. @throws NodeError */
   async fetch(nodeId: string): Promise<MetaState> {
     const { calls } = this.#deps;
-    if (calls === undefined) throw new NodeError('UNAVAILABLE', 'There are no other nodes.');
+    if (calls === undefined) throw new NodeError('UNAVAILABLE', 'This node has no peers.');
     return MetaState.decode(await calls.call(nodeId, PEER_METHOD.fetchMeta, new Uint8Array(0), CALL_TIMEOUT_MS));
   }
 
@@ -102,10 +102,10 @@ export class MetaClient {
   async handle(method: number, body: Uint8Array): Promise<Uint8Array> {
     const { meta } = this.#deps;
     if (method === PEER_METHOD.fetchMeta) {
-      if (meta.state.settings === undefined) throw new NodeError('UNAVAILABLE', 'This node knows nothing yet.');
+      if (meta.state.settings === undefined) throw new NodeError('UNAVAILABLE', 'This node has no meta state yet.');
       return meta.state.encode();
     }
-    if (method !== PEER_METHOD.proposeMeta) throw new NodeError('UNIMPLEMENTED', `Peer call ${method} is not known.`);
+    if (method !== PEER_METHOD.proposeMeta) throw new NodeError('UNIMPLEMENTED', `Unknown peer call method ${method}.`);
     const control = this.#deps.control();
     if (control?.leads !== true) {
       const id = control?.leaderNode;
@@ -122,8 +122,8 @@ const notUnderstood = ({ type }: MetaCommand, { level, nodes }: MetaState): Node
   if (needed <= level) return undefined;
   const old = [...nodes.values()].find(({ version }) => levelOf(version) < needed);
   const why =
-    old === undefined ? 'The cluster is not formed yet' : `Node ${old.id} runs version ${plainVersion(old.version)}`;
-  return new NodeError('UNIMPLEMENTED', `${why}, which cannot do this: upgrade it first.`);
+    old === undefined ? 'The cluster is not bootstrapped yet' : `Node ${old.id} runs version ${plainVersion(old.version)}`;
+  return new NodeError('UNIMPLEMENTED', `${why}, which does not support this command. Upgrade it first.`);
 };
 
 const encodeResponse = ({ result, state }: MetaResponse): Uint8Array => {

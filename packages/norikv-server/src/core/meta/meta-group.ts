@@ -241,7 +241,7 @@ export class MetaGroup implements ReplicatedStateMachine {
 const decode = (bytes: Uint8Array): { readonly position: Place; readonly state: MetaState } => {
   const from = new ByteReader(bytes);
   const format = from.u8();
-  if (format !== FORMAT) throw new RangeError(`meta group format ${format} is not known`);
+  if (format !== FORMAT) throw new RangeError(`unknown meta group format ${format}`);
   const position = { term: from.varint(), index: from.varint(), config: decodeGroupConfig(from) };
   return { position, state: MetaState.decode(from.blob()) };
 };

@@ -42,7 +42,7 @@ export class MetaReconciler extends PeriodicTask {
   readonly #absences: Absences;
 
   constructor(deps: MetaReconcilerDependencies) {
-    super(deps, 'The meta group', INTERVAL_MS);
+    super(deps, 'Meta group reconciliation', INTERVAL_MS);
     this.#deps = deps;
     this.#absences = new Absences(deps);
   }

@@ -73,7 +73,7 @@ export class PlacementReconciler extends PeriodicTask {
   #quiet = '';
 
   constructor(deps: PlacementReconcilerDependencies) {
-    super(deps, 'The placement of shards', INTERVAL_MS);
+    super(deps, 'Placement reconciliation', INTERVAL_MS);
     this.#deps = deps;
     this.#absences = new Absences(deps);
     this.#slowNodes = new SlowNodes(deps);
@@ -165,7 +165,7 @@ export class PlacementReconciler extends PeriodicTask {
       void this.#carryOut(group)
         .catch((error: unknown) => {
           const err = asNodeError(error);
-          this.#deps.logger.debug({ err, group }, 'A shard could not get another node; trying again');
+          this.#deps.logger.debug({ err, group }, 'A replica move failed and will be retried');
         })
         .finally(() => this.#changing.delete(group));
     }
@@ -279,7 +279,7 @@ export class PlacementReconciler extends PeriodicTask {
     // MetaReconciler must replace a node as a meta voter before the node is removed.
     const votes = (id: string) => control.config.voters.includes(state.nodes.get(id)!.number);
     if (commands.some((command) => command.type === 'remove-node' && votes(command.id))) return false;
-    logger.debug({ changes: commands.length }, 'Shards get other nodes');
+    logger.debug({ changes: commands.length }, 'Proposing placement changes');
     await Promise.all(commands.map((command) => client.propose(command, PROPOSE_TIMEOUT_MS)));
     return false;
   }

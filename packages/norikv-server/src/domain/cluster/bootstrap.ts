@@ -64,7 +64,7 @@ export const membersKey = (members: readonly string[]): string => {
 const wait = (why: string, missing: readonly string[] = []): BootstrapStep => ({ type: 'wait', missing, why });
 const refuse = (why: string): BootstrapStep => ({ type: 'refuse', why });
 
-const EMPTY_ALL = 'empty the data directories of all nodes that have not formed a cluster, and start them again';
+const EMPTY_ALL = 'Empty the data directories of all nodes that have not completed the bootstrap, and restart them';
 
 /**
  * The bootstrap protocol (docs/rules.md, 6) as a pure function: the next step of a node that has no cluster yet.
@@ -93,15 +93,15 @@ export const nextStep = (
   if (other !== undefined) {
     const [first] = formed;
     return refuse(
-      `--join names nodes of two clusters: ${first!.nodeId} belongs to ${first!.clusterId}, ${other.nodeId} to ${other.clusterId}`,
+      `--join lists nodes of two clusters: ${first!.nodeId} belongs to ${first!.clusterId}, ${other.nodeId} to ${other.clusterId}`,
     );
   }
   if (formed.length > 0) return { type: 'join', clusterId: formed[0]!.clusterId, through: formed[0]!.nodeId };
-  if (!order.isNamed) return wait('no node of a cluster was found; this node is not among those that --join names');
+  if (!order.isNamed) return wait('no cluster was found, and this node cannot bootstrap one because --join does not list it');
   return seen.length + 1 === order.expect
     ? whenAllAreThere(nodeId, seen, newClusterId)
     : wait(
-        `${seen.length + 1} of ${order.expect} nodes are there: ${[nodeId, ...seen.map((each) => each.nodeId)].sort().join(', ')}`,
+        `${seen.length + 1} of ${order.expect} nodes are up: ${[nodeId, ...seen.map((each) => each.nodeId)].sort().join(', ')}`,
       );
 };
 
@@ -116,16 +116,16 @@ const whenAllAreThere = (
     const other = seen.find(({ clusterId }) => clusterId !== '');
     if (other === undefined) return { type: 'accept', proposal: { clusterId: newClusterId(), members } };
     return refuse(
-      `node ${other.nodeId} has accepted cluster ${other.clusterId}, of which this node knows nothing: its directory was lost, or emptied; ${EMPTY_ALL}`,
+      `Node ${other.nodeId} has accepted cluster ${other.clusterId}, but this node has no record of proposing it. This node's data directory was lost or emptied. ${EMPTY_ALL}`,
     );
   }
   const proposal = seen.find((notice) => notice.nodeId === lowest)!;
-  if (proposal.clusterId === '') return wait(`node ${lowest} is to propose the cluster`);
+  if (proposal.clusterId === '') return wait(`node ${lowest} has not proposed the cluster yet`);
   if (proposal.members === membersKey(members)) {
     return { type: 'accept', proposal: { clusterId: proposal.clusterId, members } };
   }
   return refuse(
-    `node ${lowest} proposes a cluster of other nodes than ${members.join(', ')}, which this node was told of: give all nodes the same --join`,
+    `Node ${lowest} proposes other initial members than ${members.join(', ')}, which this node expects. Start all nodes with the same --join`,
   );
 };
 
@@ -142,7 +142,7 @@ const afterAccepting = (
     if (notice === undefined || notice.clusterId === '') missing.push(member);
     else if (notice.clusterId !== accepted.clusterId) {
       return refuse(
-        `this node has accepted cluster ${accepted.clusterId}, node ${member} cluster ${notice.clusterId}; ${EMPTY_ALL}`,
+        `This node has accepted cluster ${accepted.clusterId}, but node ${member} has accepted cluster ${notice.clusterId}. ${EMPTY_ALL}`,
       );
     } else if (notice.isFormed) isFormedElsewhere = true;
   }

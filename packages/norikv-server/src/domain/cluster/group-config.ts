@@ -33,7 +33,7 @@ export const encodeGroupConfig = (config: GroupConfig, to: ByteWriter): void => 
 /** @throws RangeError if the bytes are malformed */
 export const decodeGroupConfig = (from: ByteReader): GroupConfig => {
   const flags = from.u8();
-  if (flags > 1) throw new RangeError(`configuration flags ${flags} are not known`);
+  if (flags > 1) throw new RangeError(`unknown configuration flags ${flags}`);
   return {
     voters: decodeIds(from),
     votersOutgoing: decodeIds(from),

@@ -145,7 +145,7 @@ export const encodeMetaCommand = (command: MetaCommand): Uint8Array => {
 export const decodeMetaCommand = (bytes: Uint8Array): MetaCommand => {
   const from = new ByteReader(bytes);
   const format = from.u8();
-  if (format !== FORMAT) throw new RangeError(`meta command format ${format} is not known`);
+  if (format !== FORMAT) throw new RangeError(`unknown meta command format ${format}`);
   const number = from.u8();
   const type = number === FORM_WITH_GROUPS ? 'form' : TYPES[number];
   switch (type) {
@@ -174,6 +174,6 @@ export const decodeMetaCommand = (bytes: Uint8Array): MetaCommand => {
     case 'replicate':
       return { type, replicationFactor: from.varint() };
     default:
-      throw new RangeError(`meta command ${number} is not known`);
+      throw new RangeError(`unknown meta command ${number}`);
   }
 };

@@ -135,7 +135,7 @@ export class MetaState {
 
   #apply(command: MetaCommand, index: number): MetaResult {
     if (command.type === 'form') return this.#form(command.settings, command.members, index);
-    if (this.#settings === undefined) return refuse('NOT_FORMED', 'The cluster is not made yet.');
+    if (this.#settings === undefined) return refuse('NOT_FORMED', 'The cluster is not bootstrapped yet.');
     switch (command.type) {
       case 'register':
         return this.#register(command.node, index);
@@ -218,16 +218,16 @@ export class MetaState {
     return this.#removed.has(id)
       ? refuse(
           'NODE_REMOVED',
-          `Node ${id} was removed from the cluster, and its name does not come back: choose another --node-id.`,
+          `Node ${id} was removed from the cluster, and its id cannot be reused. Choose another --node-id.`,
         )
-      : refuse('UNKNOWN_NODE', `Node ${id} does not belong to the cluster.`);
+      : refuse('UNKNOWN_NODE', `Node ${id} is not a member of the cluster.`);
   }
 
   #removeNode(id: string, index: number): MetaResult {
     const node = this.#nodes.get(id);
     if (node === undefined) return this.#unknownNode(id);
     // The decommission may have been cancelled since the removal was proposed.
-    if (!this.#leaving.has(id)) return refuse('NODE_BUSY', `Node ${id} is not to leave.`);
+    if (!this.#leaving.has(id)) return refuse('NODE_BUSY', `Node ${id} is not being decommissioned.`);
     const busy = this.#groups.findIndex(({ replicas }) => replicas.some(({ nodeId }) => nodeId === id));
     if (busy >= 0) return refuse('NODE_BUSY', `Node ${id} still has a replica of Raft group ${groupIdAt(busy)}.`);
     this.#nodes.delete(id);
@@ -246,7 +246,7 @@ export class MetaState {
       const staying = this.#nodes.size - this.#leaving.size - 1;
       return refuse(
         'TOO_FEW_NODES',
-        `Node ${id} cannot leave: of the others ${staying} would stay, and each Raft group needs ${replicationFactor}. Start a new node first.`,
+        `Node ${id} cannot be decommissioned: ${staying} nodes would remain, but each Raft group needs ${replicationFactor}. Add a node first.`,
       );
     }
     if (isLeaving) this.#leaving.add(id);
@@ -349,7 +349,7 @@ export class MetaState {
     const from = new ByteReader(bytes);
     const format = from.u8();
     if (format !== FORMAT && format !== FORMAT_WITH_GROUPS)
-      throw new RangeError(`meta state format ${format} is not known`);
+      throw new RangeError(`unknown meta state format ${format}`);
     const state = new MetaState();
     state.#epoch = from.varint();
     if (from.u8() === 0) return state;
@@ -371,7 +371,7 @@ export class MetaState {
     for (let left = from.varint(); left > 0; left--) state.#removed.set(readText(from), from.varint());
     for (let left = from.varint(); left > 0; left--) {
       const id = idOf.get(from.varint());
-      if (id === undefined) throw new RangeError('a node is leaving that is not there');
+      if (id === undefined) throw new RangeError('a leaving node is not a member');
       state.#leaving.add(id);
     }
     for (let groupIndex = 0; groupIndex < groupCount; groupIndex++) {
@@ -381,7 +381,7 @@ export class MetaState {
         const replicaId = from.varint();
         const nodeId = idOf.get(from.varint());
         if (nodeId === undefined)
-          throw new RangeError(`group ${groupIdAt(groupIndex)} has a replica on a node that is not there`);
+          throw new RangeError(`group ${groupIdAt(groupIndex)} has a replica on an unknown node`);
         return { replicaId, nodeId };
       });
       state.#groups.push({ replicas, initialReplicas, nextReplicaId });
@@ -394,7 +394,7 @@ const decodeGroups = (from: ByteReader, shardCount: number, groupCount: number):
   if (shardCount > from.remaining) throw new RangeError('the state claims more shards than it has bytes');
   const groups = Uint16Array.from({ length: shardCount }, () => from.varint());
   if (groups.some((group) => group < 1 || group > groupCount)) {
-    throw new RangeError('a shard has a group that is not there');
+    throw new RangeError('a shard maps to an unknown group');
   }
   return groups;
 };
@@ -410,12 +410,12 @@ const bounded = (from: ByteReader): number => {
 const otherLog = (id: string): MetaResult =>
   refuse(
     'OTHER_LOG',
-    `Node ${id} belongs to the cluster with other data: its data directory was lost, or replaced by an older copy. Start it with its own directory, or as a new node with another --node-id.`,
+    `Node ${id} is a member with different data: its data directory was lost, or replaced by an older copy. Start it with its current directory, or as a new node with another --node-id.`,
   );
 
 /** A node below the cluster's feature level would exit on the first entry that it cannot read. */
 const tooOld = ({ id, version }: NodeDescription): MetaResult =>
   refuse(
     'TOO_OLD',
-    `Node ${id} runs version ${plainVersion(version)}, which cannot read what the other nodes write since all of them were upgraded: start it with their version.`,
+    `Node ${id} runs version ${plainVersion(version)}, which cannot read the formats that the upgraded cluster writes. Start it with the version that the other nodes run.`,
   );

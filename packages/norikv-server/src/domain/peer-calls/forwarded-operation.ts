@@ -161,13 +161,13 @@ export const decodeForwarded = (bytes: Uint8Array): ForwardedOperation => {
   const kind = from.u8();
   if (kind === KIND.get || kind === KIND.scan) {
     const consistency = CONSISTENCIES[from.u8()];
-    if (consistency === undefined) throw new RangeError('a consistency that is not known');
+    if (consistency === undefined) throw new RangeError('unknown consistency level');
     const maxStalenessMs = from.varint();
     const freshness = { consistency, maxStalenessMs };
     if (kind === KIND.scan) return { ...common, operation: { kind: 'scan', ...freshness, ...readScan(from) } };
     return { ...common, operation: { kind: 'get', ...freshness, key: from.blob() } };
   }
-  if (kind !== KIND.write) throw new RangeError(`an operation of kind ${kind} is not known`);
+  if (kind !== KIND.write) throw new RangeError(`unknown operation kind ${kind}`);
   const clientId = readText(from);
   const [sequence, floor, ageMs] = [from.varint(), from.varint(), from.varint()];
   const count = from.varint();
@@ -261,7 +261,7 @@ export const decodeResults = (bytes: Uint8Array): ForwardedResult[] => {
     else if (kind === RESULT.written) {
       results.push({ kind: 'written', version: readVersion(from), existed: from.u8() === 1 });
     } else if (kind === RESULT.failed) results.push({ kind: 'failed', error: readError(from) });
-    else throw new RangeError(`a result of kind ${kind} is not known`);
+    else throw new RangeError(`unknown result kind ${kind}`);
   }
   return results;
 };

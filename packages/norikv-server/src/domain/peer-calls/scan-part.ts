@@ -83,7 +83,7 @@ const writeBound = (key: Uint8Array | undefined, exclusive: boolean, to: ByteWri
 
 const readBound = (from: ByteReader): { readonly key: Uint8Array | undefined; readonly exclusive: boolean } => {
   const kind = from.u8();
-  if (kind > 2) throw new RangeError(`a bound of kind ${kind} is not known`);
+  if (kind > 2) throw new RangeError(`unknown bound kind ${kind}`);
   return { key: kind === 0 ? undefined : from.blob(), exclusive: kind === 2 };
 };
 
@@ -105,7 +105,7 @@ export const encodePartRequest = (request: PartRequest): Uint8Array => {
 export const decodePartRequest = (bytes: Uint8Array): PartRequest => {
   const from = new ByteReader(bytes);
   const consistency = CONSISTENCIES[from.u8()];
-  if (consistency === undefined) throw new RangeError('a consistency that is not known');
+  if (consistency === undefined) throw new RangeError('unknown consistency level');
   const maxStalenessMs = from.varint();
   const reverse = from.u8() === 1;
   const limit = from.varint();

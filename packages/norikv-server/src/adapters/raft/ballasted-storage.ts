@@ -126,7 +126,7 @@ export class BallastedStorage implements RaftStorage {
 const isFull = (error: unknown): error is RaftError => error instanceof RaftError && error.code === 'RAFT_NO_SPACE';
 
 const full = (): RaftError =>
-  new RaftError('RAFT_NO_SPACE', 'The disk is full, and the space that was put aside is in use. Free some space.');
+  new RaftError('RAFT_NO_SPACE', 'The disk is full and the ballast file has been released. Free some space.');
 
 const bytesOf = (writes: readonly GroupWrite[]): number => {
   let bytes = 0;

@@ -1,17 +1,18 @@
 // Maps nori-raft's errors to the node's error codes, which state whether a request was or may still be applied.
 import { RaftError } from 'nori-raft';
+import type { GroupId } from '../../domain/cluster/groups.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 
 const RETRY_AFTER_MS = 50;
 
 /** The group has just lost its leader. A retry waits for the election, or learns that there is no quorum. */
-export const leaderChanging = (): NodeError =>
-  new NodeError('UNAVAILABLE', "The shard's leader is changing; nothing was done. Try again.", {
+export const leaderChanging = (group: GroupId): NodeError =>
+  new NodeError('UNAVAILABLE', `Raft group ${group} is changing its leader. The request was not applied. Retry it.`, {
     retryAfterMs: RETRY_AFTER_MS,
   });
 
 /** The error for a write that was proposed. */
-export const writeError = (cause: unknown, notLeader: () => NodeError): NodeError => {
+export const writeError = (group: GroupId, cause: unknown, notLeader: () => NodeError): NodeError => {
   if (!(cause instanceof RaftError))
     return new NodeError('INTERNAL', String((cause as Error)?.message ?? cause), { cause });
   switch (cause.code) {
@@ -21,13 +22,15 @@ export const writeError = (cause: unknown, notLeader: () => NodeError): NodeErro
     case 'RAFT_PROPOSAL_LOST':
     case 'RAFT_PROPOSAL_DROPPED':
     case 'RAFT_TIMEOUT': {
-      const message = `The shard's leader is changing or overloaded; nothing was written. Try again. (${cause.message})`;
+      const message =
+        `The leader of Raft group ${group} is changing or overloaded. The write was not applied. ` +
+        `Retry it. (${cause.message})`;
       return new NodeError('UNAVAILABLE', message, { cause, retryAfterMs: RETRY_AFTER_MS });
     }
     case 'RAFT_BUSY':
       return new NodeError(
         'RESOURCE_EXHAUSTED',
-        'Too many writes wait for the log; nothing was written. Try again later.',
+        `Too many writes are waiting for Raft group ${group}. The write was not applied. Retry later.`,
         {
           cause,
           retryAfterMs: RETRY_AFTER_MS,
@@ -38,7 +41,8 @@ export const writeError = (cause: unknown, notLeader: () => NodeError): NodeErro
     case 'RAFT_OUTCOME_UNKNOWN':
       return new NodeError(
         'COMMIT_TIMEOUT',
-        'The write was under way when it was given up; it may or may not happen. Retry it with the same identity.',
+        `The write was proposed to Raft group ${group}, but its commit was not confirmed. ` +
+          'It may or may not be applied. Retry it with the same idempotency key.',
         { cause },
       );
     case 'RAFT_ENTRY_TOO_LARGE':
@@ -52,7 +56,7 @@ export const writeError = (cause: unknown, notLeader: () => NodeError): NodeErro
 export const noSpace = (cause: RaftError): NodeError =>
   new NodeError(
     'RESOURCE_EXHAUSTED',
-    'The disk of the log is full; nothing was written. Free some space: writes resume by themselves.',
+    'The disk that holds the Raft log is full, so writes are not applied. Free some space to resume them.',
     { cause },
   );
 
@@ -63,17 +67,16 @@ export const replicaError = (cause: unknown): NodeError => {
 };
 
 /** The error for a failed read barrier. */
-export const readError = (cause: unknown, notLeader: () => NodeError): NodeError => {
+export const readError = (group: GroupId, cause: unknown, notLeader: () => NodeError): NodeError => {
   if (cause instanceof RaftError && cause.code === 'RAFT_NOT_LEADER') return notLeader();
   if (cause instanceof RaftError && cause.code === 'RAFT_TIMEOUT') {
-    const message =
-      'No majority of the shard answered in time; nothing was read. Try again when more nodes are reachable.';
+    const message = `Raft group ${group} did not reach a quorum in time for the read. Retry when more nodes are up.`;
     return new NodeError('QUORUM_UNAVAILABLE', message, { cause });
   }
   return unavailable(cause);
 };
 
 const unavailable = (cause: unknown): NodeError =>
-  new NodeError('UNAVAILABLE', `The log of the node has ended: ${(cause as Error)?.message ?? String(cause)}`, {
+  new NodeError('UNAVAILABLE', `The Raft log of this node has stopped: ${(cause as Error)?.message ?? String(cause)}`, {
     cause,
   });

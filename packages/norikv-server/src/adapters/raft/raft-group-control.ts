@@ -69,7 +69,8 @@ export class RaftGroupControl implements GroupControl {
       await this.group.changeConfig({ transition: 'auto', steps });
     } catch (cause) {
       if (!(cause instanceof RaftError)) throw cause;
-      throw new NodeError('UNAVAILABLE', `The replicas of the group could not be changed: ${cause.message}`, { cause });
+      const message = `Cannot change the configuration of Raft group ${this.group.groupId}: ${cause.message}`;
+      throw new NodeError('UNAVAILABLE', message, { cause });
     }
   }
 

@@ -1,6 +1,6 @@
 import type { Clock, TimerHandle } from 'nori-io';
 import type { Counter, Meter } from 'nori-observe';
-import { MultiRaft, type PeerTransport, type ProposalOutcome, type RaftEvent, type RaftGroup } from 'nori-raft';
+import { MultiRaft, type PeerTransport, type ProposalOutcome, type RaftEvent } from 'nori-raft';
 import { votersOnly } from '../../domain/cluster/group-config.js';
 import { asGroupId, GROUP_COUNT_MAX, type GroupId, META_GROUP } from '../../domain/cluster/groups.js';
 import { NodeError } from '../../domain/node-error.js';
@@ -119,10 +119,14 @@ export class RaftLog implements ReplicatedLog {
     const { clock, meter, logger, pacingFloorPercent: floorPercent = PACING_FLOOR_PERCENT } = deps;
     this.#pacer = new WritePacer({ clock, meter, logger, floorPercent, onCredit: () => this.#wakeHeldWrites() });
     const reads = (by: 'lease' | 'quorum') =>
-      deps.meter.counter('raft_reads_total', { by }, { help: 'Reads by how they were made sure to be fresh.' });
+      deps.meter.counter(
+        'raft_reads_total',
+        { by },
+        { help: 'Linearizable reads, by method: leader lease or quorum (ReadIndex).' },
+      );
     this.#leaseReads = reads('lease');
     this.#quorumReads = reads('quorum');
-    const help = 'Snapshots of a group that came from another node and took the place of its log here.';
+    const help = 'Raft snapshots received from other nodes and installed.';
     const snapshots = (of: 'meta' | 'shard') => deps.meter.counter('raft_snapshots_installed_total', { of }, { help });
     this.#dataSnapshots = snapshots('shard');
     this.#metaSnapshots = snapshots('meta');
@@ -338,19 +342,18 @@ export class RaftLog implements ReplicatedLog {
     const nodeId = replica === undefined ? this.#deps.placement.expectedLeader(group) : replica.leaderNode;
     if (nodeId !== undefined && nodeId !== this.#deps.nodeId) {
       const address = this.#deps.placement.clientAddressOf(nodeId) ?? '';
-      return new NodeError('NOT_LEADER', `Node ${nodeId} leads the shard of the key.`, {
+      return new NodeError('NOT_LEADER', `Node ${nodeId} leads Raft group ${group}.`, {
         leader: { id: nodeId, address, ...(replica === undefined ? {} : { term: replica.term }) },
       });
     }
-    if (replica === undefined) return new NodeError('NOT_LEADER', 'This node has no replica of the shard of the key.');
-    const message =
-      'No majority of the replicas of the shard of the key can be reached; nothing was done. Try again when more nodes are up.';
+    if (replica === undefined) return new NodeError('NOT_LEADER', `This node has no replica of Raft group ${group}.`);
+    const message = `Raft group ${group} has no quorum. The request was not applied. Retry when more nodes are up.`;
     return new NodeError('QUORUM_UNAVAILABLE', message);
   }
 
   /** The error for a request that began while this node led the group. */
   deposed(group: GroupId): NodeError {
-    return this.#multi.group(group)?.leader === 0 ? leaderChanging() : this.notLeader(group);
+    return this.#multi.group(group)?.leader === 0 ? leaderChanging(group) : this.notLeader(group);
   }
 
   leaseRead<T>(group: GroupId, read: () => T): { readonly value: T } | undefined {
@@ -379,7 +382,7 @@ export class RaftLog implements ReplicatedLog {
       await replica.read();
       this.#quorumReads.inc();
     } catch (error) {
-      throw readError(error, () => this.deposed(group));
+      throw readError(group, error, () => this.deposed(group));
     }
   }
 
@@ -440,7 +443,7 @@ export class RaftLog implements ReplicatedLog {
       // The state in memory no longer matches the log.
       this.#stop(
         event.code === 'RAFT_ENTRIES_LOST'
-          ? dataOutdated('Others count on entries that this node has acknowledged and does not have')
+          ? dataOutdated('This node has lost Raft log entries that it had acknowledged')
           : new Error(event.message),
       );
     }
@@ -449,7 +452,7 @@ export class RaftLog implements ReplicatedLog {
   #stop(cause: Error): void {
     if (!this.#open) return;
     this.#end();
-    const message = 'The log has failed and the node ends; nothing was written.';
+    const message = 'The Raft log has failed and the node is stopping. The write was not applied.';
     this.#store.onLogFailed(new NodeError('UNAVAILABLE', message, { cause }));
     this.#fail(cause);
   }
@@ -556,7 +559,7 @@ class InFlightProposal implements ProposalOutcome<unknown> {
   }
 
   failed(error: Error): void {
-    this.refused(writeError(error, () => this.#log.deposed(this.#group)));
+    this.refused(writeError(this.#group, error, () => this.#log.deposed(this.#group)));
   }
 
   refused(error: NodeError): void {

@@ -180,7 +180,7 @@ class ChunkReader {
   async atMost(bytes: number): Promise<Uint8Array> {
     while (this.#left.length === 0) {
       const next = await this.#iterator.next();
-      if (next.done === true) throw new NodeError('CORRUPTION', 'A copy of a group ends too early.');
+      if (next.done === true) throw new NodeError('CORRUPTION', 'The received snapshot is truncated.');
       this.#left = next.value;
     }
     const piece = this.#left.subarray(0, bytes);
@@ -200,12 +200,12 @@ class ChunkReader {
 }
 
 const tooManyTables = (count: number): NodeError =>
-  new NodeError('CORRUPTION', `A copy of a group claims ${count} tables.`);
+  new NodeError('CORRUPTION', `The received snapshot declares ${count} tables; the limit is ${TABLES_MAX}.`);
 
 const noSpace = (why: string): NodeError =>
   new NodeError(
     'RESOURCE_EXHAUSTED',
-    `A replica that another node sends cannot be stored: ${why}. Free some space: it is sent again by itself.`,
+    `Cannot store an incoming snapshot: ${why}. Free some space. The sender retries automatically.`,
   );
 
 const mib = (bytes: number): string => `${Math.ceil(bytes / 2 ** 20)} MiB`;

@@ -67,7 +67,7 @@ export class SnapshotExport implements GroupExport {
 
   async *read(offset: number): AsyncGenerator<Uint8Array> {
     for (let at = offset; ; ) {
-      if (this.#isReleased) throw new NodeError('INTERNAL', 'A copy of a group was read after it was released.');
+      if (this.#isReleased) throw new NodeError('INTERNAL', 'A snapshot was read after its release.');
       const part = this.#parts.find(({ end }) => at < end);
       if (part === undefined) {
         if (this.#isComplete) return;
@@ -161,7 +161,7 @@ export class SnapshotExport implements GroupExport {
       for (let at = from; at < bytes; ) {
         const chunk = new Uint8Array(Math.min(CHUNK_BYTES, bytes - at));
         const length = await file.read(chunk, at);
-        if (length === 0) throw new NodeError('INTERNAL', `${path} has become shorter.`);
+        if (length === 0) throw new NodeError('INTERNAL', `${path} was truncated during a snapshot transfer.`);
         yield chunk.subarray(0, length);
         at += length;
       }

@@ -162,8 +162,8 @@ export class LsmStorage implements Storage {
     const error = this.#lsm.stalled ? this.#lsm.backgroundError : undefined;
     if (error === undefined) return undefined;
     return error.code === 'LSM_NO_SPACE'
-      ? 'The disk of the tables is full; nothing was written. Free some space: writes resume by themselves.'
-      : `Tables cannot be written: ${error.message}`;
+      ? 'The disk that holds the SSTables is full, so writes are not applied. Free some space to resume them.'
+      : `Cannot write SSTables: ${error.message}`;
   }
 
   get isFull(): boolean {

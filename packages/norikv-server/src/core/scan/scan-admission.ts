@@ -45,7 +45,7 @@ export class ScanAdmission {
 
   #wait({ deadlineMs, signal }: Pick<ScanQuery, 'deadlineMs' | 'signal'>): Promise<void> {
     if (this.#waiting.size >= WAITING_MAX) {
-      const message = `Too many scans over all shards wait on this node (${this.#waiting.size}). Try again later, or another node.`;
+      const message = `Too many scans are queued on this node (${this.#waiting.size}). Retry later or on another node.`;
       return Promise.reject(new NodeError('RESOURCE_EXHAUSTED', message, { retryAfterMs: RETRY_AFTER_MS }));
     }
     return new Promise((resolve, reject) => {
@@ -71,7 +71,7 @@ export class ScanAdmission {
       if (deadlineMs === Number.POSITIVE_INFINITY) return;
       const late = new NodeError(
         'DEADLINE_EXCEEDED',
-        'The deadline passed while the scan waited for others on this node.',
+        'The deadline passed while the scan was queued behind other scans.',
       );
       timer = this.#clock.setTimer(Math.max(0, deadlineMs - this.#clock.monotonic()), () => waiting.fail(late), {
         unref: true,

@@ -199,12 +199,12 @@ export class ScanGathering {
     const [first] = this.#coverage.open;
     const silent = [...this.#inFlight].filter((nodeId) => nodeId !== this.#context.peers.nodeId);
     const why =
-      silent.length > 0 ? `no answer from ${silent.join(', ')}` : (this.#lastError?.message ?? 'nobody leads them');
-    const which = `${count} of the replication groups, group ${first} among them, could not be read in time: ${why}`;
+      silent.length > 0 ? `no response from ${silent.join(', ')}` : (this.#lastError?.message ?? 'no leader was found');
+    const which = `${count} of the Raft groups, including group ${first}, could not be read in time: ${why}`;
     const options = this.#lastError === undefined ? {} : { cause: this.#lastError };
     return this.#context.clock.monotonic() >= this.#query.deadlineMs
       ? new NodeError('DEADLINE_EXCEEDED', `The deadline passed before the page was complete: ${which}.`, options)
-      : new NodeError('UNAVAILABLE', `${which}. Try again when more nodes are up.`, {
+      : new NodeError('UNAVAILABLE', `${which}. Retry when more nodes are up.`, {
           ...options,
           retryAfterMs: RETRY_AFTER_MS,
         });

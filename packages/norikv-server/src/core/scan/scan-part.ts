@@ -102,18 +102,18 @@ export class ScanPartServer {
   /** @throws NodeError, which is sent to the caller */
   async handle(body: Uint8Array): Promise<Uint8Array> {
     if (this.#running >= PARTS_MAX) {
-      const message = `This node makes ${this.#running} parts of scans already. Try again later.`;
+      const message = `This node is already serving ${this.#running} scan requests from other nodes. Retry later.`;
       throw new NodeError('UNAVAILABLE', message, { retryAfterMs: RETRY_AFTER_MS });
     }
     let request: PartRequest;
     try {
       request = decodePartRequest(body);
     } catch (cause) {
-      throw new NodeError('INVALID_ARGUMENT', 'The part of a scan that is asked for cannot be understood.', { cause });
+      throw new NodeError('INVALID_ARGUMENT', 'Cannot decode the scan request of another node.', { cause });
     }
     const { limit, bytesMax } = request;
     if (limit < 1 || limit > LIMITS.scanLimitMax || bytesMax > LIMITS.scanPageBytesMax) {
-      throw new NodeError('INVALID_ARGUMENT', `A part of ${limit} entries and ${bytesMax} bytes is beyond the limits.`);
+      throw new NodeError('INVALID_ARGUMENT', `A scan of ${limit} entries and ${bytesMax} bytes exceeds the limits.`);
     }
     this.#running++;
     try {

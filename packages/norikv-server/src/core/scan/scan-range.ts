@@ -28,7 +28,8 @@ export const pageLimit = (limit: number): number => {
   if (!Number.isInteger(limit) || limit < 0 || limit > LIMITS.scanLimitMax) {
     throw new NodeError(
       'INVALID_ARGUMENT',
-      `The scan limit is ${limit}; it must be a whole number from 1 to ${LIMITS.scanLimitMax}, or 0 for ${LIMITS.scanLimitDefault}.`,
+      `The scan limit is ${limit}; it must be a whole number from 1 to ${LIMITS.scanLimitMax}, ` +
+        `or 0 for ${LIMITS.scanLimitDefault}.`,
     );
   }
   return limit === 0 ? LIMITS.scanLimitDefault : limit;
@@ -101,7 +102,7 @@ export const encodeToken = (lastKey: Uint8Array): Uint8Array => {
  */
 export const decodeToken = (token: Uint8Array): Uint8Array => {
   if (token[0] !== TOKEN_FORMAT || token.length < 2 || token.length > LIMITS.keyBytesMax + 1) {
-    throw new NodeError('INVALID_ARGUMENT', 'The scan token is not one this node gave; start the scan again.');
+    throw new NodeError('INVALID_ARGUMENT', 'The scan token is invalid. Start the scan again.');
   }
   return token.subarray(1);
 };

@@ -54,7 +54,10 @@ export class ScanSlicer {
   check(): void {
     if (this.#query.signal?.aborted === true) throw new NodeError('CANCELLED', 'The scan was cancelled.');
     if (this.#clock.monotonic() >= this.#query.deadlineMs) {
-      throw new NodeError('DEADLINE_EXCEEDED', 'The deadline passed before the page was complete; ask for fewer keys.');
+      throw new NodeError(
+        'DEADLINE_EXCEEDED',
+        'The deadline passed before the page was complete. Use a smaller limit.',
+      );
     }
   }
 }

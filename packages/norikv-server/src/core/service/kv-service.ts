@@ -130,17 +130,15 @@ export class KvService implements KvNode {
       if (shard !== undefined && own !== shard) {
         return new NodeError(
           'CROSS_SHARD',
-          'An atomic batch must keep to one shard; give its keys one hash tag, as in {user:42}:name and {user:42}:mail.',
+          'All keys of an atomic batch must be in one shard. Give them the same hash tag, ' +
+            'as in {user:42}:name and {user:42}:mail.',
         );
       }
       shard = own;
     }
     if (shard === undefined) return new NodeError('INVALID_ARGUMENT', 'A write needs at least one operation.');
     if (bytes > LIMITS.requestBytesMax) {
-      return new NodeError(
-        'INVALID_ARGUMENT',
-        `The batch has ${bytes} bytes; the limit of a request is ${LIMITS.requestBytesMax}.`,
-      );
+      return new NodeError('INVALID_ARGUMENT', `The batch has ${bytes} bytes; the limit is ${LIMITS.requestBytesMax}.`);
     }
     this.writes[shard]! += operations.length;
     return router.groupOfShard(shard);
@@ -190,6 +188,6 @@ export class KvService implements KvNode {
 const starting = (): NodeError =>
   new NodeError(
     'UNAVAILABLE',
-    'The node is starting and does not belong to a cluster yet. Try another node, or later.',
+    'The node is starting and has not joined a cluster yet. Retry later or on another node.',
     { retryAfterMs: STARTING_RETRY_AFTER_MS },
   );

@@ -18,9 +18,7 @@ export const freshnessProblem = (consistency: ReadConsistency, maxStalenessMs: n
   if (maxStalenessMs === 0) return undefined;
   if (!isCount(maxStalenessMs)) return invalid(`max_staleness_ms is ${maxStalenessMs}; it must be a whole number.`);
   if (consistency === 'stale_ok') return undefined;
-  return invalid(
-    `max_staleness_ms is ${maxStalenessMs}, but consistency is ${consistency}; it goes with stale_ok only.`,
-  );
+  return invalid(`max_staleness_ms is ${maxStalenessMs}, but consistency is ${consistency}; it requires stale_ok.`);
 };
 
 export const operationProblem = (operation: WriteOperation): NodeError | undefined => {
@@ -45,7 +43,7 @@ export const operationProblem = (operation: WriteOperation): NodeError | undefin
 };
 
 export const identityProblem = (identity: WriteIdentity): NodeError | undefined => {
-  if (identity.clientId.length !== 2 * LIMITS.clientIdBytes) return invalid('The client id must have 16 bytes.');
+  if (identity.clientId.length !== 2 * LIMITS.clientIdBytes) return invalid('The client ID must have 16 bytes.');
   if (!isCount(identity.sequence) || identity.sequence === 0) {
     return invalid('The sequence must be a whole number from 1 to 2^53 - 1.');
   }

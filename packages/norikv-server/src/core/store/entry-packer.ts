@@ -127,8 +127,8 @@ const dropLate = (requests: WriteRequest[], monotonicMs: number): WriteRequest[]
   return requests.filter((request) => {
     if (!isLate(request, monotonicMs)) return true;
     const error = request.cancelled
-      ? new NodeError('CANCELLED', 'The write was cancelled before it was started; nothing was done.')
-      : new NodeError('DEADLINE_EXCEEDED', 'The deadline passed before the write was started; nothing was done.');
+      ? new NodeError('CANCELLED', 'The write was cancelled before it was proposed. It was not applied.')
+      : new NodeError('DEADLINE_EXCEEDED', 'The deadline passed before the write was proposed. It was not applied.');
     failRequest(request, error);
     return false;
   });

@@ -158,7 +158,7 @@ export class GroupStateMachine {
     const from = new ByteReader(appliedState);
     const format = from.u8();
     if (format < FORMAT_WITHOUT_CONFIG || format > FORMAT_WITH_RUNS) {
-      throw new RangeError(`shard mark format ${format} is not known`);
+      throw new RangeError(`unknown applied state format ${format}`);
     }
     const hasRuns = format === FORMAT_WITH_RUNS;
     const machine = new GroupStateMachine(group, hasRuns ? MULTI_SHARD_LIMITS : SINGLE_SHARD_LIMITS);

@@ -24,7 +24,8 @@ const NO_SINK: ResultSink = { value() {}, absent() {}, written() {}, failed() {}
 const timeUnconfirmed = (): NodeError =>
   new NodeError(
     'UNAVAILABLE',
-    'This node cannot confirm its clock with a majority of the nodes, so it refuses writes with a TTL. The write was not applied. Check the clocks, and start the nodes that are down.',
+    'This node cannot confirm its clock with a majority of the nodes, so it refuses writes with a TTL. ' +
+      'The write was not applied. Check the clocks, and start the nodes that are down.',
     { retryAfterMs: 500 },
   );
 
@@ -78,7 +79,7 @@ export class ProposalQueue {
     this.#clock = clock;
     this.#clocks = clocks;
     this.#level = level;
-    this.#pendingGauge = meter.gauge('kv_pending_writes', undefined, { help: 'Writes that wait for the log.' });
+    this.#pendingGauge = meter.gauge('kv_pending_writes', undefined, { help: 'Writes queued for the Raft log.' });
   }
 
   get isStopped(): boolean {
@@ -117,20 +118,20 @@ export class ProposalQueue {
       this.#enqueue(this.#awaitingLeader, group, request);
       return;
     }
-    const settled = this.#log.awaitLeader(group);
-    if (settled === undefined) {
+    const leaderKnown = this.#log.awaitLeader(group);
+    if (leaderKnown === undefined) {
       this.#write(group, request);
       return;
     }
-    void this.#writeWhenLeaderKnown(settled, group);
+    void this.#writeWhenLeaderKnown(leaderKnown, group);
     this.#enqueue(this.#awaitingLeader, group, request);
   }
 
-  async #writeWhenLeaderKnown(settled: Promise<void>, group: GroupId): Promise<void> {
+  async #writeWhenLeaderKnown(leaderKnown: Promise<void>, group: GroupId): Promise<void> {
     this.#groupsAwaitingLeader.add(group);
     let failure: NodeError | undefined;
     try {
-      await settled;
+      await leaderKnown;
     } catch (error) {
       failure = asNodeError(error);
     }
@@ -159,10 +160,10 @@ export class ProposalQueue {
       queues.add(group, request);
       return;
     }
-    const awaited = queues === this.#pending ? 'the log' : 'a leader';
+    const awaited = queues === this.#pending ? 'the Raft log' : 'a leader';
     const message =
-      `Too many writes wait for ${awaited} (${queues.requests} with ${queues.bytes} bytes); ` +
-      'nothing was written. Try again later.';
+      `Too many writes are waiting for ${awaited} (${queues.requests} requests, ${queues.bytes} bytes). ` +
+      'The write was not applied. Retry later.';
     const refused = queues.evictFor(group);
     // A time entry has no bytes, so a queue that is full of large writes has room for it.
     if (request.operations.length > 0 ? queues.isFull : queues.hasTooManyRequests) refused.push(request);
@@ -291,7 +292,7 @@ export class ProposalQueue {
   drain(): Promise<void> {
     this.#stopReason ??= new NodeError(
       'UNAVAILABLE',
-      'The node is shutting down; nothing was written. Try another node, or later.',
+      'The node is shutting down. The write was not applied. Retry on another node.',
     );
     this.#drain ??= new Promise((resolve) => {
       this.#drained = resolve;

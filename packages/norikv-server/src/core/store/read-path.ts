@@ -172,8 +172,8 @@ export class ReadPath {
    * @throws NodeError
    */
   async barrier(group: GroupId): Promise<void> {
-    const settled = this.#log.awaitLeader(group);
-    if (settled !== undefined) await settled;
+    const leaderKnown = this.#log.awaitLeader(group);
+    if (leaderKnown !== undefined) await leaderKnown;
     if (this.#log.leaderTerm(group) === undefined) throw this.#log.notLeader(group);
     await this.#log.readBarrier(group);
   }

@@ -42,7 +42,7 @@ export const respond = (request: WriteRequest, result: ApplyResult): void => {
       ? new NodeError('ALREADY_EXISTS', `The key exists${at}.`, { current })
       : new NodeError(
           'VERSION_MISMATCH',
-          `The key ${current === undefined ? 'does not exist' : 'has another version'}${at}.`,
+          `The key ${current === undefined ? 'does not exist' : 'has a different version'}${at}.`,
           { current },
         );
   failRequest(request, error);
@@ -51,11 +51,12 @@ export const respond = (request: WriteRequest, result: ApplyResult): void => {
 const outcomeUnknown = () =>
   new NodeError(
     'OUTCOME_UNKNOWN',
-    'This retry is older than what the shard remembers: whether its first attempt was applied is not known. It was not applied now; read the key to decide.',
+    'The result of this write is no longer in the deduplication table, so it is unknown whether an earlier attempt ' +
+      'was applied. This attempt was not applied. Read the key to find out.',
   );
 
 const staleSequence = () =>
   new NodeError(
     'STALE_SEQUENCE',
-    'The sequence is below the floor this client has declared resolved; it was not applied.',
+    "The sequence is below the client's floor (its lowest unacknowledged sequence). The write was not applied.",
   );

@@ -25,17 +25,17 @@ export const takeSnapshot = (
   const head = new Uint8Array(LENGTH_BYTES + appliedState.length);
   new DataView(head.buffer).setUint32(0, appliedState.length);
   head.set(appliedState, LENGTH_BYTES);
-  const copy = storage.exportGroup(machine.group, inParts);
+  const keys = storage.exportGroup(machine.group, inParts);
   return {
     term,
     index,
     config,
     async *read(offset) {
       if (offset < head.length) yield head.subarray(offset);
-      yield* copy.read(Math.max(0, offset - head.length));
+      yield* keys.read(Math.max(0, offset - head.length));
     },
-    passed: (offset) => copy.passed(Math.max(0, offset - head.length)),
-    release: () => copy.release(),
+    passed: (offset) => keys.passed(Math.max(0, offset - head.length)),
+    release: () => keys.release(),
   };
 };
 
@@ -53,7 +53,8 @@ export const receiveSnapshot = async (
   const need = async (bytes: number) => {
     while (head.length < bytes) {
       const next = await iterator.next();
-      if (next.done === true) throw new NodeError('CORRUPTION', `The snapshot of group ${group} ends within its head.`);
+      if (next.done === true)
+        throw new NodeError('CORRUPTION', `The snapshot of Raft group ${group} has a truncated header.`);
       const joined = new Uint8Array(head.length + next.value.length);
       joined.set(head);
       joined.set(next.value, head.length);

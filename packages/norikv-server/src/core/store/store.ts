@@ -157,7 +157,9 @@ export class Store implements StoreStateMachine {
       try {
         machine = GroupStateMachine.fromAppliedState(group, appliedState);
       } catch (cause) {
-        const message = `The mark of group ${group} cannot be understood: ${(cause as Error).message}. It was written by another version, or by a defect.`;
+        const message =
+          `Cannot decode the applied state of Raft group ${group}: ${(cause as Error).message}. ` +
+          'It is corrupt or was written by another version.';
         throw new NodeError('CORRUPTION', message, { cause });
       }
       this.#groups[group] = machine;
@@ -391,7 +393,9 @@ export class Store implements StoreStateMachine {
     const isClockBehind = aheadMs > AHEAD_WARNING_MS;
     if (isClockBehind && !this.#isClockBehind) {
       const seconds = Math.round(aheadMs / 1000);
-      const message = `The time of a Raft group is ${seconds} s ahead of the clock: the clock was set back, or was ahead earlier. Keys with a TTL in that group can expire late. Check the clocks of all nodes`;
+      const message =
+        `The time of a Raft group is ${seconds} s ahead of the clock: the clock was set back, or was ahead ` +
+        'earlier. Keys with a TTL in that group can expire late. Check the clocks of all nodes';
       this.#logger.warn({ aheadMs: Math.round(aheadMs) }, message);
     }
     this.#isClockBehind = isClockBehind;
@@ -433,7 +437,7 @@ export class Store implements StoreStateMachine {
     if (work === undefined || timeoutMs === undefined) return work as Promise<undefined> | undefined;
     let timer: TimerHandle | undefined;
     const timeout = new Promise<Error>((resolve) => {
-      timer = this.#clock.setTimer(timeoutMs, () => resolve(new Error(`It took longer than ${timeoutMs} ms`)));
+      timer = this.#clock.setTimer(timeoutMs, () => resolve(new Error(`Timed out after ${timeoutMs} ms`)));
     });
     try {
       return (await Promise.race([work, timeout])) ?? undefined;

@@ -19,7 +19,7 @@ export class ByteReader {
   }
 
   u8(): number {
-    if (this.#at >= this.#end) throw new RangeError('bytes end before a field does');
+    if (this.#at >= this.#end) throw new RangeError('unexpected end of data');
     return this.#bytes[this.#at++]!;
   }
 
@@ -31,7 +31,7 @@ export class ByteReader {
       const byte = this.u8();
       value += (byte & 0x7f) * scale;
       if (byte < 0x80) {
-        if (value > Number.MAX_SAFE_INTEGER) throw new RangeError('a varint is beyond 2^53');
+        if (value > Number.MAX_SAFE_INTEGER) throw new RangeError('a varint exceeds 2^53');
         return value;
       }
       scale *= 128;
@@ -41,7 +41,7 @@ export class ByteReader {
 
   /** A view of the next `length` bytes. */
   bytes(length: number): Uint8Array {
-    if (length > this.remaining) throw new RangeError('bytes end before a field does');
+    if (length > this.remaining) throw new RangeError('unexpected end of data');
     const view = this.#bytes.subarray(this.#at, this.#at + length);
     this.#at += length;
     return view;

@@ -13,6 +13,6 @@ export const readText = (from: ByteReader): string => {
   try {
     return decoder.decode(bytes);
   } catch (cause) {
-    throw new RangeError('a text is not UTF-8', { cause });
+    throw new RangeError('invalid UTF-8', { cause });
   }
 };

@@ -214,7 +214,7 @@ test('what is asked for again is only what is still open', async () => {
 test('a failure says which groups, and why', async () => {
   await expect(gather({ n2: () => new Error('n2 is broken') }, 100)).rejects.toMatchObject({
     code: 'DEADLINE_EXCEEDED',
-    message: expect.stringMatching(/16 of the replication groups, group 1 among them.*n2 is broken/),
+    message: expect.stringMatching(/16 of the Raft groups, including group 1,.*n2 is broken/),
   });
 });
 

@@ -42,7 +42,7 @@ test('writes that wait for a leader have a bound, as those that wait for the log
   expect(errors.length).toBeGreaterThan(400);
   expect(errors[0]).toMatchObject({
     code: 'RESOURCE_EXHAUSTED',
-    message: expect.stringContaining('nothing was written'),
+    message: expect.stringContaining('was not applied'),
   });
 });
 

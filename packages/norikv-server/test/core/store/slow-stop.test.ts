@@ -7,7 +7,7 @@ test('a flush that takes too long is given up, and nothing is lost', async () =>
   await put(node, 'key', 'value');
   vi.spyOn(store.storage, 'flush').mockReturnValue(new Promise(() => {}));
   const unflushed = await store.close({ flush: true, timeoutMs: 20 });
-  expect(unflushed).toMatchObject({ message: 'It took longer than 20 ms' });
+  expect(unflushed).toMatchObject({ message: 'Timed out after 20 ms' });
   const again = await openFixture({ fs });
   expect((await get(again.node, 'key'))?.value).toBe('value');
   await again.store.close({ flush: false });

@@ -13,7 +13,7 @@ afterEach(async () => {
 });
 
 describe('how stale a read may be', () => {
-  test('goes with stale_ok only, and a node that is alone is never stale', async () => {
+  test('requires stale_ok, and a node that is alone is never stale', async () => {
     const { node } = await open();
     await put(node, 'k', 'one');
     expect(await get(node, 'k', 'stale_ok', 1)).toMatchObject({ value: 'one' });
@@ -21,9 +21,9 @@ describe('how stale a read may be', () => {
     for (const consistency of ['lease', 'linearizable'] as const) {
       await expect(get(node, 'k', consistency, 1)).rejects.toMatchObject({
         code: 'INVALID_ARGUMENT',
-        message: expect.stringContaining('goes with stale_ok only'),
+        message: expect.stringContaining('requires stale_ok'),
       });
-      await expect(node.scan(scanQuery({ consistency, maxStalenessMs: 1 }))).rejects.toThrow('goes with stale_ok only');
+      await expect(node.scan(scanQuery({ consistency, maxStalenessMs: 1 }))).rejects.toThrow('requires stale_ok');
     }
     expect((await node.scan(scanQuery({ consistency: 'stale_ok', maxStalenessMs: 1 }))).entries).toHaveLength(1);
   });

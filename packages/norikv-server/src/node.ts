@@ -186,7 +186,9 @@ class NodeLifecycle {
     this.#signal = dependencies.signal ?? new AbortController().signal;
     this.#meter = this.#events.tap(this.#registry);
     const build = { version: VERSION, nodejs: process.version };
-    this.#meter.gauge('norikv_build_info', build, { help: 'Always 1. The labels hold the NoriKV and Node.js versions.' }).set(1);
+    this.#meter
+      .gauge('norikv_build_info', build, { help: 'Always 1. The labels hold the NoriKV and Node.js versions.' })
+      .set(1);
     const { nodeId } = config;
     const reportClock = clockReporter(this.#meter, this.#logger);
     this.#time = new ClusterClock({
@@ -393,7 +395,8 @@ class NodeLifecycle {
     if (cut !== undefined) {
       this.#logger.warn(
         { ...cut },
-        `The log ended in a torn record, as after a power loss. Truncated ${cut.bytes} bytes from ${cut.file} at offset ${cut.offset}. No acknowledged write was lost`,
+        'The log ended in a torn record, as after a power loss. ' +
+          `Truncated ${cut.bytes} bytes from ${cut.file} at offset ${cut.offset}. No acknowledged write was lost`,
       );
     }
     this.#logger.info({ groups, entriesReplayed, shards: this.#activeShardsOf(opened.store) }, 'Opened the store');

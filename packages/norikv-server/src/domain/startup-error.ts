@@ -42,5 +42,8 @@ export class StartupError extends Error {
 export const dataOutdated = (evidence: string): StartupError =>
   new StartupError(
     'DATA_OUTDATED',
-    `${evidence}: the data directory is an older copy, or the disk has lost writes. Start the node with its current directory, or start a new node with another --node-id and an empty directory. A backup must be restored on all nodes at once.`,
+    `${evidence}: the data directory is an older copy, or the disk has lost writes. ` +
+      'Start the node with its current directory, ' +
+      'or start a new node with another --node-id and an empty directory. ' +
+      'A backup must be restored on all nodes at once.',
   );

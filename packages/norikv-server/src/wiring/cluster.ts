@@ -464,7 +464,8 @@ export class ClusterRuntime {
     this.#loggedRefusals.add(key);
     const { peer, by, reason, detail, address } = event;
     // This is normal until gossip has spread the record of a new node.
-    if (reason === 'unknown-node') logger.debug({ peer, by, reason, address }, 'A peer connection was refused because the node is not known yet');
+    if (reason === 'unknown-node')
+      logger.debug({ peer, by, reason, address }, 'A peer connection was refused because the node is not known yet');
     else logger.warn({ peer, by, reason, detail, address }, 'A peer connection was refused');
   }
 
@@ -516,7 +517,8 @@ const relocate = async (
   if (isMoved && ignored.length > 0) {
     logger.warn(
       { ignored, join: config.join },
-      'This node has a new address and may be a copy, so it contacts only the nodes in --join. To rejoin the original cluster, name one of its running members there',
+      'This node has a new address and may be a copy, so it contacts only the nodes in --join. ' +
+        'To rejoin the original cluster, name one of its running members there',
     );
   }
   return { isMoved, ignored };

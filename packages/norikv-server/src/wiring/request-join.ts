@@ -51,7 +51,8 @@ export const requestJoin = async (
   const known = (): StartupError =>
     new StartupError(
       'NODE_ID_KNOWN',
-      `Cluster ${clusterId} already has a node ${config.nodeId}, but ${config.dataDir} is blank. Start the node with its own data directory, or as a new node with another --node-id.`,
+      `Cluster ${clusterId} already has a node ${config.nodeId}, but ${config.dataDir} is blank. ` +
+        'Start the node with its own data directory, or as a new node with another --node-id.',
     );
   try {
     await transport.start({ onFrame: () => {}, onUnreachable: () => {} });
@@ -67,7 +68,9 @@ export const requestJoin = async (
       for (const nodeId of transport.reachable()) state ??= await client.fetch(nodeId).catch(() => undefined);
       if (state?.nodes.has(config.nodeId)) throw known();
       if (state?.removedNodes.has(config.nodeId)) {
-        const why = `Node ${config.nodeId} was removed from cluster ${clusterId}, and its id cannot be reused. Choose another --node-id.`;
+        const why =
+          `Node ${config.nodeId} was removed from cluster ${clusterId}, and its id cannot be reused. ` +
+          'Choose another --node-id.';
         throw new StartupError('NODE_REMOVED', why);
       }
       if (state?.settings !== undefined) groups = state.settings.groupCount;

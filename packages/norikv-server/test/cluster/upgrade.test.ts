@@ -83,5 +83,5 @@ const expectRefused = async (one: ServerCluster, binary: string): Promise<void> 
   const node = new ServerProcess({ args: one.argumentsOfNew('old'), binary });
   const exit = await node.exited;
   expect(exit.code, textOf(exit)).not.toBe(0);
-  expect(exit.log).toContain('start it with their version');
+  expect(exit.log).toContain('Start it with the version that the other nodes run');
 };

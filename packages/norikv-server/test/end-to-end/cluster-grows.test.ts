@@ -99,7 +99,7 @@ test('a single node grows into a cluster and is decommissioned', { timeout: 4 * 
   const refused = await decommission('n1');
   expect([refused.code, refused.stderr]).toEqual([
     1,
-    expect.stringMatching(/^norikv: INVALID_ARGUMENT: Node n1 cannot leave: of the others 0 would stay/),
+    expect.stringMatching(/^norikv: INVALID_ARGUMENT: Node n1 cannot be decommissioned: .* would fall to 0,/),
   ]);
   // They join concurrently, so none of them can learn about the cluster from another.
   await Promise.all(['n2', 'n3', ...(IS_LONG ? [] : ['n4'])].map((id) => joins(id)));

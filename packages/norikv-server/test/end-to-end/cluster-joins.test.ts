@@ -187,7 +187,7 @@ describe('a running cluster', { timeout: 90_000 }, () => {
     await other.stop();
     const line = await refusal({ id: 'n2', gossip: elsewhere, join: [gossip] });
     expect(line).toMatch(
-      /^norikv: CLUSTER_MISMATCH: .*n2 belongs to cluster [0-9a-f]{32}, node n1 .*--join.* started alone .* empty it/,
+      /^norikv: CLUSTER_MISMATCH: .*n2 belongs to cluster [0-9a-f]{32}, but node n1 .*--join.* started alone .* empty it/,
     );
   });
 });

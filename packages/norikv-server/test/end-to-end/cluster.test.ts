@@ -143,7 +143,7 @@ test('the cluster keeps serving when a node is killed, and the node rejoins afte
 test('a node transfers its leaderships before it stops', { timeout: 120_000 }, async () => {
   const stopped = nodes.get(1)!;
   expect(await stopped.stop()).toBe(0);
-  const told = stopped.log().match(/\{[^\n]*Other nodes lead what this one has led[^\n]*\}/)?.[0];
+  const told = stopped.log().match(/\{[^\n]*Transferred leadership to other nodes[^\n]*\}/)?.[0];
   expect(told, stopped.log()).toBeDefined();
   expect((JSON.parse(told!) as { handedOver: number }).handedOver).toBeGreaterThan(0);
   await put(3, 3000, 'fourth');

@@ -1,4 +1,4 @@
-// Nodes that were cut short while their cluster was made find their way back, also when --join is not given any more.
+// Nodes that were interrupted during the bootstrap rejoin their cluster, even without --join.
 import net from 'node:net';
 import { type FileSystem, systemClock } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
@@ -46,7 +46,7 @@ const open = async (
   });
 };
 
-/** Node n1 of three that have formed a cluster, started without --join. */
+/** Node n1 of a bootstrapped cluster of three, started without --join. */
 const restart = async (knowsNodes: boolean, gossip = '127.0.0.1:0'): Promise<ClusterRuntime> => {
   const fs = new MemoryFileSystem();
   const dataDir = await openDataDir({ fs, dir: '/data', nodeId: 'n1', nowMs: 0 });
@@ -64,13 +64,13 @@ const restart = async (knowsNodes: boolean, gossip = '127.0.0.1:0'): Promise<Clu
   return open(fs, dataDir, { 'gossip-addr': gossip });
 };
 
-test('a node comes back although others have not said yet where they are', async () => {
+test('a node restarts although the others have not registered their addresses', async () => {
   const parts = await restart(true);
   expect(parts.clusterId).toBe(CLUSTER_ID);
   await parts.close();
 });
 
-test('a node that was cut short before it knew its cluster can be found by the others', async () => {
+test('a node that was interrupted before it had the meta state can be found by the others', async () => {
   const gossip = `127.0.0.1:${await freePort()}`;
   const parts = await restart(false, gossip);
   const other = await SwimMembership.start({
@@ -87,7 +87,7 @@ test('a node that was cut short before it knew its cluster can be found by the o
   }
 });
 
-test('names that are too long to be told are refused before anything is promised', async () => {
+test('refuses addresses that are too long for gossip before it stores anything', async () => {
   const fs = new MemoryFileSystem();
   const dataDir = await openDataDir({ fs, dir: '/data', nodeId: 'n1', nowMs: 0 });
   const gossip = `127.0.0.1:${await freePort()}`;
@@ -104,7 +104,7 @@ test('names that are too long to be told are refused before anything is promised
   expect(dataDir.identity).toBeUndefined();
 });
 
-test('strangers that claim ever new names do not fill the log', async () => {
+test('logs a bounded number of refused connections from unknown node ids', async () => {
   const fs = new MemoryFileSystem();
   const dataDir = await openDataDir({ fs, dir: '/data', nodeId: 'n1', nowMs: 0 });
   await dataDir.saveIdentity({ clusterId: CLUSTER_ID, phase: 'formed', members: MEMBERS });

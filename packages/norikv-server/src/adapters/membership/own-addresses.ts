@@ -70,7 +70,8 @@ export const checkOthersReachable = (own: string, others: Iterable<SeenNode>): v
     if (wrong.length === 0) continue;
     throw new StartupError(
       'ADDRESS_UNUSABLE',
-      `Node ${nodeId} at ${address} advertises a loopback address, which this node cannot reach: ${wrong.join(', ')}. Restart it with addresses that other machines can reach.`,
+      `Node ${nodeId} at ${address} advertises a loopback address, which this node cannot reach: ` +
+        `${wrong.join(', ')}. Restart it with addresses that other machines can reach.`,
     );
   }
 };

@@ -32,7 +32,8 @@ class Foreigners {
     this.#logged.add(clusterId);
     this.#logger?.warn(
       { cluster: clusterId, gossip: address },
-      `Ignoring gossip of another cluster (${clusterId}) from ${address}. An address was reused, or a --join entry is wrong`,
+      `Ignoring gossip of another cluster (${clusterId}) from ${address}. ` +
+        'An address was reused, or a --join entry is wrong',
     );
   }
 }
@@ -156,14 +157,17 @@ export class SwimMembership implements Membership {
 const idInUse = (id: string, where: string | undefined, cause?: unknown): StartupError =>
   new StartupError(
     'NODE_ID_IN_USE',
-    `Another running node${where === undefined ? '' : ` at ${where}`} has the id ${id}. A new node needs another --node-id. If this data directory is a copy, name only the nodes of the copy in --join.`,
+    `Another running node${where === undefined ? '' : ` at ${where}`} has the id ${id}. ` +
+      'A new node needs another --node-id. ' +
+      'If this data directory is a copy, name only the nodes of the copy in --join.',
     { cause },
   );
 
 export const namesTooLong = (cause?: unknown): StartupError =>
   new StartupError(
     'ADDRESS_UNUSABLE',
-    'The names in --rpc-addr, --peer-addr and --http-addr are too long for gossip metadata, which is limited to 512 bytes in total. Use shorter ones.',
+    'The names in --rpc-addr, --peer-addr and --http-addr are too long for gossip metadata, ' +
+      'which is limited to 512 bytes in total. Use shorter ones.',
     { cause },
   );
 

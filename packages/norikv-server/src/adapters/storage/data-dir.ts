@@ -171,7 +171,8 @@ const look = async (options: DataDirOptions): Promise<DataIdentity | undefined> 
   if (identity.nodeId !== nodeId) {
     throw new StartupError(
       'DATA_DIR_OTHER_NODE',
-      `${dir} belongs to node ${identity.nodeId}, not ${nodeId}. Start with --node-id ${identity.nodeId}, or use another --data-dir.`,
+      `${dir} belongs to node ${identity.nodeId}, not ${nodeId}. ` +
+        `Start with --node-id ${identity.nodeId}, or use another --data-dir.`,
     );
   }
   return identity;
@@ -190,14 +191,16 @@ const parse = (dir: string, text: string): DataIdentity => {
   if (typeof format === 'number' && format > DATA_FORMAT) {
     throw new StartupError(
       'DATA_DIR_NEWER_FORMAT',
-      `${dir} has data format ${format}; this version reads up to ${DATA_FORMAT}. Start the version that wrote it, or a newer one.`,
+      `${dir} has data format ${format}; this version reads up to ${DATA_FORMAT}. ` +
+        'Start the version that wrote it, or a newer one.',
     );
   }
   const isKnown = format === DATA_FORMAT || format === DATA_FORMAT_WITHOUT_GROUPS;
   if (isKnown && typeof shardCount === 'number' && shardCount !== SHARD_COUNT) {
     throw new StartupError(
       'SHARD_COUNT_MISMATCH',
-      `${dir} has ${shardCount} shards, but this version uses ${SHARD_COUNT}. Start the version that wrote it, or use another --data-dir.`,
+      `${dir} has ${shardCount} shards, but this version uses ${SHARD_COUNT}. ` +
+        'Start the version that wrote it, or use another --data-dir.',
     );
   }
   const valid =
@@ -261,7 +264,8 @@ const storeDirs = async (fs: FileSystem, dir: string, number: number) => {
   if ((await fs.readdir(oldLog).catch(() => [])).length > 0) {
     throw new StartupError(
       'DATA_CORRUPT',
-      `${oldLog} holds the log of a development version without replication, which this version cannot read. Start the version that wrote it, or use another --data-dir.`,
+      `${oldLog} holds the log of a development version without replication, which this version cannot read. ` +
+        'Start the version that wrote it, or use another --data-dir.',
     );
   }
   await fs.mkdir(dirs.raft);

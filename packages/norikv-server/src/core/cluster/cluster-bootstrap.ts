@@ -88,7 +88,9 @@ export class ClusterBootstrap {
     if (identity === undefined || identity.phase === 'accepted') {
       const clusterId = identity?.clusterId ?? newClusterId();
       if (identity?.members !== undefined && identity.members.length > 1) {
-        const why = `This node has begun to bootstrap a cluster of ${identity.members.join(', ')}. Start it with the same --join and --expect as before, or use another --data-dir.`;
+        const why =
+          `This node has begun to bootstrap a cluster of ${identity.members.join(', ')}. ` +
+          'Start it with the same --join and --expect as before, or use another --data-dir.';
         throw new StartupError('BOOTSTRAP_REFUSED', why);
       }
       await identityStore.saveIdentity({ clusterId, phase: 'formed', members, ...this.#groups });
@@ -123,11 +125,13 @@ export class ClusterBootstrap {
     if (foundOwn()) return this.#belong(identity);
     const wasAlone = identity.members?.length === 1;
     const hint = wasAlone
-      ? ' This node was started alone before and became a single-node cluster. If it holds no data, empty its directory.'
+      ? ' This node was started alone before and is a cluster of one. If it holds no data, empty its directory.'
       : '';
     throw new StartupError(
       'CLUSTER_MISMATCH',
-      `${this.#deps.dataDir} belongs to cluster ${clusterId}, but node ${other.nodeId} at ${other.address} belongs to cluster ${other.descriptor!.clusterId}. Set --join to nodes of this node's cluster, or use another --data-dir.${hint}`,
+      `${this.#deps.dataDir} belongs to cluster ${clusterId}, ` +
+        `but node ${other.nodeId} at ${other.address} belongs to cluster ${other.descriptor!.clusterId}. ` +
+        `Set --join to nodes of this node's cluster, or use another --data-dir.${hint}`,
     );
   }
 
@@ -181,7 +185,8 @@ export class ClusterBootstrap {
     if (isNamed && expect !== join.length) {
       throw new StartupError(
         'BOOTSTRAP_REFUSED',
-        `--expect is ${expect}, but --join lists ${join.length} nodes, including this one. Set --expect to the number of nodes in --join.`,
+        `--expect is ${expect}, but --join lists ${join.length} nodes, including this one. ` +
+          'Set --expect to the number of nodes in --join.',
       );
     }
     const { identity } = identityStore;
@@ -251,13 +256,15 @@ export class ClusterBootstrap {
       if (descriptor.protocolVersion !== PROTOCOL_VERSION) {
         throw new StartupError(
           'PROTOCOL_MISMATCH',
-          `Node ${nodeId} at ${address} uses protocol version ${descriptor.protocolVersion}, but this node uses ${PROTOCOL_VERSION}. Start the version that the cluster runs.`,
+          `Node ${nodeId} at ${address} uses protocol version ${descriptor.protocolVersion}, ` +
+            `but this node uses ${PROTOCOL_VERSION}. Start the version that the cluster runs.`,
         );
       }
       if (descriptor.shardCount !== SHARD_COUNT) {
         throw new StartupError(
           'SHARD_COUNT_MISMATCH',
-          `Node ${nodeId} at ${address} has ${descriptor.shardCount} shards, but this node has ${SHARD_COUNT}. Start the version that the cluster runs.`,
+          `Node ${nodeId} at ${address} has ${descriptor.shardCount} shards, but this node has ${SHARD_COUNT}. ` +
+            'Start the version that the cluster runs.',
         );
       }
     }
@@ -274,7 +281,8 @@ export class ClusterBootstrap {
     const { nodeId, address, descriptor } = other;
     throw new StartupError(
       'BOOTSTRAP_REFUSED',
-      `Node ${nodeId} at ${address} is configured for ${descriptor!.groups} Raft groups, but this node for ${groups}. Start all nodes with the same version and the same --replication-groups.`,
+      `Node ${nodeId} at ${address} is configured for ${descriptor!.groups} Raft groups, ` +
+        `but this node for ${groups}. Start all nodes with the same version and the same --replication-groups.`,
     );
   }
 

@@ -126,7 +126,10 @@ export class IdentityGuard implements MembershipPolicy {
   onDeferred(peer: string, detail: string): void {
     if (this.#isConfirmed || this.#node?.metaLeader() !== undefined) return;
     if (this.#conflicts.extend(this.#options.clock.monotonic()) < CONFLICT_TIMEOUT_MS) return;
-    const message = `Node ${peer} refuses this node: ${detail}. If this data directory is a copy, name only the nodes of the copy in --join. A new node needs an empty directory and another --node-id.`;
+    const message =
+      `Node ${peer} refuses this node: ${detail}. ` +
+      'If this data directory is a copy, name only the nodes of the copy in --join. ' +
+      'A new node needs an empty directory and another --node-id.';
     this.#node?.fail(new StartupError('NODE_ID_IN_USE', message));
   }
 

@@ -98,7 +98,8 @@ export class ForwardingLoop {
     for (let refusal: NodeError | undefined = first; refusal !== undefined; refusal = await request.tryLocally()) {
       let failure: FailedAttempt | undefined = { error: refusal, redirect: refusal.leader };
       for (let calls = 0; calls <= REDIRECTS_MAX; calls++) {
-        if (request.isCancelled()) throw new NodeError('CANCELLED', 'The caller cancelled the request. It was not applied.');
+        if (request.isCancelled())
+          throw new NodeError('CANCELLED', 'The caller cancelled the request. It was not applied.');
         const leader: LeaderHint | undefined = failure.redirect;
         if (leader === undefined || !this.#peers.reachable().includes(leader.id)) break;
         if (calls > 0 && clock.monotonic() >= untilMs) throw failure.error;

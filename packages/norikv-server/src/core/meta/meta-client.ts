@@ -122,7 +122,9 @@ const notUnderstood = ({ type }: MetaCommand, { level, nodes }: MetaState): Node
   if (needed <= level) return undefined;
   const old = [...nodes.values()].find(({ version }) => levelOf(version) < needed);
   const why =
-    old === undefined ? 'The cluster is not bootstrapped yet' : `Node ${old.id} runs version ${plainVersion(old.version)}`;
+    old === undefined
+      ? 'The cluster is not bootstrapped yet'
+      : `Node ${old.id} runs version ${plainVersion(old.version)}`;
   return new NodeError('UNIMPLEMENTED', `${why}, which does not support this command. Upgrade it first.`);
 };
 

@@ -93,15 +93,18 @@ export const nextStep = (
   if (other !== undefined) {
     const [first] = formed;
     return refuse(
-      `--join lists nodes of two clusters: ${first!.nodeId} belongs to ${first!.clusterId}, ${other.nodeId} to ${other.clusterId}`,
+      `--join lists nodes of two clusters: ${first!.nodeId} belongs to ${first!.clusterId}, ` +
+        `${other.nodeId} to ${other.clusterId}`,
     );
   }
   if (formed.length > 0) return { type: 'join', clusterId: formed[0]!.clusterId, through: formed[0]!.nodeId };
-  if (!order.isNamed) return wait('no cluster was found, and this node cannot bootstrap one because --join does not list it');
+  if (!order.isNamed)
+    return wait('no cluster was found, and this node cannot bootstrap one because --join does not list it');
   return seen.length + 1 === order.expect
     ? whenAllAreThere(nodeId, seen, newClusterId)
     : wait(
-        `${seen.length + 1} of ${order.expect} nodes are up: ${[nodeId, ...seen.map((each) => each.nodeId)].sort().join(', ')}`,
+        `${seen.length + 1} of ${order.expect} nodes are up: ` +
+          `${[nodeId, ...seen.map((each) => each.nodeId)].sort().join(', ')}`,
       );
 };
 
@@ -116,7 +119,8 @@ const whenAllAreThere = (
     const other = seen.find(({ clusterId }) => clusterId !== '');
     if (other === undefined) return { type: 'accept', proposal: { clusterId: newClusterId(), members } };
     return refuse(
-      `Node ${other.nodeId} has accepted cluster ${other.clusterId}, but this node has no record of proposing it. This node's data directory was lost or emptied. ${EMPTY_ALL}`,
+      `Node ${other.nodeId} has accepted cluster ${other.clusterId}, but this node has no record of proposing it. ` +
+        `This node's data directory was lost or emptied. ${EMPTY_ALL}`,
     );
   }
   const proposal = seen.find((notice) => notice.nodeId === lowest)!;
@@ -125,7 +129,8 @@ const whenAllAreThere = (
     return { type: 'accept', proposal: { clusterId: proposal.clusterId, members } };
   }
   return refuse(
-    `Node ${lowest} proposes other initial members than ${members.join(', ')}, which this node expects. Start all nodes with the same --join`,
+    `Node ${lowest} proposes other initial members than ${members.join(', ')}, which this node expects. ` +
+      'Start all nodes with the same --join',
   );
 };
 
@@ -142,7 +147,8 @@ const afterAccepting = (
     if (notice === undefined || notice.clusterId === '') missing.push(member);
     else if (notice.clusterId !== accepted.clusterId) {
       return refuse(
-        `This node has accepted cluster ${accepted.clusterId}, but node ${member} has accepted cluster ${notice.clusterId}. ${EMPTY_ALL}`,
+        `This node has accepted cluster ${accepted.clusterId}, ` +
+          `but node ${member} has accepted cluster ${notice.clusterId}. ${EMPTY_ALL}`,
       );
     } else if (notice.isFormed) isFormedElsewhere = true;
   }

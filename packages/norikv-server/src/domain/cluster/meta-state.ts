@@ -163,7 +163,8 @@ export class MetaState {
     if (!fits || groupCount < 1 || groupCount > shardCount) {
       return refuse(
         'INVALID',
-        `${replicationFactor} replicas of ${shardCount} shards in ${groupCount} groups do not fit on ${members.length} nodes.`,
+        `${replicationFactor} replicas of ${shardCount} shards in ${groupCount} groups do not fit on ` +
+          `${members.length} nodes.`,
       );
     }
     this.#settings = settings;
@@ -246,7 +247,8 @@ export class MetaState {
       const staying = this.#nodes.size - this.#leaving.size - 1;
       return refuse(
         'TOO_FEW_NODES',
-        `Node ${id} cannot be decommissioned: ${staying} nodes would remain, but each Raft group needs ${replicationFactor}. Add a node first.`,
+        `Node ${id} cannot be decommissioned: the node count would fall to ${staying}, ` +
+          `below the replication factor of ${replicationFactor}. Add a node first.`,
       );
     }
     if (isLeaving) this.#leaving.add(id);
@@ -348,8 +350,7 @@ export class MetaState {
   static decode(bytes: Uint8Array): MetaState {
     const from = new ByteReader(bytes);
     const format = from.u8();
-    if (format !== FORMAT && format !== FORMAT_WITH_GROUPS)
-      throw new RangeError(`unknown meta state format ${format}`);
+    if (format !== FORMAT && format !== FORMAT_WITH_GROUPS) throw new RangeError(`unknown meta state format ${format}`);
     const state = new MetaState();
     state.#epoch = from.varint();
     if (from.u8() === 0) return state;
@@ -410,12 +411,15 @@ const bounded = (from: ByteReader): number => {
 const otherLog = (id: string): MetaResult =>
   refuse(
     'OTHER_LOG',
-    `Node ${id} is a member with different data: its data directory was lost, or replaced by an older copy. Start it with its current directory, or as a new node with another --node-id.`,
+    `Node ${id} is a member with different data: its data directory was lost, or replaced by an older copy. ` +
+      'Start it with its current directory, or as a new node with another --node-id.',
   );
 
 /** A node below the cluster's feature level would exit on the first entry that it cannot read. */
 const tooOld = ({ id, version }: NodeDescription): MetaResult =>
   refuse(
     'TOO_OLD',
-    `Node ${id} runs version ${plainVersion(version)}, which cannot read the formats that the upgraded cluster writes. Start it with the version that the other nodes run.`,
+    `Node ${id} runs version ${plainVersion(version)}, ` +
+      'which cannot read the formats that the upgraded cluster writes. ' +
+      'Start it with the version that the other nodes run.',
   );

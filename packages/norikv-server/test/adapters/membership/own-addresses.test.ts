@@ -1,4 +1,4 @@
-// A node whose addresses only its own machine reaches says so, instead of waiting for others for ever.
+// A node that would advertise a loopback address to other machines fails at once instead of waiting for them.
 import { expect, test } from 'vitest';
 import {
   asOthersKnowIt,
@@ -8,7 +8,7 @@ import {
 import { loadConfig } from '../../../src/config/index.js';
 import type { NodeDescriptor } from '../../../src/domain/cluster/node-descriptor.js';
 
-/** As on a machine of Debian, where a machine's own name is 127.0.1.1. */
+/** Resolves names as Debian does, where a machine's own name is 127.0.1.1. */
 const HOSTS: Readonly<Record<string, string>> = { 'db1.internal': '127.0.1.1', 'db2.internal': '10.0.0.2' };
 const JOIN = ['db1.internal:7449', 'db2.internal:7449'];
 
@@ -31,14 +31,14 @@ const named = (host: string) => ({
   'rpc-addr': `${host}:7447`,
 });
 
-test('addresses that are loopback ones on this machine are refused when other nodes are elsewhere', async () => {
+test('refuses loopback addresses when a seed is on another machine', async () => {
   const refused = check(named('db1.internal'), '127.0.1.1:7449');
   await expect(refused).rejects.toMatchObject({ code: 'ADDRESS_UNUSABLE' });
   await expect(refused).rejects.toThrow(
     /10\.0\.0\.2:7449 cannot .* --gossip-addr db1\.internal:7449 \(127\.0\.1\.1\), --peer-addr .*, --rpc-addr .*\/etc\/hosts/,
   );
   await expect(check({}, '127.0.0.1:7449')).rejects.toThrow(/--gossip-addr 127\.0\.0\.1:7449, --peer-addr/);
-  await expect(check({ 'gossip-addr': '10.0.0.1:7449' }, '10.0.0.1:7449')).rejects.toThrow(/reaches --peer-addr/);
+  await expect(check({ 'gossip-addr': '10.0.0.1:7449' }, '10.0.0.1:7449')).rejects.toThrow(/: --peer-addr/);
 });
 
 test.each([
@@ -61,7 +61,7 @@ test.each([
   await check(flags as Record<string, string>, address, join);
 });
 
-test('a node that was alone, and still is for everybody elsewhere, is not joined', () => {
+test('refuses to join a remote member that advertises a loopback address', () => {
   const seen = (address: string, client: string, peer: string) => [
     {
       nodeId: 'db1',
@@ -74,13 +74,13 @@ test('a node that was alone, and still is for everybody elsewhere, is not joined
   expect(() => check('10.0.0.1:7449', '127.0.0.1:7447', '127.0.0.1:7448')).toThrow(
     /db1 at 10\.0\.0\.1:7449 .* --rpc-addr 127\.0\.0\.1:7447, --peer-addr 127\.0\.0\.1:7448\. Start it again/,
   );
-  expect(() => check('10.0.0.1:7449', '10.0.0.1:7447', '127.0.0.1:7448')).toThrow(/reaches --peer-addr/);
+  expect(() => check('10.0.0.1:7449', '10.0.0.1:7447', '127.0.0.1:7448')).toThrow(/: --peer-addr/);
   check('10.0.0.1:7449', 'db1.internal:7447', '10.0.0.1:7448');
-  // On this machine.
+  // Loopback is fine for a member on this machine.
   check('10.0.0.2:7459', '127.0.0.1:7457', '127.0.0.1:7458');
 });
 
-test('the name of this machine stands for this node, whatever address it has here', () => {
+test("maps this machine's name to the node's gossip address, even if it resolves to loopback", () => {
   expect(asOthersKnowIt('127.0.1.1:7449', '10.0.0.1:7449')).toBe('10.0.0.1:7449');
   expect(asOthersKnowIt('127.0.1.1:7459', '10.0.0.1:7449')).toBe('127.0.1.1:7459');
   expect(asOthersKnowIt('10.0.0.2:7449', '10.0.0.1:7449')).toBe('10.0.0.2:7449');

@@ -9,7 +9,7 @@ afterEach(async () => {
   await Promise.all(closing.splice(0).map((each) => each.close()));
 });
 
-test('members that are heard of together are one change', async () => {
+test('coalesces the members of one exchange into few notifications', async () => {
   const bind = '127.0.0.1:0';
   const others = await Promise.all(
     Array.from({ length: 20 }, (_, i) => Swim.start({ id: `m${i}`, bind, cluster: 'norikv' })),

@@ -87,11 +87,11 @@ const manual = () => {
 const responseTo = (request: Uint8Array, body: number, method = request.at(-1)!): Uint8Array =>
   Uint8Array.of(0x80, 2, ...request.subarray(2, -1), method, body);
 
-test('a port for peers that is in use is named, with the flag that changes it', async () => {
+test('reports a peer port that is in use, and names its flag', async () => {
   const { address } = (await startNode('n1')).transport;
   await expect(startNode('n1', undefined, address)).rejects.toMatchObject({
     code: 'ADDRESS_IN_USE',
-    message: `${address} is in use; name another address with --peer-addr.`,
+    message: `${address} is in use. Choose another --peer-addr.`,
   });
 });
 

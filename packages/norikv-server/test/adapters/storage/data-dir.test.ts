@@ -6,7 +6,7 @@ import { MemoryFileSystem } from 'nori-io/memory';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { openDataDir } from '../../../src/adapters/storage/data-dir.js';
 
-test('the directory of a node that formed the largest cluster opens again', async () => {
+test('reopens the directory of an initial member of the largest cluster', async () => {
   const members = Array.from({ length: 1024 }, (_, i) => `n${i}`.padEnd(63, 'x'));
   const options = { fs: new MemoryFileSystem(), dir: '/data', nodeId: members[0]!, nowMs: 0 };
   const first = await openDataDir(options);
@@ -15,7 +15,7 @@ test('the directory of a node that formed the largest cluster opens again', asyn
   expect((await openDataDir(options)).identity?.members).toEqual(members);
 });
 
-test('a directory says how many groups its shards share, and older versions refuse it then', async () => {
+test('stores the group count in a format that older versions refuse', async () => {
   const fs = new MemoryFileSystem();
   const written = async (groups: number | undefined): Promise<unknown> => {
     const dir = `/data ${groups}`;
@@ -36,7 +36,7 @@ test('a directory says how many groups its shards share, and older versions refu
   expect(alone).not.toHaveProperty('groups');
 });
 
-test('writes of a node that did not replicate are refused, not passed over', async () => {
+test('refuses the log of a development version without replication', async () => {
   const fs = new MemoryFileSystem();
   const opened = await openDataDir({ fs, dir: '/data', nodeId: 'n1', nowMs: 0 });
   await fs.mkdir('/data/store-0/log');
@@ -58,7 +58,7 @@ describe('on a real disk', () => {
   });
   afterEach(() => rm(base, { recursive: true }));
 
-  test('what systems and tools leave in a folder does not keep a node from using it; content does', async () => {
+  test('accepts files of operating systems and tools, and refuses other files', async () => {
     await mkdir(join(base, 'lost+found'));
     for (const name of ['.gitkeep', '.DS_Store', 'Thumbs.db']) await writeFile(join(base, name), '');
     await open(base);
@@ -80,7 +80,7 @@ describe('on a real disk', () => {
     },
   );
 
-  test.skipIf(platform() === 'win32')('a symbolic link to nowhere is called that', async () => {
+  test.skipIf(platform() === 'win32')('reports a dangling symbolic link', async () => {
     await symlink(join(base, 'nowhere'), join(base, 'link'));
     for (const dir of [join(base, 'link'), join(base, 'link', 'data')]) {
       const message = expect.stringMatching(/link.* is a link to a place that is not there/);

@@ -1,4 +1,3 @@
-// Whom a node asks to be heard of.
 import { VirtualClock } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import type { ClusterDirectory } from '../../../src/core/cluster/cluster-directory.js';
@@ -8,7 +7,7 @@ import { silentLogger } from '../../../src/ports/logger.js';
 
 const SEEDS = ['n1:7946', 'n2:7946'];
 
-/** What a node asks in three seconds that knows these nodes of its cluster, and has heard of some. */
+/** The seeds of each join in three seconds, for a node with these members, of which gossip has `heard` some. */
 const asked = async (nodes: readonly string[], heard: readonly string[]): Promise<readonly (readonly string[])[]> => {
   const clock = new VirtualClock();
   const calls: (readonly string[])[] = [];
@@ -27,11 +26,11 @@ const asked = async (nodes: readonly string[], heard: readonly string[]): Promis
   return calls;
 };
 
-test('a node that is joining asks those that it was told of, until it knows its cluster', async () => {
+test('a joining node retries its seeds until it has the meta state', async () => {
   expect(await asked([], [])).toEqual([SEEDS, SEEDS, SEEDS]);
 });
 
-test('nodes that were never heard of are asked for, where the cluster knew them and where others may know them', async () => {
+test('joins at the stored address of an unseen member, and at the seeds', async () => {
   expect(await asked(['n2', 'n3'], ['n2'])).toContainEqual(['n3:7946', ...SEEDS]);
   expect(await asked(['n2', 'n3'], ['n2', 'n3'])).toEqual([]);
 });

@@ -1,4 +1,4 @@
-// Which start of a peer a node accepts, and which refusals end the node.
+// Which start of a peer a node accepts, and which refusals make the node exit.
 import { VirtualClock } from 'nori-testkit';
 import { describe, expect, test } from 'vitest';
 import { IdentityGuard } from '../../../src/core/cluster/identity-guard.js';

@@ -5,7 +5,7 @@ import type { NodeDescriptor } from '../../../src/domain/cluster/node-descriptor
 import { silentLogger } from '../../../src/ports/logger.js';
 import type { Membership, Peer } from '../../../src/ports/membership.js';
 
-test('the log says who comes and goes, each change once', () => {
+test('logs each change in the liveness of a node once', () => {
   let peers: readonly Peer[] = [];
   let changed = () => {};
   const membership = {
@@ -30,13 +30,13 @@ test('the log says who comes and goes, each change once', () => {
   const last = peers;
   for (peers of [[], last]) changed();
   expect(lines).toEqual([
-    'info Node n2 is there',
-    'warn Node n2 is dead: it does not answer any more',
-    'info Node n2 is there',
-    'info Node n2 has left: it was stopped',
-    // Gossip had forgotten it meanwhile, and so has the log.
-    'info Node n2 has left: it was stopped',
+    'info Node n2 is up',
+    'warn Node n2 is down: it stopped responding to gossip probes',
+    'info Node n2 is up',
+    'info Node n2 was stopped',
+    // Logged again, because gossip dropped the record in between.
+    'info Node n2 was stopped',
   ]);
-  // Not `node`: every line has that, and it is the one that writes.
+  // The field is `peer`, because `node` names the node that writes the log.
   expect([...about]).toEqual([JSON.stringify({ peer: 'n2', gossip: '10.0.0.2:7449' })]);
 });

@@ -1,4 +1,4 @@
-// Operations that reach a node which does not lead: what it passes on, what it repeats, and what it never does twice.
+// Requests at a node that does not lead their group: forwarding, retries, and at-most-once writes.
 import { noopMeter } from 'nori-observe';
 import { Rng, VirtualClock } from 'nori-testkit';
 import { expect, test } from 'vitest';
@@ -15,7 +15,7 @@ const notLeader = (id?: string, term?: number): NodeError =>
 const changing = new NodeError('UNAVAILABLE', 'changing', { retryAfterMs: 50 });
 const identity: WriteIdentity = { clientId: 'ab'.repeat(16), sequence: 1, floor: 1, ageMs: 0 };
 
-/** A node that answers with what it is given, one after the other, the last one for ever. */
+/** A node that responds with the given results in order, and then repeats the last one. */
 class FakeNode {
   readonly writes: WriteRequest[] = [];
   /** It takes requests and never responds. */
@@ -51,7 +51,7 @@ interface World {
   readonly asked: string[];
 }
 
-/** @param lost what happens to the first questions: they are heard, and not answered */
+/** @param lost the errors of the first calls, which are delivered but get no response */
 const makeWorld = (own: FakeNode, others: Record<string, FakeNode>, lost: (NodeError | undefined)[] = []): World => {
   const clock = new VirtualClock();
   const asked: string[] = [];
@@ -73,7 +73,7 @@ const makeWorld = (own: FakeNode, others: Record<string, FakeNode>, lost: (NodeE
   return { clock, node, asked };
 };
 
-/** Runs an operation to its end, with as much time as that takes. */
+/** Runs an operation to completion in virtual time. */
 const settle = async ({ clock }: World, start: (sink: ResultSink) => void): Promise<string> => {
   let told: string | undefined;
   const say = (text: string): void => {
@@ -104,13 +104,13 @@ const write = (world: World, who?: WriteIdentity): Promise<string> =>
 
 const lostAnswer = (): NodeError => new NodeError('UNAVAILABLE', 'no answer', { isLost: true });
 
-test('what this node leads is done here', async () => {
+test('serves a request locally when this node leads', async () => {
   const world = makeWorld(new FakeNode(['done']), { n2: new FakeNode(['done']) });
   expect([await read(world), await write(world)]).toEqual(['v', 'written 4, written 5']);
   expect(world.asked).toEqual([]);
 });
 
-test('what another node leads is done there, once', async () => {
+test('forwards a request once when another node leads', async () => {
   const leader = new FakeNode(['done']);
   const world = makeWorld(new FakeNode([notLeader('n2')]), { n2: leader, n3: new FakeNode(['done']) });
   expect([await read(world), await write(world, identity)]).toEqual(['v', 'written 4, written 5']);
@@ -118,7 +118,7 @@ test('what another node leads is done there, once', async () => {
   expect(leader.writes[0]!.identity).toMatchObject({ clientId: identity.clientId, sequence: 1 });
 });
 
-test('it waits while the leader changes, and follows it', async () => {
+test('waits for an election and forwards to the new leader', async () => {
   const own = new FakeNode([notLeader('n2'), changing, notLeader('n3')]);
   const world = makeWorld(own, { n2: new FakeNode([changing]), n3: new FakeNode(['done']) });
   expect(await write(world)).toBe('written 4, written 5');
@@ -142,14 +142,14 @@ test('a write without an identity ends as OUTCOME_UNKNOWN if its retry is refuse
   expect(await write(world)).toBe('OUTCOME_UNKNOWN, OUTCOME_UNKNOWN');
 });
 
-test('a write with an identity whose answer is lost is sent again, as a retry', async () => {
+test('retries a write with an identity after its response is lost', async () => {
   const leader = new FakeNode(['done']);
   const world = makeWorld(new FakeNode([notLeader('n2')]), { n2: leader }, [lostAnswer()]);
   expect(await write(world, identity)).toBe('written 4, written 5');
   expect(leader.writes.map((request) => request.identity!.ageMs > 0)).toEqual([false, true]);
 });
 
-test('after a lost answer only a verdict says what became of a write, no refusal of a later attempt', async () => {
+test("after a lost response, reports only the write's own result and no refusal of a later attempt", async () => {
   const afterLoss = (...answers: NodeError[]): Promise<string> =>
     write(
       makeWorld(new FakeNode([notLeader('n2'), ...answers]), { n2: new FakeNode(['done']) }, [lostAnswer()]),
@@ -162,13 +162,13 @@ test('after a lost answer only a verdict says what became of a write, no refusal
   expect(await afterLoss(new NodeError('VERSION_MISMATCH', 'no'))).toBe('VERSION_MISMATCH, VERSION_MISMATCH');
 });
 
-test('a write that the other node certainly has not heard is sent again', async () => {
+test('retries a write that certainly did not reach the leader', async () => {
   const leader = new FakeNode(['done']);
   const world = makeWorld(new FakeNode([notLeader('n2')]), { n2: leader }, [new NodeError('UNAVAILABLE', 'not sent')]);
   expect(await write(world)).toBe('written 4, written 5');
 });
 
-test('errors that are final come through, and so does the leader that an older node cannot be asked for', async () => {
+test('returns final errors, and a leader hint if the leader is too old for forwarding', async () => {
   const refused = new FakeNode([new NodeError('VERSION_MISMATCH', 'no')]);
   expect(await write(makeWorld(new FakeNode([notLeader('n2')]), { n2: refused }))).toBe(
     'VERSION_MISMATCH, VERSION_MISMATCH',
@@ -179,7 +179,7 @@ test('errors that are final come through, and so does the leader that an older n
   expect(await read(old)).toBe('NOT_LEADER');
 });
 
-test('without a leader it gives up in the end, and says why', async () => {
+test('fails with the local refusal if no leader appears in time', async () => {
   const world = makeWorld(new FakeNode([notLeader()]), { n2: new FakeNode(['done']) });
   expect(await read(world)).toBe('NOT_LEADER');
   expect(world.asked).toEqual([]);

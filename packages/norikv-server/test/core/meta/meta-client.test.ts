@@ -1,4 +1,4 @@
-// Commands that a node of the cluster does not know never get into the log: it would end there.
+// A command that a member cannot read must never enter the log, because that member would exit.
 import { systemClock } from 'nori-io';
 import { expect, test, vi } from 'vitest';
 import { MetaClient } from '../../../src/core/meta/meta-client.js';
@@ -8,7 +8,7 @@ import { encodeMetaCommand, type MetaCommand } from '../../../src/domain/cluster
 import type { GroupControl } from '../../../src/ports/group-control.js';
 import type { ReplicatedLog } from '../../../src/ports/replicated-log.js';
 
-// As if a command had come later than the nodes.
+// Pretend that a command needs a higher feature level than the nodes have.
 vi.mock('../../../src/domain/cluster/features.js', async (original) => {
   const features = await original<typeof import('../../../src/domain/cluster/features.js')>();
   return { ...features, COMMAND_LEVELS: { ...features.COMMAND_LEVELS, decommission: 2 } };
@@ -20,7 +20,7 @@ const FORM: MetaCommand = {
   members: ['n1'],
 };
 
-test('a command is refused at once while a node runs a version that does not know it', async () => {
+test('refuses a command at once while a member is too old for it', async () => {
   const meta = await MetaGroup.open({ load: async () => undefined, save: async () => {} }, systemClock);
   let index = 1;
   const apply = (command: MetaCommand) =>
@@ -46,7 +46,7 @@ test('a command is refused at once while a node runs a version that does not kno
   const refused = client.propose({ type: 'decommission', id: 'n1', isLeaving: true }, 60_000);
   await expect(refused).rejects.toMatchObject({
     code: 'UNIMPLEMENTED',
-    message: 'Node n1 runs version 0.0.9, which cannot do this: upgrade it first.',
+    message: 'Node n1 runs version 0.0.9, which does not support this command. Upgrade it first.',
   });
   expect(proposed).toHaveLength(1);
   apply({ type: 'register', node: { ...described, version: '0.1.0+level.2' } });

@@ -25,7 +25,7 @@ test('an entry that is applied just when a save ends is saved too', async () => 
   expect(missed).toEqual([]);
 });
 
-test('what has arrived from another node waits for space while the disk is full', async () => {
+test('retries the save of a received snapshot while the disk is full', async () => {
   const clock = new VirtualClock();
   const other = await MetaGroup.open({ load: async () => undefined, save: async () => {} }, clock);
   const place = { term: 1, index: 7, config: votersOnly([1]) };

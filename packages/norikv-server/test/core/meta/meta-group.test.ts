@@ -1,4 +1,4 @@
-// The meta group on one node: a state that another node has lent stands in for its own, and never becomes part of it.
+// A state borrowed from another node stands in for the local one and is never merged into it.
 import { systemClock } from 'nori-io';
 import { expect, test } from 'vitest';
 import { MetaGroup } from '../../../src/core/meta/meta-group.js';
@@ -27,7 +27,7 @@ const memoryFile = (): MetaFile => {
   };
 };
 
-test('a node that was lent the state and then applies the log from its beginning ends with the same state as the others', async () => {
+test('a node that borrowed the state and then replays the log ends with the same state as the others', async () => {
   const agreed = new MetaState();
   for (const [i, command] of COMMANDS.entries()) agreed.apply(command, i + 2);
   const group = await MetaGroup.open(memoryFile(), systemClock);
@@ -39,11 +39,11 @@ test('a node that was lent the state and then applies the log from its beginning
     const place = { group: META_GROUP, term: 1, index: i + 2 };
     group.apply(place, encodeMetaCommand(command));
     group.advance(META_GROUP, { ...place, config });
-    // What is older than what was lent is not shown.
+    // The borrowed state is used while the local one is older.
     expect(group.state.encode()).toEqual(agreed.encode());
   }
   expect(new Set(told)).toEqual(new Set([agreed.epoch]));
-  // From then on it is its own.
+  // After catching up it uses its own state.
   group.apply(
     { group: META_GROUP, term: 1, index: 20 },
     encodeMetaCommand({ type: 'prefer', groupIndex: 0, replicaId: 2 }),
@@ -52,7 +52,7 @@ test('a node that was lent the state and then applies the log from its beginning
   await group.close();
 });
 
-test('what is older than what is known is not lent', async () => {
+test('ignores a borrowed state that is older than its own', async () => {
   const old = new MetaState();
   old.apply(COMMANDS[0]!, 2);
   const group = await MetaGroup.open(memoryFile(), systemClock);

@@ -1,4 +1,4 @@
-// Who votes in the meta group when nodes are lost.
+// Replacement of the meta group's voters when nodes are down.
 import { VirtualClock } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { ClusterDirectory } from '../../../src/core/cluster/cluster-directory.js';
@@ -14,7 +14,7 @@ import type { Membership, Peer } from '../../../src/ports/membership.js';
 const REPLACE_AFTER_MS = 300_000;
 const MEMBERS = ['n1', 'n2', 'n3', 'n4'];
 
-/** The keeper of n1, where n2 is dead; `setState` changes that, and whether n2 can be connected to. */
+/** The reconciler of n1, with n2 dead. `setState` changes n2's gossip state and whether it is connected. */
 const start = () => {
   const state = new MetaState();
   const settings = { shardCount: 1, groupCount: 1, replicationFactor: 3, protocolVersion: 1 };
@@ -81,7 +81,7 @@ const start = () => {
   return { keeper, clock, control, look, setState };
 };
 
-test('another node votes in the place of one that is away for long, and not before', async () => {
+test('replaces a voter that has been down for replaceAfterMs, and not earlier', async () => {
   const { keeper, clock, control, look } = start();
   await look();
   expect(control.config).toMatchObject({ voters: [1, 2, 3], learners: [4] });
@@ -91,7 +91,7 @@ test('another node votes in the place of one that is away for long, and not befo
   keeper.close();
 });
 
-test('a node that was back while another one led the group is waited for as long as the first time', async () => {
+test('resets the downtime of a node that was back while another node led', async () => {
   const { keeper, clock, control, look, setState } = start();
   await look();
   control.leads = false;
@@ -105,7 +105,7 @@ test('a node that was back while another one led the group is waited for as long
   keeper.close();
 });
 
-test('a node that is started again and again, and cannot start, is not waited for any longer than one that is dead', async () => {
+test('replaces a node in a crash loop as soon as a dead one', async () => {
   const { keeper, clock, control, look, setState } = start();
   for (const state of ['alive', 'left'] as const) {
     setState(state, false);

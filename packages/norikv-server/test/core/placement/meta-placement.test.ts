@@ -1,4 +1,4 @@
-// Whom a node takes for the leader of a shard that it has heard nothing of.
+// The expected leader of a group whose leader is unknown.
 import { expect, test } from 'vitest';
 import { ClusterDirectory } from '../../../src/core/cluster/cluster-directory.js';
 import { MetaPlacement } from '../../../src/core/placement/meta-placement.js';
@@ -11,7 +11,7 @@ const describeNode = (id: string): NodeDescription => ({
   ...{ id, incarnation: `log of ${id}`, version: '1', gossip: '', http: '', stores: [] },
 });
 
-/** Three nodes have a shard; then n4 gets it in the place of n1, and is to lead it. */
+/** Three nodes host a group. Then n4 replaces n1 and becomes the preferred leader. */
 const movedShard = (): MetaState => {
   const state = new MetaState();
   const commands: MetaCommand[] = [
@@ -45,10 +45,10 @@ const expectedBy = (nodeId: string, state: MetaState): string | undefined => {
   return new MetaPlacement(() => state, directory, undefined).expectedLeader(groupIdAt(0));
 };
 
-test('who has no replica takes the one for the leader that is to lead', () => {
+test('a node without a replica expects the preferred leader', () => {
   expect(expectedBy('n1', movedShard())).toBe('n4');
 });
 
-test('who has one, and knows no leader, leaves it to those that can begin the group', () => {
+test('a node with a replica expects an initial replica, which can start the group', () => {
   for (const nodeId of ['n2', 'n3', 'n4']) expect(expectedBy(nodeId, movedShard())).toBe('n3');
 });

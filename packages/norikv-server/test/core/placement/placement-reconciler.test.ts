@@ -1,4 +1,4 @@
-// To whom a node gives the lead of a shard that it is to let go of.
+// Leadership transfers and configuration changes while replicas move.
 import { VirtualClock } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { ClusterDirectory } from '../../../src/core/cluster/cluster-directory.js';
@@ -29,7 +29,7 @@ const leavingLeader = (): MetaState => {
   return state;
 };
 
-/** A log whose shards all have this control. */
+/** A log that returns this control for all its groups. */
 const logOf = (control: GroupControl | undefined) =>
   ({
     control: (group: GroupId) => (group === META_GROUP ? undefined : control),
@@ -53,7 +53,7 @@ const keeperOf = (state: MetaState, directory: ClusterDirectory, connected: read
   return { keeper, placement, clock };
 };
 
-test('a shard is not handed over to a replica that is not there', async () => {
+test('does not transfer leadership to a replica that has not caught up', async () => {
   const state = leavingLeader();
   const [own, dead, alive] = state.groups[0]!.replicas;
   const peers = state.groups[0]!.replicas.slice(1).map(
@@ -82,7 +82,7 @@ test('a shard is not handed over to a replica that is not there', async () => {
   expect([...heirs]).toEqual([alive!.replicaId, 4]);
 });
 
-test('a node that is heard of and does not take part is soon not expected to lead', async () => {
+test('soon stops expecting a node to lead that gossips but is not connected', async () => {
   const state = new MetaState();
   const settings = { shardCount: 1, groupCount: 1, replicationFactor: 3, protocolVersion: 1 };
   state.apply({ type: 'form', settings, members: ['n1', 'n2', 'n3'] }, 1);
@@ -101,7 +101,7 @@ test('a node that is heard of and does not take part is soon not expected to lea
   keeper.close();
 });
 
-test('who was struck off before this node heard of it does not stay in the group', async () => {
+test('removes a replica from the configuration that the meta state has already removed', async () => {
   const state = new MetaState();
   const settings = { shardCount: 1, groupCount: 1, replicationFactor: 3, protocolVersion: 1 };
   const n4 = { id: 'n4', incarnation: 'log of n4', version: '1', gossip: '', http: '', stores: [] };

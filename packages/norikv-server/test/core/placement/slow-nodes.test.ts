@@ -1,4 +1,4 @@
-// Replacement of a node that is up but cannot keep up. Each node runs its own PlacementKeeper on one shared meta state.
+// Replacement of a node that is up but cannot keep up. Each node runs its own reconciler on one shared meta state.
 import { VirtualClock } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { ClusterDirectory } from '../../../src/core/cluster/cluster-directory.js';

@@ -1,4 +1,4 @@
-// Clusters come into being once, whatever the order in which nodes start, see each other, crash and come back.
+// At most one cluster is bootstrapped, in whichever order nodes start, see each other, crash and restart.
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { describe, expect, test } from 'vitest';
 import {
@@ -13,7 +13,7 @@ const BLANK: BootstrapState = { accepted: undefined, isFormed: false };
 const RUNS = Number(process.env.NORI_ROUNDS ?? 2000);
 const CALM_STEPS_MAX = 4000;
 
-/** A node in the simulation: what it has stored, and what it last heard of each other node. */
+/** A simulated node: its durable state, and the last notice that it has received from each other node. */
 interface SimNode {
   readonly id: string;
   state: BootstrapState;
@@ -30,14 +30,14 @@ const noticeOf = ({ id, state }: SimNode): BootstrapNotice => ({
 
 class World {
   readonly nodes: SimNode[];
-  /** One that was not named, and may only join. */
+  /** A node that `--join` does not list, which can only join. */
   readonly stranger: SimNode | undefined;
   readonly #rng: Rng;
   readonly #named: number;
-  /** Which side of the partition a node is on; all on one: none. */
+  /** The side of the partition that each node is on. Without a partition all are on one side. */
   #sides: number[];
   #made = 0;
-  /** Of a node whose disk was lost before the cluster was formed: then an operator must help. */
+  /** Set if a node lost its disk before the bootstrap completed, which needs an operator. */
   lostDisk = false;
   refusals = 0;
 
@@ -53,7 +53,7 @@ class World {
     this.#sides = this.nodes.map(() => 0);
   }
 
-  /** One of the things that can happen happens. @param calm nothing bad */
+  /** Takes one random step. @param calm inject no faults */
   step(calm: boolean): void {
     const at = this.#rng.int(this.nodes.length);
     const node = this.nodes[at]!;
@@ -64,7 +64,7 @@ class World {
       return;
     }
     if (!calm && kind < 0.06) {
-      // A crash forgets what was heard, and keeps what was stored.
+      // A crash loses the notices and keeps the durable state.
       node.up = false;
       node.heard.clear();
     } else if (!calm && kind < 0.061) this.#loseDisk(node);
@@ -73,7 +73,7 @@ class World {
     else if (kind < 0.6) {
       const from = this.#rng.int(this.nodes.length);
       const other = this.nodes[from]!;
-      // Notices may be late: what was heard earlier stays until something newer comes.
+      // Notices can be stale: one stays until a newer one arrives.
       if (from !== at && other.up && this.#sides[from] === this.#sides[at]) node.heard.set(other.id, noticeOf(other));
     } else if (!calm && kind < 0.7) node.heard.delete(this.#rng.pick(this.nodes).id);
     else this.#decide(node);
@@ -90,7 +90,7 @@ class World {
   #decide(node: SimNode): void {
     if (node.state.isFormed) return;
     const isNamed = node !== this.stranger;
-    // Only what named nodes say counts.
+    // Only the notices of nodes in `--join` count.
     const seen = [...node.heard.values()].filter(({ nodeId }) => nodeId !== this.stranger?.id);
     const order = { expect: this.#named, isNamed };
     this.#obey(
@@ -118,7 +118,7 @@ class World {
     this.#check();
   }
 
-  /** Two clusters never are. */
+  /** Checks that there are never two clusters. */
   #check(): void {
     const formed = this.nodes.filter(({ state }) => state.isFormed).map(({ state }) => state.accepted!);
     for (const { clusterId, members } of formed) {
@@ -147,7 +147,7 @@ const run = (seed: number): World => {
   return world;
 };
 
-test(`nodes form one cluster, whatever happens in between (${RUNS} runs)`, () => {
+test(`nodes bootstrap one cluster under random faults (${RUNS} runs)`, () => {
   const first = seedFromEnv();
   let formed = 0;
   for (let seed = first; seed < first + RUNS; seed++) {
@@ -164,7 +164,7 @@ test(`nodes form one cluster, whatever happens in between (${RUNS} runs)`, () =>
   expect(formed, 'most runs end in a cluster').toBeGreaterThan(RUNS * 0.8);
 });
 
-describe('a node that cannot go on says why', () => {
+describe('a node that cannot bootstrap', () => {
   const notice = (nodeId: string, clusterId = '', members = '', isFormed = false): BootstrapNotice => ({
     nodeId,
     clusterId,
@@ -176,39 +176,39 @@ describe('a node that cannot go on says why', () => {
   };
   const order = { expect: 2, isNamed: true };
 
-  test('its directory is blank, and the others belong to a cluster: it asks that one', () => {
+  test('joins if it is blank and the others are members of a cluster', () => {
     const seen = [notice('b', 'x', membersKey(['a', 'b']), true)];
     expect(nextStep('a', BLANK, seen, order, never)).toEqual({ type: 'join', clusterId: 'x', through: 'b' });
   });
 
-  test('the others belong to two clusters', () => {
+  test('refuses if the others belong to two clusters', () => {
     const seen = [notice('b', 'x', 'b', true), notice('c', 'y', 'c', true)];
     expect(nextStep('a', BLANK, seen, order, never)).toMatchObject({ type: 'refuse' });
   });
 
-  test('it was not named: it waits for a cluster to join', () => {
+  test('waits for a cluster to join if --join does not list it', () => {
     const step = nextStep('c', BLANK, [notice('a'), notice('b')], { expect: 3, isNamed: false }, never);
     expect(step).toMatchObject({ type: 'wait' });
   });
 
-  test('there are more nodes than are expected: it waits until that is over', () => {
+  test('waits while it sees more nodes than expected', () => {
     expect(nextStep('a', BLANK, [notice('b'), notice('c')], order, never)).toMatchObject({ type: 'wait' });
   });
 
-  test('the lowest node has lost its directory after others accepted its proposal', () => {
+  test('refuses if it is the proposer and lost its directory after others accepted', () => {
     expect(nextStep('a', BLANK, [notice('b', 'x', membersKey(['a', 'b']))], order, never)).toMatchObject({
       type: 'refuse',
     });
   });
 
-  test('nodes were named differently', () => {
+  test('refuses if the nodes have different --join lists', () => {
     expect(nextStep('b', BLANK, [notice('a', 'x', membersKey(['a', 'c']))], order, never)).toMatchObject({
       type: 'refuse',
       why: expect.stringContaining('--join'),
     });
   });
 
-  test('two proposals meet', () => {
+  test('refuses if two proposals conflict', () => {
     const state: BootstrapState = { accepted: { clusterId: 'x', members: ['a', 'b'] }, isFormed: false };
     expect(nextStep('b', state, [notice('a', 'y', membersKey(['a', 'b']))], order, never)).toMatchObject({
       type: 'refuse',

@@ -1,4 +1,4 @@
-// Which starts of a node others take for one that still has its data.
+// Which incarnations prove that a node still has its data.
 import { expect, test } from 'vitest';
 import { incarnationOf, mayFollow, nextStart } from '../../../src/domain/cluster/incarnation.js';
 
@@ -6,7 +6,7 @@ const LOG = 'a0';
 const ids = ['x', 'y', 'z'];
 const newId = (): string => ids.shift()!;
 
-test('a start is another one once the node knows that the cluster has heard of the last', () => {
+test('counts a new start only after the previous one was registered', () => {
   const first = nextStart(undefined, undefined, newId);
   expect(first).toEqual({ number: 1, id: 'x' });
   expect(nextStart(first, undefined, newId)).toBe(first);
@@ -16,7 +16,7 @@ test('a start is another one once the node knows that the cluster has heard of t
   expect(nextStart(second, incarnationOf(LOG, first), newId)).toBe(second);
 });
 
-test('a start that was read from a backup of its file is not taken up again', () => {
+test('does not reuse a start from a backup of the identity file', () => {
   const [old, known] = [
     { number: 3, id: 'a' },
     { number: 9, id: 'b' },
@@ -24,11 +24,11 @@ test('a start that was read from a backup of its file is not taken up again', ()
   const next = nextStart(old, incarnationOf(LOG, known), () => 'c');
   expect(next).toEqual({ number: 10, id: 'c' });
   expect(mayFollow(incarnationOf(LOG, known), incarnationOf(LOG, next))).toBe(true);
-  // Of the same number, it is another one: the node was started twice from one copy.
+  // The same number with another id: the node was started twice from one copy.
   expect(nextStart({ number: 9, id: 'a' }, incarnationOf(LOG, known), () => 'c')).toEqual({ number: 9, id: 'a' });
 });
 
-test('a later start may follow, an earlier one, another one of the same number, or another log may not', () => {
+test('accepts a later start, and refuses an earlier one, a sibling and another log', () => {
   const shown = (number: number, id: string, log = LOG) => incarnationOf(log, { number, id });
   expect(mayFollow(shown(5, 'a'), shown(5, 'a'))).toBe(true);
   expect(mayFollow(shown(5, 'a'), shown(6, 'b'))).toBe(true);
@@ -36,7 +36,7 @@ test('a later start may follow, an earlier one, another one of the same number, 
   expect(mayFollow(shown(5, 'a'), shown(5, 'b'))).toBe(false);
   expect(mayFollow(shown(5, 'a'), shown(4, 'b'))).toBe(false);
   expect(mayFollow(shown(5, 'a'), shown(6, 'b', 'b0'))).toBe(false);
-  // Known, or shown, by a version that did not count.
+  // Incarnations of a version that did not count starts.
   expect(mayFollow(LOG, shown(1, 'a'))).toBe(true);
   expect(mayFollow(LOG, LOG)).toBe(true);
   expect(mayFollow(shown(1, 'a'), LOG)).toBe(false);

@@ -9,7 +9,7 @@ const spread = (counts: Map<string, number>, nodes: readonly string[]): number =
   return Math.max(...all) - Math.min(...all);
 };
 
-test.each(Array.from({ length: 24 }, (_, i) => i + 1))('%i nodes carry as much as each other', (count) => {
+test.each(Array.from({ length: 24 }, (_, i) => i + 1))('%i nodes get equal shares', (count) => {
   const nodes = names(count);
   const replicas = Math.min(3, count);
   const layout = initialLayout(nodes, SHARDS, replicas);
@@ -25,7 +25,7 @@ test.each(Array.from({ length: 24 }, (_, i) => i + 1))('%i nodes carry as much a
   expect(spread(carries, nodes)).toBeLessThanOrEqual(1);
 });
 
-test('what a dead node led is taken over by all others alike', () => {
+test("a dead node's groups fail over to all other nodes evenly", () => {
   const nodes = names(5);
   const next = new Map<string, number>();
   for (const [first, second] of initialLayout(nodes, SHARDS, 3)) {
@@ -35,6 +35,6 @@ test('what a dead node led is taken over by all others alike', () => {
   expect(spread(next, [...next.keys()])).toBeLessThanOrEqual(2);
 });
 
-test('the order in which nodes are named does not matter', () => {
+test('the order of the node ids does not matter', () => {
   expect(initialLayout(['a', 'b', 'c'], 64, 2)).toEqual(initialLayout(['c', 'a', 'b'], 64, 2));
 });

@@ -1,4 +1,4 @@
-// What the cluster agrees on: the same commands give the same state everywhere, ids do not come back, and nothing is lost in a snapshot.
+// The meta state machine is deterministic, never reuses ids, and survives snapshots.
 import fc from 'fast-check';
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { describe, expect, test } from 'vitest';
@@ -28,7 +28,7 @@ const formed = (): MetaState => {
   return state;
 };
 
-test('forming numbers the nodes by name, lays out all shards, and happens once', () => {
+test('the bootstrap numbers the nodes by id, places all groups, and happens once', () => {
   const state = new MetaState();
   expect(state.apply({ type: 'form', settings: SETTINGS, members: ['n3', 'n1', 'n2'] }, 2)).toEqual({ ok: true });
   expect([...state.nodes.values()].map(({ id, number }) => [id, number])).toEqual([
@@ -59,14 +59,14 @@ test('shards share groups, in ranges that are even to within one', () => {
   expect(read.encode()).toEqual(state.encode());
 });
 
-test('where each shard has a group of its own, older nodes can read the state', () => {
+test('uses the format of older nodes when each shard has its own group', () => {
   const state = formed();
   expect(state.encode()[0]).toBe(2);
   expect([...state.groupOfShard]).toEqual(Array.from({ length: 16 }, (_, shard) => shard + 1));
   expect(MetaState.decode(state.encode()).groupOfShard).toEqual(state.groupOfShard);
 });
 
-test('nothing can be agreed on before there is a cluster', () => {
+test('refuses commands before the bootstrap', () => {
   expect(new MetaState().apply({ type: 'join', node: node('n9') }, 2)).toMatchObject({ ok: false, code: 'NOT_FORMED' });
 });
 
@@ -76,7 +76,7 @@ describe('the feature level', () => {
     version: level === 1 ? version : registeredVersion(version, level),
   });
 
-  test('is that of the node that has the lowest one, also of nodes that have not said theirs', () => {
+  test('is the lowest level of all members, including those that have not registered', () => {
     const state = formed();
     for (const [i, id] of MEMBERS.entries()) {
       expect(state.level).toBe(1);
@@ -87,11 +87,11 @@ describe('the feature level', () => {
     expect(new MetaState().level).toBe(1);
   });
 
-  test('never falls: once all nodes have it, older ones are not taken in', () => {
+  test('never falls: older nodes are refused once all members have it', () => {
     const state = formed();
     state.apply({ type: 'register', node: at('n1', 2) }, 3);
     state.apply({ type: 'register', node: at('n2', 2) }, 4);
-    // While the cluster is upgraded, an old node may start again, and another one may come.
+    // During the upgrade, old nodes can still restart and join.
     expect(state.apply({ type: 'register', node: at('n3', 1) }, 5)).toEqual({ ok: true });
     expect(state.apply({ type: 'join', node: at('n4', 1) }, 6)).toEqual({ ok: true });
     state.apply({ type: 'register', node: at('n3', 2) }, 7);
@@ -137,7 +137,7 @@ describe('a node', () => {
     expect(state.nodes.get('n5')!.number).toBe(5);
   });
 
-  test('goes when it has no replicas; neither its name nor its number comes back', () => {
+  test('is removed once it has no replicas, and its id and number are never reused', () => {
     const state = formed();
     state.apply({ type: 'join', node: node('n4') }, 3);
     expect(state.apply({ type: 'remove-node', id: 'n1' }, 4)).toMatchObject({ code: 'NODE_BUSY' });
@@ -149,11 +149,14 @@ describe('a node', () => {
   });
 });
 
-test('a node may leave if enough others stay for the replicas of a shard, and can change its mind', () => {
+test('a decommission needs enough remaining nodes, and can be cancelled', () => {
   const state = formed();
   const leave = (id: string, index: number, isLeaving = true) =>
     state.apply({ type: 'decommission', id, isLeaving }, index);
-  expect(leave('n1', 3)).toMatchObject({ code: 'TOO_FEW_NODES', why: /2 would stay.* needs 3\./ });
+  expect(leave('n1', 3)).toMatchObject({
+    code: 'TOO_FEW_NODES',
+    why: expect.stringMatching(/fall to 2, .* factor of 3\./),
+  });
   expect(leave('n9', 4)).toMatchObject({ code: 'UNKNOWN_NODE' });
   state.apply({ type: 'join', node: node('n4') }, 5);
   expect(leave('n1', 6)).toEqual({ ok: true });
@@ -168,7 +171,7 @@ test('a node may leave if enough others stay for the replicas of a shard, and ca
   expect([...state.leavingNodes]).toEqual([]);
 });
 
-test('a node that is to stay after all is not removed by what was decided before', () => {
+test('a removal that was proposed before the decommission was cancelled is refused', () => {
   const state = formed();
   state.apply({ type: 'join', node: node('n4') }, 3);
   state.apply({ type: 'decommission', id: 'n4', isLeaving: true }, 4);
@@ -179,7 +182,7 @@ test('a node that is to stay after all is not removed by what was decided before
   expect([...state.nodes.keys()]).toContain('n4');
 });
 
-test('shards get more replicas when there are nodes for them, never fewer', () => {
+test('the replication factor rises when there are enough nodes, and never falls', () => {
   const state = new MetaState();
   state.apply({ type: 'form', settings: { ...SETTINGS, replicationFactor: 1 }, members: ['n1'] }, 2);
   const replicate = (replicationFactor: number, index: number) =>
@@ -191,7 +194,7 @@ test('shards get more replicas when there are nodes for them, never fewer', () =
   expect([state.settings!.replicationFactor, state.epoch]).toEqual([3, 5]);
 });
 
-test('replica ids are never given twice, and the last replica stays', () => {
+test('replica ids are never reused, and the last replica cannot be removed', () => {
   const state = formed();
   state.apply({ type: 'join', node: node('n4') }, 3);
   const given = new Set(state.groups[0]!.replicas.map(({ replicaId }) => replicaId));
@@ -224,7 +227,7 @@ const randomCommand = (rng: Rng): MetaCommand => {
   return rng.pick(kinds)();
 };
 
-test('any commands, through their bytes and with a snapshot anywhere, give the same state', () => {
+test('random commands give the same state after encoding and after a snapshot at any point', () => {
   const first = seedFromEnv();
   for (let seed = first; seed < first + 200; seed++) {
     const rng = new Rng(seed);
@@ -245,7 +248,7 @@ test('any commands, through their bytes and with a snapshot anywhere, give the s
   }
 });
 
-test('bytes that are damaged give a RangeError, never a hang', () => {
+test('damaged bytes give a RangeError, never a hang', () => {
   const state = formed().encode();
   const command = encodeMetaCommand({ type: 'join', node: node('n4') });
   fc.assert(

@@ -1,4 +1,3 @@
-// A node's card survives its bytes, fits into gossip, and of an unknown version says just that.
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import {
@@ -21,12 +20,12 @@ const CARD: NodeDescriptor = {
   groups: 24,
 };
 
-test('a card is read as it was written, and fits into 512 bytes', () => {
+test('a descriptor survives encoding and fits into 512 bytes', () => {
   expect(decodeDescriptor(encodeDescriptor(CARD))).toEqual(CARD);
   expect(encodeDescriptor(CARD).length).toBeLessThan(200);
 });
 
-test('of a card of another protocol version only the numbers are known', () => {
+test('decodes only the version and shard count of another protocol version', () => {
   const other = encodeDescriptor({ ...CARD, protocolVersion: PROTOCOL_VERSION + 1, shardCount: 77 });
   expect(decodeDescriptor(other)).toMatchObject({
     protocolVersion: PROTOCOL_VERSION + 1,
@@ -35,7 +34,7 @@ test('of a card of another protocol version only the numbers are known', () => {
   });
 });
 
-test('any bytes are a card or none', () => {
+test('arbitrary bytes decode to a descriptor or to undefined', () => {
   const rng = new Rng(seedFromEnv());
   for (let i = 0; i < 2000; i++) {
     const bytes = rng.chance(0.5) ? rng.bytes(rng.int(100)) : encodeDescriptor(CARD);
@@ -44,7 +43,7 @@ test('any bytes are a card or none', () => {
   }
 });
 
-test('a node that is joining has accepted nothing', () => {
+test('a joining node has accepted no proposal', () => {
   expect(noticeOf('n1', { ...CARD, phase: 'joining' })).toMatchObject({ clusterId: '', isFormed: false });
   expect(noticeOf('n1', CARD)).toMatchObject({ clusterId: CARD.clusterId, isFormed: true });
 });

@@ -1,4 +1,4 @@
-// Clusters of any size lose a node or get new ones, and end up with every shard replicated as it should be, evenly.
+// Clusters of any size lose or gain nodes, and end with every group fully replicated and evenly placed.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { MetaCommand, NodeDescription } from '../../../src/domain/cluster/meta-command.js';
@@ -37,8 +37,8 @@ class World {
   }
 
   /**
-   * Decides, and lets some of the shards that are changing get ready, until nothing is left to be done.
-   * @param standingOf as those see it who lead the shards
+   * Plans changes and completes some of the moves in progress, until nothing is left to do.
+   * @param standingOf the view of the groups' leaders
    */
   settle(choose: (count: number) => number, standingOf = this.standingOf): void {
     const { groups } = this.state;
@@ -58,7 +58,7 @@ class World {
     throw new Error('It never ends');
   }
 
-  /** The difference between the fullest and the emptiest node, of replicas and of those that shall lead. */
+  /** The spread of replica counts and of preferred leader counts across the nodes. */
   unevenness(): readonly [number, number] {
     const ids = [...this.state.nodes.keys()].filter((id) => this.standingOf(id) === 'here');
     const loads = replicaLoads(this.state);
@@ -71,19 +71,19 @@ class World {
 const expectEven = (world: World): void => {
   const [replicas, leads] = world.unevenness();
   expect(replicas).toBeLessThanOrEqual(1);
-  // Of so few shards, the nodes that lead most may share none with the one that leads least: by two in 4 % of 18,000 worlds, by three in 0.3 %, by four
-  // in one of several ten thousand.
+  // With so few groups, the nodes that lead most may share none with the node that leads least. In 18,000 runs the
+  // spread was two in 4 % and three in 0.3 %. It is four in one of several ten thousand.
   expect(leads).toBeLessThanOrEqual(5);
 };
 
 const anyChoice = fc.infiniteStream(fc.nat()).map((stream) => (count: number) => stream.next().value % count);
 
-describe('the plan of placement', () => {
-  test('leaves a cluster alone in which all is well', () => {
+describe('the placement plan', () => {
+  test('leaves a balanced cluster unchanged', () => {
     for (let nodes = 1; nodes <= 9; nodes++) expect(new World(nodes, Math.min(3, nodes)).plan()).toEqual([]);
   });
 
-  test('gives what a node had that is gone to the others, and evens out who leads', () => {
+  test('re-replicates the groups of a node that is gone, and balances the leaders', () => {
     fc.assert(
       fc.property(fc.integer({ min: 4, max: 9 }), fc.nat(), anyChoice, (nodes, which, choose) => {
         const world = new World(nodes);
@@ -92,19 +92,19 @@ describe('the plan of placement', () => {
         world.standing.set(lost, 'gone');
         world.settle(choose);
         expect(replicaLoads(world.state).get(lost)).toBe(0);
-        // Where those that are emptiest have a replica already, others get one, which is evened out in the end.
+        // A group that the emptiest nodes already host goes to another node, which needs a further move later.
         expect(world.added).toBeGreaterThanOrEqual(had);
         expect(world.added).toBeLessThanOrEqual(had + nodes);
         for (const { replicas } of world.state.groups) expect(new Set(replicas.map((r) => r.nodeId)).size).toBe(3);
         expectEven(world);
-        // It is no reason to wait when the next one goes.
+        // A node that has been replaced does not block the replacement of the next one.
         world.standing.set(names(nodes).find((id) => id !== lost)!, 'gone');
         if (nodes > 4) expect(world.plan()).not.toEqual([]);
       }),
     );
   });
 
-  test('replaces a node that is gone also where those who lead shards have not missed it for as long', () => {
+  test("replaces a node that is gone even if the groups' leaders see it as only away", () => {
     for (let nodes = 4; nodes <= 9; nodes++) {
       const world = new World(nodes);
       const had = replicaLoads(world.state).get('n1')!;
@@ -118,20 +118,20 @@ describe('the plan of placement', () => {
     }
   });
 
-  test('gives new nodes their share, and moves hardly more than that', () => {
+  test('gives new nodes their share with few extra moves', () => {
     fc.assert(
       fc.property(fc.integer({ min: 3, max: 7 }), fc.integer({ min: 1, max: 3 }), anyChoice, (nodes, more, choose) => {
         const world = new World(nodes);
         for (const id of names(more, nodes + 1)) world.do({ type: 'join', node: describeNode(id) });
         world.settle(choose);
         expectEven(world);
-        // By more than the number of nodes in one of several ten thousand worlds.
+        // In one of several ten thousand runs the extra moves exceed the number of nodes.
         expect(world.added).toBeLessThanOrEqual(Math.ceil((3 * SHARDS) / (nodes + more)) * more + 2 * nodes);
       }),
     );
   });
 
-  test('empties a node that is to leave, and removes it then', () => {
+  test('drains a decommissioned node and then removes it', () => {
     fc.assert(
       fc.property(fc.integer({ min: 4, max: 9 }), fc.nat(), anyChoice, (nodes, which, choose) => {
         const world = new World(nodes);
@@ -146,7 +146,7 @@ describe('the plan of placement', () => {
     );
   });
 
-  test('moves single copies only away from who is to leave', () => {
+  test('moves unreplicated groups only off a decommissioned node', () => {
     const world = new World(1, 1);
     world.do({ type: 'join', node: describeNode('n2') });
     expect(world.plan()).toEqual([]);
@@ -158,7 +158,7 @@ describe('the plan of placement', () => {
     expect(world.state.groups.every(isMoved)).toBe(true);
   });
 
-  test('gives shards three replicas as soon as a cluster that was begun smaller has three nodes', () => {
+  test('raises the replication factor to three as soon as a smaller cluster has three nodes', () => {
     for (const founders of [1, 2]) {
       const world = new World(founders, founders);
       for (const id of names(3 - founders, founders + 1)) world.do({ type: 'join', node: describeNode(id) });
@@ -171,7 +171,7 @@ describe('the plan of placement', () => {
     }
   });
 
-  test('waits while a node may come back, two are away, or too few are left', () => {
+  test('waits while a node may return, two nodes are down, or too few are left', () => {
     const away = new World(5);
     away.standing.set('n1', 'away');
     expect(away.plan()).toEqual([]);
@@ -187,7 +187,7 @@ describe('the plan of placement', () => {
     expect(alone.plan()).toEqual([]);
   });
 
-  test('replaces two nodes that are gone once both are to leave, where a quorum is left', () => {
+  test('replaces two nodes that are gone once both are decommissioned, in groups with a quorum', () => {
     fc.assert(
       fc.property(fc.integer({ min: 5, max: 9 }), anyChoice, (nodes, choose) => {
         const world = new World(nodes);
@@ -205,7 +205,7 @@ describe('the plan of placement', () => {
     );
   });
 
-  test('sticks to what it has decided when the node that was gone is back, unless the newcomer is gone', () => {
+  test('completes a move when the replaced node returns, unless the new node is gone', () => {
     const world = new World(4);
     world.standing.set('n1', 'gone');
     const [command] = world.plan();

@@ -12,8 +12,8 @@ import {
 const seed = seedFromEnv();
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 
-describe(`what nodes pass on (seed ${seed})`, () => {
-  test('comes out as it went in', () => {
+describe(`the encoding of forwarded requests (seed ${seed})`, () => {
+  test('preserves a request', () => {
     const get = { kind: 'get', key: bytes('k'), consistency: 'stale_ok', maxStalenessMs: 700 } as const;
     expect(decodeForwarded(encodeForwarded({ timeoutMs: 5, operation: get }))).toEqual({
       timeoutMs: 5,
@@ -63,7 +63,7 @@ describe(`what nodes pass on (seed ${seed})`, () => {
     }
   });
 
-  test('is answered with all that an error says', () => {
+  test('preserves all fields of an error', () => {
     const leader = { id: 'n2', address: 'h:1', term: 4 };
     const results: ForwardedResult[] = [
       { kind: 'value', value: bytes('v'), version: { term: 1, index: 2 } },
@@ -86,7 +86,7 @@ describe(`what nodes pass on (seed ${seed})`, () => {
     ).toEqual(results.slice(4).map((each) => each.kind === 'failed' && { ...each.error, message: each.error.message }));
   });
 
-  test('damaged bytes give a RangeError or something else that can be read', () => {
+  test('decodes damaged bytes or throws a RangeError', () => {
     const rng = new Rng(seed);
     const operation = { kind: 'get', key: bytes('key'), consistency: 'lease', maxStalenessMs: 0 } as const;
     const requests = [

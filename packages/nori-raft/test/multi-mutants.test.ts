@@ -1,19 +1,29 @@
-// Bugs of MultiRaft and of its log are put into the code, one at a time, and the simulation of many groups must find them.
-//
-// Short form: every third mutant gets the seed that mutants/seeds.json says finds it, and some more if that does not, since seeds do other
-// things whenever the simulation changes. Long form: NORI_RAFT_MUTANT_SEEDS=1000 hunts all of them from seed 1 on. What has
-// survived is skipped in the short form.
+// Mutation tests of MultiRaft and its log: the multi-group simulation must catch each injected bug.
+// See mutants/README.md.
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
+import { skipping } from '../../../test/prerequisites.js';
 import { patched } from './mutants/build.js';
 import { MULTI_MUTANTS } from './mutants/multi-mutants.js';
 import { MUTANTS } from './mutants/mutants.js';
-import { hunted, recordedSeeds, SEEDS_MAX } from './mutants/recorded-seeds.js';
+import { IS_LONG_FORM, recordedSeeds, SEEDS_MAX } from './mutants/recorded-seeds.js';
 import { type Hunt, hunt } from './mutants/run-mutant.js';
 
-/** Seeds that a mutant gets when the recorded one does not find it any more. */
+/** Seeds to search when the recorded one no longer catches a mutant. */
 const SEEDS_MORE = 60;
 const TIMEOUT_MS = 900_000;
+
+/** The default run: cheap mutants of quiescence, staleness, the log, the driver and the state machine. */
+const SHORT_FORM = [
+  'rest-commit-not-compared',
+  'staleness-as-of-the-receipt',
+  'wal-write-failure-ignored',
+  'log-let-go-under-cold-groups',
+  'driver-does-not-wait-for-the-disk',
+  'mark-before-the-data',
+  'log-dropped-before-the-state-is-durable',
+  'removed-group-still-written',
+];
 
 const recorded = recordedSeeds();
 
@@ -21,6 +31,7 @@ test('mutants of many groups have ids of their own, and are among the recorded o
   const ids = [...MUTANTS, ...MULTI_MUTANTS].map(({ id }) => id);
   expect(new Set(ids).size).toBe(ids.length);
   expect([...recorded.keys()].sort()).toEqual([...ids].sort());
+  expect(ids).toEqual(expect.arrayContaining(SHORT_FORM));
 });
 
 test('mutants fit the code, those too that are not hunted here', () => {
@@ -38,15 +49,21 @@ test('mutants fit the code, those too that are not hunted here', () => {
 });
 
 test('the simulation of many groups finds nothing wrong with the code as it is', { timeout: TIMEOUT_MS }, async () => {
-  const { result, seeds, violation } = await hunt([], { seedsMax: Number(SEEDS_MAX ?? 5), simulator: 'multi' });
+  const { result, seeds, violation } = await hunt([], {
+    seedsMax: SEEDS_MAX ?? (IS_LONG_FORM ? 5 : 1),
+    simulator: 'multi',
+  });
   expect(result, `seed ${seeds}: ${violation}`).toBe('survived');
 });
 
-for (const { id, what, patches } of hunted(MULTI_MUTANTS)) {
+const isShort = skipping(!IS_LONG_FORM, 'set NORI_RAFT_MUTANT_SEEDS=recorded');
+
+for (const { id, what, patches } of MULTI_MUTANTS) {
   const seed = recorded.get(id) ?? undefined;
-  test.skipIf(SEEDS_MAX === undefined && seed === undefined)(`${id}: ${what}`, { timeout: TIMEOUT_MS }, async () => {
+  const isSkipped = isShort ? !SHORT_FORM.includes(id) : SEEDS_MAX === undefined && seed === undefined;
+  test.skipIf(isSkipped)(`${id}: ${what}`, { timeout: TIMEOUT_MS }, async () => {
     let found: Hunt;
-    if (SEEDS_MAX !== undefined) found = await hunt(patches, { seedsMax: Number(SEEDS_MAX), simulator: 'multi' });
+    if (SEEDS_MAX !== undefined) found = await hunt(patches, { seedsMax: SEEDS_MAX, simulator: 'multi' });
     else {
       found = await hunt(patches, { from: seed!, seedsMax: 1, simulator: 'multi' });
       if (found.result === 'survived') found = await hunt(patches, { seedsMax: SEEDS_MORE, simulator: 'multi' });

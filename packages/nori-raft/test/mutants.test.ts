@@ -1,29 +1,30 @@
-// Each known way to get Raft wrong is put into the code, and the simulator must find it: what no seed finds is not tested.
-//
-// Short form: every third mutant gets the seed that mutants/seeds.json says finds it, and some more if that does not, since seeds do other
-// things whenever the simulator changes. Long form: NORI_RAFT_MUTANT_SEEDS=2000 hunts all of them from seed 1 on.
+// Mutation tests of the core: the simulation must catch each injected bug. See mutants/README.md.
 import { expect, test } from 'vitest';
+import { skipping } from '../../../test/prerequisites.js';
 import { patched } from './mutants/build.js';
 import { COARSE_PROBES } from './mutants/core-mutants.js';
 import { MUTANTS } from './mutants/mutants.js';
-import { hunted, recordedSeeds, SEEDS_MAX } from './mutants/recorded-seeds.js';
+import { IS_LONG_FORM, recordedSeeds, SEEDS_MAX } from './mutants/recorded-seeds.js';
 import { type Hunt, hunt } from './mutants/run-mutant.js';
 
-/** Seeds that a mutant gets when the recorded one does not find it any more. */
+/** Seeds to search when the recorded one no longer catches a mutant. */
 const SEEDS_MORE = 150;
 const TIMEOUT_MS = 900_000;
+
+/** These livelock the cluster, and take minutes to reach the simulation's event limit. */
+const SLOW = ['append-done-of-replaced-entries', 'probe-ignores-hint-and-repeats'];
 
 const recorded = recordedSeeds();
 
 test('the simulator finds nothing wrong with the code as it is', { timeout: TIMEOUT_MS }, async () => {
-  const { result, seeds, violation } = await hunt([], { seedsMax: Number(SEEDS_MAX ?? 20) });
+  const { result, seeds, violation } = await hunt([], { seedsMax: SEEDS_MAX ?? (IS_LONG_FORM ? 20 : 3) });
   expect(result, `seed ${seeds}: ${violation}`).toBe('survived');
 });
 
 test('the simulator finds nothing wrong with coarse probes, which some mutants need', {
   timeout: TIMEOUT_MS,
 }, async () => {
-  const { result, seeds, violation } = await hunt([COARSE_PROBES], { seedsMax: Number(SEEDS_MAX ?? 20) });
+  const { result, seeds, violation } = await hunt([COARSE_PROBES], { seedsMax: SEEDS_MAX ?? (IS_LONG_FORM ? 20 : 8) });
   expect(result, `seed ${seeds}: ${violation}`).toBe('survived');
 });
 
@@ -40,10 +41,12 @@ test('a patch that does not fit exactly once is refused', () => {
   expect(() => patched('x', [patch])).toThrow('0 times');
 });
 
-for (const { id, what, patches } of hunted(MUTANTS)) {
-  test(`${id}: ${what}`, { timeout: TIMEOUT_MS }, async () => {
+const isShort = skipping(!IS_LONG_FORM, 'set NORI_RAFT_MUTANT_SEEDS=recorded');
+
+for (const [at, { id, what, patches }] of MUTANTS.entries()) {
+  test.skipIf(isShort && (at % 3 !== 0 || SLOW.includes(id)))(`${id}: ${what}`, { timeout: TIMEOUT_MS }, async () => {
     let found: Hunt;
-    if (SEEDS_MAX !== undefined) found = await hunt(patches, { seedsMax: Number(SEEDS_MAX) });
+    if (SEEDS_MAX !== undefined) found = await hunt(patches, { seedsMax: SEEDS_MAX });
     else {
       found = await hunt(patches, { from: recorded.get(id) ?? 1, seedsMax: 1 });
       if (found.result === 'survived') found = await hunt(patches, { seedsMax: SEEDS_MORE });

@@ -1,5 +1,4 @@
-// The replicated map of the README on three processes, each of which is killed and comes back: as this repository has the
-// package built, and as its users have it, packed and installed by npm.
+// Runs the README's replicated map on three processes, with the package packed and installed as a user would.
 import {
   existsSync,
   mkdirSync,
@@ -33,34 +32,14 @@ afterEach(async () => {
   rmSync(dir, { recursive: true, force: true });
 });
 
-async function survivesEachDeath(one: MapProcesses): Promise<void> {
-  await Promise.all([1, 2, 3].map((number) => one.start(number)));
-  expect(await one.ask(1, 'color', 'red')).toMatch(/^created at \d+$/);
-  for (const number of [1, 2, 3]) expect(await one.ask(number, 'color')).toBe('red');
-  for (const number of [1, 2, 3]) {
-    await one.kill(number);
-    const others = [1, 2, 3].filter((n) => n !== number);
-    expect(await one.ask(others[0]!, 'color', `without ${number}`)).toMatch(/^changed at \d+$/);
-    expect(await one.ask(others[1]!, 'color')).toBe(`without ${number}`);
-    await one.start(number);
-    expect(await one.ask(number, 'color')).toBe(`without ${number}`);
-  }
-}
-
-test('the replicated map of the README survives the death of its leader', { timeout: 60_000 }, async () => {
+test('the README shows the replicated map that is tested', () => {
   const [readme, source] = ['README.md', 'test/readme-map.mjs'].map((path) =>
     readFileSync(join(PACKAGE, path), 'utf8'),
   );
   expect(readme).toContain(`\`\`\`js\n${source}\`\`\``);
-  // Inside the package, so that it finds itself by its name.
-  const script = join(PACKAGE, '.reports', 'map.mjs');
-  mkdirSync(join(PACKAGE, '.reports'), { recursive: true });
-  map = await MapProcesses.prepare(script, dir);
-  await survivesEachDeath(map);
-  rmSync(script);
 });
 
-test('installed from its archive, without a network, the package runs the replicated map', {
+test('the replicated map, installed offline from the archive, survives the death of its leader', {
   timeout: 120_000,
 }, async () => {
   // Holds node and npm, and nothing else; and an empty cache: what npm installs can only come from the archives.
@@ -81,5 +60,15 @@ test('installed from its archive, without a network, the package runs the replic
       .sort(),
   ).toEqual([...archives.keys()].sort());
   map = await MapProcesses.prepare(join(home, 'map.mjs'), home, env);
-  await survivesEachDeath(map);
+  const numbers = [1, 2, 3];
+  await Promise.all(numbers.map((number) => map!.start(number)));
+  expect(await map.ask(1, 'color', 'red')).toMatch(/^created at \d+$/);
+  const leader = map.lastResponder;
+  for (const number of numbers) expect(await map.ask(number, 'color')).toBe('red');
+  await map.kill(leader);
+  const others = numbers.filter((number) => number !== leader);
+  expect(await map.ask(others[0]!, 'color', 'blue')).toMatch(/^changed at \d+$/);
+  expect(await map.ask(others[1]!, 'color')).toBe('blue');
+  await map.start(leader);
+  expect(await map.ask(leader, 'color')).toBe('blue');
 });

@@ -4,6 +4,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
+import { skipping } from '../../../../test/prerequisites.js';
 import { type Directive, parseDirectives } from './data-driven.js';
 import { normalized } from './interaction-output.js';
 import { InteractionTranscript } from './interaction-transcript.js';
@@ -73,7 +74,8 @@ describe.runIf(root !== '')("etcd's recorded tests", () => {
 });
 
 // Said in the report, since nothing else would show that they did not run.
-if (root === '') test.skip("etcd's recorded tests: NORI_ETCD_TESTDATA names no folder that has them", () => {});
+if (skipping(root === '', 'set NORI_ETCD_TESTDATA (see packages/nori-raft/TRANSCRIPTS.md)'))
+  test.skip("etcd's recorded tests", () => {});
 
 function filesIn(folder: string): string[] {
   try {

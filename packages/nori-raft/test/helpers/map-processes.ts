@@ -13,6 +13,8 @@ export class MapProcesses {
   readonly #httpPort: number;
   readonly #env: NodeJS.ProcessEnv;
   readonly #running = new Map<number, ChildProcess>();
+  /** The node that sent the last response, after redirects. For a write, this is the leader. */
+  lastResponder = 0;
 
   private constructor(script: string, dir: string, httpPort: number, env: NodeJS.ProcessEnv) {
     this.#script = script;
@@ -67,6 +69,7 @@ export class MapProcesses {
         const options = value === undefined ? {} : { method: 'PUT', body: value };
         const response = await fetch(`http://127.0.0.1:${this.#httpPort + number}/${key}`, options);
         const text = (await response.text()).trim();
+        this.lastResponder = Number(new URL(response.url).port) - this.#httpPort;
         if (response.ok) return text;
         if (attempt === 200) throw new Error(text);
       } catch (error) {

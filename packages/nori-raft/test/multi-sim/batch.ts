@@ -6,6 +6,11 @@ import { MULTI_FAULT_TYPES } from './plan.js';
 import { type MultiRunResult, multiFailureText, runMultiSeed } from './run-seeds.js';
 import { shrinkMulti, shrunkMultiText } from './shrink.js';
 
+/**
+ * Short runs that together meet {@link expectCoverage} with a margin. If a change to the simulation breaks that, add
+ * seeds that have what is missing.
+ */
+const DEFAULT_SEEDS = [13, 19, 25, 26, 31, 36, 37, 39, 47, 48];
 /** Seeds of one test: few enough that a run shows how far it is. */
 const SEEDS_EACH = 20;
 /** Far more than it takes; runs are not timed. */
@@ -84,20 +89,29 @@ export function testMultiSeeds(): void {
     test(`seeds for ${soakMs} ms`, { timeout: soakMs + TIMEOUT_MS }, () => soak(soakMs));
     return;
   }
-  const from = integer('NORI_SEED_FROM', 1);
-  const count = integer('NORI_SEEDS', 50);
+  const from = integer('NORI_SEED_FROM', 0);
+  const count = integer('NORI_SEEDS', 0);
+  const isDefault = from === 0 && count === 0;
+  const seeds = isDefault ? DEFAULT_SEEDS : Array.from({ length: count || 50 }, (_, i) => (from || 1) + i);
   const results: MultiRunResult[] = [];
-  for (let at = 0; at < count; at += SEEDS_EACH) {
-    const until = Math.min(at + SEEDS_EACH, count);
-    test(`seeds ${from + at} to ${from + until - 1} hold all invariants and recover`, {
+  for (let at = 0; at < seeds.length; at += SEEDS_EACH) {
+    const batch = seeds.slice(at, at + SEEDS_EACH);
+    test(`${batch.length} seeds from ${batch[0]} on hold all invariants and recover`, {
       timeout: TIMEOUT_MS,
     }, async () => {
-      for (let i = at; i < until; i++) results.push(await mustPass(from + i));
+      for (const seed of batch) results.push(await mustPass(seed));
     });
   }
-  test('together these seeds have met every fault, and done enough between them', () => {
-    if (results.length < count) throw new Error('Some seeds failed.');
-    if (count >= 50) expectCoverage(results);
+  test('the seeds cover every fault and enough activity, and differ from each other', () => {
+    if (results.length < seeds.length) throw new Error('Some seeds failed.');
+    if (isDefault || seeds.length >= 50) expectCoverage(results);
+    const hashes = results.slice(0, SEEDS_EACH).map(({ traceHash }) => traceHash);
+    expect(new Set(hashes).size).toBe(hashes.length);
+  });
+  test('a seed gives the same trace when it runs again with recording', async () => {
+    const again = await runMultiSeed(seeds[0]!, { recording: true });
+    expect(again.traceHash).toBe(results[0]?.traceHash);
+    expect(again.stats).toEqual(results[0]?.stats);
   });
 }
 

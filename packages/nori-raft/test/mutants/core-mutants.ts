@@ -288,11 +288,7 @@ const ELECTION_MUTANTS: readonly Mutant[] = [
     'pre-vote-of-an-old-term-unanswered',
     [10],
     'A pre-candidate of an old term is not told of the new one.',
-    patch(
-      'core/step',
-      "} else if (m.type === 'pre-vote') {\n    // Otherwise",
-      '} else if (m.term < 0) {\n    // Otherwise',
-    ),
+    patch('core/step', "} else if (m.type === 'pre-vote') {", '} else if (m.term < 0) {'),
   ),
   mutant(
     'stale-leader-not-told',

@@ -1,16 +1,17 @@
-// The seeds that find mutants, as hunt.mjs has found them.
+// The seeds that catch each mutant, as recorded by hunt.mjs, and the choice of mutants for a test run.
 import { readFileSync } from 'node:fs';
 
 export const SEEDS_FILE = new URL('./seeds.json', import.meta.url);
 
-/** By the ids of mutants; null: it survived. */
+/** By mutant ID; null if no seed caught it. */
 export const recordedSeeds = (): Map<string, number | null> =>
   new Map(Object.entries(JSON.parse(readFileSync(SEEDS_FILE, 'utf8')) as Record<string, number | null>));
 
-/** Hunts all mutants from seed 1 on. Without it a third of them is looked for, with the recorded seeds. */
-export const SEEDS_MAX = process.env.NORI_RAFT_MUTANT_SEEDS;
-const SHARE = 3;
+const SETTING = process.env.NORI_RAFT_MUTANT_SEEDS;
 
-/** Those that are hunted in this run. */
-export const hunted = <T>(mutants: readonly T[]): readonly T[] =>
-  mutants.filter((_, at) => SEEDS_MAX !== undefined || at % SHARE === 0);
+/** Whether all mutants run, not only those that are cheap to catch. */
+export const IS_LONG_FORM: boolean = SETTING !== undefined;
+
+/** How many seeds to search from seed 1 on. Undefined: each mutant starts with its recorded seed. */
+export const SEEDS_MAX: number | undefined =
+  SETTING === undefined || SETTING === 'recorded' ? undefined : Number(SETTING);

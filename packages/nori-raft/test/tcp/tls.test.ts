@@ -1,10 +1,11 @@
 import { connect as connectTls } from 'node:tls';
 import { describe, expect, test } from 'vitest';
+import { lacking } from '../../../../test/prerequisites.js';
 import { parsePeerAddress } from '../../src/tcp/peer-address.js';
 import { hasOpenssl, makeCertificates } from '../helpers/certificates.js';
 import { BareSocket, introduce, startNodes, TestNode, tcpHandles } from '../helpers/tcp-nodes.js';
 
-describe.skipIf(!hasOpenssl())('with TLS (needs openssl)', () => {
+describe.skipIf(lacking(hasOpenssl(), 'install openssl'))('with TLS (needs openssl)', () => {
   const certificates = makeCertificates(['a', 'b', 'c']);
   const others = makeCertificates(['a']);
 

@@ -9,7 +9,7 @@ const replicas = voters.map((id) => {
   return { core, storage, value: 0 };
 });
 
-/** Does what a core asks for. */
+/** Processes a core's Readys. */
 function work(replica) {
   const { core, storage } = replica;
   while (core.hasReady()) {
@@ -31,7 +31,7 @@ function settle() {
   while (transport.deliver() > 0);
 }
 
-// Ticks come from a timer, say every 100 ms. After 10 to 20 of them without a leader there is an election.
+// Ticks normally come from a timer, such as every 100 ms. An election starts after 10 to 20 without a leader.
 while (!replicas.some(({ core }) => core.role === 'leader')) {
   for (const { core } of replicas) core.tick(Date.now());
   settle();

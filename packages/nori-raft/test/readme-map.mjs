@@ -12,7 +12,7 @@ const nodeId = `n${self}`;
 const random = Math.random;
 const config = { voters: numbers, votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
 
-/** A StateMachine, a map in memory: after a restart it is made again from the log, which therefore is never cut short. */
+/** An in-memory StateMachine. A restart rebuilds it from the log, so the log is never compacted. */
 class ReplicatedMap {
   values = new Map();
   mark = { term: 1, index: 1, config };

@@ -72,7 +72,7 @@ test('refuses to join a remote member that advertises a loopback address', () =>
   ];
   const check = (...others: [string, string, string]) => checkOthersReachable('10.0.0.2:7449', seen(...others));
   expect(() => check('10.0.0.1:7449', '127.0.0.1:7447', '127.0.0.1:7448')).toThrow(
-    /db1 at 10\.0\.0\.1:7449 .* --rpc-addr 127\.0\.0\.1:7447, --peer-addr 127\.0\.0\.1:7448\. Start it again/,
+    /db1 at 10\.0\.0\.1:7449 .* --rpc-addr 127\.0\.0\.1:7447, --peer-addr 127\.0\.0\.1:7448\. Restart it/,
   );
   expect(() => check('10.0.0.1:7449', '10.0.0.1:7447', '127.0.0.1:7448')).toThrow(/: --peer-addr/);
   check('10.0.0.1:7449', 'db1.internal:7447', '10.0.0.1:7448');

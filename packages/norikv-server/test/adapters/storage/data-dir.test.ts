@@ -42,7 +42,7 @@ test('refuses the log of a development version without replication', async () =>
   await fs.mkdir('/data/store-0/log');
   await opened.store(0);
   await (await fs.open('/data/store-0/log/000000000001.wal', 'create')).close();
-  const message = expect.stringContaining('did not replicate');
+  const message = expect.stringContaining('without replication');
   await expect(opened.store(0)).rejects.toMatchObject({ code: 'DATA_CORRUPT', message });
 });
 

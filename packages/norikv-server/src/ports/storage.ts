@@ -49,7 +49,7 @@ export interface StorageHooks {
   /** The durable applied times, indexed by group. Compaction drops the keys that have expired by then. */
   durableGroupTimesMs(): Float64Array;
   /** The applied states of the groups changed since the last call. They describe exactly what is committed now. */
-  collectAppliedStates(seal: number): Iterable<readonly [group: GroupId, mark: Uint8Array]>;
+  collectAppliedStates(seal: number): Iterable<readonly [group: GroupId, state: Uint8Array]>;
   /** The applied states collected for all seals up to `seal` are durable, and so is the data that they describe. */
   onDurable(seal: number): void;
 }

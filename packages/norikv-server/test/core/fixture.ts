@@ -1,4 +1,4 @@
-// A store on a simulated disk, with the real log and the real LSM, and promises around its sinks.
+// A store on a simulated disk, with the real Raft log and LSM tree, and promise wrappers for its operations.
 
 import { systemClock } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
@@ -27,7 +27,7 @@ import {
   type StoreSettings,
 } from '../../src/wiring/store.js';
 
-/** Time stands still until the test moves it; turns of the event loop are real, since the log needs them. */
+/** Time advances only when the test advances it. Event loop iterations are real, because the log needs them. */
 export class HeldClock extends VirtualClock {
   override nextTurn(fn: () => void): void {
     systemClock.nextTurn(fn);
@@ -62,15 +62,15 @@ export interface FixtureOptions extends Partial<StoreSettings> {
   readonly clock?: StoreEnvironment['clock'];
   readonly time?: StoreEnvironment['time'];
   readonly meter?: StoreEnvironment['meter'];
-  /** The replica that the node has of a group. Default: 1 */
+  /** The ID of this node's replica of a group. Default: 1 */
   readonly replicaIdOf?: (group: GroupId) => number;
-  /** The way to other nodes. Only with `replicaIdOf`. */
+  /** The transport to other nodes. Only with `replicaIdOf`. */
   readonly transport?: PeerTransport;
-  /** Replicas of each group on nodes that are not there. Only with `replicaIdOf`. Default: none */
+  /** Further voters of each group, on unreachable nodes. Only with `replicaIdOf`. Default: none */
   readonly absent?: readonly number[];
 }
 
-/** A cluster of which one node is there, whose replicas have been others before. */
+/** A cluster with one running node, whose replica IDs the test chooses. */
 const clusterOf = (
   replicaIdOf: (group: GroupId) => number,
   transport = noPeers('n1'),
@@ -108,7 +108,7 @@ export const openFixture = async (options: FixtureOptions = {}): Promise<Fixture
   return { ...opened, fs, node: await serviceOf(opened.store, clock) };
 };
 
-/** It has the only replica of every shard. */
+/** This node has the only replica of every group. */
 const ALONE: GroupPeers = {
   nodeId: 'n1',
   reachable: () => [],

@@ -29,7 +29,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'expired-value-counts',
     'clockDrift',
-    'A condition is judged by a value that has expired.',
+    'A condition is evaluated against an expired value.',
     patch(
       'core/store/group-state-machine',
       'current = live(storage.get(group, operation.key), timeMs);',
@@ -39,7 +39,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'late-copy',
     'retries',
-    'A first copy of a write that arrives after its retry is applied again, once its client was forgotten.',
+    'A first attempt that arrives after its retry is applied again once its client has been evicted.',
     patch(
       'domain/dedup/dedup-table',
       'return this.#evicted === undefined ? 0 : this.#evicted.greatestOf(clientId);',
@@ -49,13 +49,13 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'below-the-floor',
     'retries',
-    'A copy of a write that its client has done with is applied again.',
+    'A duplicate below the floor of its client is applied again.',
     patch('domain/dedup/dedup-table', "if (sequence < client.floor) return 'below_floor';", ''),
   ),
   mutant(
     'mark-ahead-of-its-tables',
     'crashes',
-    'A mark that is collected while an entry is stored says that it is there.',
+    'An applied state collected while an entry is being stored already includes that entry.',
     patch(
       'core/store/group-state-machine',
       'storage.commit();',
@@ -65,17 +65,20 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'snapshot-without-outcomes',
     'membership',
-    'A replica that comes from a snapshot knows no outcomes of writes.',
+    'A replica restored from a snapshot has an empty deduplication table.',
     patch(
       'core/store/store',
       'const machine = GroupStateMachine.fromAppliedState(group, appliedState);\n        await received',
-      'const whole = GroupStateMachine.fromAppliedState(group, appliedState); const machine = new GroupStateMachine(group, this.#dedupLimits); machine.timeMs = whole.timeMs; machine.moveTo(whole.term, whole.index, whole.config!);\n        await received',
+      'const whole = GroupStateMachine.fromAppliedState(group, appliedState); ' +
+        'const machine = new GroupStateMachine(group, this.#dedupLimits); ' +
+        'machine.timeMs = whole.timeMs; ' +
+        'machine.moveTo(whole.term, whole.index, whole.config!);\n        await received',
     ),
   ),
   mutant(
     'log-applied-again',
     'crashes',
-    'After a restart a replica applies all that its log still has, onto newer tables.',
+    'After a restart a replica replays its whole log onto newer tables.',
     patch(
       'core/store/store',
       'position(group: GroupId): GroupPosition | undefined {\n    return this.#groups[group];',
@@ -85,7 +88,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'marks-without-outcomes',
     'crashes',
-    'After a restart a shard knows no outcomes of what is in its tables.',
+    'After a restart a group has lost the outcomes of its flushed writes.',
     patch(
       'core/store/group-state-machine',
       'if (hasRuns) machine.#dedup = DedupTable.decode(from, true, MULTI_SHARD_LIMITS);',
@@ -100,7 +103,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'lease-kept-in-a-pause',
     'failover',
-    'A leader that was stopped answers reads by the lease that it had before.',
+    'A leader that was paused serves reads under its old lease.',
     raft(
       'multi/lease/lease-clock',
       'return expiresAtMs === Number.POSITIVE_INFINITY || this.leaseLatestMs() < expiresAtMs;',
@@ -110,13 +113,13 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'read-without-a-barrier',
     'failover',
-    'A linearizable read asks nobody whether its node still leads.',
+    'A linearizable read does not confirm that its node still leads.',
     patch('core/store/read-path', 'await this.#log.readBarrier(group);', ''),
   ),
   mutant(
     'log-cut-too-early',
     'crashes',
-    'The log forgets what was applied, though no table has it yet.',
+    'The log is truncated past entries that are not flushed yet.',
     patch(
       'core/store/durability-tracker',
       'const index = this.#durableIndexes[group]!;',
@@ -126,7 +129,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'expired-without-agreement',
     'clockDrift',
-    'A leader calls a key expired by its own clock alone: under the next one it is back.',
+    'A leader expires a key by its own clock alone, so the key reappears under the next leader.',
     patch(
       'core/store/read-path',
       "else if (consistency === 'stale_ok') sink.absent(tag);",
@@ -136,13 +139,13 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'one-seal-for-all',
     'crashes',
-    'When one memtable is durable, those behind it count as durable, too.',
+    'When one memtable is durable, newer ones count as durable too.',
     patch('core/store/durability-tracker', 'if (number > seal) continue;', ''),
   ),
   mutant(
     'unknown-said-to-have-failed',
     'failover',
-    'A write that was given up on its way is said not to have happened.',
+    'A write with an unknown outcome is reported as not applied.',
     patch('adapters/raft/raft-errors', "'COMMIT_TIMEOUT',", "'UNAVAILABLE',"),
   ),
   mutant(
@@ -154,7 +157,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'time-goes-back',
     'clockDrift',
-    'The time of a shard goes back to that of a new leader, whose clock is behind.',
+    'The time of a group goes back under a new leader whose clock is behind.',
     patch(
       'core/store/group-state-machine',
       'const timeMs = Math.max(entryTimeMs, this.timeMs);',

@@ -74,7 +74,7 @@ export class DurabilityTracker implements StorageHooks {
     return () => this.#pins.delete(pin);
   }
 
-  collectAppliedStates(seal: number): [group: GroupId, mark: Uint8Array][] {
+  collectAppliedStates(seal: number): [group: GroupId, state: Uint8Array][] {
     const states: [GroupId, Uint8Array][] = [];
     const sealed: SealedPosition[] = [];
     const writer = new ByteWriter(256);
@@ -95,7 +95,7 @@ export class DurabilityTracker implements StorageHooks {
       if (number > seal) continue;
       this.#seals.delete(number);
       for (const { group, index, timeMs } of sealed) {
-        globalThis.NORI_CHECKS && mustAscend('marks never go back', this.#durableIndexes[group]!, index);
+        globalThis.NORI_CHECKS && mustAscend('durable index ascends', this.#durableIndexes[group]!, index);
         this.#durableTimesMs[group] = timeMs;
         this.#durableIndexes[group] = index;
       }

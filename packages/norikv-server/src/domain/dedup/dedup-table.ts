@@ -53,6 +53,9 @@ interface ClientRecord {
  *
  * Entries of format 1 do not track evicted clients. There a first attempt always counts as new, and retries of unknown
  * clients fail for a minute after any eviction. Tracking starts with a group's first entry of format 2.
+ *
+ * nori-raft's `exactlyOnce` has a similar table, which the server does not use. It stores opaque results and evicts by
+ * other rules. Stored logs must replay to the same decisions, so neither table can adopt the rules of the other.
  */
 export class DedupTable {
   readonly #limits: DedupLimits;

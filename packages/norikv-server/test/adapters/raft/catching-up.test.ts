@@ -1,5 +1,4 @@
-// After a start a node is not ready before its replicas have what was written while it was away: whoever restarts nodes one after the other
-// goes by that.
+// A restarted node is not ready until its replicas have caught up. Rolling restarts rely on that.
 import { afterEach, expect, test } from 'vitest';
 import { asGroupId } from '../../../src/domain/cluster/groups.js';
 import { type Fixture, HeldClock, openFixture, put } from '../../core/fixture.js';
@@ -7,13 +6,13 @@ import { type Fixture, HeldClock, openFixture, put } from '../../core/fixture.js
 let fixture: Fixture;
 afterEach(() => fixture.store.close({ flush: false }));
 
-test('a node that leads its shards has nothing to catch up with', async () => {
+test('a node that leads its groups is caught up', async () => {
   fixture = await openFixture();
   await put(fixture.node, 'key', 'value');
   expect(fixture.log.catchingUp).toBe(0);
 });
 
-test('a replica without a leader is waited for, but not for ever', async () => {
+test('readiness waits for a replica without a leader, up to a timeout', async () => {
   const clock = new HeldClock();
   fixture = await openFixture({ clock, replicaIdOf: () => 1, absent: [2, 3] });
   void fixture.log.awaitLeader(asGroupId(1));

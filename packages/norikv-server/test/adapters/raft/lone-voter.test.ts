@@ -1,4 +1,4 @@
-// A node that is started with groups of which it has the only vote.
+// Startup of a node that is the only voter of its groups.
 import { MemoryFileSystem } from 'nori-io/memory';
 import { expect, test } from 'vitest';
 import { META_GROUP } from '../../../src/domain/cluster/groups.js';
@@ -6,12 +6,12 @@ import { get, openFixture, put } from '../../core/fixture.js';
 
 const pause = (ms: number) => new Promise<void>((resolve) => setTimeout(resolve, ms));
 
-test('is waited for, however long its own vote takes', { timeout: 30_000 }, async () => {
+test('startup waits for a sole voter, however long its election takes', { timeout: 30_000 }, async () => {
   const fs = new MemoryFileSystem();
   const before = await openFixture({ fs });
   await put(before.node, 'key', 'value');
   const { group } = [...before.log.localReplicas()].find((each) => each.group !== META_GROUP)!;
-  // Since others have listened to it, it votes for nobody for two seconds after a start.
+  // The group has had learners, so the replica withholds its vote for two seconds after a start.
   await before.log.control(group)!.add([2], 'learner');
   await before.store.close({ flush: false });
   const opening = openFixture({ fs });

@@ -43,7 +43,7 @@ class Model {
   #step(): number {
     const perStep = (MIB * STEP_MS) / 1000;
     let written = 0;
-    // As the write queue does, it asks again until it has nothing left or is told to wait.
+    // Like the proposal queue, request allowances until nothing is left or the pacer holds the write.
     for (let left = Math.round(this.demand * perStep); left > 0; ) {
       const bytes = Math.min(left, Math.ceil(this.pacer.allowance(GROUP, 0)));
       if (bytes <= 0) break;

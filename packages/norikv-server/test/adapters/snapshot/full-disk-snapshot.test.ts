@@ -1,4 +1,4 @@
-// A replica that is given its group anew, or gives it up, while the disk is full: it waits for space. The node goes on meanwhile.
+// Installing a snapshot or dropping a group waits for space on a full disk, and the node keeps running.
 import { afterEach, expect, test } from 'vitest';
 import { META_GROUP } from '../../../src/domain/cluster/groups.js';
 import { type Fixture, get, openFixture, put } from '../../core/fixture.js';
@@ -11,7 +11,7 @@ afterEach(async () => {
 
 const pause = () => new Promise((resolve) => setTimeout(resolve, 100));
 
-test('what has arrived is taken in once there is space', async () => {
+test('a received snapshot is installed once there is space', async () => {
   fixture = await openFixture();
   const { store, node, fs, log } = fixture;
   await put(node, 'k', 'one');
@@ -34,7 +34,7 @@ test('what has arrived is taken in once there is space', async () => {
   source.release();
 });
 
-test('what is given up is gone once there is space', async () => {
+test('a dropped group is deleted once there is space', async () => {
   fixture = await openFixture();
   const { store, node, fs, log } = fixture;
   await put(node, 'k', 'one');

@@ -1,4 +1,4 @@
-// A group on its way to another node as tables: in parts that are gone once they have arrived, or all at once for older nodes.
+// Transfers of a group's tables: in parts that are deleted once received, or all at once for older nodes.
 import { systemClock } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { inlineExecutor, Lsm } from 'nori-lsm';
@@ -47,15 +47,15 @@ const tablesIn = async (fs: MemoryFileSystem, dir: string): Promise<number> => {
   return count;
 };
 
-/** Directories are emptied beside what goes on. */
+/** Directories are emptied in the background. */
 const settled = () => new Promise((resolve) => setTimeout(resolve, 20));
 
 for (const inParts of [true, false]) {
-  test(`a group arrives whole ${inParts ? 'in parts' : 'at once'}, from wherever it is read again`, async () => {
+  test(`a snapshot sent ${inParts ? 'in parts' : 'at once'} arrives complete, from any resume offset`, async () => {
     const from = await filled();
     const group = { lsm: from.lsm, fs: from.fs, dirs: from.copies, prefix: PREFIX, partBytes: 50_000 };
     const copy = new SnapshotExport(group, inParts);
-    // Is not part of it.
+    // Not part of the snapshot.
     await from.lsm.put(keyOf(5), 'later');
     const bytes = await read(copy.read(0));
     expect(bytes.length).toBeGreaterThan(300_000);
@@ -83,7 +83,7 @@ for (const inParts of [true, false]) {
   });
 }
 
-test('of a copy in parts only what is on its way takes space', async () => {
+test('a snapshot in parts uses disk space only for the parts in flight', async () => {
   const { fs, lsm, copies } = await filled();
   const copy = new SnapshotExport({ lsm, fs, dirs: copies, prefix: PREFIX, partBytes: 50_000 }, true);
   let offset = 0;
@@ -103,7 +103,7 @@ test('of a copy in parts only what is on its way takes space', async () => {
   await lsm.close();
 });
 
-test('a copy that does not fit on the disk is refused before it is written', async () => {
+test('a snapshot that does not fit on the disk is refused before it is written', async () => {
   const from = await filled();
   const bytes = await read(from.copies.export(GROUP, true).read(0));
   const to = await openAt('/b', new MemoryFileSystem({ capacityBytes: 400_000 }));

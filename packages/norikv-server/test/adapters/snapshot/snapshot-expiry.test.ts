@@ -1,4 +1,4 @@
-// A shard that another node gets as a snapshot is the shard at the snapshot's time, whatever has expired since.
+// A snapshot holds the group as it was at capture, whatever has expired since.
 import { MemoryFileSystem } from 'nori-io/memory';
 import { afterEach, expect, test } from 'vitest';
 import { votersOnly } from '../../../src/domain/cluster/group-config.js';
@@ -39,7 +39,7 @@ const apply = (
   return verdict;
 };
 
-test('what expires before a snapshot is read is in it', async () => {
+test('a snapshot contains keys that expire between its capture and its transfer', async () => {
   const [leader, follower] = [await open(), await open()];
   apply(leader, 1, 1_000, 'lock', { ttlMs: 100 });
   const snapshot = leader.store.snapshot(GROUP, { term: 1, index: 1, config });

@@ -1,5 +1,5 @@
-// A full disk, with a ballast to give up: what is under way is stored, nothing new is taken, reads go on, the node can be stopped, and
-// writes are taken again only when the ballast is there again.
+// On a full disk with a ballast, writes in flight complete, reads continue and the node can stop. New writes are
+// refused until the ballast is restored.
 import { MemoryFileSystem } from 'nori-io/memory';
 import { afterEach, expect, test } from 'vitest';
 import { type Fixture, get, openFixture, put } from '../../core/fixture.js';
@@ -30,7 +30,7 @@ const openOnFullDisk = async (fs = new MemoryFileSystem({ capacityBytes: 64 * 10
   return { ...fixture, fs };
 };
 
-/** Writes until the disk is found full; resolves with the values that were acknowledged. */
+/** Writes until the disk is full. Resolves with the acknowledged values. */
 const fill = async ({ node, store }: Fixture): Promise<Map<string, string>> => {
   const acknowledged = new Map<string, string>();
   for (let i = 0; store.refusal === undefined; i++) {
@@ -42,7 +42,7 @@ const fill = async ({ node, store }: Fixture): Promise<Map<string, string>> => {
   return acknowledged;
 };
 
-test('the write that finds no space is stored in that of the ballast, and the next one is refused', async () => {
+test('the write that fills the disk uses the ballast space, and the next one is refused', async () => {
   const { node, fs, store } = await openOnFullDisk();
   const acknowledged = await fill(fixture!);
   expect(acknowledged.size).toBeGreaterThan(0);
@@ -50,11 +50,11 @@ test('the write that finds no space is stored in that of the ballast, and the ne
   expect(store.refusal).toContain('full');
   await expect(put(node, 'later', 'v')).rejects.toMatchObject({ code: 'RESOURCE_EXHAUSTED' });
   for (const [key, value] of acknowledged) expect((await get(node, key))?.value).toBe(value);
-  // A shard that nobody has asked for before.
+  // A group that has not been used yet.
   expect(await get(node, 'never written')).toBeUndefined();
 });
 
-test('writes are taken again when the ballast has been written anew, and not before', async () => {
+test('writes resume only when the ballast has been recreated', async () => {
   const { node, fs, store } = await openOnFullDisk();
   await fill(fixture!);
   // Room for writes, but not for the ballast.
@@ -68,7 +68,7 @@ test('writes are taken again when the ballast has been written anew, and not bef
   await put(node, 'later', 'v');
 }, 20_000);
 
-test('a node whose disk is full can be stopped and started, and has all that it acknowledged', async () => {
+test('a node with a full disk restarts with all acknowledged writes', async () => {
   const { fs, store } = await openOnFullDisk();
   const acknowledged = await fill(fixture!);
   await store.close({ flush: true });
@@ -78,7 +78,7 @@ test('a node whose disk is full can be stopped and started, and has all that it 
   await put(fixture.node, 'later', 'v');
 });
 
-test('a small disk gives a smaller ballast, and one of no bytes is not made', async () => {
+test('a small disk gets a smaller ballast, and a size of 0 creates none', async () => {
   const fs = new MemoryFileSystem({ capacityBytes: 4 * 1024 * 1024 });
   fixture = await openFixture({ fs, ballastBytes: BALLAST_BYTES });
   await expect.poll(async () => (await fs.stat(BALLAST))?.sizeBytes ?? 0, { timeout: 10_000 }).toBeGreaterThan(0);
@@ -88,7 +88,7 @@ test('a small disk gives a smaller ballast, and one of no bytes is not made', as
   expect(await fs.stat(BALLAST)).toBeUndefined();
 });
 
-test('a ballast that is smaller than it would be now is made anew, and one that is not stays', async () => {
+test('an undersized ballast is recreated, and a large enough one is kept', async () => {
   const fs = new MemoryFileSystem({ capacityBytes: 64 * 1024 * 1024 });
   fixture = await openFixture({ fs, ballastBytes: BALLAST_BYTES / 4 });
   await expect.poll(async () => (await fs.stat(BALLAST))?.sizeBytes, { timeout: 10_000 }).toBe(BALLAST_BYTES / 4);

@@ -1,18 +1,18 @@
-// Mistakes for the tests to find, by name: what in the built product is replaced by what. child/bug-loader.mjs puts one of them in.
+// Bugs that the cluster tests must detect, as patches to the built code. child/bug-loader.mjs applies one of them.
 
-/** A mistake whose place is not there any more is not made, and the test that looks for it fails. */
+/** Each is a pattern and its replacement. bug-patches.test.ts checks that all of them still apply. */
 export const BUGS = {
-  /** A leader answers from what it has, whether it has a lease or not. */
+  /** A leader serves reads without checking its lease. */
   'lease unchecked': [/const found = [^;]*\.leaseRead\(read\);/, 'const found = { value: read() };'],
-  /** What one replica has counts as what a majority has: entries, and signs of life. */
+  /** One replica's acknowledgement counts as a majority, for entries and for heartbeats. */
   'majority of one': [
     /return scratch\d*\[count >> 1\];/,
     'return acked(voters[0]) === undefined ? 0 : Math.max(...voters.map((id) => acked(id) ?? 0));',
   ],
-  /** A retry is carried out as if it were new. */
+  /** A retry is applied as if it were new. */
   'retries forgotten': ['const outcome = client.outcomes.get(sequence);', 'const outcome = undefined;'],
-  /** Of the writes of each shard every so many are acknowledged and not carried out, by all replicas alike. */
+  /** All replicas acknowledge the puts of every 20th entry without applying them. */
   'writes dropped': [/storage\.stagePut\(group,/, 'if (index % 20 !== 0) storage.stagePut(group,'],
-  /** A write on condition of a version is done if the key is there in any version of the same term. */
+  /** A conditional write accepts any version with the expected term. */
   'versions mistaken': [/(\w+\.term === ifVersion\.term) && \w+\.index === ifVersion\.index/, '$1'],
 };

@@ -1,11 +1,11 @@
-// Scans over all shards that wait for their turn.
+// Admission control for cluster-wide scans.
 import { systemClock } from 'nori-io';
 import { expect, test } from 'vitest';
 import { ScanAdmission } from '../../../src/core/scan/scan-admission.js';
 
 const FOREVER = { deadlineMs: Number.POSITIVE_INFINITY, signal: undefined };
 
-/** Work that ends when it is told to. */
+/** A read that completes when the test releases it. */
 const held = () => {
   let release!: () => void;
   const done = new Promise<void>((resolve) => {
@@ -14,7 +14,7 @@ const held = () => {
   return { release, read: () => done };
 };
 
-test('a few run at the same time, the others one after the other in the order in which they came', async () => {
+test('a few scans run at once and the others follow in FIFO order', async () => {
   const admission = new ScanAdmission(systemClock);
   const started: number[] = [];
   const all = Array.from({ length: 10 }, (_, i) => {
@@ -33,7 +33,7 @@ test('a few run at the same time, the others one after the other in the order in
   }
 });
 
-test('who fails makes room as well', async () => {
+test('a failed scan frees its slot', async () => {
   const admission = new ScanAdmission(systemClock);
   for (let i = 0; i < 20; i++) {
     await expect(admission.run(FOREVER, () => Promise.reject(new Error('no')))).rejects.toThrow('no');
@@ -41,7 +41,7 @@ test('who fails makes room as well', async () => {
   expect(await admission.run(FOREVER, async () => 'done')).toBe('done');
 });
 
-test('who waits is let go at its deadline, or when its caller goes, and does not hold up the next', async () => {
+test('a queued scan leaves the queue at its deadline or on cancellation', async () => {
   const admission = new ScanAdmission(systemClock);
   const running = Array.from({ length: 4 }, () => {
     const { release, read } = held();
@@ -62,7 +62,7 @@ test('who waits is let go at its deadline, or when its caller goes, and does not
   await Promise.all(running.map(({ done }) => done));
 });
 
-test('more than may wait are refused at once, as something to try again', async () => {
+test('a scan is refused with a retryable error when the queue is full', async () => {
   const admission = new ScanAdmission(systemClock);
   const { release, read } = held();
   const all = Array.from({ length: 4 + 1024 }, () => admission.run(FOREVER, read));

@@ -1,4 +1,4 @@
-// A page of a scan reads about as many bytes as it gives.
+// A scan page reads about as many bytes as it returns.
 import { afterEach, expect, test } from 'vitest';
 import type { StorageCursor } from '../../../src/ports/storage.js';
 import { type Fixture, openFixture, put, scanQuery, utf8 } from '../fixture.js';
@@ -9,7 +9,7 @@ afterEach(async () => {
   fixture = undefined;
 });
 
-test('a page of large values of one hash tag does not read all of them in one go', async () => {
+test('a page of one hash tag does not read all its large values at once', async () => {
   fixture = await openFixture({ memtableBytes: 8 * 1024 * 1024, logSegmentBytes: 128 * 1024 * 1024 });
   const { node, store } = fixture;
   const value = 'x'.repeat(256 * 1024);

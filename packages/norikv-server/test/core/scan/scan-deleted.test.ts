@@ -1,4 +1,4 @@
-// Scans past what is deleted, as a queue leaves it in one shard.
+// Scans over many tombstones in one shard, as a queue workload leaves them.
 import { systemClock } from 'nori-io';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type Fixture, openFixture, put, remove, scanAll } from '../fixture.js';
@@ -9,7 +9,7 @@ const [first, last] = [keyOf(0), keyOf(KEYS - 1)];
 
 let fixture: Fixture;
 let turns = 0;
-/** Looking at the clock takes time here, however fast the machine is. */
+/** Each clock reading advances the time, however fast the machine is. */
 let looks = 0;
 
 beforeAll(async () => {
@@ -18,7 +18,7 @@ beforeAll(async () => {
     return systemClock.nextTurn(callback);
   };
   const monotonic = (): number => systemClock.monotonic() + ++looks / 10;
-  // All of it stays in memory: tables would be rid of what is deleted.
+  // Keep everything in the memtable: compaction would remove the tombstones.
   fixture = await openFixture({ clock: { ...systemClock, nextTurn, monotonic }, memtableBytes: 64 * 1024 * 1024 });
   const { node } = fixture;
   const all = Array.from({ length: KEYS }, (_, i) => i);
@@ -27,7 +27,7 @@ beforeAll(async () => {
 });
 afterAll(() => fixture.store.close({ flush: false }));
 
-test.each([false, true])('a scan gives others their turn on its way; reverse: %s', async (reverse) => {
+test.each([false, true])('a scan over deleted keys yields to the event loop; reverse: %s', async (reverse) => {
   const ends = [
     [first, 'x'],
     [last, 'x'],

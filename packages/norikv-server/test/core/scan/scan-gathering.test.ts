@@ -1,4 +1,4 @@
-// Parts of a page from other nodes: who may speak for a group, what happens when two do, and when nobody does.
+// Gathering remote parts of a page, including groups that two nodes serve and groups that none does.
 import fc from 'fast-check';
 import { systemClock } from 'nori-io';
 import { loadKeyHasher } from 'norikv-protocol';
@@ -25,7 +25,7 @@ import { scanQuery, text, utf8 } from '../fixture.js';
 const SHARDS = 16;
 let router: Router;
 
-/** This node leads nothing, and has had everything. */
+/** This node leads no group, and none of its groups is blank. */
 const idle = {
   mayLead: () => false,
   leads: () => false,
@@ -57,7 +57,7 @@ const answer = (keys: readonly string[], change: Partial<PartResponse> = {}): Pa
 
 type Script = (request: PartRequest, count: number) => PartResponse | Error | undefined;
 
-/** Gathers from nodes that answer as scripted (undefined: not at all); resolves with what the page is. */
+/** Gathers from nodes that respond as scripted (undefined: never), and resolves with the page. */
 const gather = async (scripts: Readonly<Record<string, Script>>, deadlineInMs = 10_000) => {
   const counts = new Map<string, number>();
   const context: PartContext = {
@@ -98,7 +98,7 @@ const gather = async (scripts: Readonly<Record<string, Script>>, deadlineInMs = 
   }
 };
 
-test('requests and answers survive the way', () => {
+test('part requests and responses round-trip', () => {
   const bytes = fc.uint8Array({ minLength: 1, maxLength: 20 });
   const set = fc.uint8Array({ minLength: 4, maxLength: 4 }).map((bits) => new GroupSet(bits));
   const request: fc.Arbitrary<PartRequest> = fc.record({
@@ -130,7 +130,7 @@ test('requests and answers survive the way', () => {
   );
 });
 
-test('a set of groups has what was added to it, in order', () => {
+test('a group set iterates over its members in order', () => {
   fc.assert(
     fc.property(fc.uniqueArray(fc.integer({ min: 1, max: 1024 })), (numbers) => {
       const set = GroupSet.ofSize(1024);
@@ -158,7 +158,7 @@ test('parts are merged in order, and the page ends where one of them does', asyn
   expect(cut).toMatchObject({ keys: keys.filter((key) => key <= some[2]!), resume: some[2] });
 });
 
-test('a group that nobody led is empty when most of its founders never had it, not when one of them did not', async () => {
+test('a leaderless group counts as empty only if a majority of its initial replicas were never created', async () => {
   const rest = all.slice(1);
   const found = await gather({
     n2: () => answer([], { served: groups(...rest), blank: groups(1) }),
@@ -177,20 +177,20 @@ test('a group that nobody led is empty when most of its founders never had it, n
   ).rejects.toMatchObject({ code: 'DEADLINE_EXCEEDED' });
 });
 
-test('of a group that two nodes have read, the first counts', async () => {
+test('if two nodes read a group, only the first response counts', async () => {
   const keys = Array.from({ length: 30 }, (_, i) => `k${String(i).padStart(2, '0')}`);
   const half = all.slice(0, 8);
   const [lower, upper] = [true, false].map((isLower) => keys.filter((key) => groupOf(key) <= 8 === isLower));
   const [, ...others] = lower!;
   const found = await gather({
     n2: () => answer(lower!, { served: groups(...half) }),
-    // It led all of them a moment later, when one key was gone and another had come.
+    // This node led all groups a moment later, when one key had been deleted and another added.
     n3: () => answer([...others, ...upper!], { served: groups(...all) }),
   });
   expect(found.keys).toEqual(keys);
 });
 
-test('a node that does not answer holds nobody up whose groups others lead by now', async () => {
+test('an unresponsive node does not delay groups that have a new leader', async () => {
   const half = groups(...all.slice(0, 8));
   const found = await gather({
     n2: () => undefined,
@@ -200,7 +200,7 @@ test('a node that does not answer holds nobody up whose groups others lead by no
   expect(found.counts.get('n2')).toBe(1);
 });
 
-test('what is asked for again is only what is still open', async () => {
+test('a retry requests only the groups that are still open', async () => {
   const asked: number[][] = [];
   await gather({
     n2: (request, count) => {
@@ -211,7 +211,7 @@ test('what is asked for again is only what is still open', async () => {
   expect(asked).toEqual([all, [15, 16]]);
 });
 
-test('a failure says which groups, and why', async () => {
+test('a failure names the groups and the cause', async () => {
   await expect(gather({ n2: () => new Error('n2 is broken') }, 100)).rejects.toMatchObject({
     code: 'DEADLINE_EXCEEDED',
     message: expect.stringMatching(/16 of the Raft groups, including group 1,.*n2 is broken/),

@@ -1,5 +1,5 @@
-// Short pages over many shards: of most groups nothing is read but that they have no nearer key. What is given must be what reading all
-// of them gives, whatever expires on the way.
+// A short page over many groups only checks most of them for a nearer key. The result must equal that of reading all
+// groups, even while keys expire.
 import fc from 'fast-check';
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { loadKeyHasher } from 'norikv-protocol';
@@ -22,7 +22,7 @@ afterEach(async () => {
   fixture = undefined;
 });
 
-test('the nearest keys are the first of all, in either direction, without those that have expired', () => {
+test('NearestKeys keeps the first unexpired keys in either direction', () => {
   const key = fc.uint8Array({ minLength: 1, maxLength: 3 });
   const item = fc.record({ key, isExpired: fc.boolean() });
   fc.assert(
@@ -48,7 +48,7 @@ test('the nearest keys are the first of all, in either direction, without those 
   );
 });
 
-test('a merge says nothing of keys behind the one that its runs are complete to', async () => {
+test('a merge stops at the key up to which its runs are complete', async () => {
   const value = { value: utf8('v'), term: 1, index: 1, expiresAtMs: 0 };
   const run = (...keys: string[]) => ({
     items: keys.map((key) => ({ key: utf8(key), stored: key === 'c' ? undefined : value })),
@@ -70,14 +70,14 @@ test('a merge says nothing of keys behind the one that its runs are complete to'
     );
     return [entries.map(({ key }) => text(key)).join(''), resume === undefined ? undefined : text(resume)];
   };
-  // There was a `c`, which is there no more: another group may have a key between `e` and `f`.
+  // `c` has been deleted since, and another group may have a key between `e` and `f`.
   expect(await merge(false, ['ae', 'cf'], 'e')).toEqual(['ae', 'e']);
   expect(await merge(true, ['fc', 'ea'], 'e')).toEqual(['fe', 'e']);
   expect(await merge(false, ['ae', 'c'], 'e')).toEqual(['ae', 'e']);
   expect(await merge(false, ['ae', 'cf'])).toEqual(['aef', undefined]);
 });
 
-/** Wall time moves on by itself after so many looks at it. */
+/** Wall time advances after a given number of readings. */
 class JumpingClock extends HeldClock {
   looks = Number.POSITIVE_INFINITY;
 
@@ -87,7 +87,7 @@ class JumpingClock extends HeldClock {
   }
 }
 
-test('pages of any length give every key that lives, while others expire under the scan', async () => {
+test('pages of any size return every live key while other keys expire', async () => {
   const seed = seedFromEnv();
   const rng = new Rng(seed);
   const clock = new JumpingClock();
@@ -116,7 +116,7 @@ test('pages of any length give every key that lives, while others expire under t
         cut.push(text(before));
         isCut = true;
       } else if (isCut && rng.chance(0.1)) {
-        // The value of a key whose turn has come: it, and others that the page was to be filled with, may have expired now.
+        // The merge reads a value. Its key, and others that were to fill the page, may have expired by now.
         clock.jumpWallTime(1000);
       }
       seek(group, key, before);
@@ -131,7 +131,8 @@ test('pages of any length give every key that lives, while others expire under t
     const start = rng.int(keys.length);
     const range = keys.slice(start, start + 1 + rng.int(60));
     const consistency = rng.pick(consistencies);
-    const where = `seed ${seed}, round ${round}, from ${range[0]} limit ${limit} ${consistency}${reverse ? ' down' : ''}`;
+    const direction = reverse ? 'down' : 'up';
+    const where = `seed ${seed}, round ${round}, from ${range[0]} ${direction} limit ${limit} ${consistency}`;
     clock.looks = Number.POSITIVE_INFINITY;
     const beforeMs = clock.now();
     clock.looks = rng.int(60);
@@ -166,11 +167,11 @@ test('pages of any length give every key that lives, while others expire under t
       where,
     ).toEqual(found);
   }
-  // It was not all for nothing.
+  // Check that the test exercised the case.
   expect(cut.length).toBeGreaterThan(1000);
 }, 120_000);
 
-test('a part is the first of all keys, and says whether there are more', async () => {
+test('a part holds the first keys of the range and reports whether more follow', async () => {
   const seed = seedFromEnv();
   const rng = new Rng(seed);
   const clock = new HeldClock();

@@ -31,13 +31,13 @@ const expected = (keep: (key: string) => boolean, reverse = false): [string, str
 };
 
 describe('a scan', () => {
-  test('takes a prefix that is a Buffer, and leaves it as it is', async () => {
+  test('accepts a Buffer as prefix and does not modify it', async () => {
     const prefix = Buffer.from('a');
     expect(await scanAll(fixture.node, { prefix })).toEqual(expected((key) => key.startsWith('a')));
     expect(prefix.toString()).toBe('a');
   });
 
-  test('gives every key of every shard in order, page after page', async () => {
+  test('returns every key of every shard in order across pages', async () => {
     for (const limit of [13, 100, 10_000]) {
       expect(await scanAll(fixture.node, { limit })).toEqual(expected(() => true));
       expect(await scanAll(fixture.node, { limit, reverse: true })).toEqual(expected(() => true, true));
@@ -93,7 +93,7 @@ describe('a scan', () => {
     for (let i = 0; i < 5; i++) await remove(node, `{big}${i}`);
   });
 
-  test('gives nothing from outside its range for the token of another one', async () => {
+  test('stays within its range when given the token of another scan', async () => {
     const { node } = fixture;
     const keys = ['{t}a1', '{t}a2', '{t}b1', '{t}b2', '{t}c1', '{t}c2'];
     for (const key of keys) await put(node, key, 'x');
@@ -108,7 +108,7 @@ describe('a scan', () => {
     for (const key of keys) await remove(node, key);
   });
 
-  test('refuses limits and tokens that are none', async () => {
+  test('refuses invalid limits and tokens', async () => {
     const { node } = fixture;
     await expect(node.scan(scanQuery({ limit: 10_001 }))).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' });
     await expect(node.scan(scanQuery({ token: utf8('zzz') }))).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' });

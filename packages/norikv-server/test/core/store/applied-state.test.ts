@@ -1,4 +1,4 @@
-// Marks of each format, as nodes have written them: they are read, mean the same, and are written again byte for byte.
+// Applied states of each format, as nodes have written them, decode to the same meaning and re-encode byte for byte.
 import { expect, test } from 'vitest';
 import { GroupStateMachine } from '../../../src/core/store/group-state-machine.js';
 import { asGroupId } from '../../../src/domain/cluster/groups.js';
@@ -10,7 +10,10 @@ const GROUP = asGroupId(7);
 const FIRST_MS = 1_700_000_600_000;
 const SECOND_MS = FIRST_MS + 5;
 
-/** All of the same group. Client 0b: writes 1, 4 and 5, a delete that found nothing, a conflict. Client 0c: a batch, and a conflict. */
+/**
+ * All are of one group. Client 0b: writes 1, 4 and 5, a delete of a missing key, and a conflict. Client 0c: a batch and
+ * a conflict.
+ */
 const MARKS = [
   {
     format: 2,
@@ -41,7 +44,7 @@ const MARKS = [
 
 const storage = { get: () => undefined, stagePut: () => {}, stageDelete: () => {}, commit: () => {} };
 
-/** What becomes of a put that comes again. */
+/** The result of retrying a put. */
 const retried = (machine: GroupStateMachine, client: string, sequence: number) =>
   machine.apply(
     { group: GROUP, term: 4, index: machine.index + 1 },
@@ -61,7 +64,7 @@ const retried = (machine: GroupStateMachine, client: string, sequence: number) =
     storage as unknown as Storage,
   )[0];
 
-test.each(MARKS)('a mark of format $format', ({ format, hex }) => {
+test.each(MARKS)('an applied state of format $format', ({ format, hex }) => {
   const mark = Buffer.from(hex, 'hex');
   const machine = GroupStateMachine.fromAppliedState(GROUP, mark);
   expect([mark[0], machine.term, machine.index, machine.timeMs]).toEqual([format, 3, 303, SECOND_MS]);
@@ -80,7 +83,7 @@ test.each(MARKS)('a mark of format $format', ({ format, hex }) => {
   }
   expect(retried(machine, '0c', 9)).toEqual({ ...done, index: 303, timeMs: SECOND_MS, existed: [true, false, true] });
   expect(retried(machine, '0c', 10)).toEqual({ ...conflict, status: 'version_mismatch', timeMs: SECOND_MS });
-  // A client that the group has forgotten.
+  // A client that the group has evicted.
   expect(retried(machine, '0a', 5)).toBe('unknown');
   expect(retried(machine, '0b', 6)).toMatchObject({ status: 'done', term: 4 });
 });

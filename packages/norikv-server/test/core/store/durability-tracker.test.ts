@@ -6,7 +6,7 @@ import { asGroupId } from '../../../src/domain/cluster/groups.js';
 
 const CONFIG = votersOnly([1]);
 
-test('the log may go up to where the shard stood when the memtable was sealed, once that is durable', () => {
+test('the durable index advances to the position at the seal once the seal is durable', () => {
   const shard = new GroupStateMachine(asGroupId(3));
   const durability = new DurabilityTracker([undefined, undefined, undefined, shard]);
   shard.moveTo(1, 5, CONFIG);
@@ -17,7 +17,7 @@ test('the log may go up to where the shard stood when the memtable was sealed, o
   expect(durability.durableIndex(asGroupId(3))).toBe(5);
 });
 
-test('a shard that stands before what is durable of it is noticed', () => {
+test('an applied index below the durable index fails the invariant check', () => {
   const shard = new GroupStateMachine(asGroupId(3));
   const durability = new DurabilityTracker([undefined, undefined, undefined, shard]);
   shard.moveTo(1, 5, CONFIG);

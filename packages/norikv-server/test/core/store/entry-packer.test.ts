@@ -1,4 +1,3 @@
-// What a turn packs into entries.
 import { expect, test } from 'vitest';
 import { EntryPacker, type PendingWrites } from '../../../src/core/store/entry-packer.js';
 import { asGroupId } from '../../../src/domain/cluster/groups.js';
@@ -23,7 +22,7 @@ const put = (key: string): WriteRequest => ({
   cancelled: false,
 });
 
-test('thousands of writes to one group become entries that are applied within a few milliseconds each, in order', () => {
+test('thousands of writes to one group are split into small entries, in order', () => {
   const requests = Array.from({ length: 2000 }, (_, i) => put(`k${i}`));
   const pending: PendingWrites = new Map([[asGroupId(1), requests]]);
   const entries = new EntryPacker().pack(pending, { monotonicMs: 0, entryFormat: 2, entryTimeMs: () => 0 });

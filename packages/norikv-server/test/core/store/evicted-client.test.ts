@@ -1,4 +1,4 @@
-// A write is never applied twice, whatever the shard has forgotten.
+// A write is never applied twice, whatever the group has evicted.
 import { MemoryFileSystem } from 'nori-io/memory';
 import { afterEach, expect, test } from 'vitest';
 import { type Fixture, get, HeldClock, openFixture, put } from '../fixture.js';
@@ -17,17 +17,17 @@ const identity = (client: number, sequence: number, ageMs = 0) => ({
   ageMs,
 });
 
-test('a retry that takes longer to arrive than the first attempt did is not applied after its client was forgotten', async () => {
+test("a retry that is slower than the first attempt is not applied after its client's eviction", async () => {
   const clock = new HeldClock();
   fixture = await openFixture({ clock });
   const { node } = fixture;
-  // Sent, arrives and is applied 1 ms later; the answer is lost.
+  // The first attempt is applied 1 ms after it was sent, and the response is lost.
   clock.advance(1);
   await put(node, '{t}k', 'first', { identity: identity(1, 1) });
   clock.advance(1);
   await Promise.all(Array.from({ length: 1024 }, (_, i) => put(node, `{t}${i}`, '', { identity: identity(i + 2, 1) })));
   await put(node, '{t}k', 'second', { identity: identity(9999, 1) });
-  // Sent again 4,000 ms after the first attempt; this time the way takes 10 ms.
+  // The retry is sent 4,000 ms after the first attempt, and takes 10 ms to arrive.
   clock.advance(4010 - 2);
   const retry = put(node, '{t}k', 'first', { identity: identity(1, 1, 4000) });
   await expect(retry).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' });
@@ -47,7 +47,7 @@ test('a retry is not applied after the clock of the node has jumped ahead', asyn
   expect((await get(node, '{t}k'))?.value).toBe('second');
 });
 
-test('a first copy that arrives after its own retry, a later write and many clients is not applied, also after a restart', async () => {
+test("a first attempt delayed past its client's eviction is not applied, even after a restart", async () => {
   const clock = new HeldClock();
   const fs = new MemoryFileSystem();
   fixture = await openFixture({ clock, fs });
@@ -65,7 +65,7 @@ test('a first copy that arrives after its own retry, a later write and many clie
   }
 });
 
-test('new writes are taken while the clock stands behind the time of the shard, however many clients there are', async () => {
+test("new writes of any number of clients are applied while the clock is behind the group's time", async () => {
   const clock = new HeldClock();
   fixture = await openFixture({ clock });
   const { node } = fixture;

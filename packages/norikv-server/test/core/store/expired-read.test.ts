@@ -1,5 +1,4 @@
-// Reads that meet a key past its expiry while its shard's time is not: what they answer must have been true at one moment
-// between call and return.
+// Reads of a key that has expired by the clock but not by its group's time must still be linearizable.
 import { type Clock, systemClock } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { afterEach, expect, test } from 'vitest';
@@ -13,7 +12,7 @@ afterEach(async () => {
 
 const settle = () => new Promise<void>((resolve) => setImmediate(resolve));
 
-/** A store in which `k` was replaced, while it lived and on condition of its version, by a write that is in the log's hands; the clock is past its expiry. */
+/** A store in which a conditional write to the live key `k` is in flight, and the clock is past the key's expiry. */
 const replaceAtTheEdge = async () => {
   const clock = new HeldClock();
   const fs = new MemoryFileSystem();
@@ -50,7 +49,7 @@ test('a scan does not miss a key that was replaced before it expired', async () 
   expect(await found).toEqual([['k', 'two']]);
 });
 
-/** Wall time by hand; every look at the monotonic time finds a slice used up; turns are real and tell the test. */
+/** The test sets the wall time. Every monotonic reading ends a time slice, and each yield notifies the test. */
 class SlicedClock implements Clock {
   wallMs = 1_700_000_000_000;
   onTurn: (() => void) | undefined;
@@ -86,7 +85,7 @@ test('a scan does not miss a key whose time to live is renewed while the page is
   expect(found.map(([key]) => key)).toContain('{t}999');
 });
 
-test('a scan does not miss a key whose time to live was renewed before its shard was reached', async () => {
+test('a scan does not miss a key whose time to live was renewed before its group was read', async () => {
   const clock = new SlicedClock();
   fixture = await openFixture({ clock });
   const { node } = fixture;

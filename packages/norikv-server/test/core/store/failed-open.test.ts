@@ -1,4 +1,4 @@
-// A store that cannot be opened leaves nothing open behind.
+// A store that fails to open leaves nothing open.
 
 import { systemClock } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
@@ -8,7 +8,7 @@ import { expect, test } from 'vitest';
 import { silentLogger } from '../../../src/ports/logger.js';
 import { openStore } from '../../../src/wiring/store.js';
 
-test('tables are closed again when a mark cannot be understood', async () => {
+test('the storage is closed when an applied state cannot be decoded', async () => {
   const fs = new MemoryFileSystem();
   await fs.mkdir('/data/raft');
   await fs.mkdir('/data/tables');

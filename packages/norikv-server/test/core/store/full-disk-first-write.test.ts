@@ -1,9 +1,9 @@
-// The first write to a shard, whose group has to be made, meets a full disk.
+// A group's first write has to create its replica, which can hit a full disk.
 import { MemoryFileSystem } from 'nori-io/memory';
 import { expect, test } from 'vitest';
 import { get, openFixture, put } from '../fixture.js';
 
-test('the first write to a shard is refused as any other while the disk is full, and works again when it is not', async () => {
+test("a group's first write is refused while the disk is full, and succeeds once there is space", async () => {
   const fs = new MemoryFileSystem();
   const { node, store } = await openFixture({ fs });
   const full = fs.inject({ on: 'write', code: 'IO_NO_SPACE', times: Number.POSITIVE_INFINITY });

@@ -1,9 +1,9 @@
-// With a full disk reads go on, those of expired keys too.
+// Reads continue on a full disk, including reads of expired keys.
 import { MemoryFileSystem } from 'nori-io/memory';
 import { expect, test } from 'vitest';
 import { get, HeldClock, openFixture, put, scanAll } from '../fixture.js';
 
-test('an expired key is absent, not an error, while the disk of the log is full', async () => {
+test("an expired key reads as absent while the log's disk is full", async () => {
   const fs = new MemoryFileSystem();
   const clock = new HeldClock();
   const { node, store } = await openFixture({ fs, clock });

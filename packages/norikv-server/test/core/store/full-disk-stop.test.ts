@@ -3,7 +3,7 @@ import { MemoryFileSystem } from 'nori-io/memory';
 import { expect, test } from 'vitest';
 import { get, openFixture, put } from '../fixture.js';
 
-test('close comes to an end while the disk is full', async () => {
+test('close completes while the disk is full', async () => {
   const fs = new MemoryFileSystem();
   const { node, store } = await openFixture({ fs });
   for (let i = 0; i < 20; i++) await put(node, `k${i}`, 'v'.repeat(500));

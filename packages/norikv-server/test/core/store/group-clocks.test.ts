@@ -1,4 +1,4 @@
-// The time of shards while the clock of the node is behind it.
+// Group time while the node's clock is behind it.
 import { RecordingMeter } from 'nori-observe';
 import { VirtualClock } from 'nori-testkit';
 import { afterEach, expect, test } from 'vitest';
@@ -14,7 +14,7 @@ afterEach(async () => {
   fixture = undefined;
 });
 
-test('what is written for two seconds goes within four, though the clock had been an hour ahead', async () => {
+test('a key with a TTL of 2 s expires within 4 s after the clock was an hour ahead', async () => {
   const clock = new HeldClock();
   const meter = new RecordingMeter();
   fixture = await openFixture({ clock, meter });
@@ -32,7 +32,7 @@ test('what is written for two seconds goes within four, though the clock had bee
   expect(meter.value('kv_shard_time_ahead_seconds')).toBeGreaterThan(3590);
 });
 
-test('a group far ahead of the clock advances at almost normal speed, however often it is asked', () => {
+test('a group far ahead of the clock advances at almost normal speed, however often its time is read', () => {
   const clock = new VirtualClock();
   const times = new GroupClocks(clock);
   const entry = () => times.nextEntryTimeMs(asGroupId(1), clock.now(), clock.monotonic());
@@ -61,21 +61,21 @@ test('a group slightly ahead advances at half speed until the clock has caught u
   expect([entry(), times.aheadMs()]).toEqual([clock.now(), 0]);
 });
 
-test('a time that has come stays so when an earlier one is asked for afterwards', () => {
+test('a reached time stays reached after advancing to an earlier one', () => {
   const clock = new VirtualClock();
   const times = new GroupClocks(clock);
   const startMs = times.nextEntryTimeMs(asGroupId(1), clock.now(), clock.monotonic());
   clock.jumpWallTime(-HOUR_MS);
   clock.advance(20_000);
   expect(times.hasReached(asGroupId(1), startMs + 9000)).toBe(true);
-  // As a read does that finds a value which expired before.
+  // As a read does when it finds a value that expired earlier.
   times.advanceTo(asGroupId(1), startMs + 2000);
   expect(times.hasReached(asGroupId(1), startMs + 9000)).toBe(true);
   clock.advance(2000);
   expect(times.nextEntryTimeMs(asGroupId(1), clock.now(), clock.monotonic())).toBe(startMs + 21_780);
 });
 
-test('a key that a read has found expired does not come back when another one is found expired', async () => {
+test('a key read as expired does not reappear when another key is read as expired', async () => {
   const clock = new HeldClock();
   fixture = await openFixture({ clock });
   const { node } = fixture;
@@ -138,7 +138,7 @@ test('a key of an idle group expires on time after the clock was set back, and s
   expect([await get(node, '{a}seen'), await get(node, '{b}unseen')]).toEqual([undefined, undefined]);
 });
 
-test('a time that has come stays so when an idle group slows down', () => {
+test('a reached time stays reached when an idle group slows down', () => {
   const clock = new VirtualClock();
   const times = new GroupClocks(clock);
   const startMs = times.nextEntryTimeMs(asGroupId(1), clock.now(), clock.monotonic());

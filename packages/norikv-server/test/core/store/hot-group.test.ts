@@ -1,8 +1,8 @@
-// Writes that wait for the log may have 64 MiB in all; when they are all of one shard they become one entry of one record.
+// The write queue holds up to 64 MiB. If all of it is for one group, it must not exceed the log's size limits.
 import { expect, test } from 'vitest';
 import { get, openFixture, put } from '../fixture.js';
 
-test('many large writes to one shard do not end the node', async () => {
+test('many large writes to one group do not stop the node', async () => {
   const { node, store, log } = await openFixture({
     memtableBytes: 8 * 1024 * 1024,
     logSegmentBytes: 128 * 1024 * 1024,
@@ -12,7 +12,7 @@ test('many large writes to one shard do not end the node', async () => {
     failure = error;
   });
   const value = 'x'.repeat(1024 * 1024);
-  // All of it is accepted: the bound on what waits is looked at before a write is added.
+  // All writes are accepted, because the queue's limit is checked before a write is added.
   const results = await Promise.allSettled(Array.from({ length: 65 }, (_, i) => put(node, `{hot}${i}`, value)));
   const codes = new Set(results.map((r) => (r.status === 'rejected' ? (r.reason as { code: string }).code : 'OK')));
   expect(failure).toBeUndefined();

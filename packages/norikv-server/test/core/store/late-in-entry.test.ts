@@ -1,8 +1,8 @@
-// A write below the floor is refused, also if the write that raised the floor is of the same turn.
+// A write below the floor is refused, even if the write that raised the floor is in the same batch.
 import { expect, test } from 'vitest';
 import { openFixture, put } from '../fixture.js';
 
-test('a late copy behind the write that raised the floor is refused', async () => {
+test('a late duplicate is refused after the write that raised the floor', async () => {
   const { node, store } = await openFixture();
   const clientId = 'ab'.repeat(16);
   const raised = put(node, '{t}a', 'v', { identity: { clientId, sequence: 5, floor: 5, ageMs: 0 } });

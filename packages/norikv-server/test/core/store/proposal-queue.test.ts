@@ -10,7 +10,7 @@ import type { Storage } from '../../../src/ports/storage.js';
 
 const times = new GroupClocks(systemClock);
 
-test('writes that wait for a leader have a bound, as those that wait for the log', async () => {
+test('the queue of writes that wait for a leader is bounded', async () => {
   const log = {
     awaitLeader: () => new Promise<void>(() => {}),
     accepting: true,
@@ -46,7 +46,7 @@ test('writes that wait for a leader have a bound, as those that wait for the log
   });
 });
 
-test('writes that wait for the log are counted while they wait', () => {
+test('the pending-writes gauge counts queued writes', () => {
   const log = {
     awaitLeader: () => undefined,
     leaderTerm: () => 1,

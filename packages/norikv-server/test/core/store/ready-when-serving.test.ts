@@ -1,4 +1,4 @@
-// Whoever is told that a node is ready can use it.
+// A node that reports ready can serve requests.
 import { MemoryFileSystem } from 'nori-io/memory';
 import { inlineExecutor } from 'nori-lsm';
 import { freePort } from 'nori-testkit';
@@ -22,7 +22,7 @@ const CONFIG: NodeConfig = {
   },
 };
 
-test('a node that starts is ready when it takes requests, not before', async () => {
+test('a starting node reports ready only once it serves requests', async () => {
   const fs = new MemoryFileSystem();
   const port = await freePort();
   const config = { ...CONFIG, httpAddr: { host, port } };

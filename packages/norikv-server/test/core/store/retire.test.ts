@@ -1,4 +1,4 @@
-// A replica that has no part in its group any more goes for good, whenever the node dies on the way.
+// A replica that was removed from its group is deleted permanently, even if the node crashes meanwhile.
 import { systemClock } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { MultiRaft, type PeerReceiver, type PeerTransport, type StateMachine } from 'nori-raft';
@@ -23,7 +23,7 @@ afterEach(async () => {
 const keysOf = async ({ node }: Fixture): Promise<string[]> =>
   (await scanAll(node, { consistency: 'stale_ok' })).map(([key]) => key);
 
-test('what it had is gone, and nothing else, also after a restart', async () => {
+test('retiring deletes the data of that group only, also across a restart', async () => {
   const fs = new MemoryFileSystem();
   fixture = await openFixture({ fs });
   for (let i = 0; i < KEYS; i++) await put(fixture.node, `key ${i}`, 'x');
@@ -35,7 +35,7 @@ test('what it had is gone, and nothing else, also after a restart', async () => 
   expect([...fixture.store.activeGroups()].length).toBe(kept.length);
   expect(after.length).toBeLessThan(before.length);
   const lost = before.find((key) => !after.includes(key))!;
-  // It says that it has nothing to say, not that there is no such key.
+  // The read must fail, not report the key as absent.
   await expect(get(fixture.node, lost)).rejects.toMatchObject({
     code: expect.stringMatching(/NOT_LEADER|UNAVAILABLE/),
   });
@@ -45,7 +45,7 @@ test('what it had is gone, and nothing else, also after a restart', async () => 
   expect([...fixture.log.localReplicas()].map(({ group }) => group).sort()).toEqual(kept.sort());
 });
 
-test('a node that dies while replicas go has each of them whole, or not at all', async () => {
+test('a crash during retirement leaves each replica complete or absent', async () => {
   const seed = seedFromEnv();
   const rng = new Rng(seed);
   for (let round = 0; round < 20; round++) {
@@ -78,7 +78,7 @@ test('a node that dies while replicas go has each of them whole, or not at all',
   }
 });
 
-test('a new replica of the same group begins with nothing, however soon it comes', async () => {
+test('a new replica of the same group starts empty, however soon it is created', async () => {
   const fs = new MemoryFileSystem();
   let replicaId = 1;
   const replicaIdOf = () => replicaId;
@@ -97,7 +97,7 @@ test('a new replica of the same group begins with nothing, however soon it comes
   expect(await keysOf(fixture)).toEqual(expected);
 });
 
-test('a node starts with replicas that are others by now, which are retired then', async () => {
+test('a node starts with superseded replicas and then retires them', async () => {
   const fs = new MemoryFileSystem();
   const first = await openFixture({ fs, replicaIdOf: () => 1 });
   for (let i = 0; i < KEYS; i++) await put(first.node, `key ${i}`, 'old');
@@ -112,7 +112,7 @@ test('a node starts with replicas that are others by now, which are retired then
   expect(await keysOf(fixture)).toEqual(['key 0']);
 });
 
-/** Has the log of a group take a put, as a leader elsewhere would. */
+/** Proposes a put directly to a group's log, as a leader on another node would. */
 const append = ({ log }: Fixture, group: GroupId, key: string, value: string): void => {
   const to = new ByteWriter();
   to.varint(Date.now());
@@ -121,7 +121,7 @@ const append = ({ log }: Fixture, group: GroupId, key: string, value: string): v
   log.propose([{ group, data: to.view(), context: [{ operations: [], settled: () => {} }] }]);
 };
 
-test('what was committed and waited for the tables does not come after the replica has gone', async () => {
+test('committed entries that waited for the storage are not applied after retirement', async () => {
   const fs = new MemoryFileSystem();
   fixture = await openFixture({ fs });
   for (let i = 0; i < KEYS; i++) await put(fixture.node, `key ${i}`, 'x');
@@ -150,7 +150,7 @@ test('what was committed and waited for the tables does not come after the repli
   expect(store.isActive(gone!)).toBe(false);
 });
 
-/** What another node says to its fellow replica on n1 when a group begins. */
+/** The message that another node's replica sends to n1 when a group starts. */
 const greetingOf = async (groupId: number): Promise<Uint8Array> => {
   const [fs, nodeId] = [new MemoryFileSystem(), 'n2'];
   const wal = { dir: '/log', nodeId, clusterId: '00112233445566778899aabbccddeeff', random: Math.random };
@@ -186,7 +186,7 @@ const greetingOf = async (groupId: number): Promise<Uint8Array> => {
   return frame;
 };
 
-test('a new replica begins with nothing also where the node died before the old one had gone, and is asked for it at once', async () => {
+test('a new replica starts empty when it is requested right after a crash during retirement', async () => {
   const fs = new MemoryFileSystem();
   const first = await openFixture({ fs, replicaIdOf: () => 1 });
   for (let i = 0; i < KEYS; i++) await put(first.node, `key ${i}`, 'old');

@@ -1,4 +1,5 @@
-// A memtable may be sealed while an entry is applied: the mark that goes with it is of the entry before, and this one comes anew.
+// A memtable can be sealed while an entry is applied. Its applied state is then that of the previous entry, and a
+// restart replays this one.
 import { expect, test } from 'vitest';
 import { GroupStateMachine } from '../../../src/core/store/group-state-machine.js';
 import { asGroupId } from '../../../src/domain/cluster/groups.js';
@@ -11,7 +12,7 @@ import { utf8 } from '../fixture.js';
 const GROUP = asGroupId(1);
 const CLIENT = '0f'.repeat(16);
 
-/** A put of a client's own, which has resolved all below `floor`. */
+/** A put by a client whose writes below `floor` have all completed. */
 const putOf = (sequence: number, floor: number): Command => ({
   identity: { clientId: CLIENT, sequence, floor, ageMs: 0 },
   operations: [
@@ -23,7 +24,7 @@ const putOf = (sequence: number, floor: number): Command => ({
 });
 
 test.each([SINGLE_SHARD_LIMITS, MULTI_SHARD_LIMITS])(
-  'an entry is decided as the first time, by rules $rules',
+  'a replayed entry has the same outcome under rules $rules',
   (bounds) => {
     let onCommit = () => {};
     const storage = { get: () => undefined, stagePut: () => {}, commit: () => onCommit() } as unknown as Storage;
@@ -31,7 +32,7 @@ test.each([SINGLE_SHARD_LIMITS, MULTI_SHARD_LIMITS])(
       machine.apply({ group: GROUP, term: 1, index }, 1_000 + index, 2, commands, storage);
     const machine = new GroupStateMachine(GROUP, bounds);
     apply(machine, 1, [putOf(1, 1)]);
-    // The caller gave up write 2 when it was on its way already.
+    // The caller abandoned write 2 while it was in flight.
     const entry = [putOf(2, 1), putOf(3, 3)];
     const mark = new ByteWriter();
     onCommit = () => machine.encodeAppliedState(mark);

@@ -1,8 +1,8 @@
-// A node whose disk is slow is stopped in time: what it has not written to tables is in the log.
+// A node with a slow disk stops in time. Whatever it has not flushed is in the log.
 import { expect, test, vi } from 'vitest';
 import { get, openFixture, put } from '../fixture.js';
 
-test('a flush that takes too long is given up, and nothing is lost', async () => {
+test('close abandons a slow flush without losing writes', async () => {
   const { fs, node, store } = await openFixture();
   await put(node, 'key', 'value');
   vi.spyOn(store.storage, 'flush').mockReturnValue(new Promise(() => {}));

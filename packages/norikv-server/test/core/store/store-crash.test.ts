@@ -1,7 +1,7 @@
 // Power loss at any boundary of the disk: a store under concurrent load runs on a simulated disk; at a chosen operation
 // the disk is cloned as a power loss would leave it (what was synced, and a random part of what was not); a new store
-// opens the clone. Every acknowledged write must be there, every key must hold a value that was written to it and is not
-// older than the last acknowledged, and a retry of any write must not be applied twice.
+// opens the clone. Every acknowledged write must be there, every key must hold a value that was written to it and is
+// not older than the last acknowledged, and a retry of any write must not be applied twice.
 import { MemoryFileSystem } from 'nori-io/memory';
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { describe, expect, test } from 'vitest';

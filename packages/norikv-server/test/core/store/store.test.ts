@@ -12,8 +12,8 @@ afterEach(async () => {
   fixture = undefined;
 });
 
-describe('how stale a read may be', () => {
-  test('requires stale_ok, and a node that is alone is never stale', async () => {
+describe('a staleness bound', () => {
+  test('requires stale_ok, and a single node is never stale', async () => {
     const { node } = await open();
     await put(node, 'k', 'one');
     expect(await get(node, 'k', 'stale_ok', 1)).toMatchObject({ value: 'one' });
@@ -30,24 +30,24 @@ describe('how stale a read may be', () => {
 });
 
 describe('versions and conditions', () => {
-  test('a version is the position of the write in its shard, and grows', async () => {
+  test("a version is the write's position in its group's log, and increases", async () => {
     const { node } = await open();
     const first = await put(node, 'k', 'one');
     const second = await put(node, 'k', 'two');
-    // Behind the group's first configuration and the entry of its leader.
+    // After the entries for the group's initial configuration and its leader's election.
     expect(first).toMatchObject({ term: 2, index: 3 });
     expect(second.index).toBeGreaterThan(first.index);
     expect(await get(node, 'k')).toEqual({ value: 'two', term: 2, index: second.index });
   });
 
-  test('two writes of one key in one turn get versions of their own', async () => {
+  test('two writes to one key in one batch get different versions', async () => {
     const { node } = await open();
     const [a, b] = await Promise.all([put(node, 'k', 'a'), put(node, 'k', 'b')]);
     expect(a.index).not.toBe(b.index);
     expect((await get(node, 'k'))?.value).toBe('b');
   });
 
-  test('ifAbsent holds once', async () => {
+  test('ifAbsent succeeds only once', async () => {
     const { node } = await open();
     const outcomes = await Promise.allSettled(
       Array.from({ length: 10 }, (_, i) => put(node, 'lock', `owner ${i}`, { ifAbsent: true })),
@@ -57,7 +57,7 @@ describe('versions and conditions', () => {
     expect(lost.reason).toMatchObject({ code: 'ALREADY_EXISTS', current: { term: 2 } });
   });
 
-  test('ifVersion lets one of many through, and names the version there is', async () => {
+  test('ifVersion admits one of many writers and reports the current version', async () => {
     const { node } = await open();
     const version = await put(node, 'k', 'zero');
     const outcomes = await Promise.allSettled(
@@ -79,7 +79,7 @@ describe('versions and conditions', () => {
     });
   });
 
-  test('a delete says whether its key existed', async () => {
+  test('a delete reports whether its key existed', async () => {
     const { node } = await open();
     await put(node, 'k', 'v');
     expect((await remove(node, 'k')).existed).toBe(true);
@@ -87,7 +87,7 @@ describe('versions and conditions', () => {
     expect(await get(node, 'k')).toBeUndefined();
   });
 
-  test('an atomic batch happens whole or not at all', async () => {
+  test('an atomic batch applies completely or not at all', async () => {
     const { node } = await open();
     await put(node, '{t}a', 'old');
     const operation = (key: string, value: string, ifAbsent = false) => ({
@@ -110,7 +110,7 @@ describe('versions and conditions', () => {
 });
 
 describe('exactly once', () => {
-  test('a retried write is answered with its first outcome and not applied again', async () => {
+  test('a retried write returns its first outcome and is not applied again', async () => {
     const { node } = await open();
     const first = await put(node, 'k', 'first', { identity: identity(1) });
     await put(node, 'k', 'later', { identity: identity(2) });
@@ -118,7 +118,7 @@ describe('exactly once', () => {
     expect((await get(node, 'k'))?.value).toBe('later');
   });
 
-  test('a retried condition keeps its first answer, failure included', async () => {
+  test('a retried conditional write returns its first outcome, even a failure', async () => {
     const { node } = await open();
     const first = await put(node, 'k', 'v', { ifAbsent: true, identity: identity(1) });
     await expect(put(node, 'k', 'w', { ifAbsent: true, identity: identity(2) })).rejects.toMatchObject({
@@ -132,7 +132,7 @@ describe('exactly once', () => {
     expect(await get(node, 'k')).toBeUndefined();
   });
 
-  test('outcomes survive a restart, from the log and from the marks', async () => {
+  test('outcomes survive a restart, from the log and from the applied state', async () => {
     for (const flush of [false, true]) {
       const { node, store, fs } = await open();
       const first = await put(node, 'k', 'first', { identity: identity(1) });
@@ -146,7 +146,7 @@ describe('exactly once', () => {
     }
   });
 
-  test('below its floor a write is refused', async () => {
+  test("a write below its client's floor is refused", async () => {
     const { node } = await open();
     await put(node, 'k', 'v', { identity: identity(1) });
     await put(node, 'k', 'w', { identity: identity(2, 2) });
@@ -155,7 +155,7 @@ describe('exactly once', () => {
 });
 
 describe('expiry', () => {
-  test('a key expires on its shard time, and stays expired when the clock goes back', async () => {
+  test("a key expires by its group's time, and stays expired when the clock goes back", async () => {
     const clock = new HeldClock();
     const { node } = await open({ clock });
     await put(node, 'k', 'v', { ttlMs: 1000 });
@@ -170,14 +170,14 @@ describe('expiry', () => {
   });
 });
 
-describe('the end of a write', () => {
-  test('what is past its deadline when its turn comes is not done', async () => {
+describe('write failures', () => {
+  test('a write that is past its deadline when it is packed is not applied', async () => {
     const { node } = await open();
     await expect(put(node, 'k', 'v', { deadlineMs: 0 })).rejects.toMatchObject({ code: 'DEADLINE_EXCEEDED' });
     expect(await get(node, 'k')).toBeUndefined();
   });
 
-  test('after close writes are refused and what was accepted is there', async () => {
+  test('close completes accepted writes and refuses new ones', async () => {
     const { node, store, fs } = await open();
     const accepted = Array.from({ length: 50 }, (_, i) => put(node, `k${i}`, `v${i}`));
     await store.close({ flush: true });
@@ -187,7 +187,7 @@ describe('the end of a write', () => {
     for (let i = 0; i < 50; i++) expect((await get(again.node, `k${i}`))?.value).toBe(`v${i}`);
   });
 
-  test('a full disk refuses writes, keeps reading, and lets writes in again when space returns', async () => {
+  test('a full disk refuses writes but serves reads, and writes resume when space returns', async () => {
     const { node, store, fs } = await open();
     await put(node, 'k', 'before');
     const fault = fs.inject({
@@ -196,7 +196,7 @@ describe('the end of a write', () => {
       code: 'IO_NO_SPACE',
       times: Number.POSITIVE_INFINITY,
     });
-    // It is in the log's hands when the log learns that there is no space, and waits for it there.
+    // This write is in flight when the log finds the disk full, so it waits for space.
     const during = put(node, 'k', 'during');
     await expect.poll(() => store.refusal).toContain('full');
     await expect(put(node, 'k', 'later')).rejects.toMatchObject({ code: 'RESOURCE_EXHAUSTED' });
@@ -207,7 +207,7 @@ describe('the end of a write', () => {
     expect((await get(node, 'k'))?.value).toBe('after');
   });
 
-  test('a failed fdatasync ends the log: the write is in doubt, later ones are refused, the node is told', async () => {
+  test('a failed fdatasync stops the log, leaves the write in doubt and refuses later writes', async () => {
     const { node, fs, log } = await open();
     await put(node, 'k', 'before');
     fs.inject({ on: 'datasync', path: /\/data\/raft\//, code: 'IO_FAILED' });
@@ -218,7 +218,7 @@ describe('the end of a write', () => {
 });
 
 describe('restarts', () => {
-  test('data comes back from tables and log together, and the log is cut behind the flushes', async () => {
+  test('a restart recovers from tables and log, and flushes truncate the log', async () => {
     const fs = new MemoryFileSystem();
     const values = new Map<string, string>();
     for (let round = 0; round < 4; round++) {
@@ -238,7 +238,7 @@ describe('restarts', () => {
     await expect.poll(() => log.stats().bytes, { timeout: 10_000 }).toBeLessThan(400 * 1024);
   });
 
-  test('a log that is too long has memory written to tables, unless that is under way', async () => {
+  test('a long log triggers a flush, unless one is running', async () => {
     const clock = new HeldClock();
     const { store, log } = await open({ clock });
     const { storage } = store;
@@ -252,7 +252,7 @@ describe('restarts', () => {
     expect(flush).toHaveBeenCalledTimes(1);
   });
 
-  test('a replica waits for space where tables cannot be made for want of it, and fails for other reasons', async () => {
+  test('a replica waits when flushes lack space, and fails on other flush errors', async () => {
     const { store } = await open();
     const { storage } = store;
     let isStalled = true;

@@ -1,4 +1,4 @@
-// What stored bytes say that cannot be read decides a write on one replica only.
+// Unreadable data on one replica must not make it decide a write differently from the others.
 import { MemoryFileSystem } from 'nori-io/memory';
 import { afterEach, expect, test } from 'vitest';
 import { GroupStateMachine } from '../../../src/core/store/group-state-machine.js';
@@ -21,7 +21,7 @@ const writeOf = (kind: 'put' | 'delete', key: string, tag: number): WriteOperati
   ...{ ttlMs: 0, ifAbsent: false, ifVersion: undefined },
 });
 
-/** A shard with the key `old` in a table, and an entry that puts `fresh` and deletes `old`: as one, or as two requests. */
+/** A group with the key `old` in a table, and an entry that puts `fresh` and deletes `old` in one request or two. */
 const prepared = async (voters: readonly number[], isAtomic: boolean) => {
   const fs = new MemoryFileSystem();
   fixture = await openFixture({ fs });
@@ -38,21 +38,24 @@ const prepared = async (voters: readonly number[], isAtomic: boolean) => {
   return { fs, machine, storage, applyEntry: () => apply(2, entry) };
 };
 
-test.each([true, false])('a replica does not go on without what the others do (atomic: %s)', async (isAtomic) => {
-  const { fs, machine, storage, applyEntry } = await prepared([1, 2, 3], isAtomic);
-  const fault = fs.inject({ on: 'read', path: /\.sst$/ });
-  expect(applyEntry).toThrow();
-  fault.remove();
-  expect(machine.index).toBe(1);
-  storage.commit();
-  expect(storage.get(GROUP, utf8('fresh'))).toBeUndefined();
-  // As when the node was started again.
-  applyEntry();
-  expect(storage.get(GROUP, utf8('fresh'))).toBeDefined();
-  expect(storage.get(GROUP, utf8('old'))).toBeUndefined();
-});
+test.each([true, false])(
+  'a replica stops if it cannot read data that other replicas may (atomic: %s)',
+  async (isAtomic) => {
+    const { fs, machine, storage, applyEntry } = await prepared([1, 2, 3], isAtomic);
+    const fault = fs.inject({ on: 'read', path: /\.sst$/ });
+    expect(applyEntry).toThrow();
+    fault.remove();
+    expect(machine.index).toBe(1);
+    storage.commit();
+    expect(storage.get(GROUP, utf8('fresh'))).toBeUndefined();
+    // As after a restart.
+    applyEntry();
+    expect(storage.get(GROUP, utf8('fresh'))).toBeDefined();
+    expect(storage.get(GROUP, utf8('old'))).toBeUndefined();
+  },
+);
 
-test('the only replica refuses what it cannot decide, and does the rest', async () => {
+test('a sole replica refuses the request that needs unreadable data, and applies the others', async () => {
   const { fs, machine, storage, applyEntry } = await prepared([1], false);
   const fault = fs.inject({ on: 'read', path: /\.sst$/ });
   expect(applyEntry()).toMatchObject([{ status: 'done' }, { name: 'NodeError' }]);

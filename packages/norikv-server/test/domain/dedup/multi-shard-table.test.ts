@@ -1,4 +1,4 @@
-// Outcomes of a group that carries many shards: room for all that clients can have under way.
+// The deduplication table of a multi-shard group has space for all writes that clients can have in flight.
 import { Rng } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { ByteReader } from '../../../src/domain/codec/byte-reader.js';
@@ -8,7 +8,7 @@ import { type Admission, DedupTable } from '../../../src/domain/dedup/dedup-tabl
 import type { Outcome } from '../../../src/domain/dedup/outcome.js';
 
 const START_MS = 1_700_000_000_000;
-/** What a client of the SDK has under way at most, unless it is told otherwise. */
+/** The SDK's default limit of writes in flight. */
 const PENDING_MAX = 65_536;
 const MIB = 1024 * 1024;
 
@@ -45,7 +45,7 @@ const apply = (group: DedupTable, client: string, sequences: readonly number[], 
   expect(refused).toBe(0);
 };
 
-/** How many of these retries do not get the first answer. */
+/** How many of these retries do not return the first outcome. */
 const lost = (group: DedupTable, client: string, sequences: readonly number[]): number => {
   const isAnswer = (admission: Admission) => typeof admission !== 'string';
   return sequences.filter((sequence) => !isAnswer(group.admit(write(client, sequence, 1, 9000), START_MS + 9000)))
@@ -54,7 +54,7 @@ const lost = (group: DedupTable, client: string, sequences: readonly number[]): 
 
 const from = (first: number, count: number): number[] => Array.from({ length: count }, (_, i) => first + i);
 
-test('all that one client has under way is answered when it comes again, in whatever order it came', () => {
+test("retries of all of a client's writes in flight return their outcomes, in any order", () => {
   const group = new DedupTable(MULTI_SHARD_LIMITS);
   const sequences = new Rng(1).shuffle(from(1, PENDING_MAX));
   apply(group, clientId(1), sequences);
@@ -62,7 +62,7 @@ test('all that one client has under way is answered when it comes again, in what
   expect(lost(decoded(encoded(group)), clientId(1), sequences)).toBe(0);
 });
 
-test('5,000 clients with three writes each, and one with all that it may have, get their answers', () => {
+test('keeps the outcomes of 5,000 clients with three writes each and of one client at its limit', () => {
   const group = new DedupTable(MULTI_SHARD_LIMITS);
   const clients = from(1, 5000).map(clientId);
   for (const sequence of [1, 2, 3]) for (const client of clients) apply(group, client, [sequence]);
@@ -75,21 +75,21 @@ test('5,000 clients with three writes each, and one with all that it may have, g
   }
 });
 
-test('first attempts that arrive out of order are applied though older outcomes make way for them', () => {
+test('out-of-order first attempts are applied while older outcomes are evicted', () => {
   const group = new DedupTable(MULTI_SHARD_LIMITS);
   const client = clientId(1);
-  // The first write is held up somewhere, and with it the floor.
+  // The first write is delayed, which holds back the floor.
   apply(group, client, from(2, 110_000));
   const burst = new Rng(2).shuffle(from(110_002, PENDING_MAX - 1));
   apply(group, client, burst);
   expect(lost(group, client, burst)).toBe(0);
   expect(group.size).toBeLessThanOrEqual(MULTI_SHARD_LIMITS.totalSizeMax);
-  // What was answered long ago made way. It may have been applied, whatever a copy says of itself.
+  // Old outcomes were evicted. Their writes may have been applied, whatever age a duplicate claims.
   expect(group.admit(write(client, 2), START_MS)).toBe('unknown');
   expect(group.admit(write(client, 1, 1, 1), START_MS)).toBe('unknown');
 });
 
-test('a client that takes all the room loses outcomes of its own, and not those of others', () => {
+test('a client that fills the table loses only its own outcomes', () => {
   const group = new DedupTable(MULTI_SHARD_LIMITS);
   const small = from(1, 1000).map(clientId);
   for (const client of small) apply(group, client, [1, 2]);
@@ -99,7 +99,7 @@ test('a client that takes all the room loses outcomes of its own, and not those 
   expect(lost(group, clientId(5000), from(180_000 - PENDING_MAX, PENDING_MAX))).toBe(0);
 });
 
-test('clients that have been idle for a minute make way first', () => {
+test('clients that have been idle for a minute are evicted first', () => {
   const group = new DedupTable(MULTI_SHARD_LIMITS);
   apply(group, clientId(1), from(1, PENDING_MAX));
   const laterMs = START_MS + 60_000;
@@ -109,7 +109,7 @@ test('clients that have been idle for a minute make way first', () => {
   expect(group.admit(write(clientId(1), 7), laterMs)).toBe('unknown');
 });
 
-test('however many clients there are, they take no more than the room, and the latest are kept', () => {
+test('any number of clients stays within the size limit, and the latest are kept', () => {
   const group = new DedupTable(MULTI_SHARD_LIMITS);
   for (let client = 1; client <= 40_000; client++) apply(group, clientId(client), [1]);
   expect(group.size).toBeLessThanOrEqual(16 * MIB);
@@ -119,7 +119,7 @@ test('however many clients there are, they take no more than the room, and the l
   expect(group.admit(write(clientId(1), 1), START_MS)).toBe('unknown');
 });
 
-test('batches count by what they have to tell', () => {
+test("the size of a batch's outcome depends on its per-operation results", () => {
   const group = new DedupTable(MULTI_SHARD_LIMITS);
   const existed = new Array<boolean>(100_000).fill(false);
   for (let sequence = 1; sequence <= 100; sequence++) {
@@ -129,7 +129,7 @@ test('batches count by what they have to tell', () => {
   expect(lost(group, clientId(1), [100])).toBe(0);
 });
 
-test('marks are small where entries have many writes', () => {
+test('the encoded table is small when entries have many writes', () => {
   const group = new DedupTable(MULTI_SHARD_LIMITS);
   apply(group, clientId(1), from(1, PENDING_MAX));
   expect(encoded(group).length).toBeLessThan(16 * 1024);
@@ -140,12 +140,12 @@ test('marks are small where entries have many writes', () => {
   expect(encoded(scattered).length).toBeLessThan(400 * 1024);
 });
 
-test('a mark that claims more outcomes than there can be is refused', () => {
+test('decoding refuses more outcomes than the limit allows', () => {
   const writer = new ByteWriter();
   for (const field of [0, 1]) writer.varint(field);
   writer.bytes(new Uint8Array(16));
   for (const field of [1, START_MS, 0, 0, 2 ** 40]) writer.varint(field);
-  // One run of them all.
+  // They form a single run.
   for (const byte of [0x04, 0]) writer.u8(byte);
   writer.varint(2 ** 40);
   expect(() => decoded(writer.view())).toThrow(RangeError);

@@ -1,5 +1,6 @@
-// Clients write, lose answers and send again, while copies are held up on their way; a model that forgets nothing judges what a group
-// says. A second replica is made anew from its marks all the time, and must say the same. NORI_SEED=n repeats one run; NORI_SEEDS says how many there are.
+// Clients write, lose responses and retry while duplicates are delayed. A model that evicts nothing checks the table's
+// decisions. A second replica is rebuilt from its encoded state again and again, and must decide the same. NORI_SEED=n
+// repeats one run, and NORI_SEEDS sets the number of runs.
 import { isDeepStrictEqual } from 'node:util';
 import { Rng } from 'nori-testkit';
 import { expect, test } from 'vitest';
@@ -11,11 +12,11 @@ import type { Outcome } from '../../../src/domain/dedup/outcome.js';
 import type { WriteIdentity } from '../../../src/domain/kv/operation.js';
 
 const START_MS = 1_700_000_000_000;
-/** A copy arrives within this, or never. */
+/** An attempt arrives within this time or never. */
 const HELD_UP_MAX_MS = 40_000;
 const ENTRIES = 800;
 
-/** The bounds of nodes, with less room. */
+/** The production limits, scaled down. */
 const SMALL: readonly DedupLimits[] = [
   { ...SINGLE_SHARD_LIMITS, clientsMax: 8, clientSizeMax: 50, totalSizeMax: 150 },
   {
@@ -37,9 +38,9 @@ interface Copy extends WriteIdentity {
 interface Caller {
   readonly clientId: string;
   next: number;
-  /** When each write that is not resolved was first sent. */
+  /** When each unresolved write was first sent. */
   readonly pending: Map<number, number>;
-  /** What the group has of it, and a model keeps for good. */
+  /** The group's outcomes for this client, which the model never evicts. */
   readonly applied: Map<number, Outcome>;
   floorSeen: number;
   /** See {@link sizeOf}. */
@@ -58,7 +59,7 @@ const outcomeOf = (rng: Rng, index: number, timeMs: number): Outcome => {
   return { status: 'version_mismatch', term: 1, index: rng.int(index), existed: [], failedOperation: 1, timeMs };
 };
 
-/** What a client's outcomes at or above its floor take, by the model's own count. */
+/** The size of a client's outcomes at or above its floor, by the model's own count. */
 const sizeOf = ({ applied, floorSeen }: Caller, { outcomeSize, operationSize }: DedupLimits): number => {
   let size = 0;
   for (const [sequence, { existed }] of applied) {
@@ -115,13 +116,13 @@ const run = (seed: number, bounds: DedupLimits): Map<string, number> => {
     for (let writes = rng.int(6); writes > 0; writes--) {
       const caller = rng.pick(callers);
       if (caller.pending.size < pendingMax) send(caller, caller.next++);
-      // No answer came in time.
+      // The attempt timed out.
       if (caller.pending.size > 0 && rng.chance(0.1)) send(caller, rng.pick([...caller.pending.keys()]));
     }
     const arrived = rng.shuffle(copies.filter(({ arrivesMs }) => arrivesMs <= nowMs));
     copies = copies.filter(({ arrivesMs }) => arrivesMs > nowMs);
     const entry = arrived.filter(
-      // Copies of a write touch one key, and so never share an entry.
+      // Attempts of one write touch the same key, so they never share an entry.
       (copy, i) => i === arrived.findIndex((o) => o.clientId === copy.clientId && o.sequence === copy.sequence),
     );
     const admissions = entry.map((copy) => group.admit(copy, nowMs));
@@ -158,23 +159,26 @@ const run = (seed: number, bounds: DedupLimits): Map<string, number> => {
   return counts;
 };
 
-test.each(SMALL)('by rules $rules nothing is applied twice, and nothing unknown while there is room', (bounds) => {
-  const given = process.env.NORI_SEED;
-  const seeds =
-    given === undefined
-      ? Array.from({ length: Number(process.env.NORI_SEEDS ?? 8) }, (_, i) => i + 1)
-      : [Number(given)];
-  const total = new Map<string, number>();
-  for (const seed of seeds) {
-    try {
-      for (const [what, count] of run(seed, bounds)) total.set(what, (total.get(what) ?? 0) + count);
-    } catch (error) {
-      throw new Error(`NORI_SEED=${seed}: ${(error as Error).message}`, { cause: error });
+test.each(SMALL)(
+  'under rules $rules nothing is applied twice, and no outcome is unknown while the table has space',
+  (bounds) => {
+    const given = process.env.NORI_SEED;
+    const seeds =
+      given === undefined
+        ? Array.from({ length: Number(process.env.NORI_SEEDS ?? 8) }, (_, i) => i + 1)
+        : [Number(given)];
+    const total = new Map<string, number>();
+    for (const seed of seeds) {
+      try {
+        for (const [what, count] of run(seed, bounds)) total.set(what, (total.get(what) ?? 0) + count);
+      } catch (error) {
+        throw new Error(`NORI_SEED=${seed}: ${(error as Error).message}`, { cause: error });
+      }
     }
-  }
-  if (given === undefined) {
-    for (const what of ['new', 'answered', 'below_floor', 'unknown']) {
-      expect(total.get(what) ?? 0, what).toBeGreaterThan(50);
+    if (given === undefined) {
+      for (const what of ['new', 'answered', 'below_floor', 'unknown']) {
+        expect(total.get(what) ?? 0, what).toBeGreaterThan(50);
+      }
     }
-  }
-});
+  },
+);

@@ -37,15 +37,15 @@ const recoded = (outcomes: DedupTable): DedupTable => {
   outcomes.encode(writer);
   return DedupTable.decode(new ByteReader(writer.view().slice()), outcomes.tracksEvicted);
 };
-/** As entries of a format make them. */
+/** A table as entries of this format leave it. */
 const outcomesOf = (format: number): DedupTable => {
   const outcomes = new DedupTable();
   if (format > 1) outcomes.trackEvicted(START_MS);
   return outcomes;
 };
 
-describe.each([1, 2])('client outcomes of entries of format %i', (format) => {
-  test('a retry is answered with the first outcome', () => {
+describe.each([1, 2])('deduplication of entries of format %i', (format) => {
+  test('a retry returns the first outcome', () => {
     const outcomes = outcomesOf(format);
     expect(outcomes.admit(write(1), START_MS)).toBe('new');
     outcomes.record(write(1), done(5));
@@ -53,21 +53,21 @@ describe.each([1, 2])('client outcomes of entries of format %i', (format) => {
     expect(recoded(outcomes).admit(write(1, 1, 300), START_MS + 300)).toEqual(done(5));
   });
 
-  test('a client that was forgotten and writes again does not get an earlier write applied twice', () => {
+  test('an earlier write is not applied twice after its evicted client writes again', () => {
     const outcomes = outcomesOf(format);
     outcomes.admit(write(1), START_MS);
     outcomes.record(write(1), done(1));
     for (let other = 2; other <= CLIENTS_PER_SHARD_MAX + 1; other++) {
       outcomes.record(write(1, 1, 0, other), done(other));
     }
-    // Its record is gone; the next write makes a new one.
+    // Its record was evicted, so the next write creates a new one.
     expect(outcomes.admit(write(2), START_MS + 1)).toBe('new');
     outcomes.record(write(2), done(2000, START_MS + 1));
     expect(outcomes.admit(write(1, 1, 100), START_MS + 100)).toBe('unknown');
     expect(recoded(outcomes).admit(write(1, 1, 100), START_MS + 100)).toBe('unknown');
   });
 
-  test('outcomes below the floor are forgotten and such writes refused', () => {
+  test('outcomes below the floor are dropped and such writes refused', () => {
     const outcomes = outcomesOf(format);
     outcomes.record(write(1), done(1));
     outcomes.record(write(2), done(2));
@@ -78,7 +78,7 @@ describe.each([1, 2])('client outcomes of entries of format %i', (format) => {
     expect(recoded(outcomes).admit(write(1, 1), START_MS)).toBe('below_floor');
   });
 
-  test('a write forgotten for want of room is unknown, and never new again', () => {
+  test('a write whose outcome was evicted stays unknown', () => {
     const outcomes = outcomesOf(format);
     const count = LIMITS.outcomesPerClientMax + 1;
     for (let sequence = 1; sequence <= count; sequence++) {
@@ -91,7 +91,7 @@ describe.each([1, 2])('client outcomes of entries of format %i', (format) => {
     expect(outcomes.admit(write(count + 1), START_MS + 5000)).toBe('new');
   });
 
-  test('the retry of a client idle for too long is unknown, a fresh write of it is new', () => {
+  test("after the idle timeout a client's retry is unknown and its first attempt is new", () => {
     const outcomes = outcomesOf(format);
     outcomes.record(write(1), done(1));
     const later = START_MS + CLIENT_RETENTION_MS;
@@ -104,7 +104,7 @@ describe.each([1, 2])('client outcomes of entries of format %i', (format) => {
     expect(outcomes.admit(write(2, 2, 0), later)).toBe('new');
   });
 
-  test('no more clients are kept than the limit; the longest idle goes first, and its retries are unknown', () => {
+  test('the least recently used client is evicted at the client limit, and its retries are unknown', () => {
     const outcomes = outcomesOf(format);
     for (let number = 1; number <= CLIENTS_PER_SHARD_MAX + 1; number++) {
       outcomes.record(write(1, 1, 0, number), done(number, START_MS));
@@ -115,7 +115,7 @@ describe.each([1, 2])('client outcomes of entries of format %i', (format) => {
     expect(outcomes.admit(write(1, 1, 0, 99_999), START_MS)).toBe('new');
   });
 
-  test('no more outcomes are kept than the limit of the shard', () => {
+  test("keeps no more outcomes than the group's limit", () => {
     const outcomes = outcomesOf(format);
     const perClient = LIMITS.outcomesPerClientMax;
     const clients = SINGLE_SHARD_LIMITS.totalSizeMax / perClient + 1;
@@ -130,7 +130,7 @@ describe.each([1, 2])('client outcomes of entries of format %i', (format) => {
   });
 });
 
-/** Makes the shard forget whoever was there: as many others as it remembers write. */
+/** Evicts all earlier clients by writing with as many new ones as the table holds. */
 const crowd = (outcomes: DedupTable, first: number, timeMs: number): void => {
   for (let other = first; other < first + CLIENTS_PER_SHARD_MAX; other++) {
     expect(outcomes.admit(write(1, 1, 0, other), timeMs)).toBe('new');
@@ -138,8 +138,8 @@ const crowd = (outcomes: DedupTable, first: number, timeMs: number): void => {
   }
 };
 
-describe('a write whose first copy was held up on its way', () => {
-  test.each([0, 1, 59_000])('is not applied again %i ms after its client was forgotten', (laterMs) => {
+describe('a write whose first attempt was delayed', () => {
+  test.each([0, 1, 59_000])('is not applied again %i ms after its client was evicted', (laterMs) => {
     const outcomes = outcomesOf(2);
     outcomes.record(write(1, 1, 8000), done(1));
     crowd(outcomes, 10, START_MS + 1);
@@ -157,7 +157,7 @@ describe('a write whose first copy was held up on its way', () => {
     expect(outcomes.admit(write(1), jumpedMs + 1)).toBe('unknown');
   });
 
-  test('is not applied again when its client came back, and was forgotten again, with later writes', () => {
+  test('is not applied again after its client returned and was evicted again', () => {
     const outcomes = outcomesOf(2);
     for (const sequence of [1, 2]) outcomes.record(write(sequence), done(sequence));
     crowd(outcomes, 10, START_MS + 1);
@@ -170,7 +170,7 @@ describe('a write whose first copy was held up on its way', () => {
     expect(outcomes.admit(write(5), START_MS + 5)).toBe('new');
   });
 
-  test('is not applied again when one entry brings more clients than are remembered', () => {
+  test('is not applied again when one entry has more clients than the table holds', () => {
     const outcomes = outcomesOf(2);
     outcomes.record(write(7), done(1));
     crowd(outcomes, 10, START_MS + 1);
@@ -184,7 +184,7 @@ describe('a write whose first copy was held up on its way', () => {
   });
 });
 
-test('retries of clients that were never there are applied while others are forgotten all the time', () => {
+test('retries of new clients are applied while other clients are being evicted', () => {
   const outcomes = outcomesOf(2);
   let atMs = START_MS;
   for (let round = 1; round < 20; round++) {
@@ -194,7 +194,7 @@ test('retries of clients that were never there are applied while others are forg
   }
 });
 
-test('a client forgotten long ago is only known by the time of its forgetting', () => {
+test('a client evicted long ago is covered only by the watermark', () => {
   const outcomes = outcomesOf(2);
   outcomes.record(write(1), done(1));
   crowd(outcomes, 10, START_MS);
@@ -205,7 +205,7 @@ test('a client forgotten long ago is only known by the time of its forgetting', 
   expect(outcomes.admit(write(2, 1, 5000), atMs)).toBe('new');
 });
 
-test('generations end early when very many clients are forgotten', () => {
+test('a generation ends early when very many clients are evicted', () => {
   const forgotten = new EvictedClientHistory(START_MS);
   for (let i = 1; i <= GENERATION_CLIENTS_MAX; i++) forgotten.add(client(i), i);
   expect(forgotten.isDue(START_MS)).toBe(true);

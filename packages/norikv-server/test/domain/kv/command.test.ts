@@ -33,7 +33,7 @@ const decode = (reader: ByteReader): Command[] => {
 };
 
 describe('log entry bodies', () => {
-  test('are read back as they were written', () => {
+  test('round-trip', () => {
     fc.assert(
       fc.property(fc.array(command, { maxLength: 8 }), fc.constantFrom(1, 2), (commands, format) => {
         const writer = new ByteWriter(16);
@@ -50,7 +50,7 @@ describe('log entry bodies', () => {
     );
   });
 
-  test('give a RangeError or commands for any bytes, never anything else', () => {
+  test('decode from arbitrary bytes to commands or a RangeError', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), fc.boolean(), (bytes, plausible) => {
         if (plausible && bytes.length > 0) bytes[0] = 1;
@@ -64,7 +64,7 @@ describe('log entry bodies', () => {
     );
   });
 
-  test('give a RangeError wherever they are cut off', () => {
+  test('throw a RangeError when truncated at any offset', () => {
     const writer = new ByteWriter();
     encodeCommands(
       [

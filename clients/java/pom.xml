@@ -6,17 +6,15 @@
   <version>0.1.0</version>
   <name>norikv-client</name>
   <description>The NoriKV client for Java</description>
-  <url>https://github.com/norikv/norikv</url>
   <licenses>
     <license><name>MIT</name><url>https://opensource.org/license/mit</url></license>
   </licenses>
-  <scm><url>https://github.com/norikv/norikv</url></scm>
 
   <properties>
     <maven.compiler.release>17</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <grpc.version>1.85.1</grpc.version>
-    <!-- At least as new as the protoc that generates. -->
+    <!-- Must be at least the version of protoc. -->
     <protobuf.version>4.36.2</protobuf.version>
   </properties>
 
@@ -25,7 +23,7 @@
     <dependency><groupId>io.grpc</groupId><artifactId>grpc-protobuf</artifactId><version>${grpc.version}</version></dependency>
     <dependency><groupId>io.grpc</groupId><artifactId>grpc-stub</artifactId><version>${grpc.version}</version></dependency>
     <dependency><groupId>com.google.protobuf</groupId><artifactId>protobuf-java</artifactId><version>${protobuf.version}</version></dependency>
-    <!-- Comes with gRPC, too. -->
+    <!-- Also a transitive dependency of gRPC. -->
     <dependency><groupId>org.jspecify</groupId><artifactId>jspecify</artifactId><version>1.0.0</version></dependency>
   </dependencies>
 

@@ -1,4 +1,4 @@
-// What Electron calls `app`, as far as this example needs it, so that it also runs in plain Node. In Electron it is the real one.
+// A minimal substitute for Electron's `app`, so that the example also runs in plain Node.
 const { EventEmitter } = require('node:events');
 const { join } = require('node:path');
 
@@ -11,7 +11,7 @@ class App extends EventEmitter {
     return join(process.env.APP_DATA ?? join(process.cwd(), 'data'), name);
   }
 
-  /** Asks everyone who listens, any of whom may want to do something first, and ends the process. */
+  /** Exits, unless a `before-quit` listener prevents it. */
   quit() {
     let isPrevented = false;
     this.emit('before-quit', { preventDefault: () => (isPrevented = true) });

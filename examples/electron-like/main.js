@@ -1,5 +1,5 @@
-// The main process of a desktop application. It is CommonJS, and loads nori-lsm by `import()`, which Electron with Node 20.19 or later can; nothing has
-// been compiled, for whatever version of Electron. Its data lie where the system wants data of applications.
+// The main process of a desktop application. It is CommonJS and loads nori-lsm with `import()`, which needs an Electron
+// with Node 20.19 or later. Its data is in the platform's application data folder.
 const { mkdirSync } = require('node:fs');
 const { join } = require('node:path');
 const { app } = require('./app.js');
@@ -18,14 +18,14 @@ async function start() {
   await db.put('starts', String(starts));
   console.log(`started ${starts} times`);
 
-  // A worker thread writes this table: its file is found in node_modules, beside a bundle, and beside an archive.
+  // A worker thread writes this SSTable. Its script is found in node_modules, next to a bundle, or next to an archive.
   await db.flush();
   console.log(`flushed ${db.stats().flushes}, all is well: ${(await db.verify()).problems.length === 0}`);
   app.quit();
 }
 
-// Electron does not wait for promises: hold it back, close, and let it go. (Should it be killed instead, nothing that was acknowledged is
-// lost: the log is replayed when it starts the next time.)
+// Electron does not await promises, so defer the quit until the database is closed. If the process is killed instead,
+// no acknowledged write is lost: the next start replays the WAL.
 app.on('before-quit', (event) => {
   if (isClosed || db === undefined) return;
   event.preventDefault();

@@ -1,8 +1,8 @@
-// Starts three workers, kills the one that leads, and stops the next one in the middle of its work.
+// Starts three workers, kills the leader, and pauses the next leader in the middle of its work.
 import { fork } from 'node:child_process';
 import { EventEmitter, once } from 'node:events';
 
-/** What the workers work on. It refuses work of a leader that is out of date. */
+/** The shared resource. It rejects work with a stale fencing token. */
 class Resource extends EventEmitter {
   leader;
   token = 0;
@@ -40,14 +40,14 @@ const first = resource.leader;
 console.log(`killing ${first}`);
 workers.get(first).kill('SIGKILL');
 await once(resource, 'leader');
-await start(first); // comes back, and follows
+await start(first); // rejoins as a follower
 
 const second = resource.leader;
 await once(resource, 'begun');
 console.log(`stopping ${second}`);
 workers.get(second).kill('SIGSTOP');
 await once(resource, 'leader');
-workers.get(second).kill('SIGCONT'); // ends its work, and does not know yet what has happened
+workers.get(second).kill('SIGCONT'); // finishes its work without knowing that it was deposed
 await once(resource, 'refused');
 
 for (const worker of workers.values()) worker.kill();

@@ -1,7 +1,8 @@
-// Elects one of several processes, again whenever it is gone. nori-swim finds the others, nori-raft decides.
+// Elects one leader among several processes, and a new one when it fails. nori-swim discovers the peers, and nori-raft
+// runs the election.
 //
-// Each leadership has a token, and later ones have greater tokens. Send it along with whatever the leader changes, and refuse tokens there that
-// are lower than the greatest seen: a process that was stopped in the middle of its work does not know that another one leads by now.
+// Each leadership has a fencing token, and later tokens are greater. Send it with every change, and have the resource
+// reject tokens below the greatest it has seen: a paused process does not know that it has been deposed.
 import { MultiRaft } from 'nori-raft';
 import { TcpTransport } from 'nori-raft/tcp-transport';
 import { systemClock as clock, WalStorage } from 'nori-raft/wal-storage';
@@ -22,13 +23,13 @@ export class Election {
   }
 
   /**
-   * Takes part in the election.
+   * Joins the election.
    *
    * @param options.id one of `voters`
-   * @param options.voters names of all processes that may lead, in the same order everywhere; more than half of them elect one
-   * @param options.dir keeps the votes: whoever comes back without them needs a new name
-   * @param options.gossip where this process listens for the others; port 0: any
-   * @param options.seeds gossip addresses of some that run already
+   * @param options.voters the names of all candidates, in the same order in every process; a majority elects the leader
+   * @param options.dir stores the Raft state; a process that loses it must rejoin under a new name
+   * @param options.gossip the address on which this process listens for gossip; port 0 picks a free port
+   * @param options.seeds gossip addresses of running processes
    */
   static async join({ id, voters, dir, gossip = '127.0.0.1:0', seeds = [] }) {
     const storage = await WalStorage.open({ dir, nodeId: id, clusterId, random });
@@ -36,7 +37,7 @@ export class Election {
     const transport = new TcpTransport({ nodeId: id, clusterId, incarnation, listen: '127.0.0.1:0', clock, random });
     const raft = await MultiRaft.open({ nodeId: id, clock, random, storage, transport });
 
-    // Gossip tells everybody where the others can be reached for votes.
+    // Gossip distributes each process's Raft address.
     const swim = await Swim.start({ id, bind: gossip, metadata: new TextEncoder().encode(transport.address) });
     const findPeers = async () => {
       for await (const _ of swim.events()) {
@@ -49,27 +50,27 @@ export class Election {
 
     const peers = new Map(voters.map((name, at) => [at + 1, name]));
     const replicaId = voters.indexOf(id) + 1;
-    const stateMachine = new Nothing([...peers.keys()]);
+    const stateMachine = new EmptyStateMachine([...peers.keys()]);
     const group = await raft.createGroup({ groupId: 1, replicaId, stateMachine, peers, bootstrap: true });
     return new Election(swim, raft, group);
   }
 
-  /** Number of this process's leadership; undefined unless it leads at this moment, and surely no other process does. */
+  /** The fencing token, or undefined unless this process currently holds the leader's lease. */
   get token() {
     return this.#group.leaseRead(() => this.#group.term)?.value;
   }
 
-  /** Where others find this process: a seed for them. */
+  /** The gossip address of this process, which others can use as a seed. */
   get address() {
     return this.#swim.address;
   }
 
-  /** Resolves if the votes cannot be stored any more: end the process then. */
+  /** Resolves if Raft storage fails. The process should then exit. */
   get failed() {
     return this.#raft.failed;
   }
 
-  /** Goes, and lets another process lead at once. */
+  /** Transfers leadership and leaves. */
   async leave() {
     await this.#raft.handOver();
     await this.#raft.close();
@@ -78,8 +79,8 @@ export class Election {
   }
 }
 
-/** A state machine without a state: all there is to agree on is who leads. */
-class Nothing {
+/** An empty state machine: the group agrees only on its leader. */
+class EmptyStateMachine {
   constructor(voters) {
     const config = { voters, votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
     this.mark = { term: 1, index: 1, config };
@@ -90,7 +91,7 @@ class Nothing {
   applied(mark) {
     this.mark = mark;
   }
-  /** The log, an entry for each leader, is kept whole. So nobody needs a snapshot. */
+  /** The log, with one entry per leader, is never truncated, so no snapshot is needed. */
   durableIndex() {
     return 1;
   }

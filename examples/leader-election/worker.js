@@ -1,4 +1,4 @@
-// Does work that only one process may do at a time, whenever it is elected.
+// Does exclusive work whenever this process is the leader.
 //
 //   node worker.js a 127.0.0.1:7001
 //   node worker.js b 127.0.0.1:7002 127.0.0.1:7001
@@ -8,7 +8,7 @@ import { Election } from './election.js';
 
 const [id, gossip, ...seeds] = process.argv.slice(2);
 const election = await Election.join({ id, voters: ['a', 'b', 'c'], dir: `./data/${id}`, gossip, seeds });
-/** To the demo, if that has started this process. */
+/** Sends to the demo if it started this process, and prints otherwise. */
 const send = (message) => (process.send ? process.send(message) : console.log(message));
 send({ address: election.address });
 

@@ -1,4 +1,4 @@
-// A program with OpenTelemetry's SDK: the metrics of its database go where the others go. Here that is the terminal; put an exporter of yours in its place.
+// Exports the database's metrics through the OpenTelemetry SDK. Replace the console exporter with your own.
 import { metrics } from '@opentelemetry/api';
 import { ConsoleMetricExporter, MeterProvider, PeriodicExportingMetricReader } from '@opentelemetry/sdk-metrics';
 import { Lsm } from 'nori-lsm';
@@ -9,7 +9,7 @@ const provider = new MeterProvider({
 });
 metrics.setGlobalMeterProvider(provider);
 
-// After the line above: a meter that is asked for before it measures nothing.
+// Get the meter after setting the provider. A meter obtained earlier records nothing.
 const meter = openTelemetryMeter(metrics.getMeter('nori-lsm'));
 const db = await Lsm.open({ dir: process.argv[2] ?? './data', meter });
 

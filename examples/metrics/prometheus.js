@@ -1,4 +1,4 @@
-// A program with a registry of prom-client: the metrics of its database are there, too.
+// Adds the database's metrics to the application's prom-client registry.
 import { Lsm } from 'nori-lsm';
 import { promClientMeter } from 'nori-observe/prom-client';
 import client from 'prom-client';
@@ -12,6 +12,6 @@ for (let i = 0; i < 3; i++) {
 }
 await db.flush();
 
-// What a server answers at /metrics.
+// A server would return this from /metrics.
 console.log(await client.register.metrics());
 await db.close();

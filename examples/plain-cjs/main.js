@@ -1,4 +1,4 @@
-// A CommonJS program: Node 20.19 and later can `require` an ES module that, like nori-lsm, awaits nothing while it loads.
+// Node 20.19 and later can `require` an ES module that has no top-level await, such as nori-lsm.
 const { join } = require('node:path');
 const { Lsm } = require('nori-lsm');
 const { NoriLevel } = require('nori-lsm/abstract-level');
@@ -8,7 +8,7 @@ const dir = process.argv[2] ?? './data';
 async function main() {
   const db = await Lsm.open({ dir: join(dir, 'lsm') });
   await db.put('greeting', 'hello');
-  // Writes the table in a worker thread, as the database does by itself once a memtable is full.
+  // Writes an SSTable in a worker thread. The database also does this automatically when a memtable is full.
   await db.flush();
   console.log('lsm', new TextDecoder().decode(db.getSync('greeting')), 'flushes', db.stats().flushes);
   await db.close();

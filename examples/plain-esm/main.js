@@ -1,4 +1,4 @@
-// The shortest use: open a folder, write, read in order, close.
+// Opens a database, writes, scans and closes it.
 import { Lsm } from 'nori-lsm';
 
 const db = await Lsm.open({ dir: process.argv[2] ?? './data' });
@@ -12,7 +12,7 @@ await db.batch([
 for await (const [key, value] of db.scan({ prefix: 'user:' })) console.log(textOf(key), textOf(value));
 console.log('visits', textOf(await db.get('visits')));
 
-// Writes the table in a worker thread, as the database does by itself once a memtable is full.
+// Writes an SSTable in a worker thread. The database also does this automatically when a memtable is full.
 await db.flush();
 console.log('flushes', db.stats().flushes);
 await db.close();

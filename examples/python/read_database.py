@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
-"""Reads a closed nori-lsm database, from nothing but docs/formats, and prints its live entries: key<TAB>value, in hexadecimal.
+"""Prints the live entries of a closed nori-lsm database as key<TAB>value in hex. Written only from docs/formats.
 
-    python3 read_database.py DIRECTORY [KEYSPACE]        checks every checksum; needs Python 3.8, and no packages
+    python3 read_database.py DIRECTORY [KEYSPACE]        verifies all checksums; needs only Python 3.8
 
-It keeps everything in memory, and stands for what a reader in another language has to do: CURRENT, manifest, tables, log."""
+It shows what a reader in any language must parse: CURRENT, manifest, SSTables and WAL. It loads all data into memory.
+"""
 import os, struct, sys, time, zlib
 
 TABLE = [0] * 256
@@ -64,14 +65,15 @@ def lz4(data):
 def decompressed(kind, data):
     if kind == 0:
         return data
-    need(kind in (1, 2), f"compression {kind}, which Python has not")
+    need(kind in (1, 2), f"compression {kind}, which this reader does not support")
     size, at = varint(data, 0)
     contents = lz4(data[at:]) if kind == 1 else zlib.decompress(data[at:], -15)
     need(len(contents) == size, "size of a compressed block")
     return contents
 
 def block(data, offset, size):
-    need(crc32c(data[offset:offset + size + 1]) == struct.unpack_from("<I", data, offset + size + 1)[0], f"block at {offset}")
+    stored_crc = struct.unpack_from("<I", data, offset + size + 1)[0]
+    need(crc32c(data[offset:offset + size + 1]) == stored_crc, f"block at {offset}")
     return decompressed(data[offset + size], data[offset:offset + size])
 
 def index_entries(contents):
@@ -86,7 +88,7 @@ def table_entries(path):
     footer = data[-96:]
     need(footer[88:] == b"NORISST\0" and struct.unpack_from("<II", footer, 80) == (1, crc32c(footer[:84])), path)
     handles = list(index_entries(block(data, *struct.unpack_from("<QI", footer, 0))))
-    if struct.unpack_from("<I", footer, 72)[0] & 1:  # an index in two levels
+    if struct.unpack_from("<I", footer, 72)[0] & 1:  # a two-level index
         handles = [handle for part in handles for handle in index_entries(block(data, *part))]
     for handle in handles:
         contents, at, key = block(data, *handle), 0, b""
@@ -132,11 +134,12 @@ def log_entries(record):
     for i in range(count):
         kind, (key_length, value_length, at) = record[at], varints(record, at + 1, 2)
         expiry, at = varint(record, at) if kind & 16 else (0, at)
-        yield record[at:at + key_length], sequence + i, kind & 15, expiry, record[at + key_length:at + key_length + value_length]
+        value = record[at + key_length:at + key_length + value_length]
+        yield record[at:at + key_length], sequence + i, kind & 15, expiry, value
         at += key_length + value_length
 
 def user_key(stored, keyspace):
-    """The key that is stored so in this keyspace (0: the default one); None: it is of another."""
+    """Returns the user key if the stored key is in this keyspace (0 is the default one), and otherwise None."""
     if stored[:1] != b"\xff":
         return stored if keyspace == 0 else None
     if stored[1] == 0:
@@ -193,7 +196,7 @@ def main(directory, name=None):
     log = os.path.join(directory, "wal")
     for record in log_records(log) if os.path.isdir(log) else ():
         for entry in log_entries(record):
-            if entry[1] > flushed and entry[2] == 3:  # the delete of a range
+            if entry[1] > flushed and entry[2] == 3:  # a range delete
                 ranges[entry[1]] = (entry[0], entry[4])
             elif entry[1] > flushed:
                 see(*entry)

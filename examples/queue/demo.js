@@ -1,4 +1,4 @@
-// Fills a queue, lets a worker die in the middle of a job, and starts another one.
+// Fills a queue, kills a worker in the middle of a job, and starts another worker.
 import { spawnSync } from 'node:child_process';
 import { JobQueue } from './job-queue.js';
 
@@ -20,7 +20,7 @@ await queue.close();
 work('3'); // dies in the third job
 work(); // starts with that one
 
-// Not dead, but slow: whoever holds a job too long loses it.
+// A slow worker loses its job when the visibility timeout expires.
 queue = await JobQueue.open(dir);
 await queue.enqueue('f');
 const slow = await queue.reserve(1);

@@ -1,13 +1,13 @@
-// A durable job queue in nori-lsm: first in, first out; every job is done at least once.
+// A durable FIFO job queue on nori-lsm, with at-least-once delivery.
 //
-//   ready:<number>    jobs that wait, in the order in which they came
-//   leased:<number>   jobs that somebody works on; each knows until when it is his
+//   ready:<number>    waiting jobs, in arrival order
+//   leased:<number>   reserved jobs, each with the end of its lease
 //   last              the number of the newest job
 //
-// A job moves by one batch, which happens whole or not at all: it is never in both places, nor in neither.
+// An atomic batch moves a job, so it is always in exactly one place.
 //
-// Jobs go where others were before them. A scan has to pass what is deleted, so that one from the beginning would take longer with each
-// job done: the queue remembers how far it has come, and who works on what.
+// A scan has to skip tombstones, so scanning from the start would get slower with every finished job. The queue
+// therefore keeps its front position and its leases in memory.
 import { Lsm } from 'nori-lsm';
 
 const key = (place, number) => `${place}:${String(number).padStart(16, '0')}`;
@@ -17,22 +17,22 @@ const decode = (bytes) => JSON.parse(new TextDecoder().decode(bytes));
 export class JobQueue {
   #db;
   #last;
-  /** Jobs that wait have this number or a greater one, except those that came back. */
+  /** Waiting jobs have at least this number, except requeued ones. */
   #front = 0;
-  #cameBack = new Set();
-  /** Until when each leased job is somebody's. */
+  #requeued = new Set();
+  /** The lease expiry of each reserved job. */
   #leases = new Map();
-  /** Operations take turns: what one of them decides on must not move meanwhile. */
-  #turn = Promise.resolve();
+  /** Serializes operations, because each reads state and then changes it. */
+  #tail = Promise.resolve();
 
   static async open(dir) {
     const db = await Lsm.open({ dir });
     const last = await db.get('last');
     const queue = new JobQueue(db, last === undefined ? 0 : decode(last));
-    // A database has one process at a time: whoever held these leases is no more.
+    // Only one process can open the database, so the holders of these leases are gone.
     const leased = [];
     for await (const [, value] of db.scan({ prefix: 'leased:' })) leased.push(decode(value).number);
-    await queue.#return(leased);
+    await queue.#requeue(leased);
     return queue;
   }
 
@@ -41,9 +41,9 @@ export class JobQueue {
     this.#last = last;
   }
 
-  /** Adds jobs, all or none of them. They are durable when this resolves. */
+  /** Adds jobs atomically. They are durable when this resolves. */
   enqueue(...payloads) {
-    return this.#inTurn(async () => {
+    return this.#serialize(async () => {
       const operations = payloads.map((payload, i) => {
         const job = { number: this.#last + 1 + i, payload, attempts: 0 };
         return { type: 'put', key: key('ready', job.number), value: encode(job) };
@@ -54,13 +54,11 @@ export class JobQueue {
     });
   }
 
-  /**
-   * Takes the oldest job, for `visibilityMs`: if it is not done by then, somebody else gets it. Undefined if there is none.
-   */
+  /** Leases the oldest job for `visibilityMs`, after which it is redelivered. Undefined if the queue is empty. */
   reserve(visibilityMs = 30_000) {
-    return this.#inTurn(async () => {
+    return this.#serialize(async () => {
       const now = Date.now();
-      await this.#return([...this.#leases].filter(([, until]) => until <= now).map(([number]) => number));
+      await this.#requeue([...this.#leases].filter(([, until]) => until <= now).map(([number]) => number));
       const waiting = await this.#oldest();
       if (waiting === undefined) return undefined;
       const { number, attempts } = waiting;
@@ -69,15 +67,15 @@ export class JobQueue {
         { type: 'delete', key: key('ready', number) },
         { type: 'put', key: key('leased', number), value: encode(job) },
       ]);
-      if (!this.#cameBack.delete(number)) this.#front = number + 1;
+      if (!this.#requeued.delete(number)) this.#front = number + 1;
       this.#leases.set(number, job.until);
       return job;
     });
   }
 
-  /** The job is done. False if it took too long and is somebody else's, or waits, again. */
+  /** Completes a job. Returns false if its lease expired and the job was requeued or redelivered. */
   ack(job) {
-    return this.#inTurn(async () => {
+    return this.#serialize(async () => {
       const leased = await this.#db.get(key('leased', job.number));
       if (leased === undefined || decode(leased).attempts !== job.attempts) return false;
       await this.#db.delete(key('leased', job.number));
@@ -87,19 +85,19 @@ export class JobQueue {
   }
 
   async close() {
-    await this.#turn;
+    await this.#tail;
     await this.#db.close();
   }
 
-  /** The oldest job that waits: one that came back, or else the first from the front on. */
+  /** The oldest waiting job: a requeued one, or else the first from the front. */
   async #oldest() {
-    if (this.#cameBack.size > 0) return decode(await this.#db.get(key('ready', Math.min(...this.#cameBack))));
+    if (this.#requeued.size > 0) return decode(await this.#db.get(key('ready', Math.min(...this.#requeued))));
     for await (const [, value] of this.#db.scan({ gte: key('ready', this.#front), prefix: 'ready:', limit: 1 }))
       return decode(value);
   }
 
-  /** Puts leased jobs back in their old places. */
-  async #return(numbers) {
+  /** Requeues leased jobs at their original positions. */
+  async #requeue(numbers) {
     if (numbers.length === 0) return;
     const operations = [];
     for (const number of numbers) {
@@ -110,13 +108,13 @@ export class JobQueue {
     await this.#db.batch(operations);
     for (const number of numbers) {
       this.#leases.delete(number);
-      if (number < this.#front) this.#cameBack.add(number);
+      if (number < this.#front) this.#requeued.add(number);
     }
   }
 
-  #inTurn(work) {
-    const turn = this.#turn.then(work);
-    this.#turn = turn.catch(() => {});
-    return turn;
+  #serialize(work) {
+    const result = this.#tail.then(work);
+    this.#tail = result.catch(() => {});
+    return result;
   }
 }

@@ -1,6 +1,6 @@
-// A server that counts the visits of each session. Stop it and start it again: the sessions are still there.
+// Counts the visits of each session. Sessions survive a restart.
 //
-//   node server.js [data folder] [port] [milliseconds a session lives]
+//   node server.js [data folder] [port] [session TTL in ms]
 import { randomUUID } from 'node:crypto';
 import { createServer } from 'node:http';
 import { promisify } from 'node:util';
@@ -25,7 +25,7 @@ const server = createServer(async (request, response) => {
     if (request.url === '/sessions') return response.end(`${await length()}\n`);
     const found = known && (await get(known));
     const [id, session] = found ? [known, found] : [randomUUID(), { visits: 0 }];
-    // Every visit makes the session live on from now; it is durable before the visitor hears of it.
+    // Each visit renews the TTL. The session is durable before the response is sent.
     await set(id, { ...session, visits: session.visits + 1 });
     response.setHeader('Set-Cookie', `sid=${id}; HttpOnly; SameSite=Lax; Path=/`);
     response.end(`visit ${session.visits + 1}\n`);

@@ -1,4 +1,4 @@
-// A day of two metrics, one point every ten seconds, kept for a day. The clock is moved by hand, so that nobody has to wait.
+// Writes a day of two metrics at ten-second intervals, with one day of retention. A manual clock avoids waiting.
 import { systemClock } from 'nori-io';
 import { TimeSeries } from './time-series.js';
 
@@ -46,8 +46,8 @@ const report = async (when) => {
 await metrics.db.compact();
 await report('after a day');
 nowMs += DAY_MS / 2;
-// What has expired is hidden at once; its space comes back when it is compacted, which the database also does by itself
-// once a quarter of a table is worthless.
+// Expired points are hidden immediately, and compaction reclaims their space. The database also compacts an SSTable
+// automatically once a quarter of it is garbage.
 await metrics.db.compact();
 await report('half a day later');
 nowMs += DAY_MS / 2;

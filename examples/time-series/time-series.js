@@ -1,6 +1,6 @@
-// Metrics in nori-lsm: points in order of series and time, which go by themselves when they are too old.
+// Time series on nori-lsm. Points are ordered by series and time, and expire by TTL.
 //
-//   <series>!<time>      time in milliseconds, 12 hexadecimal digits, so that keys are ordered by time
+//   <series>!<time>      time in milliseconds as 12 hex digits, so that keys sort by time
 import { systemClock } from 'nori-io';
 import { Lsm } from 'nori-lsm';
 
@@ -17,9 +17,9 @@ export class TimeSeries {
   #clock;
   #retentionMs;
 
-  /** @param options those of Lsm.open, and `retentionMs`: how old a point may become */
+  /** @param options the options of Lsm.open, plus `retentionMs`, the maximum age of a point */
   static async open({ retentionMs, clock = systemClock, ...options }) {
-    // A point that is lost in a power failure is not worth waiting for the disk: synced within 200 ms.
+    // Losing the last points in a power failure is acceptable, so do not wait for fsync. It follows within 200 ms.
     return new TimeSeries(await Lsm.open({ durability: 'os', clock, ...options }), clock, retentionMs);
   }
 
@@ -34,7 +34,7 @@ export class TimeSeries {
     return this.#db;
   }
 
-  /** Adds points `{ series, timeMs, value }`. Those that are too old already are left out. */
+  /** Adds points `{ series, timeMs, value }`, skipping those beyond the retention period. */
   append(points) {
     const now = this.#clock.now();
     const operations = [];
@@ -45,7 +45,7 @@ export class TimeSeries {
     return this.#db.batch(operations);
   }
 
-  /** The points of a series from one time up to another (not included), oldest first. */
+  /** Yields the points of a series from `fromMs` (inclusive) to `toMs` (exclusive), oldest first. */
   async *range(series, fromMs, toMs) {
     const range = { gte: pointKey(series, fromMs), lt: pointKey(series, toMs) };
     for await (const [key, value] of this.#db.scan(range)) {
@@ -54,13 +54,13 @@ export class TimeSeries {
     }
   }
 
-  /** The newest point of a series: the first one of a walk from its end. */
+  /** The newest value of a series, read with a reverse scan. */
   async latest(series) {
     for await (const [, value] of this.#db.scan({ prefix: `${series}!`, reverse: true, limit: 1 }))
       return decode(value);
   }
 
-  /** As `range`, `stepMs` at a time: what there is to draw. Reads in slices, so that the process goes on meanwhile. */
+  /** Aggregates a range into buckets of `stepMs`. The scan reads in slices, so it does not block the event loop. */
   async *downsample(series, fromMs, toMs, stepMs) {
     let bucket;
     for await (const { timeMs, value } of this.range(series, fromMs, toMs)) {

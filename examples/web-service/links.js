@@ -1,6 +1,6 @@
-// Short links in NoriKV: where each leads, and how often it was followed.
+// Short links in NoriKV: the target URL and visit count of each.
 //
-// Both keys of a link have the same hash tag, its name in braces. So they are in one shard and can be removed together.
+// Both keys of a link use its name as their hash tag, so they share a shard and can be changed in one atomic batch.
 const urlKey = (name) => `link:{${name}}:url`;
 const visitsKey = (name) => `link:{${name}}:visits`;
 
@@ -14,12 +14,12 @@ export class Links {
     this.#db = db;
   }
 
-  /** Resolves to false if the name is taken. @param ttlMs how long the link lives; default: for ever */
+  /** Resolves to false if the name is taken. Without `ttlMs`, the link never expires. */
   async create(name, url, ttlMs) {
     try {
       await this.#db.batch([
         { type: 'put', key: urlKey(name), value: url, ifAbsent: true, ttlMs },
-        { type: 'delete', key: visitsKey(name) }, // those of a link of this name that has expired
+        { type: 'delete', key: visitsKey(name) }, // left over from an expired link with this name
       ]);
       return true;
     } catch (error) {
@@ -28,7 +28,7 @@ export class Links {
     }
   }
 
-  /** Where the link leads, undefined if there is none. Counts the visit. */
+  /** Counts a visit and returns the target URL, or undefined if the link does not exist. */
   async follow(name) {
     const url = text(await this.#db.get(urlKey(name)));
     if (url !== undefined) await this.#add(visitsKey(name), 1);
@@ -49,11 +49,11 @@ export class Links {
       const [, name, field] = /^link:\{(.*)\}:(\w+)$/.exec(new TextDecoder().decode(entry.key));
       links[name] = { ...links[name], [field]: field === 'visits' ? Number(text(entry)) : text(entry) };
     }
-    // Of a link that has expired, the visits are still there.
+    // The visit count of an expired link remains.
     return Object.fromEntries(Object.entries(links).filter(([, { url }]) => url !== undefined));
   }
 
-  /** Adds to a number that others change at the same time: writes only if nobody has written since it was read. */
+  /** Increments a counter with a compare-and-set loop. */
   async #add(key, amount) {
     for (;;) {
       const found = await this.#db.get(key);

@@ -8,11 +8,11 @@ import { Links } from './links.js';
 
 const { PORT = '3000', NORIKV_ENDPOINTS = '127.0.0.1:7447' } = process.env;
 
-// Long enough for another node to take over from one that fails.
+// Long enough for a failover.
 const db = await NoriClient.connect({ endpoints: NORIKV_ENDPOINTS, timeoutMs: 5_000 });
 const links = new Links(db);
 
-/** The body as text; longer ones end the connection. */
+/** Reads the body as text. An oversized body closes the connection. */
 const readText = async (request) => {
   let text = '';
   for await (const chunk of request.setEncoding('utf8')) {
@@ -22,7 +22,7 @@ const readText = async (request) => {
   return text;
 };
 
-/** @returns status, and what is sent: an address for a redirect, else text or JSON */
+/** @returns the status, and a redirect target, text or JSON */
 const handle = async (request) => {
   const { pathname, searchParams } = new URL(request.url, 'http://localhost');
   if (pathname === '/' && request.method === 'GET') return [200, await links.list()];
@@ -55,7 +55,7 @@ const server = createServer(async (request, response) => {
   try {
     [status, body] = await handle(request);
   } catch (error) {
-    // The client has tried again by itself, for as long as it may.
+    // The client has already retried transient errors until its deadline.
     console.error(error.message);
   }
   response.writeHead(status, status === 302 ? { location: body } : {});

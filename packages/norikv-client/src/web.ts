@@ -1,5 +1,5 @@
 // norikv-client/web: the NoriKV client for browsers, service workers and edge functions. It may import only from web/
-// and shared/, which use no Node APIs, and types from elsewhere.
+// and common/, which use no Node APIs, and types from elsewhere.
 
 export type { Endpoint } from './common/address.js';
 export { type Attempt, NoriError, type NoriErrorCode, type NoriErrorDetails } from './common/errors.js';

@@ -1,7 +1,7 @@
 // A time series chart of the last hour, with one line per node.
 import { useEffect, useRef } from 'preact/hooks';
 import uPlot from 'uplot';
-import type { Sample } from '../src/ports/insight.js';
+import type { Sample } from '../src/ports/monitoring.js';
 import { colorOf } from './colors.js';
 import { bytes, minute, time } from './format.js';
 import type { Model } from './model.js';
@@ -113,7 +113,7 @@ export const Chart = ({ model, title, value, format }: ChartProps) => {
     const sample = model.report.nodes[at]!.report?.latest;
     return { nodeId, color: colorOf(at), text: textOf(sample) };
   });
-  const told = now.map(({ nodeId, text }) => `${nodeId} ${text}`).join(', ');
+  const summary = now.map(({ nodeId, text }) => `${nodeId} ${text}`).join(', ');
   return (
     <figure class="chart">
       <figcaption>
@@ -127,7 +127,7 @@ export const Chart = ({ model, title, value, format }: ChartProps) => {
           ))}
         </ul>
       </figcaption>
-      <div ref={box} role="img" aria-label={`${title} over the last hour. Now: ${told}`} />
+      <div ref={box} role="img" aria-label={`${title} over the last hour. Now: ${summary}`} />
     </figure>
   );
 };

@@ -1,5 +1,5 @@
 // Subscribes to cluster reports from the node that served the page, and fails over to another node when it is down.
-import type { ClusterFrame } from './model.js';
+import type { ClusterFrame } from '../src/ports/monitoring.js';
 
 /** A node sends a frame every second. A paused or partitioned node does not close the connection. */
 const SILENCE_MS = 4000;
@@ -18,7 +18,7 @@ export interface Listener {
 export const home = `${location.origin}${location.pathname}`.replace(/\/?$/, '/');
 
 /** Whether a node responds. The response itself is opaque to a page of another origin. */
-const answers = async (url: string): Promise<boolean> => {
+const responds = async (url: string): Promise<boolean> => {
   try {
     await fetch(`${url}livez`, { mode: 'no-cors', cache: 'no-store', signal: AbortSignal.timeout(PROBE_MS) });
     return true;
@@ -30,11 +30,11 @@ const answers = async (url: string): Promise<boolean> => {
 /** @param others HTTP addresses of the other nodes */
 export const follow = (listener: Listener, others: () => readonly string[]): void => {
   let failures = 0;
-  const goElsewhere = async (): Promise<void> => {
-    if (await answers(home)) return;
+  const failOver = async (): Promise<void> => {
+    if (await responds(home)) return;
     const urls = others().map((address) => `${location.protocol}//${address}/`);
     const found = await Promise.any(
-      urls.map(async (url) => ((await answers(url)) ? url : Promise.reject(new Error('unreachable')))),
+      urls.map(async (url) => ((await responds(url)) ? url : Promise.reject(new Error('unreachable')))),
     ).catch(() => undefined);
     if (found === undefined) return;
     listener.moving(new URL(found).host);
@@ -51,7 +51,7 @@ export const follow = (listener: Listener, others: () => readonly string[]): voi
       socket.close();
       listener.lost();
       failures++;
-      if (failures > 1) void goElsewhere();
+      if (failures > 1) void failOver();
       setTimeout(connect, Math.min(10, failures) * RETRY_MS);
     };
     const listen = (): void => {

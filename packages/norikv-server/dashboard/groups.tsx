@@ -1,8 +1,8 @@
 // The Groups view: leader distribution, hot shards, elections and snapshots.
 import { useState } from 'preact/hooks';
 import { colorOf } from './colors.js';
+import { EventList, isRaftEvent } from './events.js';
 import { count, plural } from './format.js';
-import { IncidentList, isRaftEvent } from './incidents.js';
 import type { Model } from './model.js';
 
 /** With more groups than this, the cells are small and unlabelled. */
@@ -100,7 +100,7 @@ export const Groups = ({ model }: { readonly model: Model }) => {
       </section>
       <section class="card">
         <h2>Elections and snapshots</h2>
-        <IncidentList model={model} incidents={moves} />
+        <EventList model={model} incidents={moves} />
       </section>
     </>
   );

@@ -57,11 +57,11 @@ const readable = (data: Uint8Array): string => {
   return text;
 };
 
-const ask = async (path: string): Promise<Response> => {
-  const answer = await fetch(new URL(path, home), { signal: AbortSignal.timeout(30_000) });
-  if (answer.ok) return answer;
-  const { message } = (await answer.json().catch(() => ({}))) as { readonly message?: string };
-  throw new Error(message ?? `The request failed with HTTP status ${answer.status}`);
+const request = async (path: string): Promise<Response> => {
+  const response = await fetch(new URL(path, home), { signal: AbortSignal.timeout(30_000) });
+  if (response.ok) return response;
+  const { message } = (await response.json().catch(() => ({}))) as { readonly message?: string };
+  throw new Error(message ?? `The request failed with HTTP status ${response.status}`);
 };
 
 let isCalled = false;
@@ -97,16 +97,16 @@ export const Keys = () => {
   };
   const browse = (path: string, before: readonly Entry[]): Promise<void> =>
     attempt(async () => {
-      const page = (await (await ask(path)).json()) as Page;
+      const page = (await (await request(path)).json()) as Page;
       setEntries([...before, ...page.entries]);
       // `next` is relative to the node's root, which a reverse proxy may serve under a prefix.
       setNext(page.next?.replace(/^\//, ''));
     });
-  const look = (entry: Entry): Promise<void> =>
+  const showValue = (entry: Entry): Promise<void> =>
     attempt(async () => {
-      const answer = await ask(`kv/${pathOf(entry)}`);
-      const data = new Uint8Array(await answer.arrayBuffer());
-      const version = answer.headers.get('norikv-version') ?? '';
+      const response = await request(`kv/${pathOf(entry)}`);
+      const data = new Uint8Array(await response.arrayBuffer());
+      const version = response.headers.get('norikv-version') ?? '';
       setValue({ name: nameOf(entry), size: data.length, version, text: readable(data) });
     });
   const search = (event: Event): void => {
@@ -133,7 +133,7 @@ export const Keys = () => {
         <ul>
           {entries?.map((entry) => (
             <li key={pathOf(entry)}>
-              <button type="button" aria-pressed={value?.name === nameOf(entry)} onClick={() => void look(entry)}>
+              <button type="button" aria-pressed={value?.name === nameOf(entry)} onClick={() => void showValue(entry)}>
                 {nameOf(entry)}
               </button>
             </li>

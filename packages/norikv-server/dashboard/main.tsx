@@ -3,15 +3,15 @@ import { type ComponentType, render } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import 'uplot/dist/uPlot.min.css';
 import './style.css';
+import { Events } from './events.js';
 import { follow, home } from './feed.js';
 import { Groups } from './groups.js';
-import { Events } from './incidents.js';
+import { HealthBanner } from './health.js';
 import { Keys, searchKeys } from './keys.js';
 import { type Model, take } from './model.js';
 import { Nodes } from './nodes.js';
 import { Latency, Overview } from './overview.js';
 import { Storage } from './storage.js';
-import { Verdict } from './verdict.js';
 
 const VIEWS: Readonly<Record<string, readonly [name: string, view: ComponentType<{ readonly model: Model }>]>> = {
   overview: ['Overview', Overview],
@@ -78,7 +78,7 @@ const App = () => {
       <main class={connection === '' ? '' : 'old'}>
         {model !== undefined && (
           <>
-            <Verdict report={model.report} isShort={chosen !== 'overview'} />
+            <HealthBanner report={model.report} isShort={chosen !== 'overview'} />
             <View model={model} />
           </>
         )}

@@ -1,21 +1,14 @@
 // The page's state: the latest report, plus the samples and events accumulated from earlier frames.
-import { type Told, ToldIncidents } from '../src/core/monitoring/merged-events.js';
-import type { ClusterReport, Sample } from '../src/ports/insight.js';
-import { SAMPLE_FIELDS } from '../src/ports/insight.js';
-
-/** A frame of `/ws/events?scope=cluster`. */
-export interface ClusterFrame {
-  readonly type: 'cluster';
-  readonly isWhole: boolean;
-  readonly report: ClusterReport;
-}
+import { type MergedEvent, MergedEvents } from '../src/core/monitoring/merge.js';
+import type { ClusterFrame, ClusterReport, Sample } from '../src/ports/monitoring.js';
+import { SAMPLE_FIELDS } from '../src/ports/monitoring.js';
 
 export interface Model {
   readonly report: ClusterReport;
   /** By node, oldest first. */
   readonly samples: ReadonlyMap<string, readonly Sample[]>;
   /** Newest first. */
-  readonly incidents: readonly Told[];
+  readonly incidents: readonly MergedEvent[];
 }
 
 const KEPT_MS = 3_600_000;
@@ -32,7 +25,7 @@ interface Samples {
 }
 
 const samplesOf = new Map<string, Samples>();
-const incidents = new ToldIncidents();
+const incidents = new MergedEvents();
 
 /** Merges a frame into the state and returns the new model. */
 export const take = ({ report, isWhole }: ClusterFrame): Model => {

@@ -1,8 +1,8 @@
 // The Nodes view: resource usage, gossip state and membership events.
-import type { ClusterNode } from '../src/ports/insight.js';
+import type { ClusterNode } from '../src/ports/monitoring.js';
 import { colorOf } from './colors.js';
+import { EventList, isMembershipEvent } from './events.js';
 import { bytes, count, duration, milliseconds, plural, share } from './format.js';
-import { IncidentList, isMembershipEvent } from './incidents.js';
 import type { Model } from './model.js';
 
 const stateOf = ({ state, leaving, report }: ClusterNode): readonly [mood: string, text: string] => {
@@ -114,7 +114,7 @@ export const Nodes = ({ model }: { readonly model: Model }) => {
       {nodes.length > 1 && <Matrix nodes={nodes} />}
       <section class="card">
         <h2>Membership events</h2>
-        <IncidentList model={model} incidents={about} />
+        <EventList model={model} incidents={about} />
       </section>
     </>
   );

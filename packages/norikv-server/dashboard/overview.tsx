@@ -1,7 +1,7 @@
 // The Overview and Latency views.
 import { Chart } from './chart.js';
+import { EventList } from './events.js';
 import { count, milliseconds, share } from './format.js';
-import { IncidentList } from './incidents.js';
 import type { Model } from './model.js';
 
 const Tile = ({ name, value }: { readonly name: string; readonly value: string }) => (
@@ -45,7 +45,7 @@ export const Overview = ({ model }: { readonly model: Model }) => {
       </div>
       <section class="card">
         <h2>Recent events</h2>
-        <IncidentList model={model} incidents={model.incidents.slice(0, 8)} />
+        <EventList model={model} incidents={model.incidents.slice(0, 8)} />
         {model.incidents.length > 8 && <a href="#events">All events</a>}
       </section>
     </>

@@ -5,9 +5,9 @@ import { CommandFailure } from './failure.js';
 import type { SessionOptions } from './session.js';
 
 /** Calls one node. The RPC libraries are loaded on first use. @throws CommandFailure with the RPC status as its code */
-export const askAdmin = async <T>(
+export const callAdmin = async <T>(
   endpoint: string,
-  ask: (admin: Client<typeof Admin>, meta: Client<typeof Meta>) => Promise<T>,
+  call: (admin: Client<typeof Admin>, meta: Client<typeof Meta>) => Promise<T>,
 ): Promise<T> => {
   const [{ Code, ConnectError, createClient }, { createConnectTransport }, { Admin, Meta }] = await Promise.all([
     import('@connectrpc/connect'),
@@ -16,7 +16,7 @@ export const askAdmin = async <T>(
   ]);
   const transport = createConnectTransport({ baseUrl: `http://${endpoint}`, httpVersion: '1.1' });
   try {
-    return await ask(createClient(Admin, transport), createClient(Meta, transport));
+    return await call(createClient(Admin, transport), createClient(Meta, transport));
   } catch (error) {
     if (error instanceof CommandFailure) throw error;
     const failure = ConnectError.from(error);
@@ -26,11 +26,14 @@ export const askAdmin = async <T>(
 };
 
 /** Tries the endpoints in order, until one responds. */
-export const askAny = async <T>({ endpoints }: SessionOptions, ask: (endpoint: string) => Promise<T>): Promise<T> => {
+export const callAnyEndpoint = async <T>(
+  { endpoints }: SessionOptions,
+  call: (endpoint: string) => Promise<T>,
+): Promise<T> => {
   let failure: unknown;
   for (const endpoint of endpoints) {
     try {
-      return await ask(endpoint);
+      return await call(endpoint);
     } catch (error) {
       if (!(error instanceof CommandFailure) || error.code === 'INVALID_ARGUMENT') throw error;
       failure = error;
@@ -42,8 +45,8 @@ export const askAny = async <T>({ endpoints }: SessionOptions, ask: (endpoint: s
 /** The cluster as the first endpoint that responds sees it. */
 export const readView = (session: SessionOptions): Promise<ClusterView> => {
   const { timeoutMs } = session;
-  return askAny(session, (endpoint) =>
-    askAdmin(endpoint, async (_, meta) => {
+  return callAnyEndpoint(session, (endpoint) =>
+    callAdmin(endpoint, async (_, meta) => {
       for await (const { view } of meta.watchCluster({}, { timeoutMs })) if (view !== undefined) return view;
       throw new CommandFailure('UNAVAILABLE', `${endpoint} sent no view of the cluster.`);
     }),

@@ -48,8 +48,8 @@ export const benchCommand = (): Command =>
       const plan = readPlan(flags);
       const { runBench } = await import('./bench/run.js');
       const { formatReport } = await import('./bench/report.js');
-      const say = flags.quiet ? () => undefined : (line: string) => void process.stderr.write(`${line}\n`);
-      const report = await withClient(session, (client) => runBench(client, plan, say));
+      const onProgress = flags.quiet ? () => undefined : (line: string) => void process.stderr.write(`${line}\n`);
+      const report = await withClient(session, (client) => runBench(client, plan, onProgress));
       if (session.output === 'json') await writeJson({ endpoints: session.endpoints, ...report });
       else await writeOut(formatReport(report));
       const results = Object.values(report.operations);

@@ -1,12 +1,5 @@
 // Reads cluster reports from a node's `/ws/events?scope=cluster`.
-import type { ClusterReport } from '../ports/insight.js';
-
-/** See adapters/http/events-socket.ts. */
-export interface ClusterFrame {
-  readonly type: 'cluster';
-  readonly isWhole: boolean;
-  readonly report: ClusterReport;
-}
+import type { ClusterFrame } from '../ports/monitoring.js';
 
 /** A node sends a frame every second, so a longer silence means that it is unreachable. */
 const SILENCE_MS = 4000;
@@ -17,15 +10,15 @@ export async function* framesOf(address: string): AsyncGenerator<ClusterFrame> {
   const socket = new WebSocket(`ws://${address}/ws/events?format=json&scope=cluster`, { handshakeTimeout: SILENCE_MS });
   const frames: ClusterFrame[] = [];
   let isOver = false;
-  let tell = () => {};
+  let wake = () => {};
   socket.on('message', (data) => {
     frames.push(JSON.parse(String(data)) as ClusterFrame);
-    tell();
+    wake();
   });
   for (const end of ['close', 'error']) {
     socket.on(end, () => {
       isOver = true;
-      tell();
+      wake();
     });
   }
   try {
@@ -39,7 +32,7 @@ export async function* framesOf(address: string): AsyncGenerator<ClusterFrame> {
             isOver = true;
             resolve();
           }, SILENCE_MS);
-          tell = () => {
+          wake = () => {
             clearTimeout(silence);
             resolve();
           };

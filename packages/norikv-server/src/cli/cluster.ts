@@ -37,7 +37,7 @@ interface Member {
   /** The shell command that restarts the node. */
   readonly command: string;
   /** The last line of its log. */
-  readonly lastWords: () => string;
+  readonly lastLogLine: () => string;
 }
 
 export const clusterCommand = (): Command =>
@@ -69,7 +69,7 @@ const runCluster = async (nodes: number, basePort: number, dataDir: string): Pro
     members.map(async (member) => {
       const line = await member.ready;
       if (line === undefined && !isStopping) {
-        const why = member.lastWords();
+        const why = member.lastLogLine();
         const hint = /: (SERVER_PORT|ADDRESS)_IN_USE: /.test(why) ? ' (for a local cluster: --base-port)' : '';
         throw new CommandFailure('NODE_FAILED', `Node ${member.id} did not start: ${why}${hint}`);
       }
@@ -82,7 +82,7 @@ const runCluster = async (nodes: number, basePort: number, dataDir: string): Pro
       await writeOut(lines.map((line) => `${line ?? ''}\n`).join(''));
       const endpoints = members.map((_, i) => `127.0.0.1:${basePort + i * PORT_STEP}`).join(',');
       await writeOut(`norikv cluster ready: --endpoints ${endpoints}; Ctrl-C stops all nodes\n`);
-      const allEnded = Promise.all(members.map((member) => tellEnd(member, () => isStopping)));
+      const allEnded = Promise.all(members.map((member) => reportExit(member, () => isStopping)));
       if (typeof (await Promise.race([stop.received, allEnded])) !== 'string') {
         throw new CommandFailure('NODE_FAILED', 'All nodes have exited.');
       }
@@ -92,7 +92,7 @@ const runCluster = async (nodes: number, basePort: number, dataDir: string): Pro
   }
 };
 
-const tellEnd = async (member: Member, isStopping: () => boolean): Promise<void> => {
+const reportExit = async (member: Member, isStopping: () => boolean): Promise<void> => {
   await member.ended;
   if (isStopping()) return;
   process.stderr.write(`norikv: node ${member.id} exited. To restart it: ${member.command}\n`);
@@ -138,7 +138,7 @@ const startMember = (at: number, nodes: number, basePort: number, dataDir: strin
     ready: firstLine(child, ended),
     ended,
     command: [...(process.env.npm_command === 'exec' ? ['npx'] : []), 'norikv', ...args].map(quoted).join(' '),
-    lastWords: () => log.trim().split('\n').at(-1)!,
+    lastLogLine: () => log.trim().split('\n').at(-1)!,
   };
 };
 

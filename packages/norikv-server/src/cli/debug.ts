@@ -4,7 +4,7 @@ import { resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
 import { Command } from 'commander';
-import type { NodeAnswers } from './debug/ask-cluster.js';
+import type { NodeDiagnostics } from './debug/collect.js';
 import { CommandFailure } from './failure.js';
 import { loadNodeConfig } from './node-options.js';
 import { formatTable, writeJson, writeOut } from './output.js';
@@ -23,15 +23,15 @@ const bundleCommand = (): Command =>
     .option('--config <FILE>', 'YAML configuration of the node on this machine (env: NORIKV_CONFIG)')
     .action(async (given: string | undefined, flags: { readonly config?: string }, command: Command) => {
       const session = sessionOptions(command);
-      const [{ askCluster }, { describeMachine }, { tarOf }] = await Promise.all([
-        import('./debug/ask-cluster.js'),
+      const [{ collectDiagnostics }, { describeMachine }, { tarOf }] = await Promise.all([
+        import('./debug/collect.js'),
         import('./debug/machine.js'),
         import('./debug/tar.js'),
       ]);
       const nowMs = Date.now();
       const name = `norikv-debug-${new Date(nowMs).toISOString().replace(/[-:]|\.\d+/g, '')}`;
       const file = given ?? `${name}.tar.gz`;
-      const { nodes, lastHour } = await askCluster(session);
+      const { nodes, lastHour } = await collectDiagnostics(session);
       const files = [
         { path: 'README.txt', content: readme(nodes) },
         { path: 'machine.json', content: jsonText(describeMachine()) },
@@ -42,8 +42,8 @@ const bundleCommand = (): Command =>
         ),
       ];
       await save(file, await promisify(gzip)(tarOf(name, files, nowMs)));
-      const told = nodes.map((node) => ({ node: node.name, missing: Object.fromEntries(node.missing) }));
-      if (session.output === 'json') await writeJson({ file: resolve(file), nodes: told });
+      const summary = nodes.map((node) => ({ node: node.name, missing: Object.fromEntries(node.missing) }));
+      if (session.output === 'json') await writeJson({ file: resolve(file), nodes: summary });
       else if (session.output === 'table') {
         await writeOut(formatTable([['NODE', 'MISSING'], ...nodes.map((node) => [node.name, missingOf(node) ?? '-'])]));
       } else await writeOut(`OK ${file}\n${missingText(nodes)}`);
@@ -78,7 +78,7 @@ const jsonText = (value: unknown): string => `${JSON.stringify(value, undefined,
 const folderOf = (name: string): string => name.replace(/^\.|[^\w.-]/g, '_').slice(0, 63);
 
 /** Lists a node's missing files, grouped by reason. */
-const missingOf = ({ files, missing }: NodeAnswers): string | undefined => {
+const missingOf = ({ files, missing }: NodeDiagnostics): string | undefined => {
   if (missing.size === 0) return undefined;
   const reasons = [...new Set(missing.values())];
   if (files.size === 0) return `everything: ${reasons.join('; ')}`;
@@ -86,13 +86,13 @@ const missingOf = ({ files, missing }: NodeAnswers): string | undefined => {
   return reasons.map((reason) => `${filesOf(reason)}: ${reason}`).join('; ');
 };
 
-const missingText = (nodes: readonly NodeAnswers[]): string =>
+const missingText = (nodes: readonly NodeDiagnostics[]): string =>
   nodes
     .filter(({ missing }) => missing.size > 0)
     .map((node) => `missing from ${node.name}: ${missingOf(node)}\n`)
     .join('');
 
-const readme = (nodes: readonly NodeAnswers[]): string => `NoriKV debug bundle.
+const readme = (nodes: readonly NodeDiagnostics[]): string => `NoriKV debug bundle.
 It contains node names and addresses, but no keys, values or passwords.
 
 machine.json         versions, platform and limits of the machine that ran the command

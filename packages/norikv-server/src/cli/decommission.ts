@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Command } from 'commander';
 import type { ClusterView, DecommissionResponse, NodeState } from 'norikv-protocol';
-import { askAdmin, askAny, readView, shardsOf } from './admin.js';
+import { callAdmin, callAnyEndpoint, readView, shardsOf } from './admin.js';
 import { CommandFailure } from './failure.js';
 import { formatTable, writeJson, writeOut } from './output.js';
 import { type SessionOptions, sessionOptions, withClient } from './session.js';
@@ -20,7 +20,7 @@ export const decommissionCommand = (): Command =>
       const session = sessionOptions(command);
       const isCancelled = flags.cancel === true;
       const { replicas, removed } = isCancelled
-        ? await ask(session, nodeId, true)
+        ? await requestRemoval(session, nodeId, true)
         : await untilRemoved(await withAllNodes(session), nodeId);
       if (session.output === 'json') await writeJson({ nodeId, replicas, removed });
       else if (session.output === 'table') {
@@ -33,10 +33,10 @@ export const decommissionCommand = (): Command =>
       } else await writeOut(removed ? `OK ${nodeId} has left\n` : `OK ${nodeId} stays\n`);
     });
 
-const ask = (session: SessionOptions, nodeId: string, cancel: boolean): Promise<DecommissionResponse> => {
+const requestRemoval = (session: SessionOptions, nodeId: string, cancel: boolean): Promise<DecommissionResponse> => {
   const { timeoutMs } = session;
-  return askAny(session, (endpoint) =>
-    askAdmin(endpoint, (admin) => admin.decommission({ nodeId, cancel }, { timeoutMs })),
+  return callAnyEndpoint(session, (endpoint) =>
+    callAdmin(endpoint, (admin) => admin.decommission({ nodeId, cancel }, { timeoutMs })),
   );
 };
 
@@ -55,28 +55,29 @@ const withAllNodes = (session: SessionOptions): Promise<SessionOptions> =>
  * repeated while the node is leaving, because that would undo a concurrent `--cancel`.
  */
 const untilRemoved = async (session: SessionOptions, nodeId: string): Promise<DecommissionResponse> => {
-  let answer = await ask(session, nodeId, false);
-  let told = '';
+  let response = await requestRemoval(session, nodeId, false);
+  let printed = '';
   let obstacle = '';
   /** Epoch of the newest view in which the node is leaving. */
   let leavingEpoch: bigint | undefined;
-  while (!answer.removed) {
-    const state = `${nodeId} still holds replicas of ${answer.replicas} shards${obstacle}\n`;
-    if (state !== told) process.stderr.write(state);
-    told = state;
+  while (!response.removed) {
+    const state = `${nodeId} still holds replicas of ${response.replicas} shards${obstacle}\n`;
+    if (state !== printed) process.stderr.write(state);
+    printed = state;
     await sleep(POLL_INTERVAL_MS);
     const view = await readView(session);
     obstacle = obstacleOf(view, nodeId);
     const node = view.nodes.find((each) => each.nodeId === nodeId);
     if (node?.leaving) {
       if (leavingEpoch === undefined || view.epoch > leavingEpoch) leavingEpoch = view.epoch;
-      answer = { ...answer, replicas: shardsOf(view, nodeId).length };
-    } else if (node === undefined || leavingEpoch === undefined) answer = await ask(session, nodeId, false);
+      response = { ...response, replicas: shardsOf(view, nodeId).length };
+    } else if (node === undefined || leavingEpoch === undefined)
+      response = await requestRemoval(session, nodeId, false);
     else if (view.epoch > leavingEpoch) {
       throw new CommandFailure('CANCELLED', `The removal of ${nodeId} was cancelled.`);
     }
   }
-  return answer;
+  return response;
 };
 
 /** Why replicas cannot move, as the end of a sentence. Mirrors the rules of domain/cluster/placement-plan.ts. */

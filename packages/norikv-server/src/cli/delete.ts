@@ -2,9 +2,9 @@
 import { Command } from 'commander';
 import type { NoriClient } from 'norikv-client';
 import { parseVersion, takeText } from './arguments.js';
+import { forEachConcurrently, withRetries } from './bulk.js';
 import { CommandFailure, EXIT, usageFailure } from './failure.js';
 import { formatTable, formatVersion, writeJson, writeOut } from './output.js';
-import { forEachOf, patiently } from './patience.js';
 import { type SessionOptions, sessionOptions, withClient } from './session.js';
 
 interface DeleteFlags {
@@ -24,9 +24,9 @@ export const deleteCommand = (): Command =>
     .option('--all', 'delete all keys, without confirmation')
     .action(async (key: string | undefined, flags: DeleteFlags, command: Command) => {
       const session = sessionOptions(command);
-      const ways = [key, flags.prefix, flags.all].filter((way) => way !== undefined).length;
-      if (ways === 0) throw usageFailure("missing required argument 'key', or --prefix");
-      if (ways > 1) throw usageFailure('a key, --prefix and --all are mutually exclusive');
+      const targets = [key, flags.prefix, flags.all].filter((target) => target !== undefined).length;
+      if (targets === 0) throw usageFailure("missing required argument 'key', or --prefix");
+      if (targets > 1) throw usageFailure('a key, --prefix and --all are mutually exclusive');
       if (key !== undefined) {
         await deleteKey(session, key, flags.ifVersion);
         return;
@@ -77,8 +77,8 @@ const deleteKeys = async (session: SessionOptions, prefix: string): Promise<void
 
 const deleteAll = async (client: NoriClient, prefix: string, progress: { deleted: number }): Promise<void> => {
   const { systemClock } = await import('nori-io');
-  await forEachOf(client.scan({ prefix }), CONCURRENCY, async ({ key }) => {
-    const { deleted } = await patiently(() => client.delete(key), systemClock);
+  await forEachConcurrently(client.scan({ prefix }), CONCURRENCY, async ({ key }) => {
+    const { deleted } = await withRetries(() => client.delete(key), systemClock);
     if (deleted) progress.deleted++;
   });
 };

@@ -7,7 +7,7 @@ import { hasMemoryOptions, memoryEnvironment, memoryOptions } from './memory-opt
 /** Available from Node.js 22.15. */
 type Execve = (file: string, args: readonly string[], env: NodeJS.ProcessEnv) => never;
 
-const becomeNode = (): void => {
+const reexecWithMemoryOptions = (): void => {
   const { execve } = process as { readonly execve?: Execve };
   if (process.platform !== 'linux' || execve === undefined) return;
   // Skip if the options are already set, or if execve would close the IPC channel to the parent.
@@ -19,7 +19,7 @@ const becomeNode = (): void => {
 if (process.argv[2] === 'start' || process.argv[2] === 'cluster') {
   // Before loading anything else, because the terminal may be closed at once.
   if (isHangupIgnored(process.env)) process.on('SIGHUP', () => {});
-  becomeNode();
+  reexecWithMemoryOptions();
 }
 // The computed URL keeps bundlers from inlining the CLI, so that it is loaded only after the re-execution.
 await import(new URL('cli.js', import.meta.url).href);

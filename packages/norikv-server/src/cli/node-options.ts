@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { type Command, Option } from 'commander';
 import type { LoadedConfig } from '../config/load.js';
 import { allowedOf, environmentOf, flagOf, SETTINGS } from '../config/settings.js';
+import { decodeText } from '../config/text.js';
 import { IDENTITY_FILE } from '../domain/cluster/identity-file.js';
 
 /** Adds `--config` and one flag per setting. */
@@ -21,7 +22,6 @@ export const addSettingOptions = (command: Command): Command => {
 /** Loads the configuration from parsed flags, the environment and the file they name. */
 export const loadNodeConfig = async (options: Readonly<Record<string, unknown>>): Promise<LoadedConfig> => {
   const { loadConfig } = await import('../config/load.js');
-  const { decodeText } = await import('../config/decode-text.js');
   const { readFile } = await import('node:fs/promises');
   const readText = async (path: string): Promise<string> => decodeText(await readFile(path));
   return loadConfig({ flags: settingFlags(options), env: process.env, readText, defaults: { 'data-dir': dataDir() } });

@@ -1,7 +1,7 @@
 // Decides whether every Raft group keeps a caught-up majority without one node.
 import type { ClusterView, StatusResponse } from 'norikv-protocol';
-import { named } from '../core/monitoring/problems.js';
-import { askAdmin, readView, shardsOf } from './admin.js';
+import { withNodeId } from '../core/monitoring/merge.js';
+import { callAdmin, readView, shardsOf } from './admin.js';
 import { CommandFailure, usageFailure } from './failure.js';
 import type { SessionOptions } from './session.js';
 
@@ -30,7 +30,7 @@ export const obstaclesToStop = (view: ClusterView, statuses: MemberStatuses, nod
   if (others.length >= 2) obstacles.push(`The meta group could lose its majority: ${others.join(', ')} are not ready.`);
   for (const [id, status] of statuses) {
     for (const { code, message } of status?.problems ?? []) {
-      if (code === 'REPLICA_BEHIND' || code === 'PEER_UNREACHABLE') obstacles.push(named(message, id));
+      if (code === 'REPLICA_BEHIND' || code === 'PEER_UNREACHABLE') obstacles.push(withNodeId(message, id));
     }
   }
   return obstacles;
@@ -45,15 +45,15 @@ export const checkSafeToStop = async (session: SessionOptions, nodeId: string): 
   }
   const { timeoutMs } = session;
   const statuses = new Map<string, StatusResponse | undefined>();
-  const ask = async (endpoint: string): Promise<void> => {
+  const call = async (endpoint: string): Promise<void> => {
     try {
-      const status = await askAdmin(endpoint, (admin) => admin.status({}, { timeoutMs }));
+      const status = await callAdmin(endpoint, (admin) => admin.status({}, { timeoutMs }));
       // Another process may have taken over a member's address.
       if (Buffer.compare(status.clusterId, view.clusterId) === 0) statuses.set(status.nodeId, status);
     } catch (error) {
       if (!(error instanceof CommandFailure)) throw error;
     }
   };
-  await Promise.all([...new Set([...session.endpoints, ...view.stores.map(({ address }) => address)])].map(ask));
+  await Promise.all([...new Set([...session.endpoints, ...view.stores.map(({ address }) => address)])].map(call));
   return obstaclesToStop(view, statuses, nodeId);
 };

@@ -44,14 +44,14 @@ const runNode = async (config: NodeConfig, dependencies: NodeDependencies, file:
   const { logger } = dependencies;
   const stop = new StopSignal();
   const { startNode } = await import('../node.js');
-  const giveUp = new AbortController();
-  void stop.received.then(() => giveUp.abort());
+  const startup = new AbortController();
+  void stop.received.then(() => startup.abort());
   let node: RunningNode;
   try {
-    node = await startNode(config, { ...dependencies, signal: giveUp.signal });
+    node = await startNode(config, { ...dependencies, signal: startup.signal });
   } catch (error) {
     // A signal arrived while the node was waiting for its peers.
-    if (giveUp.signal.aborted && error === giveUp.signal.reason) return;
+    if (startup.signal.aborted && error === startup.signal.reason) return;
     throw error;
   }
   logger.info({ rpc: node.rpcAddress, http: node.httpAddress, data: config.dataDir, configFile: file }, 'Serving');

@@ -2,9 +2,9 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
 import type { StatusResponse } from 'norikv-protocol';
 import { trimmed } from '../config/text.js';
-import { mergeProblems } from '../core/monitoring/problems.js';
-import type { Problem } from '../ports/health.js';
-import { askAdmin } from './admin.js';
+import { mergeProblems } from '../core/monitoring/merge.js';
+import type { Problem } from '../ports/monitoring.js';
+import { callAdmin } from './admin.js';
 import { CommandFailure } from './failure.js';
 import { formatTable, writeJson, writeOut } from './output.js';
 import { checkSafeToStop } from './safe-to-stop.js';
@@ -12,7 +12,7 @@ import { type SessionOptions, sessionOptions } from './session.js';
 import { formatBytes, formatDuration } from './units.js';
 
 /** A node's status, or the error of the request. */
-type NodeAnswer = { readonly endpoint: string } & (
+type NodeResult = { readonly endpoint: string } & (
   | { readonly status: StatusResponse }
   | { readonly code: string; readonly message: string }
 );
@@ -43,16 +43,17 @@ export const statusCommand = (): Command =>
     .action(async (flags: StatusFlags, command: Command) => {
       const session = sessionOptions(command);
       if (flags.safeToStop !== undefined) return reportSafeToStop(session, trimmed(flags.safeToStop));
-      const answers = await askAll(session);
-      if (session.output === 'json') await writeJson(answers.map(answerObject));
+      const results = await queryAll(session);
+      if (session.output === 'json') await writeJson(results.map(resultObject));
       else {
-        const told = answers.filter((answer) => 'status' in answer || answers.length > 1).map(answerText);
-        const state = session.output === 'table' ? formatTable([HEADER, ...answers.map(answerRow)]) : told.join('\n');
-        await writeOut(state + problemsText(answers));
+        const sections = results.filter((result) => 'status' in result || results.length > 1).map(resultText);
+        const state =
+          session.output === 'table' ? formatTable([HEADER, ...results.map(resultRow)]) : sections.join('\n');
+        await writeOut(state + problemsText(results));
       }
-      const critical = flags.failOnCritical ? problemsOf(answers).find(({ isCritical }) => isCritical) : undefined;
+      const critical = flags.failOnCritical ? problemsOf(results).find(({ isCritical }) => isCritical) : undefined;
       if (critical !== undefined) throw new CommandFailure(critical.code, critical.message);
-      const failed = answers.find((answer) => 'code' in answer || !answer.status.ready);
+      const failed = results.find((result) => 'code' in result || !result.status.ready);
       if (failed === undefined) return;
       if ('code' in failed) throw new CommandFailure(failed.code, `${failed.endpoint}: ${failed.message}`);
       throw new CommandFailure('UNAVAILABLE', `${failed.endpoint}: the node is not ready.`);
@@ -66,22 +67,22 @@ const reportSafeToStop = async (session: SessionOptions, nodeId: string): Promis
   if (!safe) throw new CommandFailure('NOT_SAFE_TO_STOP', `Node ${nodeId} is not safe to stop. ${reasons.join(' ')}`);
 };
 
-const askAll = async (session: SessionOptions): Promise<NodeAnswer[]> => {
+const queryAll = async (session: SessionOptions): Promise<NodeResult[]> => {
   const { endpoints, timeoutMs } = session;
-  const ask = async (endpoint: string): Promise<NodeAnswer> => {
+  const query = async (endpoint: string): Promise<NodeResult> => {
     try {
-      return { endpoint, status: await askAdmin(endpoint, (admin) => admin.status({}, { timeoutMs })) };
+      return { endpoint, status: await callAdmin(endpoint, (admin) => admin.status({}, { timeoutMs })) };
     } catch (error) {
       if (!(error instanceof CommandFailure)) throw error;
       return { endpoint, code: error.code, message: error.message };
     }
   };
-  return Promise.all(endpoints.map(ask));
+  return Promise.all(endpoints.map(query));
 };
 
 /** The problems of all nodes, critical ones first. */
-const problemsOf = (answers: readonly NodeAnswer[]): Problem[] => {
-  const statuses = answers.flatMap((answer) => ('status' in answer ? [answer.status] : []));
+const problemsOf = (results: readonly NodeResult[]): Problem[] => {
+  const statuses = results.flatMap((result) => ('status' in result ? [result.status] : []));
   const found = statuses.map(({ nodeId, problems }): [string, Problem[]] => [
     nodeId,
     problems.map((problem) => ({ ...problem, isCritical: problem.critical, sinceMs: Number(problem.sinceMs) })),
@@ -89,8 +90,8 @@ const problemsOf = (answers: readonly NodeAnswer[]): Problem[] => {
   return mergeProblems(found);
 };
 
-const problemsText = (answers: readonly NodeAnswer[]): string =>
-  problemsOf(answers)
+const problemsText = (results: readonly NodeResult[]): string =>
+  problemsOf(results)
     .map(({ isCritical, sinceMs, message, advice }) => {
       const since = new Date(sinceMs).toLocaleTimeString('en-GB');
       const lasted = formatDuration(Math.max(0, Date.now() - sinceMs));
@@ -103,11 +104,11 @@ const HEADER = ['ENDPOINT', 'NODE', 'STATE', 'VERSION', 'UPTIME', 'SHARDS', 'TAB
 const stateOf = ({ ready, leaving }: StatusResponse): string =>
   `${ready ? 'ready' : 'not ready'}${leaving ? ', leaving' : ''}`;
 
-const answerRow = (answer: NodeAnswer): string[] => {
-  if ('code' in answer) return [answer.endpoint, '-', answer.code, '-', '-', '-', '-', '-'];
-  const { status } = answer;
+const resultRow = (result: NodeResult): string[] => {
+  if ('code' in result) return [result.endpoint, '-', result.code, '-', '-', '-', '-', '-'];
+  const { status } = result;
   return [
-    answer.endpoint,
+    result.endpoint,
     status.nodeId,
     stateOf(status),
     status.version,
@@ -118,18 +119,18 @@ const answerRow = (answer: NodeAnswer): string[] => {
   ];
 };
 
-const answerText = (answer: NodeAnswer): string => {
-  if ('code' in answer) {
+const resultText = (result: NodeResult): string => {
+  if ('code' in result) {
     return formatTable([
-      ['endpoint', answer.endpoint],
-      ['state', `${answer.code}: ${answer.message}`],
+      ['endpoint', result.endpoint],
+      ['state', `${result.code}: ${result.message}`],
     ]);
   }
-  const { status } = answer;
+  const { status } = result;
   const { storage, log } = status;
   return formatTable([
     ['node', status.nodeId],
-    ['endpoint', answer.endpoint],
+    ['endpoint', result.endpoint],
     ['state', stateOf(status)],
     ['version', status.version],
     ['uptime', formatDuration(Number(status.uptimeMs))],
@@ -143,11 +144,11 @@ const answerText = (answer: NodeAnswer): string => {
 };
 
 /** Converts a status to JSON: 64-bit integers (all below 2^53) as numbers, and the cluster ID in hex. */
-const answerObject = (answer: NodeAnswer): Record<string, unknown> => {
-  if ('code' in answer) return { ...answer };
-  const { $typeName: _, clusterId, storage, log, problems, ...status } = answer.status;
+const resultObject = (result: NodeResult): Record<string, unknown> => {
+  if ('code' in result) return { ...result };
+  const { $typeName: _, clusterId, storage, log, problems, ...status } = result.status;
   return {
-    endpoint: answer.endpoint,
+    endpoint: result.endpoint,
     ...plainNumbers(status),
     clusterId: Buffer.from(clusterId).toString('hex'),
     storage: plainNumbers(storage ?? {}),

@@ -9,9 +9,9 @@ import { EXIT } from './failure.js';
 import { isHangupIgnored } from './hangup.js';
 
 /** Signals within this time of the first are duplicates. */
-const SAME_WISH_MS = 1000;
+const DUPLICATE_MS = 1000;
 
-const WISHES: readonly NodeJS.Signals[] =
+const STOP_SIGNALS: readonly NodeJS.Signals[] =
   process.platform === 'win32' ? ['SIGTERM', 'SIGINT', 'SIGBREAK'] : ['SIGTERM', 'SIGINT', 'SIGQUIT'];
 
 /** Listens from construction until the process ends. */
@@ -24,12 +24,12 @@ export class StopSignal {
     this.received = new Promise((resolve) => {
       const onSignal = (signal: NodeJS.Signals): void => {
         const nowMs = process.uptime() * 1000;
-        const isSecondWish = this.#firstAtMs !== undefined && nowMs - this.#firstAtMs > SAME_WISH_MS;
-        if (isSecondWish && signal !== 'SIGHUP') process.exit(EXIT.failed);
+        const isRepeated = this.#firstAtMs !== undefined && nowMs - this.#firstAtMs > DUPLICATE_MS;
+        if (isRepeated && signal !== 'SIGHUP') process.exit(EXIT.failed);
         this.#firstAtMs ??= nowMs;
         resolve(signal);
       };
-      for (const wish of WISHES) process.on(wish, onSignal);
+      for (const signal of STOP_SIGNALS) process.on(signal, onSignal);
       process.on('SIGHUP', isHangupIgnored(process.env) ? () => {} : onSignal);
       if (process.platform !== 'win32') process.on('SIGUSR2', () => {});
       // A node that `norikv cluster` started stops when the IPC channel to its parent closes.

@@ -1,6 +1,6 @@
 // Renders the screen of `norikv top`.
-import type { Told } from '../core/monitoring/merged-events.js';
-import type { ClusterNode, ClusterReport } from '../ports/insight.js';
+import type { MergedEvent } from '../core/monitoring/merge.js';
+import type { ClusterNode, ClusterReport } from '../ports/monitoring.js';
 import { formatTable } from './output.js';
 import { formatBytes, formatDuration } from './units.js';
 
@@ -55,7 +55,7 @@ const rowOf = (node: ClusterNode): string[] => {
 };
 
 /** Returns the lines that fit on the screen. @param incidents newest first */
-export const topScreen = (report: ClusterReport, incidents: readonly Told[], screen: Screen): string[] => {
+export const topScreen = (report: ClusterReport, incidents: readonly MergedEvent[], screen: Screen): string[] => {
   const paint = (text: string, ...codes: number[]): string =>
     screen.hasColors ? `\u001B[${codes.join(';')}m${text}\u001B[0m` : text;
   const cut = (text: string): string => (text.length > screen.columns ? `${text.slice(0, screen.columns - 1)}…` : text);

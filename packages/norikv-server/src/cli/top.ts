@@ -1,7 +1,7 @@
 // norikv top: a live terminal view of the cluster, from the same reports as the dashboard.
 import { Command } from 'commander';
-import { ToldIncidents } from '../core/monitoring/merged-events.js';
-import { askAdmin } from './admin.js';
+import { MergedEvents } from '../core/monitoring/merge.js';
+import { callAdmin } from './admin.js';
 import { framesOf, wholeFrame } from './cluster-frames.js';
 import { CommandFailure } from './failure.js';
 import { writeJson, writeOut } from './output.js';
@@ -31,7 +31,7 @@ const httpAddresses = async ({ endpoints, timeoutMs }: SessionOptions): Promise<
   let failure: unknown;
   for (const endpoint of endpoints) {
     try {
-      const nodes = await askAdmin(endpoint, async (_, meta) => {
+      const nodes = await callAdmin(endpoint, async (_, meta) => {
         for await (const { view } of meta.watchCluster({}, { timeoutMs })) return view?.nodes ?? [];
         return [];
       });
@@ -49,7 +49,7 @@ const showOnce = async (nodes: readonly string[], { output }: SessionOptions): P
     const frame = await wholeFrame(address);
     if (frame === undefined) continue;
     if (output === 'json') await writeJson(frame.report);
-    else await writeOut(`${topScreen(frame.report, new ToldIncidents().take(frame.report, true), WIDE).join('\n')}\n`);
+    else await writeOut(`${topScreen(frame.report, new MergedEvents().take(frame.report, true), WIDE).join('\n')}\n`);
     return;
   }
   throw new CommandFailure('UNAVAILABLE', `No node responds over HTTP. Tried ${nodes.join(', ')}.`);
@@ -74,16 +74,16 @@ const watch = async (nodes: string[]): Promise<void> => {
   stdout.on('resize', () => draw());
   const follow = async (): Promise<never> => {
     for (let at = 0; ; at = (at + 1) % nodes.length) {
-      const incidents = new ToldIncidents();
+      const incidents = new MergedEvents();
       for await (const frame of framesOf(nodes[at]!)) {
-        const told = incidents.take(frame.report, frame.isWhole);
+        const events = incidents.take(frame.report, frame.isWhole);
         const { nodes: known } = frame.report;
         nodes = [
           nodes[at]!,
           ...known.flatMap(({ httpAddress }) => (httpAddress === nodes[at] ? [] : httpAddress || [])),
         ];
         at = 0;
-        draw = () => show(topScreen(frame.report, told, { columns: stdout.columns, rows: stdout.rows, hasColors }));
+        draw = () => show(topScreen(frame.report, events, { columns: stdout.columns, rows: stdout.rows, hasColors }));
         draw();
       }
       stdout.write(`\u001B[H${nodes[at]} is unreachable. Trying ${nodes[(at + 1) % nodes.length]}\u001B[K`);

@@ -2,18 +2,18 @@
 // files, and invisible characters from copy and paste.
 
 /** Invisible characters: white space, byte order marks, and zero-width and control characters. */
-const UNSEEN = '[\\s\\p{Cc}\\p{Cf}]+';
-const UNSEEN_ENDS = new RegExp(`^${UNSEEN}|${UNSEEN}$`, 'gu');
+const INVISIBLE = '[\\s\\p{Cc}\\p{Cf}]+';
+const INVISIBLE_ENDS = new RegExp(`^${INVISIBLE}|${INVISIBLE}$`, 'gu');
 const QUOTED = /^(?:"(.*)"|'(.*)'|“(.*)”|‘(.*)’)$/su;
 const SHOWN_CHARS_MAX = 80;
 
 /** Strips invisible characters from both ends, and the quotes that tools such as `docker --env-file` leave. */
 export const trimmed = (text: string): string => {
-  const bare = text.replace(UNSEEN_ENDS, '');
+  const bare = text.replace(INVISIBLE_ENDS, '');
   const inner = QUOTED.exec(bare)
     ?.slice(1)
     .find((group) => group !== undefined);
-  return inner === undefined ? bare : inner.replace(UNSEEN_ENDS, '');
+  return inner === undefined ? bare : inner.replace(INVISIBLE_ENDS, '');
 };
 
 /** Normalizes a case-insensitive keyword. */
@@ -23,7 +23,7 @@ export const asWord = (text: string): string => trimmed(text).toLowerCase();
 export const shown = (value: unknown): string => {
   const text = (JSON.stringify(value) ?? String(value)).replace(
     /(?! )[\p{Cc}\p{Cf}\p{Z}]/gu,
-    (unseen) => `\\u${unseen.codePointAt(0)!.toString(16).padStart(4, '0')}`,
+    (invisible) => `\\u${invisible.codePointAt(0)!.toString(16).padStart(4, '0')}`,
   );
   return text.length > SHOWN_CHARS_MAX ? `${text.slice(0, SHOWN_CHARS_MAX - 3)}...` : text;
 };
@@ -37,4 +37,13 @@ export const pathProblem = (path: string): string | undefined => {
   if (/\p{Cc}/u.test(path)) return 'the path contains control characters';
   if (path.includes('\ufffd')) return 'the path is not valid UTF-8';
   return undefined;
+};
+
+/** Decodes UTF-8, or UTF-16 as Windows tools write it. Invalid bytes become U+FFFD. */
+export const decodeText = (bytes: Uint8Array): string => new TextDecoder(encodingOf(bytes)).decode(bytes);
+
+const encodingOf = ([first, second]: Uint8Array): string => {
+  if ((first === 0xff && second === 0xfe) || second === 0) return 'utf-16le';
+  if ((first === 0xfe && second === 0xff) || first === 0) return 'utf-16be';
+  return 'utf-8';
 };

@@ -24,13 +24,13 @@ export interface ThreadData {
 /** To the thread. */
 export type ThreadCommand =
   /** Apply the shared state and acknowledge, then block if paused. */
-  | 'look'
+  | 'sync'
   /** Exit at once. */
   | 'end';
 
 /** From the thread. */
 export type ThreadReport =
   | { readonly type: 'ready' }
-  | { readonly type: 'looked' }
+  | { readonly type: 'synced' }
   /** The node could not start, or has failed. */
   | { readonly type: 'failed'; readonly code: string | undefined; readonly message: string };

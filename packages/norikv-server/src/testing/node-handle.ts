@@ -29,7 +29,7 @@ export class NodeHandle {
   readonly ended: Promise<TestClusterError | undefined>;
   readonly #data: ThreadData;
   readonly #worker: Worker;
-  readonly #looking: (() => void)[] = [];
+  readonly #pendingSyncs: (() => void)[] = [];
   #hasEnded = false;
   #isWanted = true;
   #awaited = 0;
@@ -51,14 +51,14 @@ export class NodeHandle {
       worker.once('exit', (code) => {
         this.#hasEnded = true;
         if (this.#isWanted) fail(`exit code ${code}`);
-        for (const settle of this.#looking.splice(0)) settle();
+        for (const settle of this.#pendingSyncs.splice(0)) settle();
         resolve(failure);
       }),
     );
     const serves = new Promise<void>((resolve) =>
       worker.on('message', (report: ThreadReport) => {
         if (report.type === 'ready') resolve();
-        else if (report.type === 'looked') this.#looking.shift()?.();
+        else if (report.type === 'synced') this.#pendingSyncs.shift()?.();
         else {
           fail(report.message, report.code);
           void this.kill();
@@ -75,11 +75,11 @@ export class NodeHandle {
   }
 
   /** Makes the node apply the shared state. Resolves when it has done so, or has exited. */
-  async look(): Promise<void> {
+  async sync(): Promise<void> {
     if (this.#hasEnded) return;
-    const looked = new Promise<void>((resolve) => this.#looking.push(resolve));
-    this.#worker.postMessage('look' satisfies ThreadCommand);
-    await this.#keepAlive(looked);
+    const synced = new Promise<void>((resolve) => this.#pendingSyncs.push(resolve));
+    this.#worker.postMessage('sync' satisfies ThreadCommand);
+    await this.#keepAlive(synced);
   }
 
   /** Ends the thread without a shutdown. */

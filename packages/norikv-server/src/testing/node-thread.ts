@@ -7,33 +7,33 @@ import { openDataDir } from '../adapters/storage/data-dir.js';
 import { startNode } from '../node.js';
 import { silentLogger } from '../ports/logger.js';
 import type { ThreadCommand, ThreadData, ThreadReport } from './messages.js';
-import { watchWays } from './partition.js';
+import { interceptNetwork } from './partition.js';
 import { temporaryFiles as fs } from './temporary-files.js';
 
 const port = parentPort!;
 const { clusterId, index, config, ports, shared } = workerData as ThreadData;
-const tell = (report: ThreadReport) => port.postMessage(report);
+const send = (report: ThreadReport) => port.postMessage(report);
 
 const owners = new Map(
   ports.flatMap(({ peer, gossip }, owner) => [peer, gossip].map((each) => [each, owner] as const)),
 );
 const sideOf = (node: number) => Atomics.load(shared.sides, node);
-const ways = watchWays((to) => {
+const network = interceptNetwork((to) => {
   const owner = owners.get(to);
   return owner !== undefined && sideOf(owner) !== sideOf(index);
 });
 
 port.on('message', (command: ThreadCommand) => {
   if (command === 'end') {
-    ways.end();
+    network.end();
     process.exit();
   }
-  ways.look();
-  tell({ type: 'looked' });
+  network.sync();
+  send({ type: 'synced' });
   if (Atomics.load(shared.paused, index) === 0) return;
   // Block the whole thread. The kernel keeps accepting connections and bytes, as for a process after SIGSTOP.
   while (Atomics.load(shared.paused, index) === 1) Atomics.wait(shared.paused, index, 1);
-  ways.look();
+  network.sync();
 });
 
 /** Only the wall clock, which expires keys, is advanced. Elections and timeouts use the monotonic clock. */
@@ -41,11 +41,11 @@ const clock: Clock = { ...systemClock, now: () => systemClock.now() + Number(Ato
 
 const fail = (error: unknown) => {
   const { code, message } = error as { readonly code?: string; readonly message: string };
-  tell({ type: 'failed', code, message });
+  send({ type: 'failed', code, message });
 };
 
 /** Writes the cluster identity in advance. Bootstrapping by discovery would double the startup time. */
-const found = async (): Promise<void> => {
+const bootstrap = async (): Promise<void> => {
   const { dataDir: dir, nodeId } = config;
   const { identity, saveIdentity, lock } = await openDataDir({ fs, dir, nodeId, nowMs: clock.now() });
   const members = ports.map((_, each) => `n${each + 1}`);
@@ -54,9 +54,9 @@ const found = async (): Promise<void> => {
 };
 
 const run = async (): Promise<void> => {
-  await found();
+  await bootstrap();
   const node = await startNode(config, { logger: silentLogger, fs, clock, executor: inlineExecutor(fs, { clock }) });
-  tell({ type: 'ready' });
+  send({ type: 'ready' });
   fail(await node.failed);
 };
 run().catch(fail);

@@ -8,15 +8,15 @@ import { Socket as UdpSocket } from 'node:dgram';
 import { subscribe } from 'node:diagnostics_channel';
 import { Socket } from 'node:net';
 
-export interface Ways {
+export interface InterceptedNetwork {
   /** Blocks or unblocks connections according to the current partition. */
-  look(): void;
+  sync(): void;
   /** Stops receiving. Node aborts the process if datagrams or HTTP/2 frames reach a thread that is exiting. */
   end(): void;
 }
 
 /** @param isCut whether a local port is currently on the other side of the partition */
-export const watchWays = (isCut: (port: number) => boolean): Ways => {
+export const interceptNetwork = (isCut: (port: number) => boolean): InterceptedNetwork => {
   /** Outgoing connections, and whether each is blocked. */
   const connections = new Map<Socket, { readonly port: number; isHeld: boolean; dial: (() => void) | undefined }>();
 
@@ -52,7 +52,7 @@ export const watchWays = (isCut: (port: number) => boolean): Ways => {
   } as typeof send;
 
   return {
-    look() {
+    sync() {
       for (const [socket, connection] of connections) {
         const isHeld = isCut(connection.port);
         if (isHeld === connection.isHeld) continue;

@@ -120,7 +120,7 @@ export class TestCluster {
         `${id} cannot be paused because it is not running. Call restart('${id}') first.`,
       );
     }
-    if (Atomics.exchange(this.#shared.paused, index, 1) === 0) await node.look();
+    if (Atomics.exchange(this.#shared.paused, index, 1) === 0) await node.sync();
   }
 
   /** Resumes a paused node. */
@@ -128,7 +128,7 @@ export class TestCluster {
     const index = this.#indexOf(id);
     if (Atomics.exchange(this.#shared.paused, index, 0) === 0) return;
     Atomics.notify(this.#shared.paused, index);
-    await this.#nodes[index]!.look();
+    await this.#nodes[index]!.sync();
   }
 
   /**
@@ -190,7 +190,7 @@ export class TestCluster {
   async #setSides(sideOf: (index: number) => number): Promise<void> {
     const { sides, paused } = this.#shared;
     for (const index of this.#nodes.keys()) Atomics.store(sides, index, sideOf(index));
-    await Promise.all(this.#nodes.filter((_, index) => Atomics.load(paused, index) === 0).map((node) => node.look()));
+    await Promise.all(this.#nodes.filter((_, index) => Atomics.load(paused, index) === 0).map((node) => node.sync()));
   }
 
   #indexOf(id: string): number {

@@ -1,5 +1,4 @@
 import { describe, expect, test } from 'vitest';
-import { decodeText } from '../../src/config/decode-text.js';
 import {
   ConfigError,
   environmentOf,
@@ -8,6 +7,7 @@ import {
   SETTINGS,
   type Setting,
 } from '../../src/config/index.js';
+import { decodeText } from '../../src/config/text.js';
 
 interface Given {
   readonly flags?: Record<string, unknown>;

@@ -81,6 +81,6 @@ export const runAtomicBatch = async (
   if (read >= 0)
     throw new NodeError('INVALID_ARGUMENT', `Operation ${read} is a get: an atomic batch may contain only writes`);
   const writes = batch as readonly SingleWrite[];
-  const written = await operations.writeTogether(writes, deadlineMs, signal);
+  const written = await operations.writeAtomically(writes, deadlineMs, signal);
   return writes.map(({ kind }, at) => ({ status: writtenStatus(written[at]!), ...writtenBody(kind, written[at]!) }));
 };

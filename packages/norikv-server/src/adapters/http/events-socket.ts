@@ -14,7 +14,7 @@ import type { Duplex } from 'node:stream';
 import { encode } from '@msgpack/msgpack';
 import type { Clock, TimerHandle } from 'nori-io';
 import { WebSocket, WebSocketServer } from 'ws';
-import type { ClusterWatch } from '../../ports/insight.js';
+import type { ClusterWatch } from '../../ports/monitoring.js';
 import type { EventHub } from './event-hub.js';
 
 const BATCH_INTERVAL_MS = 50;
@@ -24,7 +24,7 @@ const PAYLOAD_BYTES_MAX = 1_024;
 const CLIENTS_MAX = 64;
 const GOING_AWAY = 1001;
 /** How long a client may take to complete the closing handshake. */
-const GOODBYE_MS = 1_000;
+const CLOSE_TIMEOUT_MS = 1_000;
 
 /**
  * A client is skipped above `skipAboveBytes` of backlog, and disconnected above `cutAboveBytes` or after `cutAfterMs`.
@@ -49,7 +49,7 @@ export type EventsFormat = 'msgpack' | 'json';
 /** The `scope` parameter. */
 export type EventsScope = 'node' | 'cluster';
 
-export interface EventsWish {
+export interface Subscription {
   readonly format: EventsFormat;
   readonly scope: EventsScope;
 }
@@ -62,7 +62,7 @@ export interface EventsSources {
   readonly watch: ClusterWatch;
 }
 
-interface Client extends EventsWish {
+interface Client extends Subscription {
   readonly socket: WebSocket;
   /** Monotonic time at which the client fell behind; undefined if it is keeping up. */
   behindSinceMs: number | undefined;
@@ -104,7 +104,7 @@ export class EventsSocket {
   /** Events before this position have been sent to the clients that are not behind. */
   #sent = 0;
   /** The same position for cluster reports. */
-  #told = 0;
+  #reportsSent = 0;
   #statusAtMs = 0;
   #timer: TimerHandle | undefined;
 
@@ -125,8 +125,8 @@ export class EventsSocket {
   }
 
   /** Completes the WebSocket handshake of a connection. */
-  upgrade(request: IncomingMessage, socket: Duplex, head: Buffer, wish: EventsWish): void {
-    this.#server.handleUpgrade(request, socket, head, (webSocket) => this.#open(webSocket, wish));
+  upgrade(request: IncomingMessage, socket: Duplex, head: Buffer, subscription: Subscription): void {
+    this.#server.handleUpgrade(request, socket, head, (webSocket) => this.#open(webSocket, subscription));
   }
 
   /** Closes all clients with the status "going away". */
@@ -137,7 +137,7 @@ export class EventsSocket {
     const sockets = Array.from(this.#clients, ({ socket }) => socket);
     for (const socket of sockets) socket.close(GOING_AWAY, 'The node is shutting down');
     this.#clock.setTimer(
-      GOODBYE_MS,
+      CLOSE_TIMEOUT_MS,
       () => {
         for (const socket of sockets) socket.terminate();
       },
@@ -145,16 +145,16 @@ export class EventsSocket {
     );
   }
 
-  #open(socket: WebSocket, wish: EventsWish): void {
-    const client: Client = { socket, ...wish, behindSinceMs: undefined, missedFrom: 0 };
+  #open(socket: WebSocket, subscription: Subscription): void {
+    const client: Client = { socket, ...subscription, behindSinceMs: undefined, missedFrom: 0 };
     if (this.#clients.size === 0) this.#sent = this.#sources.hub.next;
     else this.#flush();
     // Events that were overwritten before a client connected do not count as dropped.
-    const first = wish.scope === 'cluster' ? this.#wholeCluster() : { ...this.#snapshot(0), dropped: 0 };
+    const first = subscription.scope === 'cluster' ? this.#wholeCluster() : { ...this.#snapshot(0), dropped: 0 };
     this.#clients.add(client);
     socket.on('error', () => socket.terminate());
     socket.on('close', () => this.#clients.delete(client));
-    socket.send(new Frame(first).as(wish.format));
+    socket.send(new Frame(first).as(subscription.format));
     this.#schedule();
   }
 
@@ -179,13 +179,13 @@ export class EventsSocket {
   #wholeCluster() {
     const { next, report } = this.#sources.watch.since(0);
     // No other subscriber needs the earlier changes.
-    if (!this.#hasClientFor('cluster')) this.#told = next;
+    if (!this.#hasClientFor('cluster')) this.#reportsSent = next;
     return { type: 'cluster', isWhole: true, report };
   }
 
-  #newOfCluster() {
-    const { next, report } = this.#sources.watch.since(this.#told);
-    this.#told = next;
+  #clusterChanges() {
+    const { next, report } = this.#sources.watch.since(this.#reportsSent);
+    this.#reportsSent = next;
     return { type: 'cluster', isWhole: false, report };
   }
 
@@ -204,7 +204,7 @@ export class EventsSocket {
     if (nowMs - this.#statusAtMs >= STATUS_INTERVAL_MS) {
       this.#statusAtMs = nowMs;
       if (this.#hasClientFor('node')) frames.node.push(new Frame({ type: 'status', status: this.#sources.status() }));
-      if (this.#hasClientFor('cluster')) frames.cluster.push(new Frame(this.#newOfCluster()));
+      if (this.#hasClientFor('cluster')) frames.cluster.push(new Frame(this.#clusterChanges()));
     }
     for (const client of this.#clients) {
       if (!this.#isReady(client, nowMs, from)) continue;

@@ -1,22 +1,19 @@
 import http, { type IncomingMessage, type ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import type { Clock } from 'nori-io';
-import type { Gauge, Meter } from 'nori-observe';
+import type { Meter } from 'nori-observe';
 import { NodeError } from '../../domain/node-error.js';
-import type { ClusterWatch } from '../../ports/insight.js';
 import type { KvNode } from '../../ports/kv.js';
 import type { Logger } from '../../ports/logger.js';
+import type { ClusterWatch } from '../../ports/monitoring.js';
 import type { Tracing } from '../../ports/trace.js';
 import type { ListenAddress, Transport } from '../../ports/transport.js';
-import { answerClientError, type ClientError } from '../net/client-error.js';
-import { answerCrossOrigin } from '../net/cross-origin.js';
-import { HeldMemory, type Holder, heldBytesMaxDefault } from '../net/held-memory.js';
-import { HostPolicy } from '../net/host-policy.js';
-import { letGo } from '../net/let-go.js';
-import { listenOn } from '../net/listen.js';
+import { BufferBudget, defaultBufferBudget } from '../net/buffer-budget.js';
+import { type ClientError, sendClientError } from '../net/client-error.js';
+import { handleCors } from '../net/cors.js';
+import { destroyAfterLinger } from '../net/linger.js';
+import { http1Limits, Listener, type ListenerOptions } from '../net/listener.js';
 import { splitTarget } from '../net/request-target.js';
-import { RequestTracker } from '../net/request-tracker.js';
 import type { Readiness } from '../requests/readiness.js';
 import { SingleOperations } from '../requests/single-operation.js';
 import type { RequestMetrics } from '../telemetry/request-metrics.js';
@@ -34,11 +31,9 @@ import { isWebSocket, OFFER_OPTIONS, serveWithoutOffer } from './upgrade-offer.j
 
 const traceparentOf = ({ headers }: IncomingMessage) => headers.traceparent as string | undefined;
 
-export interface HttpPortOptions {
+export interface HttpPortOptions extends ListenerOptions {
   readonly node: KvNode;
-  readonly clock: Clock;
   readonly meter: Meter;
-  readonly logger: Logger;
   readonly metrics: RequestMetrics;
   readonly tracing?: Tracing | undefined;
   readonly readiness: Readiness;
@@ -47,11 +42,6 @@ export interface HttpPortOptions {
   readonly metricsPage: MetricsPage;
   /** The dashboard to serve at `/`. Default: none. */
   readonly dashboardFile?: URL | undefined;
-  readonly address: ListenAddress;
-  /** Accepted host names besides the listen address, in lower case. Default: none. */
-  readonly allowedHosts?: readonly string[];
-  /** Origins allowed by CORS. Default: only the node's own. */
-  readonly allowedOrigins?: readonly string[];
   /** Further connections are rejected. Default 1,024. */
   readonly connectionsMax?: number;
   /** How long a request may take to arrive. Default 30 s. */
@@ -67,8 +57,6 @@ type Sender = (response: ServerResponse, query: Query) => void;
 
 const CONNECTIONS_MAX = 1024;
 const REQUEST_TIMEOUT_MS = 30_000;
-const HEADER_BYTES_MAX = 16 * 1024;
-const KEEP_ALIVE_TIMEOUT_MS = 75_000;
 const IDLE_TIMEOUT_MS = 120_000;
 const KV_PREFIX = '/kv/';
 const READINESS_PATH = '/readyz';
@@ -111,16 +99,12 @@ export class HttpPort implements Transport {
   readonly #senders: Readonly<Record<NodePath, Sender>>;
   readonly #kv: KvRoutes;
   readonly #events: EventsSocket;
-  readonly #held: HeldMemory;
-  readonly #connections: Gauge;
-  readonly #sockets = new Set<Socket>();
+  readonly #held: BufferBudget;
+  readonly #listener: Listener;
   /** The sockets that have been upgraded to WebSocket. */
-  readonly #upgraded = new Set<Duplex>();
-  readonly #requests = new RequestTracker();
+  readonly #upgraded = new WeakSet<Duplex>();
   /** The latest response on each connection. */
-  readonly #answers = new WeakMap<Socket, ServerResponse>();
-  #hosts: HostPolicy;
-  #onEmpty: (() => void) | undefined;
+  readonly #responses = new WeakMap<Socket, ServerResponse>();
   #draining = false;
   #closed = false;
 
@@ -128,51 +112,36 @@ export class HttpPort implements Transport {
     const { node, clock, metrics, meter, logger, readiness } = options;
     this.#options = options;
     this.#logger = logger;
-    this.#hosts = new HostPolicy(options.address.host, options.allowedHosts ?? [], options.allowedOrigins);
-    this.#connections = meter.gauge('http_connections', {}, { help: 'Open connections on the HTTP port.' });
+    const connections = meter.gauge('http_connections', {}, { help: 'Open connections on the HTTP port.' });
+    this.#listener = new Listener(options, connections);
     const status = () => healthReport(node, readiness);
     this.#events = new EventsSocket({ ...options, hub: options.events, status }, options.eventsLimits);
-    this.#held = new HeldMemory(options.heldBytesMax ?? heldBytesMaxDefault(), clock, logger, () => this.#holders());
+    this.#held = new BufferBudget(options.heldBytesMax ?? defaultBufferBudget(), clock, logger, () =>
+      Array.from(this.#listener.sockets, (socket) => this.#held.holderOf(socket)),
+    );
     this.#kv = new KvRoutes({
       operations: new SingleOperations(node, clock, metrics, options.tracing),
       clock,
       held: this.#held,
       httpAddress: (nodeId) => node.cluster().nodes.find((other) => other.nodeId === nodeId)?.httpAddress,
-      letGo: (socket) => letGo(socket, clock),
+      destroyAfterLinger: (socket) => destroyAfterLinger(socket, clock),
       defect: (error) => logger.error({ err: error }, 'A request failed'),
     });
     this.#senders = this.#createSenders();
     this.#server = this.#createServer();
   }
 
-  async listen(): Promise<ListenAddress> {
-    const address = await listenOn(this.#server, this.#options.address, '--http-addr');
-    this.#server.on('error', (error) =>
-      this.#logger.error({ err: error }, 'The HTTP port failed to accept a connection'),
-    );
-    this.#hosts = new HostPolicy(
-      address.host,
-      [...(this.#options.allowedHosts ?? []), this.#options.address.host.toLowerCase()],
-      this.#options.allowedOrigins,
-    );
-    return address;
+  listen(): Promise<ListenAddress> {
+    return this.#listener.listen(this.#server, '--http-addr');
   }
 
   async drain(timeoutMs: number): Promise<void> {
     if (this.#draining) return;
     this.#draining = true;
     this.#server.close();
-    this.#requests.drain([...this.#sockets].filter((socket) => !this.#upgraded.has(socket)));
+    this.#listener.requests.drain([...this.#listener.sockets].filter((socket) => !this.#upgraded.has(socket)));
     this.#events.close();
-    if (this.#sockets.size > 0) {
-      await new Promise<void>((resolve) => {
-        const timer = this.#options.clock.setTimer(timeoutMs, resolve);
-        this.#onEmpty = () => {
-          timer.cancel();
-          resolve();
-        };
-      });
-    }
+    if (this.#listener.sockets.size > 0) await this.#listener.lastClosed(timeoutMs);
     await this.close();
   }
 
@@ -182,7 +151,7 @@ export class HttpPort implements Transport {
     this.#draining = true;
     this.#events.close();
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
-    for (const socket of this.#sockets) socket.destroy();
+    for (const socket of this.#listener.sockets) socket.destroy();
     await closed;
   }
 
@@ -190,18 +159,14 @@ export class HttpPort implements Transport {
     const requestTimeoutMs = this.#options.requestTimeoutMs ?? REQUEST_TIMEOUT_MS;
     const server = http.createServer({
       ...OFFER_OPTIONS,
-      maxHeaderSize: HEADER_BYTES_MAX,
-      headersTimeout: requestTimeoutMs,
-      requestTimeout: requestTimeoutMs,
-      keepAliveTimeout: KEEP_ALIVE_TIMEOUT_MS,
-      connectionsCheckingInterval: Math.min(10_000, requestTimeoutMs),
+      ...http1Limits(requestTimeoutMs),
       noDelay: true,
     });
     // Closes connections that do not read their response. WebSockets are exempt.
     server.timeout = IDLE_TIMEOUT_MS;
     server.maxConnections = this.#options.connectionsMax ?? CONNECTIONS_MAX;
     server.on('drop', () => this.#logger.warn({}, 'Rejected an HTTP connection: the connection limit is reached'));
-    server.on('connection', (socket) => this.#track(socket));
+    server.on('connection', (socket) => this.#listener.track(socket));
     server.on('request', (request, response) => this.#serve(request, response));
     // `KvRoutes` sends 100 Continue only after it has validated the request.
     server.on('checkContinue', (request, response) => this.#serve(request, response));
@@ -213,13 +178,13 @@ export class HttpPort implements Transport {
           'EXPECTATION_FAILED',
           `Expect is '${request.headers.expect}': only 100-continue is supported`,
         );
-      this.#requests.take(request, response, refuse);
+      this.#listener.requests.take(request, response, refuse);
     });
     server.on('clientError', (error, socket) => this.#refuseMalformed(error, socket as Socket));
     server.on('upgrade', (request, socket, head) => {
       const failed = () => socket.destroy();
       socket.on('error', failed);
-      this.#requests.handOver(socket as Socket, () => {
+      this.#listener.requests.handOver(socket as Socket, () => {
         if (isWebSocket(request)) this.#upgrade(request, socket, head);
         else {
           socket.off('error', failed);
@@ -232,30 +197,9 @@ export class HttpPort implements Transport {
 
   #refuseMalformed(error: ClientError, socket: Socket): void {
     // An error response cannot be inserted into a response that has started.
-    const answer = this.#answers.get(socket);
-    if (answer?.headersSent && !answer.writableEnded) socket.destroy();
-    else answerClientError(error, socket, this.#options.clock, { code: 'MALFORMED_REQUEST', message: causeOf(error) });
-  }
-
-  #track(socket: Socket): void {
-    if (this.#sockets.has(socket)) return;
-    this.#sockets.add(socket);
-    this.#connections.add(1);
-    socket.on('close', () => {
-      this.#sockets.delete(socket);
-      this.#upgraded.delete(socket);
-      this.#requests.forget(socket);
-      this.#connections.add(-1);
-      if (this.#sockets.size === 0) this.#onEmpty?.();
-    });
-  }
-
-  #holders(): Holder[] {
-    return Array.from(this.#sockets, (socket) => ({
-      client: socket.remoteAddress,
-      heldBytes: socket.writableLength + this.#held.unfinishedBytes(socket),
-      destroy: () => socket.destroy(),
-    }));
+    const response = this.#responses.get(socket);
+    if (response?.headersSent && !response.writableEnded) socket.destroy();
+    else sendClientError(error, socket, this.#options.clock, { code: 'MALFORMED_REQUEST', message: causeOf(error) });
   }
 
   #createSenders(): Readonly<Record<NodePath, Sender>> {
@@ -274,11 +218,11 @@ export class HttpPort implements Transport {
   }
 
   #serve(request: IncomingMessage, response: ServerResponse): void {
-    this.#requests.take(request, response, () => this.#answer(request, response));
+    this.#listener.requests.take(request, response, () => this.#route(request, response));
   }
 
-  #answer(request: IncomingMessage, response: ServerResponse): void {
-    this.#answers.set(request.socket, response);
+  #route(request: IncomingMessage, response: ServerResponse): void {
+    this.#responses.set(request.socket, response);
     response.setHeader('x-content-type-options', 'nosniff');
     const target = splitTarget(request.url ?? '/');
     const { search, host = request.headers.host } = target;
@@ -286,12 +230,14 @@ export class HttpPort implements Transport {
     // Load balancers without a configured path send OPTIONS for `/` or `*`.
     const isGeneral = request.method === 'OPTIONS' && (target.path === '/' || target.path === '*');
     const path = isGeneral ? READINESS_PATH : target.path;
-    const refused = OPEN_PATHS.has(path) ? this.#hosts.refuseBrowser(host, origin) : this.#hosts.refuse(host, origin);
+    const refused = OPEN_PATHS.has(path)
+      ? this.#listener.hosts.refuseBrowser(host, origin)
+      : this.#listener.hosts.refuse(host, origin);
     if (refused !== undefined) {
       sendHttpError(response, 403, 'FORBIDDEN', refused);
       return;
     }
-    if (answerCrossOrigin(this.#hosts, response)) return;
+    if (handleCors(this.#listener.hosts, response)) return;
     if (path.startsWith(KV_PREFIX) || `${path}/` === KV_PREFIX) {
       const keyPath = path.slice(KV_PREFIX.length);
       // A PUT or DELETE without a key gets the error for an empty key, not 405.
@@ -321,9 +267,9 @@ export class HttpPort implements Transport {
 
   #upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
     // Node.js no longer times this socket out, so close it if the client does not.
-    socket.on('finish', () => letGo(socket, this.#options.clock));
+    socket.on('finish', () => destroyAfterLinger(socket, this.#options.clock));
     const { path, search, host = request.headers.host } = splitTarget(request.url ?? '/');
-    const refused = this.#hosts.refuse(host, request.headers.origin);
+    const refused = this.#listener.hosts.refuse(host, request.headers.origin);
     if (refused !== undefined) refuseUpgrade(socket, '403 Forbidden', refused);
     else if (path !== EVENTS_PATH) refuseUpgrade(socket, '404 Not Found', `WebSockets are at ${EVENTS_PATH}`);
     else if (this.#draining) refuseUpgrade(socket, '503 Service Unavailable', 'The node is shutting down');

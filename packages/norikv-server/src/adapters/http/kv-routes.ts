@@ -8,17 +8,26 @@ import type { Socket } from 'node:net';
 import { LIMITS } from 'norikv-protocol';
 import type { Version } from '../../domain/kv/version.js';
 import { NodeError } from '../../domain/node-error.js';
-import type { HeldMemory } from '../net/held-memory.js';
+import type { BufferBudget } from '../net/buffer-budget.js';
 import type { SingleWrite, Written } from '../requests/single-operation.js';
 import { parseBatch } from './batch-body.js';
 import { type BatchContext, runAtomicBatch, runBatch, writtenBody, writtenStatus } from './batch-route.js';
-import { goneSignal } from './gone-signal.js';
 import { decodeKey } from './key-path.js';
 import { freshnessOf, type NodeCondition, nodeConditionOf, ttlOf } from './operation-parameters.js';
 import { failedHeader, onlyVersion, type Preconditions, parseTags, type Tags } from './preconditions.js';
 import { choiceParameter, parseQuery } from './query.js';
 import { announcedLength, BodyTooLarge, readBody } from './read-body.js';
-import { beginJson, JSON_TYPE, NOT_FOUND, sendBytes, sendError, sendHttpError, sendJson, setVersion } from './reply.js';
+import {
+  beginJson,
+  disconnectSignal,
+  JSON_TYPE,
+  NOT_FOUND,
+  sendBytes,
+  sendError,
+  sendHttpError,
+  sendJson,
+  setVersion,
+} from './reply.js';
 import { KEY_ROUTE, KEYS_ROUTE } from './routes.js';
 import { sendScan } from './scan-route.js';
 import { formatVersion } from './version-text.js';
@@ -29,9 +38,9 @@ const NO_DOTS = 'The keys . and .. are removed from URLs, and are reachable only
 
 export interface KvRouteContext extends BatchContext {
   /** Accounts for the request and response bodies. */
-  readonly held: HeldMemory;
+  readonly held: BufferBudget;
   /** Destroys a connection after the client has had time to read the response. */
-  readonly letGo: (socket: Socket) => void;
+  readonly destroyAfterLinger: (socket: Socket) => void;
 }
 
 const invalid = (message: string): NodeError => new NodeError('INVALID_ARGUMENT', message);
@@ -53,11 +62,11 @@ const conditionOf = (query: ReadonlyMap<string, string>, request: IncomingMessag
   const ifMatch = headerTags(request, 'if-match');
   const ifNoneMatch = headerTags(request, 'if-none-match');
   if (ifMatch === undefined && ifNoneMatch === undefined) return { ifAbsent, ifVersion };
-  const saysTheSame = ifVersion === undefined && ifMatch === undefined && ifNoneMatch === '*';
-  if ((ifAbsent || ifVersion !== undefined) && !saysTheSame) {
+  const isEquivalent = ifVersion === undefined && ifMatch === undefined && ifNoneMatch === '*';
+  if ((ifAbsent || ifVersion !== undefined) && !isEquivalent) {
     throw invalid('Use either parameters or If-Match and If-None-Match for conditions, not both');
   }
-  if (saysTheSame && request.method === 'PUT') return { ifAbsent: true, ifVersion };
+  if (isEquivalent && request.method === 'PUT') return { ifAbsent: true, ifVersion };
   const only = ifMatch === undefined || ifNoneMatch !== undefined ? undefined : onlyVersion(ifMatch);
   return only === undefined ? { ifMatch, ifNoneMatch } : { ifAbsent: false, ifVersion: only };
 };
@@ -185,7 +194,7 @@ export class KvRoutes {
     const batch = parseBatch(await this.#readBody(request, response, 'The batch', LIMITS.requestBytesMax));
     const run = isAtomic ? runAtomicBatch : runBatch;
     const deadlineMs = this.#context.operations.deadline(TIMEOUT_MS);
-    const results = await run(batch, this.#context, deadlineMs, goneSignal(response));
+    const results = await run(batch, this.#context, deadlineMs, disconnectSignal(response));
     const body = Buffer.from(`[${results.map((result) => JSON.stringify(result)).join(',\n')}]\n`);
     sendBytes(response, 200, body, JSON_TYPE);
     this.#context.held.count(body.length);
@@ -209,7 +218,7 @@ export class KvRoutes {
   async #write(write: SingleWrite, condition: Condition, response: ServerResponse): Promise<Written | undefined> {
     const { operations } = this.#context;
     const deadlineMs = operations.deadline(TIMEOUT_MS);
-    const signal = goneSignal(response);
+    const signal = disconnectSignal(response);
     if ('ifAbsent' in condition) return operations.write({ ...write, ...condition }, deadlineMs, signal);
     while (true) {
       const found = await operations.get(write.key, { consistency: 'lease', maxStalenessMs: 0 }, deadlineMs);
@@ -239,7 +248,7 @@ export class KvRoutes {
     // Ending the response closes the connection.
     if (request.readableEnded) response.end();
     else request.once('end', () => response.end()).resume();
-    this.#context.letGo(request.socket);
+    this.#context.destroyAfterLinger(request.socket);
   }
 }
 

@@ -1,7 +1,7 @@
 // Reads a request body up to a limit.
 import type { IncomingMessage } from 'node:http';
 import { NodeError } from '../../domain/node-error.js';
-import type { Arrival } from '../net/held-memory.js';
+import type { Arrival } from '../net/buffer-budget.js';
 
 /** The body exceeds the limit. */
 export class BodyTooLarge extends Error {

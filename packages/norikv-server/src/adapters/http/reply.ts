@@ -1,4 +1,6 @@
 // Writes HTTP responses. Errors are JSON with a code and a message.
+
+import { setMaxListeners } from 'node:events';
 import type { ServerResponse } from 'node:http';
 import { ERROR_TABLE } from 'norikv-protocol';
 import type { Version } from '../../domain/kv/version.js';
@@ -76,4 +78,15 @@ export const setVersion = (response: ServerResponse, version: Version): void => 
   const text = formatVersion(version);
   response.setHeader('norikv-version', text);
   response.setHeader('etag', `"${text}"`);
+};
+
+/** Returns a signal that aborts if the client disconnects before the response is complete. */
+export const disconnectSignal = (response: ServerResponse): AbortSignal => {
+  const controller = new AbortController();
+  // Each operation of a batch adds a listener.
+  setMaxListeners(0, controller.signal);
+  response.once('close', () => {
+    if (!response.writableFinished) controller.abort();
+  });
+  return controller.signal;
 };

@@ -10,14 +10,13 @@ import { hashTagOf, LIMITS } from 'norikv-protocol';
 import { decodeToken, encodeToken, NO_TOKEN } from '../../core/scan/scan-range.js';
 import { keyProblem } from '../../core/service/validation.js';
 import type { ScanPage, ScanQuery } from '../../ports/kv.js';
-import type { HeldMemory } from '../net/held-memory.js';
+import type { BufferBudget } from '../net/buffer-budget.js';
 import type { SingleOperations } from '../requests/single-operation.js';
 import { bytesField } from './bytes-field.js';
-import { goneSignal } from './gone-signal.js';
 import { encodeKey, encodeLine } from './key-path.js';
 import { freshnessOf } from './operation-parameters.js';
 import { bytesParameter, choiceParameter, countParameter, parseQuery } from './query.js';
-import { JSON_TYPE, sendBytes } from './reply.js';
+import { disconnectSignal, JSON_TYPE, sendBytes } from './reply.js';
 import { KEYS_ROUTE } from './routes.js';
 
 const NO_BYTES = new Uint8Array(0);
@@ -81,7 +80,7 @@ export const sendScan = async (
   request: IncomingMessage,
   response: ServerResponse,
   search: string,
-  { operations, held }: { readonly operations: SingleOperations; readonly held: HeldMemory },
+  { operations, held }: { readonly operations: SingleOperations; readonly held: BufferBudget },
   timeoutMs: number,
 ): Promise<void> => {
   const query = parseQuery(search, KEYS_ROUTE.GET);
@@ -103,7 +102,7 @@ export const sendScan = async (
     limit: countParameter('limit', query.get('limit'), LIMITS.scanLimitMax, standard),
     token: after === undefined ? NO_TOKEN : encodeToken(after),
     deadlineMs: operations.deadline(timeoutMs),
-    signal: goneSignal(response),
+    signal: disconnectSignal(response),
   };
   const page = await firstNonEmptyPage(operations, scan, timeoutMs);
   const last = page.nextToken.length === 0 ? undefined : decodeToken(page.nextToken);

@@ -1,7 +1,7 @@
 // Responds to requests that Node.js's HTTP parser rejects. They have no response object, so this writes to the socket.
 import type { Socket } from 'node:net';
 import type { Clock } from 'nori-io';
-import { letGo } from './let-go.js';
+import { destroyAfterLinger } from './linger.js';
 
 /** The argument of the `clientError` event. */
 export interface ClientError extends Error {
@@ -22,7 +22,7 @@ const statusOf = (code: string | undefined): string => {
 };
 
 /** Sends the status for `error`, with `body` as JSON if given, and closes the connection. */
-export const answerClientError = (error: ClientError, socket: Socket, clock: Clock, body?: object): void => {
+export const sendClientError = (error: ClientError, socket: Socket, clock: Clock, body?: object): void => {
   const text = body === undefined ? '' : `${JSON.stringify(body)}\n`;
   const type = text === '' ? '' : 'Content-Type: application/json; charset=utf-8\r\n';
   const length = Buffer.byteLength(text);
@@ -32,5 +32,5 @@ export const answerClientError = (error: ClientError, socket: Socket, clock: Clo
       `HTTP/1.1 ${statusOf(error.code)}\r\nConnection: close\r\n${type}Content-Length: ${length}\r\n\r\n${text}`,
     );
   }
-  letGo(socket, clock);
+  destroyAfterLinger(socket, clock);
 };

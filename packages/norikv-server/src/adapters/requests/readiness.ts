@@ -18,7 +18,7 @@ export class Readiness {
   readonly #clock: Clock;
   readonly #watchers = new Set<(ready: boolean) => void>();
   #timer: TimerHandle | undefined;
-  #told = false;
+  #lastReady = false;
   #draining = false;
 
   constructor(node: KvNode, clock: Clock) {
@@ -40,14 +40,14 @@ export class Readiness {
   /** Marks the node as not ready, permanently. */
   drain(): void {
     this.#draining = true;
-    this.#tell();
+    this.#notify();
   }
 
   /** Calls `watcher` at once and after each change. Returns a function that unsubscribes it. */
   watch(watcher: (ready: boolean) => void): () => void {
-    if (this.#watchers.size === 0) this.#told = this.verdict().ready;
+    if (this.#watchers.size === 0) this.#lastReady = this.verdict().ready;
     this.#watchers.add(watcher);
-    watcher(this.#told);
+    watcher(this.#lastReady);
     this.#schedule();
     return () => {
       this.#watchers.delete(watcher);
@@ -62,18 +62,18 @@ export class Readiness {
       POLL_INTERVAL_MS,
       () => {
         this.#timer = undefined;
-        this.#tell();
+        this.#notify();
         if (this.#watchers.size > 0) this.#schedule();
       },
       { unref: true },
     );
   }
 
-  #tell(): void {
+  #notify(): void {
     if (this.#watchers.size === 0) return;
     const { ready } = this.verdict();
-    if (ready === this.#told) return;
-    this.#told = ready;
+    if (ready === this.#lastReady) return;
+    this.#lastReady = ready;
     for (const watcher of [...this.#watchers]) watcher(ready);
   }
 }

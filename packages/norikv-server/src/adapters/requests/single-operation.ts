@@ -37,7 +37,7 @@ export interface Written {
 }
 
 /** Signals that the caller has disconnected. It is an `AbortSignal` or a cheaper substitute. */
-export interface Departure {
+export interface DisconnectSignal {
   readonly aborted: boolean;
   addEventListener(type: 'abort', listener: () => void, options?: { readonly once: boolean }): void;
 }
@@ -124,9 +124,9 @@ export class SingleOperations {
       if (!found(result)) status = STATUS_NOT_FOUND;
       return result;
     } catch (error) {
-      const isForeseen = error instanceof NodeError;
-      if (!isForeseen) noteTrace(error, trace);
-      const code = isForeseen ? error.code : 'INTERNAL';
+      const isExpected = error instanceof NodeError;
+      if (!isExpected) noteTrace(error, trace);
+      const code = isExpected ? error.code : 'INTERNAL';
       status = statusOfError(code);
       failure = code;
       throw error;
@@ -162,22 +162,26 @@ export class SingleOperations {
   }
 
   /**
-   * @param departure cancels the write if it has not been started
+   * @param disconnect cancels the write if it has not been started
    * @throws NodeError
    */
-  write(write: SingleWrite, deadlineMs: number, departure: Departure): Promise<Written> {
+  write(write: SingleWrite, deadlineMs: number, disconnect: DisconnectSignal): Promise<Written> {
     const { identity } = write;
     return this.#writing(write, (sink, trace) =>
-      this.#start({ operations: [toOperation(write, 0)], identity, deadlineMs, sink, trace }, departure),
+      this.#start({ operations: [toOperation(write, 0)], identity, deadlineMs, sink, trace }, disconnect),
     );
   }
 
   /**
    * Applies writes atomically. Their keys must belong to one shard.
-   * @param departure as for {@link write}
+   * @param disconnect as for {@link write}
    * @throws NodeError
    */
-  writeTogether(writes: readonly SingleWrite[], deadlineMs: number, departure: Departure): Promise<Written[]> {
+  writeAtomically(
+    writes: readonly SingleWrite[],
+    deadlineMs: number,
+    disconnect: DisconnectSignal,
+  ): Promise<Written[]> {
     const sinks: ResultSink[] = [];
     let trace: Trace | undefined;
     const begin = (sink: ResultSink, own: Trace | undefined): void => {
@@ -193,7 +197,7 @@ export class SingleOperations {
     };
     if (writes.length > 0) {
       const operations = writes.map(toOperation);
-      this.#start({ operations, identity: undefined, deadlineMs, sink, trace }, departure);
+      this.#start({ operations, identity: undefined, deadlineMs, sink, trace }, disconnect);
     }
     return Promise.all(written);
   }
@@ -210,9 +214,9 @@ export class SingleOperations {
     );
   }
 
-  #start(write: Omit<WriteRequest, 'cancelled'>, departure: Departure): void {
-    const request: WriteRequest = { ...write, cancelled: departure.aborted };
-    departure.addEventListener('abort', () => (request.cancelled = true), { once: true });
+  #start(write: Omit<WriteRequest, 'cancelled'>, disconnect: DisconnectSignal): void {
+    const request: WriteRequest = { ...write, cancelled: disconnect.aborted };
+    disconnect.addEventListener('abort', () => (request.cancelled = true), { once: true });
     this.#node.write(request);
   }
 }

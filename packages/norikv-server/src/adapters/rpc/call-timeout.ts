@@ -13,7 +13,7 @@ export const grpcTimeoutMs = (header: string | null | undefined): number | undef
 };
 
 /** Removes timeout headers that are too long for a timer. The caller enforces those itself. */
-export const forgetDistantDeadline = (header: Headers): void => {
+export const dropExcessiveTimeout = (header: Headers): void => {
   const grpc = header.get('grpc-timeout');
   if (grpc !== null && /^\d{1,8}[HMS]$/.test(grpc) && grpcTimeoutMs(grpc) === undefined) header.delete('grpc-timeout');
   const connect = header.get('connect-timeout-ms') ?? '';

@@ -9,12 +9,10 @@ import type { KvNode } from '../../ports/kv.js';
 import type { Logger } from '../../ports/logger.js';
 import type { Tracing } from '../../ports/trace.js';
 import type { ListenAddress, Transport } from '../../ports/transport.js';
-import { answerClientError } from '../net/client-error.js';
-import { answerCrossOrigin } from '../net/cross-origin.js';
-import { HeldMemory, type Holder, heldBytesMaxDefault } from '../net/held-memory.js';
-import { HostPolicy } from '../net/host-policy.js';
-import { listenOn } from '../net/listen.js';
-import { RequestTracker } from '../net/request-tracker.js';
+import { BufferBudget, defaultBufferBudget, type Holder } from '../net/buffer-budget.js';
+import { sendClientError } from '../net/client-error.js';
+import { handleCors } from '../net/cors.js';
+import { HEADER_BYTES_MAX, http1Limits, Listener, type ListenerOptions } from '../net/listener.js';
 import type { Readiness } from '../requests/readiness.js';
 import type { RequestMetrics } from '../telemetry/request-metrics.js';
 import { grpcTimeoutMs } from './call-timeout.js';
@@ -25,21 +23,16 @@ import { createRpcHandler, end, hasSingleRequest, type RpcHandler } from './rpc-
 import { type UnaryMethod, unaryMethods } from './unary-methods.js';
 import { UnaryStream } from './unary-stream.js';
 
-export interface ClientPortOptions {
+export interface ClientPortOptions extends ListenerOptions {
   readonly node: KvNode;
   /** The node with request forwarding, for callers that do not route to leaders. Default: `node`. */
+  readonly forwarder?: KvNode;
+  /** The former name of `forwarder`. */
   readonly anybody?: KvNode;
-  readonly clock: Clock;
   readonly meter: Meter;
-  readonly logger: Logger;
   readonly metrics: RequestMetrics;
   readonly tracing?: Tracing | undefined;
   readonly readiness: Readiness;
-  readonly address: ListenAddress;
-  /** Host names that browsers may use besides the listen address, in lower case. Default: none. */
-  readonly allowedHosts?: readonly string[];
-  /** Origins allowed by CORS. Default: only the node's own. */
-  readonly allowedOrigins?: readonly string[];
   readonly limits?: Partial<ClientPortLimits>;
   /** Replaces `net.createServer` in simulations. */
   readonly createServer?: typeof net.createServer;
@@ -70,18 +63,16 @@ const LIMITS_DEFAULT: Omit<ClientPortLimits, 'heldBytesMax'> = Object.freeze({
 });
 
 /** The user agent of the TypeScript SDK, which routes to leaders itself and wants NOT_LEADER instead of forwarding. */
-const OWN_CLIENT = 'norikv-client';
+const SDK_USER_AGENT = 'norikv-client';
 /** The SDK sends this header to ask for forwarding when it cannot reach the leaders. */
-const PASS_ON = 'norikv-pass-on';
+const FORWARD_HEADER = 'norikv-pass-on';
 const PIPELINE_PATH = '/norikv.v1.Kv/Pipeline';
 /** gRPC with protobuf messages; others (JSON, gRPC-web, Connect) are served by connect-node. */
 const GRPC_PROTO = /^application\/grpc(\+proto)?\s*(;|$)/i;
 
 const WINDOW_BYTES = 4 * 1024 * 1024;
 const SESSION_MEMORY_MIB = 64;
-const HEADER_BYTES_MAX = 16 * 1024;
 const HEADER_PAIRS_MAX = 64;
-const KEEP_ALIVE_TIMEOUT_MS = 75_000;
 const TCP_KEEP_ALIVE_DELAY_MS = 60_000;
 
 /** One HTTP/2 connection and its streams. */
@@ -119,44 +110,41 @@ export class ClientPort implements Transport {
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #handler: RpcHandler;
-  readonly #anybody: KvNode;
+  readonly #forwarder: KvNode;
   readonly #methods: ReadonlyMap<string, UnaryMethod>;
   readonly #tcp: net.Server;
   readonly #http1: http.Server;
   readonly #http2: http2.Http2Server;
-  /** All connections, with their HTTP version once it is known. */
-  readonly #sockets = new Map<net.Socket, HttpVersion | undefined>();
-  readonly #requests = new RequestTracker();
-  readonly #held: HeldMemory;
+  /** The HTTP version of each connection, once it is known. */
+  readonly #versions = new WeakMap<net.Socket, HttpVersion>();
+  readonly #held: BufferBudget;
   readonly #sessions = new Map<http2.Http2Session, Session>();
   readonly #drainController = new AbortController();
   readonly #shutdownController = new AbortController();
-  readonly #connections: Gauge;
+  readonly #listener: Listener;
   readonly #pipelines: Gauge;
-  #hosts: HostPolicy;
   #sweep: TimerHandle | undefined;
-  #onEmpty: (() => void) | undefined;
   #draining = false;
   #closed = false;
 
   constructor(options: ClientPortOptions) {
     const { node, clock, meter, logger, metrics, readiness, tracing } = options;
     this.#options = options;
-    this.#limits = { ...LIMITS_DEFAULT, heldBytesMax: heldBytesMaxDefault(), ...options.limits };
-    this.#held = new HeldMemory(this.#limits.heldBytesMax, clock, logger, () => this.#holders());
+    this.#limits = { ...LIMITS_DEFAULT, heldBytesMax: defaultBufferBudget(), ...options.limits };
+    this.#held = new BufferBudget(this.#limits.heldBytesMax, clock, logger, () => this.#holders());
     this.#clock = clock;
     this.#logger = logger;
-    this.#hosts = new HostPolicy(options.address.host, options.allowedHosts ?? [], options.allowedOrigins);
-    this.#connections = meter.gauge('rpc_connections', {}, { help: 'Open connections on the client port.' });
+    const connections = meter.gauge('rpc_connections', {}, { help: 'Open connections on the client port.' });
+    this.#listener = new Listener(options, connections);
     this.#pipelines = meter.gauge('rpc_pipeline_streams', {}, { help: 'Open Kv.Pipeline streams on HTTP/2.' });
     const drainSignal = this.#drainController.signal;
     const shutdownSignal = this.#shutdownController.signal;
     // Every call in flight adds a listener.
     setMaxListeners(0, drainSignal, shutdownSignal);
-    this.#anybody = options.anybody ?? node;
-    this.#methods = unaryMethods({ ...options, node: this.#anybody });
+    this.#forwarder = options.forwarder ?? options.anybody ?? node;
+    this.#methods = unaryMethods({ ...options, node: this.#forwarder });
     this.#handler = createRpcHandler({
-      node: this.#anybody,
+      node: this.#forwarder,
       clock,
       metrics,
       tracing,
@@ -176,15 +164,7 @@ export class ClientPort implements Transport {
   }
 
   async listen(): Promise<ListenAddress> {
-    const address = await listenOn(this.#tcp, this.#options.address, '--rpc-addr');
-    this.#tcp.on('error', (error) =>
-      this.#logger.error({ err: error }, 'The client port failed to accept a connection'),
-    );
-    this.#hosts = new HostPolicy(
-      address.host,
-      [...(this.#options.allowedHosts ?? []), this.#options.address.host.toLowerCase()],
-      this.#options.allowedOrigins,
-    );
+    const address = await this.#listener.listen(this.#tcp, '--rpc-addr');
     this.#scheduleSweep();
     return address;
   }
@@ -194,21 +174,13 @@ export class ClientPort implements Transport {
     this.#draining = true;
     this.#tcp.close();
     this.#drainController.abort(goingAway());
-    const sockets = Array.from(this.#sockets);
-    this.#requests.drain(sockets.filter(([, version]) => version !== 'http2').map(([socket]) => socket));
+    const sockets = [...this.#listener.sockets].filter((socket) => this.#versions.get(socket) !== 'http2');
+    this.#listener.requests.drain(sockets);
     for (const session of this.#sessions.values()) {
       session.http2.close();
       for (const pipeline of session.pipelines) pipeline.drain();
     }
-    if (this.#sockets.size > 0) {
-      await new Promise<void>((resolve) => {
-        const timer = this.#clock.setTimer(timeoutMs, resolve);
-        this.#onEmpty = () => {
-          timer.cancel();
-          resolve();
-        };
-      });
-    }
+    if (this.#listener.sockets.size > 0) await this.#listener.lastClosed(timeoutMs);
     await this.close();
   }
 
@@ -221,26 +193,20 @@ export class ClientPort implements Transport {
     this.#shutdownController.abort(goingAway());
     const closed = new Promise<void>((resolve) => this.#tcp.close(() => resolve()));
     for (const session of this.#sessions.values()) session.http2.destroy();
-    for (const socket of this.#sockets.keys()) socket.destroy();
+    for (const socket of this.#listener.sockets) socket.destroy();
     // Stops its timeout timer. This server never listened itself.
     this.#http1.close(ignore);
     await closed;
   }
 
   #createHttp1(): http.Server {
-    const server = http.createServer({
-      maxHeaderSize: HEADER_BYTES_MAX,
-      headersTimeout: this.#limits.requestTimeoutMs,
-      requestTimeout: this.#limits.requestTimeoutMs,
-      keepAliveTimeout: KEEP_ALIVE_TIMEOUT_MS,
-      connectionsCheckingInterval: Math.min(10_000, this.#limits.requestTimeoutMs),
-    });
+    const server = http.createServer(http1Limits(this.#limits.requestTimeoutMs));
     server.on('request', (request, response) => {
-      this.#requests.take(request, response, () => {
+      this.#listener.requests.take(request, response, () => {
         if (!this.#refuse(request.headers.host, request.headers.origin, response)) this.#handler(request, response);
       });
     });
-    server.on('clientError', (error, socket) => answerClientError(error, socket as net.Socket, this.#clock));
+    server.on('clientError', (error, socket) => sendClientError(error, socket as net.Socket, this.#clock));
     // The server never listens by itself; this starts the check of its timeouts.
     server.emit('listening');
     return server;
@@ -275,17 +241,10 @@ export class ClientPort implements Transport {
       socket.destroy();
       return;
     }
-    this.#sockets.set(socket, undefined);
-    this.#connections.add(1);
+    this.#listener.track(socket);
     socket.on('error', (error) => this.#logger.debug({ err: error }, 'A client connection failed'));
-    socket.on('close', () => {
-      this.#sockets.delete(socket);
-      this.#requests.forget(socket);
-      this.#connections.add(-1);
-      if (this.#sockets.size === 0) this.#onEmpty?.();
-    });
     sniffProtocol(socket, this.#clock, this.#limits.sniffTimeoutMs, (version) => {
-      this.#sockets.set(socket, version);
+      this.#versions.set(socket, version);
       if (version === 'http2') this.#http2.emit('connection', socket);
       else {
         this.#http1.emit('connection', socket);
@@ -324,7 +283,8 @@ export class ClientPort implements Transport {
     }
     if (isCorePipeline(headers)) {
       const timeout = headers['grpc-timeout'] as string | undefined;
-      const node = headers['user-agent'] === OWN_CLIENT && !headers[PASS_ON] ? this.#options.node : this.#anybody;
+      const node =
+        headers['user-agent'] === SDK_USER_AGENT && !headers[FORWARD_HEADER] ? this.#options.node : this.#forwarder;
       const context = { ...this.#options, node };
       const pipeline = new PipelineStream(stream, context, this.#held, grpcTimeoutMs(timeout), (ended) => {
         session.pipelines.delete(ended);
@@ -355,18 +315,16 @@ export class ClientPort implements Transport {
     origin: string | undefined,
     response: http.ServerResponse | http2.Http2ServerResponse,
   ): boolean {
-    const refused = this.#hosts.refuseBrowser(host, origin);
-    if (refused === undefined) return answerCrossOrigin(this.#hosts, response);
+    const refused = this.#listener.hosts.refuseBrowser(host, origin);
+    if (refused === undefined) return handleCors(this.#listener.hosts, response);
     end(response, 403, `${refused}\n`);
     return true;
   }
 
   #holders(): Holder[] {
     const holders: Holder[] = [];
-    for (const [socket, version] of this.#sockets) {
-      if (version !== 'http1') continue;
-      const heldBytes = socket.writableLength + this.#held.unfinishedBytes(socket);
-      holders.push({ client: socket.remoteAddress, heldBytes, destroy: () => socket.destroy() });
+    for (const socket of this.#listener.sockets) {
+      if (this.#versions.get(socket) === 'http1') holders.push(this.#held.holderOf(socket));
     }
     for (const { http2, pipelines, calls } of this.#sessions.values()) {
       if (http2.destroyed) continue;

@@ -29,14 +29,14 @@ async function* encode(body: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Arr
 export const readAsText = (
   request: UniversalServerRequest,
 ):
-  | { request: UniversalServerRequest; answer: (response: UniversalServerResponse) => UniversalServerResponse }
+  | { request: UniversalServerRequest; encodeResponse: (response: UniversalServerResponse) => UniversalServerResponse }
   | undefined => {
   const type = request.header.get('content-type') ?? '';
   if (!TEXT.test(type)) return undefined;
   request.header.set('content-type', type.replace(TEXT, BINARY));
   return {
     request: { ...request, body: decode(request.body as AsyncIterable<Uint8Array>) },
-    answer: (response) => {
+    encodeResponse: (response) => {
       const header = new Headers(response.header);
       header.set('content-type', (header.get('content-type') ?? BINARY).replace(BINARY, `${BINARY}-text`));
       return { ...response, header, ...(response.body === undefined ? {} : { body: encode(response.body) }) };

@@ -59,7 +59,7 @@ export const kvService = (parts: RunnerContext): ServiceImpl<typeof Kv> => {
   const callOf = (context: HandlerContext): CallContext => ({
     deadlineMs: deadlineOf(context),
     signal: context.signal,
-    departure: context.signal,
+    disconnect: context.signal,
     traceparent: context.requestHeader.get('traceparent') ?? undefined,
   });
 

@@ -54,7 +54,7 @@ export interface RunnerContext {
 export interface RunnerOptions extends RunnerContext {
   readonly output: RunnerOutput;
   /** The maximum number of operations in flight. Default 16,384. */
-  readonly unansweredMax?: number;
+  readonly inFlightMax?: number;
   /** Results are flushed as soon as they reach this size. Default 128 KiB. */
   readonly flushBytes?: number;
   /** Writes all results at once, after the last. Values beyond the response limit fail. Default false. */
@@ -63,7 +63,7 @@ export interface RunnerOptions extends RunnerContext {
   readonly deadlineMs?: number;
 }
 
-const UNANSWERED_MAX = 16_384;
+const IN_FLIGHT_MAX = 16_384;
 const FLUSH_BYTES = 128 * 1024;
 /** Space reserved in a response for the IDs, versions and errors of its rows. */
 const RESPONSE_SLACK_BYTES = 1024 * 1024;
@@ -76,7 +76,7 @@ const FRAMES_WAITING_MAX = 2;
  */
 const GETS_PER_SLICE = 64;
 /** The status of a slot whose operation is in flight. */
-const UNANSWERED = 255;
+const IN_FLIGHT = 255;
 
 const CONSISTENCIES: readonly ReadConsistency[] = ['lease', 'lease', 'linearizable', 'stale_ok'];
 
@@ -124,7 +124,7 @@ export class OperationRunner implements ResultSink {
   readonly #logger: Logger;
   readonly #tracing: Tracing | undefined;
   readonly #output: RunnerOutput;
-  readonly #unansweredMax: number;
+  readonly #inFlightMax: number;
   readonly #flushBytes: number;
   readonly #whole: boolean;
   readonly #deadlineMs: number;
@@ -156,7 +156,7 @@ export class OperationRunner implements ResultSink {
   #done = new Uint32Array(0);
   #doneCount = 0;
 
-  #unanswered = 0;
+  #inFlight = 0;
   #corked = false;
   #running = false;
   #turnScheduled = false;
@@ -169,7 +169,7 @@ export class OperationRunner implements ResultSink {
     this.#logger = options.logger;
     this.#tracing = options.tracing;
     this.#output = options.output;
-    this.#unansweredMax = options.unansweredMax ?? UNANSWERED_MAX;
+    this.#inFlightMax = options.inFlightMax ?? IN_FLIGHT_MAX;
     this.#flushBytes = options.whole ? Number.POSITIVE_INFINITY : (options.flushBytes ?? FLUSH_BYTES);
     this.#whole = options.whole ?? false;
     this.#deadlineMs = options.deadlineMs ?? Number.POSITIVE_INFINITY;
@@ -177,14 +177,12 @@ export class OperationRunner implements ResultSink {
 
   /** True when every submitted operation has completed and its result has been written. */
   get idle(): boolean {
-    return this.#unanswered === 0 && this.#frames.length === 0 && this.#results.count === 0;
+    return this.#inFlight === 0 && this.#frames.length === 0 && this.#results.count === 0;
   }
 
   /** True while the runner cannot start operations. Submit no more frames until `settled` is called. */
   get full(): boolean {
-    return (
-      this.#frames.length > FRAMES_WAITING_MAX || this.#output.congested || this.#unanswered >= this.#unansweredMax
-    );
+    return this.#frames.length > FRAMES_WAITING_MAX || this.#output.congested || this.#inFlight >= this.#inFlightMax;
   }
 
   /** Holds results back until {@link uncork}, so that the frames of one chunk get one response. */
@@ -244,42 +242,42 @@ export class OperationRunner implements ResultSink {
       return;
     }
     this.#results.addValue(this.#ids[tag]!, value, term, index);
-    this.#answered(tag, STATUS_OK);
+    this.#complete(tag, STATUS_OK);
   }
 
   absent(tag: number): void {
     if (this.#isOver(tag)) return;
     this.#results.add(this.#ids[tag]!, RESULT.notFound, 0, 0);
-    this.#answered(tag, STATUS_NOT_FOUND);
+    this.#complete(tag, STATUS_NOT_FOUND);
   }
 
   written(tag: number, term: number, index: number, existed: boolean): void {
     if (this.#isOver(tag)) return;
     this.#results.add(this.#ids[tag]!, existed ? RESULT.done : RESULT.notFound, term, index);
-    this.#answered(tag, existed ? STATUS_OK : STATUS_NOT_FOUND);
+    this.#complete(tag, existed ? STATUS_OK : STATUS_NOT_FOUND);
   }
 
   failed(tag: number, error: NodeError): void {
     if (this.#isOver(tag)) return;
     this.#results.addError(this.#ids[tag]!, errorDetail(error));
-    this.#answered(tag, statusOfError(error.code));
+    this.#complete(tag, statusOfError(error.code));
   }
 
   #isOver(tag: number): boolean {
-    return this.#closed || this.#statuses[tag] !== UNANSWERED;
+    return this.#closed || this.#statuses[tag] !== IN_FLIGHT;
   }
 
-  #answered(tag: number, status: number): void {
+  #complete(tag: number, status: number): void {
     this.#statuses[tag] = status;
     this.#cancellables[tag] = undefined;
     this.#done[this.#doneCount++] = tag;
-    this.#unanswered--;
+    this.#inFlight--;
     if (this.#results.bytes >= this.#flushBytes) this.#flush();
     if (!this.#corked && !this.#running) this.#scheduleFlush();
   }
 
   /** Starts a trace for the current row, if it is sampled. */
-  #follow(tag: number, arrivedMs: number): OperationTrace | undefined {
+  #beginTrace(tag: number, arrivedMs: number): OperationTrace | undefined {
     const { kind, traceparent } = this.#reader;
     const trace = this.#tracing!.begin(operationName(kind), arrivedMs, traceparent);
     if (trace !== undefined) this.#traces.set(tag, trace);
@@ -310,7 +308,7 @@ export class OperationRunner implements ResultSink {
 
   #flush(): void {
     if (this.#results.count === 0 || this.#closed) return;
-    if (this.#whole && (this.#unanswered > 0 || this.#frames.length > 0)) return;
+    if (this.#whole && (this.#inFlight > 0 || this.#frames.length > 0)) return;
     const nowMs = this.#clock.monotonic();
     for (let i = 0; i < this.#doneCount; i++) {
       const tag = this.#done[i]!;
@@ -336,7 +334,7 @@ export class OperationRunner implements ResultSink {
     this.#running = true;
     const reader = this.#reader;
     let gets = 0;
-    while (this.#frames.length > 0 && this.#unanswered < this.#unansweredMax && !this.#output.congested) {
+    while (this.#frames.length > 0 && this.#inFlight < this.#inFlightMax && !this.#output.congested) {
       if (gets === GETS_PER_SLICE) {
         this.#scheduleTurn();
         break;
@@ -363,7 +361,7 @@ export class OperationRunner implements ResultSink {
     const tag = this.#open(arrivedMs);
     if (this.#cancelledIds.size > 0 && this.#wasCancelled(tag)) return;
     const consistency = CONSISTENCIES[reader.consistency]!;
-    const trace = this.#tracing && this.#follow(tag, arrivedMs);
+    const trace = this.#tracing && this.#beginTrace(tag, arrivedMs);
     try {
       this.#node.get(
         reader.key,
@@ -383,7 +381,7 @@ export class OperationRunner implements ResultSink {
     const reader = this.#reader;
     const tag = this.#open(arrivedMs);
     if (this.#cancelledIds.size > 0 && this.#wasCancelled(tag)) return;
-    const trace = this.#tracing && this.#follow(tag, arrivedMs);
+    const trace = this.#tracing && this.#beginTrace(tag, arrivedMs);
     const aborted = new AbortController();
     this.#cancellables[tag] = { cancel: () => aborted.abort() };
     const { scan, timeoutMs } = reader;
@@ -402,7 +400,7 @@ export class OperationRunner implements ResultSink {
     const { sequence, ageMs } = reader;
     const deadlineMs = this.#deadline(arrivedMs, reader.timeoutMs);
     const operations = [this.#operation(arrivedMs)];
-    const trace = this.#tracing && this.#follow(operations[0]!.tag, arrivedMs);
+    const trace = this.#tracing && this.#beginTrace(operations[0]!.tag, arrivedMs);
     for (let rest = reader.atomicCount - 1; rest > 0 && reader.next(); rest--)
       operations.push(this.#operation(arrivedMs));
     const identity = sequence === 0 ? undefined : { clientId, sequence, floor: columns.floor, ageMs };
@@ -449,10 +447,10 @@ export class OperationRunner implements ResultSink {
     const tag = this.#free[--this.#freeCount]!;
     this.#ids[tag] = this.#reader.id;
     this.#kinds[tag] = this.#reader.kind;
-    this.#statuses[tag] = UNANSWERED;
+    this.#statuses[tag] = IN_FLIGHT;
     this.#startedMs[tag] = arrivedMs;
     this.#keys[tag] = this.#reader.key;
-    this.#unanswered++;
+    this.#inFlight++;
     return tag;
   }
 

@@ -3,7 +3,7 @@ import { constants, type ServerHttp2Stream } from 'node:http2';
 import type { Clock, TimerHandle } from 'nori-io';
 import { MessageSplitter } from 'norikv-protocol';
 import { NodeError } from '../../domain/node-error.js';
-import type { HeldMemory } from '../net/held-memory.js';
+import type { BufferBudget } from '../net/buffer-budget.js';
 import { toNodeError } from './error-details.js';
 import { grpcTrailers } from './grpc-status.js';
 import { MessageBuffers } from './message-buffers.js';
@@ -35,7 +35,7 @@ export class PipelineStream implements RunnerOutput {
   readonly #clock: Clock;
   readonly #runner: OperationRunner;
   readonly #splitter: MessageSplitter;
-  readonly #held: HeldMemory;
+  readonly #held: BufferBudget;
   readonly #onEnded: (stream: PipelineStream) => void;
   #paused = false;
   /** Set once reading has stopped: the status to end with when all operations have completed. */
@@ -52,7 +52,7 @@ export class PipelineStream implements RunnerOutput {
   constructor(
     stream: ServerHttp2Stream,
     context: RunnerContext,
-    held: HeldMemory,
+    held: BufferBudget,
     timeoutMs: number | undefined,
     onEnded: (stream: PipelineStream) => void,
   ) {

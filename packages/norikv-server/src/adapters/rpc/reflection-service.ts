@@ -58,7 +58,7 @@ export const reflectionService = (
           value: { fileDescriptorProto: withDependencies(file) },
         };
 
-  const answer = ({ messageRequest: request }: ServerReflectionRequest) => {
+  const respond = ({ messageRequest: request }: ServerReflectionRequest) => {
     switch (request.case) {
       case 'listServices':
         return {
@@ -83,7 +83,7 @@ export const reflectionService = (
   return {
     async *serverReflectionInfo(requests) {
       for await (const request of requests) {
-        yield { validHost: request.host, originalRequest: request, messageResponse: answer(request) };
+        yield { validHost: request.host, originalRequest: request, messageResponse: respond(request) };
       }
     },
   };

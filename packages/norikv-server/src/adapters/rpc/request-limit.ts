@@ -1,15 +1,16 @@
 // Enforces the request size limit on the body as it arrives, before anything is decoded.
 import { Code, ConnectError } from '@connectrpc/connect';
-import type { UniversalServerRequest } from '@connectrpc/connect/protocol';
+import type { Compression, UniversalServerRequest } from '@connectrpc/connect/protocol';
+import { compressionGzip } from '@connectrpc/connect-node';
 import { LIMITS, MESSAGE_PREFIX_BYTES } from 'norikv-protocol';
-import type { Arrival } from '../net/held-memory.js';
+import type { Arrival } from '../net/buffer-budget.js';
 import { connectError } from './error-details.js';
 
 /** The message for an oversized request. `bytes` is "more" if counting stopped at the limit. */
 export const tooLargeText = (bytes: number | 'more', limit: number = LIMITS.requestBytesMax): string =>
   `The request has ${bytes === 'more' ? `more than ${limit}` : bytes} bytes: the limit is ${limit}`;
 
-export const requestTooLarge = (bytes: number | 'more', limit?: number): ConnectError =>
+const requestTooLarge = (bytes: number | 'more', limit?: number): ConnectError =>
   connectError('INVALID_ARGUMENT', tooLargeText(bytes, limit));
 
 /** Content types whose bodies are messages with a 5-byte prefix each. */
@@ -111,3 +112,16 @@ async function* limitEnvelopes(source: AsyncIterator<Uint8Array>): AsyncGenerato
     yield chunk;
   }
 }
+
+/** gzip, with the same error for an oversized request as without compression. */
+export const gzip: Compression = {
+  name: compressionGzip.name,
+  compress: (bytes) => compressionGzip.compress(bytes),
+  async decompress(bytes, readMaxBytes) {
+    try {
+      return await compressionGzip.decompress(bytes, readMaxBytes);
+    } catch (error) {
+      throw ConnectError.from(error).code === Code.ResourceExhausted ? requestTooLarge('more', readMaxBytes) : error;
+    }
+  },
+};

@@ -20,22 +20,21 @@ import { NodeError } from '../../domain/node-error.js';
 import type { KvNode } from '../../ports/kv.js';
 import type { Logger } from '../../ports/logger.js';
 import type { Tracing } from '../../ports/trace.js';
-import type { HeldMemory } from '../net/held-memory.js';
+import type { BufferBudget } from '../net/buffer-budget.js';
 import { splitTarget } from '../net/request-target.js';
 import type { Readiness } from '../requests/readiness.js';
 import type { RequestMetrics } from '../telemetry/request-metrics.js';
 import { adminService } from './admin-service.js';
-import { forgetDistantDeadline } from './call-timeout.js';
+import { dropExcessiveTimeout } from './call-timeout.js';
 import { connectError, toConnectError } from './error-details.js';
 import { grpcTrailers } from './grpc-status.js';
 import { readAsText } from './grpc-web-text.js';
-import { gzip } from './gzip.js';
 import { healthService } from './health-service.js';
 import { kvService } from './kv-handlers.js';
 import { metaService } from './meta-service.js';
 import { reflectionService } from './reflection-service.js';
-import { limitRequestBody } from './request-limit.js';
-import { AnswerWriter, endAfterAnswer, sendTrailersOnly } from './send-response.js';
+import { gzip, limitRequestBody } from './request-limit.js';
+import { closeAfterResponse, ResponseWriter, sendTrailersOnly } from './send-response.js';
 
 export interface RpcContext {
   readonly node: KvNode;
@@ -49,7 +48,7 @@ export interface RpcContext {
   /** Aborted when the port is closed: ends every call. */
   readonly shutdownSignal: AbortSignal;
   /** Accounts for the request and response bodies. */
-  readonly held: HeldMemory;
+  readonly held: BufferBudget;
 }
 
 /** Handles a request of either HTTP version. */
@@ -143,8 +142,8 @@ export const createRpcHandler = (context: RpcContext): RpcHandler => {
   const handlers = new Map<string, UniversalHandler>(router.handlers.map((handler) => [handler.requestPath, handler]));
 
   const handle = async (handler: UniversalHandler, ...[request, response]: Parameters<RpcHandler>): Promise<void> => {
-    const writer = new AnswerWriter(response, (bytes) => context.held.count(bytes));
-    if ('stream' in request) endAfterAnswer(request, context.clock);
+    const writer = new ResponseWriter(response, (bytes) => context.held.count(bytes));
+    if ('stream' in request) closeAfterResponse(request, context.clock);
     // Connect builds a URL from the authority, but gRPC clients may send a list of nodes there. Only the path matters.
     request.headers['stream' in request ? ':authority' : 'host'] = 'node';
     const received = universalRequestFromNodeRequest(request, response, undefined, undefined);
@@ -155,11 +154,11 @@ export const createRpcHandler = (context: RpcContext): RpcHandler => {
     const body = limitRequestBody(universal, arrival);
     // Connect would also reject an oversized length, but with a different code.
     universal.header.delete('content-length');
-    forgetDistantDeadline(universal.header);
+    dropExcessiveTimeout(universal.header);
     // Not every request is read to its end.
-    const answer = await handler({ ...universal, body }).finally(arrival.ended);
-    if (answer.status === METHOD_NOT_ALLOWED) response.setHeader('allow', handler.allowedMethods.join(', '));
-    await writer.send(text?.answer(answer) ?? answer);
+    const result = await handler({ ...universal, body }).finally(arrival.ended);
+    if (result.status === METHOD_NOT_ALLOWED) response.setHeader('allow', handler.allowedMethods.join(', '));
+    await writer.send(text?.encodeResponse(result) ?? result);
   };
 
   return (request, response) => {

@@ -4,7 +4,7 @@ import type { ServerResponse } from 'node:http';
 import { constants, type Http2ServerRequest, type Http2ServerResponse, type ServerHttp2Stream } from 'node:http2';
 import type { UniversalServerResponse } from '@connectrpc/connect/protocol';
 import type { Clock } from 'nori-io';
-import { letGo } from '../net/let-go.js';
+import { destroyAfterLinger } from '../net/linger.js';
 
 type Response = ServerResponse | Http2ServerResponse;
 
@@ -27,7 +27,7 @@ export const sendTrailersOnly = ({ stream }: Http2ServerResponse, headers: Reado
 };
 
 /** Writes one response. Create it before the service runs, so that it notices a disconnect in the meantime. */
-export class AnswerWriter {
+export class ResponseWriter {
   readonly #response: Response;
   readonly #written: (bytes: number) => void;
   #isGone = false;
@@ -70,9 +70,9 @@ export class AnswerWriter {
 }
 
 /** Closes a stream shortly after its response if the client keeps it open, so that it stops counting as open. */
-export const endAfterAnswer = ({ stream }: Http2ServerRequest, clock: Clock): void => {
+export const closeAfterResponse = ({ stream }: Http2ServerRequest, clock: Clock): void => {
   stream.once('finish', () => {
-    if (!stream.readableEnded) letGo({ destroy: () => stream.close(constants.NGHTTP2_NO_ERROR) }, clock);
+    if (!stream.readableEnded) destroyAfterLinger({ destroy: () => stream.close(constants.NGHTTP2_NO_ERROR) }, clock);
   });
 };
 

@@ -9,7 +9,7 @@ import {
   type ScanResponse,
 } from 'norikv-protocol';
 import { NodeError } from '../../domain/node-error.js';
-import { type Departure, type Found, SingleOperations, type Written } from '../requests/single-operation.js';
+import { type DisconnectSignal, type Found, SingleOperations, type Written } from '../requests/single-operation.js';
 import type { RunnerContext } from './operation-runner.js';
 import { toFreshness, toIdentity, toIfVersion, toInteger } from './request-fields.js';
 import { fromScanPage, toScanQuery } from './scan-messages.js';
@@ -21,7 +21,7 @@ export interface CallContext {
   /** Aborted when the client disconnects or the deadline passes. */
   readonly signal: AbortSignal;
   /** A cheaper form of `signal`, for writes. */
-  readonly departure: Departure;
+  readonly disconnect: DisconnectSignal;
   /** The caller's `traceparent` header. */
   readonly traceparent: string | undefined;
 }
@@ -55,7 +55,7 @@ export class UnaryCalls {
     return this.#operations.within(call.traceparent).get(request.key, toFreshness(request), call.deadlineMs);
   }
 
-  async put(request: PutFields, { deadlineMs, departure, traceparent }: CallContext): Promise<Written> {
+  async put(request: PutFields, { deadlineMs, disconnect, traceparent }: CallContext): Promise<Written> {
     const write = {
       kind: 'put',
       key: request.key,
@@ -65,17 +65,17 @@ export class UnaryCalls {
       ifVersion: toIfVersion(request.ifVersion),
       identity: toIdentity(request.identity),
     } as const;
-    return this.#operations.within(traceparent).write(write, deadlineMs, departure);
+    return this.#operations.within(traceparent).write(write, deadlineMs, disconnect);
   }
 
-  async delete(request: DeleteRequest, { deadlineMs, departure, traceparent }: CallContext): Promise<Written> {
+  async delete(request: DeleteRequest, { deadlineMs, disconnect, traceparent }: CallContext): Promise<Written> {
     const write = {
       kind: 'delete',
       key: request.key,
       ifVersion: toIfVersion(request.ifVersion),
       identity: toIdentity(request.identity),
     } as const;
-    return this.#operations.within(traceparent).write(write, deadlineMs, departure);
+    return this.#operations.within(traceparent).write(write, deadlineMs, disconnect);
   }
 
   async scan(request: ScanRequest, { deadlineMs, signal, traceparent }: CallContext): Promise<ScanResponse> {

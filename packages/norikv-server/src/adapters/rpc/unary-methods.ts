@@ -82,8 +82,8 @@ export const unaryMethods = (parts: RunnerContext): ReadonlyMap<string, UnaryMet
       '/norikv.v1.Kv/Delete',
       async (message, call) => {
         const { version, existed } = await calls.delete(decode(DeleteRequestSchema, message), call);
-        const answer = create(DeleteResponseSchema, { deleted: existed, version: fromVersion(version) });
-        return frameMessage(toBinary(DeleteResponseSchema, answer));
+        const response = create(DeleteResponseSchema, { deleted: existed, version: fromVersion(version) });
+        return frameMessage(toBinary(DeleteResponseSchema, response));
       },
     ],
     [

@@ -3,15 +3,14 @@ import { constants, type IncomingHttpHeaders, type ServerHttp2Stream } from 'nod
 import { ConnectError } from '@connectrpc/connect';
 import { LIMITS, MESSAGE_PREFIX_BYTES, writeMessagePrefix } from 'norikv-protocol';
 import { NodeError } from '../../domain/node-error.js';
-import type { Arrival, HeldMemory } from '../net/held-memory.js';
-import type { Departure } from '../requests/single-operation.js';
+import type { Arrival, BufferBudget } from '../net/buffer-budget.js';
+import type { DisconnectSignal } from '../requests/single-operation.js';
 import { grpcTimeoutMs } from './call-timeout.js';
 import { toNodeError } from './error-details.js';
 import { grpcTrailers } from './grpc-status.js';
-import { gzip } from './gzip.js';
 import type { RunnerContext } from './operation-runner.js';
+import { gzip, tooLargeText } from './request-limit.js';
 import { isGone } from './send-response.js';
-import { SingleMessage } from './single-message.js';
 import type { CallContext } from './unary-calls.js';
 import type { UnaryMethod } from './unary-methods.js';
 
@@ -30,18 +29,18 @@ const COMPRESSED_BYTES_MIN = 1024;
  * Serves one unary stream. A success is sent as headers, message and trailers, compressed if the request was. A failure
  * is sent as trailers only, because gRPC clients do not retry a call that has received headers.
  */
-export class UnaryStream implements CallContext, Departure {
+export class UnaryStream implements CallContext, DisconnectSignal {
   readonly deadlineMs: number;
   readonly traceparent: string | undefined;
   readonly #stream: ServerHttp2Stream;
   readonly #method: UnaryMethod;
   readonly #context: RunnerContext;
-  readonly #held: HeldMemory;
+  readonly #held: BufferBudget;
   readonly #encoding: string;
   readonly #message = new SingleMessage();
   #arrival: Arrival | undefined;
   /** Called if the client disconnects before the response. */
-  #onGone: (() => void) | undefined;
+  #onDisconnect: (() => void) | undefined;
   #isOver = false;
 
   constructor(
@@ -49,7 +48,7 @@ export class UnaryStream implements CallContext, Departure {
     headers: IncomingHttpHeaders,
     method: UnaryMethod,
     context: RunnerContext,
-    held: HeldMemory,
+    held: BufferBudget,
   ) {
     this.#stream = stream;
     this.#method = method;
@@ -67,11 +66,11 @@ export class UnaryStream implements CallContext, Departure {
   /** Created on demand, because an `AbortController` costs as much as a get. */
   get signal(): AbortSignal {
     const aborted = new AbortController();
-    this.#onGone = () => aborted.abort();
+    this.#onDisconnect = () => aborted.abort();
     return aborted.signal;
   }
 
-  get departure(): Departure {
+  get disconnect(): DisconnectSignal {
     return this;
   }
 
@@ -80,7 +79,7 @@ export class UnaryStream implements CallContext, Departure {
   }
 
   addEventListener(_type: 'abort', listener: () => void): void {
-    this.#onGone = listener;
+    this.#onDisconnect = listener;
   }
 
   #read(chunk: Uint8Array): void {
@@ -102,14 +101,14 @@ export class UnaryStream implements CallContext, Departure {
     if (this.#isOver) return;
     try {
       const { bytes, isCompressed } = this.#message.take();
-      const answer = await this.#method(
+      const response = await this.#method(
         isCompressed || this.#encoding !== 'identity' ? await this.#unpacked(bytes, isCompressed) : bytes,
         this,
       );
       if (this.#isOver) return;
-      if (this.#encoding === 'gzip' && answer.length > COMPRESSED_BYTES_MIN)
-        this.#answer(GZIP_HEAD, await packed(answer));
-      else this.#answer(HEAD, answer);
+      if (this.#encoding === 'gzip' && response.length > COMPRESSED_BYTES_MIN)
+        this.#respond(GZIP_HEAD, await packed(response));
+      else this.#respond(HEAD, response);
     } catch (error) {
       this.#fail(error);
     }
@@ -133,7 +132,7 @@ export class UnaryStream implements CallContext, Departure {
     }
   }
 
-  #answer(head: typeof HEAD, message: Uint8Array): void {
+  #respond(head: typeof HEAD, message: Uint8Array): void {
     const stream = this.#stream;
     if (this.#isOver || isGone(stream)) return;
     this.#isOver = true;
@@ -162,15 +161,73 @@ export class UnaryStream implements CallContext, Departure {
     if (this.#isOver) return;
     this.#isOver = true;
     this.#arrival?.ended();
-    this.#onGone?.();
+    this.#onDisconnect?.();
   }
 }
 
-const packed = async (answer: Uint8Array): Promise<Uint8Array> => {
-  const compressed = await gzip.compress(answer.subarray(MESSAGE_PREFIX_BYTES));
+const packed = async (response: Uint8Array): Promise<Uint8Array> => {
+  const compressed = await gzip.compress(response.subarray(MESSAGE_PREFIX_BYTES));
   const framed = new Uint8Array(MESSAGE_PREFIX_BYTES + compressed.length);
   writeMessagePrefix(framed, 0, compressed.length);
   framed[0] = 1;
   framed.set(compressed, MESSAGE_PREFIX_BYTES);
   return framed;
 };
+
+const COMPRESSED = 1;
+
+const invalid = (message: string): NodeError => new NodeError('INVALID_ARGUMENT', message);
+
+/** Assembles the single message of a call: a five-byte prefix, then the message. */
+class SingleMessage {
+  #chunks: Uint8Array[] = [];
+  #bytes = 0;
+  /** The expected size of the body; infinity until the prefix has arrived. */
+  #bodyBytes = Number.POSITIVE_INFINITY;
+
+  get isWhole(): boolean {
+    return this.#bytes >= this.#bodyBytes;
+  }
+
+  /** @throws NodeError `INVALID_ARGUMENT` as soon as the body cannot be one message within the limit */
+  push(chunk: Uint8Array): void {
+    this.#chunks.push(chunk);
+    this.#bytes += chunk.length;
+    if (this.#bodyBytes === Number.POSITIVE_INFINITY && this.#bytes >= MESSAGE_PREFIX_BYTES) this.#readPrefix();
+    if (this.#bytes > this.#bodyBytes) throw invalid('A unary call sent more than one message');
+  }
+
+  /** Returns the message. @throws NodeError `INVALID_ARGUMENT` if it is incomplete */
+  take(): { readonly bytes: Uint8Array; readonly isCompressed: boolean } {
+    if (!this.isWhole) {
+      throw invalid(
+        this.#bytes === 0
+          ? 'The call sent no message'
+          : `The call ended in the middle of its message, after ${this.#bytes} bytes`,
+      );
+    }
+    const body = this.#joined();
+    return { bytes: body.subarray(MESSAGE_PREFIX_BYTES), isCompressed: body[0] === COMPRESSED };
+  }
+
+  #readPrefix(): void {
+    const prefix = this.#joined();
+    if (prefix[0]! > COMPRESSED) throw invalid(`A gRPC message cannot begin with byte ${prefix[0]}`);
+    const length = new DataView(prefix.buffer, prefix.byteOffset).getUint32(1);
+    if (length > LIMITS.requestBytesMax) throw invalid(tooLargeText(length));
+    this.#bodyBytes = MESSAGE_PREFIX_BYTES + length;
+  }
+
+  /** Concatenates the chunks received so far. */
+  #joined(): Uint8Array {
+    if (this.#chunks.length === 1) return this.#chunks[0]!;
+    const body = new Uint8Array(this.#bytes);
+    let at = 0;
+    for (const chunk of this.#chunks) {
+      body.set(chunk, at);
+      at += chunk.length;
+    }
+    this.#chunks = [body];
+    return body;
+  }
+}

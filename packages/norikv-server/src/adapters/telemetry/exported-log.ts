@@ -2,7 +2,7 @@
 import { type LogRecord, type LogSeverity, OtlpLogsExporter, type OtlpLogsOptions } from 'nori-observe/otlp';
 import type { Logger } from '../../ports/logger.js';
 import { createLogger, type LoggerSettings, logStream, STDERR } from './logger.js';
-import { resourceOf } from './telemetry-resource.js';
+import { resourceOf } from './telemetry.js';
 
 /** How long to wait for the collector when the process exits. */
 const LAST_LINES_MS = 500;
@@ -38,9 +38,9 @@ type Attribute = string | number | boolean;
 
 /** @param line a JSON log line */
 const toLogRecord = (line: string): LogRecord => {
-  const { time, level, message, node: _, err, trace_id, span_id, ...facts } = JSON.parse(line);
+  const { time, level, message, node: _, err, trace_id, span_id, ...fields } = JSON.parse(line);
   const attributes: Record<string, Attribute> = {};
-  for (const [name, value] of Object.entries(facts)) attributes[name] = toAttribute(value);
+  for (const [name, value] of Object.entries(fields)) attributes[name] = toAttribute(value);
   for (const [name, value] of Object.entries(err ?? {})) {
     attributes[`exception.${name === 'stack' ? 'stacktrace' : name}`] = toAttribute(value);
   }

@@ -58,9 +58,9 @@ export const logStream = (fd: number): ReturnType<typeof destination> => {
 
 /** `12:00:00.000 INFO  Opened the log  segments=3 bytes=1024`. */
 const formatLine = (line: string): string => {
-  const { time, level, message, node: _, err, ...facts } = JSON.parse(line) as Record<string, unknown>;
+  const { time, level, message, node: _, err, ...fields } = JSON.parse(line) as Record<string, unknown>;
   const clock = String(time).slice(11, 23);
-  const pairs = Object.entries(facts).map(([name, value]) => `${name}=${formatValue(value)}`);
+  const pairs = Object.entries(fields).map(([name, value]) => `${name}=${formatValue(value)}`);
   const failure = err === undefined ? '' : `\n  ${formatError(err)}`;
   const tail = pairs.length === 0 ? '' : `  ${pairs.join(' ')}`;
   return `${clock} ${String(level).toUpperCase().padEnd(5)} ${String(message)}${tail}${failure}\n`;

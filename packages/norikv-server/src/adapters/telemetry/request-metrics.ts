@@ -72,10 +72,10 @@ export class RequestMetrics {
     const series = operation * STATUSES.length + status;
     if (this.#tallies[series]!++ === 0) this.#tallied.push(series);
     (this.#durations[series] ?? this.#bind(series)).observe(seconds, trace?.exemplar);
-    if (seconds >= this.#slowSeconds) this.#tellSlow(operation, status, seconds, trace, key);
+    if (seconds >= this.#slowSeconds) this.#reportSlow(operation, status, seconds, trace, key);
   }
 
-  #tellSlow(kind: number, status: number, seconds: number, trace?: OperationTrace, key?: Uint8Array): void {
+  #reportSlow(kind: number, status: number, seconds: number, trace?: OperationTrace, key?: Uint8Array): void {
     const names = { operation: operationName(kind), status: statusName(status) };
     this.#slow!.add({ ...names, durationMs: seconds * 1000, key, trace });
   }

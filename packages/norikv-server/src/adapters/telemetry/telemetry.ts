@@ -11,7 +11,6 @@ import {
 import type { Logger } from '../../ports/logger.js';
 import type { Tracing } from '../../ports/trace.js';
 import { productName } from '../http/metrics-page.js';
-import { resourceOf } from './telemetry-resource.js';
 import { Tracer } from './tracer.js';
 
 /** One operation in a thousand, plus those that the caller has sampled. */
@@ -25,7 +24,7 @@ export interface TelemetryOptions {
   readonly sampling?: Sampling | undefined;
 }
 
-export interface TelemetryParts {
+export interface TelemetryDependencies {
   readonly nodeId: string;
   readonly version: string;
   readonly registry: MetricRegistry;
@@ -39,7 +38,7 @@ export class Telemetry {
   /** Undefined if tracing is disabled. */
   readonly tracing: Tracing | undefined;
 
-  constructor({ metrics, traces, sampling = SAMPLING }: TelemetryOptions, parts: TelemetryParts) {
+  constructor({ metrics, traces, sampling = SAMPLING }: TelemetryOptions, parts: TelemetryDependencies) {
     const { nodeId, version, registry, clock, logger } = parts;
     const own = resourceOf(nodeId, version);
     const onFailure = ({ message }: Error) => logger.warn({}, `${message}. The export will be retried`);
@@ -64,3 +63,10 @@ export class Telemetry {
     await Promise.all([this.#metrics?.stop(withinMs), this.#spans?.flush(withinMs)]);
   }
 }
+
+/** The OpenTelemetry resource attributes of a node. */
+export const resourceOf = (nodeId: string, version: string): Readonly<Record<string, string>> => ({
+  'service.name': 'norikv',
+  'service.instance.id': nodeId,
+  'service.version': version,
+});

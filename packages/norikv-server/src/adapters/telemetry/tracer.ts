@@ -14,9 +14,9 @@ import type { Sampling, Span } from 'nori-observe/otlp';
 import type { EntryTimeline, OperationTrace, TimeSpent, Tracing } from '../../ports/trace.js';
 
 /** A follower can acknowledge after the client's response, so the entry's spans are emitted this much later. */
-const LATE_ANSWERS_MS = 1000;
+const LATE_ACKS_MS = 1000;
 
-export interface TracerParts {
+export interface TracerOptions {
   readonly clock: Clock;
   readonly sampling: Sampling;
   /** Receives finished spans. */
@@ -24,28 +24,28 @@ export interface TracerParts {
 }
 
 export class Tracer implements Tracing {
-  readonly #parts: TracerParts;
+  readonly #options: TracerOptions;
   /** Operations until the next locally sampled one. */
   #untilNext: number;
 
-  constructor(parts: TracerParts) {
-    this.#parts = parts;
+  constructor(options: TracerOptions) {
+    this.#options = options;
     this.#untilNext = this.#distance();
   }
 
   begin(name: string, startMs: number, traceparent: string | undefined): OperationTrace | undefined {
     const parent = traceparent ? parseTraceparent(traceparent) : undefined;
-    const { followsParent } = this.#parts.sampling;
+    const { followsParent } = this.#options.sampling;
     const isKept = parent !== undefined && followsParent ? parent.isSampled : --this.#untilNext <= 0;
     if (!isKept) return undefined;
     if (this.#untilNext <= 0) this.#untilNext = this.#distance();
     const traceId = parent?.traceId ?? randomBytes(16).toString('hex');
-    return new Followed(this.#parts, { name, startMs, traceId, parentSpanId: parent?.spanId });
+    return new SampledTrace(this.#options, { name, startMs, traceId, parentSpanId: parent?.spanId });
   }
 
   /** Draws the geometric distance to the next sample, so that only sampled operations cost a random number. */
   #distance(): number {
-    const { ratio } = this.#parts.sampling;
+    const { ratio } = this.#options.sampling;
     if (ratio <= 0) return Number.POSITIVE_INFINITY;
     return ratio >= 1 ? 1 : 1 + Math.floor(Math.log(1 - Math.random()) / Math.log(1 - ratio));
   }
@@ -58,14 +58,14 @@ interface Beginning {
   readonly parentSpanId: string | undefined;
 }
 
-class Followed implements OperationTrace {
-  readonly #parts: TracerParts;
+class SampledTrace implements OperationTrace {
+  readonly #options: TracerOptions;
   readonly #beginning: Beginning;
   readonly exemplar: Exemplar;
   #timeline: EntryTimeline | undefined;
 
-  constructor(parts: TracerParts, beginning: Beginning) {
-    this.#parts = parts;
+  constructor(options: TracerOptions, beginning: Beginning) {
+    this.#options = options;
     this.#beginning = beginning;
     this.exemplar = { traceId: beginning.traceId, spanId: newSpanId() };
   }
@@ -94,23 +94,23 @@ class Followed implements OperationTrace {
 
   end(endMs: number, error?: string): void {
     const { name, startMs, parentSpanId } = this.#beginning;
-    this.#tell(name, startMs, endMs, { kind: 'server', spanId: this.exemplar.spanId, parentSpanId, error });
+    this.#emit(name, startMs, endMs, { kind: 'server', spanId: this.exemplar.spanId, parentSpanId, error });
     const timeline = this.#timeline;
     if (timeline === undefined) return;
-    this.#parts.clock.setTimer(LATE_ANSWERS_MS, () => this.#tellEntry(timeline, endMs), { unref: true });
+    this.#options.clock.setTimer(LATE_ACKS_MS, () => this.#emitEntrySpans(timeline, endMs), { unref: true });
   }
 
-  #tellEntry({ sinceMs, storedMs, committedMs, acknowledged }: EntryTimeline, endMs: number): void {
-    this.#tell('wait', this.#beginning.startMs, sinceMs);
-    if (storedMs !== undefined) this.#tell('log', sinceMs, storedMs);
-    for (const [node, atMs] of acknowledged) this.#tell('replicate', sinceMs, atMs, { attributes: { node } });
+  #emitEntrySpans({ sinceMs, storedMs, committedMs, acknowledged }: EntryTimeline, endMs: number): void {
+    this.#emit('wait', this.#beginning.startMs, sinceMs);
+    if (storedMs !== undefined) this.#emit('log', sinceMs, storedMs);
+    for (const [node, atMs] of acknowledged) this.#emit('replicate', sinceMs, atMs, { attributes: { node } });
     if (committedMs === undefined) return;
-    this.#tell('commit', sinceMs, committedMs);
-    this.#tell('apply', committedMs, endMs);
+    this.#emit('commit', sinceMs, committedMs);
+    this.#emit('apply', committedMs, endMs);
   }
 
-  #tell(name: string, startMs: number, endMs: number, more: Partial<Span> = {}): void {
-    const { clock, add } = this.#parts;
+  #emit(name: string, startMs: number, endMs: number, more: Partial<Span> = {}): void {
+    const { clock, add } = this.#options;
     const { traceId, spanId } = this.exemplar;
     const epochMs = clock.now() - clock.monotonic();
     add({

@@ -76,7 +76,7 @@ export const runOpenLoop = (context: LoopContext, ratePerS: number, inFlightMax:
         }
         started++;
         inFlight++;
-        void perform(context, workload.nextOperation(), plannedMs).then(onAnswer);
+        void perform(context, workload.nextOperation(), plannedMs).then(onResponse);
         plannedMs = startMs + started * intervalMs;
         nowMs = clock.monotonic();
       }
@@ -84,7 +84,7 @@ export const runOpenLoop = (context: LoopContext, ratePerS: number, inFlightMax:
       else if (plannedMs - nowMs > TIMER_WORTH_MS) clock.setTimer(plannedMs - nowMs - 1, pump);
       else clock.nextTurn(pump);
     };
-    const onAnswer = (): void => {
+    const onResponse = (): void => {
       inFlight--;
       if (ended) end();
       else if (full) {

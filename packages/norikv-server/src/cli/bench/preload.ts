@@ -1,7 +1,7 @@
 // Writes the keys of a run before it is measured, and deletes them afterwards.
 import type { Clock } from 'nori-io';
 import type { NoriClient } from 'norikv-client';
-import { forEachOf, patiently } from '../patience.js';
+import { forEachConcurrently, withRetries } from '../bulk.js';
 import type { Workload } from './workload.js';
 
 const CALLERS = 512;
@@ -19,16 +19,16 @@ export const preload = (
   clock: Clock,
   progress: PreloadProgress,
 ): Promise<void> =>
-  forEachOf(keysOf(workload, keys), CALLERS, async (key) => {
+  forEachConcurrently(keysOf(workload, keys), CALLERS, async (key) => {
     const value = workload.nextValue();
-    await patiently(() => client.put(key, value), clock);
+    await withRetries(() => client.put(key, value), clock);
     progress.written++;
   });
 
 /** Deletes every key of the plan, whether or not this run wrote it. */
 export const deleteKeys = (client: NoriClient, workload: Workload, keys: number, clock: Clock): Promise<void> =>
-  forEachOf(keysOf(workload, keys), CALLERS, async (key) => {
-    await patiently(() => client.delete(key), clock);
+  forEachConcurrently(keysOf(workload, keys), CALLERS, async (key) => {
+    await withRetries(() => client.delete(key), clock);
   });
 
 function* keysOf(workload: Workload, keys: number): Generator<Uint8Array> {

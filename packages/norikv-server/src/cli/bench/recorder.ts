@@ -16,7 +16,7 @@ class OperationRecord {
     numberOfSignificantValueDigits: 3,
     bitBucketSize: 32,
   });
-  answered = 0;
+  completed = 0;
   misses = 0;
   readonly errors = new Map<string, number>();
 }
@@ -54,7 +54,7 @@ export class Recorder {
     this.total++;
     const record = this.#records[operation];
     if (nowMs >= this.#fromMs && nowMs < this.#toMs) {
-      record.answered++;
+      record.completed++;
       if (!found) record.misses++;
     }
     if (plannedMs >= this.#fromMs && plannedMs < this.#toMs) {
@@ -77,12 +77,12 @@ export class Recorder {
     const seconds = (this.#toMs - this.#fromMs) / 1000;
     const results: Partial<Record<OperationName, OperationResult>> = {};
     for (const operation of OPERATIONS) {
-      const { answered, misses, latencyUs, errors } = this.#records[operation];
+      const { completed, misses, latencyUs, errors } = this.#records[operation];
       if (shares[operation] === 0) continue;
       const at = (percentile: number): number => latencyUs.getValueAtPercentile(percentile) / 1000;
       results[operation] = {
-        count: answered,
-        throughputPerS: answered / seconds,
+        count: completed,
+        throughputPerS: completed / seconds,
         misses,
         latencyMs: {
           mean: latencyUs.totalCount === 0 ? 0 : latencyUs.mean / 1000,

@@ -21,19 +21,19 @@ export interface BenchReport {
 
 const PROGRESS_INTERVAL_MS = 1000;
 
-/** Runs a plan. `say` receives one progress line per second. */
+/** Runs a plan. `onProgress` receives one progress line per second. */
 export const runBench = async (
   client: NoriClient,
   plan: BenchPlan,
-  say: (line: string) => void,
+  onProgress: (line: string) => void,
   clock: Clock = systemClock,
 ): Promise<BenchReport> => {
   const workload = new Workload(plan);
   try {
-    return await runWorkload(client, workload, plan, say, clock);
+    return await runWorkload(client, workload, plan, onProgress, clock);
   } finally {
     if (plan.clean) {
-      say(`deleting ${formatCount(plan.keys)} keys`);
+      onProgress(`deleting ${formatCount(plan.keys)} keys`);
       await deleteKeys(client, workload, plan.keys, clock);
     }
   }
@@ -43,10 +43,10 @@ const runWorkload = async (
   client: NoriClient,
   workload: Workload,
   plan: BenchPlan,
-  say: (line: string) => void,
+  onProgress: (line: string) => void,
   clock: Clock,
 ): Promise<BenchReport> => {
-  const preloaded = plan.preload ? await runPreload(client, workload, plan, say, clock) : undefined;
+  const preloaded = plan.preload ? await runPreload(client, workload, plan, onProgress, clock) : undefined;
   if (plan.durationS === 0) {
     return {
       plan,
@@ -67,7 +67,7 @@ const runWorkload = async (
   const progress = everySecond(clock, () => {
     const seconds = Math.round((clock.monotonic() - startMs) / 1000);
     const phase = clock.monotonic() < fromMs ? 'warming up' : 'measuring';
-    say(`${seconds} s ${phase}: ${formatCount(recorder.total - previous)} operations/s`);
+    onProgress(`${seconds} s ${phase}: ${formatCount(recorder.total - previous)} operations/s`);
     previous = recorder.total;
   });
   let unstarted = 0;
@@ -84,14 +84,14 @@ const runPreload = async (
   client: NoriClient,
   workload: Workload,
   plan: BenchPlan,
-  say: (line: string) => void,
+  onProgress: (line: string) => void,
   clock: Clock,
 ) => {
   const startMs = clock.monotonic();
   const cpu = process.cpuUsage();
   const written: PreloadProgress = { written: 0 };
   const progress = everySecond(clock, () =>
-    say(`writing keys: ${formatCount(written.written)} of ${formatCount(plan.keys)}`),
+    onProgress(`writing keys: ${formatCount(written.written)} of ${formatCount(plan.keys)}`),
   );
   try {
     await preload(client, workload, plan.keys, clock, written);

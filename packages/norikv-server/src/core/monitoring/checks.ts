@@ -2,7 +2,7 @@
 //
 // Messages and advice refer to the local node as "this node", which `withNodeId` replaces in cluster-wide lists.
 import { describeSkew } from '../time/clock-reporter.js';
-import { type Facts, isFailure, type Measures } from './facts.js';
+import { type HealthCounters, type HealthInput, isFailure } from './health-input.js';
 
 export type ProblemCode =
   | 'NODE_AWAY'
@@ -21,7 +21,7 @@ export type ProblemCode =
   | 'REQUESTS_FAIL';
 
 /** A condition that a check detects in one sample. It is reported as a `Problem` once it persists. */
-export interface Finding {
+export interface Condition {
   readonly code: ProblemCode;
   /** The node, shard or status concerned. Empty if the code alone identifies the condition. */
   readonly subject: string;
@@ -34,7 +34,7 @@ export interface Finding {
   readonly advice: string;
 }
 
-type Check = (now: Facts, before: Facts) => readonly Finding[];
+type Check = (now: HealthInput, before: HealthInput) => readonly Condition[];
 
 const SYNC_SLOW_MS = 20;
 /** Groups are routinely ahead by the difference between two leaders' clocks. */
@@ -55,12 +55,12 @@ const FAILURES_PER_SECOND = 10;
 const FAILURES_SHARE = 0.2;
 
 const KEEP_OTHERS_UP = 'Do not stop another node meanwhile.';
-const NONE: readonly Finding[] = [];
+const NONE: readonly Condition[] = [];
 const count = (number: number, one: string, many = `${one}s`): string => `${number} ${number === 1 ? one : many}`;
 const size = (bytes: number): string =>
   bytes >= 2 ** 30 ? `${(bytes / 2 ** 30).toFixed(1)} GiB` : `${Math.round(bytes / 2 ** 20)} MiB`;
 
-const nodesAway: Check = ({ nodes, replaceAfterMs }) =>
+const nodesDown: Check = ({ nodes, replaceAfterMs }) =>
   nodes
     .filter(({ state }) => state !== 'alive')
     .map(({ nodeId, state }) => ({
@@ -73,11 +73,11 @@ const nodesAway: Check = ({ nodes, replaceAfterMs }) =>
       advice: 'Check the process and its host, and restart the node. If the node is permanently lost, decommission it.',
     }));
 
-const isAlive = ({ nodes }: Facts, id: string): boolean =>
+const isAlive = ({ nodes }: HealthInput, id: string): boolean =>
   nodes.some(({ nodeId, state }) => nodeId === id && state === 'alive');
 
-const disconnected = (facts: Facts): string[] =>
-  facts.lags.flatMap(({ nodeId, isDisconnected }) => (isDisconnected && isAlive(facts, nodeId) ? [nodeId] : []));
+const disconnected = (input: HealthInput): string[] =>
+  input.lags.flatMap(({ nodeId, isDisconnected }) => (isDisconnected && isAlive(input, nodeId) ? [nodeId] : []));
 
 const peersUnreachable: Check = (now, before) => {
   if (now.monotonicMs - before.monotonicMs < DISCONNECTED_MS) return NONE;
@@ -108,7 +108,7 @@ const noLeader: Check = ({ replication: { unavailable } }) => {
   ];
 };
 
-const fewCopies: Check = ({ nodes, replication: { underReplicated, wanted } }) => {
+const underReplicatedGroups: Check = ({ nodes, replication: { underReplicated, wanted } }) => {
   if (underReplicated.length === 0) return NONE;
   return [
     {
@@ -169,9 +169,9 @@ const writesRefused: Check = ({ refusals }) =>
     advice: 'Other nodes continue to serve the groups that they lead.',
   }));
 
-const diskFills: Check = ({ refusals, measures: { diskBytes, diskFreeBytes } }) => {
+const lowDiskSpace: Check = ({ isDiskFull, measures: { diskBytes, diskFreeBytes } }) => {
   // A full disk is reported as WRITES_REFUSED instead.
-  if (refusals.some((reason) => /disk.* full/.test(reason))) return NONE;
+  if (isDiskFull) return NONE;
   if (diskBytes === 0 || diskFreeBytes >= FREE_SHARE_MIN * diskBytes) return NONE;
   return [
     {
@@ -214,7 +214,7 @@ const writesStall: Check = ({ measures: now }, { measures: before }) => {
   ];
 };
 
-const processBusy: Check = ({ measures: { lateMs } }) => {
+const eventLoopBlocked: Check = ({ measures: { lateMs } }) => {
   if (lateMs < LATE_MS) return NONE;
   return [
     {
@@ -291,9 +291,9 @@ const hotShard: Check = (now, before) => {
 
 const requestsFail: Check = (now, before) => {
   const seconds = (now.monotonicMs - before.monotonicMs) / 1000;
-  const since = ({ answers }: Measures, status: string): number => answers.get(status) ?? 0;
-  const rates = [...now.measures.answers].map(([status, answers]) => {
-    return { status, perSecond: (answers - since(before.measures, status)) / seconds };
+  const since = ({ responses }: HealthCounters, status: string): number => responses.get(status) ?? 0;
+  const rates = [...now.measures.responses].map(([status, responses]) => {
+    return { status, perSecond: (responses - since(before.measures, status)) / seconds };
   });
   const all = rates.reduce((sum, { perSecond }) => sum + perSecond, 0);
   return rates
@@ -316,10 +316,11 @@ const requestsFail: Check = (now, before) => {
 };
 
 const CHECKS: readonly Check[] = [
-  ...[nodesAway, peersUnreachable, noLeader, writesRefused, fewCopies, replicasBehind, votersMissing],
-  ...[diskFills, diskSlow, writesStall],
-  ...[processBusy, clockSkewed, groupsAhead, hotShard, requestsFail],
+  ...[nodesDown, peersUnreachable, noLeader, writesRefused, underReplicatedGroups, replicasBehind, votersMissing],
+  ...[lowDiskSpace, diskSlow, writesStall],
+  ...[eventLoopBlocked, clockSkewed, groupsAhead, hotShard, requestsFail],
 ];
 
 /** Runs every check. */
-export const findingsOf = (now: Facts, before: Facts): Finding[] => CHECKS.flatMap((check) => check(now, before));
+export const detectConditions = (now: HealthInput, before: HealthInput): Condition[] =>
+  CHECKS.flatMap((check) => check(now, before));

@@ -1,17 +1,17 @@
 import type { Clock } from 'nori-io';
 import { toHex } from '../../domain/codec/hex.js';
+import type { ClusterSnapshot } from '../../ports/kv.js';
 import type {
   ClusterGroup,
   ClusterNode,
   ClusterReport,
   ClusterWatch,
-  Incident,
+  HistoryEntry,
   NodeReport,
-} from '../../ports/insight.js';
-import type { ClusterSnapshot } from '../../ports/kv.js';
+} from '../../ports/monitoring.js';
 import { PEER_METHOD, type PeerCalls } from '../../ports/peer-calls.js';
-import { groupsOf } from './cluster-groups.js';
-import { mergeProblems } from './problems.js';
+import { mergeProblems } from './merge.js';
+import { groupsOf } from './replication.js';
 
 const POLL_INTERVAL_MS = 900;
 const CALL_TIMEOUT_MS = 2000;
@@ -32,12 +32,12 @@ export interface WatchedNode {
 }
 
 /** A smaller clock offset is ignored, because it cannot be distinguished from response latency. */
-const APART_MS = 1000;
+const OFFSET_IGNORED_MS = 1000;
 
 /** Shifts the timestamps of a peer's report to the local clock. */
-const onOwnClock = (report: NodeReport, nowMs: number): NodeReport => {
+const toLocalClock = (report: NodeReport, nowMs: number): NodeReport => {
   const byMs = nowMs - report.atMs;
-  if (!(Math.abs(byMs) > APART_MS)) return report;
+  if (!(Math.abs(byMs) > OFFSET_IGNORED_MS)) return report;
   return {
     ...report,
     problems: report.problems.map((problem) => ({ ...problem, sinceMs: problem.sinceMs + byMs })),
@@ -50,19 +50,19 @@ const onOwnClock = (report: NodeReport, nowMs: number): NodeReport => {
 };
 
 /** The cached state of one node. `position` is the watcher's sequence number when an item arrived. */
-interface Known {
+interface NodeCache {
   report: NodeReport;
-  answeredMs: number;
+  respondedMs: number;
   /** The newest timestamp received from the node, on that node's clock. */
-  toldMs: number;
+  newestMs: number;
   history: { readonly position: number; readonly row: readonly number[] }[];
-  readonly incidents: Map<number, { readonly position: number; readonly incident: Incident }>;
+  readonly incidents: Map<number, { readonly position: number; readonly incident: HistoryEntry }>;
 }
 
-const newlyKnown = (report: NodeReport): Known => ({
+const emptyCache = (report: NodeReport): NodeCache => ({
   report,
-  answeredMs: 0,
-  toldMs: 0,
+  respondedMs: 0,
+  newestMs: 0,
   history: [],
   incidents: new Map(),
 });
@@ -84,9 +84,9 @@ const decoder = new TextDecoder();
  */
 export class ClusterWatcher implements ClusterWatch {
   readonly #node: WatchedNode;
-  readonly #known = new Map<string, Known>();
+  readonly #known = new Map<string, NodeCache>();
   #position = 0;
-  #askedMs = Number.NEGATIVE_INFINITY;
+  #polledMs = Number.NEGATIVE_INFINITY;
   #groups: { readonly revision: number; readonly groups: readonly ClusterGroup[] } | undefined;
 
   constructor(node: WatchedNode) {
@@ -97,10 +97,10 @@ export class ClusterWatcher implements ClusterWatch {
     const { clock, nodeId, view } = this.#node;
     const nowMs = clock.monotonic();
     const cluster = view();
-    this.#learn(nodeId, this.#node.report(this.#toldMs(nodeId)), nowMs);
-    if (nowMs - this.#askedMs >= POLL_INTERVAL_MS) {
-      this.#askedMs = nowMs;
-      this.#ask(cluster);
+    this.#store(nodeId, this.#node.report(this.#newestMs(nodeId)), nowMs);
+    if (nowMs - this.#polledMs >= POLL_INTERVAL_MS) {
+      this.#polledMs = nowMs;
+      this.#poll(cluster);
     }
     const nodes = cluster.nodes.map(
       (node): ClusterNode => ({ ...node, report: this.#reportOf(node.nodeId, from, nowMs) }),
@@ -126,11 +126,11 @@ export class ClusterWatcher implements ClusterWatch {
     return this.#groups.groups;
   }
 
-  #toldMs(nodeId: string): number {
-    return this.#known.get(nodeId)?.toldMs ?? 0;
+  #newestMs(nodeId: string): number {
+    return this.#known.get(nodeId)?.newestMs ?? 0;
   }
 
-  #ask({ nodes }: ClusterSnapshot): void {
+  #poll({ nodes }: ClusterSnapshot): void {
     const { clock, calls, nodeId: own } = this.#node;
     const peers = calls();
     const reachable = new Set(peers?.reachable());
@@ -138,49 +138,49 @@ export class ClusterWatcher implements ClusterWatch {
       if (!nodes.some((node) => node.nodeId === nodeId)) this.#known.delete(nodeId);
     for (const { nodeId } of nodes) {
       if (peers === undefined || nodeId === own || !reachable.has(nodeId)) continue;
-      const body = new TextEncoder().encode(JSON.stringify({ sinceMs: this.#toldMs(nodeId) }));
+      const body = new TextEncoder().encode(JSON.stringify({ sinceMs: this.#newestMs(nodeId) }));
       peers.call(nodeId, PEER_METHOD.report, body, CALL_TIMEOUT_MS).then(
-        (answer) => this.#learn(nodeId, JSON.parse(decoder.decode(answer)) as NodeReport, clock.monotonic()),
+        (response) => this.#store(nodeId, JSON.parse(decoder.decode(response)) as NodeReport, clock.monotonic()),
         // The node's report is hidden after a while. Older versions do not implement this call.
         () => {},
       );
     }
   }
 
-  #learn(nodeId: string, report: NodeReport, nowMs: number): void {
+  #store(nodeId: string, report: NodeReport, nowMs: number): void {
     const position = ++this.#position;
-    const known = this.#known.get(nodeId) ?? newlyKnown(report);
+    const known = this.#known.get(nodeId) ?? emptyCache(report);
     this.#known.set(nodeId, known);
     // The node has restarted, so its earlier events are obsolete.
     if (report.uptimeMs < known.report.uptimeMs) known.incidents.clear();
     known.report = report;
     // Subscribers received nothing of this node while it was hidden, so resend its whole history.
-    if (nowMs - known.answeredMs > SILENT_MS) {
+    if (nowMs - known.respondedMs > SILENT_MS) {
       known.history = known.history.map(({ row }) => ({ position, row }));
       for (const [id, { incident }] of known.incidents) known.incidents.set(id, { position, incident });
     }
-    known.answeredMs = nowMs;
+    known.respondedMs = nowMs;
     for (const row of report.history) {
-      known.toldMs = Math.max(known.toldMs, row[0]!);
+      known.newestMs = Math.max(known.newestMs, row[0]!);
       known.history.push({ position, row });
     }
     for (const incident of report.incidents) {
-      known.toldMs = Math.max(known.toldMs, incident.lastMs);
+      known.newestMs = Math.max(known.newestMs, incident.lastMs);
       known.incidents.set(incident.id, { position, incident });
     }
-    const oldestMs = known.toldMs - KEPT_MS;
+    const oldestMs = known.newestMs - KEPT_MS;
     while (known.history.length > 0 && known.history[0]!.row[0]! < oldestMs) known.history.shift();
     for (const [id, { incident }] of known.incidents) if (incident.lastMs < oldestMs) known.incidents.delete(id);
   }
 
   #reportOf(nodeId: string, from: number, nowMs: number): NodeReport | undefined {
     const known = this.#known.get(nodeId);
-    if (known === undefined || nowMs - known.answeredMs > SILENT_MS) return undefined;
+    if (known === undefined || nowMs - known.respondedMs > SILENT_MS) return undefined;
     const report = {
       ...known.report,
       history: known.history.flatMap(({ position, row }) => (position > from ? [row] : [])),
       incidents: [...known.incidents.values()].flatMap(({ position, incident }) => (position > from ? [incident] : [])),
     };
-    return onOwnClock(report, this.#node.clock.now() - (nowMs - known.answeredMs));
+    return toLocalClock(report, this.#node.clock.now() - (nowMs - known.respondedMs));
   }
 }

@@ -1,6 +1,5 @@
 import type { VizEvent } from 'nori-observe';
-import type { Problem } from '../../ports/health.js';
-import type { Incident } from '../../ports/insight.js';
+import type { HistoryEntry, Problem } from '../../ports/monitoring.js';
 
 const KEPT_MS = 3_600_000;
 const KEPT_MAX = 1000;
@@ -17,7 +16,7 @@ interface Tally {
 }
 
 /** How an event appears in the history. */
-interface Notable {
+interface EventRule {
   /** Events of the same kind are merged. */
   readonly kind: string;
   /** Default: {@link COUNTED_MS}. */
@@ -29,9 +28,9 @@ interface Notable {
   readonly message: (tally: Readonly<Tally>) => string;
 }
 
-interface Kept extends Tally {
+interface Entry extends Tally {
   readonly kind: string;
-  incident: Incident;
+  incident: HistoryEntry;
 }
 
 const times = (count: number): string => (count === 1 ? 'once' : `${count} times`);
@@ -45,8 +44,8 @@ const RETURNS = {
   refuted: 'is no longer suspected',
 } as const;
 
-const notableOf = (event: VizEvent): Notable | undefined => {
-  const once = (isBad: boolean, message: string): Notable => ({
+const ruleFor = (event: VizEvent): EventRule | undefined => {
+  const once = (isBad: boolean, message: string): EventRule => ({
     kind: message,
     withinMs: REPEATED_MS,
     isBad,
@@ -118,21 +117,21 @@ const notableOf = (event: VizEvent): Notable | undefined => {
  * The last hour of a node's events and health problems, as messages for operators. Repeated events are merged into one
  * entry with a count. Routine events, such as flushes, compactions and segment rotation, are omitted.
  */
-export class Chronicle {
+export class EventHistory {
   /** Oldest first. */
-  #kept: Kept[] = [];
+  #kept: Entry[] = [];
   /** The entries of ongoing problems, by code and start time. */
-  #lasting = new Map<string, Kept>();
+  #lasting = new Map<string, Entry>();
   #lastId = 0;
 
-  note(event: VizEvent): void {
-    const notable = notableOf(event);
-    if (notable === undefined) return;
+  record(event: VizEvent): void {
+    const rule = ruleFor(event);
+    if (rule === undefined) return;
     const { atMs, type: code } = event;
-    const { kind, withinMs = COUNTED_MS, isBad, ms = 0, times: more = 1, message } = notable;
+    const { kind, withinMs = COUNTED_MS, isBad, ms = 0, times: more = 1, message } = rule;
     const before = this.#kept.findLast((kept) => kept.kind === kind);
-    const goesOn = before !== undefined && atMs - before.incident.lastMs < withinMs;
-    const kept = goesOn ? before : this.#add(kind, { code, atMs, lastMs: atMs, isBad, message: '' });
+    const isRepeat = before !== undefined && atMs - before.incident.lastMs < withinMs;
+    const kept = isRepeat ? before : this.#add(kind, { code, atMs, lastMs: atMs, isBad, message: '' });
     kept.count += more;
     kept.sumMs += ms;
     kept.maxMs = Math.max(kept.maxMs, ms);
@@ -140,8 +139,8 @@ export class Chronicle {
   }
 
   /** Records the current problems. A problem's entry is extended for as long as the problem is reported. */
-  follow(problems: readonly Problem[], nowMs: number): void {
-    const lasting = new Map<string, Kept>();
+  recordProblems(problems: readonly Problem[], nowMs: number): void {
+    const lasting = new Map<string, Entry>();
     for (const { code, sinceMs, message } of problems) {
       const id = `${code} ${sinceMs}`;
       const kept = this.#lasting.get(id) ?? this.#add(id, { code, atMs: sinceMs, lastMs: nowMs, isBad: true, message });
@@ -151,7 +150,7 @@ export class Chronicle {
     this.#lasting = lasting;
   }
 
-  #add(kind: string, incident: Omit<Incident, 'id'>): Kept {
+  #add(kind: string, incident: Omit<HistoryEntry, 'id'>): Entry {
     // Derived from the time, so that an open dashboard does not confuse it with an incident of an earlier process.
     this.#lastId = Math.max(this.#lastId + 1, Math.floor(incident.lastMs));
     const kept = { kind, count: 0, sumMs: 0, maxMs: 0, incident: { id: this.#lastId, ...incident } };
@@ -164,7 +163,7 @@ export class Chronicle {
   }
 
   /** Returns the entries that began or were extended after `ms`. */
-  since(ms: number): Incident[] {
+  since(ms: number): HistoryEntry[] {
     return this.#kept.flatMap(({ incident }) => (incident.lastMs > ms ? [incident] : []));
   }
 }

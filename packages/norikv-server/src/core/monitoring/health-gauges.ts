@@ -1,8 +1,8 @@
 import type { Meter } from 'nori-observe';
-import type { Facts } from './facts.js';
+import type { HealthInput } from './health-input.js';
 
 /** Returns a function that exports the cluster's health, as this node sees it, as metrics. */
-export const healthGauges = (meter: Meter): ((facts: Facts) => void) => {
+export const healthGauges = (meter: Meter): ((input: Pick<HealthInput, 'nodes' | 'replication'>) => void) => {
   const gauge = (name: string, help: string) => meter.gauge(name, undefined, { help });
   const down = gauge('cluster_nodes_down', 'Members that are stopped, dead or unreachable.');
   const unavailable = gauge('cluster_groups_unavailable', 'Raft groups without a majority of live replicas.');

@@ -15,7 +15,7 @@ export interface FinishedOperation {
   readonly trace: OperationTrace | undefined;
 }
 
-export interface SlowOperationsParts {
+export interface SlowOperationsOptions {
   /** Operations that take at least this long are slow. 0 disables the slow log. */
   readonly slowMs: number;
   readonly clock: Clock;
@@ -30,7 +30,7 @@ export interface SlowOperationsParts {
  * with a count of those omitted. A stalled disk makes thousands of operations slow at the same moment.
  */
 export class SlowOperations {
-  readonly #parts: SlowOperationsParts;
+  readonly #options: SlowOperationsOptions;
   /** Callers compare a duration with this threshold before they call {@link add}. */
   readonly slowMs: number;
   #isPausing = false;
@@ -38,53 +38,53 @@ export class SlowOperations {
   #next: FinishedOperation | undefined;
   #others = 0;
 
-  constructor(parts: SlowOperationsParts) {
-    this.#parts = parts;
-    this.slowMs = parts.slowMs === 0 ? Number.POSITIVE_INFINITY : parts.slowMs;
+  constructor(options: SlowOperationsOptions) {
+    this.#options = options;
+    this.slowMs = options.slowMs === 0 ? Number.POSITIVE_INFINITY : options.slowMs;
   }
 
   add(finished: FinishedOperation): void {
     if (!this.#isPausing) {
-      this.#tell(finished);
+      this.#report(finished);
       return;
     }
     if (this.#next !== undefined) this.#others++;
-    if (this.#next === undefined || saysMore(finished, this.#next)) this.#next = finished;
+    if (this.#next === undefined || isMoreInformative(finished, this.#next)) this.#next = finished;
   }
 
-  #tell({ operation, status, durationMs, key, trace }: FinishedOperation): void {
-    const { clock, meter, logger, shardOf } = this.#parts;
+  #report({ operation, status, durationMs, key, trace }: FinishedOperation): void {
+    const { clock, meter, logger, shardOf } = this.#options;
     this.#isPausing = true;
-    clock.setTimer(PAUSE_MS, () => this.#goOn(), { unref: true });
+    clock.setTimer(PAUSE_MS, () => this.#endPause(), { unref: true });
     const shard = key === undefined || key.length === 0 ? undefined : shardOf(key);
     const { traceId, spanId } = trace?.exemplar ?? {};
-    const facts = {
+    const fields = {
       ...{ operation, status, durationMs: Math.round(durationMs) },
       ...(shard !== undefined && { shard }),
       ...trace?.spent(durationMs),
       ...(this.#others > 0 && { others: this.#others }),
     };
     this.#others = 0;
-    logger.warn({ ...facts, trace_id: traceId, span_id: spanId }, 'Slow operation');
+    logger.warn({ ...fields, trace_id: traceId, span_id: spanId }, 'Slow operation');
     if (!meter.wantsEvents) return;
     meter.event({
       type: 'node.slow_operation',
       atMs: clock.now(),
-      ...facts,
+      ...fields,
       ...(traceId !== undefined && { traceId }),
     });
   }
 
-  #goOn(): void {
+  #endPause(): void {
     this.#isPausing = false;
     const next = this.#next;
     this.#next = undefined;
-    if (next !== undefined) this.#tell(next);
+    if (next !== undefined) this.#report(next);
   }
 }
 
 /** Prefers a traced operation, which has a latency breakdown, and otherwise the slower one. */
-const saysMore = (one: FinishedOperation, other: FinishedOperation): boolean =>
+const isMoreInformative = (one: FinishedOperation, other: FinishedOperation): boolean =>
   (one.trace === undefined) === (other.trace === undefined)
     ? one.durationMs > other.durationMs
     : one.trace !== undefined;

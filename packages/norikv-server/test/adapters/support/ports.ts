@@ -6,8 +6,8 @@ import { HttpPort, type HttpPortOptions } from '../../../src/adapters/http/http-
 import { Readiness } from '../../../src/adapters/requests/readiness.js';
 import { ClientPort, type ClientPortLimits } from '../../../src/adapters/rpc/client-port.js';
 import { RequestMetrics } from '../../../src/adapters/telemetry/request-metrics.js';
-import type { ClusterReport } from '../../../src/ports/insight.js';
 import { type Logger, silentLogger } from '../../../src/ports/logger.js';
+import type { ClusterReport } from '../../../src/ports/monitoring.js';
 import { MemoryNode } from './memory-node.js';
 
 const NO_REPORT: ClusterReport = {

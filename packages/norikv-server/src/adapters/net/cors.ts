@@ -10,7 +10,7 @@ const EXPOSED =
 const MAX_AGE_S = 7200;
 
 /** Adds the CORS headers. Returns true if the request was a preflight, which this has responded to. */
-export const answerCrossOrigin = (hosts: HostPolicy, response: ServerResponse | Http2ServerResponse): boolean => {
+export const handleCors = (hosts: HostPolicy, response: ServerResponse | Http2ServerResponse): boolean => {
   if (!hosts.allowsOrigins) return false;
   const { method, headers } = response.req;
   response.setHeader('vary', 'Origin');

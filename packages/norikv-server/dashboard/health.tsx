@@ -1,13 +1,13 @@
 // The health banner: the overall status, then each problem with its start time and advice.
-import type { ClusterReport } from '../src/ports/insight.js';
+import type { ClusterReport } from '../src/ports/monitoring.js';
 import { duration, time } from './format.js';
 
-interface Sentence {
+interface Summary {
   readonly mood: 'good' | 'warn' | 'bad';
   readonly text: string;
 }
 
-const sentenceOf = ({ problems, nodes }: ClusterReport): Sentence => {
+const summaryOf = ({ problems, nodes }: ClusterReport): Summary => {
   const silent = nodes.find(({ state }) => state !== 'alive');
   if (problems.some(({ isCritical }) => isCritical)) return { mood: 'bad', text: 'Critical' };
   if (problems.length > 0) return { mood: 'warn', text: 'Degraded' };
@@ -26,8 +26,8 @@ const serviceOf = ({ groups }: ClusterReport): string => {
     : `${lost} of ${groups.length} Raft groups have no leader. Their keys cannot be read or written.`;
 };
 
-export const Verdict = ({ report, isShort }: { readonly report: ClusterReport; readonly isShort: boolean }) => {
-  const { mood, text } = sentenceOf(report);
+export const HealthBanner = ({ report, isShort }: { readonly report: ClusterReport; readonly isShort: boolean }) => {
+  const { mood, text } = summaryOf(report);
   const { problems, atMs } = report;
   const starting = report.nodes.flatMap(({ nodeId, report: own }) =>
     own === undefined || own.ready ? [] : [`${nodeId}: ${own.reasons.join('; ')}`],

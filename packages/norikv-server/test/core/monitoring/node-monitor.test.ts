@@ -2,17 +2,15 @@
 import type { VizEvent } from 'nori-observe';
 import { VirtualClock } from 'nori-testkit';
 import { expect, test } from 'vitest';
-import { groupsOf } from '../../../src/core/monitoring/cluster-groups.js';
 import { ClusterWatcher, encodeReport } from '../../../src/core/monitoring/cluster-watcher.js';
-import { type Counts, quantileMs } from '../../../src/core/monitoring/counts.js';
-import { Chronicle } from '../../../src/core/monitoring/event-history.js';
-import type { Facts } from '../../../src/core/monitoring/facts.js';
-import { ToldIncidents } from '../../../src/core/monitoring/merged-events.js';
-import { NodeInsight } from '../../../src/core/monitoring/node-insight.js';
-import { mergeProblems } from '../../../src/core/monitoring/problems.js';
-import { Recorder, sampleOf } from '../../../src/core/monitoring/recorder.js';
-import { type ClusterReport, SAMPLE_FIELDS } from '../../../src/ports/insight.js';
+import { EventHistory } from '../../../src/core/monitoring/event-history.js';
+import type { HealthInput } from '../../../src/core/monitoring/health-input.js';
+import { MergedEvents, mergeProblems } from '../../../src/core/monitoring/merge.js';
+import { NodeMonitor } from '../../../src/core/monitoring/node-monitor.js';
+import { groupsOf } from '../../../src/core/monitoring/replication.js';
+import { quantileMs, SampleHistory, sampleOf, type Totals } from '../../../src/core/monitoring/sample-history.js';
 import type { ClusterSnapshot, NodeStatus } from '../../../src/ports/kv.js';
+import { type ClusterReport, SAMPLE_FIELDS } from '../../../src/ports/monitoring.js';
 
 const NO_DURATIONS = { bounds: [0.001, 0.01, 0.1], counts: [0, 0, 0, 0] };
 const LEVELS = {
@@ -20,9 +18,9 @@ const LEVELS = {
   ...{ unappliedBytes: 0, behindMs: 0, leads: 8, follows: 16, connections: 2 },
 };
 
-const countsAt = (atMs: number, more: Partial<Counts> = {}): Counts => ({
+const countsAt = (atMs: number, more: Partial<Totals> = {}): Totals => ({
   ...{ atMs, cpuSeconds: 0, gets: NO_DURATIONS, puts: NO_DURATIONS, scans: NO_DURATIONS, failures: 0 },
-  ...{ answered: { gets: 0, puts: 0, deletes: 0, scans: 0 }, syncs: 0, syncSeconds: 0, stallSeconds: 0 },
+  ...{ completed: { gets: 0, puts: 0, deletes: 0, scans: 0 }, syncs: 0, syncSeconds: 0, stallSeconds: 0 },
   ...{ writtenBytes: 0, mergedBytes: 0, tableReads: 0, levels: LEVELS },
   ...more,
 });
@@ -31,7 +29,7 @@ test('a sample has per-second rates and the latencies of its interval', () => {
   const before = countsAt(10_000, { cpuSeconds: 3, syncs: 100, syncSeconds: 1 });
   const now = countsAt(12_000, {
     ...{ cpuSeconds: 4, syncs: 150, syncSeconds: 1.5, stallSeconds: 1 },
-    answered: { gets: 4000, puts: 100, deletes: 0, scans: 2 },
+    completed: { gets: 4000, puts: 100, deletes: 0, scans: 2 },
     puts: { ...NO_DURATIONS, counts: [0, 90, 10, 0] },
   });
   const sample = sampleOf(now, before);
@@ -57,18 +55,18 @@ test('a quantile is capped at the highest bound, and is 0 without observations',
 });
 
 test('keeps an hour of fifteen-second rows and returns those after a given time', () => {
-  const recorder = new Recorder();
-  for (let s = 0; s <= 5400; s += 2) recorder.look(countsAt(s * 1000, { cpuSeconds: s / 3 }));
-  const rows = recorder.history(0);
+  const samples = new SampleHistory();
+  for (let s = 0; s <= 5400; s += 2) samples.sample(countsAt(s * 1000, { cpuSeconds: s / 3 }));
+  const rows = samples.history(0);
   expect(rows.length).toBeGreaterThan(220);
   expect(rows.length).toBeLessThanOrEqual(240);
   expect(rows[0]).toHaveLength(SAMPLE_FIELDS.length);
   expect(rows[0]![1]).toBeCloseTo(1 / 3, 3);
-  expect(recorder.history(5_390_000).length).toBeLessThan(2);
+  expect(samples.history(5_390_000).length).toBeLessThan(2);
   // The clock is set back.
-  recorder.look(countsAt(1000));
-  recorder.look(countsAt(3000, { cpuSeconds: 1 }));
-  expect(recorder.latest).toMatchObject({ atMs: 3000, cpu: 0.5 });
+  samples.sample(countsAt(1000));
+  samples.sample(countsAt(3000, { cpuSeconds: 1 }));
+  expect(samples.latest).toMatchObject({ atMs: 3000, cpu: 0.5 });
 });
 
 const became = (atMs: number, groupId: number): VizEvent => ({
@@ -76,35 +74,35 @@ const became = (atMs: number, groupId: number): VizEvent => ({
 });
 
 test('merges repeated events and omits routine ones', () => {
-  const chronicle = new Chronicle();
-  for (let group = 0; group < 8; group++) chronicle.note(became(1000 + group, group));
-  chronicle.note({ type: 'lsm.flushed', atMs: 1500, table: 1, bytes: 1, durationMs: 1 });
-  chronicle.note({ type: 'wal.slow_sync', atMs: 2000, durationMs: 300 });
-  chronicle.note({ type: 'wal.slow_sync', atMs: 4000, durationMs: 1400 });
-  chronicle.note({ type: 'swim.suspect', atMs: 5000, memberId: 'n3', incarnation: 1, by: 'n2', helpers: 2, nacks: 1 });
-  chronicle.note(became(60_000, 9));
-  expect(chronicle.since(0).map(({ atMs, code, message }) => [atMs, code, message])).toEqual([
+  const events = new EventHistory();
+  for (let group = 0; group < 8; group++) events.record(became(1000 + group, group));
+  events.record({ type: 'lsm.flushed', atMs: 1500, table: 1, bytes: 1, durationMs: 1 });
+  events.record({ type: 'wal.slow_sync', atMs: 2000, durationMs: 300 });
+  events.record({ type: 'wal.slow_sync', atMs: 4000, durationMs: 1400 });
+  events.record({ type: 'swim.suspect', atMs: 5000, memberId: 'n3', incarnation: 1, by: 'n2', helpers: 2, nacks: 1 });
+  events.record(became(60_000, 9));
+  expect(events.since(0).map(({ atMs, code, message }) => [atMs, code, message])).toEqual([
     [1000, 'raft.role_changed', 'Became leader of 8 Raft groups.'],
     [2000, 'wal.slow_sync', 'WAL fsync was slow 2 times, taking up to 1.4 s.'],
     [5000, 'swim.suspect', expect.stringMatching(/^Node n3 is suspected: .* from n2\. 1 of 2 indirect probes/)],
     [60_000, 'raft.role_changed', 'Became leader of 1 Raft group.'],
   ]);
-  expect(chronicle.since(4000)).toEqual(chronicle.since(0).slice(2, 4));
+  expect(events.since(4000)).toEqual(events.since(0).slice(2, 4));
 });
 
 test('extends the entry of an ongoing problem and keeps it for an hour', () => {
-  const chronicle = new Chronicle();
+  const events = new EventHistory();
   const problem = { code: 'DISK_SLOW', isCritical: false, sinceMs: 5000, advice: '' };
-  chronicle.follow([{ ...problem, message: 'It takes 30 ms.' }], 8000);
-  chronicle.follow([{ ...problem, message: 'It takes 50 ms.' }], 20_000);
-  chronicle.follow([], 22_000);
+  events.recordProblems([{ ...problem, message: 'It takes 30 ms.' }], 8000);
+  events.recordProblems([{ ...problem, message: 'It takes 50 ms.' }], 20_000);
+  events.recordProblems([], 22_000);
   const told = { id: 8000, code: 'DISK_SLOW', atMs: 5000, lastMs: 20_000, isBad: true, message: 'It takes 50 ms.' };
-  expect(chronicle.since(0)).toEqual([told]);
-  chronicle.note(became(3_600_000, 1));
-  expect(chronicle.since(0)).toHaveLength(2);
-  chronicle.note(became(3_700_000, 1));
-  expect(chronicle.since(0)).toHaveLength(2);
-  expect(chronicle.since(0)[0]!.message).toBe('Became leader of 1 Raft group.');
+  expect(events.since(0)).toEqual([told]);
+  events.record(became(3_600_000, 1));
+  expect(events.since(0)).toHaveLength(2);
+  events.record(became(3_700_000, 1));
+  expect(events.since(0)).toHaveLength(2);
+  expect(events.since(0)[0]!.message).toBe('Became leader of 1 Raft group.');
 });
 
 test('merges identical problems and replaces "this node" with the node ID', () => {
@@ -153,11 +151,11 @@ const pair = (aheadMs = 0) => {
   const view = viewOf('alive', 'alive');
   let isConnected = true;
   const nodes = ['n1', 'n2'].map((nodeId, at) => {
-    const insight = new NodeInsight();
+    const monitor = new NodeMonitor();
     const status = { nodeId, uptimeMs: 1, ready: true, reasons: [], problems: [], storage: {}, log: {} };
     const report = (sinceMs: number) =>
-      insight.report(status as unknown as NodeStatus, view, clock.now() + at * aheadMs, sinceMs);
-    return { nodeId, insight, report };
+      monitor.report(status as unknown as NodeStatus, view, clock.now() + at * aheadMs, sinceMs);
+    return { nodeId, monitor, report };
   });
   const watcher = new ClusterWatcher({
     ...{ clock, nodeId: 'n1', report: nodes[0]!.report, view: () => view, groupOfShard: () => new Uint16Array(4) },
@@ -185,12 +183,13 @@ const pair = (aheadMs = 0) => {
         diskFreeBytes: 0,
         lateMs: 0,
       };
-      const facts: Facts = {
+      const facts: HealthInput = {
         ...{ atMs, monotonicMs: clock.monotonic(), nodes: view.nodes, replaceAfterMs: 60_000, refusals: [] },
+        isDiskFull: false,
         ...{ replication: { wanted: 2, unavailable: [], underReplicated: [] }, lags: [], clock: { state: 'agreed' } },
-        measures: { ...measures, answers: new Map(), writes: new Float64Array(4) },
+        measures: { ...measures, responses: new Map(), writes: new Float64Array(4) },
       };
-      for (const { insight } of nodes) insight.look(facts, countsAt(atMs));
+      for (const { monitor } of nodes) monitor.sample(facts, countsAt(atMs));
       const told = watcher.since(next);
       next = told.next;
       return told.report;
@@ -208,7 +207,7 @@ const messagesOf = ({ nodes }: ClusterReport) =>
 
 test('sends each peer event once to a subscriber, and the last hour to a new subscriber', async () => {
   const { nodes, second, whole, clock } = pair();
-  nodes[1]!.insight.note(became(clock.now(), 1));
+  nodes[1]!.monitor.record(became(clock.now(), 1));
   expect(messagesOf(await second())).toEqual([[], undefined]);
   expect(messagesOf(await second())).toEqual([[], ['Became leader of 1 Raft group.']]);
   expect(messagesOf(await second())).toEqual([[], []]);
@@ -217,7 +216,7 @@ test('sends each peer event once to a subscriber, and the last hour to a new sub
 
 test('hides an unreachable peer and resends its history when it returns', async () => {
   const { nodes, second, connect, clock } = pair();
-  nodes[1]!.insight.note(became(clock.now(), 1));
+  nodes[1]!.monitor.record(became(clock.now(), 1));
   for (let i = 0; i < 3; i++) await second();
   connect(false);
   let report = await second();
@@ -231,7 +230,7 @@ test('hides an unreachable peer and resends its history when it returns', async 
 test('shifts the timestamps of a peer with a skewed clock', async () => {
   const { nodes, second, whole, clock } = pair(-8000);
   const atMs = clock.now();
-  nodes[1]!.insight.note(became(atMs - 8000, 1));
+  nodes[1]!.monitor.record(became(atMs - 8000, 1));
   for (let i = 0; i < 3; i++) await second();
   expect(Math.abs(whole().nodes[1]!.report!.incidents[0]!.atMs - atMs)).toBeLessThan(1100);
 });
@@ -241,7 +240,7 @@ test('merges the same event from different nodes, but not its repetition on one 
     return { nodeId, report: { incidents: [{ id, atMs, lastMs: atMs, isBad: true, message: 'Node n3 has left.' }] } };
   };
   const report = { nodes: [tell('n1', 1, 5000), tell('n2', 7, 5900)] } as unknown as ClusterReport;
-  const told = new ToldIncidents();
+  const told = new MergedEvents();
   expect(told.take(report, true)).toMatchObject([{ atMs: 5000, lastMs: 5900, nodeIds: ['n1', 'n2'] }]);
   const later = { nodes: [tell('n1', 2, 9000)] } as unknown as ClusterReport;
   expect(told.take(later, false).map(({ atMs, nodeIds }) => [atMs, ...nodeIds])).toEqual([
@@ -252,9 +251,9 @@ test('merges the same event from different nodes, but not its repetition on one 
 
 test('incidents of a restarted node do not reuse the ids of its previous process', () => {
   const ids = [1000, 9000].map((atMs) => {
-    const chronicle = new Chronicle();
-    chronicle.note(became(atMs, 1));
-    return chronicle.since(0)[0]!.id;
+    const events = new EventHistory();
+    events.record(became(atMs, 1));
+    return events.since(0)[0]!.id;
   });
   expect(ids[1]).toBeGreaterThan(ids[0]!);
 });

@@ -1,6 +1,6 @@
 // Event lists, and the Events view.
 import { useState } from 'preact/hooks';
-import type { Told } from '../src/core/monitoring/merged-events.js';
+import type { MergedEvent } from '../src/core/monitoring/merge.js';
 import { colorOf } from './colors.js';
 import { duration, time } from './format.js';
 import type { Model } from './model.js';
@@ -12,13 +12,19 @@ const RAFT_CODES = /^raft\.(role_changed|snapshot_)/;
 const MEMBERSHIP_CODES = /^(swim\.|node\.(ready|draining)$|NODE_|PEER_UNREACHABLE$|REPLICA_BEHIND$)/;
 
 // Older nodes send no code. Their events are recognized by the messages of those versions.
-export const isRaftEvent = ({ code, message }: Told): boolean =>
+export const isRaftEvent = ({ code, message }: MergedEvent): boolean =>
   code === undefined ? /^(Leads|Got a copy|A copy)/.test(message) : RAFT_CODES.test(code);
 
-export const isMembershipEvent = ({ code, message }: Told): boolean =>
+export const isMembershipEvent = ({ code, message }: MergedEvent): boolean =>
   code === undefined ? /^(Node |Is ready|Shuts down)/.test(message) : MEMBERSHIP_CODES.test(code);
 
-export const IncidentList = ({ model, incidents }: { readonly model: Model; readonly incidents: readonly Told[] }) => {
+export const EventList = ({
+  model,
+  incidents,
+}: {
+  readonly model: Model;
+  readonly incidents: readonly MergedEvent[];
+}) => {
   const { report } = model;
   const positions = new Map(report.nodes.map(({ nodeId }, at) => [nodeId, at]));
   if (incidents.length === 0) return <p class="dim">No events in the last hour.</p>;
@@ -58,7 +64,7 @@ export const Events = ({ model }: { readonly model: Model }) => {
       <label class="choice">
         <input type="checkbox" checked={onlyBad} onChange={() => setOnlyBad(!onlyBad)} /> Problems only
       </label>
-      <IncidentList model={model} incidents={model.incidents.filter(({ isBad }) => isBad || !onlyBad)} />
+      <EventList model={model} incidents={model.incidents.filter(({ isBad }) => isBad || !onlyBad)} />
     </section>
   );
 };

@@ -1,6 +1,6 @@
-import type { Problem } from '../../ports/health.js';
-import { type Finding, findingsOf } from './checks.js';
-import type { Facts } from './facts.js';
+import type { Problem } from '../../ports/monitoring.js';
+import { type Condition, detectConditions } from './checks.js';
+import type { HealthInput } from './health-input.js';
 
 /** Checks compare the current input with the one this long ago, or with the oldest available. */
 const WINDOW_MS = 10_000;
@@ -18,8 +18,8 @@ const FLAPS_MS = 10 * 60_000;
 const JUMP_MS = 1000;
 
 /** Times are monotonic. */
-interface Seen {
-  finding: Finding;
+interface ActiveCondition {
+  condition: Condition;
   readonly sinceMs: number;
   lastMs: number;
 }
@@ -31,63 +31,67 @@ interface Seen {
  * latest detections are `PENDING_MS` apart, and dropped `RESOLVE_MS` after the latest. This hysteresis hides one-off
  * spikes and keeps intermittent faults visible. All durations use the monotonic clock.
  */
-export class Diagnosis {
+export class ConditionEvaluator {
   /** Oldest first. */
-  #facts: Facts[] = [];
-  readonly #seen = new Map<string, Seen>();
+  #input: HealthInput[] = [];
+  readonly #seen = new Map<string, ActiveCondition>();
   /** When each node became unreachable, by node ID. */
-  readonly #departures = new Map<string, number[]>();
+  readonly #outages = new Map<string, number[]>();
   #away: ReadonlySet<string> = new Set();
   /** Turns monotonic times into wall times. It follows only jumps, so that `sinceMs` identifies a problem. */
   #wallOffsetMs = 0;
 
-  look(facts: Facts): void {
-    const atMs = facts.monotonicMs;
-    if (Math.abs(facts.atMs - atMs - this.#wallOffsetMs) > JUMP_MS) this.#wallOffsetMs = facts.atMs - atMs;
-    const last = this.#facts.at(-1);
+  sample(input: HealthInput): void {
+    const atMs = input.monotonicMs;
+    if (Math.abs(input.atMs - atMs - this.#wallOffsetMs) > JUMP_MS) this.#wallOffsetMs = input.atMs - atMs;
+    const last = this.#input.at(-1);
     if (last !== undefined && atMs - last.monotonicMs < SAMPLE_INTERVAL_MS / 2) return;
-    this.#facts.push(facts);
-    while (this.#facts.length > 2 && atMs - this.#facts[1]!.monotonicMs >= WINDOW_MS) this.#facts.shift();
-    const findings = [...findingsOf(facts, this.#facts[0]!), ...this.#flapping(facts)];
-    for (const finding of findings) {
-      const id = `${finding.code} ${finding.subject}`;
+    this.#input.push(input);
+    while (this.#input.length > 2 && atMs - this.#input[1]!.monotonicMs >= WINDOW_MS) this.#input.shift();
+    const conditions = [...detectConditions(input, this.#input[0]!), ...this.#flapping(input)];
+    for (const condition of conditions) {
+      const id = `${condition.code} ${condition.subject}`;
       const seen = this.#seen.get(id);
-      if (seen === undefined) this.#seen.set(id, { finding, sinceMs: atMs, lastMs: atMs });
+      if (seen === undefined) this.#seen.set(id, { condition, sinceMs: atMs, lastMs: atMs });
       else {
-        seen.finding = finding;
+        seen.condition = condition;
         seen.lastMs = atMs;
       }
     }
     for (const [id, { lastMs }] of this.#seen) if (atMs - lastMs > RESOLVE_MS) this.#seen.delete(id);
   }
 
-  #flapping({ monotonicMs: atMs, nodes }: Facts): Finding[] {
+  #flapping({ monotonicMs: atMs, nodes }: HealthInput): Condition[] {
     const away = new Set(
       nodes.flatMap(({ nodeId, state }) => (state === 'dead' || state === 'suspect' ? [nodeId] : [])),
     );
     for (const nodeId of away) {
       if (this.#away.has(nodeId)) continue;
-      this.#departures.set(nodeId, [...(this.#departures.get(nodeId) ?? []), atMs]);
+      this.#outages.set(nodeId, [...(this.#outages.get(nodeId) ?? []), atMs]);
     }
     this.#away = away;
-    const findings: Finding[] = [];
-    for (const [nodeId, all] of this.#departures) {
+    const conditions: Condition[] = [];
+    for (const [nodeId, all] of this.#outages) {
       const recent = all.filter((departedMs) => atMs - departedMs < FLAPS_MS);
-      if (recent.length === 0) this.#departures.delete(nodeId);
-      else this.#departures.set(nodeId, recent);
-      if (recent.length >= FLAPS) findings.push(flaps(nodeId, recent.length));
+      if (recent.length === 0) this.#outages.delete(nodeId);
+      else this.#outages.set(nodeId, recent);
+      if (recent.length >= FLAPS) conditions.push(flaps(nodeId, recent.length));
     }
-    return findings;
+    return conditions;
   }
 
   /** Critical problems first, then oldest first. */
   get problems(): Problem[] {
-    const told = [...this.#seen.values()].filter(({ sinceMs, lastMs }) => lastMs - sinceMs >= PENDING_MS);
-    const flapping = new Set(told.flatMap(({ finding }) => (finding.code === 'NODE_FLAPS' ? [finding.subject] : [])));
+    const reported = [...this.#seen.values()].filter(({ sinceMs, lastMs }) => lastMs - sinceMs >= PENDING_MS);
+    const flapping = new Set(
+      reported.flatMap(({ condition }) => (condition.code === 'NODE_FLAPS' ? [condition.subject] : [])),
+    );
     // NODE_FLAPS is only a warning, so it must not hide that the node is dead.
-    return told
-      .filter(({ finding }) => finding.isCritical || finding.code !== 'NODE_AWAY' || !flapping.has(finding.subject))
-      .map(({ finding: { code, isCritical, criticalAfterMs, message, advice }, sinceMs, lastMs }) => ({
+    return reported
+      .filter(
+        ({ condition }) => condition.isCritical || condition.code !== 'NODE_AWAY' || !flapping.has(condition.subject),
+      )
+      .map(({ condition: { code, isCritical, criticalAfterMs, message, advice }, sinceMs, lastMs }) => ({
         code,
         isCritical: isCritical || lastMs - sinceMs >= (criticalAfterMs ?? Number.POSITIVE_INFINITY),
         message,
@@ -98,7 +102,7 @@ export class Diagnosis {
   }
 }
 
-const flaps = (nodeId: string, times: number): Finding => ({
+const flaps = (nodeId: string, times: number): Condition => ({
   code: 'NODE_FLAPS',
   subject: nodeId,
   isCritical: false,

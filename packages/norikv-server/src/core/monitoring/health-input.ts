@@ -10,7 +10,7 @@ const GOOD: ReadonlySet<string> = new Set(['OK', 'NOT_FOUND', 'NOT_LEADER']);
 export const isFailure = (status: string): boolean => !GOOD.has(status);
 
 /** Totals since the node started, and current gauge values. */
-export interface Measures {
+export interface HealthCounters {
   /** The number of WAL fsyncs and their total duration. */
   readonly syncs: number;
   readonly syncSeconds: number;
@@ -22,7 +22,7 @@ export interface Measures {
   readonly diskBytes: number;
   readonly diskFreeBytes: number;
   /** Completed operations, by status. */
-  readonly answers: ReadonlyMap<string, number>;
+  readonly responses: ReadonlyMap<string, number>;
   /** Writes to each shard. */
   readonly writes: Readonly<Float64Array>;
   /** Event loop lag: how late the sampling timer fired. */
@@ -30,7 +30,7 @@ export interface Measures {
 }
 
 /** One sample of everything that the health checks read. */
-export interface Facts {
+export interface HealthInput {
   /** Milliseconds since the epoch. It can jump; durations are measured with `monotonicMs`. */
   readonly atMs: number;
   readonly monotonicMs: number;
@@ -43,5 +43,7 @@ export interface Facts {
   readonly clock: ClockStatus;
   /** Why the node is not ready, unless it is only starting or catching up. */
   readonly refusals: readonly string[];
-  readonly measures: Measures;
+  /** Writes are being rejected for lack of disk space. */
+  readonly isDiskFull: boolean;
+  readonly measures: HealthCounters;
 }

@@ -1,3 +1,4 @@
+import type { Socket } from 'node:net';
 import type { Clock } from 'nori-io';
 import { mustAscend } from 'nori-observe/invariants';
 import type { Logger } from '../../ports/logger.js';
@@ -22,11 +23,11 @@ export interface Arrival {
 }
 
 /** The connections are summed whenever this fraction of the limit has been transferred. */
-const LOOKS_PER_LIMIT = 8;
+const CHECKS_PER_LIMIT = 8;
 const MEMORY_SHARE = 1 / 8;
 
 /** The default limit of a port: an eighth of the memory that the process may use. */
-export const heldBytesMaxDefault = (): number => usableMemoryBytes() * MEMORY_SHARE;
+export const defaultBufferBudget = (): number => usableMemoryBytes() * MEMORY_SHARE;
 
 /**
  * Bounds the memory of unread responses and incomplete requests across all connections of a port. Per-stream limits are
@@ -35,7 +36,7 @@ export const heldBytesMaxDefault = (): number => usableMemoryBytes() * MEMORY_SH
  * The hot path only adds to a counter. After each eighth of the limit, the buffers of all connections are summed, and
  * the largest holders are closed until the total is within the limit.
  */
-export class HeldMemory {
+export class BufferBudget {
   readonly #bytesMax: number;
   readonly #clock: Clock;
   readonly #logger: Logger;
@@ -53,11 +54,11 @@ export class HeldMemory {
 
   /** Call for each chunk of a request, and for each response in the event loop iteration that writes it. */
   count(bytes: number): void {
-    const stepBytes = this.#bytesMax / LOOKS_PER_LIMIT;
+    const stepBytes = this.#bytesMax / CHECKS_PER_LIMIT;
     const isDue = this.#countedBytes < stepBytes && this.#countedBytes + bytes >= stepBytes;
     this.#countedBytes += bytes;
     // Deferred until this iteration's responses are written, and out of the connection's own callback.
-    if (isDue) this.#clock.nextTurn(this.#look);
+    if (isDue) this.#clock.nextTurn(this.#enforce);
   }
 
   /** Starts accounting for a request on `connection`. */
@@ -88,7 +89,13 @@ export class HeldMemory {
     return this.#unfinished.get(connection) ?? 0;
   }
 
-  readonly #look = (): void => {
+  /** An HTTP/1.1 connection as a holder. */
+  holderOf(socket: Socket): Holder {
+    const heldBytes = socket.writableLength + this.unfinishedBytes(socket);
+    return { client: socket.remoteAddress, heldBytes, destroy: () => socket.destroy() };
+  }
+
+  readonly #enforce = (): void => {
     this.#countedBytes = 0;
     const holders = this.#holders().toSorted((a, b) => b.heldBytes - a.heldBytes);
     let total = 0;

@@ -2,11 +2,11 @@
 import { toJson } from '@bufbuild/protobuf';
 import { type ClusterView, NodeState, StatusResponseSchema } from 'norikv-protocol';
 import { WebSocket } from 'ws';
-import { askAdmin } from '../admin.js';
+import { callAdmin } from '../admin.js';
 import { wholeFrame } from '../cluster-frames.js';
 import type { SessionOptions } from '../session.js';
 
-export interface NodeAnswers {
+export interface NodeDiagnostics {
   /** The node ID, or the endpoint if the node did not respond. */
   readonly name: string;
   /** File contents by file name. */
@@ -21,33 +21,33 @@ interface NodeAddresses {
   readonly http: string | undefined;
 }
 
-export interface ClusterAnswers {
-  readonly nodes: readonly NodeAnswers[];
+export interface ClusterDiagnostics {
+  readonly nodes: readonly NodeDiagnostics[];
   /** The cluster report of the last hour as JSON; undefined if no node provided it. */
   readonly lastHour: string | undefined;
 }
 
 /** Queries the nodes at `endpoints` and all members that they know. */
-export const askCluster = async ({ endpoints, timeoutMs }: SessionOptions): Promise<ClusterAnswers> => {
+export const collectDiagnostics = async ({ endpoints, timeoutMs }: SessionOptions): Promise<ClusterDiagnostics> => {
   const nodes = new Map<string, NodeAddresses>();
-  const silent = new Map<string, NodeAnswers>();
+  const unreachable = new Map<string, NodeDiagnostics>();
   const views = await Promise.allSettled(endpoints.map((endpoint) => viewOf(endpoint, timeoutMs)));
   for (const [at, view] of views.entries()) {
     const name = endpoints[at]!;
     if (view.status === 'fulfilled') for (const node of nodesOf(view.value)) nodes.set(node.name, node);
-    else silent.set(name, { name, files: new Map(), missing: new Map([['status.json', reasonOf(view.reason)]]) });
+    else unreachable.set(name, { name, files: new Map(), missing: new Map([['status.json', reasonOf(view.reason)]]) });
   }
-  for (const { rpc } of nodes.values()) silent.delete(rpc ?? '');
-  const [answers, lastHour] = await Promise.all([
-    Promise.all(Array.from(nodes.values(), (node) => askNode(node, timeoutMs))),
+  for (const { rpc } of nodes.values()) unreachable.delete(rpc ?? '');
+  const [results, lastHour] = await Promise.all([
+    Promise.all(Array.from(nodes.values(), (node) => collectNode(node, timeoutMs))),
     // Every node has the same large report, so the first one is enough.
     Promise.any(Array.from(nodes.values(), ({ http }) => lastHourOf(http))).catch(() => undefined),
   ]);
-  return { nodes: [...answers, ...silent.values()], lastHour };
+  return { nodes: [...results, ...unreachable.values()], lastHour };
 };
 
 const viewOf = (endpoint: string, timeoutMs: number): Promise<ClusterView> =>
-  askAdmin(endpoint, async (_, meta) => {
+  callAdmin(endpoint, async (_, meta) => {
     for await (const { view } of meta.watchCluster({}, { timeoutMs })) if (view !== undefined) return view;
     throw new Error('it sent no cluster view');
   });
@@ -61,9 +61,9 @@ const nodesOf = ({ nodes, stores }: ClusterView): NodeAddresses[] =>
       http: httpAddress || undefined,
     }));
 
-const askNode = async ({ name, rpc, http }: NodeAddresses, timeoutMs: number): Promise<NodeAnswers> => {
+const collectNode = async ({ name, rpc, http }: NodeAddresses, timeoutMs: number): Promise<NodeDiagnostics> => {
   const page = (path: string) => fetchText(`http://${http}${path}`, timeoutMs);
-  const questions: Record<string, () => Promise<string>> = {
+  const requests: Record<string, () => Promise<string>> = {
     'status.json': () => statusOf(rpc, timeoutMs),
     ...(http === undefined
       ? {}
@@ -74,20 +74,20 @@ const askNode = async ({ name, rpc, http }: NodeAddresses, timeoutMs: number): P
           'events.json': () => firstFrame(`ws://${http}/ws/events?format=json`, timeoutMs),
         }),
   };
-  const asked = Object.keys(questions);
-  const answers = await Promise.allSettled(Object.values(questions).map((ask) => ask()));
+  const names = Object.keys(requests);
+  const results = await Promise.allSettled(Object.values(requests).map((request) => request()));
   const files = new Map<string, string>();
   const missing = new Map<string, string>();
-  for (const [at, answer] of answers.entries()) {
-    if (answer.status === 'fulfilled') files.set(asked[at]!, answer.value);
-    else missing.set(asked[at]!, reasonOf(answer.reason));
+  for (const [at, result] of results.entries()) {
+    if (result.status === 'fulfilled') files.set(names[at]!, result.value);
+    else missing.set(names[at]!, reasonOf(result.reason));
   }
   return { name, files, missing };
 };
 
 const statusOf = async (endpoint: string | undefined, timeoutMs: number): Promise<string> => {
   if (endpoint === undefined) throw new Error('its address is unknown');
-  const status = await askAdmin(endpoint, (admin) => admin.status({}, { timeoutMs }));
+  const status = await callAdmin(endpoint, (admin) => admin.status({}, { timeoutMs }));
   return JSON.stringify(toJson(StatusResponseSchema, status), undefined, 2);
 };
 

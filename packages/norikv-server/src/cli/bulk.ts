@@ -3,22 +3,22 @@ import type { Clock } from 'nori-io';
 
 const ATTEMPTS_MAX = 100;
 const PAUSE_MS = 100;
-const PASSING: ReadonlySet<unknown> = new Set(['RESOURCE_EXHAUSTED', 'QUORUM_UNAVAILABLE', 'NOT_LEADER']);
+const TRANSIENT: ReadonlySet<unknown> = new Set(['RESOURCE_EXHAUSTED', 'QUORUM_UNAVAILABLE', 'NOT_LEADER']);
 
 /** Retries transient errors, as from a busy node or a cluster that has just started. @throws the last error */
-export const patiently = async <T>(work: () => Promise<T>, clock: Clock): Promise<T> => {
+export const withRetries = async <T>(work: () => Promise<T>, clock: Clock): Promise<T> => {
   for (let attempt = 1; ; attempt++) {
     try {
       return await work();
     } catch (error) {
-      if (attempt >= ATTEMPTS_MAX || !PASSING.has((error as { code?: unknown }).code)) throw error;
+      if (attempt >= ATTEMPTS_MAX || !TRANSIENT.has((error as { code?: unknown }).code)) throw error;
       await new Promise<void>((resolve) => clock.setTimer(PAUSE_MS, resolve));
     }
   }
 };
 
 /** Runs `work` for each item, at most `concurrency` at a time. */
-export const forEachOf = async <T>(
+export const forEachConcurrently = async <T>(
   items: AsyncIterator<T> | Iterator<T>,
   concurrency: number,
   work: (item: T) => Promise<void>,

@@ -1,21 +1,20 @@
 // The health checks and their hysteresis.
 import { expect, test } from 'vitest';
-import { findingsOf } from '../../../src/core/monitoring/checks.js';
-import { groupsOf } from '../../../src/core/monitoring/cluster-groups.js';
-import { Diagnosis } from '../../../src/core/monitoring/diagnosis.js';
-import type { Facts, Measures } from '../../../src/core/monitoring/facts.js';
-import { replicationHealth } from '../../../src/core/monitoring/replication.js';
+import { detectConditions } from '../../../src/core/monitoring/checks.js';
+import { ConditionEvaluator } from '../../../src/core/monitoring/condition-evaluator.js';
+import type { HealthCounters, HealthInput } from '../../../src/core/monitoring/health-input.js';
+import { groupsOf, replicationHealth } from '../../../src/core/monitoring/replication.js';
 
 type NodeState = 'alive' | 'suspect' | 'dead' | 'left';
 
-const WELL: Measures = {
+const WELL: HealthCounters = {
   ...{ syncs: 0, syncSeconds: 0, stalls: 0, aheadSeconds: 0, diskBytes: 100e9, diskFreeBytes: 60e9, lateMs: 2 },
-  answers: new Map(),
+  responses: new Map(),
   writes: new Float64Array(1024),
 };
 
 /** 24 groups, each with replicas on three consecutive nodes. As in a real view, every group has an expected leader. */
-const clusterOf = (states: readonly NodeState[], copies = 3): Pick<Facts, 'nodes' | 'replication'> => {
+const clusterOf = (states: readonly NodeState[], copies = 3): Pick<HealthInput, 'nodes' | 'replication'> => {
   const nodes = states.map((state, i) => ({
     nodeId: `n${i + 1}`,
     state,
@@ -35,20 +34,20 @@ const clusterOf = (states: readonly NodeState[], copies = 3): Pick<Facts, 'nodes
   return { nodes, replication: replicationHealth(view, groupsOf(view, Uint16Array.from(each((group) => group + 1)))) };
 };
 const THREE = clusterOf(['alive', 'alive', 'alive']);
-const IDLE: Facts = {
+const IDLE: HealthInput = {
   ...{ atMs: 0, monotonicMs: 0, ...THREE, replaceAfterMs: 60_000 },
-  ...{ lags: [], clock: { state: 'agreed' }, refusals: [], measures: WELL },
+  ...{ lags: [], clock: { state: 'agreed' }, refusals: [], isDiskFull: false, measures: WELL },
 };
 
 /** Evaluates one sample per second and returns the resulting problems. */
 const diagnose = (
   seconds: number,
-  facts: (second: number) => Partial<Omit<Facts, 'measures'>> & { readonly measures?: Partial<Measures> },
+  facts: (second: number) => Partial<Omit<HealthInput, 'measures'>> & { readonly measures?: Partial<HealthCounters> },
 ) => {
-  const diagnosis = new Diagnosis();
+  const evaluator = new ConditionEvaluator();
   for (let second = 0; second < seconds; second++) {
     const { measures, ...others } = facts(second);
-    diagnosis.look({
+    evaluator.sample({
       ...IDLE,
       atMs: second * 1000,
       monotonicMs: second * 1000,
@@ -56,14 +55,14 @@ const diagnose = (
       measures: { ...WELL, ...measures },
     });
   }
-  return diagnosis.problems;
+  return evaluator.problems;
 };
 
 const codesOf = (...given: Parameters<typeof diagnose>): string[] => diagnose(...given).map(({ code }) => code);
 
 test('a healthy cluster under load has no problems', () => {
   const writes = (second: number) => new Float64Array(1024).fill(second * 50);
-  const answers = (second: number) =>
+  const responses = (second: number) =>
     new Map([
       ['OK', second * 50_000],
       ['NOT_FOUND', second * 9000],
@@ -71,13 +70,13 @@ test('a healthy cluster under load has no problems', () => {
     ]);
   expect(
     diagnose(60, (s) => ({
-      measures: { syncs: s * 500, syncSeconds: s * 0.5, writes: writes(s), answers: answers(s) },
+      measures: { syncs: s * 500, syncSeconds: s * 0.5, writes: writes(s), responses: responses(s) },
     })),
   ).toEqual([]);
 });
 
 test('an idle node has no problems', () => {
-  expect(findingsOf(IDLE, IDLE)).toEqual([]);
+  expect(detectConditions(IDLE, IDLE)).toEqual([]);
 });
 
 test('reports a dead node from the time it went down, and ignores a brief outage', () => {
@@ -114,7 +113,8 @@ test('lists critical problems before warnings', () => {
 });
 
 test('distinguishes a full, a nearly full and a slow disk', () => {
-  expect(codesOf(20, () => ({ refusals: ['The disk of the log is full'] }))).toEqual(['WRITES_REFUSED']);
+  const full = { refusals: ['No space left'], isDiskFull: true, measures: { diskFreeBytes: 0 } };
+  expect(codesOf(20, () => full)).toEqual(['WRITES_REFUSED']);
   expect(codesOf(20, () => ({ measures: { diskFreeBytes: 4e9 } }))).toEqual(['DISK_FILLS']);
   expect(diagnose(20, (s) => ({ measures: { syncs: s * 10, syncSeconds: s * 0.8 } }))).toMatchObject([
     { code: 'DISK_SLOW', message: expect.stringContaining('80 ms') },
@@ -134,7 +134,7 @@ test('reports clock skew, a hot shard and a retry storm', () => {
   ]);
   const retries = (s: number) => ({
     measures: {
-      answers: new Map([
+      responses: new Map([
         ['OK', s * 100],
         ['VERSION_MISMATCH', s * 900],
       ]),

@@ -5,7 +5,7 @@ import { create, toBinary } from '@bufbuild/protobuf';
 import { systemClock } from 'nori-io';
 import { frameMessage, GetRequestSchema, OPERATION_KIND, OperationFrameSchema } from 'norikv-protocol';
 import { afterEach, expect, test } from 'vitest';
-import { HeldMemory } from '../../../src/adapters/net/held-memory.js';
+import { BufferBudget } from '../../../src/adapters/net/buffer-budget.js';
 import { silentLogger } from '../../../src/ports/logger.js';
 import { PipelineClient, utf8 } from '../support/pipeline-client.js';
 import { eventually, startClientPort, startHttpPort } from '../support/ports.js';
@@ -136,7 +136,7 @@ test.each(['Put', 'Pipeline'])('and so are messages of %s over HTTP/2', async (m
 test('those that hold most are cut, and no more than it takes', async () => {
   const cut: number[] = [];
   const sizes = [10, 60, 30, 50];
-  const held = new HeldMemory(100, systemClock, silentLogger, () =>
+  const held = new BufferBudget(100, systemClock, silentLogger, () =>
     sizes.map((heldBytes) => ({ heldBytes, client: '', destroy: () => cut.push(heldBytes) })),
   );
   const turn = () => new Promise((resolve) => setImmediate(resolve));

@@ -1,0 +1,122 @@
+// The socket handling that the client port and the HTTP port share.
+import type { ServerOptions } from 'node:http';
+import type { Server, Socket } from 'node:net';
+import type { Clock } from 'nori-io';
+import type { Gauge } from 'nori-observe';
+import type { Logger } from '../../ports/logger.js';
+import { type ListenAddress, ListenError } from '../../ports/transport.js';
+import { HostPolicy } from './host-policy.js';
+import { RequestTracker } from './request-tracker.js';
+
+const BACKLOG = 1024;
+const KEEP_ALIVE_TIMEOUT_MS = 75_000;
+export const HEADER_BYTES_MAX = 16 * 1024;
+
+/** The limits of an HTTP/1.1 server. @param requestTimeoutMs how long a request may take to arrive */
+export const http1Limits = (requestTimeoutMs: number): ServerOptions => ({
+  maxHeaderSize: HEADER_BYTES_MAX,
+  headersTimeout: requestTimeoutMs,
+  requestTimeout: requestTimeoutMs,
+  keepAliveTimeout: KEEP_ALIVE_TIMEOUT_MS,
+  connectionsCheckingInterval: Math.min(10_000, requestTimeoutMs),
+});
+
+export interface ListenerOptions {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly address: ListenAddress;
+  /** Accepted host names besides the listen address, in lower case. Default: none. */
+  readonly allowedHosts?: readonly string[];
+  /** Origins allowed by CORS. Default: only the node's own. */
+  readonly allowedOrigins?: readonly string[];
+}
+
+/** One port's open connections and host policy. */
+export class Listener {
+  readonly sockets = new Set<Socket>();
+  readonly requests = new RequestTracker();
+  /** Replaced by `listen`, which learns the bound address. */
+  hosts: HostPolicy;
+  readonly #options: ListenerOptions;
+  readonly #connections: Gauge;
+  #onEmpty: (() => void) | undefined;
+
+  constructor(options: ListenerOptions, connections: Gauge) {
+    this.#options = options;
+    this.#connections = connections;
+    this.hosts = new HostPolicy(options.address.host, options.allowedHosts ?? [], options.allowedOrigins);
+  }
+
+  /**
+   * Makes `server` listen and returns the bound address.
+   *
+   * @param flag the command line flag that sets the address, for messages
+   * @throws ListenError
+   */
+  async listen(server: Server, flag: string): Promise<ListenAddress> {
+    const { address, allowedHosts = [], allowedOrigins, logger } = this.#options;
+    const bound = await listenOn(server, address, flag);
+    server.on('error', (error) => logger.error({ err: error }, `Failed to accept a connection on ${flag}`));
+    this.hosts = new HostPolicy(bound.host, [...allowedHosts, address.host.toLowerCase()], allowedOrigins);
+    return bound;
+  }
+
+  /** Counts a connection until it closes. Idempotent. */
+  track(socket: Socket): void {
+    if (this.sockets.has(socket)) return;
+    this.sockets.add(socket);
+    this.#connections.add(1);
+    socket.on('close', () => {
+      this.sockets.delete(socket);
+      this.requests.forget(socket);
+      this.#connections.add(-1);
+      if (this.sockets.size === 0) this.#onEmpty?.();
+    });
+  }
+
+  /** Resolves when the last connection closes, or after `timeoutMs`. At least one must be open. */
+  lastClosed(timeoutMs: number): Promise<void> {
+    return new Promise((resolve) => {
+      const timer = this.#options.clock.setTimer(timeoutMs, resolve);
+      this.#onEmpty = () => {
+        timer.cancel();
+        resolve();
+      };
+    });
+  }
+}
+
+const listenError = (error: NodeJS.ErrnoException, address: ListenAddress, flag: string): ListenError => {
+  const where = address.host.includes(':') ? `[${address.host}]:${address.port}` : `${address.host}:${address.port}`;
+  const cause = { cause: error };
+  switch (error.code) {
+    case 'EADDRINUSE':
+      return new ListenError(
+        'SERVER_PORT_IN_USE',
+        `Port ${address.port} on ${address.host} is in use by another process; ` +
+          `stop it or choose another address with ${flag}`,
+        cause,
+      );
+    case 'EACCES':
+    case 'EADDRNOTAVAIL':
+    case 'ENOTFOUND':
+      return new ListenError(
+        'SERVER_ADDRESS_NOT_ALLOWED',
+        `Cannot listen on ${where} (${error.code}); choose another address with ${flag}`,
+        cause,
+      );
+    default:
+      return new ListenError('SERVER_LISTEN_FAILED', `Cannot listen on ${where} (${flag}): ${error.message}`, cause);
+  }
+};
+
+const listenOn = (server: Server, address: ListenAddress, flag: string): Promise<ListenAddress> =>
+  new Promise((resolve, reject) => {
+    const failed = (error: NodeJS.ErrnoException) => reject(listenError(error, address, flag));
+    server.once('error', failed);
+    server.listen({ host: address.host, port: address.port, backlog: BACKLOG }, () => {
+      server.off('error', failed);
+      const bound = server.address();
+      resolve(typeof bound === 'object' && bound !== null ? { host: bound.address, port: bound.port } : address);
+    });
+  });

@@ -1,0 +1,127 @@
+// Reads the input of the health checks and of the sample history from the node's own metrics.
+import type { MetricRegistry, MetricSnapshot } from 'nori-observe';
+import { type HealthCounters, isFailure } from '../../core/monitoring/health-input.js';
+import type { Durations, Totals } from '../../core/monitoring/sample-history.js';
+
+/** @param writes cumulative writes per shard @param lateMs the current event loop lag */
+export const readHealthCounters = (
+  registry: MetricRegistry,
+  writes: Readonly<Float64Array>,
+  lateMs: number,
+): HealthCounters => {
+  const syncs = totalOf(registry, 'wal_fsync_duration_seconds');
+  const responses = new Map<string, number>();
+  const requests = registry.read('kv_requests_total');
+  if (requests?.type === 'counter') {
+    for (const series of requests.series) {
+      const status = labelOf(series, 'status');
+      responses.set(status, (responses.get(status) ?? 0) + series.value);
+    }
+  }
+  return {
+    syncs: syncs.count,
+    syncSeconds: syncs.sum,
+    stalls: sumOf(registry, 'lsm_stalls_total'),
+    aheadSeconds: sumOf(registry, 'kv_shard_time_ahead_seconds'),
+    diskBytes: sumOf(registry, 'disk_used_bytes') + sumOf(registry, 'disk_free_bytes'),
+    diskFreeBytes: sumOf(registry, 'disk_free_bytes'),
+    responses,
+    writes: writes.slice(),
+    lateMs,
+  };
+};
+
+type Labelled = { readonly labels: readonly (readonly [string, string])[] };
+
+/** Returns the empty string if the label is absent. */
+const labelOf = ({ labels }: Labelled, name: string): string => labels.find(([label]) => label === name)?.[1] ?? '';
+
+/** Sums the `wanted` series of a counter or gauge. Returns 0 for an unknown metric. */
+const sumOf = (registry: MetricRegistry, name: string, wanted: (series: Labelled) => boolean = () => true): number => {
+  const metric = registry.read(name);
+  if (metric === undefined || metric.type === 'histogram') return 0;
+  return metric.series.reduce((sum, series) => (wanted(series) ? sum + series.value : sum), 0);
+};
+
+/** Sums all series of a histogram. */
+const totalOf = (registry: MetricRegistry, name: string): { readonly count: number; readonly sum: number } => {
+  const metric = registry.read(name);
+  const total = { count: 0, sum: 0 };
+  if (metric?.type !== 'histogram') return total;
+  for (const { count, sum } of metric.series) {
+    total.count += count;
+    total.sum += sum;
+  }
+  return total;
+};
+
+type HistogramSnapshot = MetricSnapshot & { readonly type: 'histogram' };
+
+const NO_DURATIONS: Durations = { bounds: [], counts: [] };
+
+/** A sample of the process's resource usage. */
+export interface ProcessSample {
+  /** Event loop lag: how late the sampling timer fired. */
+  readonly lateMs: number;
+  readonly cpuSeconds: number;
+  readonly memoryBytes: number;
+}
+
+const durationsOf = ({ bounds, series }: HistogramSnapshot, operations: readonly string[]): Durations => {
+  const counts = new Array<number>(bounds.length + 1).fill(0);
+  for (const each of series) {
+    if (!operations.includes(labelOf(each, 'operation'))) continue;
+    for (let bucket = 0; bucket < counts.length; bucket++) counts[bucket]! += each.bucketCounts[bucket]!;
+  }
+  return { bounds, counts };
+};
+
+/** @param measures taken at the same time @param atMs the node's current time */
+export const readTotals = (
+  registry: MetricRegistry,
+  measures: HealthCounters,
+  process: ProcessSample,
+  atMs: number,
+): Totals => {
+  const value = (name: string): number => sumOf(registry, name);
+  const completed = (operation: string): number =>
+    sumOf(registry, 'kv_requests_total', (series) => labelOf(series, 'operation') === operation);
+  const replicas = (role: string): number =>
+    sumOf(registry, 'raft_groups', (series) => labelOf(series, 'role') === role);
+  const requestDurations = registry.read('kv_request_duration_seconds');
+  const durations = (...operations: string[]): Durations =>
+    requestDurations?.type === 'histogram' ? durationsOf(requestDurations, operations) : NO_DURATIONS;
+  return {
+    atMs,
+    cpuSeconds: process.cpuSeconds,
+    gets: durations('get'),
+    puts: durations('put', 'delete'),
+    scans: durations('scan'),
+    completed: {
+      gets: completed('get'),
+      puts: completed('put'),
+      deletes: completed('delete'),
+      scans: completed('scan'),
+    },
+    failures: [...measures.responses].reduce((sum, [status, count]) => (isFailure(status) ? sum + count : sum), 0),
+    syncs: measures.syncs,
+    syncSeconds: measures.syncSeconds,
+    stallSeconds: totalOf(registry, 'lsm_stall_duration_seconds').sum,
+    writtenBytes: value('lsm_written_bytes_total'),
+    mergedBytes: value('lsm_compaction_written_bytes_total'),
+    tableReads: value('sstable_reads_total'),
+    levels: {
+      memoryBytes: process.memoryBytes,
+      lateMs: measures.lateMs,
+      diskBytes: measures.diskBytes,
+      diskFreeBytes: measures.diskFreeBytes,
+      sealedMemtables: value('lsm_sealed_memtables'),
+      pendingWrites: value('kv_pending_writes'),
+      unappliedBytes: value('raft_unapplied_bytes'),
+      behindMs: value('raft_staleness_max_seconds') * 1000,
+      leads: replicas('leader'),
+      follows: replicas('follower'),
+      connections: value('rpc_connections'),
+    },
+  };
+};

@@ -1,0 +1,73 @@
+import type { VizEvent } from 'nori-observe';
+import type { ClusterSnapshot, NodeStatus } from '../../ports/kv.js';
+import type { NodeReport } from '../../ports/monitoring.js';
+import { ConditionEvaluator } from './condition-evaluator.js';
+import { EventHistory } from './event-history.js';
+import type { HealthInput } from './health-input.js';
+import type { Totals } from './sample-history.js';
+import { SampleHistory } from './sample-history.js';
+
+const HOT_SHARDS_MAX = 5;
+
+type HotShards = NodeReport['hotShards'];
+
+/** The most written shards between two readings, with their writes per second. */
+const hottest = (now: Readonly<Float64Array>, before: Readonly<Float64Array>, seconds: number): HotShards => {
+  const rates: [number, number][] = [];
+  for (let shard = 0; shard < now.length; shard++) {
+    const writes = now[shard]! - before[shard]!;
+    if (writes > 0) rates.push([shard, Math.round(writes / seconds)]);
+  }
+  return rates.sort(([, a], [, b]) => b - a).slice(0, HOT_SHARDS_MAX);
+};
+
+/**
+ * The monitoring state of one node: health problems, an hour of metric samples, and an hour of events. The node feeds
+ * it a sample about every two seconds and every event as it occurs. Everything is kept in memory only.
+ */
+export class NodeMonitor {
+  readonly #evaluator = new ConditionEvaluator();
+  readonly #samples = new SampleHistory();
+  readonly #events = new EventHistory();
+  #last: HealthInput | undefined;
+  #hotShards: HotShards = [];
+
+  sample(input: HealthInput, counts: Totals): void {
+    this.#evaluator.sample(input);
+    this.#events.recordProblems(this.#evaluator.problems, input.atMs);
+    this.#samples.sample(counts);
+    const last = this.#last;
+    if (last !== undefined && input.monotonicMs > last.monotonicMs) {
+      this.#hotShards = hottest(
+        input.measures.writes,
+        last.measures.writes,
+        (input.monotonicMs - last.monotonicMs) / 1000,
+      );
+    }
+    this.#last = input;
+  }
+
+  record(event: VizEvent): void {
+    this.#events.record(event);
+  }
+
+  get problems(): NodeStatus['problems'] {
+    return this.#evaluator.problems;
+  }
+
+  /**
+   * @param atMs the current time
+   * @param sinceMs older samples and events are omitted
+   */
+  report(status: NodeStatus, { nodes }: Pick<ClusterSnapshot, 'nodes'>, atMs: number, sinceMs: number): NodeReport {
+    const { nodeId, uptimeMs, ready, reasons, problems, storage, log } = status;
+    return {
+      ...{ atMs, uptimeMs, ready, reasons, problems, storage, log },
+      sees: Object.fromEntries(nodes.flatMap((node) => (node.nodeId === nodeId ? [] : [[node.nodeId, node.state]]))),
+      hotShards: this.#hotShards,
+      latest: this.#samples.latest,
+      history: this.#samples.history(sinceMs),
+      incidents: this.#events.since(sinceMs),
+    };
+  }
+}

@@ -1,0 +1,141 @@
+// The reports that a node sends to the dashboard, `norikv top` and other nodes. They are serialized as JSON unchanged,
+// so the property names are part of the wire format.
+import type { StorageStats } from './storage.js';
+
+/** A health problem of a node or its cluster. */
+export interface Problem {
+  /** Stable across versions, unlike the message. */
+  readonly code: string;
+  /** True: something is unavailable. False: a warning. */
+  readonly isCritical: boolean;
+  /** When the problem began, in milliseconds since the epoch. */
+  readonly sinceMs: number;
+  readonly message: string;
+  /** What the operator should do. */
+  readonly advice: string;
+}
+
+/** The columns of a history row. Rates are per second, and times are in milliseconds. */
+export const SAMPLE_FIELDS = [
+  'atMs',
+  'cpu',
+  'memoryBytes',
+  'lateMs',
+  'gets',
+  'puts',
+  'deletes',
+  'scans',
+  'failures',
+  'getMs',
+  'getP99Ms',
+  'putMs',
+  'putP99Ms',
+  'scanMs',
+  'scanP99Ms',
+  'syncMs',
+  'stalled',
+  'writtenBytes',
+  'mergedBytes',
+  'tableReads',
+  'diskBytes',
+  'diskFreeBytes',
+  'sealedMemtables',
+  'pendingWrites',
+  'unappliedBytes',
+  'behindMs',
+  'leads',
+  'follows',
+  'connections',
+] as const;
+
+/**
+ * A node's metrics over an interval.
+ *
+ * - `cpu`: cores used.
+ * - `lateMs`: event loop lag.
+ * - `getMs`, `putMs`, `scanMs`: median latency.
+ * - `stalled`: the fraction of time in write stalls.
+ * - `mergedBytes`: bytes written by compactions.
+ * - `behindMs`: the staleness of the replica that lags most.
+ * - `diskBytes`: used plus free space, without the blocks that the file system reserves.
+ */
+export type Sample = Readonly<Record<(typeof SAMPLE_FIELDS)[number], number>>;
+
+/** An entry of a node's event history. */
+export interface HistoryEntry {
+  /** Unique per node. An entry that is extended is sent again with the same ID. */
+  readonly id: number;
+  /** The event type or the problem code. Older nodes do not send it. */
+  readonly code?: string;
+  readonly atMs: number;
+  readonly lastMs: number;
+  readonly isBad: boolean;
+  readonly message: string;
+}
+
+/** A node's report on itself. */
+export interface NodeReport {
+  /** The current time on the node's clock. */
+  readonly atMs: number;
+  readonly uptimeMs: number;
+  readonly ready: boolean;
+  readonly reasons: readonly string[];
+  readonly problems: readonly Problem[];
+  readonly storage: StorageStats;
+  readonly log: { readonly segments: number; readonly bytes: number };
+  /** The gossip state of each other member, by node ID. */
+  readonly sees: Readonly<Record<string, string>>;
+  /** The most written shards. */
+  readonly hotShards: readonly (readonly [shard: number, perSecond: number])[];
+  readonly latest: Sample | undefined;
+  /** Rows of {@link SAMPLE_FIELDS} from the requested part of the last hour. */
+  readonly history: readonly (readonly number[])[];
+  readonly incidents: readonly HistoryEntry[];
+}
+
+/** A member of the cluster. */
+export interface ClusterNode {
+  readonly nodeId: string;
+  readonly state: 'alive' | 'suspect' | 'dead' | 'left';
+  readonly version: string;
+  readonly httpAddress: string;
+  readonly leaving: boolean;
+  /** Undefined if the node does not respond, or runs a version without reports. */
+  readonly report: NodeReport | undefined;
+}
+
+/** A Raft group. */
+export interface ClusterGroup {
+  readonly shards: number;
+  readonly firstShard: number;
+  /** An index into `ClusterReport.nodes`, like `replicas`; -1 if the group has no leader. */
+  readonly leader: number;
+  readonly term: number;
+  readonly replicas: readonly number[];
+}
+
+/** The whole cluster as one node sees it. */
+export interface ClusterReport {
+  readonly atMs: number;
+  /** The reporting node. */
+  readonly nodeId: string;
+  readonly clusterId: string;
+  readonly epoch: number;
+  readonly replicationFactor: number;
+  readonly nodes: readonly ClusterNode[];
+  readonly groups: readonly ClusterGroup[];
+  readonly problems: readonly Problem[];
+}
+
+/** A frame of `/ws/events?scope=cluster`. */
+export interface ClusterFrame {
+  readonly type: 'cluster';
+  /** True: the report covers the last hour. False: only what is new since the previous frame. */
+  readonly isWhole: boolean;
+  readonly report: ClusterReport;
+}
+
+export interface ClusterWatch {
+  /** @param from `next` of an earlier call, to get only newer samples and events; 0 for the whole last hour */
+  since(from: number): { readonly next: number; readonly report: ClusterReport };
+}

@@ -1,21 +1,11 @@
 // The dashboard in Chromium against three real nodes: every view in both color schemes and two widths, and failover.
-import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { type Browser, chromium, type Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { startTestCluster, type TestCluster } from '../packages/norikv-server/dist/testing.js';
+import { chromiumPath, lacksChromium } from './chromium.js';
 
-const pathOfChromium = (): string | undefined => {
-  try {
-    return execFileSync('sh', ['-c', 'command -v chromium'], { encoding: 'utf8' }).trim();
-  } catch {
-    return undefined;
-  }
-};
-const executablePath = pathOfChromium();
-/** What CI lacks is a failure there. */
-const isWanted = process.env.CI !== undefined || executablePath !== undefined;
 const VIEWS = ['overview', 'nodes', 'groups', 'latency', 'storage', 'events', 'keys'];
 const AXE = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
 
@@ -24,14 +14,14 @@ interface Findings {
   readonly violations: readonly { readonly id: string; readonly impact: string }[];
 }
 
-describe.skipIf(!isWanted)('the dashboard', () => {
+describe.skipIf(lacksChromium())('the dashboard', () => {
   let cluster: TestCluster;
   let browser: Browser;
 
   beforeAll(async () => {
     [cluster, browser] = await Promise.all([
       startTestCluster({ nodes: 3 }),
-      chromium.launch({ executablePath: executablePath ?? 'chromium', args: ['--no-sandbox'] }),
+      chromium.launch({ executablePath: chromiumPath ?? 'chromium', args: ['--no-sandbox'] }),
     ]);
     const value = { name: 'alice', tags: ['<b>', 'é'] };
     await fetch(`${cluster.httpEndpoints[0]}/kv/user:42`, { method: 'PUT', body: JSON.stringify(value) });

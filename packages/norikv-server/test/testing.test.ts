@@ -7,10 +7,10 @@ import { startTestCluster, type TestCluster } from '../src/testing.js';
 
 const HOUR_MS = 3_600_000;
 /** Longer than anything takes here. */
-const PATIENCE = { timeoutMs: 60_000 };
+const LONG_TIMEOUT = { timeoutMs: 60_000 };
 /** Long enough for a running node to respond, usually. A paused node never does. */
 const SILENCE_MS = 300;
-const PATIENCE_OF_POLL = { timeout: 60_000, interval: 50 };
+const POLL = { timeout: 60_000, interval: 50 };
 const text = (value: Uint8Array | undefined) => value && new TextDecoder().decode(value);
 
 let cluster: TestCluster;
@@ -19,8 +19,8 @@ beforeAll(async () => {
 });
 afterAll(() => cluster?.close());
 
-const write = (key: string, value: string) => cluster.client.put(`{t}${key}`, value, PATIENCE);
-const read = async (key: string) => text((await cluster.client.get(`{t}${key}`, PATIENCE))?.value);
+const write = (key: string, value: string) => cluster.client.put(`{t}${key}`, value, LONG_TIMEOUT);
+const read = async (key: string) => text((await cluster.client.get(`{t}${key}`, LONG_TIMEOUT))?.value);
 
 interface View {
   readonly stores: readonly { readonly nodeId: string }[];
@@ -44,7 +44,7 @@ const leader = async (): Promise<string> => {
 const positionOf = (id: string) => Number(id.slice(1)) - 1;
 
 /** Reads a key through one node. */
-const ask = (id: string, key: string, timeoutMs = PATIENCE.timeoutMs) =>
+const ask = (id: string, key: string, timeoutMs = LONG_TIMEOUT.timeoutMs) =>
   fetch(`${cluster.httpEndpoints[positionOf(id)]}/kv/${encodeURIComponent(`{t}${key}`)}`, {
     signal: AbortSignal.timeout(timeoutMs),
   });
@@ -52,13 +52,13 @@ const ask = (id: string, key: string, timeoutMs = PATIENCE.timeoutMs) =>
 test('any client can use the endpoints', async () => {
   await write('shared', 'by all');
   const own = await NoriClient.connect({ endpoints: cluster.endpoints });
-  expect(text((await own.get('{t}shared', PATIENCE))?.value)).toBe('by all');
+  expect(text((await own.get('{t}shared', LONG_TIMEOUT))?.value)).toBe('by all');
   await own.close();
   for (const id of ['n1', 'n2', 'n3']) expect(await (await ask(id, 'shared')).text()).toBe('by all');
 });
 
 test('advanceTime expires keys on all nodes without causing an election', async () => {
-  await cluster.client.put('{t}short', 'lived', { ttlMs: HOUR_MS, ...PATIENCE });
+  await cluster.client.put('{t}short', 'lived', { ttlMs: HOUR_MS, ...LONG_TIMEOUT });
   const { term } = (await write('lasting', '1')).version;
   cluster.advanceTime(HOUR_MS / 2);
   expect(await read('short')).toBe('lived');
@@ -99,7 +99,7 @@ test('a partitioned leader serves no fresh reads, and catches up after the parti
   // The node is reachable by clients but has no quorum.
   expect((await ask(cut, 'shared')).status).toBe(503);
   await cluster.heal();
-  await expect.poll(async () => (await ask(cut, 'shared')).text(), PATIENCE_OF_POLL).toBe('without the one cut off');
+  await expect.poll(async () => (await ask(cut, 'shared')).text(), POLL).toBe('without the one cut off');
 });
 
 test('rejects invalid arguments with a clear message', async () => {

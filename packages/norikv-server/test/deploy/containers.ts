@@ -1,4 +1,4 @@
-// Reads what `deploy/` has for containers, and stands in for an engine: each container is a process with the environment that it would have.
+// Parses the container files in deploy/, and runs each container as a process with the environment that it would have.
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -17,7 +17,7 @@ export interface Image {
   readonly volume: string | undefined;
 }
 
-/** The last instruction of a name, without it. */
+/** The arguments of the last instruction with this name. */
 const instruction = (text: string, name: string): string | undefined =>
   [...text.matchAll(new RegExp(`^${name} (.*)$`, 'gm'))].at(-1)?.[1];
 
@@ -45,19 +45,19 @@ export interface Service {
 export const readCompose = (): Readonly<Record<string, Service>> =>
   (parse(fileOf('compose.yaml'), { merge: true }) as { services: Record<string, Service> }).services;
 
-/** What would be a container. */
+/** A process that stands in for a container. */
 export interface Container {
   readonly process: ChildProcess;
   readonly log: () => string;
   /** Runs a command in it. */
   exec(command: readonly string[]): Promise<{ readonly code: number | null; readonly text: string }>;
-  /** As `docker stop`, without the end that it puts to a container that takes too long. */
+  /** Like `docker stop`, but without the SIGKILL after a timeout. */
   stop(): Promise<number | null>;
 }
 
 const ownEnvironment = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('NORIKV_')));
 
-/** @param at what the files call by a name or path, as it is here */
+/** @param at maps the host names and paths in the files to local ones */
 export const runContainer = (command: readonly string[], env: Environment, at: (text: string) => string): Container => {
   const here = Object.fromEntries(Object.entries(env).map(([name, value]) => [name, at(String(value))]));
   const start = ([program, ...args]: readonly string[]): ChildProcess =>

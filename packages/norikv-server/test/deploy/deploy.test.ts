@@ -1,5 +1,5 @@
-// The files of deploy/ fit the product: what they set exists, and nodes that are started as they say run. Containers need an engine, which is
-// not everywhere, so their commands run as processes.
+// Checks the files in deploy/ against the product: their settings exist, and their commands start working nodes. A
+// container engine is not always available, so containers run as plain processes.
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -7,6 +7,7 @@ import { platform } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, describe, expect, test, vi } from 'vitest';
+import { lacking, runs } from '../../../../test/prerequisites.js';
 import { EXIT, STARTUP_EXIT } from '../../src/cli/failure.js';
 import { memoryEnvironment, memoryOptions } from '../../src/cli/memory-options.js';
 import { environmentOf, SETTINGS } from '../../src/config/index.js';
@@ -14,8 +15,8 @@ import { ENTRY, withDirectory } from '../cli/norikv.js';
 import { type Container, type Environment, readCompose, readImage, runContainer } from './containers.js';
 
 const UNIT = fileURLToPath(new URL('../../../../deploy/norikv.service', import.meta.url));
-const PATIENCE_MS = 60_000;
-/** Of the clients, not of a node. */
+const TIMEOUT_MS = 60_000;
+/** Variables of the client commands, which are not node settings. */
 const OTHER_VARIABLES = ['NORIKV_ENDPOINTS'];
 
 const containers: Container[] = [];
@@ -23,7 +24,7 @@ afterEach(() => {
   for (const { process } of containers.splice(0)) process.kill('SIGKILL');
 });
 
-/** What Node is started with, and what the process finds in its environment, when the command does it. */
+/** The Node.js options and environment with which `norikv start` re-executes itself. */
 const OPTIONS = memoryOptions([]);
 const { GLIBC_TUNABLES } = memoryEnvironment<Record<string, string>>({});
 
@@ -32,20 +33,19 @@ describe.skipIf(platform() !== 'linux')('norikv.service', () => {
   const valuesOf = (name: string): string[] =>
     [...unit.matchAll(new RegExp(`^${name}=(.*)$`, 'gm'))].map(([, v]) => v!);
 
-  const hasSystemd = spawnSync('systemd-analyze', ['--version']).error === undefined;
-  // In CI it must be there.
-  test.skipIf(!hasSystemd && process.env.CI !== 'true')('is clean to systemd-analyze verify', () => {
+  const lacksSystemd = platform() !== 'linux' || lacking(runs('systemd-analyze', '--version'), 'install systemd');
+  test.skipIf(lacksSystemd)('passes systemd-analyze verify', () => {
     const { status, stdout, stderr } = spawnSync('systemd-analyze', ['verify', UNIT], { encoding: 'utf8' });
-    expect({ status, said: stdout + stderr }).toEqual({ status: 0, said: '' });
+    expect({ status, output: stdout + stderr }).toEqual({ status: 0, output: '' });
   });
 
-  test('starts a node again after all exit codes but those that call for help', () => {
+  test('restarts a node after every exit code except those that need an operator', () => {
     const codes = new Set([EXIT.usage, ...Object.values(STARTUP_EXIT).filter((code) => code !== EXIT.failed)]);
     expect(valuesOf('RestartPreventExitStatus')).toEqual([[...codes].sort().join(' ')]);
     expect(valuesOf('Restart')).toEqual(['on-failure']);
   });
 
-  test('starts a node, with the memory settings of the command', { timeout: PATIENCE_MS }, async () => {
+  test('starts a node, with the memory settings of the command', { timeout: TIMEOUT_MS }, async () => {
     await withDirectory(async (dir) => {
       const [, script] = /^\/bin\/sh -c '(.*)'$/.exec(valuesOf('ExecStart')[0]!)!;
       mkdirSync(join(dir, 'bin'));
@@ -61,7 +61,7 @@ describe.skipIf(platform() !== 'linux')('norikv.service', () => {
       });
       try {
         const [line] = (await once(child.stdout, 'data')) as [Buffer];
-        // The shell has become the node, so that signals reach it.
+        // The shell has replaced itself with the node, so that signals reach it.
         expect(String(line)).toContain(`norikv ready pid=${child.pid} `);
         const args = readFileSync(`/proc/${child.pid}/cmdline`, 'utf8').split('\0');
         expect(args).toEqual(expect.arrayContaining([...OPTIONS]));
@@ -79,7 +79,7 @@ describe.skipIf(platform() !== 'linux')('containers', () => {
   const image = readImage();
   const services = readCompose();
 
-  test('set what a node has settings for, and keep data in a volume that its user owns', () => {
+  test('use only known settings, and keep data in a volume that their user owns', () => {
     const known = [...SETTINGS.map(environmentOf), ...OTHER_VARIABLES];
     const environments: Environment[] = [image.env, ...Object.values(services).map(({ environment }) => environment)];
     const names = environments.flatMap((each) => Object.keys(each)).filter((name) => name.startsWith('NORIKV_'));
@@ -98,11 +98,11 @@ describe.skipIf(platform() !== 'linux')('containers', () => {
     }
   });
 
-  test('of compose.yaml form a cluster, say that they are healthy, and stop', {
-    timeout: 2 * PATIENCE_MS,
+  test('of compose.yaml form a cluster, pass their health checks, and stop', {
+    timeout: 2 * TIMEOUT_MS,
   }, async () => {
     await withDirectory(async (dir) => {
-      // Each its own loopback address, so that all ports stay as they are.
+      // Each node gets its own loopback address, so that the ports need not change.
       const net = `127.${1 + (process.pid % 250)}.${1 + (Math.floor(process.pid / 250) % 250)}`;
       const names = Object.keys(services);
       const started = names.map((name, i) => {
@@ -116,7 +116,7 @@ describe.skipIf(platform() !== 'linux')('containers', () => {
       containers.push(...started);
       for (const { exec, log } of started) {
         await vi.waitFor(async () => expect((await exec(image.healthCheck)).code, log()).toBe(0), {
-          timeout: PATIENCE_MS,
+          timeout: TIMEOUT_MS,
         });
       }
       expect(await started[0]!.exec([ENTRY, 'put', 'user:42', 'alice'])).toMatchObject({ code: 0 });

@@ -21,7 +21,7 @@ const post = async (body: unknown, search = '', headers: Record<string, string> 
 
 const version = (index: number) => ({ term: 1, index });
 
-test('each operation has the answer that it would have had alone, in order', async () => {
+test('each result equals the response of the single request, in order', async () => {
   const { status, answer } = await post([
     { op: 'put', key: 'a', value: 'ü' },
     { op: 'put', keyBase64: '/w==', valueBase64: 'AP8', ttlMs: 5000 },
@@ -50,7 +50,7 @@ test('each operation has the answer that it would have had alone, in order', asy
   expect((await post([])).answer).toEqual([]);
 });
 
-test('what concerns one key happens in order', async () => {
+test('operations on one key run in order', async () => {
   const { answer } = await post([
     { op: 'put', key: 'a', value: '1' },
     { op: 'get', key: 'a' },
@@ -61,7 +61,7 @@ test('what concerns one key happens in order', async () => {
   expect(answer).toMatchObject([{ status: 200 }, { value: '1' }, {}, { deleted: true }, { status: 404 }]);
 });
 
-test('a condition that does not hold concerns its operation alone', async () => {
+test('a failed condition affects only its own operation', async () => {
   await post([{ op: 'put', key: 'a', value: '1' }]);
   const { status, answer } = await post([
     { op: 'put', key: 'a', value: '2', ifAbsent: true },
@@ -77,7 +77,7 @@ test('a condition that does not hold concerns its operation alone', async () => 
 });
 
 describe('an atomic batch', () => {
-  test('happens as one write', async () => {
+  test('is one write', async () => {
     const batch = [
       { op: 'put', key: '{a}1', value: '1' },
       { op: 'put', key: '{a}2', value: '2' },
@@ -93,7 +93,7 @@ describe('an atomic batch', () => {
     expect(server.meter.value('kv_requests_total', { operation: 'put', status: 'OK' })).toBe(2);
   });
 
-  test('does not happen at all if one condition does not hold', async () => {
+  test('applies nothing if one condition fails', async () => {
     await post([{ op: 'put', key: '{a}1', value: '1' }]);
     const batch = [
       { op: 'put', key: '{a}2', value: '2' },
@@ -103,7 +103,7 @@ describe('an atomic batch', () => {
     expect((await post([{ op: 'get', key: '{a}2' }])).answer).toMatchObject([{ status: 404 }]);
   });
 
-  test('holds writes only', async () => {
+  test('may contain only writes', async () => {
     expect(await post([{ op: 'get', key: 'a' }], '?atomic=true')).toMatchObject({
       status: 400,
       answer: { message: 'Operation 0 is a get: an atomic batch may contain only writes' },
@@ -112,7 +112,7 @@ describe('an atomic batch', () => {
   });
 });
 
-test('a byte order mark is no harm, nor is what curl calls a body by itself', async () => {
+test("accepts a byte order mark and curl's default content type", async () => {
   const batch = '\ufeff[{"op":"get","key":"a"}]';
   expect((await post(batch, '', { 'content-type': 'application/x-www-form-urlencoded' })).status).toBe(200);
   expect((await post(batch, '', { 'content-type': 'application/json; charset=utf-8' })).status).toBe(200);
@@ -140,14 +140,14 @@ test.each([
   [[{ op: 'get', key: '\ud800' }], /key is "\\ud800": must be a string/],
   [[{ op: 'get', key: 'a', keyBase64: 'YQ==' }], /mutually exclusive/],
   [Array.from({ length: 4097 }, () => ({})), /The batch has 4097 operations: the limit is 4096/],
-])('%j is refused as a whole, and the cause named', async (body, expected) => {
+])('%j is rejected as a whole, with the cause', async (body, expected) => {
   const { status, answer } = await post(body);
   expect(status).toBe(400);
   expect(answer).toMatchObject({ code: 'INVALID_ARGUMENT', message: expect.stringMatching(expected) });
   expect(server.node.writes).toHaveLength(0);
 });
 
-test('what is no JSON by its own account, compressed or too long is not even read', async () => {
+test('rejects a wrong content type, compression or excessive length without reading the body', async () => {
   expect(await post('[]', '', { 'content-type': 'text/xml' })).toMatchObject({
     status: 415,
     answer: { message: "Content-Type is 'text/xml': send a batch as application/json" },
@@ -159,7 +159,7 @@ test('what is no JSON by its own account, compressed or too long is not even rea
   });
 });
 
-test('values that do not fit one answer are refused, and the others sent', async () => {
+test('fails the values that exceed the response limit and returns the others', async () => {
   const value = 'v'.repeat(1 << 20);
   await post([{ op: 'put', key: 'a', value }]);
   await post([{ op: 'put', key: 'b', value: '' }]);
@@ -168,7 +168,7 @@ test('values that do not fit one answer are refused, and the others sent', async
   expect(statuses).toEqual([200, 200, 200, 200, 429, 200]);
 });
 
-test('failures of the node are told for each operation; writes of a client that goes are not begun', async () => {
+test('reports node errors per operation, and cancels the writes of a client that disconnects', async () => {
   server.node.failure = new NodeError('UNAVAILABLE', 'No leader', { retryAfterMs: 5 });
   expect((await post([{ op: 'get', key: 'a' }])).answer).toEqual([
     { status: 503, code: 'UNAVAILABLE', message: 'No leader', retryAfterMs: 5 },

@@ -16,7 +16,7 @@ interface Frame {
 const rotated = (segment: number): VizEvent => ({ type: 'wal.segment_rotated', atMs: 1, segment });
 
 describe('the event hub', () => {
-  test('keeps the last events and counts what a watcher missed', () => {
+  test('keeps the latest events and counts those that a subscriber missed', () => {
     const hub = new EventHub();
     expect(hub.since(0)).toEqual({ next: 0, dropped: 0, events: [] });
     for (let i = 0; i < 1500; i++) hub.publish(rotated(i));
@@ -27,7 +27,7 @@ describe('the event hub', () => {
     expect(hub.since(1499)).toEqual({ next: 1500, dropped: 0, events: [rotated(1499)] });
   });
 
-  test('taps a meter without taking its events away', () => {
+  test('taps a meter and still passes its events on', () => {
     const hub = new EventHub();
     const recording = new RecordingMeter();
     const meter = hub.tap(recording);
@@ -63,11 +63,11 @@ describe('live events', () => {
     return { socket, frames, closeCode: () => closeCode };
   };
 
-  test('are about the whole cluster if that is asked for: at first all, then what is new', async () => {
+  test('with scope=cluster send a whole report first, then the changes', async () => {
     const first = await watch('?format=json&scope=cluster');
     const node = await watch('?format=json');
     await eventually(() => first.frames.length > 2);
-    // The position up to which it was told stands for the epoch here.
+    // The epoch carries the subscriber's position here.
     expect(first.frames.slice(0, 3)).toMatchObject([
       { type: 'cluster', isWhole: true, report: { epoch: 0 } },
       { type: 'cluster', isWhole: false, report: { epoch: 1 } },
@@ -77,7 +77,7 @@ describe('live events', () => {
     for (const { socket } of [first, node]) socket.close();
   });
 
-  test('begin with a snapshot and go on in batches, in both formats', async () => {
+  test('begin with a snapshot and continue in batches, in both formats', async () => {
     server.events.publish(rotated(1));
     const binary = await watch();
     const text = await watch('?format=json');
@@ -101,7 +101,7 @@ describe('live events', () => {
     text.socket.close();
   });
 
-  test('say how many were dropped between two batches', async () => {
+  test('report how many were dropped between two batches', async () => {
     const watcher = await watch();
     await eventually(() => watcher.frames.length > 0);
     for (let i = 0; i < 2000; i++) server.events.publish(rotated(i));
@@ -112,7 +112,7 @@ describe('live events', () => {
     watcher.socket.close();
   });
 
-  test('skip a client that does not read, and give it a snapshot when it does', async () => {
+  test('skip a client that does not read, and send it a snapshot when it resumes', async () => {
     await server.transport.close();
     server = await startHttpPort({
       eventsLimits: { skipAboveBytes: 1024, cutAboveBytes: 1 << 30, cutAfterMs: 60_000 },
@@ -127,7 +127,7 @@ describe('live events', () => {
         server.events.publish({ type: 'wal.poisoned', atMs: published, message });
       await new Promise((resolve) => setTimeout(resolve, 60));
     };
-    // More than the kernel's buffers hold, and than the ring keeps.
+    // More than the kernel's buffers and the ring can hold.
     for (let i = 0; i < 20; i++) await flood();
     watcher.socket.resume();
     await eventually(() => watcher.frames.some(({ type }, i) => type === 'snapshot' && i > 0));
@@ -139,7 +139,7 @@ describe('live events', () => {
     watcher.socket.terminate();
   });
 
-  test('cut a client that stays behind', async () => {
+  test('disconnect a client that stays behind', async () => {
     await server.transport.close();
     server = await startHttpPort({ eventsLimits: { skipAboveBytes: 1024, cutAboveBytes: 1 << 30, cutAfterMs: 100 } });
     const watcher = await watch();
@@ -153,14 +153,14 @@ describe('live events', () => {
     watcher.socket.terminate();
   });
 
-  test('end a client that says too much', async () => {
+  test('disconnect a client that sends an oversized frame', async () => {
     const watcher = await watch();
     watcher.socket.send(new Uint8Array(10_000));
     await eventually(() => watcher.closeCode() !== 0);
     expect(watcher.closeCode()).toBe(1009);
   });
 
-  test('are refused to other sites, with unknown formats, and on other paths', async () => {
+  test('reject other origins, unknown formats and other paths', async () => {
     await expect(watch('', { origin: 'http://evil.test' })).rejects.toThrow('403');
     await expect(watch('', { host: 'evil.test' })).rejects.toThrow('403');
     await expect(watch('?format=xml')).rejects.toThrow('400');
@@ -169,7 +169,7 @@ describe('live events', () => {
     own.socket.close();
   });
 
-  test('end with a goodbye when the node drains', async () => {
+  test('close with "going away" when the node drains', async () => {
     const watcher = await watch();
     await server.transport.drain(5_000);
     await eventually(() => watcher.closeCode() === 1001);

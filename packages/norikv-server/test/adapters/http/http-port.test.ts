@@ -24,7 +24,7 @@ const call = async (path: string, init: RequestInit = {}) => {
 const put = (path: string, body: string | Uint8Array<ArrayBuffer> = '1', headers: Record<string, string> = {}) =>
   call(path, { method: 'PUT', body, headers });
 
-/** Sends text on a bare connection and gathers the answer until the connection ends. */
+/** Sends text on a raw connection and collects the response until the connection closes. */
 const raw = async (...chunks: string[]): Promise<string> => {
   const socket = net.connect(server.port, '127.0.0.1');
   let received = '';
@@ -41,7 +41,7 @@ const raw = async (...chunks: string[]): Promise<string> => {
 };
 
 describe('probes and pages', () => {
-  test('the process is live whatever the node says, and ready only if the node is', async () => {
+  test('/livez is always 200, and /readyz follows the node', async () => {
     expect(await call('/livez')).toMatchObject({ status: 200, text: 'ok\n' });
     expect(await call('/readyz')).toMatchObject({ status: 200, text: 'ok\n' });
     expect((await call('/readyz?verbose')).text).toBe('[+]node ok\nreadyz check passed\n');
@@ -94,13 +94,13 @@ describe('probes and pages', () => {
     expect(text).toContain('<script>1</script>');
   });
 
-  test('a build without the dashboard says so', async () => {
+  test('a build without the dashboard explains its 404', async () => {
     await server.transport.close();
     server = await startHttpPort({ dashboardFile: undefined });
     expect(await call('/')).toMatchObject({ status: 404, text: expect.stringContaining('not part of this build') });
   });
 
-  test('what is not there is 404, what is not allowed 405, a parameter nobody knows 400', async () => {
+  test('an unknown path is 404, a wrong method 405, and an unknown parameter 400', async () => {
     expect(await call('/nothing')).toMatchObject({ status: 404 });
     const wrong = await call('/health', { method: 'POST' });
     expect(wrong.status).toBe(405);
@@ -116,7 +116,7 @@ describe('probes and pages', () => {
     expect([upgrade.status, upgrade.headers.get('upgrade')]).toEqual([426, 'websocket']);
   });
 
-  test('load balancers may ask as they do by default: OPTIONS, in HTTP/1.0 and without a host', async () => {
+  test('accepts the default health checks of load balancers: OPTIONS in HTTP/1.0 without Host', async () => {
     const ask = (method: string, target: string) => raw(`${method} ${target} HTTP/1.0\r\n\r\n`);
     for (const path of ['/livez', '/readyz', '/health', '/', '*']) {
       expect(await ask('OPTIONS', path)).toMatch(/^HTTP\/1\.1 200 /);
@@ -130,7 +130,7 @@ describe('probes and pages', () => {
     expect(await ask('OPTIONS', '/metrics')).toMatch(/^HTTP\/1\.1 405 /);
   });
 
-  test('clients that take the node for a proxy name the whole address', async () => {
+  test('accepts absolute URLs from clients that treat the node as a proxy', async () => {
     const ask = (target: string) => raw(`GET ${target} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n`);
     await put('/kv/a', 'value');
     expect(await ask(`http://localhost:${server.port}/kv/a`)).toMatch(/^HTTP\/1\.1 200 [\s\S]*value$/);
@@ -187,7 +187,7 @@ describe('keys over HTTP', () => {
     expect(await call('/kv/a?if_version=1.2', { method: 'DELETE' })).toMatchObject({ status: 200 });
   });
 
-  test('take words in any case', async () => {
+  test('take keywords in any case', async () => {
     await put('/kv/a?if_absent=True');
     expect(server.node.writes[0]!.operations[0]).toMatchObject({ ifAbsent: true });
     await call('/kv/a?consistency=STALE_OK');
@@ -231,7 +231,7 @@ describe('keys over HTTP', () => {
     ['PUT', '/kv/a?if_version=7', /if_version is '7': must be term\.index/],
     ['PUT', '/kv/a?ifNotExists=true', /Unknown parameter 'ifNotExists': allowed are ttl_ms, if_absent, if_version/],
     ['DELETE', '/kv/a?if_absent=true', /Unknown parameter 'if_absent': allowed are if_version/],
-  ])('refuse %s %s with 400 and say why', async (method, path, expected) => {
+  ])('reject %s %s with 400 and the reason', async (method, path, expected) => {
     const response = await call(path, { method, ...(method === 'PUT' ? { body: '1' } : {}) });
     expect(response.status).toBe(400);
     const error = JSON.parse(response.text) as { code: string; message: string };
@@ -239,13 +239,13 @@ describe('keys over HTTP', () => {
     expect(error.message).toMatch(expected);
   });
 
-  test('refuse a part of a value, which would take the place of the whole', async () => {
+  test('reject Content-Range, which would replace the value with a part', async () => {
     await put('/kv/a', 'whole');
     expect((await put('/kv/a', 'le', { 'content-range': 'bytes 3-4/5' })).status).toBe(400);
     expect((await call('/kv/a')).text).toBe('whole');
   });
 
-  test('refuse a value over 1 MiB with 413, whether its length is announced or not', async () => {
+  test('reject a value over 1 MiB with 413, with or without Content-Length', async () => {
     const full = await put('/kv/a', new Uint8Array(1 << 20));
     expect(full.status).toBe(200);
     const announced = await raw(
@@ -261,7 +261,7 @@ describe('keys over HTTP', () => {
     expect(server.node.writes).toHaveLength(1);
   });
 
-  test('leave a client that sends too long a value the time to see the answer', async () => {
+  test('give a client that sends an oversized value time to read the response', async () => {
     const socket = net.connect(server.port, '127.0.0.1');
     const failed = vi.fn();
     let received = '';
@@ -277,7 +277,7 @@ describe('keys over HTTP', () => {
     expect(socket.bytesWritten).toBeGreaterThan(value.length);
   });
 
-  test('are taken after 100 Continue', async () => {
+  test('are accepted after 100 Continue', async () => {
     const socket = net.connect(server.port, '127.0.0.1');
     let received = '';
     socket.on('data', (chunk) => (received += chunk.toString('latin1')));
@@ -288,7 +288,7 @@ describe('keys over HTTP', () => {
     socket.destroy();
   });
 
-  test('are not written when the client goes before its body is whole, or before the write was started', async () => {
+  test('are not written if the client disconnects during the body or before the write starts', async () => {
     const half = net.connect(server.port, '127.0.0.1');
     half.write('PUT /kv/a HTTP/1.1\r\nHost: localhost\r\nContent-Length: 10\r\n\r\nhalf');
     await eventually(() => server.meter.value('http_connections') === 1);
@@ -327,7 +327,7 @@ test('a node that does not lead names the HTTP address of the one that does', as
 });
 
 describe('the HTTP port', () => {
-  test('refuses hosts and origins that are not its own', async () => {
+  test('rejects foreign hosts and origins', async () => {
     const get = (headers: string) => raw(`GET /meta/cluster HTTP/1.1\r\n${headers}Connection: close\r\n\r\n`);
     expect(await get(`Host: localhost:${server.port}\r\n`)).toMatch(/^HTTP\/1\.1 200 /);
     expect(await get('Host: evil.test\r\n')).toMatch(/^HTTP\/1\.1 403 [\s\S]*allowed-hosts/);
@@ -340,7 +340,7 @@ describe('the HTTP port', () => {
     expect(preflight.headers.get('access-control-allow-origin')).toBeNull();
   });
 
-  test('answers probes and scrapes under any name, if no page of another site asks', async () => {
+  test('serves probes and scrapes under any host name, unless the origin is foreign', async () => {
     const ask = (start: string, headers = '') =>
       raw(`${start} HTTP/1.1\r\nHost: norikv.default.svc:8080\r\n${headers}Connection: close\r\n\r\n`);
     for (const path of ['/livez', '/readyz', '/health', '/metrics', '/openapi.json']) {
@@ -353,7 +353,7 @@ describe('the HTTP port', () => {
     }
   });
 
-  test('lets pages of allowed origins ask, and read the answer', async () => {
+  test('allows CORS requests from configured origins', async () => {
     await server.transport.close();
     server = await startHttpPort({ allowedOrigins: ['https://app.example'] });
     const origin = 'https://app.example';
@@ -371,12 +371,12 @@ describe('the HTTP port', () => {
     expect(written.headers.get('access-control-allow-origin')).toBe(origin);
     expect(written.headers.get('access-control-expose-headers')).toMatch(/norikv-version, etag, link, retry-after/);
     expect((await call('/kv/none', { headers: { origin } })).headers.get('access-control-allow-origin')).toBe(origin);
-    // Caches must not give one page what was meant for another.
+    // A cache must not serve one origin's response to another.
     const plain = await call('/kv/a');
     expect([plain.headers.get('vary'), plain.headers.get('access-control-allow-origin')]).toEqual(['Origin', null]);
     const foreign = await call('/kv/a', { method: 'OPTIONS', headers: { origin: 'https://evil.test', ...asked } });
     expect([foreign.status, foreign.headers.get('access-control-allow-origin')]).toEqual([403, null]);
-    // What the page names as host is a name that has led it here.
+    // An allowed origin passes with any host.
     expect(await raw(`GET /kv/a HTTP/1.1\r\nHost: db1\r\nOrigin: ${origin}\r\nConnection: close\r\n\r\n`)).toMatch(
       /^HTTP\/1\.1 200 /,
     );
@@ -385,14 +385,14 @@ describe('the HTTP port', () => {
     socket.terminate();
   });
 
-  test('takes any address as its host when it listens on all of them, however that is written', async () => {
+  test('accepts any IP address as Host when it listens on all addresses', async () => {
     await server.transport.close();
     server = await startHttpPort({ address: { host: '0::0', port: 0 } });
     const request = 'GET /livez HTTP/1.1\r\nHost: 10.1.2.3:8080\r\nConnection: close\r\n\r\n';
     expect(await raw(request)).toMatch(/^HTTP\/1\.1 200 /);
   });
 
-  test('ends a connection that stops in the middle of a request, or speaks something else', async () => {
+  test('closes a connection that stalls in a request or does not speak HTTP', async () => {
     await server.transport.close();
     server = await startHttpPort({ requestTimeoutMs: 100 });
     expect(await raw('GET /health HT')).toMatch(/^HTTP\/1\.1 408 /);
@@ -400,7 +400,7 @@ describe('the HTTP port', () => {
     expect(await call('/livez')).toMatchObject({ status: 200 });
   });
 
-  test('says why a request cannot be read, but not in the middle of an answer', async () => {
+  test('explains a malformed request, unless a response has already started', async () => {
     const unread = await raw('GET /kv/?prefix=\xc3\xbc HTTP/1.1\r\nHost: localhost\r\n\r\n');
     expect(unread).toMatch(/^HTTP\/1\.1 400 [\s\S]*"MALFORMED_REQUEST".*percent-encoded/);
     const twice = await raw('GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n', 'nonsense\r\n\r\n');
@@ -415,7 +415,7 @@ describe('the HTTP port', () => {
     await second.close();
   });
 
-  test('drains: answers what is under way, then lets go', async () => {
+  test('a drain completes requests in flight, then closes the connections', async () => {
     server.node.holding = true;
     const writing = put('/kv/a');
     const silent = net.connect(server.port, '127.0.0.1').on('error', () => {});
@@ -429,7 +429,7 @@ describe('the HTTP port', () => {
     await expect(call('/livez')).rejects.toThrow();
   });
 
-  test('cuts what has not ended when the drain has taken too long', async () => {
+  test('a drain destroys the remaining connections after its timeout', async () => {
     server.node.holding = true;
     const writing = put('/kv/a');
     await eventually(() => server.node.heldWrites === 1);

@@ -1,4 +1,4 @@
-// openapi.json is what the port serves: its routes, their parameters, and every status that they have.
+// Compares openapi.json with the routes, parameters and statuses of the HTTP port.
 import { Validator } from '@seriousme/openapi-schema-validator';
 import { ERROR_TABLE, type ErrorCodeName } from 'norikv-protocol';
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
@@ -55,7 +55,7 @@ afterAll(() => server.transport.close());
 const FOREIGN = { origin: 'http://elsewhere.test' };
 const TOO_MUCH = 'x'.repeat((2 << 20) + 1);
 
-/** What makes the port answer otherwise than with 200, by operation. */
+/** Requests that produce a status other than 200, by operation. */
 const OCCASIONS: Readonly<
   Record<string, readonly (RequestInit & { readonly search?: string; readonly key?: string })[]>
 > = {
@@ -70,7 +70,7 @@ const OCCASIONS: Readonly<
   'DELETE /kv/{key}': [{ search: '?if_version=9.9' }, {}, { key: 'none' }],
 };
 
-/** A failure of the node for each status that one can have; who has gone gets no answer. */
+/** A node error for each status. CANCELLED has none, because the client has disconnected. */
 const FAILURES = Object.entries(ERROR_TABLE)
   .filter(([code]) => ['RESOURCE_EXHAUSTED', 'INTERNAL', 'UNAVAILABLE', 'DEADLINE_EXCEEDED'].includes(code))
   .map(([code]) => new NodeError(code as ErrorCodeName, 'It fails'));

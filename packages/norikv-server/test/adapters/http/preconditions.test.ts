@@ -1,4 +1,4 @@
-// Conditions in the headers of HTTP, as RFC 9110 defines them.
+// Conditional headers according to RFC 9110.
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { startHttpPort } from '../support/ports.js';
 
@@ -19,7 +19,7 @@ const call = async (method: string, headers: Record<string, string> = {}, search
   return { status: response.status, headers: response.headers, text: await response.text() };
 };
 
-/** Answers of a request with `headers` on a key that does not exist, and on one whose version is 1.2. */
+/** The responses to a request with `headers` for a missing key and for a key at version 1.2. */
 const answers = async (method: string, headers: Record<string, string>) => {
   const absent = await call(method, headers);
   await server.transport.close();
@@ -63,11 +63,11 @@ test.each([
   ['DELETE', { 'if-match': '"1.1"' }, 412, 412],
   ['DELETE', { 'if-none-match': '"1.2"' }, 404, 412],
   ['DELETE', { 'if-none-match': '"1.1"' }, 404, 200],
-])('%s with %o answers %i where there is no key, %i at version 1.2', async (method, headers, absent, present) => {
+])('%s with %o returns %i for a missing key and %i at version 1.2', async (method, headers, absent, present) => {
   expect(await answers(method, headers)).toEqual([absent, present]);
 });
 
-test('a condition that does not hold is named with the version there is, and nothing is written', async () => {
+test('a failed condition reports the current version and writes nothing', async () => {
   await call('PUT', {}, '', 'old');
   const exists = await call('PUT', { 'if-none-match': '*' });
   expect(JSON.parse(exists.text)).toMatchObject({ code: 'ALREADY_EXISTS', current: { term: 1, index: 1 } });
@@ -86,7 +86,7 @@ test('if_absent is a conflict as a parameter, and a precondition as a header', a
   expect((await call('PUT', { 'if-none-match': '*' }, '?if_absent=true')).status).toBe(412);
 });
 
-test('a write on condition that its key exists is made on the version that was judged, however often that changes', async () => {
+test('If-Match: * retries until the write applies to the version that was checked', async () => {
   await call('PUT');
   const write = server.node.write.bind(server.node);
   let others = 3;
@@ -122,13 +122,13 @@ test.each([
   ['PUT', { 'if-match': '"1.1"' }, '?if_version=1.1', /as parameters or as If-Match/],
   ['PUT', { 'if-match': '"1.1"' }, '?if_absent=true', /as parameters or as If-Match/],
   ['PUT', { 'if-none-match': '*' }, '?if_version=1.1', /as parameters or as If-Match/],
-])('%s with %o is refused if nobody can tell what it means', async (method, headers, search, expected) => {
+])('%s with %o is rejected as ambiguous or malformed', async (method, headers, search, expected) => {
   const { status, text } = await call(method, headers, search);
   expect([status, JSON.parse(text).message]).toEqual([400, expect.stringMatching(expected)]);
   expect(server.node.writes).toHaveLength(0);
 });
 
-test('304 has the headers that the value has', async () => {
+test('304 has the same headers as 200', async () => {
   await call('PUT');
   const whole = await call('GET');
   const unchanged = await call('GET', { 'if-none-match': whole.headers.get('etag')! });

@@ -29,7 +29,7 @@ interface Page {
 const page = async (path: string): Promise<Page> => JSON.parse((await get(path)).text) as Page;
 const keysOf = async (path: string) => (await page(path)).entries.map(({ key }) => key);
 
-/** Any bytes, each of them at least once. */
+/** Every byte value. */
 const BYTES = Array.from({ length: 256 }, (_, byte) => `%${byte.toString(16).padStart(2, '0')}`).join('');
 
 test('a page has keys, values and versions in byte order', async () => {
@@ -47,7 +47,7 @@ test('a page has keys, values and versions in byte order', async () => {
   expect(JSON.parse((await get('/kv/?prefix=c')).text)).toEqual({ entries: [] });
 });
 
-test('prefix, bounds, direction and limit say which keys', async () => {
+test('prefix, bounds, direction and limit select the keys', async () => {
   await put('a1', 'a2', 'a3', 'b1');
   expect(await keysOf('/kv/?prefix=a')).toEqual(['a1', 'a2', 'a3']);
   expect(await keysOf('/kv/?start=a2&end=b1')).toEqual(['a2', 'a3']);
@@ -57,7 +57,7 @@ test('prefix, bounds, direction and limit say which keys', async () => {
   expect((await page('/kv/?keys_only=true&limit=1')).entries).toEqual([{ key: 'a1', version: { term: 1, index: 1 } }]);
 });
 
-test('each page leads to the next, whatever bytes the keys have', async () => {
+test('each page links to the next, also with binary keys', async () => {
   const keys = ['a b+c', 'a%b?c=d&e', 'a/ü', 'a"<>;#'].map(encodeURIComponent).concat(`a${BYTES}`);
   await put(...keys);
   for (const format of ['json', 'text']) {
@@ -74,7 +74,7 @@ test('each page leads to the next, whatever bytes the keys have', async () => {
   }
 });
 
-test('what is no text is base64 in JSON, also in what comes after it', async () => {
+test('binary data is base64 in JSON, including `after`', async () => {
   await put('%ff', 'z');
   expect(await page('/kv/?reverse=true&limit=1')).toMatchObject({
     entries: [{ keyBase64: '/w==', value: 'value of %ff' }],
@@ -91,7 +91,7 @@ test('a prefix may be any bytes; a + is a space', async () => {
   expect(await keysOf('/kv/?prefix=ü')).toEqual(['ü']);
 });
 
-test('lines are right for any bytes, and their keys can be put into a URL', async () => {
+test('the text format escapes any bytes, and its keys can be used in URLs', async () => {
   const key = `a${BYTES}`;
   await fetch(`${server.url}/kv/${key}`, { method: 'PUT', body: 'two\nlines, 100 % ü' });
   await fetch(`${server.url}/kv/b:1`, { method: 'PUT', body: Uint8Array.of(0x61, 0xff) });
@@ -105,7 +105,7 @@ test('lines are right for any bytes, and their keys can be put into a URL', asyn
   expect((await get('/kv/?format=text&keys_only=true')).text).toBe(`${encoded}\nb:1\n`);
 });
 
-test('HEAD has the head of the same answer', async () => {
+test('HEAD returns the headers of GET', async () => {
   await put('a', 'b');
   const { status, headers, text } = await get('/kv/?limit=1', { method: 'HEAD' });
   expect([status, text]).toEqual([200, '']);
@@ -125,14 +125,14 @@ test.each([
   [`after=${'k'.repeat(1025)}`, /The key has 1025 bytes; the limit is 1024/],
   ['format=xml', /format is 'xml': allowed are json, text/],
   ['consistency=strong', /consistency is 'strong'/],
-])('%s is refused, and the cause named', async (search, expected) => {
+])('%s is rejected with the cause', async (search, expected) => {
   const { status, text } = await get(`/kv/?${search}`);
   expect(status).toBe(400);
   expect(JSON.parse(text)).toMatchObject({ code: 'INVALID_ARGUMENT', message: expect.stringMatching(expected) });
   expect(server.node.scans).toHaveLength(0);
 });
 
-test('a scan ends with its client, and is as fresh as asked for', async () => {
+test('a scan uses the requested consistency and ends when its client disconnects', async () => {
   let asked: ScanQuery | undefined;
   server.node.scan = (query) => {
     asked = query;

@@ -1,4 +1,4 @@
-// Clients that offer another protocol with their requests, as some do by default, are served as if they did not.
+// Some clients offer a protocol upgrade by default. They are served as if they had not.
 import { execFile, spawnSync } from 'node:child_process';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import net from 'node:net';
@@ -85,7 +85,7 @@ describe('an offer of another protocol', () => {
     expect(values).toEqual([value, 'abcde']);
   });
 
-  // Node 25 and later forget what came right behind an offer.
+  // Node.js 25 and later lose the data that directly follows an offer.
   test.skipIf(Number.parseInt(process.versions.node, 10) >= 25)(
     'is ignored in requests that do not wait for the answers before, which keep their order',
     async () => {
@@ -100,7 +100,7 @@ describe('an offer of another protocol', () => {
     },
   );
 
-  test('does not keep a connection that its client wants closed', async () => {
+  test('does not keep a connection open that its client asked to close', async () => {
     const connection = new Connection();
     const offer = 'Connection: close, Upgrade\r\nUpgrade: h2c\r\n';
     expect(await connection.ask(request('GET', '/livez', offer), 'ok\n')).toMatch(/^Connection: close\r$/im);

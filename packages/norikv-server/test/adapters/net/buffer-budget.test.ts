@@ -1,4 +1,4 @@
-// Callers that ask and do not read, or do not finish what they ask: their connections are cut before they fill the node's memory.
+// Clients that do not read responses or finish requests are disconnected before they fill the node's memory.
 import { type ClientHttp2Session, connect } from 'node:http2';
 import net from 'node:net';
 import { create, toBinary } from '@bufbuild/protobuf';
@@ -36,7 +36,7 @@ const start = async () => {
   return reader;
 };
 
-/** Asks for the value once more, by a connection that others leave alone. */
+/** Reads the value again over a separate connection. */
 const stillServes = async (reader: PipelineClient) => {
   reader.send({ firstId: 2, kinds: new Uint8Array([GET]), keys: [utf8('k')] });
   await reader.answered(2);
@@ -50,7 +50,7 @@ const CALLS = {
   ),
 };
 
-/** Calls `method` many times over one connection, and reads none of the answers. */
+/** Calls `method` many times over one connection without reading the responses. */
 const ask = (method: keyof typeof CALLS, times: number): ClientHttp2Session => {
   const session = connect(server.url);
   session.on('error', () => {});
@@ -85,7 +85,7 @@ test.each(['/kv/k', '/kv/'])('on the HTTP port, too: %s', async (path) => {
   httpServer = await startHttpPort({ heldBytesMax: 8 * MIB, logger });
   const { port, url } = httpServer;
   await fetch(`${url}/kv/k`, { method: 'PUT', body: new Uint8Array(MIB) });
-  // More than the system's buffers take.
+  // More than the kernel's buffers can hold.
   const requests = `GET ${path} HTTP/1.1\r\nHost: localhost\r\n\r\n`.repeat(50);
   for (let i = 0; i < 20; i++) {
     const socket = net.connect(port, '127.0.0.1').on('error', () => {});
@@ -99,7 +99,7 @@ test.each(['/kv/k', '/kv/'])('on the HTTP port, too: %s', async (path) => {
 test.each([
   ['client', 'POST /norikv.v1.Kv/Put', 'application/json'],
   ['HTTP', 'PUT /kv/k', 'application/octet-stream'],
-])('requests on the %s port that stop half way are cut, others go on', async (port, line, type) => {
+])('stalled requests on the %s port are closed, and others continue', async (port, line, type) => {
   const cut: unknown[] = [];
   const logger = { ...silentLogger, warn: (fields: unknown) => void cut.push(fields) };
   if (port === 'client') server = await startClientPort({ heldBytesMax: 8 * MIB }, logger);
@@ -113,13 +113,13 @@ test.each([
     socket.write(new Uint8Array(MIB - 1));
   }
   await eventually(() => cut.length > 0);
-  // An RPC port says 404 here: it answers.
+  // The client port returns 404 here, which shows that it responds.
   expect([200, 404]).toContain((await fetch(`${target.url}/livez`)).status);
 });
 
-test.each(['Put', 'Pipeline'])('and so are messages of %s over HTTP/2', async (method) => {
+test.each(['Put', 'Pipeline'])('stalled HTTP/2 messages of %s are closed', async (method) => {
   const reader = await start();
-  // By default a client refuses answers while it has 10 MB to send.
+  // By default a client rejects responses while it has 10 MB to send.
   const session = connect(server.url, { maxSessionMemory: 1000 });
   session.on('error', () => {});
   clients.push(session);
@@ -133,7 +133,7 @@ test.each(['Put', 'Pipeline'])('and so are messages of %s over HTTP/2', async (m
   await stillServes(reader);
 });
 
-test('those that hold most are cut, and no more than it takes', async () => {
+test('closes the largest holders, and only as many as needed', async () => {
   const cut: number[] = [];
   const sizes = [10, 60, 30, 50];
   const held = new BufferBudget(100, systemClock, silentLogger, () =>

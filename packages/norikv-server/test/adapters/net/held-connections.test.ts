@@ -1,4 +1,5 @@
-// Callers that do not close their side after the last answer are cut: they neither use up connections nor hold up a drain.
+// Clients that do not close after the last response are disconnected, so they neither use up connections nor delay a
+// drain.
 import net from 'node:net';
 import { afterEach, expect, test } from 'vitest';
 import { eventually, startClientPort, startHttpPort } from '../support/ports.js';

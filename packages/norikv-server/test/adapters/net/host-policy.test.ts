@@ -4,7 +4,7 @@ import { HostPolicy } from '../../../src/adapters/net/host-policy.js';
 const accepts = (policy: HostPolicy, host: string | undefined, origin?: string) =>
   policy.refuse(host, origin) === undefined;
 
-test('loopback names, the bound address and configured names are hosts of the node, with any port and in any case', () => {
+test('accepts loopback names, the bound address and configured names, with any port and in any case', () => {
   const policy = new HostPolicy('10.1.2.3', ['kv.example']);
   for (const host of ['localhost', 'LocalHost:8080', '127.0.0.1:1', '[::1]:8080', '10.1.2.3:8080', 'KV.example']) {
     expect(accepts(policy, host)).toBe(true);
@@ -14,7 +14,7 @@ test('loopback names, the bound address and configured names are hosts of the no
   }
 });
 
-test('names count as they are meant, on both sides', () => {
+test('normalizes both configured and requested names', () => {
   const policy = new HostPolicy('fe80::1', ['KV.Example.', '[2001:DB8::0:7]']);
   for (const host of [
     'kv.example',
@@ -58,7 +58,7 @@ test('programs may use any name; browsers, which send an origin, may not', () =>
   expect(policy.refuseBrowser('evil.test', 'http://evil.test')).toContain('allowed-hosts');
 });
 
-test('health checks in HTTP/1.0, which have no Host, are answered; no browser is', () => {
+test('accepts HTTP/1.0 health checks without Host, but not with an Origin', () => {
   const policy = new HostPolicy('127.0.0.1', []);
   expect(accepts(policy, undefined)).toBe(true);
   expect(accepts(policy, undefined, 'http://evil.test')).toBe(false);

@@ -1,4 +1,4 @@
-// Requests that are sent without waiting for answers are served one after the other: answers that are ready too early would wait in memory.
+// Pipelined HTTP/1.1 requests are served one at a time, because early responses would have to be buffered.
 import net from 'node:net';
 import { afterEach, expect, test } from 'vitest';
 import { eventually, startClientPort, startHttpPort } from '../support/ports.js';
@@ -50,7 +50,7 @@ test.each([
   await eventually(() => expected.test(answers.received));
 });
 
-test('on the HTTP port, one that offers h2c behind one that expects what is not to be had', async () => {
+test('on the HTTP port, an h2c offer behind a request with an unsupported Expect', async () => {
   const server = await startHttpPort();
   close = () => server.transport.close();
   const refused = 'GET /livez HTTP/1.1\r\nHost: localhost\r\nExpect: more\r\n\r\n';
@@ -59,7 +59,7 @@ test('on the HTTP port, one that offers h2c behind one that expects what is not 
   await eventually(() => /HTTP\/1\.1 417 [\s\S]*HTTP\/1\.1 200 [\s\S]*ok\n$/.test(answers.received));
 });
 
-test('on the HTTP port, one that offers h2c behind one that Node refuses by itself, which ends the connection', async () => {
+test('on the HTTP port, an h2c offer behind a request that Node.js rejects, which closes the connection', async () => {
   const server = await startHttpPort();
   close = () => server.transport.close();
   const refused = 'GET /livez HTTP/1.1\r\n\r\n';
@@ -68,7 +68,7 @@ test('on the HTTP port, one that offers h2c behind one that Node refuses by itse
   expect((await fetch(`${server.url}/livez`)).status).toBe(200);
 });
 
-test('those behind an answer that ends the connection are not done', async () => {
+test('requests behind a response that closes the connection are not executed', async () => {
   const server = await startHttpPort();
   close = () => server.transport.close();
   const chunks = `10000\r\n${'x'.repeat(0x10000)}\r\n`.repeat(17);
@@ -93,7 +93,7 @@ test('on the client port', async () => {
   expect(server.node.heldWrites).toBe(1);
 });
 
-test('a connection on which too many wait is cut', async () => {
+test('a connection with too many queued requests is closed', async () => {
   const server = await startHttpPort();
   close = () => server.transport.close();
   server.node.holding = true;

@@ -1,4 +1,4 @@
-// A process that has become idle gives its memory back: once, and not before its next load again.
+// An idle process releases memory once, and again only after the next load.
 import { performance } from 'node:perf_hooks';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { releaseMemoryWhenIdle } from '../../../src/adapters/process/idle-collector.js';
@@ -10,7 +10,7 @@ const checks = (count: number) => vi.advanceTimersByTime(count * CHECK_MS);
 
 beforeEach(() => {
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
-  // What Node answers when it is given two readings.
+  // The result of comparing two readings.
   vi.spyOn(performance, 'eventLoopUtilization').mockImplementation(() => ({
     idle: 1 - busyShare,
     active: busyShare,
@@ -23,7 +23,7 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
-test('releases, then collects, when it has had little to do for a while, and again after the next load', async () => {
+test('releases and then collects after an idle period, and again after the next load', async () => {
   const done: string[] = [];
   const timer = releaseMemoryWhenIdle(
     async () => void done.push('release'),
@@ -52,7 +52,7 @@ test('releases, then collects, when it has had little to do for a while, and aga
 test.each([
   ['when the storage has let go', async () => {}],
   ['also when that failed', () => Promise.reject(new Error('no space'))],
-])('collects the whole heap, which V8 does when it is told nothing else, %s', async (_, release) => {
+])('calls gc without arguments, for a full collection, %s', async (_, release) => {
   const told: unknown[][] = [];
   const timer = releaseMemoryWhenIdle(release, (...given: unknown[]) => void told.push(given));
   checks(3);
@@ -61,14 +61,14 @@ test.each([
   clearInterval(timer);
 });
 
-test("frees what nobody refers to, by V8's own collector", async () => {
+test("frees unreferenced objects with V8's real collector", async () => {
   // Held until then: V8 may collect by itself at any time.
   const held: object[] = [{}];
   const garbage = new WeakRef(held[0]!);
   const timer = releaseMemoryWhenIdle(async () => {});
   checks(2);
   held.length = 0;
-  // A reference that was just made holds its object until the present job ends.
+  // A new WeakRef keeps its target alive until the current job ends.
   await new Promise(setImmediate);
   checks(1);
   await new Promise(setImmediate);

@@ -1,5 +1,5 @@
-// The client's frames stay within the limit of a request, whatever is cancelled with them; and a stream that a node ends
-// for one bad frame says nothing about the writes that were under way on it.
+// The client's frames stay within the request limit however many cancellations they carry. A stream that the node ends
+// for one bad frame leaves the outcome of its other writes unknown.
 import { MemoryFileSystem } from 'nori-io/memory';
 import { NoriClient } from 'norikv-client';
 import { afterEach, expect, test } from 'vitest';
@@ -15,7 +15,7 @@ afterEach(async () => {
   await fixture.store.close({ flush: false });
 });
 
-test('a large batch in the same turn as many cancels does not end the stream for all', async () => {
+test('a large batch together with many cancellations does not end the stream', async () => {
   const fs = new MemoryFileSystem();
   fixture = await openFixture({ fs });
   server = await startClientPort();

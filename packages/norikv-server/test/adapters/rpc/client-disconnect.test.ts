@@ -1,4 +1,4 @@
-// Callers that go away in the middle of a call are no defects of the node: its log does not call them errors.
+// A client that disconnects during a call is not logged as an error of the node.
 import http from 'node:http';
 import http2 from 'node:http2';
 import { create, type DescMessage, type MessageInitShape, toBinary } from '@bufbuild/protobuf';
@@ -42,7 +42,7 @@ test.each<[string, (baseUrl: string) => Transport]>([
   ['Connect over HTTP/2', (baseUrl) => createConnectTransport({ baseUrl, httpVersion: '2' })],
   ['gRPC', (baseUrl) => createGrpcTransport({ baseUrl })],
   ['gRPC-web', (baseUrl) => createGrpcWebTransport({ baseUrl, httpVersion: '1.1' })],
-])('a watch that is aborted is no error, by %s', async (_name, transportTo) => {
+])('an aborted watch is not an error, by %s', async (_name, transportTo) => {
   const transport = transportTo(server.url);
   const abort = new AbortController();
   for (const watch of [
@@ -57,7 +57,7 @@ test.each<[string, (baseUrl: string) => Transport]>([
   expect(aboveDebug()).toEqual([]);
 });
 
-/** Paths, and requests that leave the call open. Of a pipeline, half a message: its body is being read. */
+/** Paths, and requests that leave the call open. The pipeline gets half a message, so its body is being read. */
 const OPEN_CALLS: [string, Uint8Array][] = [];
 const addCall = <I extends DescMessage>(path: string, input: I, message: MessageInitShape<I>, bytes?: number) =>
   OPEN_CALLS.push([path, frameMessage(toBinary(input, create(input, message))).subarray(0, bytes)]);
@@ -75,7 +75,7 @@ test.each([
   ['is reset with NO_ERROR', http2.constants.NGHTTP2_NO_ERROR],
   ['is reset with INTERNAL_ERROR', http2.constants.NGHTTP2_INTERNAL_ERROR],
   ['is reset with CANCEL', http2.constants.NGHTTP2_CANCEL],
-])('a call that %s is no error', async (_name, code) => {
+])('a call that %s is not an error', async (_name, code) => {
   server.node.holding = true;
   for (const contentType of ['application/grpc+proto', 'application/grpc-web+proto']) {
     for (const [path, bytes] of OPEN_CALLS) {
@@ -84,7 +84,7 @@ test.each([
       const stream = session.request({ ':method': 'POST', ':path': path, 'content-type': contentType, te: 'trailers' });
       stream.on('error', () => {});
       stream.write(bytes);
-      // The PING is answered after what was sent before it has been taken.
+      // The PING is acknowledged after the preceding data has been processed.
       await new Promise((resolve) => session.ping(resolve));
       await new Promise((resolve) => setTimeout(resolve, 10));
       if (code !== undefined) stream.close(code);
@@ -100,7 +100,7 @@ test.each([
 test.each([
   ['HTTP/1.1', false],
   ['HTTP/2', true],
-])('an answer that waited for a caller who has gone is no error, over %s', async (_name, isHttp2) => {
+])('a blocked response to a client that disconnects is not an error, over %s', async (_name, isHttp2) => {
   const { node } = server;
   const cluster = node.cluster();
   node.cluster = () => ({ ...cluster, shardLeaders: new Array(6 << 20).fill(1) });
@@ -119,7 +119,7 @@ test.each([
   expect(aboveDebug()).toEqual([]);
 });
 
-test('what the node gets wrong is an error still', async () => {
+test('an internal failure is still an error', async () => {
   server.node.cluster = () => {
     throw new TypeError('a defect');
   };

@@ -17,7 +17,7 @@ beforeEach(async () => {
 
 afterEach(() => server.transport.close());
 
-/** Sends bytes on a bare connection and gathers what comes back until it ends. */
+/** Sends bytes on a raw connection and collects the response until the connection closes. */
 const exchange = async (...chunks: (string | Uint8Array)[]): Promise<string> => {
   const socket = net.connect(server.port, '127.0.0.1');
   let received = '';
@@ -35,7 +35,7 @@ const exchange = async (...chunks: (string | Uint8Array)[]): Promise<string> => 
 
 const PREFACE = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n';
 
-/** That the node serves others, whatever has happened to one connection. */
+/** Asserts that the node still serves other connections. */
 const expectServing = async (): Promise<void> => {
   const client = new PipelineClient(server.url);
   client.send({ kinds: new Uint8Array([1]), keys: [utf8('a')] });
@@ -61,13 +61,13 @@ describe('a connection to the client port', () => {
     await expectServing();
   });
 
-  test('may name whole addresses, as if the node were its proxy', async () => {
+  test('may use absolute URLs, as if the node were a proxy', async () => {
     const head = 'Host: localhost\r\nConnection: close\r\nContent-Type: application/json\r\nContent-Length: 14\r\n\r\n';
     const answer = await exchange(`POST http://localhost/norikv.v1.Kv/Get HTTP/1.1\r\n${head}{"key":"YQ=="}`);
     expect(answer).toMatch(/^HTTP\/1\.1 200 /);
   });
 
-  test('ends when it goes on from the preface with garbage', async () => {
+  test('ends when garbage follows the preface', async () => {
     await exchange(PREFACE, new Uint8Array(100).fill(0xee));
     await expectServing();
   });
@@ -124,7 +124,7 @@ describe('a connection to the client port', () => {
     client.destroy();
   });
 
-  test('ends a call on HTTP/2 whose request stops half way', async () => {
+  test('ends an HTTP/2 call whose request stalls', async () => {
     const session = http2.connect(server.url);
     const stream = session.request({
       ':method': 'POST',
@@ -138,7 +138,7 @@ describe('a connection to the client port', () => {
     await expectServing();
   });
 
-  test('is refused beyond the limit', async () => {
+  test('is rejected beyond the connection limit', async () => {
     await server.transport.close();
     server = await startClientPort({ connectionsMax: 1 });
     const first = new PipelineClient(server.url);
@@ -147,13 +147,13 @@ describe('a connection to the client port', () => {
     first.destroy();
   });
 
-  test('answers what is no call with 404 and says where the rest is', async () => {
+  test('gets 404 for a non-RPC path, with a pointer to the HTTP port', async () => {
     const response = await fetch(`${server.url}/kv/a`);
     expect(response.status).toBe(404);
     expect(await response.text()).toContain('--http-addr');
   });
 
-  test('refuses pages of other sites', async () => {
+  test('rejects foreign origins', async () => {
     const call = (origin: string) =>
       exchange(
         `POST /norikv.v1.Kv/Get HTTP/1.1\r\nHost: evil.test\r\nOrigin: ${origin}\r\nConnection: close\r\nContent-Type: application/json\r\nContent-Length: 2\r\n\r\n{}`,
@@ -172,7 +172,7 @@ describe('a connection to the client port', () => {
   });
 });
 
-test('pages of allowed origins may ask, by both versions of HTTP', async () => {
+test('allows CORS requests from configured origins, on both HTTP versions', async () => {
   await server.transport.close();
   const origin = 'https://app.example';
   server = await startClientPort({}, undefined, [origin]);
@@ -217,7 +217,7 @@ describe('the client port', () => {
     await second.close();
   });
 
-  test('drains: answers what is under way, then ends streams and connections', async () => {
+  test('a drain completes calls in flight, then ends streams and connections', async () => {
     await server.transport.close();
     server = await startClientPort();
     server.node.holding = true;
@@ -245,7 +245,7 @@ describe('the client port', () => {
     await expect(fetch(server.url)).rejects.toThrow();
   });
 
-  test('cuts what has not ended when the drain has taken too long', async () => {
+  test('a drain destroys the remaining connections after its timeout', async () => {
     await server.transport.close();
     server = await startClientPort();
     server.node.holding = true;

@@ -1,4 +1,4 @@
-// A caller that takes its call back in the very bytes that open the connection leaves the node running.
+// A client that resets its call in the first bytes of a connection must not crash the node.
 import net from 'node:net';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { frame, header, PREFACE } from '../support/http2-frames.js';
@@ -37,7 +37,7 @@ describe.each([NO_ERROR, CANCEL])('with code %i', (code) => {
     ['a call that waits for 100', '/norikv.v1.Kv/Put', { 'content-type': 'application/json', expect: '100-continue' }],
     ['a call', '/norikv.v1.Kv/Put', { 'content-type': 'application/json' }],
     ['a call of nothing', '/', {}],
-  ])('%s that is reset at once ends nothing else', async (_name, path, more) => {
+  ])('%s that is reset at once affects nothing else', async (_name, path, more) => {
     const socket = net.connect(server.port, '127.0.0.1').on('error', () => {});
     socket.write(
       Buffer.concat([
@@ -59,14 +59,14 @@ describe.each([NO_ERROR, CANCEL])('with code %i', (code) => {
   });
 });
 
-test('a connection that breaks right after its first request ends nothing else', async () => {
+test('a connection that breaks right after its first request affects nothing else', async () => {
   const socket = net.connect(server.port, '127.0.0.1').on('error', () => {});
   socket.write(
     Buffer.concat([
       PREFACE,
       frame(4, 0, 0, Buffer.alloc(0)),
       frame(1, END_HEADERS, 1, headers('/', {})),
-      // More window than there may be.
+      // A window update beyond the maximum.
       frame(8, 0, 0, Buffer.from([0x7f, 0xff, 0xff, 0xff])),
     ]),
   );

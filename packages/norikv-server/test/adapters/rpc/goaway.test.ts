@@ -1,4 +1,4 @@
-// What a caller sends after its GOAWAY neither ends the process nor leaves a connection behind when the caller has gone.
+// Data after a client's GOAWAY must neither crash the process nor leak the connection.
 import net from 'node:net';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { frame, header, PREFACE } from '../support/http2-frames.js';

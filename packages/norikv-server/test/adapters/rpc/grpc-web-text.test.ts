@@ -1,4 +1,4 @@
-// gRPC-web as grpc's own generator makes its clients speak it: in base64.
+// grpc-web-text, the base64 variant that generated gRPC-web clients use.
 import { create, fromBinary, toBinary } from '@bufbuild/protobuf';
 import { frameMessage, GetRequestSchema, GetResponseSchema, LIMITS, PutRequestSchema } from 'norikv-protocol';
 import { afterEach, beforeEach, expect, test } from 'vitest';
@@ -39,13 +39,13 @@ test.each(['application/grpc-web-text', 'application/grpc-web-text+proto'])('%s 
   expect(Buffer.compare(fromBinary(GetResponseSchema, answer.message).value, value)).toBe(0);
 });
 
-test('what is no message, and what is too large, is refused by name', async () => {
+test('rejects malformed and oversized messages with the cause', async () => {
   expect((await call('Get', 'AAAA')).text).toMatch(/grpc-status: \d+/);
   const large = frameMessage(new Uint8Array(LIMITS.requestBytesMax + 1));
   expect((await call('Put', base64(large))).text).toMatch(/limit%20is%202097152[\s\S]*grpc-status: 3/);
 });
 
-test('a method that is not allowed is answered with those that are', async () => {
+test('a 405 response lists the allowed methods', async () => {
   const { status, headers } = await fetch(`${server.url}/norikv.v1.Kv/Get`);
   expect([status, headers.get('allow')]).toEqual([405, 'POST']);
 });

@@ -1,10 +1,10 @@
-// Memory of messages is used again when it was given back, and never before.
+// A message's buffer is reused only after it has been returned.
 import { expect, test } from 'vitest';
 import { MessageBuffers } from '../../../src/adapters/rpc/message-buffers.js';
 
 const KIB = 1024;
 
-test('a message has memory of its own until it gives it back', () => {
+test('a buffer is exclusive until it is returned', () => {
   const buffers = new MessageBuffers();
   const first = buffers.take(64 * KIB).fill(1);
   const second = buffers.take(5 * KIB).fill(2);
@@ -16,7 +16,7 @@ test('a message has memory of its own until it gives it back', () => {
   expect(buffers.take(100 * KIB).buffer).not.toBe(first.buffer);
 });
 
-test('memory of small and very large messages is not kept', () => {
+test('small and very large buffers are not pooled', () => {
   const buffers = new MessageBuffers();
   for (const length of [0, 100, 1024 * KIB]) {
     const message = buffers.take(length);

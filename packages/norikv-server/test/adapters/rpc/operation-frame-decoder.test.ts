@@ -95,7 +95,7 @@ describe('the decoder of operation frames', () => {
     ['a group', [0x1b], /keys has wire type 3/],
     ['an unknown field in a group', [0xa3, 6], /field 100 has wire type 3/],
     ['a tag cut off', [0x80], /a field number is cut off/],
-  ])('refuses %s and names the field', (_what, message, expected) => {
+  ])('rejects %s and names the field', (_what, message, expected) => {
     expect(() => decode(new Uint8Array(message))).toThrow(ProtocolError);
     expect(() => decode(new Uint8Array(message))).toThrow(expected);
   });

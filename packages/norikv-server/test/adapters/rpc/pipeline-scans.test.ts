@@ -26,7 +26,7 @@ afterEach(async () => {
 const request = (init: Partial<Omit<ScanRequest, '$typeName'>>): Uint8Array =>
   toBinary(ScanRequestSchema, create(ScanRequestSchema, init));
 
-/** The node's scans wait until their caller gives up. */
+/** Makes the node's scans block until they are cancelled. */
 const holdScans = (): ScanQuery[] => {
   const queries: ScanQuery[] = [];
   server.node.scan = (query) => {
@@ -38,7 +38,7 @@ const holdScans = (): ScanQuery[] => {
   return queries;
 };
 
-test('are answered with their page, beside other rows', async () => {
+test('return their page, alongside other rows', async () => {
   client.send({ kinds: new Uint8Array([PUT, PUT]), keys: ['a', 'b'].map(utf8), values: ['1', '2'].map(utf8) });
   await client.answered(2);
   const frame = { firstId: 5, kinds: new Uint8Array([GET, SCAN, GET]), keys: [utf8('b'), NO_KEY, utf8('c')] };
@@ -52,7 +52,7 @@ test('are answered with their page, beside other rows', async () => {
   expect(server.node.scans[0]!.deadlineMs).toBeLessThanOrEqual(server.clock.monotonic() + 10_000);
 });
 
-test('fail alone if their request is none', async () => {
+test('fail individually if their request is malformed', async () => {
   const scans = [Uint8Array.of(0x0a, 50, 1), request({ consistency: 9 as never }), request({})];
   client.send({ kinds: new Uint8Array([SCAN, SCAN, SCAN]), keys: [NO_KEY, NO_KEY, NO_KEY], scans });
   await client.answered(3);
@@ -77,7 +77,7 @@ test('end when they are cancelled by id', async () => {
   expect(queries.map(({ signal }) => signal?.aborted)).toEqual([false, true]);
 });
 
-test('end when their caller has gone', async () => {
+test('end when their client disconnects', async () => {
   const queries = holdScans();
   client.send({ kinds: new Uint8Array([SCAN]), keys: [NO_KEY], scans: [request({})] });
   await eventually(() => queries.length === 1);

@@ -31,7 +31,7 @@ const DELETE = 3;
 const kinds = (...rows: number[]) => new Uint8Array(rows);
 
 describe('a pipeline stream', () => {
-  test('answers gets, puts and deletes by id, each with its version', async () => {
+  test('returns the results of gets, puts and deletes by ID, each with its version', async () => {
     const client = connect();
     client.send({
       firstId: 10,
@@ -53,7 +53,7 @@ describe('a pipeline stream', () => {
     expect(await client.ended()).toMatchObject({ 'grpc-status': '0' });
   });
 
-  test('answers the gets of a frame in one frame, and does not hold them back for its writes', async () => {
+  test('returns the gets of a frame together, without waiting for its writes', async () => {
     server.node.holding = true;
     const client = connect();
     client.send({
@@ -72,7 +72,7 @@ describe('a pipeline stream', () => {
     ]);
   });
 
-  test('hands every column to the node', async () => {
+  test('passes every column to the node', async () => {
     server.node.holding = true;
     const client = connect();
     const clientId = new Uint8Array(16).fill(0xab);
@@ -117,7 +117,7 @@ describe('a pipeline stream', () => {
     });
   });
 
-  test('ends when the time is up that its caller has given it, and is reset if that goes on', async () => {
+  test('ends at its grpc-timeout, and is reset if the client keeps sending', async () => {
     server.node.holding = true;
     for (const [timeout, contentType] of [
       ['50m', 'application/grpc'],
@@ -134,7 +134,7 @@ describe('a pipeline stream', () => {
     expect(server.node.writes.map(({ cancelled }) => cancelled)).toEqual([true]);
   });
 
-  test('may have more time than a timer can hold', async () => {
+  test('accepts a timeout that is too long for a timer', async () => {
     const client = connect({ 'grpc-timeout': '99999999H' });
     client.send({ kinds: kinds(GET), keys: [utf8('a')] });
     await client.answered(1);
@@ -156,7 +156,7 @@ describe('a pipeline stream', () => {
     expect(fourth).toBe(Number.POSITIVE_INFINITY);
   });
 
-  test('reports failures by row, with what the caller needs to go on', async () => {
+  test('reports failures per row, with their details', async () => {
     const client = connect();
     client.send({ kinds: kinds(PUT), keys: [utf8('a')], values: [utf8('1')] });
     await client.answered(1);
@@ -176,7 +176,7 @@ describe('a pipeline stream', () => {
     });
   });
 
-  test('answers INTERNAL where the node breaks its word and throws', async () => {
+  test('returns INTERNAL if the node throws', async () => {
     const { node } = server;
     node.get = node.write = () => {
       throw new TypeError('broken');
@@ -204,17 +204,20 @@ describe('a pipeline stream', () => {
     ['a frame whose columns disagree', { kinds: kinds(GET) }, /kinds has 1 elements/],
     ['an unknown kind', { kinds: kinds(9), keys: [utf8('a')] }, /kinds\[0\] is 9/],
     ['an unknown consistency', { kinds: kinds(GET), keys: [utf8('a')], consistencies: kinds(7) }, /consistencies\[0\]/],
-  ])('ends with INVALID_ARGUMENT naming the field on %s; other streams go on', async (_what, frame, expected) => {
-    const bystander = connect();
-    const client = connect();
-    client.send(frame);
-    const trailers = await client.ended();
-    expect(trailers['grpc-status']).toBe('3');
-    expect(decodeURIComponent(String(trailers['grpc-message']))).toMatch(expected);
-    expect(trailers['grpc-status-details-bin']).toBeDefined();
-    bystander.send({ kinds: kinds(GET), keys: [utf8('a')] });
-    await bystander.answered(1);
-  });
+  ])(
+    'ends with INVALID_ARGUMENT naming the field on %s, without affecting other streams',
+    async (_what, frame, expected) => {
+      const bystander = connect();
+      const client = connect();
+      client.send(frame);
+      const trailers = await client.ended();
+      expect(trailers['grpc-status']).toBe('3');
+      expect(decodeURIComponent(String(trailers['grpc-message']))).toMatch(expected);
+      expect(trailers['grpc-status-details-bin']).toBeDefined();
+      bystander.send({ kinds: kinds(GET), keys: [utf8('a')] });
+      await bystander.answered(1);
+    },
+  );
 
   test.each([
     ['no protobuf', frameMessage(new Uint8Array([0x1a, 50, 1])), '3', /keys announces 50 bytes/],
@@ -241,7 +244,7 @@ describe('a pipeline stream', () => {
     expect((await client.ended())['grpc-status']).toBe('3');
   });
 
-  test('takes messages cut anywhere', async () => {
+  test('accepts messages that are split anywhere', async () => {
     const client = connect();
     const message = frameMessage(new Uint8Array([0x12, 1, 1, 0x1a, 1, 0x61]));
     for (const byte of message) {
@@ -252,7 +255,7 @@ describe('a pipeline stream', () => {
     expect(client.rows.get(0)).toMatchObject({ status: 1 });
   });
 
-  test('cancels what was not started when its caller goes, and lives on', async () => {
+  test('cancels operations that have not started when its client disconnects', async () => {
     server.node.holding = true;
     const client = connect();
     client.send({ kinds: kinds(PUT, PUT), keys: ['a', 'b'].map(utf8), values: ['1', '2'].map(utf8) });
@@ -267,7 +270,7 @@ describe('a pipeline stream', () => {
     await eventually(() => server.meter.value('rpc_connections') === 1);
   });
 
-  test('stops starting operations for a caller that does not read, and goes on when it does', async () => {
+  test('stops starting operations while the client does not read, and then resumes', async () => {
     const value = new Uint8Array(64 * 1024).fill(1);
     const client = connect();
     client.send({ kinds: kinds(PUT), keys: [utf8('big')], values: [value] });
@@ -290,13 +293,13 @@ describe('a pipeline stream', () => {
         await new Promise((resolve) => setTimeout(resolve, 100));
       }
     };
-    // 128 MiB were asked for; about 4 MiB are held for the caller, plus what HTTP/2 and TCP have taken.
+    // 128 MiB were requested. The node buffers about 4 MiB, plus what HTTP/2 and TCP have accepted.
     expect(await settled()).toBeLessThan(512);
     client.stream.resume();
     await client.answered(1 + 4 * rows);
   });
 
-  test('bounds the operations under way without losing any', async () => {
+  test('bounds the operations in flight without losing any', async () => {
     server.node.holding = true;
     const client = connect();
     const rows = 4096;
@@ -314,7 +317,7 @@ describe('a pipeline stream', () => {
     expect(server.node.size).toBe(6 * rows);
   });
 
-  test('keeps to the limit of a response when all that is under way fails at once', async () => {
+  test('stays within the response limit when all operations in flight fail at once', async () => {
     const leader = { id: 'n2', address: `${'node.'.repeat(50)}example:7447`, term: 3 };
     const held: WriteRequest[] = [];
     server.node.write = (request) => held.push(request);

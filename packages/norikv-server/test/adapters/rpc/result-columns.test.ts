@@ -29,7 +29,7 @@ const rows = fc.array(
   { maxLength: 600 },
 );
 
-test('a frame written by hand reads back as the message it stands for', () => {
+test('a directly encoded frame decodes to the equivalent message', () => {
   const columns = new ResultColumns();
   const buffers = new MessageBuffers();
   fc.assert(

@@ -1,4 +1,4 @@
-// The services as foreign clients see them: @grpc/grpc-js, plain HTTP/1.1 with JSON, Connect and gRPC-web from Connect.
+// The services through third-party clients: @grpc/grpc-js, JSON over HTTP/1.1, and Connect's Connect and gRPC-web.
 import http2 from 'node:http2';
 import { gzipSync } from 'node:zlib';
 import {
@@ -64,7 +64,7 @@ const postJson = async (path: string, body: string, headers: Record<string, stri
   return { status: response.status, body: (await response.json()) as Record<string, unknown> };
 };
 
-describe('a gRPC client of another make', () => {
+describe('a third-party gRPC client', () => {
   let client: grpc.Client;
 
   beforeEach(() => {
@@ -97,7 +97,7 @@ describe('a gRPC client of another make', () => {
     expect(none).toMatchObject({ found: false });
   });
 
-  test('is told status, message and detail of an error', async () => {
+  test('receives the status, message and detail of an error', async () => {
     const put = { key: utf8('a'), value: utf8('1'), ifAbsent: true };
     await unary('/norikv.v1.Kv/Put', PutRequestSchema, PutResponseSchema, put);
     const error = await unary('/norikv.v1.Kv/Put', PutRequestSchema, PutResponseSchema, put).catch(
@@ -108,7 +108,7 @@ describe('a gRPC client of another make', () => {
     expect(Buffer.from(status as Buffer).includes('norikv.v1.ErrorDetail')).toBe(true);
   });
 
-  test('is refused a request over the limit, by name', async () => {
+  test('gets an error that names the limit for an oversized request', async () => {
     const put = { key: utf8('a'), value: new Uint8Array(3 << 20) };
     const error: grpc.ServiceError = await unary('/norikv.v1.Kv/Put', PutRequestSchema, PutResponseSchema, put).catch(
       (reason) => reason,
@@ -118,7 +118,7 @@ describe('a gRPC client of another make', () => {
     expect(decodeURIComponent(error.details)).toMatch(/31457\d\d bytes: the limit is 2097152/);
   });
 
-  test('pipelines frames and is told why a malformed one was refused', async () => {
+  test('pipelines frames and learns why a malformed one was rejected', async () => {
     const { serialize, deserialize } = codec(OperationFrameSchema, ResultFrameSchema);
     const call = client.makeBidiStreamRequest('/norikv.v1.Kv/Pipeline', serialize, deserialize);
     const rows = new Map<number, Row>();
@@ -136,7 +136,7 @@ describe('a gRPC client of another make', () => {
     expect(status).toMatchObject({ code: grpc.status.INVALID_ARGUMENT, details: expect.stringContaining('kinds') });
   });
 
-  test('ends a pipeline in good order', async () => {
+  test('ends a pipeline cleanly', async () => {
     const { serialize, deserialize } = codec(OperationFrameSchema, ResultFrameSchema);
     const call = client.makeBidiStreamRequest('/norikv.v1.Kv/Pipeline', serialize, deserialize);
     let rows = 0;
@@ -289,7 +289,7 @@ describe('JSON over HTTP/1.1', () => {
       '{"key":"YQ==","ifVersion":{"term":"1","index":"9007199254740993"}}',
       /if_version.index/,
     ],
-  ])('is refused with invalid_argument on %s', async (_what, path, body, expected) => {
+  ])('is rejected with invalid_argument on %s', async (_what, path, body, expected) => {
     const response = await postJson(path, body);
     expect(response.status).toBe(400);
     expect(response.body.code).toBe('invalid_argument');
@@ -309,7 +309,7 @@ describe('JSON over HTTP/1.1', () => {
           },
         }),
     ],
-  ])('is refused over the limit, %s', async (_how, toBody) => {
+  ])('is rejected over the limit, %s', async (_how, toBody) => {
     const response = await fetch(`${server.url}/norikv.v1.Kv/Put`, {
       method: 'POST',
       headers: { 'content-type': 'application/json' },
@@ -324,7 +324,7 @@ describe('JSON over HTTP/1.1', () => {
     });
   });
 
-  test('is answered over the limit on HTTP/2 too, before the caller has sent it all', async () => {
+  test('over the limit gets its response on HTTP/2 before the client has sent everything', async () => {
     const session = http2.connect(server.url);
     for (let i = 0; i < 10; i++) {
       const stream = session.request({
@@ -345,7 +345,7 @@ describe('JSON over HTTP/1.1', () => {
     session.destroy();
   });
 
-  test('is refused over the limit when it is compressed', async () => {
+  test('is rejected over the limit when compressed', async () => {
     const response = await fetch(`${server.url}/norikv.v1.Kv/Put`, {
       method: 'POST',
       headers: { 'content-type': 'application/json', 'content-encoding': 'gzip' },
@@ -357,7 +357,7 @@ describe('JSON over HTTP/1.1', () => {
 });
 
 describe('a Connect client', () => {
-  test('is given error details it can read', async () => {
+  test('receives error details that it can decode', async () => {
     const client = connect();
     await client.put({ key: utf8('a'), value: utf8('1') });
     const error = ConnectError.from(
@@ -367,7 +367,7 @@ describe('a Connect client', () => {
     expect(error.findDetails(ErrorDetailSchema)).toMatchObject([{ code: 2, current: { term: 1n, index: 1n } }]);
   });
 
-  test('is told whom to ask and when to come back', async () => {
+  test('receives the leader hint and the retry delay', async () => {
     server.node.failure = new NodeError('NOT_LEADER', 'Not here', {
       leader: { id: 'n2', address: '10.0.0.2:7447' },
       retryAfterMs: 12.3,
@@ -396,7 +396,7 @@ describe('a Connect client', () => {
     expect(server.meter.value('kv_requests_total', { operation: 'scan', status: 'OK' })).toBe(2);
   });
 
-  test('hands its deadline to the node', async () => {
+  test('passes its deadline to the node', async () => {
     await createClient(Kv, createConnectTransport({ baseUrl: server.url, httpVersion: '1.1' })).get(
       { key: utf8('a') },
       { timeoutMs: 5_000 },
@@ -406,7 +406,7 @@ describe('a Connect client', () => {
     expect(left).toBeLessThanOrEqual(5_000);
   });
 
-  test('may have all the time in the world', async () => {
+  test('may set an extremely long timeout', async () => {
     const client = new grpc.Client(server.target, grpc.credentials.createInsecure());
     const { serialize, deserialize } = codec(GetRequestSchema, GetResponseSchema);
     const get = (deadline: number) =>
@@ -429,7 +429,7 @@ describe('a Connect client', () => {
     expect(left).toEqual([expect.closeTo(2 * 60 * 60 * 1000, -5), Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY]);
   });
 
-  test('cancels a write that was not started by going away', async () => {
+  test('cancels a write that has not started by disconnecting', async () => {
     server.node.holding = true;
     const controller = new AbortController();
     const put = connect().put({ key: utf8('a'), value: utf8('1') }, { signal: controller.signal });
@@ -439,7 +439,7 @@ describe('a Connect client', () => {
     await eventually(() => server.node.writes[0]!.cancelled);
   });
 
-  test('runs a batch as one call, each row by itself', async () => {
+  test('runs a batch as one call, with independent rows', async () => {
     const frame = await connect().batch({
       kinds: new Uint8Array([2, 1, 2]),
       keys: ['a', 'b', ''].map(utf8),
@@ -452,7 +452,7 @@ describe('a Connect client', () => {
     await expect(connect().batch({ kinds: new Uint8Array([1]) })).rejects.toMatchObject({ code: Code.InvalidArgument });
   });
 
-  test('is told of rows whose values do not fit one response', async () => {
+  test('gets errors for the rows whose values exceed the response limit', async () => {
     const client = connect();
     await client.put({ key: utf8('big'), value: new Uint8Array(1 << 20) });
     const frame = await client.batch({
@@ -466,7 +466,7 @@ describe('a Connect client', () => {
     expect(rows.get(7)).toMatchObject({ status: 2, error: { code: 10 } });
   });
 
-  test('is given a response of the largest size in JSON too', async () => {
+  test('receives a response of the maximum size in JSON too', async () => {
     await connect().put({ key: utf8('big'), value: new Uint8Array(1_040_000) });
     const frame = {
       kinds: Buffer.alloc(1003, 1).fill(2, 3).toString('base64'),
@@ -477,7 +477,7 @@ describe('a Connect client', () => {
     expect(body).toMatchObject({ values: { length: 3 }, errors: { length: 1000 } });
   });
 
-  test('is told of the cluster at once and of every change, until the node drains', async () => {
+  test('receives the cluster view at once and on every change, until the node drains', async () => {
     const meta = createClient(Meta, createConnectTransport({ baseUrl: server.url, httpVersion: '1.1' }));
     const epochs: bigint[] = [];
     let end: unknown;
@@ -497,7 +497,7 @@ describe('a Connect client', () => {
     expect(server.node.clusterListeners).toBe(0);
   });
 
-  test('stops to be told when it goes away', async () => {
+  test('is unsubscribed when it disconnects', async () => {
     const meta = createClient(Meta, createConnectTransport({ baseUrl: server.url, httpVersion: '1.1' }));
     const controller = new AbortController();
     for await (const _ of meta.watchCluster({}, { signal: controller.signal })) break;
@@ -505,7 +505,7 @@ describe('a Connect client', () => {
     await eventually(() => server.node.clusterListeners === 0);
   });
 
-  test('reads the status, flushes, and has nodes leave', async () => {
+  test('reads the status, flushes and decommissions', async () => {
     const admin = createClient(Admin, createConnectTransport({ baseUrl: server.url, httpVersion: '1.1' }));
     expect(await admin.status({})).toMatchObject({
       nodeId: 'node-1',
@@ -574,7 +574,7 @@ describe('Pipeline through every protocol', () => {
     return plain(rows);
   };
 
-  test('gives the same answers', async () => {
+  test('gives the same results', async () => {
     const expected = await viaCore();
     expect(expected.map(([id, status]) => [id, status])).toEqual([
       [0, 0],
@@ -594,7 +594,7 @@ describe('Pipeline through every protocol', () => {
     for (const transport of transports) expect(await via(transport)).toEqual(expected);
   });
 
-  test('refuses a malformed frame with the same message', async () => {
+  test('rejects a malformed frame with the same message', async () => {
     const messages = new Set<string>();
     const baseUrl = server.url;
     for (const transport of [
@@ -616,7 +616,7 @@ describe('Pipeline through every protocol', () => {
     expect([...messages]).toEqual(['Invalid operation frame: kinds has 1 elements: expected 0, one for each key']);
   });
 
-  test('bounds what waits for a caller of the generic path that does not read', async () => {
+  test('bounds the buffered results for a connect-node client that does not read', async () => {
     await connect().put({ key: utf8('big'), value: new Uint8Array(256 * 1024) });
     const rows = 400;
     const frame = create(OperationFrameSchema, {

@@ -1,4 +1,4 @@
-// A stream that the node itself has stopped reading is not cut for having half a message.
+// A stream that the node itself has paused must not time out for an incomplete message.
 import { afterEach, expect, test } from 'vitest';
 import { PipelineClient, utf8 } from '../support/pipeline-client.js';
 import { eventually, startClientPort } from '../support/ports.js';
@@ -11,7 +11,7 @@ afterEach(async () => {
 });
 
 test('a stream that waits for the node keeps its writes', async () => {
-  // Client and port share one event loop: a shorter interval would take a busy machine for a dead connection.
+  // Client and port share an event loop. With a shorter interval, a busy machine would look like a dead connection.
   server = await startClientPort({ requestTimeoutMs: 1_000, pingIntervalMs: 1_000 });
   client = new PipelineClient(server.url);
   server.node.holding = true; // as a store does that waits for its disk
@@ -24,7 +24,7 @@ test('a stream that waits for the node keeps its writes', async () => {
       values: new Array(rows).fill(utf8('v')),
     });
   }
-  // More than fits: the node stops reading somewhere in these.
+  // More than fits, so the node stops reading partway through.
   for (let f = 4; f < 8; f++) {
     client.send({
       firstId: 1 + f * rows,

@@ -16,7 +16,7 @@ const rng = new Rng(seed);
 const bytes = (max: number) => Uint8Array.from({ length: rng.int(max) }, () => rng.int(256));
 const sometimes = <T>(value: T) => (rng.chance(0.2) ? value : undefined);
 
-test(`answers are what protobuf reads (seed ${seed})`, () => {
+test(`responses decode with protobuf-es (seed ${seed})`, () => {
   for (let i = 0; i < 300; i++) {
     const version = { term: rng.int(300), index: i === 0 ? LIMITS.integerMax : 2 ** rng.int(53) + rng.int(2) };
     const expected = { term: BigInt(version.term), index: BigInt(version.index) };

@@ -1,4 +1,4 @@
-// Unary gRPC calls byte by byte: what the generated clients of other languages send, and what they make of the answer.
+// Unary gRPC calls at the byte level, as the generated clients of other languages send and read them.
 import http2 from 'node:http2';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { create, fromBinary, toBinary } from '@bufbuild/protobuf';
@@ -37,7 +37,7 @@ afterAll(async () => {
 interface Answer {
   readonly headers: http2.IncomingHttpHeaders;
   readonly trailers: http2.IncomingHttpHeaders | undefined;
-  /** Whether the headers were the end of it. */
+  /** Whether the response was trailers only. */
   readonly isTrailersOnly: boolean;
   readonly body: Uint8Array;
 }
@@ -80,7 +80,7 @@ const compressed = (message: Uint8Array): Uint8Array => {
   return framed;
 };
 
-test('an answer is headers, one message and trailers', async () => {
+test('a response is headers, one message and trailers', async () => {
   const written = await ask('/norikv.v1.Kv/Put', [frameMessage(put('a', 'one'))]);
   expect(written).toMatchObject({ isTrailersOnly: false, trailers: { 'grpc-status': '0' } });
   const { version } = fromBinary(PutResponseSchema, written.body.subarray(5));
@@ -116,7 +116,7 @@ test.each(['10.0.0.1:7447,10.0.0.2:7447', '%2Ftmp%2Fnorikv.sock', 'node'])(
   },
 );
 
-test('a compressed request has a compressed answer, if that is worth it', async () => {
+test('a compressed request gets a compressed response if it is large enough', async () => {
   const gzip = { 'grpc-encoding': 'gzip' };
   const value = 'x'.repeat(5000);
   const written = await ask('/norikv.v1.Kv/Put', [compressed(put('large', value))], gzip);
@@ -150,7 +150,7 @@ test.each([
   ['missing', 'identity', [], '3', /no message/],
   ['two', 'identity', [frameMessage(get('a')), frameMessage(get('b'))], '3', /more than the one/],
   ['no gRPC', 'identity', [utf8('GET / HTTP/1.1')], '3', /cannot begin with byte 71/],
-])('a message is refused that is %s', async (_what, encoding, body, status, text) => {
+])('rejects a message that is %s', async (_what, encoding, body, status, text) => {
   const { headers } = await ask('/norikv.v1.Kv/Get', body, { 'grpc-encoding': encoding });
   expect(headers['grpc-status']).toBe(status);
   expect(decodeURIComponent(headers['grpc-message'] as string)).toMatch(text);
@@ -165,7 +165,7 @@ test('a message may come in pieces, as large as the limit', async () => {
   expect(fromBinary(GetResponseSchema, read.body.subarray(5)).value).toHaveLength(value.length);
 });
 
-test('a write whose caller has gone is cancelled', async () => {
+test('a write is cancelled when its client disconnects', async () => {
   server.node.holding = true;
   const before = server.node.heldWrites;
   const stream = session.request({
@@ -181,7 +181,7 @@ test('a write whose caller has gone is cancelled', async () => {
   server.node.release();
 });
 
-test('what other protocols are answered, gRPC is answered, too', async () => {
+test('gRPC gets the same results as the other protocols', async () => {
   const clients = [
     createClient(Kv, createGrpcTransport({ baseUrl: server.url })),
     createClient(Kv, createConnectTransport({ baseUrl: server.url, httpVersion: '2' })),
@@ -227,7 +227,7 @@ test('what other protocols are answered, gRPC is answered, too', async () => {
   expect(answers[0]).toBe(answers[1]);
 });
 
-test('gRPC repeats by itself what a node could not do', async () => {
+test('a gRPC client retries a call that the node could not serve', async () => {
   const policy = {
     maxAttempts: 5,
     initialBackoff: '0.01s',

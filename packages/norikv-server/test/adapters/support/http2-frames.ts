@@ -1,4 +1,4 @@
-// Frames of HTTP/2 as bytes, for what no library would send (RFC 9113, RFC 7541).
+// Raw HTTP/2 frames, for input that no library would send (RFC 9113, RFC 7541).
 
 export const PREFACE = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n');
 
@@ -11,6 +11,6 @@ export const frame = (type: number, flags: number, stream: number, payload: Uint
   return Buffer.concat([head, payload]);
 };
 
-/** A header as HPACK writes one that is in no table. */
+/** A literal HPACK header without indexing. */
 export const header = (name: string, value: string): Buffer =>
   Buffer.concat([Buffer.from([0, name.length]), Buffer.from(name), Buffer.from([value.length]), Buffer.from(value)]);

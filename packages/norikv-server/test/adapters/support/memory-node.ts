@@ -1,5 +1,5 @@
-// A KvNode in memory for tests of the transports: keeps the rules that callers can see (versions, conditions, limits,
-// deadlines), answers writes a turn later, and lets a test hold them back or take the node down.
+// An in-memory KvNode for transport tests. It implements versions, conditions, limits and deadlines, completes writes
+// one event loop iteration later, and lets a test hold writes back or fail all requests.
 import type { Clock } from 'nori-io';
 import { LIMITS } from 'norikv-protocol';
 import { compareKeys, encodeToken, isBeyond, NO_TOKEN, pageLimit, rangeOf } from '../../../src/core/scan/scan-range.js';
@@ -37,16 +37,16 @@ export class MemoryNode implements KvNode {
   holding = false;
   ready = true;
   readonly consistencies: ReadConsistency[] = [];
-  /** Bounds of gets that have one. */
+  /** The staleness bounds of the gets that had one. */
   readonly maxStalenessesMs: number[] = [];
   readonly deadlines: number[] = [];
-  /** Writes that came, whatever became of them. */
+  /** All writes received, whatever their outcome. */
   readonly writes: WriteRequest[] = [];
   readonly scans: ScanQuery[] = [];
   flushes = 0;
   /** Nodes that are leaving. */
   readonly leaving = new Set<string>();
-  /** Answers everything with this error while set. */
+  /** While set, every operation fails with this error. */
   failure: NodeError | undefined;
 
   constructor(clock: Clock) {
@@ -65,7 +65,7 @@ export class MemoryNode implements KvNode {
     return this.#listeners.size;
   }
 
-  /** Answers the writes held back. */
+  /** Completes the writes that were held back. */
   release(): void {
     const held = this.#held;
     this.#held = [];

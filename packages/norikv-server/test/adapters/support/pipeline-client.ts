@@ -1,4 +1,4 @@
-// A pipeline client on core HTTP/2 streams for tests: sends frames, or bytes that are none, and gathers what comes back.
+// A pipeline client on raw HTTP/2 streams. It sends frames or malformed bytes, and collects the results.
 import http2 from 'node:http2';
 import { create, fromBinary, type MessageInitShape, toBinary } from '@bufbuild/protobuf';
 import {
@@ -14,7 +14,7 @@ import { eventually } from './ports.js';
 
 export const utf8 = (text: string): Uint8Array => new Uint8Array(Buffer.from(text));
 
-/** One row of a result, whatever frame it came in. */
+/** One result row. */
 export interface Row {
   readonly status: number;
   readonly value: Uint8Array | undefined;
@@ -85,7 +85,7 @@ export class PipelineClient {
     this.stream.write(frameMessage(toBinary(OperationFrameSchema, message)));
   }
 
-  /** Resolves when so many rows have been answered. */
+  /** Resolves when this many rows have arrived. */
   answered(count: number): Promise<void> {
     return eventually(() => this.rows.size >= count);
   }

@@ -57,7 +57,7 @@ export const startHttpPort = async (options: Partial<HttpPortOptions> = {}) => {
   return { ...parts, events, watch, transport, port, url: `http://127.0.0.1:${port}` };
 };
 
-/** Resolves when `condition` holds, asking again every few milliseconds; rejects after ten seconds. */
+/** Polls until `condition` holds. Rejects after ten seconds. */
 export const eventually = async (condition: () => boolean): Promise<void> => {
   for (let i = 0; i < 2_000; i++) {
     if (condition()) return;

@@ -1,4 +1,4 @@
-// The log on its way to a collector, read with the messages that OpenTelemetry publishes.
+// OTLP log export, decoded with OpenTelemetry's published messages.
 import { createServer } from 'node:http';
 import { createRequire } from 'node:module';
 import type { AddressInfo } from 'node:net';
@@ -17,7 +17,7 @@ afterEach(() => {
   for (const end of ends.splice(0)) end();
 });
 
-/** A log, and a collector that answers with the statuses of `answers` first. */
+/** A log, and a collector that first responds with the statuses in `answers`. */
 const openWith = async (...answers: number[]) => {
   const received: { readonly body: { readonly stringValue: string } }[] = [];
   const server = createServer(async (request, response) => {
@@ -40,7 +40,7 @@ const openWith = async (...answers: number[]) => {
   return { ...openLog(settings, '1.0.0', { url, delayMs: 60_000 }), received, lines };
 };
 
-test('each line goes to the collector as it stands in the log, an error with the trace that it ended', async () => {
+test('exports each line, and adds the trace to an error', async () => {
   const { logger, close, received, lines } = await openWith();
   logger.debug({}, 'Not logged');
   logger.info({ shards: 3, peers: ['a'] }, 'Opened');
@@ -68,7 +68,7 @@ test('each line goes to the collector as it stands in the log, an error with the
   expect(lines[1]).toContain(`trace_id=${exemplar.traceId} span_id=${exemplar.spanId}`);
 });
 
-test('that lines cannot be sent is told in the log alone, and they are sent later', async () => {
+test('logs an export failure only locally, and sends the lines later', async () => {
   const { logger, close, received, lines } = await openWith(503);
   logger.info({}, 'First');
   await close();

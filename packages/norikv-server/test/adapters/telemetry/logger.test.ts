@@ -12,7 +12,7 @@ const collect = (format: LogFormat, terminal: boolean, level: LogLevel = 'info')
 };
 
 describe('the log', () => {
-  test('is one JSON object a line for machines', () => {
+  test('is one JSON object per line', () => {
     const { lines, logger } = collect('auto', false);
     logger.info({ segments: 3 }, 'Opened');
     expect(JSON.parse(lines[0] ?? '')).toMatchObject({
@@ -40,7 +40,7 @@ describe('the log', () => {
     expect(text.lines[0]).toMatch(/ERROR Failed\n {2}Error: Broken\n/);
   });
 
-  test('leaves out what is below its level', () => {
+  test('omits lines below its level', () => {
     const { lines, logger } = collect('json', false, 'warn');
     logger.debug({}, 'a');
     logger.info({}, 'b');

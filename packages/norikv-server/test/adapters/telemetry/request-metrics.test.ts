@@ -6,7 +6,7 @@ import { RequestMetrics, statusOfError } from '../../../src/adapters/telemetry/r
 const seriesOf = (registry: MetricRegistry, name: string) =>
   registry.snapshot().find((metric) => metric.name === name)?.series ?? [];
 
-test('each operation has a counter for each outcome from the start, so that the first error is a growth', () => {
+test('every counter starts at 0, so that the first error is an increase', () => {
   const registry = new MetricRegistry();
   const metrics = new RequestMetrics(registry);
   const outcomes = Object.keys(ERROR_TABLE).length + 2;

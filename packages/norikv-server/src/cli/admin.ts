@@ -53,10 +53,14 @@ export const readView = (session: SessionOptions): Promise<ClusterView> => {
   );
 };
 
-/** For each shard that has a replica on `nodeId`, the IDs of all nodes with a replica. */
-export const shardsOf = ({ stores, shardReplicas, shardReplicaCounts }: ClusterView, nodeId: string): string[][] => {
+/** For each shard, the IDs of the nodes with a replica. */
+export const replicasByShard = ({ stores, shardReplicas, shardReplicaCounts }: ClusterView): string[][] => {
   let end = 0;
-  return shardReplicaCounts
-    .map((count) => shardReplicas.slice(end, (end += count)).map((position) => stores[position - 1]?.nodeId ?? ''))
-    .filter((nodeIds) => nodeIds.includes(nodeId));
+  return shardReplicaCounts.map((count) =>
+    shardReplicas.slice(end, (end += count)).map((position) => stores[position - 1]?.nodeId ?? ''),
+  );
 };
+
+/** The same, for only the shards that have a replica on `nodeId`. */
+export const shardsOf = (view: ClusterView, nodeId: string): string[][] =>
+  replicasByShard(view).filter((nodeIds) => nodeIds.includes(nodeId));

@@ -2,7 +2,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Command } from 'commander';
 import type { ClusterView, DecommissionResponse, NodeState } from 'norikv-protocol';
-import { callAdmin, callAnyEndpoint, readView, shardsOf } from './admin.js';
+import { evenRanges } from '../domain/cluster/groups.js';
+import { callAdmin, callAnyEndpoint, readView, replicasByShard, shardsOf } from './admin.js';
 import { CommandFailure } from './failure.js';
 import { formatTable, writeJson, writeOut } from './output.js';
 import { type SessionOptions, sessionOptions, withClient } from './session.js';
@@ -56,21 +57,19 @@ const withAllNodes = (session: SessionOptions): Promise<SessionOptions> =>
  */
 const untilRemoved = async (session: SessionOptions, nodeId: string): Promise<DecommissionResponse> => {
   let response = await requestRemoval(session, nodeId, false);
+  const groupCount = response.removed ? 0 : await readGroupCount(session);
   let printed = '';
-  let obstacle = '';
   /** Epoch of the newest view in which the node is leaving. */
   let leavingEpoch: bigint | undefined;
   while (!response.removed) {
-    const state = `${nodeId} still holds replicas of ${response.replicas} shards${obstacle}\n`;
-    if (state !== printed) process.stderr.write(state);
-    printed = state;
     await sleep(POLL_INTERVAL_MS);
     const view = await readView(session);
-    obstacle = obstacleOf(view, nodeId);
     const node = view.nodes.find((each) => each.nodeId === nodeId);
     if (node?.leaving) {
       if (leavingEpoch === undefined || view.epoch > leavingEpoch) leavingEpoch = view.epoch;
-      response = { ...response, replicas: shardsOf(view, nodeId).length };
+      const progress = `${nodeId} still holds ${describeReplicas(view, nodeId, groupCount)}${obstacleOf(view, nodeId)}`;
+      if (progress !== printed) process.stderr.write(`${progress}\n`);
+      printed = progress;
     } else if (node === undefined || leavingEpoch === undefined)
       response = await requestRemoval(session, nodeId, false);
     else if (view.epoch > leavingEpoch) {
@@ -78,6 +77,24 @@ const untilRemoved = async (session: SessionOptions, nodeId: string): Promise<De
     }
   }
   return response;
+};
+
+/** Returns 0 if the number is unknown, as with older nodes. It is needed only for the progress line. */
+const readGroupCount = (session: SessionOptions): Promise<number> => {
+  const { timeoutMs } = session;
+  return callAnyEndpoint(session, (endpoint) => callAdmin(endpoint, (admin) => admin.status({}, { timeoutMs }))).then(
+    ({ groupCount }) => groupCount,
+    () => 0,
+  );
+};
+
+/** The view lists replicas per shard. Operators count them per Raft group, as the metrics do. */
+export const describeReplicas = (view: ClusterView, nodeId: string, groupCount: number): string => {
+  const shards = replicasByShard(view).flatMap((nodeIds, shard) => (nodeIds.includes(nodeId) ? [shard] : []));
+  if (groupCount === 0) return `replicas of ${shards.length} shards`;
+  const groupOfShard = evenRanges(view.shardCount, groupCount);
+  const groups = new Set(shards.map((shard) => groupOfShard[shard]));
+  return `replicas of ${groups.size} Raft groups (${shards.length} shards)`;
 };
 
 /** Why replicas cannot move, as the end of a sentence. Mirrors the rules of domain/cluster/placement-plan.ts. */

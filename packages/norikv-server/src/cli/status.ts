@@ -99,7 +99,7 @@ const problemsText = (results: readonly NodeResult[]): string =>
     })
     .join('');
 
-const HEADER = ['ENDPOINT', 'NODE', 'STATE', 'VERSION', 'UPTIME', 'SHARDS', 'TABLES', 'LOG'];
+const HEADER = ['ENDPOINT', 'NODE', 'STATE', 'VERSION', 'UPTIME', 'GROUPS', 'TABLES', 'LOG'];
 
 const stateOf = ({ ready, leaving }: StatusResponse): string =>
   `${ready ? 'ready' : 'not ready'}${leaving ? ', leaving' : ''}`;
@@ -113,7 +113,7 @@ const resultRow = (result: NodeResult): string[] => {
     stateOf(status),
     status.version,
     formatDuration(Number(status.uptimeMs)),
-    `${status.activeShards}/${status.shardCount}`,
+    status.groupCount === 0 ? '-' : `${status.activeGroups}/${status.groupCount}`,
     formatBytes(Number(status.storage?.tableBytes ?? 0)),
     formatBytes(Number(status.log?.bytes ?? 0)),
   ];
@@ -135,7 +135,11 @@ const resultText = (result: NodeResult): string => {
     ['version', status.version],
     ['uptime', formatDuration(Number(status.uptimeMs))],
     ['cluster', Buffer.from(status.clusterId).toString('hex')],
-    ['shards', `${status.activeShards} of ${status.shardCount} are in Raft groups with data on this node`],
+    // Older nodes, and nodes that are starting, report no groups.
+    ...(status.groupCount === 0
+      ? []
+      : [['raft groups', `${status.activeGroups} of ${status.groupCount} have data on this node`]]),
+    ['shards', `${status.activeShards} of ${status.shardCount} belong to groups with data on this node`],
     ['memtables', `${storage?.memtables ?? 0}, ${formatBytes(Number(storage?.memtableBytes ?? 0))}`],
     ['tables', `${sum(storage?.levelTables)}, ${formatBytes(Number(storage?.tableBytes ?? 0))}`],
     ['block cache', formatBytes(Number(storage?.blockCacheBytes ?? 0))],

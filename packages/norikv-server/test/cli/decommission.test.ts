@@ -1,7 +1,7 @@
 import { create } from '@bufbuild/protobuf';
 import { type ClusterView, ClusterViewSchema, NodeState } from 'norikv-protocol';
 import { describe, expect, it } from 'vitest';
-import { obstacleOf } from '../../src/cli/decommission.js';
+import { describeReplicas, obstacleOf } from '../../src/cli/decommission.js';
 
 const { ALIVE, SUSPECT, DEAD, LEFT } = NodeState;
 
@@ -12,6 +12,7 @@ const { ALIVE, SUSPECT, DEAD, LEFT } = NodeState;
 const viewOf = (states: readonly NodeState[], leaving: readonly number[], shards: readonly number[][]): ClusterView =>
   create(ClusterViewSchema, {
     nodes: states.map((state, at) => ({ nodeId: `n${at + 1}`, state, leaving: leaving.includes(at + 1) })),
+    shardCount: shards.length,
     stores: states.map((_, at) => ({ nodeId: `n${at + 1}`, store: 0 })),
     shardReplicaCounts: shards.map((replicas) => replicas.length),
     shardReplicas: shards.flat(),
@@ -44,4 +45,10 @@ describe('the obstacle to a decommission', () => {
     const view = viewOf([ALIVE, DEAD, DEAD, ALIVE, ALIVE], [2, 3], SHARDS);
     expect(obstacleOf(view, 'n2')).toMatch(/^; 2 shards have no quorum .*: n2, n3$/);
   });
+});
+
+it('counts replicas in Raft groups, or in shards if the group count is unknown', () => {
+  const view = viewOf([ALIVE, ALIVE], [1], [[1], [1], [2], [2], [1], [1]]);
+  expect(describeReplicas(view, 'n1', 3)).toBe('replicas of 2 Raft groups (4 shards)');
+  expect(describeReplicas(view, 'n1', 0)).toBe('replicas of 4 shards');
 });

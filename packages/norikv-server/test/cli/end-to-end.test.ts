@@ -172,7 +172,7 @@ describe('commands', () => {
   test('status shows the state of each endpoint', async () => {
     expect((await run('status')).text).toMatch(/^node +n1\nendpoint +127\.0\.0\.1:\d+\nstate +ready\n/);
     const [status] = JSON.parse((await run('status', '-o', 'json')).text);
-    expect(status).toMatchObject({ endpoint: node.rpc, nodeId: 'n1', ready: true, shardCount: 1024 });
+    expect(status).toMatchObject({ endpoint: node.rpc, nodeId: 'n1', ready: true, shardCount: 1024, groupCount: 24 });
     expect(status.clusterId).toMatch(/^[0-9a-f]{32}$/);
     expect((await run('status', '-o', 'table')).text).toMatch(/^ENDPOINT .*\n127\.0\.0\.1:\d+ +n1 +ready /);
   });
@@ -228,6 +228,9 @@ test('the example session of docs/cli.md prints what the page shows', async () =
       const expected = output.startsWith('norikv: NOT_FOUND') ? [3, '', output] : [0, output, ''];
       expect([code, text, stderr], args.join(' ')).toEqual(expected);
     }
+    // The session wrote one key, which activates one group and all its shards.
+    const { text } = await norikv(['status', '--endpoints', node.rpc]);
+    expect(text).toMatch(/^raft groups +1 of 24 have data on this node\nshards +4[23] of 1024 /m);
     expect(await node.end('SIGTERM')).toBe(0);
   });
 });

@@ -1,11 +1,12 @@
 // Some clients offer a protocol upgrade by default. They are served as if they had not.
-import { execFile, spawnSync } from 'node:child_process';
+import { execFile } from 'node:child_process';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import net from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { lacking, runs } from '../../../../../test/prerequisites.js';
 import { eventually, startHttpPort } from '../support/ports.js';
 
 const run = promisify(execFile);
@@ -108,13 +109,7 @@ describe('an offer of another protocol', () => {
   });
 });
 
-const isThere = (program: string): boolean => {
-  const found = spawnSync(program, ['--version'], { stdio: 'ignore' }).status === 0;
-  if (!found && process.env.CI !== undefined) throw new Error(`${program} is missing: these tests need it`);
-  return found;
-};
-
-test.skipIf(!isThere('curl'))('curl --http2 writes and reads', async () => {
+test.skipIf(lacking(runs('curl', '--version'), 'install curl'))('curl --http2 writes and reads', async () => {
   const url = `${server.url}/kv/a`;
   await run('curl', ['--fail', '--silent', '--http2', '-X', 'PUT', '-d', 'from curl', url]);
   expect((await run('curl', ['--fail', '--silent', '--http2', url])).stdout).toBe('from curl');
@@ -138,8 +133,8 @@ class Main {
 }
 `;
 
-test.skipIf(!isThere('java'))(
-  "Java's HttpClient, as it comes, writes, reads and deletes",
+test.skipIf(lacking(runs('java', '--version'), 'install a JDK'))(
+  "Java's HttpClient with default settings writes, reads and deletes",
   { timeout: 60_000 },
   async () => {
     const dir = await mkdtemp(join(tmpdir(), 'norikv-java-'));

@@ -129,7 +129,7 @@ test.each([
   [[{ key: 'a' }], /Operation 0: op is missing: allowed are get, put, delete/],
   [[{ op: 'set', key: 'a' }], /Operation 0: op is 'set': allowed are get, put, delete/],
   [[{ op: 'get', key: 'a' }, { op: 'get' }], /Operation 1: key or keyBase64 is required/],
-  [[{ op: 'put', key: 'a' }], /value is missing/],
+  [[{ op: 'put', key: 'a' }], /value or valueBase64 is required/],
   [[{ op: 'put', key: 'a', value: { b: 1 } }], /value is {"b":1}: must be a string/],
   [[{ op: 'put', key: 'a', value: 'b', ttl: 5 }], /unknown field 'ttl': a put may have op, key, .*ttlMs/],
   [[{ op: 'put', key: 'a', value: 'b', ttlMs: 0 }], /ttl_ms is '0': must be an integer from 1/],

@@ -115,13 +115,13 @@ test('If-Match: * retries until the write applies to the version that was checke
 const NOBODY = { value() {}, absent() {}, written() {}, failed() {} };
 
 test.each([
-  ['PUT', { 'if-match': '1.1' }, '', /If-Match is '1\.1': must be \* or versions, "term\.index" in quotes/],
+  ['PUT', { 'if-match': '1.1' }, '', /If-Match is '1\.1': must be \* or a comma-separated list/],
   ['PUT', { 'if-match': '' }, '', /If-Match is ''/],
   ['PUT', { 'if-none-match': '"1.1' }, '', /If-None-Match is '"1\.1'/],
   ['DELETE', { 'if-match': '"1.1" "1.2"' }, '', /comma-separated/],
-  ['PUT', { 'if-match': '"1.1"' }, '?if_version=1.1', /as parameters or as If-Match/],
-  ['PUT', { 'if-match': '"1.1"' }, '?if_absent=true', /as parameters or as If-Match/],
-  ['PUT', { 'if-none-match': '*' }, '?if_version=1.1', /as parameters or as If-Match/],
+  ['PUT', { 'if-match': '"1.1"' }, '?if_version=1.1', /either parameters or If-Match/],
+  ['PUT', { 'if-match': '"1.1"' }, '?if_absent=true', /either parameters or If-Match/],
+  ['PUT', { 'if-none-match': '*' }, '?if_version=1.1', /either parameters or If-Match/],
 ])('%s with %o is rejected as ambiguous or malformed', async (method, headers, search, expected) => {
   const { status, text } = await call(method, headers, search);
   expect([status, JSON.parse(text).message]).toEqual([400, expect.stringMatching(expected)]);

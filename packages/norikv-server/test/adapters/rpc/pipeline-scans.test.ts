@@ -58,7 +58,7 @@ test('fail individually if their request is malformed', async () => {
   await client.answered(3);
   expect(client.rows.get(0)).toMatchObject({
     status: 2,
-    error: { code: 1, message: expect.stringMatching(/no ScanRequest/) },
+    error: { code: 1, message: expect.stringMatching(/not a valid ScanRequest/) },
   });
   expect(client.rows.get(1)).toMatchObject({
     status: 2,

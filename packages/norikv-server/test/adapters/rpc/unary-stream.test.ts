@@ -148,7 +148,7 @@ test.each([
   ],
   ['cut off', 'identity', [frameMessage(get('a')).subarray(0, 6)], '3', /middle of its message/],
   ['missing', 'identity', [], '3', /no message/],
-  ['two', 'identity', [frameMessage(get('a')), frameMessage(get('b'))], '3', /more than the one/],
+  ['two', 'identity', [frameMessage(get('a')), frameMessage(get('b'))], '3', /more than one message/],
   ['no gRPC', 'identity', [utf8('GET / HTTP/1.1')], '3', /cannot begin with byte 71/],
 ])('rejects a message that is %s', async (_what, encoding, body, status, text) => {
   const { headers } = await ask('/norikv.v1.Kv/Get', body, { 'grpc-encoding': encoding });

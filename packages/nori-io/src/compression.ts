@@ -1,49 +1,47 @@
-// Compression of log records and table blocks: one codec for each name, with the number that stands for it on disk.
+// Synchronous compression codecs for log records and table blocks.
 //
-//   number  name     what the compressed bytes are
-//   0       none     the bytes themselves
+//   ID      name     compressed form
+//   0       none     the input, unchanged
 //   1       lz4      one LZ4 block
-//   2       deflate  one raw deflate stream (RFC 1951), made at level 1
-//   3       zstd     one Zstandard frame (RFC 8878), made at level 1; only where node:zlib has it
+//   2       deflate  one raw deflate stream (RFC 1951), level 1
+//   3       zstd     one Zstandard frame (RFC 8878), level 1; needs support in node:zlib
 //
-// Codecs add no header: the uncompressed size is kept by whoever stores the bytes, and `decompress` yields exactly that many
-// or throws. `compressWithSize` and `decompressWithSize` are the stored form that logs and tables share:
+// Codecs add no header, so the caller stores the uncompressed size. `compressWithSize` and `decompressWithSize`
+// implement the stored form that logs and tables share:
 //
 //   varint  uncompressed size
 //   …       compressed bytes
-//
-// All of it runs on the calling thread.
 import { Buffer } from 'node:buffer';
 import zlib from 'node:zlib';
 import { IoError } from './io-error.js';
 import { compressLz4, decompressLz4, loadLz4 } from './lz4-block.js';
 import { readVarint, VarintCursor, varintSize, writeVarint } from './varint.js';
 
-/** How bytes are compressed. */
+/** Name of a compression codec. */
 export type Compression = 'none' | 'lz4' | 'deflate' | 'zstd';
 
 /** Compresses and decompresses. Get one from {@link codecFor}. */
 export interface Codec {
   readonly name: Compression;
-  /** What stands for it on disk. */
+  /** The codec's ID in stored data. */
   readonly id: number;
   /**
-   * The compressed form of `source` from `start` up to `end`. Of `none` it is a view of `source`.
-   * @throws IoError `IO_UNSUPPORTED` beyond {@link COMPRESSION_BYTES_MAX}.
+   * Compresses `source[start, end)`. The `none` codec returns a view of `source`.
+   * @throws IoError `IO_UNSUPPORTED` if the input exceeds {@link COMPRESSION_BYTES_MAX}
    */
   compress(source: Uint8Array, start: number, end: number): Uint8Array;
   /**
-   * Undoes `compress`: what `source` from `start` up to `end` means, which must be `bytes` bytes. Of `none` it is a view of
-   * `source`. Takes memory in proportion to `bytes` and `end - start`, whatever the input.
-   * @throws IoError `IO_CORRUPT` if the input is not valid, or means more or fewer bytes.
+   * Decompresses `source[start, end)` to exactly `bytes` bytes. The `none` codec returns a view of `source`. Memory use
+   * is proportional to `bytes` and `end - start`, whatever the input.
+   * @throws IoError `IO_CORRUPT` if the input is invalid or has a different uncompressed size
    */
   decompress(source: Uint8Array, start: number, end: number, bytes: number): Uint8Array;
 }
 
-/** Most bytes that may go into `compress` or come out of `decompress`: 1 GiB. */
+/** Maximum uncompressed size: 1 GiB. */
 export const COMPRESSION_BYTES_MAX = 2 ** 30;
 
-/** Compressed bytes are worth keeping if they save at least one part in this many. */
+/** Compression must save at least 1/8 of the input. */
 const SAVING_PARTS = 8;
 const ZSTD_ID = 3;
 const CHUNK_BYTES_MIN = 64;
@@ -55,7 +53,7 @@ interface ZlibOptions extends zlib.ZlibOptions {
   readonly params?: Readonly<Record<number, number>>;
 }
 
-/** What newer releases of Node have in node:zlib. */
+/** The zstd API of node:zlib in newer Node releases. */
 export interface Zstd {
   zstdCompressSync(source: Uint8Array, options: ZlibOptions): Uint8Array;
   zstdDecompressSync(source: Uint8Array, options: ZlibOptions): Uint8Array;
@@ -98,7 +96,7 @@ class FunctionCodec implements Codec {
       throw corrupt(`${this.name}: ${(error as Error).message}`, error);
     }
     if (result.length === bytes) return result;
-    throw corrupt(`${this.name}: they mean ${result.length} bytes, not ${bytes}`);
+    throw corrupt(`${this.name}: the output has ${result.length} bytes, not ${bytes}`);
   }
 }
 
@@ -118,7 +116,7 @@ const DEFLATE = new FunctionCodec(
   (source, bytes) => inflated(source, bytes, zlib.inflateRawSync),
 );
 
-/** The codec of `zstd`, or undefined where `from` has none. */
+/** Returns the zstd codec, or undefined if `from` lacks zstd support. */
 export function zstdCodec(from: Partial<Zstd>): Codec | undefined {
   const { zstdCompressSync, zstdDecompressSync, constants } = from;
   if (zstdCompressSync === undefined || zstdDecompressSync === undefined || constants === undefined) return undefined;
@@ -134,8 +132,8 @@ export function zstdCodec(from: Partial<Zstd>): Codec | undefined {
 const ZSTD = zstdCodec(zlib as object);
 
 /**
- * The codec for a name, or for a number read from disk.
- * @throws IoError `IO_UNSUPPORTED` if this runtime cannot do it (`zstd` before Node 22.15), or if there is no such codec.
+ * Returns the codec for a name or a stored ID.
+ * @throws IoError `IO_UNSUPPORTED` if the codec is unknown, or unavailable in this runtime (`zstd` before Node 22.15)
  */
 export function codecFor(compression: Compression | number): Codec {
   switch (compression) {
@@ -153,13 +151,13 @@ export function codecFor(compression: Compression | number): Codec {
       if (ZSTD !== undefined) return ZSTD;
       throw unsupported(`Compression zstd needs ${ZSTD_SINCE} or later; this is Node ${process.versions.node}`);
     default:
-      throw unsupported(`There is no compression ${compression}; a later version of this library may have it`);
+      throw unsupported(`Unknown compression ${compression}; a later version of this library may support it`);
   }
 }
 
 /**
- * The stored form of `source` from `start` up to `end`: the size as a varint and the compressed bytes. Undefined if that
- * does not save at least an eighth: store the bytes as they are then.
+ * Returns the uncompressed size as a varint, followed by the compressed `source[start, end)`. Returns undefined if that
+ * saves less than an eighth; store the bytes uncompressed in that case.
  */
 export function compressWithSize(codec: Codec, source: Uint8Array, start: number, end: number): Uint8Array | undefined {
   const bytes = end - start;
@@ -174,8 +172,8 @@ export function compressWithSize(codec: Codec, source: Uint8Array, start: number
 }
 
 /**
- * Undoes {@link compressWithSize}, refusing a stated size above `bytesMax`.
- * @throws IoError `IO_CORRUPT` if the bytes are not what `compressWithSize` makes.
+ * Reverses {@link compressWithSize}.
+ * @throws IoError `IO_CORRUPT` if the input is invalid or declares a size above `bytesMax`
  */
 export function decompressWithSize(
   codec: Codec,
@@ -200,13 +198,13 @@ function checkedLz4(): Codec {
   return LZ4;
 }
 
-/** Decompresses with an all-at-once function of node:zlib, which must use all of `source`. */
+/** Decompresses with a synchronous node:zlib function, and checks that it consumed all of `source`. */
 function inflated(
   source: Uint8Array,
   bytes: number,
   inflate: (source: Uint8Array, options: ZlibOptions) => Uint8Array,
 ): Uint8Array {
-  // One byte more than expected: zlib need not ask for a second chunk to find the end.
+  // With one spare byte, zlib finds the end of the stream without allocating a second chunk.
   const options = { info: true, maxOutputLength: Math.max(1, bytes), chunkSize: chunkBytes(bytes + 1) };
   const { buffer, engine } = inflate(source, options) as unknown as {
     readonly buffer: Uint8Array;
@@ -214,24 +212,24 @@ function inflated(
   };
   const rest = source.subarray(engine.bytesWritten);
   if (rest.length === 0 || isEmptyFrame(rest)) return plain(buffer);
-  throw new RangeError(`${rest.length} bytes follow their end`);
+  throw new RangeError(`${rest.length} bytes follow the end of the stream`);
 }
 
-/** Node 22 and 24 append an empty frame to one that exactly fills a chunk of output. Such is stored, so it is read. */
+/** Node 22 and 24 append this to a frame that exactly fills an output chunk. Stored data may contain it. */
 const EMPTY_FRAME = Uint8Array.of(0x28, 0xb5, 0x2f, 0xfd, 0x20, 0x00, 0x01, 0x00, 0x00);
 
 function isEmptyFrame(bytes: Uint8Array): boolean {
   return bytes.length === EMPTY_FRAME.length && EMPTY_FRAME.every((byte, i) => bytes[i] === byte);
 }
 
-/** More than a frame of so many bytes can take, for it must not fill a chunk: see {@link EMPTY_FRAME}. */
+/** An output size above the worst-case frame size, so that no frame fills its chunk. See {@link EMPTY_FRAME}. */
 function frameRoom(bytes: number): number {
   return Math.max(Buffer.poolSize >>> 1, bytes + (bytes >>> 8) + 128);
 }
 
 /**
- * Never so little that it comes from the memory that small Buffers of the whole process share: who gives the result to a stream of bytes
- * takes its memory along, and theirs.
+ * An output chunk size too large for Node's shared Buffer pool. If a caller enqueued a pooled result in a byte stream,
+ * that would detach the pool for every other Buffer.
  */
 function chunkBytes(bytes: number): number {
   return Math.min(CHUNK_BYTES_MAX, Math.max(CHUNK_BYTES_MIN, Buffer.poolSize >>> 1, bytes));
@@ -243,7 +241,7 @@ function plain(buffer: Uint8Array): Uint8Array {
 }
 
 function corrupt(detail: string, cause?: unknown): IoError {
-  return new IoError('IO_CORRUPT', `Cannot decompress bytes of ${detail}`, { path: '', cause });
+  return new IoError('IO_CORRUPT', `Cannot decompress ${detail}`, { path: '', cause });
 }
 
 function unsupported(message: string, cause?: unknown): IoError {

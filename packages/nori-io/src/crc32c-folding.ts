@@ -1,17 +1,17 @@
-// CRC-32C of long inputs in WebAssembly; crc32c.wat tells how. The instance is made when it is first needed, one for each thread.
+// CRC-32C of long inputs in WebAssembly (see crc32c.wat). Each thread creates its instance on first use.
 import { Buffer } from 'node:buffer';
 import { CRC32C_WASM } from './crc32c-wasm.js';
 
-/** Where the message lies in the module's memory, and how much of it goes in at once; see crc32c.wat. */
+/** Offset and size of the message buffer in the module's memory. See crc32c.wat. */
 const MESSAGE_OFFSET = 17_408;
 const MESSAGE_BYTES_MAX = 8192;
-/** The least that goes in at once. */
+/** Minimum input size for folding. */
 export const FOLDED_BYTES_MIN = 256;
 
-/** Continues a state (the complement of a checksum) with `bytes` from `start` up to `end`, {@link FOLDED_BYTES_MIN} or more. */
+/** Updates a state (the checksum's complement) with `bytes[start, end)`, at least {@link FOLDED_BYTES_MIN} bytes. */
 export type Folding = (bytes: Uint8Array, start: number, end: number, state: number) => number;
 
-/** What is used of WebAssembly, whose types come with none of the libraries of a package for Node. */
+/** The part of the WebAssembly API used here. Node's type definitions do not include it. */
 interface WebAssemblyHost {
   readonly Module: new (bytes: Uint8Array) => object;
   readonly Instance: new (
@@ -25,20 +25,20 @@ interface WebAssemblyHost {
 }
 
 /**
- * Makes an instance; undefined where WebAssembly, or its 128-bit vectors, cannot be had.
- * @param table the tables of slicing by 8, see crc32c.ts
+ * Instantiates the module. Returns undefined if WebAssembly or its 128-bit SIMD is unavailable.
+ * @param table the slicing-by-8 tables from crc32c.ts
  */
 export function makeFolding(table: Int32Array): Folding | undefined {
   const host = (globalThis as { readonly WebAssembly?: WebAssemblyHost }).WebAssembly;
   if (host === undefined) return undefined;
   try {
     const { memory, update } = new host.Instance(new host.Module(Buffer.from(CRC32C_WASM, 'base64'))).exports;
-    // Little-endian, as WebAssembly reads it, whatever the machine.
+    // WebAssembly memory is little-endian on every machine.
     const words = new DataView(memory.buffer);
     for (let i = 0; i < table.length; i++) words.setInt32(4 * i, table[i]!, true);
     return foldingBy(update, new Uint8Array(memory.buffer, MESSAGE_OFFSET, MESSAGE_BYTES_MAX));
   } catch {
-    // Not supported, or forbidden by a policy of the page it runs in.
+    // Unsupported, or blocked by a content security policy.
     return undefined;
   }
 }
@@ -48,7 +48,7 @@ function foldingBy(update: (length: number, state: number) => number, message: U
     let state = before;
     let at = start;
     for (; end - at > MESSAGE_BYTES_MAX; at += MESSAGE_BYTES_MAX - FOLDED_BYTES_MIN) {
-      // Never all that is left but a little: the last piece has to be long enough too.
+      // Leave at least FOLDED_BYTES_MIN for the last piece.
       message.set(bytes.subarray(at, at + MESSAGE_BYTES_MAX - FOLDED_BYTES_MIN));
       state = update(MESSAGE_BYTES_MAX - FOLDED_BYTES_MIN, state);
     }

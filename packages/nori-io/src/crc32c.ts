@@ -1,7 +1,7 @@
-// CRC-32C (Castagnoli, reflected polynomial 0x82F63B78), as in iSCSI, ext4, RocksDB: crc32c("123456789") = 0xE3069283.
+// CRC-32C (Castagnoli, reflected polynomial 0x82F63B78), as in iSCSI and ext4: crc32c("123456789") = 0xE3069283.
 //
-// Short inputs are looked up in tables, slicing by 16 (Kounavis & Berry, 2005); long ones are folded in WebAssembly
-// (crc32c.wat) where that can be had. Measured on 2 cores (AMD EPYC), Node 20, nanoseconds; hash-wasm for comparison:
+// Short inputs use slicing-by-16 tables (Kounavis & Berry, 2005). Long inputs are folded in WebAssembly (crc32c.wat)
+// if it is available. Nanoseconds per call on 2 cores (AMD EPYC), Node 20, with hash-wasm for comparison:
 //
 //   bytes          16    100    256    512   1024   4096   65536
 //   by tables      26    157    380    760   1520   6100   97000
@@ -14,13 +14,13 @@ const POLYNOMIAL = 0x82f63b78;
 const SLICES = 16;
 const SLICE_ENTRIES = 256;
 const TABLE = buildTable();
-/** Made for the first long input; `null`: cannot be had here. */
+/** Created for the first long input. `null` if WebAssembly is unavailable. */
 let folding: Folding | null | undefined;
 
 /**
- * CRC-32C of `bytes` from `start` up to `end`, as an unsigned 32-bit number. `seed` is the checksum of what came before:
- * `crc32c(ab) === crc32c(b, 0, b.length, crc32c(a))`.
- * @throws IoError `IO_INVALID_ARGUMENT` if that is not within `bytes`
+ * Returns the CRC-32C of `bytes[start, end)` as an unsigned 32-bit number. `seed` is the checksum of the preceding
+ * data: `crc32c(ab) === crc32c(b, 0, b.length, crc32c(a))`.
+ * @throws IoError `IO_INVALID_ARGUMENT` if the range is outside `bytes`
  */
 export function crc32c(bytes: Uint8Array, start = 0, end = bytes.length, seed = 0): number {
   if (!(start >= 0 && end <= bytes.length)) throw outside(bytes, start, end);

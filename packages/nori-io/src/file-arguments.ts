@@ -1,5 +1,5 @@
-// Checks of what a file system is given, the same for all of them. `node:fs` takes a position that is no number, or a negative one, for
-// the place where the descriptor stands: a mistake in the caller would write over the beginning of a file.
+// Argument checks shared by all file systems. `node:fs` treats a negative or non-numeric position as the current file
+// offset, so a caller's bug would silently overwrite the start of a file.
 import type { OpenMode } from './file-system.js';
 import { IoError } from './io-error.js';
 import { isBytes } from './is-bytes.js';
@@ -22,7 +22,7 @@ export function checkOpening(path: string, mode: OpenMode): void {
 /** Checks a position or a size. @throws IoError `IO_INVALID_ARGUMENT` */
 export function checkOffset(offset: number, action: string, path: string): void {
   if (Number.isSafeInteger(offset) && offset >= 0) return;
-  throw invalidArgument(action, path, `a place in a file must be an integer from 0 to 2^53 - 1, not ${String(offset)}`);
+  throw invalidArgument(action, path, `an offset must be an integer from 0 to 2^53 - 1, not ${String(offset)}`);
 }
 
 /** @throws IoError `IO_INVALID_ARGUMENT` */

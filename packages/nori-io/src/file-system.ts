@@ -1,20 +1,16 @@
-// The file system as NoriKV's storage needs it: positioned I/O, data sync, and directory sync as a step of its own.
-// Two implementations: `nodeFileSystem` (the real one) and `MemoryFileSystem` (nori-io/memory: crash simulation, error
-// injection). Durability is as on POSIX: bytes are durable after `datasync` of the file, names after `syncDir` of the
-// directory. Every failure is an `IoError` with a stable code; Node's own error is its `cause`.
 import type { IoError } from './io-error.js';
 
 /**
  * How a file is opened.
- * - `read`: existing file, reading only (`IO_NOT_FOUND` if missing)
- * - `write`: existing file, reading and writing (`IO_NOT_FOUND` if missing)
- * - `write-through`: as `write`, and what a write wrote is durable when it returns, as after a data sync (O_DSYNC). What others, or the
- *   same file opened otherwise, have written before is not.
- * - `create`: new file, reading and writing (`IO_EXISTS` if there is one)
+ * - `read`: an existing file, read-only (`IO_NOT_FOUND` if missing)
+ * - `write`: an existing file, read-write (`IO_NOT_FOUND` if missing)
+ * - `write-through`: like `write`, but each write is durable when it returns (O_DSYNC). Earlier writes through other
+ *   handles are not synced.
+ * - `create`: a new file, read-write (`IO_EXISTS` if it exists)
  */
 export type OpenMode = 'read' | 'write' | 'write-through' | 'create';
 
-/** What {@link FileSystem.stat} tells. */
+/** Result of {@link FileSystem.stat}. */
 export interface FileStat {
   readonly kind: 'file' | 'directory' | 'other';
   readonly sizeBytes: number;
@@ -23,52 +19,58 @@ export interface FileStat {
 /** An open file. Positions and sizes are bytes from the start. Methods must not be called after `close`. */
 export interface File {
   readonly path: string;
-  /** Fills `buffer` from `position`; returns how many bytes were read (fewer only at the end of the file). */
+  /** Fills `buffer` from `position`. Returns the number of bytes read, which is short only at the end of the file. */
   read(buffer: Uint8Array, position: number): Promise<number>;
-  /** As {@link File.read}, on the calling thread. */
+  /** Like {@link File.read}, but blocks the calling thread. */
   readSync(buffer: Uint8Array, position: number): number;
-  /** Writes all of `buffers`, one after the other, at `position`; on error an unknown part may be written. */
+  /** Writes all of `buffers` consecutively at `position`. After an error, an unknown part has been written. */
   write(buffers: readonly Uint8Array[], position: number): Promise<void>;
-  /** As {@link File.write} for one buffer, on the calling thread. */
+  /** Like {@link File.write} for one buffer, but blocks the calling thread. */
   writeSync(buffer: Uint8Array, position: number): void;
-  /** Makes written bytes and the size durable (fdatasync). After an error nothing may be assumed: do not retry. */
+  /** Makes the data and size durable (fdatasync). After an error the state on disk is unknown: do not retry. */
   datasync(): Promise<void>;
   datasyncSync(): void;
-  /** Cuts or extends (with zeros) to `sizeBytes`; durable after the next data sync. */
+  /** Shrinks or zero-extends the file to `sizeBytes`. Durable after the next `datasync`. */
   truncate(sizeBytes: number): Promise<void>;
   sizeSync(): number;
-  /** When it was last written, in milliseconds since the epoch; missing where the file system does not know. */
+  /** Modification time in milliseconds since the epoch. Absent if the file system does not track it. */
   modifiedMsSync?(): number;
   close(): Promise<void>;
   closeSync(): void;
 }
 
-/** Notices when paths no longer name what was there: deleted, moved away, replaced, or mounted over. */
+/** Detects that a file or directory in use was deleted, moved, replaced or mounted over. */
 export interface PathWatch {
-  /** Resolves with what is lost; stays pending while all is in place, and after the release of the lock. */
+  /** Resolves to an error that names the lost path. Never resolves once the lock is released. */
   readonly lost: Promise<IoError>;
-  /** Watches this file or directory, too. */
+  /** Adds a file or directory to the watch. */
   add(path: string): Promise<void>;
-  /** Looks at once. Resolves to what is lost, if anything is. */
+  /** Checks immediately. Resolves to the error if a path is lost. */
   check(): Promise<IoError | undefined>;
 }
 
 /** A held lock. */
 export interface DirectoryLock {
-  /** Watches the lock file and its directory; missing where the file system cannot tell. */
+  /** Watches the lock file and its directory. Absent if the file system does not support it. */
   readonly watch?: PathWatch;
   release(): Promise<void>;
 }
 
-/** The file system, injected into everything that stores. Paths are absolute or relative to the working directory. */
+/**
+ * The file system interface of all storage components: positioned I/O with explicit file and directory syncs. It is
+ * implemented by `nodeFileSystem`, and by `MemoryFileSystem` (`nori-io/memory`) for crash and fault injection.
+ *
+ * Durability follows POSIX: data is durable after `datasync` on the file, and a name after `syncDir` on its directory.
+ * Every failure is an `IoError`. Paths are absolute or relative to the working directory.
+ */
 export interface FileSystem {
   open(path: string, mode: OpenMode): Promise<File>;
   openSync(path: string, mode: OpenMode): File;
   /** Names in a directory, sorted. */
   readdir(path: string): Promise<string[]>;
   /**
-   * Creates a directory and its parents; existing ones are fine. Durable after `syncDir` of the parents.
-   * @param mode who may use the directory if it is new; default: as the process has it (umask)
+   * Creates a directory and any missing parents. Durable after `syncDir` on the parents.
+   * @param mode permissions of a new directory; by default the umask decides
    */
   mkdir(path: string, mode?: number): Promise<void>;
   stat(path: string): Promise<FileStat | undefined>;
@@ -77,14 +79,13 @@ export interface FileSystem {
   unlink(path: string): Promise<void>;
   /** Hard link. */
   link(existing: string, path: string): Promise<void>;
-  /** Makes the names in a directory durable (fsync of the directory), as far as its file system can do that. */
+  /** Makes the entries of a directory durable (fsync), if its file system supports that. */
   syncDir(path: string): Promise<void>;
-  /** Bytes a writer may still allocate on the file system of `path`. */
+  /** Bytes available for writing on the file system that holds `path`. */
   freeBytes(path: string): Promise<number>;
   /**
-   * Takes the exclusive lock at `path`: a file of that name, and others whose names begin with it and a dot. A lock left by a
-   * dead process is taken over.
-   * @throws IoError `IO_LOCKED` naming the holder when a live process has it, or one of which it cannot be told.
+   * Acquires an exclusive lock, using the file `path` and auxiliary files named `path.*`. Takes over a stale lock.
+   * @throws IoError `IO_LOCKED`, naming the holder, if the holder is alive or its liveness cannot be determined
    */
   lock(path: string): Promise<DirectoryLock>;
 }

@@ -15,7 +15,7 @@ export function writeU32LE(target: Uint8Array, offset: number, value: number): v
   target[offset + 3] = value >>> 24;
 }
 
-/** Reads an unsigned 64-bit integer as a number. Above 2^53 the result is not exact: check it with `Number.isSafeInteger`. */
+/** Reads an unsigned 64-bit integer. Values above 2^53 lose precision: check with `Number.isSafeInteger`. */
 export function readU64LE(source: Uint8Array, offset: number): number {
   return readU32LE(source, offset + 4) * 0x1_0000_0000 + readU32LE(source, offset);
 }

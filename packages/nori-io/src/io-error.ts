@@ -1,4 +1,3 @@
-// The one error class of nori-io. Node's errno strings become a few stable codes; Node's own error stays as `cause`.
 import { constants } from 'node:os';
 import { types } from 'node:util';
 import type { LockHolder } from './lock-holder.js';
@@ -7,46 +6,46 @@ import type { LockHolder } from './lock-holder.js';
 export type IoErrorCode =
   /** No such file or directory. */
   | 'IO_NOT_FOUND'
-  /** There is such a file already. */
+  /** The file already exists. */
   | 'IO_EXISTS'
-  /** A live process holds the lock, or one of which it cannot be told; see {@link IoError.holder}. */
+  /** The lock's holder is alive, or its liveness is unknown. See {@link IoError.holder}. */
   | 'IO_LOCKED'
   /** The file system, or the quota, is full. */
   | 'IO_NO_SPACE'
   /** Not permitted, or the file system is mounted read-only. */
   | 'IO_PERMISSION'
-  /** A directory stands where a file was expected, or the other way round. */
+  /** Expected a file and found a directory, or the reverse. */
   | 'IO_WRONG_KIND'
   /** Too many open files in this process or on this system. */
   | 'IO_TOO_MANY_FILES'
   /** The file was used after `close`. */
   | 'IO_CLOSED'
-  /** A path, mode, position or buffer of a wrong type or out of range; nothing was done. */
+  /** A path, mode, position or buffer has the wrong type or is out of range. */
   | 'IO_INVALID_ARGUMENT'
-  /** This runtime, or this version, cannot do it. */
+  /** Not supported by this runtime or this version. */
   | 'IO_UNSUPPORTED'
   /** Compressed bytes are not valid. */
   | 'IO_CORRUPT'
-  /** The device failed, or anything else; see `cause`. */
+  /** A device error, or any other failure. See `cause`. */
   | 'IO_FAILED';
 
-/** What {@link IoError} carries beside code and message. */
+/** Fields of an {@link IoError}. */
 export interface IoErrorDetails {
   readonly path: string;
   readonly cause?: unknown;
   readonly holder?: LockHolder;
 }
 
-/** A failed operation on the file system. */
+/** A failed file system operation. Maps errno values to a few stable codes, with Node's error as `cause`. */
 export class IoError extends Error {
   override readonly name = 'IoError';
   readonly code: IoErrorCode;
-  /** The path the operation was about; empty where none was. */
+  /** The affected path, or an empty string. */
   readonly path: string;
-  /** Who has the lock (`IO_LOCKED`), where that is known. */
+  /** For `IO_LOCKED`, the lock's holder if it is known. */
   readonly holder?: LockHolder;
 
-  /** Also of another copy of this package, whose file system was handed over. */
+  /** Also matches errors from another copy of this package, such as the one that provides an injected file system. */
   static override [Symbol.hasInstance](value: unknown): boolean {
     return types.isNativeError(value) && value.name === 'IoError' && 'code' in value && 'path' in value;
   }
@@ -73,12 +72,12 @@ const CODES: Readonly<Record<string, IoErrorCode>> = {
 };
 
 const REASONS: Readonly<Record<IoErrorCode, string>> = {
-  IO_NOT_FOUND: 'there is no such file or directory',
-  IO_EXISTS: 'it exists already',
+  IO_NOT_FOUND: 'no such file or directory',
+  IO_EXISTS: 'it already exists',
   IO_LOCKED: 'another process holds the lock',
   IO_NO_SPACE: 'the disk or the quota is full; free some space',
-  IO_PERMISSION: 'it is not permitted; check owner, mode and mount options',
-  IO_WRONG_KIND: 'a directory stands where a file was expected, or the other way round',
+  IO_PERMISSION: 'the operation is not permitted; check owner, mode and mount options',
+  IO_WRONG_KIND: 'expected a file and found a directory, or the reverse',
   IO_TOO_MANY_FILES: 'too many files are open; raise the limit (ulimit -n)',
   IO_CLOSED: 'the file is closed',
   IO_INVALID_ARGUMENT: 'an argument is not valid',
@@ -87,21 +86,21 @@ const REASONS: Readonly<Record<IoErrorCode, string>> = {
   IO_FAILED: 'the system reported an error; check the device and its mount',
 };
 
-/** That of `IO_PERMISSION`, where neither owner nor mode is to blame. */
+/** The `IO_PERMISSION` reason for EROFS. */
 const READ_ONLY = 'the file system is mounted read-only';
 
-/** Makes the {@link IoError} for a code, in the wording all file systems share. `action` is a verb: "open", "write". */
+/** Creates an {@link IoError} with the wording that all file systems share. `action` is a verb, such as "open". */
 export function ioError(code: IoErrorCode, action: string, path: string, cause?: unknown): IoError {
   const reason = (cause as NodeJS.ErrnoException | undefined)?.code === 'EROFS' ? READ_ONLY : REASONS[code];
   const detail = code === 'IO_FAILED' && types.isNativeError(cause) ? ` (${cause.message})` : '';
   return new IoError(code, `Cannot ${action} ${path}: ${reason}${detail}`, { path, cause });
 }
 
-/** Turns what `node:fs` threw into an {@link IoError}. */
+/** Converts a `node:fs` error to an {@link IoError}. */
 export function fromNodeError(error: unknown, action: string, path: string): IoError {
   if (error instanceof IoError) return error;
   const { code, errno } = error as NodeJS.ErrnoException;
-  // Node has no name for a quota that is used up, only the number.
+  // Node reports EDQUOT only by number.
   if (errno === -constants.errno.EDQUOT) return ioError('IO_NO_SPACE', action, path, error);
   return ioError((typeof code === 'string' && CODES[code]) || 'IO_FAILED', action, path, error);
 }

@@ -1,12 +1,14 @@
-// What counts as bytes. Tests in Jest, contexts of node:vm and preload scripts of Electron have classes of their own: what they hand over is
-// no instance of ours.
+// Jest, node:vm contexts and Electron preload scripts have their own `Uint8Array`, so `instanceof` is not enough.
 import { types } from 'node:util';
 
-/** Whether `value` is a Uint8Array (a Buffer is one), of whatever realm. */
+/** True if `value` is a Uint8Array or Buffer from any realm. */
 export const isBytes = (value: unknown): value is Uint8Array =>
   value instanceof Uint8Array || types.isUint8Array(value);
 
-/** Whether bytes have lost their memory: to a stream, or to another thread. They look like empty ones, but for the methods that refuse them. */
+/**
+ * True if the array's buffer is detached, because it was transferred or enqueued in a byte stream. A detached array has
+ * length 0, but its methods throw.
+ */
 export function isTaken(bytes: Uint8Array): boolean {
   if (bytes.length > 0) return false;
   try {

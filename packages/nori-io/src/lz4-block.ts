@@ -1,32 +1,31 @@
-// LZ4 blocks (https://github.com/lz4/lz4/blob/dev/doc/lz4_Block_format.md) by lz4_flex compiled to WebAssembly. Called by
-// compression.ts only.
+// LZ4 blocks (https://github.com/lz4/lz4/blob/dev/doc/lz4_Block_format.md), using lz4_flex compiled to WebAssembly.
 //
-// The library puts the uncompressed size as four bytes, little-endian, before the block, and allocates what they say; we
-// strip them and put them back, after checking that a block of that length can mean that size. It is loaded when first
-// used: it reads its .wasm file from beside itself, which must not trouble those who bundle this package and never use LZ4.
+// The library prefixes a block with its uncompressed size (u32, little-endian) and trusts that size when it allocates.
+// This module strips the prefix, and restores it after checking that the size is plausible. The library is loaded on
+// first use because it reads its .wasm file from disk, which would break bundles that never use LZ4.
 import { createRequire } from 'node:module';
 import type * as Lz4 from 'lz4-wasm-nodejs';
 
 const SIZE_BYTES = 4;
-/** A byte of a block stands for at most this many bytes of output (a continued match length). */
+/** Maximum output per input byte, reached by a match length continuation. */
 const EXPANSION_MAX = 255;
-/** WebAssembly memory grows and never shrinks: after inputs or outputs beyond this the instance is let go. */
+/** WebAssembly memory never shrinks, so the instance is discarded after a larger input or output. */
 const KEPT_BYTES_MAX = 4 * 1024 * 1024;
 
 let instance: typeof Lz4 | undefined;
 let scratch = new Uint8Array(0);
 
-/** Loads the library, or throws what Node said. Idempotent. */
+/** Loads the library, or throws Node's error. Idempotent. */
 export function loadLz4(): typeof Lz4 {
   if (instance === undefined) {
     const require = createRequire(import.meta.url);
-    // The name is written out for tools that ship only the packages a program needs.
+    // The literal name lets dependency tracers find the package.
     instance = require('lz4-wasm-nodejs') as typeof Lz4;
   }
   return instance;
 }
 
-/** The block for `source`, in memory of its own. */
+/** Returns the LZ4 block for `source` in a new buffer. */
 export function compressLz4(source: Uint8Array): Uint8Array {
   try {
     return loadLz4().compress(source).subarray(SIZE_BYTES);
@@ -38,9 +37,9 @@ export function compressLz4(source: Uint8Array): Uint8Array {
   }
 }
 
-/** What the block `source` means, if that is `bytes` long; else throws anything. */
+/** Decompresses a block into at most `bytes` bytes. Throws an untyped error for invalid input. */
 export function decompressLz4(source: Uint8Array, bytes: number): Uint8Array {
-  if (bytes > source.length * EXPANSION_MAX) throw new RangeError(`${source.length} bytes cannot mean ${bytes}`);
+  if (bytes > source.length * EXPANSION_MAX) throw new RangeError(`${source.length} bytes cannot expand to ${bytes}`);
   const length = SIZE_BYTES + source.length;
   if (scratch.length < length) scratch = new Uint8Array(Math.max(length, 2 * scratch.length));
   const input = scratch.subarray(0, length);
@@ -49,7 +48,7 @@ export function decompressLz4(source: Uint8Array, bytes: number): Uint8Array {
   try {
     return loadLz4().decompress(input);
   } catch (error) {
-    // What is not a string was not thrown by the decoder, but by the machine under it.
+    // The decoder throws strings. Anything else is a WebAssembly failure, after which the instance is unsafe.
     if (typeof error !== 'string') letGo();
     throw typeof error === 'string' ? new RangeError(error) : error;
   } finally {

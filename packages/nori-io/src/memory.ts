@@ -1,4 +1,4 @@
-// Subpath nori-io/memory: a file system in memory for tests, with a full model of what a power failure leaves.
+// `nori-io/memory`: an in-memory file system for tests that simulates power failures.
 export type { Fault, FaultRule } from './memory/faults.js';
 export { MemoryFileSystem, type MemoryFileSystemOptions, type MemoryStats } from './memory/memory-file-system.js';
 export { MEMORY_PAGE_BYTES, type RandomSource } from './memory/memory-inode.js';

@@ -1,4 +1,3 @@
-// The real file system over node:fs. Stateless: one frozen object serves everyone.
 import { randomBytes } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
@@ -11,10 +10,10 @@ import { parentOf } from './parent-directories.js';
 
 const { O_RDWR, O_DSYNC } = fs.constants;
 
-/** Only Linux promises with O_DSYNC what `fdatasync` does there, the disk's own cache included; elsewhere each write is followed by a data sync. */
+/** Only on Linux is O_DSYNC equivalent to fdatasync, including the disk cache. Elsewhere a sync follows each write. */
 const HAS_WRITE_THROUGH = process.platform === 'linux' && O_DSYNC !== undefined;
 
-/** What a sync says where directories have none: on Linux of squashfs, /proc and shared folders of VirtualBox, and on Windows. */
+/** Errors from fsync where directories cannot be synced: squashfs, /proc, VirtualBox shared folders and Windows. */
 const NO_DIRECTORY_SYNC: ReadonlySet<string | undefined> = new Set([
   'EINVAL',
   'EPERM',
@@ -31,7 +30,7 @@ const FLAGS: Readonly<Record<OpenMode, string | number>> = {
   create: 'wx+',
 };
 
-/** Whoever removes directories while others make them there does not go on for ever. */
+/** Bounds the retries while another process keeps removing the directories. */
 const MAKING_ATTEMPTS_MAX = 10;
 
 const openFile = (target: string, fd: number, mode: OpenMode): File =>
@@ -46,9 +45,8 @@ async function guarded<T>(action: string, target: string, work: () => Promise<T>
 }
 
 /**
- * As `mkdir` with `recursive`, which in Node 20 never returns, and keeps a core busy, where a directory is there but takes none: in /proc, or
- * when the working directory has been removed. Others may make, and remove, the same directories meanwhile: what was missing a moment ago can
- * be there by now.
+ * Replaces recursive `mkdir`, which in Node 20 spins forever if a parent exists but cannot take entries (in /proc, or
+ * in a deleted working directory). Tolerates other processes that create or remove the same directories.
  */
 const makeDirectories = async (target: string, mode?: number): Promise<void> => {
   for (let attempt = 1; ; attempt++) {
@@ -68,7 +66,7 @@ const makeDirectories = async (target: string, mode?: number): Promise<void> => 
   }
 };
 
-/** Of what is at a path: undefined if nothing is, or it cannot be looked at; `dangling` if it is a link to nothing. */
+/** Returns `dangling` for a broken symlink, and undefined if the path is missing or inaccessible. */
 const kindOf = async (target: string): Promise<'directory' | 'other' | 'dangling' | undefined> => {
   try {
     return (await fs.promises.stat(target)).isDirectory() ? 'directory' : 'other';
@@ -81,11 +79,11 @@ const kindOf = async (target: string): Promise<'directory' | 'other' | 'dangling
 const danglingLink = (target: string, cause: unknown): IoError =>
   new IoError(
     'IO_NOT_FOUND',
-    `Cannot create directory ${target}: it is a link to a place that is not there; is the disk mounted?`,
+    `Cannot create directory ${target}: it is a broken symbolic link; check that the disk is mounted`,
     { path: target, cause },
   );
 
-/** The file system of this machine. */
+/** The real file system, implemented with `node:fs`. */
 export const nodeFileSystem: FileSystem = Object.freeze({
   open(target: string, mode: OpenMode): Promise<File> {
     return new Promise((resolve, reject) => {

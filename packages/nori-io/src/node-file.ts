@@ -1,5 +1,3 @@
-// An open file of the real file system: positioned I/O on a descriptor. Partial reads and writes are continued here, so
-// that callers see all or an error.
 import fs from 'node:fs';
 import { checkBuffer, checkBuffers, checkOffset } from './file-arguments.js';
 import type { File } from './file-system.js';
@@ -7,13 +5,13 @@ import { fromNodeError, IoError, ioError } from './io-error.js';
 
 const IOV_MAX = 1024;
 
-/** Built by `nodeFileSystem.open` only. */
+/** An open file of `nodeFileSystem`. Continues short reads and writes, so callers see a full result or an error. */
 export class NodeFile implements File {
   readonly path: string;
   #fd: number;
   readonly #syncsWrites: boolean;
 
-  /** `syncsWrites`: the descriptor does not write through by itself, but the file is to. */
+  /** With `syncsWrites`, an fdatasync after each write emulates O_DSYNC. */
   constructor(path: string, fd: number, syncsWrites: boolean) {
     this.path = path;
     this.#fd = fd;
@@ -172,7 +170,7 @@ export class NodeFile implements File {
     }
   }
 
-  /** The descriptor. A closed number may already belong to someone else's file, so it is never used again. */
+  /** Returns the descriptor, or throws after `close`, when its number may belong to another file. */
   #open(action: string): number {
     if (this.#fd < 0) throw ioError('IO_CLOSED', action, this.path);
     return this.#fd;
@@ -185,7 +183,7 @@ export class NodeFile implements File {
   }
 }
 
-/** A signal came while a network or user-space file system was waited for. libuv repeats other calls by itself. */
+/** Reads on network and FUSE file systems can fail with EINTR. libuv retries the other calls itself. */
 const isInterrupted = (error: unknown): boolean => (error as NodeJS.ErrnoException).code === 'EINTR';
 
 function readOnceSync(fd: number, buffer: Uint8Array, offset: number, position: number): number {
@@ -198,17 +196,17 @@ function readOnceSync(fd: number, buffer: Uint8Array, offset: number, position: 
   }
 }
 
-/** A buffer was transferred, or given to a stream, while it was in use here. */
+/** A buffer was transferred, or enqueued in a byte stream, during the operation. */
 const takenAway = (action: string, path: string): IoError =>
-  new IoError('IO_INVALID_ARGUMENT', `Cannot ${action} ${path}: the memory of a buffer was taken away meanwhile`, {
+  new IoError('IO_INVALID_ARGUMENT', `Cannot ${action} ${path}: a buffer was detached during the operation`, {
     path,
   });
 
-/** Tried again, it could go on for ever. */
+/** Retrying a zero-length write could loop forever. */
 const nothingWritten = (path: string): IoError =>
-  ioError('IO_FAILED', 'write', path, new Error('the file system took no bytes and gave no reason'));
+  ioError('IO_FAILED', 'write', path, new Error('the file system wrote 0 bytes without an error'));
 
-/** What is left of `buffers` once `count` bytes are written; empty buffers in front are dropped. */
+/** Returns `buffers` without the first `count` bytes and without leading empty buffers. */
 function without(buffers: readonly Uint8Array[], count: number): readonly Uint8Array[] {
   let left = count;
   let index = 0;

@@ -1,8 +1,7 @@
-// Paths upwards: what must be synced so that the name of a new directory survives.
 import type { FileSystem } from './file-system.js';
 import { IoError } from './io-error.js';
 
-/** Path of the directory that holds `path`, as text: nothing is resolved, and a relative path ends at `.`. */
+/** Returns the parent directory of `path` without resolving it. A relative path ends at `.`. */
 export const parentOf = (path: string): string => {
   const trimmed = path.replace(/\/+$/, '');
   const slash = trimmed.lastIndexOf('/');
@@ -11,9 +10,9 @@ export const parentOf = (path: string): string => {
 };
 
 /**
- * Makes the name of a directory durable, and the names of all above it: whoever created them may have died before they were
- * synced, so that which of them are new cannot be known. Directories that this user may not open are passed over: this
- * user did not create them. All are synced at once: a name is durable when all above it are, in whatever order they came to be.
+ * Makes the directory entries of `dir` and all its ancestors durable. Any of them may be unsynced, because the process
+ * that created them may have crashed. Directories that this user cannot open are skipped, since this user did not
+ * create them. The syncs run concurrently, as their order does not matter.
  * @throws IoError
  */
 export const syncParents = async (fs: FileSystem, dir: string): Promise<void> => {
@@ -21,7 +20,7 @@ export const syncParents = async (fs: FileSystem, dir: string): Promise<void> =>
   for (let path = dir, parent = parentOf(dir); parent !== path; path = parent, parent = parentOf(path)) {
     syncs.push(syncIfPermitted(fs, parent));
   }
-  // All of them are waited for: nothing goes on behind the back of who is told of a failure.
+  // Wait for all of them, so that none is still running when the caller sees a failure.
   for (const each of await Promise.allSettled(syncs)) if (each.status === 'rejected') throw each.reason;
 };
 

@@ -1,8 +1,7 @@
-// The real clock: the one place where components' time comes from the process.
 import type { Clock, TimerHandle } from './clock.js';
 import { clearTimeout, monotonic, now, setImmediate, setTimeout } from './time.js';
 
-/** Node.js calls at once what is to wait for longer. */
+/** Node fires a timer immediately if its delay exceeds this. */
 const DELAY_MAX_MS = 2 ** 31 - 1;
 
 class SystemTimer implements TimerHandle {
@@ -17,7 +16,7 @@ class SystemTimer implements TimerHandle {
   }
 }
 
-/** Time of this process: `Date.now`, `performance.now`, `setTimeout`, `setImmediate`. Faked timers and dates of tests do not change it. */
+/** The real clock: `Date.now`, `performance.now`, `setTimeout` and `setImmediate`. Fake timers do not affect it. */
 export const systemClock: Clock = Object.freeze({
   now,
   monotonic,

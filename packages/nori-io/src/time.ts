@@ -1,10 +1,10 @@
-// Timers and time as Node has them, taken once, when this module is loaded: tests put others in their place, which move only when they are
-// told to, and whoever waited for those would wait for ever. For systemClock and the lock.
+// Node's real timers and clocks, captured at load time for `systemClock` and the lock. Fake timers in a user's tests
+// advance only on request, so waiting on them would hang.
 import { performance } from 'node:perf_hooks';
 import process from 'node:process';
 import timers from 'node:timers';
 
-/** Of a fake that was there first: @sinonjs/fake-timers, which sinon, Jest and Vitest use, keeps the original under this name. */
+/** Unwraps a fake installed earlier. @sinonjs/fake-timers (sinon, Jest, Vitest) keeps the original as `clock._name`. */
 function original<T extends object>(found: T, name: string): T {
   const { clock } = found as { readonly clock?: Readonly<Record<string, T | undefined>> };
   return clock?.[`_${name}`] ?? found;
@@ -19,7 +19,7 @@ export const setImmediate = original(timers.setImmediate, 'setImmediate');
 /** Wall-clock time, milliseconds since the epoch. */
 export const { now } = original(Date, 'Date');
 
-/** Monotonic time in milliseconds. Node's own method is the prototype's; a fake is not. */
+/** Monotonic time in milliseconds. The real `now` is on the prototype, so an own property is a fake. */
 export const monotonic: () => number = Object.hasOwn(performance, 'now')
   ? () => process.uptime() * 1000
   : performance.now.bind(performance);

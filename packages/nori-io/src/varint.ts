@@ -1,6 +1,5 @@
-// Variable-length unsigned integers (LEB128): seven bits a byte, least significant first, the high bit says "more".
-// Values go from 0 to 2^53 - 1 in 1 to 8 bytes, without BigInt. An encoding is minimal: the last byte of several is
-// never 0 ("overlong"), so that each value has exactly one encoding and bytes can be compared.
+// Unsigned LEB128 varints from 0 to 2^53 - 1, in 1 to 8 bytes, without BigInt. Only minimal encodings are valid, so
+// each value has exactly one encoding and encodings can be compared bytewise.
 
 /** Longest encoding, in bytes. */
 export const VARINT_BYTES_MAX = 8;
@@ -12,7 +11,7 @@ const LAST_BYTE_LIMIT = 0x10;
 /** Why {@link readVarint} returned -1. */
 export type VarintProblem = 'truncated' | 'overlong' | 'too-large';
 
-/** Where {@link readVarint} leaves what it decoded. Make one and reuse it. */
+/** Output parameter of {@link readVarint}. Create one and reuse it. */
 export class VarintCursor {
   /** The value last decoded. */
   value = 0;
@@ -20,7 +19,7 @@ export class VarintCursor {
   problem: VarintProblem | undefined = undefined;
 }
 
-/** Bytes the encoding of `value` takes: 1 to 8. */
+/** Encoded size of `value`: 1 to 8 bytes. */
 export function varintSize(value: number): number {
   if (value < 0x80) return 1;
   if (value < 0x4000) return 2;
@@ -33,8 +32,8 @@ export function varintSize(value: number): number {
 }
 
 /**
- * Writes `value` at `offset` and returns the offset behind it. `value` must be an integer, 0 ≤ value < 2^53 (not checked: this
- * is a hot path), and `target` must have room for {@link varintSize} bytes.
+ * Writes `value` at `offset` and returns the offset after it. For speed, nothing is checked: `value` must be an integer
+ * from 0 to 2^53 - 1, and `target` must have room for {@link varintSize} bytes.
  */
 export function writeVarint(target: Uint8Array, offset: number, value: number): number {
   let at = offset;
@@ -62,8 +61,8 @@ export function writeVarint(target: Uint8Array, offset: number, value: number): 
 }
 
 /**
- * Reads a varint at `offset`, not looking at or beyond `end`. Leaves the value in `out` and returns the offset behind it.
- * Never throws: returns -1 and sets `out.problem` if the bytes end too soon, are overlong, or mean 2^53 or more.
+ * Reads a varint from `source[offset, end)` into `out` and returns the offset after it. Never throws: returns -1 and
+ * sets `out.problem` if the encoding is truncated, not minimal, or 2^53 or more.
  */
 export function readVarint(source: Uint8Array, offset: number, out: VarintCursor, end = source.length): number {
   if (offset < end) {

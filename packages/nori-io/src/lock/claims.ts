@@ -1,11 +1,12 @@
-// Claims: files that only one process can put in place, and that are never seen half written. A record goes there from aside.
+// A claim is a file that only one process can create and that is never visible half written.
 //
-// Where the file system has hard links, a claim is a link to the record. Elsewhere (exFAT, FAT, many network shares and phones) it is a
-// directory with a copy of it: renamed into place, it replaces nothing, unless that is an empty directory, which is what is left of a claim.
+// With hard links, a claim is a link to the temporary record. Without them (exFAT, FAT, many network shares and
+// phones), it is a directory that holds a copy of the record and is renamed into place. That rename fails unless the
+// target is absent or an empty directory, which is what a partly removed claim leaves.
 import fs from 'node:fs';
 import { type FoundLock, readLock } from './lock-record.js';
 
-/** What is said of a link where there are none; by Android and some shares, that it is not permitted. */
+/** Errors from `link` where hard links are unsupported. Android and some shares report a permission error. */
 const NO_LINKS: ReadonlySet<string | undefined> = new Set([
   'EPERM',
   'EACCES',
@@ -14,11 +15,14 @@ const NO_LINKS: ReadonlySet<string | undefined> = new Set([
   'ENOSYS',
   'EINVAL',
 ]);
-/** What is said of a rename to a name that is taken. On Windows that is EPERM, too. */
+/** Errors from `rename` when the target exists. Windows reports EPERM. */
 const TAKEN: ReadonlySet<string | undefined> = new Set(['ENOTEMPTY', 'EEXIST', 'ENOTDIR', 'ENOENT', 'EPERM', 'EACCES']);
 const RECORD = 'record';
 
-/** Gives `existing` a second name; false if there is such a file already, or `existing` was swept away; undefined where there are no links. */
+/**
+ * Creates a hard link. Returns false if `path` exists or `existing` was swept, and undefined if the file system has no
+ * hard links.
+ */
 export async function linked(existing: string, path: string): Promise<boolean | undefined> {
   try {
     await fs.promises.link(existing, path);
@@ -31,7 +35,7 @@ export async function linked(existing: string, path: string): Promise<boolean | 
   }
 }
 
-/** Puts the record at `aside` in place as a claim; false if somebody else was faster. */
+/** Publishes the record at `temporary` as `claim`. Returns false if another process won. */
 export async function stake(aside: string, claim: string): Promise<boolean> {
   return (await linked(aside, claim)) ?? (await stakeDirectory(aside, claim));
 }
@@ -50,12 +54,12 @@ async function stakeDirectory(aside: string, claim: string): Promise<boolean> {
   }
 }
 
-/** Who made the claim; undefined if there is none. */
+/** Reads the claimant's record, or returns undefined if there is no claim. */
 export async function readClaim(claim: string): Promise<FoundLock | undefined> {
   try {
     return await readLock(claim);
   } catch (error) {
-    // A directory that was read may be gone by now: whoever made it is done with it.
+    // The claimant may have removed the directory since the failed read.
     const wasDirectory = (error as NodeJS.ErrnoException).code === 'EISDIR' || (await isDirectory(claim));
     if (!wasDirectory) throw error;
     const found = await readLock(`${claim}/${RECORD}`);
@@ -63,11 +67,11 @@ export async function readClaim(claim: string): Promise<FoundLock | undefined> {
   }
 }
 
-/** Removes a file, or a claim, if it is there. */
+/** Removes a file or a claim directory, if it exists. */
 export async function removeClaim(claim: string): Promise<void> {
   if (await isDirectory(claim)) {
     await removeIfThere(`${claim}/${RECORD}`);
-    // Who claims the same by now has put a directory of his own in the place of the empty one.
+    // This fails if another claimant has already replaced the empty directory with its own.
     await fs.promises.rmdir(claim).catch(() => undefined);
   } else {
     await removeIfThere(claim);

@@ -1,15 +1,15 @@
-// Touching the lock file at intervals, for takers that can neither look for the holder's process nor reach its socket: on
-// another machine, or where the file system has no sockets.
+// The holder's heartbeat: periodic updates of the lock file's mtime. It serves contenders that can check neither the
+// holder's process nor its socket, because they run on another machine or the file system has no sockets.
 import fs from 'node:fs';
 import { clearInterval, now, setInterval } from '../time.js';
 
-/** How often a holder touches its lock file. */
+/** Heartbeat interval. */
 export const BEAT_MS = 2000;
-/** A holder that missed so many beats is dead. */
+/** A holder that misses this many heartbeats is considered dead. */
 const BEATS_MISSED_MAX = 15;
 const POLLS_PER_BEAT = 2;
 
-/** What watching showed: a beat, none for as long as it takes, or that the lock changed hands. */
+/** Result of watching a lock file: a heartbeat, none until the timeout, or a change of holder. */
 export type Watched = 'beats' | 'silent' | 'changed';
 
 /** Touches an open file until stopped, without keeping the process alive. */
@@ -32,12 +32,12 @@ export class Heartbeat {
 
   #beat(): void {
     const seconds = now() / 1000;
-    // A beat that fails is as one that was missed: the next may do.
+    // A failed update is just a missed heartbeat.
     this.#beating = this.#file.utimes(seconds, seconds).catch(() => undefined);
   }
 }
 
-/** Watches the file at `path` for a beat of a holder that promised one every `beatMs`. */
+/** Watches `path` for a heartbeat from a holder whose interval is `beatMs`. */
 export async function watchBeats(path: string, beatMs: number, sleep: (ms: number) => Promise<void>): Promise<Watched> {
   const first = await lookAt(path);
   for (let poll = 0; poll < BEATS_MISSED_MAX * POLLS_PER_BEAT; poll++) {
@@ -49,7 +49,7 @@ export async function watchBeats(path: string, beatMs: number, sleep: (ms: numbe
   return 'silent';
 }
 
-/** Opens the file to look at it: a network file system then asks its server instead of its cache. */
+/** Opens the file before `stat`, which makes a network file system bypass its attribute cache. */
 async function lookAt(path: string): Promise<fs.BigIntStats | undefined> {
   try {
     const file = await fs.promises.open(path, 'r');

@@ -1,17 +1,3 @@
-// Whether the holder that a lock file names still lives. The rules, in this order; docs/decisions.md has the
-// reasons, and what they come to:
-//
-//   same kernel, and the file is     dead: a copy of a lock file is not a lock.
-//   a copy (see below)
-//   same kernel and PID namespace    by process: does it exist, did it start when the record says, and
-//                                    is the thread left that took the lock?
-//   same kernel, else                by socket: refused is dead, answered is alive.
-//   another kernel, or no socket     by heartbeat, if the holder promised one: silence for 15 of them is dead.
-//   another kernel, no heartbeat     on a file system that one kernel at a time can mount: dead.
-//   otherwise                        unknown: refused, as if alive.
-//
-// The same kernel: the boot ids are equal, or there are none, off Linux or with equal hostnames. A copy: device or inode are
-// not what the record says, and nobody listens at the socket it names (a directory seen through two mounts has one inode).
 import { dirname } from 'node:path';
 import { setTimeout } from '../time.js';
 import { type Watched, watchBeats } from './heartbeat.js';
@@ -20,10 +6,10 @@ import type { FoundLock, LockRecord } from './lock-record.js';
 import { probeBeside, type SocketState } from './lock-socket.js';
 import { type OwnProcess, processLives } from './own-process.js';
 
-/** What is known about a holder. */
+/** Liveness of a holder. `changed` means that the lock changed hands during the check. */
 export type Verdict = 'alive' | 'dead' | 'unknown' | 'changed';
 
-/** How the rules look at the world; tests have worlds of their own. */
+/** The system queries that the liveness check uses. Tests replace them. */
 export interface Surroundings {
   readonly own: OwnProcess;
   processLives(pid: number, startTime: string, thread: number): Promise<boolean>;
@@ -32,7 +18,6 @@ export interface Surroundings {
   isLocal(directory: string): Promise<boolean>;
 }
 
-/** The world as it is, seen from this process. */
 export function realSurroundings(own: OwnProcess): Surroundings {
   const sleep = (ms: number) => new Promise<void>((resolve) => setTimeout(resolve, ms));
   return {
@@ -44,7 +29,21 @@ export function realSurroundings(own: OwnProcess): Surroundings {
   };
 }
 
-/** See the top of this file. */
+/**
+ * Decides whether the process named in a lock file is alive. The first rule that applies wins:
+ *
+ * 1. Another kernel: use the heartbeat if the holder has one. Otherwise the holder is dead if only one kernel at a time
+ *    can mount the file system, and unknown if not.
+ * 2. The file is a copy of a lock file: dead. In a copy, the device or inode differs from the record and nothing
+ *    listens on the socket. (A directory seen through two mounts keeps its inodes.)
+ * 3. Same PID namespace: alive if the process exists, has the recorded start time and still has the locking thread.
+ * 4. The socket accepts a connection: alive. It refuses: dead.
+ * 5. The holder has a heartbeat: dead after 15 missed intervals.
+ * 6. Otherwise unknown, which the caller treats as alive.
+ *
+ * The kernel is the same if the boot IDs match. Without boot IDs, Linux compares hostnames and other systems assume the
+ * same kernel. docs/decisions.md gives the reasons.
+ */
 export async function judgeHolder(found: FoundLock, around: Surroundings): Promise<Verdict> {
   const { record } = found;
   const { own } = around;
@@ -66,7 +65,7 @@ async function isCopy(found: FoundLock, socket: SocketState, around: Surrounding
   const { record } = found;
   if (socket !== 'refused' && socket !== 'missing') return false;
   if (found.inode !== record.inode) return true;
-  // Another device with the same inode is a snapshot, or the same file seen through a network mount of this machine's own.
+  // The same inode on another device is a snapshot, or the same file seen through a network mount of this machine.
   return found.device !== record.device && (await around.isLocal(dirname(found.path)));
 }
 

@@ -1,5 +1,4 @@
-// Which file systems one kernel at a time can mount. On these a lock of another boot is a lock of the past: the disk could
-// not be here if that kernel still used it.
+// File systems that only one kernel at a time can mount. On these, a lock from another boot is stale.
 import fs from 'node:fs';
 
 /** `f_type` of statfs(2). */
@@ -19,7 +18,9 @@ const LOCAL_TYPES: ReadonlySet<number> = new Set([
   0x24051905, // ubifs
 ]);
 
-/** False for network and user-space file systems (NFS, CIFS, FUSE, virtiofs, 9p, …), for unknown ones, and off Linux. */
+/**
+ * False for network and user-space file systems (NFS, CIFS, FUSE, virtiofs, 9p, …), for unknown ones, and off Linux.
+ */
 export async function isLocal(directory: string): Promise<boolean> {
   if (process.platform !== 'linux') return false;
   const { type } = await fs.promises.statfs(directory);

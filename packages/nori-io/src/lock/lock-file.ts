@@ -1,24 +1,3 @@
-// A lock file that names its holder, and is taken over when the holder is dead. What is in it: lock-record.ts. Who is dead:
-// judge-holder.ts. The file is written aside, synced, and linked into place, so that it is never seen half written.
-//
-//   LOCK               the record of the holder
-//   LOCK.<nonce>.sock  the socket on which the holder with this nonce listens
-//   LOCK.<nonce>.tmp   a record aside, not yet in place
-//   LOCK.after-<nonce> a claim to succeed the holder with this nonce, see below
-//
-// Take-over. Removing a dead lock and making one's own are two steps; between them another taker may have come and gone. So
-// the right to succeed a dead holder with nonce N is itself a file, `LOCK.after-N`, which only one process can link:
-//
-//   LOCK = N (dead) ── link own record as LOCK.after-N ──► is LOCK still N? ── yes ─► rename own record over LOCK, unlink LOCK.after-N
-//                            │ exists: its record is the holder now;                └ no ─► unlink LOCK.after-N, start again
-//                            ▼ dead as well: go on with LOCK.after-<its nonce>
-//
-// Where there are no hard links the first lock is taken like that, too: it succeeds nobody, whose nonce is 0. See claims.ts.
-//
-// The claim is unlinked only after the rename, so whoever links it again sees that the lock is no longer N, and gives up.
-//
-// Who took a lock over sweeps what dead takers left beside it. It may sweep what a live taker has made and not yet put in
-// place; that one notices (its record cannot be linked, or its socket is gone) and starts again.
 import fs from 'node:fs';
 import { basename, dirname } from 'node:path';
 import type { DirectoryLock } from '../file-system.js';
@@ -34,10 +13,36 @@ import { describeOwnProcess, type OwnProcess } from './own-process.js';
 import { HeldPaths } from './path-watch.js';
 
 const ATTEMPTS_MAX = 100;
-/** Whom the first holder succeeds. */
+/** The nonce of the first holder's imaginary predecessor. */
 const NOBODY = '0';
 
-/** Takes the lock at `path` (absolute). `newNonce` yields a fresh name part of hexadecimal digits. */
+/**
+ * Acquires the directory lock at the absolute `path`. `newNonce` returns a unique hexadecimal string.
+ *
+ *     LOCK                the holder's record (lock-record.ts)
+ *     LOCK.<nonce>.sock   the socket on which that holder listens
+ *     LOCK.<nonce>.tmp    a record that is not published yet
+ *     LOCK.after-<nonce>  a claim to succeed that holder (claims.ts)
+ *
+ * 1. Read `LOCK` and follow the chain of claims. The last record is the current holder. Fail unless it is dead
+ *    (holder-liveness.ts).
+ * 2. Listen on the socket, then write and sync a temporary record.
+ * 3. If there was no lock, hard-link the record to `LOCK` and stop.
+ * 4. Otherwise create the claim `LOCK.after-N`, where N is the dead holder's nonce. Without hard links, the first
+ *    holder does the same with N = 0.
+ * 5. Check that `LOCK` has not changed, rename the record over it, and remove the claims.
+ * 6. Sweep the files that dead contenders left.
+ *
+ * A contender that loses a race in steps 3 to 5 starts again.
+ *
+ * Invariants:
+ * - A record is complete and synced before it is visible as a lock or claim.
+ * - Only the creator of a claim replaces a stale lock. Removing the lock and creating a new one would be two steps, and
+ *   another process could acquire it in between.
+ * - A claim is removed only after the rename, so a process that recreates it finds that `LOCK` has changed.
+ * - The sweep may remove a live contender's unpublished files. That contender finds its record or socket missing and
+ *   starts again.
+ */
 export async function takeLock(path: string, newNonce: () => string): Promise<DirectoryLock> {
   try {
     const around = realSurroundings(await describeOwnProcess());
@@ -51,7 +56,7 @@ export async function takeLock(path: string, newNonce: () => string): Promise<Di
   throw new IoError('IO_LOCKED', `Cannot lock ${path}: other processes keep taking it`, { path });
 }
 
-/** One try: the lock, or undefined if the world changed meanwhile, or a throw if a live process has it. */
+/** One attempt. Returns undefined after a lost race, and throws if a live process holds the lock. */
 async function attemptLock(path: string, nonce: string, around: Surroundings): Promise<DirectoryLock | undefined> {
   const found = await readChain(path);
   const last = found.chain.at(-1);
@@ -69,14 +74,14 @@ async function attemptLock(path: string, nonce: string, around: Surroundings): P
     if (!taken) await own.release();
   }
   if (!taken) return undefined;
-  // What cannot be swept does no harm.
+  // Leftover files are harmless.
   if (last) await sweep(path, nonce).catch(() => undefined);
   await own.watch.add(dirname(path));
   await own.watch.add(path);
   return own;
 }
 
-/** This process's record, socket and heartbeat: first aside, then in place. */
+/** This process's record, socket and heartbeat, from preparation to release. */
 class OwnLock implements DirectoryLock {
   readonly watch = new HeldPaths();
   readonly #path: string;
@@ -99,14 +104,14 @@ class OwnLock implements DirectoryLock {
     this.#heartbeat = heartbeat;
   }
 
-  /** Listens, and writes the record aside. */
+  /** Listens on the socket and writes the temporary record. */
   static async prepare(path: string, nonce: string, own: OwnProcess): Promise<OwnLock> {
     const aside = asidePath(path, nonce);
     const file = await fs.promises.open(aside, 'wx', 0o644);
     let socket: ListeningSocket | undefined;
     try {
       socket = await listenBeside(path, socketName(path, nonce));
-      // Some file systems refuse a socket, and make a file of its name.
+      // Some file systems fail to bind the socket but leave a regular file with its name.
       if (socket === undefined) await removeIfThere(besidePath(path, socketName(path, nonce)));
       const { dev, ino } = await file.stat({ bigint: true });
       const { platform, ...described } = own;
@@ -135,7 +140,7 @@ class OwnLock implements DirectoryLock {
     }
   }
 
-  /** Makes the record the lock's, succeeding the dead holders that were found; false if somebody else was faster. */
+  /** Publishes the record, succeeding any dead holders in `found`. Returns false if another process won. */
   async putInPlace(found: Found): Promise<boolean> {
     if (!(await this.#take(found))) return false;
     return this.#socket === undefined || (await exists(besidePath(this.#path, this.#socketName)));
@@ -154,7 +159,7 @@ class OwnLock implements DirectoryLock {
     return true;
   }
 
-  /** Replaces the lock of the dead holder with this nonce, which `claim` gives the right to; else gives the claim up. */
+  /** Replaces the lock if `holder` still has it. Otherwise removes `claim`. */
   async #succeed(holder: string | undefined, claim: string): Promise<boolean> {
     let succeeded = false;
     try {
@@ -172,7 +177,7 @@ class OwnLock implements DirectoryLock {
     return removeIfThere(asidePath(this.#path, this.#nonce));
   }
 
-  /** Removes the lock file, unless it is no longer ours, and only then stops listening. Idempotent. */
+  /** Removes the lock file if it is still ours, then stops listening. Idempotent. */
   async release(): Promise<void> {
     if (this.#released) return;
     this.#released = true;
@@ -192,7 +197,7 @@ class OwnLock implements DirectoryLock {
   }
 }
 
-/** Removes what dead takers left. Only the holder may call it. */
+/** Removes the files of dead contenders. Only the holder may call it. */
 async function sweep(path: string, ownNonce: string): Promise<void> {
   const prefix = `${basename(path)}.`;
   for (const name of await fs.promises.readdir(dirname(path))) {
@@ -210,11 +215,11 @@ const socketName = (path: string, nonce: string): string => `${basename(path)}.$
 const asidePath = (path: string, nonce: string): string => `${path}.${nonce}.tmp`;
 const claimPath = (path: string, nonce: string): string => `${path}.after-${nonce}`;
 
-/** What there is of a lock. */
+/** The lock file and its claims, as read from disk. */
 interface Found {
-  /** Nonce in the lock file; undefined if there is none. */
+  /** Nonce in the lock file, or undefined if there is no lock file. */
   readonly holder: string | undefined;
-  /** The lock followed by the claims to succeed it; the last one is the holder. */
+  /** The lock, then the claims to succeed it. The last entry is the current holder. */
   readonly chain: readonly FoundLock[];
 }
 
@@ -245,11 +250,11 @@ function lockedBy(path: string, record: LockRecord, alive: boolean, own: OwnProc
   const since = new Date(sinceMs).toISOString();
   const isOwn = alive && isSameProcess(record, own);
   const message = isOwn
-    ? `Cannot lock ${path}: this very process (${pid}) has held it since ${since}. Close what has it open here, or go on using that`
+    ? `Cannot lock ${path}: this very process (${pid}) has held it since ${since}. Close or reuse that instance`
     : alive
       ? `Cannot lock ${path}: ${who} has held it since ${since} (${command})`
-      : `Cannot lock ${path}: ${who} took it at ${since} (${command}), and from here it cannot be told whether it still runs. ` +
-        'If you are sure that it does not, remove this file and try again';
+      : `Cannot lock ${path}: ${who} took it at ${since} (${command}) and may still be running. ` +
+        'If you are sure that it is not, remove this file and try again';
   return new IoError('IO_LOCKED', message, { path, holder: { pid, hostname, command, sinceMs, isOwn } });
 }
 

@@ -1,42 +1,42 @@
-// What a lock file holds (docs/formats/lock-file.md): one JSON object that names the holder and says how to find out whether it lives.
-//
-//   pid, hostname, command, sinceMs   who, and since when: for people
-//   bootId         of the running kernel; empty where the system has none to read
-//   startTime      of the process, in clock ticks since boot; empty where unknown
-//   thread         of the process, as the system numbers them; 0 where unknown
-//   pidNamespace   what /proc/self/ns/pid names; empty where the system has none
-//   device, inode  of this very file, as the holder sees it: a copy of the file has others
-//   socket         name of the socket beside this file on which the holder listens; empty where it could not
-//   beatMs         the holder promises to touch this file that often; 0 if it does not
-//   nonce          hexadecimal; tells two holders apart even if all else is equal
 import fs from 'node:fs';
 import { IoError } from '../io-error.js';
 import type { LockHolder } from '../lock-holder.js';
 
-/** See the top of this file. */
+/**
+ * The JSON object in a lock file. It names the holder and gives what is needed to check its liveness. Unknown strings
+ * are empty. See docs/formats/lock-file.md.
+ */
 export interface LockRecord extends LockHolder {
+  /** Boot ID of the holder's kernel. */
   readonly bootId: string;
+  /** Start time of the process, in clock ticks since boot. */
   readonly startTime: string;
+  /** Kernel ID of the locking thread, or 0. */
   readonly thread: number;
+  /** Target of /proc/self/ns/pid. */
   readonly pidNamespace: string;
+  /** Device and inode of the lock file as the holder sees it. A copy of the file has different ones. */
   readonly device: string;
   readonly inode: string;
+  /** Name of the holder's socket in the same directory. */
   readonly socket: string;
+  /** Heartbeat interval, or 0 for none. */
   readonly beatMs: number;
+  /** Hexadecimal, unique to this acquisition. */
   readonly nonce: string;
 }
 
-/** A lock file as it was found. */
+/** A lock file or claim as read from disk. */
 export interface FoundLock {
   readonly record: LockRecord;
   /** Where the record was read. */
   readonly path: string;
-  /** Of the file at `path`. */
+  /** Device and inode of the file at `path`. */
   readonly device: string;
   readonly inode: string;
 }
 
-/** What is in the file at `path`; undefined if there is no such file. @throws IoError `IO_LOCKED` if it is not one of ours */
+/** Reads a lock file, if it exists. @throws IoError `IO_LOCKED` if the file is not a nori-io lock */
 export async function readLock(path: string): Promise<FoundLock | undefined> {
   let file: fs.promises.FileHandle;
   try {
@@ -57,8 +57,8 @@ export async function readLock(path: string): Promise<FoundLock | undefined> {
   }
   const message =
     text === ''
-      ? `Cannot lock ${path}: the file is empty, as LevelDB and RocksDB leave theirs, and names no process; remove it if it is not theirs`
-      : `Cannot lock ${path}: the file is not a lock file of ours; remove it if nothing uses it`;
+      ? `Cannot lock ${path}: the file is empty, like a LevelDB or RocksDB lock; remove it if neither uses it`
+      : `Cannot lock ${path}: the file is not a nori-io lock file; remove it if nothing uses it`;
   throw new IoError('IO_LOCKED', message, { path });
 }
 
@@ -82,7 +82,7 @@ function parseRecord(text: string): LockRecord | undefined {
     pidNamespace: String(value.pidNamespace ?? ''),
     device: String(value.device ?? ''),
     inode: String(value.inode ?? ''),
-    // It is looked up beside the lock file, and nowhere else.
+    // The socket must be in the lock file's directory.
     socket: socket.includes('/') ? '' : socket,
     beatMs: Number.isFinite(value.beatMs) ? (value.beatMs as number) : 0,
     nonce: String(value.nonce),

@@ -1,29 +1,28 @@
-// A Unix domain socket beside the lock file, on which the holder listens for as long as it lives. The kernel closes it when the
-// process ends, however it ends; a connection is then refused, in whatever PID or network namespace one asks. A process that is
-// stopped or busy still counts: the kernel accepts for it, until its backlog is full, and then says "try again".
+// The holder listens on a Unix domain socket next to the lock file. The kernel closes the socket when the process exits
+// for any reason, and then refuses connections from every PID and network namespace. A stopped or busy process still
+// counts as alive: the kernel accepts connections until the backlog is full, then returns EAGAIN.
 //
-// Linux only: elsewhere there are no PID namespaces. Addresses are limited to 107 bytes (and libuv cuts longer ones without a
-// word), so the directory is named through /proc/self/fd.
+// Linux only, because other systems have no PID namespaces. Socket addresses are limited to 107 bytes and libuv
+// silently truncates longer ones, so the directory is addressed through /proc/self/fd.
 //
-// Events of sockets come by way of `process.nextTick`, which tests replace by one that never calls: none is waited for that can be done without.
+// Socket events use `process.nextTick`, which fake timers can stall. This file avoids waiting for them where it can.
 import fs from 'node:fs';
 import net from 'node:net';
 import { dirname } from 'node:path';
 
 const ADDRESS_BYTES_MAX = 107;
 
-/** What a connection to a socket tells. */
+/** Result of a connection attempt. */
 export type SocketState =
-  /** Somebody listens. */
+  /** A process is listening. */
   | 'answers'
-  /** Nobody does. */
+  /** No process is listening. */
   | 'refused'
-  /** There is no such file. */
+  /** The socket file does not exist. */
   | 'missing'
-  /** It could not be tried. */
+  /** The attempt was inconclusive. */
   | 'unknown';
 
-/** A socket that listens. */
 export interface ListeningSocket {
   /** Stops listening. The file stays. */
   close(): Promise<void>;
@@ -33,8 +32,8 @@ export interface ListeningSocket {
 const listening = new Set<string>();
 
 /**
- * Programs that copy a directory stumble over sockets. When the process ends with locks held, files take the place of theirs: asked, they
- * refuse as a socket does at which nobody listens.
+ * On exit, replaces the sockets of locks still held with empty files, because tools that copy a directory fail on
+ * sockets. Connecting to a regular file is refused just like connecting to a dead socket.
  */
 function replaceSockets(): void {
   for (const path of listening) {
@@ -48,7 +47,7 @@ function replaceSockets(): void {
   }
 }
 
-/** Listens at a new socket `name` beside `lockPath`, without keeping the process alive; undefined where that cannot be done. */
+/** Listens on a new socket `name` next to `lockPath`, without keeping the process alive. Undefined on failure. */
 export async function listenBeside(lockPath: string, name: string): Promise<ListeningSocket | undefined> {
   if (process.platform !== 'linux') return undefined;
   const socket = await besides(lockPath, name, undefined, listenAt);
@@ -65,7 +64,7 @@ export async function listenBeside(lockPath: string, name: string): Promise<List
   };
 }
 
-/** Tries the socket `name` beside `lockPath`. */
+/** Tries to connect to the socket `name` next to `lockPath`. */
 export async function probeBeside(lockPath: string, name: string): Promise<SocketState> {
   return await besides<SocketState>(lockPath, name, 'unknown', probeAt);
 }
@@ -95,13 +94,13 @@ async function listenAt(address: string): Promise<ListeningSocket | undefined> {
   const server = net.createServer((connection) => connection.destroy());
   server.on('error', () => undefined);
   try {
-    // Exclusive: in a cluster the primary process must not listen in our place. Writable for all: who may look into the
-    // directory may ask, also if the holder runs as another user.
+    // `exclusive` stops a node:cluster primary from listening on our behalf. The socket is world-writable so that any
+    // user with access to the directory can probe it.
     server.listen({ path: address, exclusive: true, readableAll: true, writableAll: true });
   } catch {
     return undefined;
   }
-  // It listens from here on, or never.
+  // Binding a Unix socket succeeds or fails synchronously.
   if (!server.listening) return undefined;
   server.unref();
   return {
@@ -119,7 +118,7 @@ async function probeAt(address: string): Promise<SocketState> {
   return code === 'EAGAIN' ? 'answers' : 'unknown';
 }
 
-/** Connects, and tells what came of it. */
+/** Reports the result of a connection attempt from `_destroy`, without waiting for an error event. */
 class Probe extends net.Socket {
   readonly #tell: (error: NodeJS.ErrnoException) => void;
 

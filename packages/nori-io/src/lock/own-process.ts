@@ -1,22 +1,22 @@
-// Who this process is, and whether another one lives, as far as one PID namespace can see.
+// Process identity and liveness within one PID namespace.
 import fs from 'node:fs';
 import os from 'node:os';
 
 const COMMAND_CHARS_MAX = 200;
 
-/** What tells this process, and the kernel it runs on, from others. */
+/** Identifies this process and its kernel. */
 export interface OwnProcess {
   readonly platform: NodeJS.Platform;
   readonly pid: number;
   readonly hostname: string;
   readonly command: string;
-  /** Empty where the system has none. */
+  /** Empty if unavailable. */
   readonly bootId: string;
-  /** Empty where unknown. */
+  /** Empty if unavailable. */
   readonly startTime: string;
-  /** The system's number of this thread: a worker thread can end before its process does. 0 where unknown. */
+  /** Kernel ID of this thread, or 0 if unavailable. A worker thread can exit before its process. */
   readonly thread: number;
-  /** Empty where the system has none. */
+  /** Empty if unavailable. */
   readonly pidNamespace: string;
 }
 
@@ -28,7 +28,7 @@ interface Facts {
 
 let facts: Promise<Facts> | undefined;
 
-/** Describes this process. What cannot change is read once. */
+/** Describes this process. Immutable facts are read once. */
 export async function describeOwnProcess(): Promise<OwnProcess> {
   facts ??= readFacts();
   return {
@@ -42,8 +42,8 @@ export async function describeOwnProcess(): Promise<OwnProcess> {
 }
 
 /**
- * Whether the process with this pid in our PID namespace lives, is the one that started at `startTime` (if known), and has this
- * thread yet (if known). A thread is there until all that it had begun to write is written.
+ * True if process `pid` exists in this PID namespace, started at `startTime` and still has `thread`. The last two
+ * checks are skipped if the value is unknown. A thread exists until its pending writes have finished.
  */
 export async function processLives(pid: number, startTime: string, thread: number): Promise<boolean> {
   try {
@@ -53,7 +53,7 @@ export async function processLives(pid: number, startTime: string, thread: numbe
   }
   const found = await readStat(pid);
   if (found === undefined) return true;
-  // A zombie whose parent has not asked after it. While threads of it are left, one may still be writing.
+  // An unreaped zombie is dead unless it has other threads, which may still be writing.
   if (found.state === 'Z' && found.threads <= 1) return false;
   if (startTime !== '' && found.startTime !== startTime) return false;
   return thread === 0 || (await hasThread(pid, thread));
@@ -68,7 +68,7 @@ async function hasThread(pid: number, thread: number): Promise<boolean> {
   }
 }
 
-// Synchronous: else a thread of the pool would be told.
+// Must be synchronous: an asynchronous call would return the ID of a thread pool thread.
 function ownThread(): number {
   try {
     const [pid, , thread] = fs.readlinkSync('/proc/thread-self').split('/');
@@ -87,8 +87,8 @@ async function readFacts(): Promise<Facts> {
 }
 
 /**
- * What /proc/PID/stat tells; undefined where there is none to read, also where /proc shows another PID namespace than ours
- * (`unshare --pid` without a new /proc).
+ * Parses /proc/PID/stat. Returns undefined if it is unreadable, or if /proc belongs to another PID namespace (`unshare
+ * --pid` without a new /proc).
  */
 async function readStat(pid: number): Promise<{ state: string; threads: number; startTime: string } | undefined> {
   const self = await read(() => fs.promises.readlink('/proc/self'));

@@ -1,9 +1,3 @@
-// Notices that paths no longer name what was opened there. Whoever has files open goes on writing when their directory was deleted, moved
-// away, replaced by a copy, or mounted over, and nobody finds again what was written since.
-//
-// A path is compared with a descriptor that is held on it: numbers of inodes are given out again, and some file systems make them up for as
-// long as a file is in use. False alarms would end a healthy node: a path that cannot be looked at counts as there, one that was not equal
-// to its own descriptor at the start is not watched, and what is missing must be missing twice.
 import fs from 'node:fs';
 import { resolve } from 'node:path';
 import type { PathWatch } from '../file-system.js';
@@ -11,21 +5,32 @@ import { IoError } from '../io-error.js';
 import { clearInterval, setInterval } from '../time.js';
 
 const LOOK_MS = 1000;
-/** So many looks in a row must not find a path. */
+/** Consecutive failed checks after which a path is lost. */
 const MISSES_MAX = 2;
 
-/** Windows moves and removes no directory in which files are open. */
+/** Windows cannot move or remove a directory that has open files. */
 const CAN_BE_LOST = process.platform !== 'win32';
 
 interface Held {
   readonly path: string;
   readonly file: fs.promises.FileHandle;
   identity: string;
-  /** Looks in a row that have not found it. */
+  /** Consecutive failed checks. */
   misses: number;
 }
 
-/** Watches paths until it is stopped, without keeping the process alive. */
+/**
+ * Detects that a path in use was deleted, moved, replaced or mounted over. Writes to open files would still succeed
+ * then, but the data would be lost on restart. Does not keep the process alive.
+ *
+ * Each path is compared with an open descriptor instead of a remembered inode number. Inode numbers are reused, and
+ * some file systems keep them stable only while the file is open.
+ *
+ * A false alarm would stop a healthy node, so:
+ * - a path whose `stat` fails for another reason counts as present;
+ * - a path that does not match its own descriptor at the start is not watched;
+ * - a path must fail two consecutive checks.
+ */
 export class HeldPaths implements PathWatch {
   readonly lost: Promise<IoError>;
   #tell!: (error: IoError) => void;
@@ -53,7 +58,7 @@ export class HeldPaths implements PathWatch {
         return;
       }
     } catch {
-      // What cannot be watched is used all the same.
+      // Watching is best effort.
     }
     await file?.close();
   }
@@ -70,7 +75,7 @@ export class HeldPaths implements PathWatch {
     for (const { file } of this.#held.splice(0)) await file.close();
   }
 
-  /** One at a time: a file system that does not answer is not asked again. */
+  /** Runs one check at a time, so that checks do not pile up on a hung file system. */
   #look(): Promise<void> {
     this.#looking ??= this.#lookAtAll().finally(() => {
       this.#looking = undefined;
@@ -100,13 +105,13 @@ const isLost = async (held: Held): Promise<boolean> => {
   try {
     held.identity = identityOf(await held.file.stat({ bigint: true }));
   } catch (error) {
-    // A server of files says so of what it no longer has.
+    // A network file system returns ESTALE for a deleted file.
     return (error as NodeJS.ErrnoException).code === 'ESTALE';
   }
   return there !== held.identity;
 };
 
-/** Undefined if nothing is there. */
+/** Device and inode at `path`, or undefined if it does not exist. */
 const identityAt = async (path: string): Promise<string | undefined> => {
   try {
     return identityOf(await fs.promises.stat(path, { bigint: true }));
@@ -122,6 +127,6 @@ const identityOf = ({ dev, ino }: fs.BigIntStats): string => `${dev}:${ino}`;
 const lostError = (path: string): IoError =>
   new IoError(
     'IO_NOT_FOUND',
-    `${path} was deleted, moved or replaced while it was in use: what is written now would be lost`,
+    `${path} was deleted, moved or replaced while it was in use. Further writes would be lost`,
     { path },
   );

@@ -1,30 +1,30 @@
-// Errors on demand: rules that make matching operations of a memory file system fail.
+// Fault injection rules for `MemoryFileSystem`.
 import type { IoErrorCode } from '../io-error.js';
 import type { OperationKind } from './operations.js';
 
 /** Which operations fail, and how. */
 export interface FaultRule {
   readonly on: OperationKind | readonly OperationKind[];
-  /** A part of the path, or a pattern for it. Default: every path. */
+  /** A substring or pattern that the path must match. Default: every path. */
   readonly path?: string | RegExp;
   /** How many matching operations pass before the first one fails. Default 0. */
   readonly after?: number;
-  /** How many fail; `Infinity` until removed. Default 1. */
+  /** How many operations fail. `Infinity` fails all until the rule is removed. Default 1. */
   readonly times?: number;
   /** Default `IO_FAILED`. */
   readonly code?: IoErrorCode;
-  /** The part of a failing `write` that is done before it fails, 0 to 1. Default 0. */
+  /** Fraction of a failing `write` that is written first, from 0 to 1. Default 0. */
   readonly writtenFraction?: number;
 }
 
-/** A rule in force. */
+/** An active rule. */
 export interface Fault {
-  /** Operations it has failed so far. */
+  /** Number of operations it has failed. */
   readonly hits: number;
   remove(): void;
 }
 
-/** The rules of one file system, asked in the order they were made; the first that matches decides. */
+/** The rules of one file system, in creation order. The first match wins. */
 export class FaultRules {
   readonly #faults: ActiveFault[] = [];
 
@@ -37,7 +37,7 @@ export class FaultRules {
     return fault;
   }
 
-  /** The rule that fails this operation, counted as a hit; undefined if none does. */
+  /** Returns the rule that fails this operation, if any, and counts the hit. */
   match(kind: OperationKind, path: string): FaultRule | undefined {
     for (const fault of this.#faults) if (fault.strikes(kind, path)) return fault.rule;
     return undefined;

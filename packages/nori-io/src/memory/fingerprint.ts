@@ -1,7 +1,7 @@
-// A number of 64 bits for what a crash left, so that tests can count how many different outcomes they have seen. Two 32-bit
-// lanes of multiply and mix: cheap, deterministic, not for adversaries.
-
-/** Collects what survived. */
+/**
+ * A 64-bit hash of the state after a crash, so that tests can count distinct outcomes. Uses two 32-bit multiply-mix
+ * lanes: fast and deterministic, but not cryptographic.
+ */
 export class Fingerprint {
   #low = 0x9e3779b9;
   #high = 0x85ebca6b;

@@ -1,6 +1,3 @@
-// A file system in memory that knows what a power failure leaves behind. It behaves as POSIX promises and no better: bytes
-// are durable after a data sync, names after a sync of their directory. Everything is deterministic; asynchronous methods
-// complete in microtasks. A crash or a kill makes a new file system; the old one stays as it was and can be used on.
 import { posix } from 'node:path';
 import { checkOpening } from '../file-arguments.js';
 import type { DirectoryLock, File, FileStat, FileSystem, OpenMode } from '../file-system.js';
@@ -14,15 +11,15 @@ import { type MemoryOperation, MUTATING_KINDS, type OperationKind } from './oper
 
 /** Options of a {@link MemoryFileSystem}. */
 export interface MemoryFileSystemOptions {
-  /** Capacity in bytes; files take whole 4 KiB pages of it. Default: no limit. */
+  /** Capacity in bytes. Files occupy whole 4 KiB pages. Default: unlimited. */
   readonly capacityBytes?: number;
 }
 
-/** What a {@link MemoryFileSystem} has done so far. */
+/** Operation counters of a {@link MemoryFileSystem}. */
 export interface MemoryStats {
   /** Operations by kind; kinds that did not occur are 0. */
   readonly operations: Readonly<Record<OperationKind, number>>;
-  /** Mutating operations in all. */
+  /** Total number of mutating operations. */
   readonly mutations: number;
   readonly bytesWritten: number;
 }
@@ -31,13 +28,19 @@ const KINDS: readonly OperationKind[] = [...MUTATING_KINDS, 'open', 'read', 'rea
 const MUTATING: ReadonlySet<OperationKind> = new Set(MUTATING_KINDS);
 const HOLDER: LockHolder = { pid: 0, hostname: 'memory', command: 'memory', sinceMs: 0 };
 
-/** See the top of this file. */
+/**
+ * An in-memory file system that simulates power failures and I/O errors.
+ *
+ * It gives POSIX durability and no more: data is durable after `datasync`, and a name after `syncDir` on its directory.
+ * It is deterministic, and asynchronous methods complete in microtasks. {@link crash} and {@link kill} return a new
+ * file system and leave this one usable.
+ */
 export class MemoryFileSystem implements FileSystem {
   /** Capacity in bytes; may be changed at any time. */
   capacityBytes: number;
   /**
-   * Called before each mutating operation takes effect. It may take a {@link crash} of this moment, or throw to refuse the
-   * operation. A promise it returns holds back the operation (asynchronous methods only).
+   * Called before each mutating operation takes effect. The hook can call {@link crash} to capture that moment, or
+   * throw to fail the operation. A returned promise delays the operation (asynchronous methods only).
    */
   onOperation: ((operation: MemoryOperation) => void | Promise<void>) | undefined;
   #names = new MemoryNames();
@@ -63,9 +66,9 @@ export class MemoryFileSystem implements FileSystem {
   }
 
   /**
-   * What is found after a power failure now: everything that was synced, and of the rest a random subset of pages and of
-   * operations on names. Per call, `rng` also draws how much survives: nothing, all, or something between. Without locks,
-   * hook, rules and open files; everything in it is durable. Its {@link crashFingerprint} tells it from others.
+   * Returns the state after a power failure now: all synced state, plus a random subset of the unsynced pages and
+   * directory operations. `rng` also picks the survival rate for each call: none, all, or something between. The result
+   * is fully durable and has no locks, hook, fault rules or open files.
    */
   crash(rng: RandomSource): MemoryFileSystem {
     const mood = rng.next();
@@ -79,7 +82,7 @@ export class MemoryFileSystem implements FileSystem {
     return found;
   }
 
-  /** What the next process finds when all processes die now but the machine lives: everything, durable or not yet. */
+  /** Returns the state after a process crash: all data is visible, and unsynced data is still unsynced. */
   kill(): MemoryFileSystem {
     const found = new MemoryFileSystem({ capacityBytes: this.capacityBytes });
     found.#names = this.#names.clone(onceEach((inode) => inode.clone()));
@@ -87,9 +90,9 @@ export class MemoryFileSystem implements FileSystem {
   }
 
   /**
-   * Of a file system made by {@link crash}: 16 hexadecimal digits that stand for what was found, which names, and of each file
-   * the size and how much of each unsynced page. Two crashes of the same moment that found the same have the same one, so a test
-   * can count distinct pairs of moment and outcome. Content that was durable is not in it. Undefined if this was not made by a crash.
+   * A 16-digit hexadecimal hash of the outcome of the {@link crash} that created this file system, or undefined. It
+   * covers the names, the file sizes and how much of each unsynced page survived, but not durable content. Equal
+   * outcomes of the same crash point have equal fingerprints, so a test can count distinct outcomes.
    */
   get crashFingerprint(): string | undefined {
     return this.#names.crashFingerprint;
@@ -185,11 +188,11 @@ export class MemoryFileSystem implements FileSystem {
     return Math.min(this.#free(), Number.MAX_SAFE_INTEGER);
   }
 
-  /** Held until released, or until {@link crash} or {@link kill}; a lock file found without a holder is taken over. */
+  /** The lock is held until it is released, and does not survive {@link crash} or {@link kill}. */
   async lock(path: string): Promise<DirectoryLock> {
     const name = key(path);
     if (this.#locks.has(name)) {
-      throw new IoError('IO_LOCKED', `Cannot lock ${path}: it is locked already`, { path, holder: HOLDER });
+      throw new IoError('IO_LOCKED', `Cannot lock ${path}: it is already locked`, { path, holder: HOLDER });
     }
     this.#locks.add(name);
     try {
@@ -267,7 +270,7 @@ export class MemoryFileSystem implements FileSystem {
 /** Paths are kept absolute and normalized; relative ones start at the root. */
 const key = (path: string): string => posix.resolve('/', path);
 
-/** Copies each file once, however many names it has. */
+/** Copies each inode once, however many links it has. */
 function onceEach(copy: (inode: MemoryInode) => MemoryInode): (inode: MemoryInode) => MemoryInode {
   const copies = new Map<MemoryInode, MemoryInode>();
   return (inode) => {

@@ -1,5 +1,3 @@
-// An open file of a memory file system. Asynchronous methods take effect when they are called, unless the hook holds them
-// back, and complete in a microtask.
 import { checkBuffer, checkBuffers, checkOffset } from '../file-arguments.js';
 import type { File, OpenMode } from '../file-system.js';
 import { type IoErrorCode, ioError } from '../io-error.js';
@@ -7,11 +5,10 @@ import type { FaultRule } from './faults.js';
 import { MEMORY_PAGE_BYTES, type MemoryInode } from './memory-inode.js';
 import type { OperationKind } from './operations.js';
 
-/** What a file needs of its file system. */
 export interface MemoryHost {
   /** Counts an operation and calls the hook. */
   begin(kind: OperationKind, path: string, offset?: number, length?: number): Promise<void> | undefined;
-  /** The rule that makes this operation fail. */
+  /** Returns the fault rule that fails this operation, if any. */
   fault(kind: OperationKind, path: string): FaultRule | undefined;
   /** Unused capacity in bytes. */
   free(): number;
@@ -19,7 +16,10 @@ export interface MemoryHost {
   closed(inode: MemoryInode): void;
 }
 
-/** Built by `MemoryFileSystem.open` only. */
+/**
+ * An open file of a `MemoryFileSystem`. Asynchronous methods take effect when called, unless the `onOperation` hook
+ * delays them, and complete in a microtask.
+ */
 export class MemoryFile implements File {
   readonly path: string;
   readonly #host: MemoryHost;
@@ -128,7 +128,7 @@ export class MemoryFile implements File {
     if (fitting < length) throw ioError('IO_NO_SPACE', 'write', this.path);
   }
 
-  /** How many bytes of a write there is room for. */
+  /** Number of bytes of a write that fit on the disk. */
   #fitting(position: number, length: number): number {
     const allocated = this.#inode.allocatedBytes;
     if (position + length <= allocated) return length;
@@ -137,7 +137,7 @@ export class MemoryFile implements File {
     return Math.max(0, Math.min(length, end - position));
   }
 
-  /** Of the whole file, or of what a write has just written. */
+  /** Syncs the whole file, or the range of a write-through write. */
   #datasync(start = 0, end = Number.POSITIVE_INFINITY): void {
     const rule = this.#host.fault('datasync', this.#key);
     if (rule) {

@@ -1,37 +1,38 @@
-// The bytes of one file, as programs see them now and as the disk has them. For every 4 KiB page that was changed since the last
-// data sync, the durable bytes are kept aside; a crash then picks, page by page, what the disk got.
-//
-//   write / truncate ─► page is dirty: its durable bytes are in #durablePages
-//   datasync         ─► pages become clean, the size durable
-//   failed datasync  ─► pages are marked lost: programs still read them, no later sync writes them (as on Linux), unless they
-//                       are written again
 import { Fingerprint } from './fingerprint.js';
 
 /** The unit in which unsynced bytes survive a crash or do not. */
 export const MEMORY_PAGE_BYTES = 4096;
 const SECTOR_BYTES = 512;
 
-/** What a crash takes its decisions from: numbers in [0, 1). */
+/** Source of random numbers in [0, 1) for a crash. */
 export interface RandomSource {
   next(): number;
 }
 
 interface DirtyPage {
-  /** What the disk has. */
+  /** The page's content on disk. */
   readonly durable: Uint8Array;
-  /** A sync of it failed; syncs skip it until it is written again. */
+  /** True after a failed sync. Later syncs skip the page until it is written again. */
   lost: boolean;
 }
 
 const ZERO_PAGE = new Uint8Array(MEMORY_PAGE_BYTES);
 
-/** A file's bytes without a name. */
+/**
+ * The content of one file, in the page cache and on disk. `#durablePages` keeps the on-disk content of every dirty 4
+ * KiB page, and a crash chooses between the two versions page by page.
+ *
+ * - A write or truncate makes pages dirty.
+ * - A sync makes them clean and the size durable.
+ * - A failed sync marks them lost. As on Linux, reads still return the new data, but later syncs skip these pages until
+ *   they are written again.
+ */
 export class MemoryInode {
   #data = new Uint8Array(0);
   #sizeBytes = 0;
   #durableSizeBytes = 0;
   readonly #durablePages = new Map<number, DirtyPage>();
-  /** Of a file made by {@link crash}: stands for what survived. */
+  /** Hash of what survived, if {@link crash} created this inode. */
   #crashFingerprint = '';
 
   get crashFingerprint(): string {
@@ -73,7 +74,7 @@ export class MemoryInode {
     this.#sizeBytes = sizeBytes;
   }
 
-  /** Makes the pages durable that have bytes in [start, end), and as much of the size as these need. */
+  /** Makes the pages that overlap [start, end) durable, along with the file size that they need. */
   datasync(start: number, end: number): void {
     for (const [page, dirty] of this.#durablePages) {
       if (!dirty.lost && isWithin(page, start, end)) this.#durablePages.delete(page);
@@ -85,7 +86,7 @@ export class MemoryInode {
     for (const [page, dirty] of this.#durablePages) if (isWithin(page, start, end)) dirty.lost = true;
   }
 
-  /** The same file in the same state of durability. */
+  /** Copies the file, including its unsynced state. */
   clone(): MemoryInode {
     const copy = new MemoryInode();
     copy.#data = this.#data.slice();
@@ -95,7 +96,7 @@ export class MemoryInode {
     return copy;
   }
 
-  /** What is found after a power failure: all of it durable. `keep` is the chance of an unsynced page to survive. */
+  /** Returns the file after a power failure. `keep` is the probability that an unsynced page survives. */
   crash(rng: RandomSource, keep: number): MemoryInode {
     const copy = new MemoryInode();
     const fingerprint = new Fingerprint();
@@ -121,7 +122,7 @@ export class MemoryInode {
     return copy;
   }
 
-  /** The size is metadata of its own: the old one, the new one, or, of a file that grew, some page's end between. */
+  /** The size survives independently of the data: the old size, the new one, or a page boundary in between. */
   #crashedSize(rng: RandomSource, keep: number): number {
     if (this.#sizeBytes === this.#durableSizeBytes || rng.next() < keep) return this.#sizeBytes;
     const grown = this.#sizeBytes - this.#durableSizeBytes;
@@ -130,7 +131,7 @@ export class MemoryInode {
     return Math.max(this.#durableSizeBytes, between - (between % MEMORY_PAGE_BYTES));
   }
 
-  /** Keeps aside the durable bytes of the pages from `start` up to `end`, which are about to change. */
+  /** Saves the durable content of the pages in [start, end) before they change. */
   #touch(start: number, end: number): void {
     const last = Math.floor((end - 1) / MEMORY_PAGE_BYTES);
     for (let page = Math.floor(start / MEMORY_PAGE_BYTES); page <= last; page++) {
@@ -159,7 +160,7 @@ export class MemoryInode {
   }
 }
 
-/** How many leading bytes of a dirty page reached the disk: usually all or none, sometimes the sectors before a tear. */
+/** Number of leading bytes of a dirty page that reach the disk: usually all or none, sometimes a torn write. */
 function survivingBytes(rng: RandomSource, keep: number): number {
   const fate = rng.next();
   if (keep > 0 && keep < 1 && rng.next() < 0.125) {

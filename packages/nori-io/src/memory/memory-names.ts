@@ -1,6 +1,3 @@
-// The directory tree: names as programs see them now, names as the disk has them, and the operations between the two.
-// An operation on names is durable once every directory it changed was synced. A crash keeps what is durable and any
-// subset of the rest; each operation, a rename too, survives whole or not at all.
 import { ioError } from '../io-error.js';
 import { Fingerprint } from './fingerprint.js';
 import type { MemoryInode, RandomSource } from './memory-inode.js';
@@ -10,7 +7,7 @@ interface Tree {
   readonly directories: Set<string>;
 }
 
-/** A change of names; `inode` is the file that gets the name `path`. */
+/** A directory operation. `inode` is the file that gets the name `path`. */
 interface NameChange {
   readonly kind: 'mkdir' | 'link' | 'unlink' | 'rename';
   readonly path: string;
@@ -29,14 +26,18 @@ export function parentOf(path: string): string {
   return path.slice(0, path.lastIndexOf('/')) || '/';
 }
 
-/** Names of one memory file system. Paths are normalized and absolute. */
+/**
+ * The directory tree of a memory file system: the current tree, the durable tree, and the operations in between. An
+ * operation is durable once every directory that it changed is synced. A crash keeps any subset of the others, each
+ * atomically, including renames. Paths are normalized and absolute.
+ */
 export class MemoryNames {
   #current: Tree = { files: new Map(), directories: new Set(['/']) };
   #durable: Tree = { files: new Map(), directories: new Set(['/']) };
   #pending: PendingChange[] = [];
   #crashFingerprint: string | undefined;
 
-  /** Of names made by {@link crash}: stands for the names, and for what survived of the files. */
+  /** Hash of the surviving names and files, if {@link crash} created this tree. */
   get crashFingerprint(): string | undefined {
     return this.#crashFingerprint;
   }
@@ -82,7 +83,7 @@ export class MemoryNames {
     this.#perform({ kind: 'rename', path, from, inode });
   }
 
-  /** Throws unless the directory a new name goes into exists. */
+  /** Throws unless the parent directory of `path` exists. */
   checkParent(path: string, action: string): void {
     const parent = parentOf(path);
     if (this.#current.files.has(parent)) throw ioError('IO_WRONG_KIND', action, path);
@@ -99,7 +100,7 @@ export class MemoryNames {
     this.#pending = waiting;
   }
 
-  /** The same names and the same state of durability over copies of the files. */
+  /** Copies the tree, including its unsynced operations. */
   clone(copy: (inode: MemoryInode) => MemoryInode): MemoryNames {
     const names = new MemoryNames();
     names.#current = copyTree(this.#current, copy);
@@ -111,7 +112,7 @@ export class MemoryNames {
     return names;
   }
 
-  /** What is found after a power failure. `keep` is the chance of an unsynced operation to survive. */
+  /** Returns the tree after a power failure. `keep` is the probability that an unsynced operation survives. */
   crash(rng: RandomSource, keep: number, copy: (inode: MemoryInode) => MemoryInode): MemoryNames {
     const found: Tree = { files: new Map(this.#durable.files), directories: new Set(this.#durable.directories) };
     for (const { change } of this.#pending) if (rng.next() < keep) apply(change, found);
@@ -126,7 +127,7 @@ export class MemoryNames {
     return names;
   }
 
-  /** `found` has the files of before the crash, `survived` those of after it, under the same names. */
+  /** `found` and `survived` map the same names to the inodes before and after the crash. */
   #fingerprint(found: Tree, survived: Tree): string {
     const fingerprint = new Fingerprint();
     const numbers = this.#inodeNumbers();
@@ -140,7 +141,7 @@ export class MemoryNames {
     return fingerprint.toString();
   }
 
-  /** Numbers for all files, the same at each crash of the same moment. */
+  /** Numbers the inodes identically for every crash at the same point. */
   #inodeNumbers(): Map<MemoryInode, number> {
     const numbers = new Map<MemoryInode, number>();
     const add = (inode: MemoryInode | undefined): void => {

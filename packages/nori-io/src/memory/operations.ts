@@ -1,6 +1,4 @@
-// What a memory file system does, as its hook, its fault rules and its statistics see it.
-
-/** Kinds that change something, or make it durable. The hook sees these. */
+/** Operations that change state or make it durable. The `onOperation` hook sees these. */
 export const MUTATING_KINDS = [
   'create',
   'write',
@@ -15,15 +13,15 @@ export const MUTATING_KINDS = [
   'unlock',
 ] as const;
 
-/** Every kind of operation; `open`, `read` and `readdir` change nothing, but can be made to fail and are counted. */
+/** All operations. `open`, `read` and `readdir` change nothing, but are counted and can be made to fail. */
 export type OperationKind = (typeof MUTATING_KINDS)[number] | 'open' | 'read' | 'readdir';
 
 /** One operation, about to take effect. */
 export interface MemoryOperation {
-  /** Number of this operation among the mutating ones, from 0. */
+  /** Zero-based index among the mutating operations. */
   readonly index: number;
   readonly kind: OperationKind;
-  /** Normalized absolute path (of `rename` and `link`: the new name). */
+  /** Normalized absolute path. For `rename` and `link`, the new name. */
   readonly path: string;
   /** Where a `write` begins, or the new size of a `truncate`; otherwise 0. */
   readonly offset: number;

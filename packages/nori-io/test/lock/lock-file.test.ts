@@ -97,7 +97,7 @@ describe.runIf(linux)('a lock', () => {
     await expect(nodeFileSystem.lock(file)).rejects.toMatchObject({
       code: 'IO_LOCKED',
       holder: { pid: process.pid },
-      message: expect.stringMatching(/cannot be told whether it still runs.*remove this file/),
+      message: expect.stringMatching(/may still be running.*remove this file/),
     });
   });
 

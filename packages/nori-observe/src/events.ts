@@ -1,4 +1,4 @@
-// Typed events: what happened inside a component, for dashboards, logs and tests. Numbers carry their unit in the name.
+// Typed component events for dashboards, logs and tests. Numeric fields carry their unit in the name.
 
 /** Fields every event has. */
 interface EventBase {
@@ -33,15 +33,15 @@ export type LsmEvent = EventBase &
     | { readonly type: 'lsm.stall_ended'; readonly durationMs: number }
     | { readonly type: 'lsm.background_error'; readonly message: string }
     | {
-        /** A snapshot or cursor was garbage-collected without having been closed; what it held has been let go. */
+        /** A snapshot or cursor was garbage-collected without being closed. Its resources have been released. */
         readonly type: 'lsm.snapshot_leaked';
         readonly held: 'snapshot' | 'cursor';
-        /** What it saw ends with this sequence number. */
+        /** The sequence number at which it read. */
         readonly sequence: number;
         readonly openMs: number;
       }
     | {
-        /** The database was closed while so many snapshots were open. */
+        /** The database was closed with snapshots still open. */
         readonly type: 'lsm.closed_with_snapshots';
         readonly snapshots: number;
       }
@@ -54,32 +54,32 @@ export type NodeEvent = EventBase &
     | { readonly type: 'node.draining'; readonly nodeId: string }
     | { readonly type: 'node.writes_refused'; readonly reason: string }
     | { readonly type: 'node.writes_resumed' }
-    /** The cluster has decided something: on nodes, on replicas. */
+    /** The cluster's membership or replica placement changed. */
     | { readonly type: 'node.epoch_changed'; readonly epoch: number }
     | {
-        /** An operation took long. At most one a second has an event. */
+        /** An operation exceeded the slow threshold. Emitted at most once per second. */
         readonly type: 'node.slow_operation';
         readonly operation: string;
-        /** `OK`, `NOT_FOUND`, or what went wrong. */
+        /** `OK`, `NOT_FOUND`, or an error code. */
         readonly status: string;
         readonly durationMs: number;
-        /** Of its key, if it has one. */
+        /** The shard of the operation's key, if it has one. */
         readonly shard?: number;
-        /** Where the time of a write went, known of those that are traced: until the log took a turn, … */
+        /** Traced writes only: time queued before the write was proposed to the log. */
         readonly waitMs?: number;
-        /** … from then on until it was durable on the leader, … */
+        /** Traced writes only: time from the proposal until it was durable on the leader. */
         readonly logMs?: number;
-        /** … and, side by side with that, until a majority had it, … */
+        /** Traced writes only: time from the proposal until a quorum had it. Overlaps `logMs`. */
         readonly commitMs?: number;
-        /** … from then on until it was answered. */
+        /** Traced writes only: time from the commit to the response. */
         readonly applyMs?: number;
-        /** So many more were slow since the event before. */
+        /** Number of other slow operations since the previous event. */
         readonly others?: number;
         readonly traceId?: string;
       }
   );
 
-/** Events of nori-swim, about other members as one node sees them. */
+/** Events of nori-swim: one node's view of the other members. */
 export type SwimEvent = EventBase &
   (
     | {
@@ -89,7 +89,7 @@ export type SwimEvent = EventBase &
         readonly reason: 'joined' | 'restarted' | 'returned' | 'refuted';
       }
     | {
-        /** `helpers` were asked to ping it as well; `nacks` of them got no answer either. */
+        /** `helpers` is the number of indirect probers. `nacks` of them reported that they got no ack either. */
         readonly type: 'swim.suspect';
         readonly memberId: string;
         readonly incarnation: number;
@@ -98,7 +98,7 @@ export type SwimEvent = EventBase &
         readonly nacks: number;
       }
     | {
-        /** It counts as dead. */
+        /** The member was declared dead. */
         readonly type: 'swim.confirm';
         readonly memberId: string;
         readonly incarnation: number;
@@ -108,7 +108,7 @@ export type SwimEvent = EventBase &
     | { readonly type: 'swim.leave'; readonly memberId: string; readonly incarnation: number }
   );
 
-/** Events of nori-raft, about the replicas of groups on one node. */
+/** Events of nori-raft, for the replicas on one node. */
 export type RaftEvent = EventBase &
   (
     | {
@@ -126,17 +126,17 @@ export type RaftEvent = EventBase &
     | { readonly type: 'raft.snapshot_sent'; readonly groupId: number; readonly to: string; readonly bytes: number }
     | { readonly type: 'raft.snapshot_failed'; readonly groupId: number; readonly to: string; readonly message: string }
     | { readonly type: 'raft.snapshot_installed'; readonly groupId: number; readonly index: number }
-    /** The log could not be written: this node takes part in nothing any more. */
+    /** A log write failed. All replicas on this node have stopped. */
     | { readonly type: 'raft.storage_failed'; readonly message: string }
-    /** A group could not go on: its state machine failed, or its log contradicts the others'. */
+    /** A replica stopped because its state machine failed or its log conflicts with the other replicas. */
     | {
         readonly type: 'raft.group_failed';
         readonly groupId: number;
-        /** Of the cause, `RAFT_…`; `RAFT_GROUP_FAILED` if it has none. */
+        /** The `RAFT_…` code of the cause, or `RAFT_GROUP_FAILED` if it has none. */
         readonly code: string;
         readonly message: string;
       }
   );
 
-/** Every event a NoriKV component can emit, told apart by `type`. */
+/** Every event that a NoriKV component can emit, discriminated by `type`. */
 export type VizEvent = WalEvent | LsmEvent | NodeEvent | SwimEvent | RaftEvent;

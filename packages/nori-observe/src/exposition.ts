@@ -1,13 +1,13 @@
-// What the text formats of Prometheus and OpenMetrics have in common.
+// Helpers shared by the Prometheus and OpenMetrics text formats.
 import type { MetricRegistry, MetricSnapshot } from './metric-registry.js';
 
 /** Options of `renderPrometheus` and `renderOpenMetrics`. */
 export interface RenderOptions {
-  /** Under which names a metric is shown; none: it is left out. Default: its own. */
+  /** Maps a metric's name to the names it is exported under. An empty array omits it. Default: its own name. */
   readonly namesOf?: (name: string) => readonly string[];
 }
 
-/** All metrics under the names that they are shown under, sorted by those. */
+/** Snapshots the registry, applies `namesOf`, and sorts by exported name. */
 export const shownMetrics = (registry: MetricRegistry, { namesOf }: RenderOptions): MetricSnapshot[] => {
   const metrics = registry.snapshot();
   if (namesOf === undefined) return metrics;

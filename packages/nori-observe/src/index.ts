@@ -1,7 +1,7 @@
-// For components, which measure.
+// For instrumented components.
 export * from './events.js';
 export * from './meter.js';
-// For applications and exporters, which read.
+// For applications and exporters.
 export {
   type ExemplarSnapshot,
   type HistogramSeries,

@@ -1,19 +1,19 @@
-// What must always hold, asserted where the state is owned, in tests and simulations only:
+// Invariant assertions, active only in tests and simulations. Place them where the state is owned:
 //
 //   globalThis.NORI_CHECKS && mustAscend('applied <= committed', applied, committed);
 //
-// Builds put `false` for NORI_CHECKS, and neither the line nor this file is left: it is no entry of the package.
+// Builds define NORI_CHECKS as `false`, which removes these statements. This file is not a package entry point.
 declare global {
-  /** Whether invariants are checked; undefined: no. Use it with `&&`, as above: of an `if` esbuild leaves the branch. */
+  /** Enables invariant checks. Test it with `&&`, because esbuild leaves the dead branch of an `if` in the output. */
   var NORI_CHECKS: boolean | undefined;
 }
 
-/** @param figures to be shown if not `holds` */
+/** @param figures values to include in the error */
 export function mustHold(what: string, holds: boolean, ...figures: readonly number[]): void {
-  if (!holds) throw new Error(`This must always hold, and does not: ${what} (${figures.join(', ')}).`);
+  if (!holds) throw new Error(`Invariant violated: ${what} (${figures.join(', ')}).`);
 }
 
-/** Each figure is at least the one before it. */
+/** Asserts `first <= second <= third`. */
 export function mustAscend(what: string, first: number, second: number, third?: number): void {
   if (first <= second && (third === undefined || second <= third)) return;
   mustHold(what, false, first, second, ...(third === undefined ? [] : [third]));

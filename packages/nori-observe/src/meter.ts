@@ -1,8 +1,6 @@
-// What every NoriKV component measures through. A component takes a `Meter`, binds its handles once when it is built,
-// and calls them on its hot paths; who reads them (Prometheus, a dashboard, a test) is decided by the application.
 import type { VizEvent } from './events.js';
 
-/** Label names and values of one series. Allowed names are few on purpose: never a key, a client or an address. */
+/** The labels of one series. Keep their cardinality low: never use a key, a client ID or an address. */
 export type Labels = Readonly<Record<string, string>>;
 
 /** A monotonically increasing count. */
@@ -17,7 +15,7 @@ export interface Gauge {
   add(delta: number): void;
 }
 
-/** Where an observed value came from: a trace to look at. */
+/** The trace that an observed value belongs to. */
 export interface Exemplar {
   /** 32 hex digits. */
   readonly traceId: string;
@@ -27,11 +25,11 @@ export interface Exemplar {
 
 /** A distribution in fixed buckets. Durations are observed in seconds, sizes in bytes. */
 export interface Histogram {
-  /** @param exemplar if the value belongs to a trace that is kept: each bucket remembers its last one */
+  /** @param exemplar the sampled trace of this value; each bucket keeps its latest exemplar */
   observe(value: number, exemplar?: Exemplar): void;
 }
 
-/** Describes a metric; the first registration of a name decides. */
+/** Metric metadata. The first registration of a name wins. */
 export interface MetricOptions {
   /** One sentence for the exporter's HELP line. */
   readonly help?: string;
@@ -43,7 +41,10 @@ export interface HistogramOptions extends MetricOptions {
   readonly buckets?: readonly number[];
 }
 
-/** Where a component sends counts, levels, distributions and events. */
+/**
+ * The instrumentation interface of every NoriKV component. A component binds its handles once, at construction, and
+ * calls them on hot paths. The application chooses the implementation, and with it where the data goes.
+ */
 export interface Meter {
   /** Binds a counter series; the same name and labels give the same handle. */
   counter(name: string, labels?: Labels, options?: MetricOptions): Counter;
@@ -51,9 +52,9 @@ export interface Meter {
   gauge(name: string, labels?: Labels, options?: MetricOptions): Gauge;
   /** Binds a histogram series. */
   histogram(name: string, labels?: Labels, options?: HistogramOptions): Histogram;
-  /** Hands on one event. Build the event only if {@link Meter.wantsEvents} is true. */
+  /** Emits an event. Build the event only if {@link Meter.wantsEvents} is true. */
   event(event: VizEvent): void;
-  /** False when events are thrown away, so that hot paths need not build them. */
+  /** False if events are discarded, so that hot paths can skip building them. */
   readonly wantsEvents: boolean;
 }
 

@@ -1,10 +1,3 @@
-// The meter of an application that does measure. All numbers live in one Float64Array; a handle knows its slot.
-//
-//   slot of a counter or gauge    value
-//   slots of a histogram          count of bucket 0, …, count of bucket n-1, count above the last bound, sum
-//
-// When the array is full it is replaced by one twice as long. Handles reach it through the `Slab` that they share with
-// the registry, so they stay valid. Counts are doubles: exact up to 2^53.
 import type { VizEvent } from './events.js';
 import {
   type Counter,
@@ -33,15 +26,15 @@ export interface ValueSeries {
 /** One series of a histogram in a {@link MetricSnapshot}. */
 export interface HistogramSeries {
   readonly labels: readonly (readonly [string, string])[];
-  /** Observations per bucket, not cumulative; the last one counts what lies above the highest bound. */
+  /** Non-cumulative count per bucket. The last entry counts values above the highest bound. */
   readonly bucketCounts: readonly number[];
   readonly count: number;
   readonly sum: number;
-  /** The last exemplar of each bucket, where there was one; absent: none of them has any. */
+  /** The latest exemplar of each bucket. Absent if no bucket has one. */
   readonly exemplars?: readonly (ExemplarSnapshot | undefined)[];
 }
 
-/** An {@link Exemplar} as a bucket remembers it. */
+/** An {@link Exemplar} with its value and time. */
 export interface ExemplarSnapshot extends Exemplar {
   readonly value: number;
   /** When it was observed, in milliseconds since the epoch. */
@@ -68,15 +61,15 @@ export type MetricSnapshot =
 /** Options of {@link MetricRegistry}. */
 export interface MetricRegistryOptions {
   /**
-   * Gets every event. What it throws is an uncaught exception of the process, and does not reach the component that has told the event.
-   * Default: events are thrown away and {@link Meter.wantsEvents} is false.
+   * Receives every event. An error that it throws becomes an uncaught exception instead of reaching the emitting
+   * component. By default, events are discarded and {@link Meter.wantsEvents} is false.
    */
   readonly onEvent?: (event: VizEvent) => void;
 }
 
 const SLOTS_INITIAL = 256;
 
-/** The array of all numbers and how much of it is taken. */
+/** The shared value array and its bump allocator. */
 class Slab {
   values = new Float64Array(SLOTS_INITIAL);
   #taken = 0;
@@ -106,7 +99,7 @@ class SlabCounter implements Counter {
     if (typeof amount !== 'number' || !(amount >= 0)) {
       throw new ObserveError(
         'OBSERVE_NEGATIVE_INCREMENT',
-        `A counter can only grow: ${String(amount)} was to be added.`,
+        `A counter increment must be a non-negative number, not ${String(amount)}.`,
       );
     }
     this.#slab.values[this.#slot]! += amount;
@@ -143,7 +136,7 @@ class SlabHistogram implements Histogram {
     this.#bounds = bounds;
   }
 
-  /** NaN, like anything that is no number, belongs to no bucket and is ignored. */
+  /** Ignores NaN and non-numbers. */
   observe(value: number, exemplar?: Exemplar): void {
     if (typeof value !== 'number' || Number.isNaN(value)) return;
     const bounds = this.#bounds;
@@ -185,8 +178,12 @@ const NO_BOUNDS = new Float64Array(0);
 const HISTOGRAM_SUFFIXES = ['_bucket', '_sum', '_count'] as const;
 
 /**
- * Keeps every series in memory for exporters to read. Binding a handle looks names up and may allocate; using one
- * does neither.
+ * A {@link Meter} that keeps every series in memory for exporters. Binding a handle looks up names and may allocate.
+ * Using a handle does neither.
+ *
+ * All values live in one Float64Array, so counts are exact up to 2^53. A counter or gauge has one slot. A histogram has
+ * one per bound, one for values above the last bound, and one for the sum. The array doubles when it is full; handles
+ * stay valid because they reach it through the shared `Slab`. Series are never removed.
  */
 export class MetricRegistry implements Meter {
   readonly wantsEvents: boolean;
@@ -227,7 +224,7 @@ export class MetricRegistry implements Meter {
     try {
       this.#onEvent?.(event);
     } catch (error) {
-      // Not within the component that tells of it, which would take it for an error of its own.
+      // Rethrow outside the emitting component, which would treat the error as its own failure.
       queueMicrotask(() => {
         throw error;
       });
@@ -235,8 +232,8 @@ export class MetricRegistry implements Meter {
   }
 
   /**
-   * Calls `collect` before every snapshot, for values that are read when asked for (memory, queue lengths).
-   * @returns a function that ends it
+   * Calls `collect` before every snapshot, to update values that are sampled on demand, such as memory use.
+   * @returns a function that unregisters it
    */
   onCollect(collect: () => void): () => void {
     checkFunction('collect', collect);
@@ -253,7 +250,7 @@ export class MetricRegistry implements Meter {
     return families.map((family) => this.#snapshotOf(family));
   }
 
-  /** One metric as it is now. Values that are read when asked for are as of the last snapshot. */
+  /** Reads one metric without running the `onCollect` callbacks. */
   read(name: string): MetricSnapshot | undefined {
     const family = this.#families.get(name);
     return family && this.#snapshotOf(family);
@@ -289,14 +286,14 @@ export class MetricRegistry implements Meter {
       family = { name, type, help: options?.help ?? '', bounds, series: new Map() };
       this.#families.set(name, family);
     } else if (family.type !== type) {
-      throw new ObserveError('OBSERVE_TYPE_CONFLICT', `${name} is a ${family.type}, it cannot also be a ${type}.`);
+      throw new ObserveError('OBSERVE_TYPE_CONFLICT', `${name} is already a ${family.type} and cannot be a ${type}.`);
     } else if (family.help === '' && options?.help !== undefined) {
       family.help = options.help;
     }
     return family;
   }
 
-  /** A histogram x is exported as x_bucket, x_sum and x_count, which therefore are taken. */
+  /** A histogram `x` reserves the names `x_bucket`, `x_sum` and `x_count`. */
   #checkDerivedNames(name: string, type: MetricType): void {
     for (const suffix of HISTOGRAM_SUFFIXES) {
       const base = name.endsWith(suffix) ? name.slice(0, -suffix.length) : undefined;
@@ -309,7 +306,7 @@ export class MetricRegistry implements Meter {
       if (taken !== undefined) {
         throw new ObserveError(
           'OBSERVE_TYPE_CONFLICT',
-          `${name} would be exported under the same name as ${taken}, which exists already.`,
+          `${name} would be exported under the same name as the existing metric ${taken}.`,
         );
       }
     }
@@ -331,7 +328,7 @@ export class MetricRegistry implements Meter {
   }
 }
 
-/** At once: called later, it would fail in whoever tells an event or reads the metrics. */
+/** Fails at registration instead of later, inside an emitting component or a scrape. */
 function checkFunction(name: string, fn: unknown): void {
   if (typeof fn !== 'function') throw new ObserveError('OBSERVE_INVALID_OPTION', `${name} must be a function.`);
 }
@@ -343,7 +340,7 @@ function checkedBounds(name: string, buckets: readonly number[]): Float64Array {
     if (!Number.isFinite(buckets[i]) || (i > 0 && buckets[i]! <= buckets[i - 1]!)) {
       throw new ObserveError(
         'OBSERVE_INVALID_BUCKETS',
-        `The bounds of ${name} must be finite and strictly ascending, +Inf is added by itself: [${buckets.join(', ')}].`,
+        `The bounds of ${name} must be finite and strictly ascending (+Inf is implicit): [${buckets.join(', ')}].`,
       );
     }
   }

@@ -1,11 +1,10 @@
-// The meter of an application that does not measure: every handle is one shared object whose methods are empty.
 import type { Counter, Gauge, Histogram, Meter } from './meter.js';
 
 const noopCounter: Counter = Object.freeze({ inc() {} });
 const noopGauge: Gauge = Object.freeze({ set() {}, add() {} });
 const noopHistogram: Histogram = Object.freeze({ observe() {} });
 
-/** Throws everything away; costs a call to an empty function. */
+/** A meter that discards everything. A measurement costs one call to an empty function. */
 export class NoopMeter implements Meter {
   readonly wantsEvents = false;
 

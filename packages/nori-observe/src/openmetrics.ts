@@ -1,5 +1,5 @@
-// OpenMetrics 1.0: the text format that has room for exemplars. It differs from that of Prometheus in what a counter's name is, in how whole
-// numbers are written where they tell series apart, and in its last line, by which a reader knows that nothing is missing.
+// The OpenMetrics 1.0 text format. Unlike the Prometheus format it has exemplars, names a counter family without
+// `_total`, writes integer bucket bounds as floats, and ends with `# EOF`.
 import {
   escapeLabelValue,
   escapeText,
@@ -15,7 +15,7 @@ export const OPENMETRICS_CONTENT_TYPE = 'application/openmetrics-text; version=1
 
 const TOTAL = '_total';
 
-/** All metrics of the registry, with the exemplars of histograms. */
+/** Renders all metrics as OpenMetrics text, including histogram exemplars. */
 export function renderOpenMetrics(registry: MetricRegistry, options: RenderOptions = {}): string {
   const lines: string[] = [];
   for (const metric of shownMetrics(registry, options)) renderMetric(metric, lines);
@@ -55,10 +55,10 @@ const renderExemplar = (exemplar: ExemplarSnapshot | undefined): string => {
   return ` # {${labels}} ${renderNumber(value)} ${(atMs / 1000).toFixed(3)}`;
 };
 
-/** A bound as every program writes it: 1 and 1.0 would be two series. */
+/** Canonical form of a bucket bound. `1` and `1.0` would be different series. */
 const canonical = (bound: number): string => (Number.isInteger(bound) && bound < 1e21 ? `${bound}.0` : String(bound));
 
-/** Whether whoever sent this `Accept` header would rather read OpenMetrics than the text format of Prometheus. */
+/** True if an `Accept` header ranks OpenMetrics at least as high as the Prometheus text format. */
 export function prefersOpenMetrics(accept: string | undefined): boolean {
   let openMetrics = 0;
   let text = 0;

@@ -1,18 +1,18 @@
-// For applications that have OpenTelemetry's SDK already: components measure through its API. Nothing of it is imported here; its types are
-// described as far as they are used. Without the SDK, see `nori-observe/otlp`.
+// Adapter for applications that already use the OpenTelemetry SDK. It declares the types it needs and imports nothing
+// from OpenTelemetry. To export without the SDK, use `nori-observe/otlp`.
 import { DURATION_BUCKETS_SECONDS, type Gauge, type Labels, type Meter } from './meter.js';
 import type { MetricType } from './metric-registry.js';
 import { instrumentName } from './otlp/instrument.js';
 import { labelKey, sortedLabels } from './series-name.js';
 
-/** What is told to OpenTelemetry of a new instrument. */
+/** Options passed to OpenTelemetry when an instrument is created. */
 export interface OpenTelemetryOptions {
   description?: string;
   unit?: string;
   advice?: { explicitBucketBoundaries?: number[] };
 }
 
-/** As much of a `Meter` of `@opentelemetry/api` as is needed. */
+/** The subset of the `@opentelemetry/api` `Meter` that the adapter uses. */
 export interface OpenTelemetryMeter {
   createCounter(name: string, options?: OpenTelemetryOptions): { add(value: number, attributes?: Labels): void };
   createGauge(name: string, options?: OpenTelemetryOptions): { record(value: number, attributes?: Labels): void };
@@ -20,13 +20,14 @@ export interface OpenTelemetryMeter {
 }
 
 /**
- * A meter for components whose metrics are to go where those of OpenTelemetry's SDK go. Labels become attributes; events and exemplars are left out.
+ * Returns a {@link Meter} that records through the OpenTelemetry SDK. Labels become attributes. Events and exemplars
+ * are dropped.
  *
- * @param meter of `@opentelemetry/api` 1.9 or later: `metrics.getMeter('nori-lsm')`, called after the SDK has been started
+ * @param meter from `@opentelemetry/api` 1.9 or later: call `metrics.getMeter('nori-lsm')` after starting the SDK
  */
 export function openTelemetryMeter(meter: OpenTelemetryMeter): Meter {
   const instruments = new Map<string, unknown>();
-  /** The first registration of a name decides. */
+  /** The first registration of a name wins. */
   const once = <I>(
     type: MetricType,
     metric: string,
@@ -42,14 +43,14 @@ export function openTelemetryMeter(meter: OpenTelemetryMeter): Meter {
     }
     return instrument;
   };
-  /** OpenTelemetry's gauges cannot be added to: the values are kept here. */
+  /** OpenTelemetry gauges have no `add`, so the current values are kept here. */
   const gauges = new Map<string, Gauge>();
   return {
     wantsEvents: false,
     event() {},
     counter(metric, labels, options) {
       const counter = once('counter', metric, options?.help, (name, described) => meter.createCounter(name, described));
-      // So that it is shown before anything happens.
+      // Export the series before its first increment.
       counter.add(0, labels);
       return { inc: (amount = 1) => counter.add(amount, labels) };
     },

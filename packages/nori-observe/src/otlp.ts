@@ -1,4 +1,4 @@
-// For applications that send metrics, traces and logs to an OpenTelemetry collector. This file needs Node.
+// `nori-observe/otlp`: exports metrics, traces and logs to an OpenTelemetry collector. Requires Node.
 export type { CollectorOptions } from './otlp/collector.js';
 export { type OtlpEnvironment, otlpFromEnvironment, type Sampling } from './otlp/environment.js';
 export type { LogRecord, LogSeverity } from './otlp/log-record.js';

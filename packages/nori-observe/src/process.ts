@@ -1,17 +1,16 @@
-// Metrics of the running process: memory, CPU time, event loop, garbage collection. Apart from the index, which runs
-// anywhere, this file needs Node.
+// `nori-observe/process`: memory, CPU, event loop and garbage collection metrics. Requires Node.
 import { monitorEventLoopDelay, PerformanceObserver } from 'node:perf_hooks';
 import type { MetricRegistry } from './metric-registry.js';
 import { now } from './time.js';
 
-/** Delays of the event loop since they were last read, in seconds. */
+/** Event loop lag since the previous read, in seconds. */
 export interface EventLoopDelay {
   readonly p50: number;
   readonly p99: number;
   readonly max: number;
 }
 
-/** Where {@link collectProcessMetrics} reads. Every reader can be replaced, which tests and simulations do. */
+/** Data sources of {@link collectProcessMetrics}. Tests and simulations replace them. */
 export interface ProcessReaders {
   /** Bytes. */
   memory(): { rss: number; heapUsed: number; heapTotal: number; external: number };
@@ -25,7 +24,7 @@ export interface ProcessReaders {
   garbageCollection(onPause: (seconds: number) => void): { stop(): void };
 }
 
-/** Interval at which the event loop is probed. Each probe wakes the process: every 10 ms that takes 1 % of a core, every 50 ms 0.3 %. */
+/** Event loop sampling interval. Each sample wakes the process: 10 ms costs 1% of a core, and 50 ms 0.3%. */
 const LOOP_PROBE_MS = 50;
 
 /** Readers of this process. */
@@ -39,7 +38,7 @@ export const nodeProcessReaders: ProcessReaders = {
   eventLoop: () => {
     const delay = monitorEventLoopDelay({ resolution: LOOP_PROBE_MS });
     delay.enable();
-    // The histogram holds the times from probe to probe.
+    // The histogram records whole intervals between samples, so subtract the expected interval.
     const late = (nanoseconds: number): number => Math.max(0, nanoseconds / 1e9 - LOOP_PROBE_MS / 1000);
     return {
       read: () => {
@@ -60,28 +59,31 @@ export const nodeProcessReaders: ProcessReaders = {
 };
 
 /**
- * Adds `process_*` and `nodejs_*` metrics to a registry. They are read at each snapshot; event-loop delays cover the
- * time since the snapshot before.
- * @returns a function that ends it
+ * Adds `process_*` and `nodejs_*` metrics to a registry. They are sampled at each snapshot, and event loop lag covers
+ * the time since the previous snapshot.
+ * @returns a function that stops the collection
  */
 export function collectProcessMetrics(registry: MetricRegistry, readers: Partial<ProcessReaders> = {}): () => void {
   const read: ProcessReaders = { ...nodeProcessReaders, ...readers };
   const gauge = (name: string, help: string) => registry.gauge(name, undefined, { help });
 
-  const resident = gauge('process_resident_memory_bytes', 'Resident memory.');
+  const resident = gauge('process_resident_memory_bytes', 'Resident memory size of the process.');
   const heapUsed = gauge('nodejs_heap_size_used_bytes', 'V8 heap in use.');
   const heapTotal = gauge('nodejs_heap_size_total_bytes', 'V8 heap reserved.');
-  const external = gauge('nodejs_external_memory_bytes', 'Memory of buffers and other objects outside of the V8 heap.');
-  const delayP50 = gauge('nodejs_eventloop_lag_p50_seconds', 'Median event-loop delay since the last scrape.');
+  const external = gauge(
+    'nodejs_external_memory_bytes',
+    'Memory used by buffers and other objects outside the V8 heap.',
+  );
+  const delayP50 = gauge('nodejs_eventloop_lag_p50_seconds', 'Median event loop lag since the last scrape.');
   const delayP99 = gauge(
     'nodejs_eventloop_lag_p99_seconds',
-    '99th percentile of event-loop delay since the last scrape.',
+    '99th percentile of event loop lag since the last scrape.',
   );
-  const delayMax = gauge('nodejs_eventloop_lag_max_seconds', 'Longest event-loop delay since the last scrape.');
-  gauge('process_start_time_seconds', 'Start of the process since the epoch.').set(read.startTimeSeconds());
+  const delayMax = gauge('nodejs_eventloop_lag_max_seconds', 'Maximum event loop lag since the last scrape.');
+  gauge('process_start_time_seconds', 'Process start time since the Unix epoch.').set(read.startTimeSeconds());
   const cpu = registry.counter('process_cpu_seconds_total', undefined, { help: 'CPU time, user and system.' });
   const pauses = registry.histogram('nodejs_gc_duration_seconds', undefined, {
-    help: 'Garbage collections by duration.',
+    help: 'Garbage collection duration.',
     buckets: [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.5, 1],
   });
 

@@ -1,8 +1,7 @@
-// For applications that have a registry of prom-client already: components measure into it. Nothing of prom-client is imported here; its types
-// are described as far as they are used.
+// Adapter for applications that already use prom-client. It declares the types it needs and imports nothing from it.
 import { type Counter, DURATION_BUCKETS_SECONDS, type Gauge, type Labels, type Meter } from './meter.js';
 
-/** What is told to prom-client of a new metric. */
+/** Configuration passed to prom-client when a metric is created. */
 export interface PromClientMetric<R> {
   name: string;
   help: string;
@@ -10,7 +9,7 @@ export interface PromClientMetric<R> {
   registers: R[];
 }
 
-/** As much of the module `prom-client` as is needed. */
+/** The subset of the `prom-client` module that the adapter uses. */
 export interface PromClient<R> {
   readonly register: R;
   readonly Counter: new (metric: PromClientMetric<R>) => { labels(labels: Labels): { inc(amount?: number): void } };
@@ -22,17 +21,17 @@ export interface PromClient<R> {
   ) => { labels(labels: Labels): { observe(value: number): void } };
 }
 
-/** As much of a registry of prom-client as is needed. */
+/** The subset of a prom-client registry that the adapter uses. */
 export interface PromClientRegistry {
   getSingleMetric(name: string): unknown;
 }
 
 /**
- * A meter for components whose metrics are to be in a registry of prom-client, among those of the application. Events and exemplars are left out.
- * Several components may share a registry, and then have the same metrics together.
+ * Returns a {@link Meter} that records into a prom-client registry. Events and exemplars are dropped. Components that
+ * share a registry share metrics of the same name.
  *
- * @param client the module `prom-client`, version 13 or later
- * @param register where to; default: the global registry of prom-client
+ * @param client the `prom-client` module, version 13 or later
+ * @param register the registry; default: prom-client's global registry
  */
 export function promClientMeter<R extends PromClientRegistry>(
   client: PromClient<R>,
@@ -44,7 +43,7 @@ export function promClientMeter<R extends PromClientRegistry>(
   };
   const described = (name: string, labels: Labels, help = '') => ({
     name,
-    // It insists on some.
+    // prom-client requires non-empty help.
     help: help || name,
     labelNames: Object.keys(labels),
     registers: [register],
@@ -55,7 +54,7 @@ export function promClientMeter<R extends PromClientRegistry>(
     counter(name, labels = {}, options): Counter {
       const { Counter } = client;
       const series = (known(Counter, name) ?? new Counter(described(name, labels, options?.help))).labels(labels);
-      // So that it is shown before anything happens.
+      // Export the series before its first increment.
       series.inc(0);
       return series;
     },
@@ -73,7 +72,7 @@ export function promClientMeter<R extends PromClientRegistry>(
       ).labels(labels);
       return {
         observe(value) {
-          // It would throw within the component.
+          // prom-client throws on non-finite values.
           if (Number.isFinite(value)) series.observe(value);
         },
       };

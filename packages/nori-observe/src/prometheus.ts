@@ -1,5 +1,5 @@
-// Prometheus text exposition format, version 0.0.4: per metric a HELP and a TYPE line, then one line a series.
-// Metrics come sorted by name and series by labels, so that two scrapes of the same state are equal byte by byte.
+// The Prometheus text exposition format, version 0.0.4. Metrics are sorted by name and series by labels, so two scrapes
+// of the same state are byte-identical.
 import { escapeText, type RenderOptions, renderLabels, renderNumber, shownMetrics } from './exposition.js';
 import type { MetricRegistry, MetricSnapshot } from './metric-registry.js';
 
@@ -9,7 +9,7 @@ export { OPENMETRICS_CONTENT_TYPE, prefersOpenMetrics, renderOpenMetrics } from 
 /** The Content-Type to serve {@link renderPrometheus} with. */
 export const PROMETHEUS_CONTENT_TYPE = 'text/plain; version=0.0.4; charset=utf-8';
 
-/** All metrics of the registry as text, ending with a newline (the empty string when there are none). */
+/** Renders all metrics as Prometheus text, ending with a newline. Returns an empty string if there are none. */
 export function renderPrometheus(registry: MetricRegistry, options: RenderOptions = {}): string {
   const lines: string[] = [];
   for (const metric of shownMetrics(registry, options)) renderMetric(metric, lines);

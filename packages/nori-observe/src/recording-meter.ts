@@ -1,10 +1,9 @@
-// The meter of a test: a registry that can be asked for one series, and that keeps every event.
 import type { VizEvent } from './events.js';
 import type { Counter, Gauge, Histogram, HistogramOptions, Labels, Meter, MetricOptions } from './meter.js';
 import { MetricRegistry } from './metric-registry.js';
 import { labelKey, sortedLabels } from './series-name.js';
 
-/** Records what a component measured. */
+/** A meter for tests. It keeps every event, and can be queried by metric name and labels. */
 export class RecordingMeter implements Meter {
   readonly wantsEvents = true;
   /** Every event so far, oldest first. */
@@ -28,14 +27,14 @@ export class RecordingMeter implements Meter {
   }
 
   /**
-   * The value of a counter or gauge, or the sum of a histogram: of the series with exactly `labels`, or of all series
-   * of the name together when `labels` is left out. 0 for what was never bound.
+   * Returns the value of a counter or gauge, or the sum of a histogram, for the series with exactly `labels`. Without
+   * `labels`, adds up all series of the metric. Returns 0 for an unknown series.
    */
   value(name: string, labels?: Labels): number {
     return this.#total(name, labels, 'value');
   }
 
-  /** How many values a histogram has observed; series are chosen as in {@link RecordingMeter.value}. */
+  /** Returns the number of observations in a histogram. Selects series like {@link RecordingMeter.value}. */
   count(name: string, labels?: Labels): number {
     return this.#total(name, labels, 'count');
   }

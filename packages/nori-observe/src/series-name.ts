@@ -1,4 +1,4 @@
-// The rules for names, which are those of the Prometheus text format: what passes here can always be exported.
+// Validates names by the rules of the Prometheus text format, so that every accepted series can be exported.
 import type { Labels } from './meter.js';
 import { ObserveError } from './observe-error.js';
 
@@ -10,13 +10,14 @@ export function checkMetricName(name: string): void {
   if (typeof name !== 'string' || !METRIC_NAME.test(name)) {
     throw new ObserveError(
       'OBSERVE_INVALID_NAME',
-      `Metric name ${typeof name === 'string' ? JSON.stringify(name) : String(name)} is not valid: use letters, digits, _ and :, and do not begin with a digit.`,
+      `Metric name ${typeof name === 'string' ? JSON.stringify(name) : String(name)} is not valid: ` +
+        'use letters, digits, _ and :, and do not begin with a digit.',
     );
   }
 }
 
 /**
- * Label pairs sorted by name, so that the order in which labels are written does not matter. To Prometheus a label with an empty value is none.
+ * Returns the label pairs sorted by name. Drops empty values, which Prometheus treats as absent labels.
  * @throws ObserveError `OBSERVE_INVALID_LABEL`
  */
 export function sortedLabels(metric: string, labels: Labels | undefined, reserved?: string): [string, string][] {
@@ -29,7 +30,8 @@ export function sortedLabels(metric: string, labels: Labels | undefined, reserve
     if (!LABEL_NAME.test(name)) {
       throw new ObserveError(
         'OBSERVE_INVALID_LABEL',
-        `Label name ${JSON.stringify(name)} of ${metric} is not valid: use letters, digits and _, and do not begin with a digit or __.`,
+        `Label name ${JSON.stringify(name)} of ${metric} is not valid: ` +
+          'use letters, digits and _, and do not begin with a digit or __.',
       );
     }
     if (name === reserved) {
@@ -42,7 +44,7 @@ export function sortedLabels(metric: string, labels: Labels | undefined, reserve
   return pairs.filter(([, value]) => value !== '').sort(([a], [b]) => (a < b ? -1 : a > b ? 1 : 0));
 }
 
-/** One string for a set of sorted labels, unambiguous whatever the values contain. */
+/** A unique map key for a set of sorted labels. */
 export function labelKey(pairs: readonly (readonly [string, string])[]): string {
   return pairs.length === 0 ? '' : JSON.stringify(pairs);
 }

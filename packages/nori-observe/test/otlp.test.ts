@@ -97,7 +97,7 @@ test('a collector that is away is told of once, and gets everything when it is b
     await exporter.flush();
   }
   expect(failures).toHaveLength(2);
-  expect(failures[0]).toBe(`Metrics cannot be sent to ${url}: it answered 503 Service Unavailable`);
+  expect(failures[0]).toBe(`Metrics cannot be sent to ${url}: HTTP 503 Service Unavailable`);
   const [point] = decoded(received[2]!.body).resourceMetrics[0].scopeMetrics[0].metrics[0].sum.dataPoints;
   expect(point.asDouble).toBe(3);
   await exporter.stop();

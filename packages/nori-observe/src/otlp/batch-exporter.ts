@@ -1,28 +1,30 @@
-// Sends what comes one by one to an OpenTelemetry collector, many at a time. While the collector is away, what waits is tried again, less and less often;
-// what comes when too many wait is lost: nobody waits for room.
 import { clearTimeout, setTimeout } from '../time.js';
 import { Collector, type CollectorOptions, waitFor } from './collector.js';
 
 const RETRY_MS_MAX = 60_000;
 
-/** How many are sent when. */
+/** Batching options. */
 export interface BatchOptions extends CollectorOptions {
-  /** How long one may wait for others. Default: 5 seconds for spans, 1 for lines of a log. */
+  /** Maximum wait before a partial batch is sent. Default: 5,000 for spans, 1,000 for logs. */
   readonly delayMs?: number;
-  /** How many are sent together. Default: 512. */
+  /** Maximum items per request. Default: 512. */
   readonly batchMax?: number;
-  /** How many may wait. Default: 2,048. */
+  /** Maximum queued items. Default: 2,048. */
   readonly queueMax?: number;
 }
 
-/** What is sent. */
+/** An OTLP signal type. */
 interface Kind<T> {
-  /** As the beginning of a sentence. */
+  /** Capitalized name for error messages. */
   readonly what: string;
   readonly delayMs: number;
   readonly encode: (items: readonly T[], resource: Readonly<Record<string, string>>) => Uint8Array;
 }
 
+/**
+ * Queues items and sends them to a collector in batches. Retries with exponential backoff while the collector is
+ * unavailable. Drops new items when the queue is full, so callers never block.
+ */
 export class BatchExporter<T> {
   readonly #options: BatchOptions;
   readonly #kind: Kind<T>;
@@ -32,9 +34,9 @@ export class BatchExporter<T> {
   #timer: ReturnType<typeof setTimeout> | undefined;
   #sending: Promise<unknown> = Promise.resolve();
   #isSending = false;
-  /** Since something got through. */
+  /** Consecutive retryable failures. */
   #failures = 0;
-  /** Those that there was no room for. */
+  /** Number of items dropped because the queue was full. */
   dropped = 0;
 
   constructor(options: BatchOptions, kind: Kind<T>) {
@@ -60,7 +62,10 @@ export class BatchExporter<T> {
     this.#timer ??= setTimeout(() => void this.flush(), delayMs).unref();
   }
 
-  /** Sends all that wait. Never rejects. @param withinMs how long that may take; default: as the options say of each answer */
+  /**
+   * Sends all queued items. Never rejects.
+   * @param withinMs maximum time to wait; by default only `timeoutMs` limits each request
+   */
   async flush(withinMs?: number): Promise<void> {
     clearTimeout(this.#timer);
     this.#timer = undefined;
@@ -73,9 +78,9 @@ export class BatchExporter<T> {
     this.#isSending = true;
     while (this.#waiting.length > 0) {
       const batch = this.#waiting.slice(0, batchMax);
-      const isAway = (await this.#collector.send(this.#kind.encode(batch, resource))) === 'away';
-      this.#failures = isAway ? this.#failures + 1 : 0;
-      if (isAway) break;
+      const shouldRetry = (await this.#collector.send(this.#kind.encode(batch, resource))) === 'unavailable';
+      this.#failures = shouldRetry ? this.#failures + 1 : 0;
+      if (shouldRetry) break;
       this.#waiting.splice(0, batch.length);
     }
     this.#isSending = false;

@@ -1,43 +1,43 @@
-// The way to an OpenTelemetry collector: OTLP over HTTP. A failure is told once, until something gets through again.
 import { gzipSync } from 'node:zlib';
 import { clearTimeout, setTimeout } from '../time.js';
 
-/** Where a collector is, and how it is asked. */
+/** How to reach a collector. */
 export interface CollectorOptions {
-  /** With the path for what is sent: `/v1/metrics`, `/v1/traces`, `/v1/logs`. */
+  /** Full URL, including the signal's path: `/v1/metrics`, `/v1/traces` or `/v1/logs`. */
   readonly url: string;
   readonly headers?: Readonly<Record<string, string>>;
-  /** By gzip. Default false. */
+  /** Compress requests with gzip. Default: false. */
   readonly compress?: boolean;
-  /** How long it may take to answer. Default: 10 seconds. */
+  /** Request timeout. Default: 10,000. */
   readonly timeoutMs?: number;
-  /** Attributes of whoever sends: `service.name` should be among them. */
+  /** Resource attributes. Include `service.name`. */
   readonly resource?: Readonly<Record<string, string>>;
-  /** Something could not be sent, and what was before it could. */
+  /** Called for the first failed export, and not again until an export has succeeded. */
   readonly onFailure?: (error: Error) => void;
 }
 
-/** `away`: it may be taken later. `refused`: it never will be. */
-export type Sent = 'taken' | 'refused' | 'away';
+/** Outcome of an export. `unavailable` is retryable and `rejected` is not. */
+export type ExportResult = 'accepted' | 'rejected' | 'unavailable';
 
-/** Answers after which something may be sent again, as OTLP has it. */
-const AWAY = [429, 502, 503, 504];
+/** The HTTP statuses that OTLP defines as retryable. */
+const RETRYABLE_STATUSES = [429, 502, 503, 504];
 
+/** An OTLP/HTTP client for one signal. */
 export class Collector {
   readonly #options: CollectorOptions;
   readonly #what: string;
   #hasFailed = false;
 
-  /** @param what is sent, as the beginning of a sentence */
+  /** @param what capitalized name of the signal, for error messages */
   constructor(options: CollectorOptions, what: string) {
     this.#options = options;
     this.#what = what;
   }
 
   /** Never rejects. */
-  async send(encoded: Uint8Array): Promise<Sent> {
+  async send(encoded: Uint8Array): Promise<ExportResult> {
     const { url, headers, compress = false, timeoutMs = 10_000, onFailure } = this.#options;
-    let failed: Sent = 'away';
+    let failed: ExportResult = 'unavailable';
     try {
       const response = await fetch(url, {
         method: 'POST',
@@ -50,10 +50,10 @@ export class Collector {
         signal: AbortSignal.timeout(timeoutMs),
       });
       await response.arrayBuffer();
-      if (!response.ok && !AWAY.includes(response.status)) failed = 'refused';
-      if (!response.ok) throw new Error(`it answered ${response.status} ${response.statusText}`.trim());
+      if (!response.ok && !RETRYABLE_STATUSES.includes(response.status)) failed = 'rejected';
+      if (!response.ok) throw new Error(`HTTP ${response.status} ${response.statusText}`.trim());
       this.#hasFailed = false;
-      return 'taken';
+      return 'accepted';
     } catch (error) {
       const isFirst = !this.#hasFailed;
       this.#hasFailed = true;
@@ -64,7 +64,7 @@ export class Collector {
   }
 }
 
-/** Waits for what is being sent, but no longer than that: the collector may be silent, and whoever sends is about to end. */
+/** Waits for an export for at most `withinMs`, so that an unresponsive collector cannot block shutdown. */
 export const waitFor = async (sending: Promise<unknown>, withinMs: number | undefined): Promise<void> => {
   let timer: ReturnType<typeof setTimeout> | undefined;
   const late = new Promise<void>((resolve) => {
@@ -74,7 +74,7 @@ export const waitFor = async (sending: Promise<unknown>, withinMs: number | unde
   clearTimeout(timer);
 };
 
-/** What `fetch` says itself is only that it has failed. */
+/** `fetch` reports only "fetch failed" and puts the reason in `cause`. */
 const reasonOf = (error: unknown): string => {
   const { cause, message } = error as Error;
   return cause instanceof Error && cause.message !== '' ? cause.message : message;

@@ -1,4 +1,3 @@
-// Lines of a log as OpenTelemetry's collectors take them: an ExportLogsServiceRequest of OTLP 1, in protobuf.
 import { fromHex, nanoseconds, writeAttributes } from './encoding.js';
 import type { LogRecord, LogSeverity } from './log-record.js';
 import { ProtobufWriter } from './protobuf-writer.js';
@@ -12,6 +11,7 @@ const SEVERITIES: Readonly<Record<LogSeverity, number>> = {
   fatal: 21,
 };
 
+/** Encodes an OTLP 1 `ExportLogsServiceRequest`. */
 export function encodeLogs(records: readonly LogRecord[], resource: Readonly<Record<string, string>>): Uint8Array {
   const out = new ProtobufWriter();
   out.message(1, (resourceLogs) => {

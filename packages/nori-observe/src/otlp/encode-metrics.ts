@@ -1,5 +1,3 @@
-// Metrics as OpenTelemetry's collectors take them: an ExportMetricsServiceRequest of OTLP 1, in protobuf. Counts go on from the start of the process
-// (temporality *cumulative*), so an export that is lost is made good by the next one. The numbers of fields are those that OpenTelemetry publishes: https://github.com/open-telemetry/opentelemetry-proto.
 import type { ExemplarSnapshot, HistogramSeries, MetricSnapshot, ValueSeries } from '../metric-registry.js';
 import { fromHex, nanoseconds, writeAttributes } from './encoding.js';
 import { instrumentName } from './instrument.js';
@@ -7,14 +5,18 @@ import { ProtobufWriter } from './protobuf-writer.js';
 
 const CUMULATIVE = 2;
 
-/** What all metrics of an export have in common. */
+/** Fields shared by all metrics of an export. */
 export interface ExportedBy {
-  /** Attributes of the resource, `service.name` among them. */
+  /** Resource attributes, including `service.name`. */
   readonly resource: Readonly<Record<string, string>>;
   readonly startedAtMs: number;
   readonly atMs: number;
 }
 
+/**
+ * Encodes an OTLP 1 `ExportMetricsServiceRequest` with cumulative temporality. The field numbers are from
+ * https://github.com/open-telemetry/opentelemetry-proto.
+ */
 export function encodeMetrics(metrics: readonly MetricSnapshot[], by: ExportedBy): Uint8Array {
   const out = new ProtobufWriter();
   out.message(1, (resourceMetrics) => {

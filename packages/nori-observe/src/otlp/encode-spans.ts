@@ -1,4 +1,3 @@
-// Spans as OpenTelemetry's collectors take them: an ExportTraceServiceRequest of OTLP 1, in protobuf.
 import { fromHex, nanoseconds, writeAttributes } from './encoding.js';
 import { ProtobufWriter } from './protobuf-writer.js';
 import type { Span } from './span.js';
@@ -6,6 +5,7 @@ import type { Span } from './span.js';
 const KINDS: Readonly<Record<Span['kind'], number>> = { internal: 1, server: 2, client: 3 };
 const STATUS_ERROR = 2;
 
+/** Encodes an OTLP 1 `ExportTraceServiceRequest`. */
 export function encodeSpans(spans: readonly Span[], resource: Readonly<Record<string, string>>): Uint8Array {
   const out = new ProtobufWriter();
   out.message(1, (resourceSpans) => {

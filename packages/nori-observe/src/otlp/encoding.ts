@@ -1,4 +1,4 @@
-// What metrics, spans and logs have in common on their way to a collector.
+// Encoding helpers shared by metrics, spans and logs.
 import type { ProtobufWriter } from './protobuf-writer.js';
 
 export const nanoseconds = (ms: number): bigint => BigInt(Math.round(ms * 1000)) * 1000n;

@@ -1,4 +1,4 @@
-// The settings that all programs with OpenTelemetry have, as variables of the environment:
+// Parses the standard OpenTelemetry environment variables:
 // https://opentelemetry.io/docs/specs/otel/configuration/sdk-environment-variables
 import type { CollectorOptions } from './collector.js';
 import type { OtlpLogsOptions } from './logs-exporter.js';
@@ -7,27 +7,27 @@ import type { OtlpSpansOptions } from './spans-exporter.js';
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
-/** Which traces are kept. */
+/** Trace sampling settings. */
 export interface Sampling {
-  /** Of those that begin here: from 0, none, to 1, all. */
+  /** Fraction of root traces to sample, from 0 to 1. */
   readonly ratio: number;
-  /** Whoever asks may have decided already. */
+  /** If true, the caller's sampling decision takes precedence. */
   readonly followsParent: boolean;
 }
 
-/** What the variables say, and what of them cannot be followed. */
+/** Exporter options derived from the environment. */
 export interface OtlpEnvironment {
-  /** Undefined: none are to be exported. */
+  /** Undefined if the signal is not exported. The same applies to `traces` and `logs`. */
   readonly metrics: OtlpMetricsOptions | undefined;
   readonly traces: OtlpSpansOptions | undefined;
   readonly logs: OtlpLogsOptions | undefined;
-  /** Undefined: nothing is said of it. */
+  /** Undefined if traces are not exported or no valid sampler is set. */
   readonly sampling: Sampling | undefined;
-  /** Sentences for the log. */
+  /** Warnings about invalid or unsupported values, ready to be logged. */
   readonly problems: readonly string[];
 }
 
-/** Reads the variables. Nothing is exported unless one of them names an endpoint, or asks for the exporter `otlp`. */
+/** Reads the `OTEL_*` variables. A signal is exported only if an endpoint is set or its exporter is `otlp`. */
 export function otlpFromEnvironment(environment: Environment): OtlpEnvironment {
   const reader = new Reader(environment);
   const metrics = collectorFor(reader, 'METRICS');
@@ -42,10 +42,10 @@ export function otlpFromEnvironment(environment: Environment): OtlpEnvironment {
   };
 }
 
-/** Reads variables as files of settings leave them, and notes what is wrong with them. */
+/** Reads variables, tolerating surrounding quotes and whitespace, and collects warnings. */
 class Reader {
   readonly #environment: Environment;
-  /** Each once: many variables hold for several signals. */
+  /** A set, because a variable that applies to several signals is read once for each. */
   readonly problems = new Set<string>();
 
   constructor(environment: Environment) {
@@ -61,13 +61,13 @@ class Reader {
     return this.text(name)?.toLowerCase();
   }
 
-  /** A whole number above 0. */
+  /** Reads a positive integer. */
   number(name: string, otherwise: number): number {
     const value = this.text(name);
     if (value === undefined) return otherwise;
     const number = Number(value);
     if (Number.isInteger(number) && number > 0 && number < 2 ** 31) return number;
-    this.problems.add(`${name} is "${value}", and must be a whole number above 0: ${otherwise} is used.`);
+    this.problems.add(`${name} is "${value}" but must be a positive integer. Using ${otherwise}.`);
     return otherwise;
   }
 
@@ -77,14 +77,14 @@ class Reader {
   }
 }
 
-/** How much is sent when. @param processor as the variables call what sends one kind of signal */
+/** @param processor `BSP` is the batch span processor, `BLRP` the batch log record processor */
 const batchesOf = (reader: Reader, processor: 'BSP' | 'BLRP', delayMs: number) => ({
   delayMs: reader.number(`OTEL_${processor}_SCHEDULE_DELAY`, delayMs),
   batchMax: reader.number(`OTEL_${processor}_MAX_EXPORT_BATCH_SIZE`, 512),
   queueMax: reader.number(`OTEL_${processor}_MAX_QUEUE_SIZE`, 2048),
 });
 
-/** Where one kind of signal goes. Variables for it alone go before those for all. */
+/** Collector options for one signal. Signal-specific variables override the general ones. */
 const collectorFor = (reader: Reader, signal: 'METRICS' | 'TRACES' | 'LOGS'): CollectorOptions | undefined => {
   const exporters = (reader.word(`OTEL_${signal}_EXPORTER`) ?? '').split(',').map((name) => name.trim());
   const isAsked = exporters.includes('otlp');
@@ -99,14 +99,14 @@ const collectorFor = (reader: Reader, signal: 'METRICS' | 'TRACES' | 'LOGS'): Co
   const url = isWhole ? given : `${given.replace(/\/+$/, '')}/v1/${signal.toLowerCase()}`;
   if (!/^https?:\/\/[^/]/i.test(url) || !URL.canParse(url)) {
     reader.problems.add(
-      `${endpoint} is "${given}", and must be a URL such as http://localhost:4318: nothing is sent there.`,
+      `${endpoint} is "${given}" but must be a URL such as http://localhost:4318. Nothing is exported to it.`,
     );
     return undefined;
   }
   const protocol = textOf('PROTOCOL')?.toLowerCase();
   if (protocol !== undefined && protocol !== 'http/protobuf') {
     reader.problems.add(
-      `${named('PROTOCOL')} is "${protocol}", and only http/protobuf is spoken here. Collectors listen for it on port 4318.`,
+      `${named('PROTOCOL')} is "${protocol}" but only http/protobuf is supported. Collectors serve it on port 4318.`,
     );
   }
   const serviceName = reader.text('OTEL_SERVICE_NAME');
@@ -134,20 +134,21 @@ const samplingOf = (reader: Reader): Sampling | undefined => {
   if (kind === 'traceidratio' && ratio >= 0 && ratio <= 1) return { ratio, followsParent };
   reader.problems.add(
     kind === 'traceidratio'
-      ? `OTEL_TRACES_SAMPLER_ARG is "${argument}", and must be a number from 0 to 1.`
-      : `OTEL_TRACES_SAMPLER is "${sampler}", which is not known here: always_on, always_off and traceidratio are, with or without parentbased_ in front.`,
+      ? `OTEL_TRACES_SAMPLER_ARG is "${argument}" but must be a number from 0 to 1.`
+      : `OTEL_TRACES_SAMPLER is "${sampler}" but must be always_on, always_off or traceidratio, ` +
+          'optionally with the prefix parentbased_.',
   );
   return undefined;
 };
 
-/** Without the blanks, line ends and quotes that files of settings leave around a value. */
+/** Strips the whitespace and quotes that environment files leave around a value. */
 const unquoted = (value: string): string => {
   const trimmed = value.trim();
   const inner = /^(["'])(.*)\1$/s.exec(trimmed);
   return inner === null ? trimmed : inner[2]!.trim();
 };
 
-/** `key=value,key=value`, percent-encoded where it must be. */
+/** Parses `key=value,key=value` with percent-encoded values. */
 const pairsOf = (text = ''): Record<string, string> => {
   const pairs: Record<string, string> = {};
   for (const part of text.split(',')) {

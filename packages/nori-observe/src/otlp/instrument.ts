@@ -1,8 +1,9 @@
-// What OpenTelemetry calls a metric: its suffixes are fields of their own there, and receivers that speak the language of Prometheus put them back.
+// Maps Prometheus-style names to OpenTelemetry instruments, where type and unit are separate fields. Receivers that
+// convert back to Prometheus restore the suffixes.
 import type { MetricType } from '../metric-registry.js';
 
 const TOTAL = '_total';
-/** Units by the last word of a name, as UCUM has them. */
+/** UCUM units, by the last word of a metric name. */
 const UNITS: Readonly<Record<string, string>> = { seconds: 's', bytes: 'By' };
 
 /** Name and unit of an instrument. */

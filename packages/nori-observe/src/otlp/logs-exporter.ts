@@ -1,11 +1,11 @@
-// Sends lines of a log to an OpenTelemetry collector.
 import { BatchExporter, type BatchOptions } from './batch-exporter.js';
 import { encodeLogs } from './encode-logs.js';
 import type { LogRecord } from './log-record.js';
 
-/** Options of {@link OtlpLogsExporter}. What `onFailure` is told must not come back as a line: it could not be sent either. */
+/** Options of {@link OtlpLogsExporter}. Do not export the errors passed to `onFailure` through the same exporter. */
 export interface OtlpLogsOptions extends BatchOptions {}
 
+/** Sends log records to an OpenTelemetry collector in batches. */
 export class OtlpLogsExporter extends BatchExporter<LogRecord> {
   constructor(options: OtlpLogsOptions) {
     super(options, { what: 'Logs', delayMs: 1000, encode: encodeLogs });

@@ -1,5 +1,3 @@
-// Sends the metrics of a registry to an OpenTelemetry collector, again and again. What cannot be sent is left: counts are since the start, so the next
-// export has it all.
 import { type RenderOptions, shownMetrics } from '../exposition.js';
 import type { MetricRegistry } from '../metric-registry.js';
 import { clearTimeout, now, setTimeout } from '../time.js';
@@ -8,11 +6,14 @@ import { encodeMetrics } from './encode-metrics.js';
 
 /** Options of {@link OtlpMetricsExporter}. */
 export interface OtlpMetricsOptions extends CollectorOptions, RenderOptions {
-  /** Between two exports. Default: a minute. */
+  /** Time between exports. Default: 60,000. */
   readonly intervalMs?: number;
 }
 
-/** See the top of the file. Begins at once. */
+/**
+ * Periodically sends a registry's metrics to an OpenTelemetry collector, starting at construction. A failed export is
+ * not retried: values are cumulative, so the next export covers it.
+ */
 export class OtlpMetricsExporter {
   readonly #registry: MetricRegistry;
   readonly #options: OtlpMetricsOptions;
@@ -35,7 +36,7 @@ export class OtlpMetricsExporter {
     this.#timer = setTimeout(() => void this.flush().then(() => this.#schedule()), intervalMs).unref();
   }
 
-  /** Exports what there is now. Never rejects. @param withinMs how long that may take; default: as the options say */
+  /** Exports the current values. Never rejects. @param withinMs maximum time to wait */
   async flush(withinMs?: number): Promise<void> {
     this.#sending = this.#sending.then(() => {
       const { resource = {} } = this.#options;
@@ -46,7 +47,7 @@ export class OtlpMetricsExporter {
     await waitFor(this.#sending, withinMs);
   }
 
-  /** Exports once more, and ends. @param withinMs how long that may take */
+  /** Exports a final time and stops. @param withinMs maximum time to wait */
   async stop(withinMs?: number): Promise<void> {
     clearTimeout(this.#timer);
     if (this.#isStopped) await waitFor(this.#sending, withinMs);

@@ -1,5 +1,4 @@
-// Writes messages in the binary format of Protocol Buffers, as far as OTLP needs it. Fields whose value is the default are left out by whoever
-// writes them.
+// The subset of the protobuf encoding that OTLP needs. Callers omit fields that have their default value.
 
 const VARINT = 0;
 const FIXED64 = 1;
@@ -11,7 +10,7 @@ export class ProtobufWriter {
   #view = new DataView(this.#bytes.buffer);
   #length = 0;
 
-  /** What was written; valid until more is. */
+  /** The output so far. Valid until the next write. */
   get bytes(): Uint8Array {
     return this.#bytes.subarray(0, this.#length);
   }
@@ -31,7 +30,7 @@ export class ProtobufWriter {
     this.#fixed64(value);
   }
 
-  /** Repeated numbers as one field. */
+  /** Writes a packed repeated field. */
   doubles(field: number, values: readonly number[]): void {
     this.#tag(field, BYTES);
     this.#number(values.length * 8);
@@ -56,12 +55,12 @@ export class ProtobufWriter {
     this.data(field, utf8.encode(value));
   }
 
-  /** A message within this one, written by `write`. */
+  /** Writes a nested message whose fields `write` produces. */
   message(field: number, write: (to: ProtobufWriter) => void): void {
     this.#tag(field, BYTES);
     const start = this.#length;
     write(this);
-    // Its length stands in front, and takes as much room as it needs.
+    // Shift the message to make room for its length prefix.
     const length = this.#length - start;
     const room = varintSize(length);
     this.#reserve(room);

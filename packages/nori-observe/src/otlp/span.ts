@@ -1,18 +1,16 @@
-// Something that took time, as a part of a trace.
-
-/** A span that is over. */
+/** A finished span. */
 export interface Span {
   readonly traceId: string;
   readonly spanId: string;
-  /** Absent: the trace begins with it. */
+  /** Absent for a root span. */
   readonly parentSpanId?: string | undefined;
   readonly name: string;
-  /** `server`: for somebody who asked from outside; `client`: asking others. */
+  /** `server` for an incoming request, `client` for an outgoing one. */
   readonly kind: 'internal' | 'server' | 'client';
   /** Milliseconds since the epoch. */
   readonly startMs: number;
   readonly endMs: number;
   readonly attributes?: Readonly<Record<string, string | number>>;
-  /** What went wrong; absent: nothing did. */
+  /** The error message, if the operation failed. */
   readonly error?: string | undefined;
 }

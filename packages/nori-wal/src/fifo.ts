@@ -1,9 +1,10 @@
-// First in, first out, in constant time: `Array.shift` moves all that is left, which takes a millisecond each once there are many.
-
-/** See the top of this file. */
+/**
+ * A FIFO queue with amortized constant-time `shift`. `Array.shift` moves every remaining element, which takes about a
+ * millisecond per call on a long array.
+ */
 export class Fifo<T> {
   #items: (T | undefined)[] = [];
-  /** Index of the first one. */
+  /** Index of the first item. */
   #head = 0;
 
   get length(): number {
@@ -18,7 +19,6 @@ export class Fifo<T> {
     this.#items.push(item);
   }
 
-  /** Takes the first one out; undefined if there is none. */
   shift(): T | undefined {
     if (this.length === 0) return undefined;
     const item = this.#items[this.#head];

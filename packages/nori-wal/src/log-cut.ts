@@ -1,4 +1,4 @@
-// Finds the place at which a log is to be cut back: the segment and the offset in its file.
+// Resolves the position passed to `truncateAfter` to a segment and a file offset.
 import type { FileSystem } from 'nori-io';
 import { segmentSalt } from './record-format.js';
 import { RecordScanner } from './record-scanner.js';
@@ -8,14 +8,15 @@ import { asWalError, invalidPosition, truncated } from './wal-error.js';
 
 const CHUNK_BYTES = 64 * 1024;
 
-/** The place that `position` stands for; undefined if there is nothing behind it. */
+/** Where the log's tail is cut off: the segment's index in the segment list, and an offset in its file. */
 export interface CutPlace {
   readonly index: number;
   readonly offset: number;
 }
 
 /**
- * Where to cut so that everything from `position` on is gone. A position before the log's beginning means the beginning.
+ * Finds the point at which to drop everything from `position` on, or undefined if there is nothing to drop. A position
+ * before the start of the log means the start.
  * @throws WalError `WAL_INVALID_POSITION`, `WAL_TRUNCATED`
  */
 export async function cutPlace(
@@ -46,7 +47,7 @@ export async function cutPlace(
 const isEmptyBehind = ({ base, endOffset }: Segment, position: number): boolean =>
   Math.max(position - base, HEADER_BYTES) >= endOffset;
 
-/** Refuses an offset at which no sound record begins. */
+/** Throws unless a valid record starts at `offset`. */
 async function checkRecord(fs: FileSystem, segment: Segment, offset: number, recordBytesMax: number): Promise<void> {
   const { base, endOffset } = segment;
   const file = await fs.open(segment.path, 'read');
@@ -63,7 +64,7 @@ async function checkRecord(fs: FileSystem, segment: Segment, offset: number, rec
     });
     let step = scanner.step();
     for (; step === 'more'; step = scanner.step()) await scanner.fill();
-    if (step === 'bad') throw invalidPosition(base + offset, `no sound record begins there: ${scanner.problem}`);
+    if (step === 'bad') throw invalidPosition(base + offset, `no valid record starts there (${scanner.problem})`);
   } finally {
     await file.close();
   }

@@ -1,6 +1,8 @@
-// Reads records in order, segment by segment, in large chunks. What it yields stays valid: each chunk is a fresh one. Any number
-// of readers may be under way while the log is written, rotated, truncated and cut. Each sees the records from its position
-// up to the end as it was when it began; one whose place is dropped meanwhile gets what is before it, then `WAL_TRUNCATED`.
+// Sequential reads of an open log, in large chunks. Each read allocates a new chunk, so yielded records stay valid.
+//
+// Any number of readers can run while the log is appended to, rotated and truncated. A reader sees the records from its
+// position to the end of the log at the time it started. If truncation removes its range, it receives the records
+// before that point and then `WAL_TRUNCATED`.
 import type { File, FileSystem } from 'nori-io';
 import { segmentSalt } from './record-format.js';
 import { RecordScanner } from './record-scanner.js';
@@ -11,23 +13,22 @@ import { asWalError, corruptRecord, invalidPosition, truncated } from './wal-err
 
 const CHUNK_BYTES = 256 * 1024;
 
-/** A record as read from the log. */
+/** A record read from the log. */
 export interface WalRecord {
   readonly position: number;
-  /** Position from which to read on. */
+  /** Position at which to continue reading. */
   readonly next: number;
-  /** The reader's own to keep; do not change or transfer it, its neighbours share the memory. */
+  /** The payload. It stays valid, but shares its buffer with adjacent records: do not modify or transfer it. */
   readonly data: Uint8Array;
 }
 
-/** What reading needs of a log. */
 export interface ReadSource {
   readonly fs: FileSystem;
   readonly store: SegmentStore;
   readonly recordBytesMax: number;
 }
 
-/** Yields the records from `position` up to `end`, one by one. */
+/** Yields the records from `position` to `end`, one at a time. */
 export async function* readRecords(
   source: ReadSource,
   position: number,
@@ -41,7 +42,8 @@ export async function* readRecords(
       for (const record of batch) {
         if (record.position >= reader.limit) throw truncated(record.position);
         if (isShared && record.data.buffer.byteLength === 0) {
-          // Whoever gave the record before to a stream of bytes, or transferred it, has taken this one along. He gets copies from now on.
+          // The caller detached the shared chunk by transferring an earlier record or enqueuing it in a byte stream.
+          // Read the chunk again and yield copies from here on.
           isShared = false;
           continue reading;
         }
@@ -53,7 +55,7 @@ export async function* readRecords(
   }
 }
 
-/** Yields the records from `position` up to `end`, a chunk's worth at a time. */
+/** Yields the records from `position` to `end`, one array per chunk. */
 export async function* readBatches(
   source: ReadSource,
   position: number,
@@ -132,7 +134,7 @@ class SegmentReader {
     });
   }
 
-  /** The records of the chunk that is at hand. */
+  /** Decodes the records in the current chunk. */
   #batch(scanner: RecordScanner, fromCaller: boolean): WalRecord[] {
     const { base, path } = this.#segment;
     const batch: WalRecord[] = [];
@@ -141,10 +143,10 @@ class SegmentReader {
         if (scanner.isMarker) continue;
         batch.push({ position: base + scanner.offset, next: base + scanner.nextOffset, data: scanner.data() });
       } else if (this.#segment.leaving) {
-        // The file may be another segment's by now.
+        // The file may have been recycled as another segment.
         throw truncated(base + scanner.offset);
       } else if (fromCaller && scanner.isFirst && scanner.offset > HEADER_BYTES) {
-        throw invalidPosition(base + scanner.offset, `no sound record begins there: ${scanner.problem}`);
+        throw invalidPosition(base + scanner.offset, `no valid record starts there (${scanner.problem})`);
       } else {
         throw corruptRecord(path, scanner.offset, scanner.problem);
       }
@@ -152,7 +154,7 @@ class SegmentReader {
     return batch;
   }
 
-  /** A file that cannot be read on is no damage if the log has been cut or truncated there. */
+  /** Reports a read error as `WAL_TRUNCATED` if truncation has removed that part of the log. */
   #explain(offset: number, error: unknown): never {
     const position = this.#segment.base + offset;
     const dropped = this.#segment.leaving || segmentEnd(this.#segment) <= position || position >= this.#reader.limit;

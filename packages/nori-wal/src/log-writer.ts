@@ -1,16 +1,3 @@
-// Group commit. Appends are staged into the last group of a queue; one group at a time is written and, if any of its appends asks
-// for it, synced. Whatever arrives meanwhile is the next group. No timers: an idle log begins to write at the end of the
-// current turn (for `sync`: of the current microtasks), a busy one as soon as it can.
-//
-//   append ─► [too much pending? wait in line] ─► stage into the last group ─► queue ─► write ─► datasync ─► acknowledge
-//
-// Write and data sync are one call (OpenSegment.writeThrough) when nothing else is to be synced and nobody waits for the write alone.
-//
-// What must happen with no append under way, as a cut, waits in the same line, and lets nobody pass until it is done.
-//
-// A group that fails for lack of space leaves no trace, and its successors are tried all the same. Any other failure, and
-// every failed sync, poisons the log for good.
-
 import { types } from 'node:util';
 import type { Clock, Codec, TimerHandle } from 'nori-io';
 import { mustAscend } from 'nori-observe/invariants';
@@ -26,21 +13,25 @@ import type { Durability, ResolvedWalOptions } from './wal-options.js';
 import { recordBytes, WriteGroup } from './write-group.js';
 
 /**
- * Microtasks between the end of a group and the start of the next. They let callers whose appends were just acknowledged join
- * with their next ones. Measured with closed-loop callers and 1 KiB records: 64 callers 99,000/s without, 140,000/s with;
- * 256 callers 190,000/s and 249,000/s; one caller alike. A full turn of the event loop in its place gains nothing more.
+ * Microtasks to wait between two groups, so that callers that were just acknowledged can join the next group.
+ *
+ * Measured with closed-loop callers and 1 KiB records, without and with the wait: 64 callers, 99,000/s and 140,000/s;
+ * 256 callers, 190,000/s and 249,000/s; one caller, no difference. Waiting a full event loop iteration gains no more.
  */
 const GATHER_MICROTASKS = 8;
 
 /**
- * Synced groups up to this size have room made ahead of them. Larger ones gain less from it than the zeros cost: they make the
- * disk write everything twice. Measured on ext4 (2 busy cores, Node 20), room of 256 KiB against none: one caller 6,200/s and
- * 4,250/s; 64 callers with records of 120 bytes 390,000/s and 235,000/s; 64 with 1 KiB 190,000/s and 170,000/s, at half the
- * system time; 1,000 with 1 KiB alike, since their groups get none. Room of 1 or 4 MiB is no better.
+ * Synced groups up to this size trigger preallocation. For larger groups, writing every block twice costs more than
+ * preallocation saves.
+ *
+ * Measured on ext4 (2 busy cores, Node 20), with 256 KiB and without: one caller, 6,200/s and 4,250/s; 64 callers with
+ * 120-byte records, 390,000/s and 235,000/s; 64 callers with 1 KiB records, 190,000/s and 170,000/s, at half the system
+ * time; 1,000 callers with 1 KiB records, no difference (their groups exceed this size). Preallocating 1 or 4 MiB is no
+ * faster.
  */
 const PREALLOCATED_GROUP_BYTES_MAX = 128 * 1024;
 
-/** An append that waits for room, or a task that waits until nothing is under way. */
+/** An append blocked by backpressure, or an exclusive task waiting for the pipeline to drain. */
 interface Waiting {
   readonly bytes: number;
   readonly exclusive: boolean;
@@ -48,7 +39,28 @@ interface Waiting {
   reject(error: unknown): void;
 }
 
-/** See the top of this file. */
+/**
+ * The group commit pipeline. An append passes through these steps:
+ *
+ * 1. Admit. It waits in `#waiting` if it would exceed `stagingBytesMax`, or behind an earlier waiter or an exclusive
+ *    task.
+ * 2. Stage. It is encoded into the last {@link WriteGroup} in `#queue`. A new group starts if the queue is empty or the
+ *    record would overflow the segment.
+ * 3. Write. `#run` takes one group at a time, rotates the segment if needed, fixes the group's position and writes it.
+ *    Appends that arrive meanwhile form the next group.
+ * 4. Sync, if any append in the group requires it. Write and sync are a single write-through call when all earlier data
+ *    is synced and no append waits for the write alone. Unsynced `os` data is synced in the background.
+ * 5. Acknowledge. `visibleEnd` advances and the group's promises resolve. `os` appends resolve before step 4.
+ *
+ * There is no batching timer. An idle writer starts in the next event loop iteration (in a microtask for `sync`
+ * durability), and a busy one as soon as the previous group completes.
+ *
+ * Invariants:
+ * - Groups are written in call order, and at most one is in flight.
+ * - An exclusive task, such as a tail truncation, starts with no group queued or in flight. Nothing overtakes it.
+ * - A group that fails with a WalError, as on a full disk, leaves nothing in the log, and later groups are still
+ *   attempted. Any other failure, and any failed fdatasync, poisons the log until it is reopened.
+ */
 export class LogWriter {
   readonly #store: SegmentStore;
   readonly #options: ResolvedWalOptions;
@@ -56,14 +68,14 @@ export class LogWriter {
   readonly #metrics: WalMetrics;
   readonly #codec: Codec | undefined;
   readonly #pool = new StagingPool();
-  /** Groups not yet begun to be written; appends go to the last one. */
+  /** Groups waiting to be written. Appends go to the last one. */
   readonly #queue: WriteGroup[] = [];
   readonly #waiting = new Fifo<Waiting>();
-  /** An exclusive task is under way. */
+  /** True while an exclusive task runs. */
   #exclusive = false;
-  /** Bytes staged and not yet settled. */
+  /** Bytes staged and not yet acknowledged or failed. */
   #pendingBytes = 0;
-  /** The segment that the last group of the queue goes to, and the file offset at which it begins there, if none fails. */
+  /** Segment and file offset at which the last queued group will start, provided no earlier group fails. */
   #plannedId: number;
   #plannedOffset: number;
   #running = false;
@@ -72,12 +84,12 @@ export class LogWriter {
   #isSyncingBehind = false;
   #closing = false;
   #failure: WalError | undefined;
-  /** Some caller was told of the failure. */
+  /** True once a caller has received the failure. */
   #isTold = false;
-  /** Resolved when the writer has nothing to do. */
+  /** Resolves when the current `#run` loop ends. */
   #idle: Promise<void> = Promise.resolve();
   #groups = 0;
-  /** Position up to which readers may read: everything acknowledged. */
+  /** Readers can read up to this position, the end of the last completed group. */
   visibleEnd: number;
 
   constructor(store: SegmentStore, options: ResolvedWalOptions, metrics: WalMetrics) {
@@ -99,32 +111,32 @@ export class LogWriter {
     return this.#groups;
   }
 
-  /** Why the log can no longer be written. */
+  /** The failure that poisoned the log, if any. */
   get failure(): WalError | undefined {
     return this.#failure;
   }
 
-  /** Appends one record; resolves to its position as `durability` promises. */
+  /** Appends one record and resolves to its position once `durability` is met. */
   append(record: RecordParts, durability: Durability): Promise<number> {
     if (this.#failure) return Promise.reject(this.#poisoned());
     const bytes = recordBytes(record);
-    if (!(bytes <= this.#options.recordBytesMax)) return Promise.reject(this.#refusal('record', bytes));
+    if (!(bytes <= this.#options.recordBytesMax)) return Promise.reject(this.#invalidRecord('record', bytes));
     if (this.#isFull(bytes)) return this.#wait(bytes, false, () => this.#appendNow(record, bytes, durability));
     return this.#appendNow(record, bytes, durability);
   }
 
-  /** Appends records of which all or none survive. */
+  /** Appends records atomically. */
   appendBatch(records: readonly RecordParts[], durability: Durability): Promise<number[]> {
     if (this.#failure) return Promise.reject(this.#poisoned());
     if (records.length === 0) return Promise.resolve([]);
     let bytes = 0;
     for (const record of records) bytes += recordBytes(record);
-    if (!(bytes <= this.#options.recordBytesMax)) return Promise.reject(this.#refusal('batch', bytes));
+    if (!(bytes <= this.#options.recordBytesMax)) return Promise.reject(this.#invalidRecord('batch', bytes));
     if (this.#isFull(bytes)) return this.#wait(bytes, false, () => this.#appendBatchNow(records, bytes, durability));
     return this.#appendBatchNow(records, bytes, durability);
   }
 
-  /** Resolves when everything appended before is durable. */
+  /** Resolves when all earlier appends are durable. */
   sync(): Promise<void> {
     if (this.#failure) return Promise.reject(this.#poisoned());
     const mustWait = this.#waiting.length > 0 || this.#exclusive;
@@ -132,8 +144,8 @@ export class LogWriter {
   }
 
   /**
-   * Runs `task` when everything appended before is settled; what is appended after the call waits until it is done. A failure of
-   * it that is no WalError poisons the log.
+   * Runs `task` after all earlier appends have settled, and holds back later appends until it ends. If the task throws
+   * anything but a WalError, the log is poisoned.
    */
   alone<T>(task: () => Promise<T>): Promise<T> {
     if (this.#failure) return Promise.reject(this.#poisoned());
@@ -143,8 +155,8 @@ export class LogWriter {
   }
 
   /**
-   * Waits for everything appended, then writes a marker that states that all of it is synced.
-   * @throws WalError `WAL_POISONED` if some of it may be lost, and nobody was told before
+   * Syncs all appends, then writes a closing marker that records that the whole log is synced.
+   * @throws WalError `WAL_POISONED` if data may be lost and no caller has received that error yet
    */
   async finish(): Promise<void> {
     this.#closing = true;
@@ -152,7 +164,7 @@ export class LogWriter {
     const wasTold = this.#isTold;
     try {
       await this.sync();
-      // Recovery does without the marker.
+      // Recovery works without the marker.
       await this.#writeClosingMarker().catch(() => undefined);
     } catch (error) {
       if (!wasTold) throw error;
@@ -180,7 +192,7 @@ export class LogWriter {
     this.#exclusive = true;
     try {
       const result = await task();
-      // What goes on beside may have failed.
+      // A background sync or the directory watch may have failed meanwhile.
       if (this.#failure) throw this.#poisoned();
       return result;
     } catch (error) {
@@ -217,14 +229,14 @@ export class LogWriter {
       try {
         return await synced;
       } catch (error) {
-        // The appends that shared the group have failed for want of space; what came before them may be durable or not.
+        // The appends in this group failed for lack of space. Earlier data may still be unsynced.
         if (this.#failure) throw error;
         if (this.#store.synced === this.#store.end) return;
       }
     }
   }
 
-  /** Books what was just added to a group from `relative` on, and has it written. */
+  /** Accounts for the bytes added to `group` from offset `relative` on, and schedules the write. */
   #staged(group: WriteGroup, relative: number, durability: Durability): Promise<void> {
     this.#pendingBytes += group.bytes - relative;
     const done = durability === 'os' ? group.whenWritten() : group.whenSynced();
@@ -232,7 +244,7 @@ export class LogWriter {
     return done;
   }
 
-  /** The group to add `bytes` to: the last one, or a new one, in a new segment if this one would get too large. */
+  /** Returns the group to append `bytes` to. Plans a new segment if the current one would exceed its size limit. */
   #groupFor(bytes: number): WriteGroup {
     const last = this.#queue.at(-1);
     const used = this.#plannedOffset + (last ? last.bytes : MARKER_BYTES);
@@ -281,7 +293,7 @@ export class LogWriter {
       for (let passed = 0; passed < GATHER_MICROTASKS; passed++) await undefined;
     }
     this.#running = false;
-    // What waits until nothing is under way can go ahead.
+    // An exclusive task can start now.
     if (this.#failure) this.#failAll();
     else this.#admit();
   }
@@ -301,7 +313,7 @@ export class LogWriter {
       if (group.closing) await store.trim();
       if (!group.wantsSync) this.#syncLater();
       else if (!store.isSynced) await this.#sync(group);
-      // What goes on beside may have failed.
+      // A background sync or the directory watch may have failed meanwhile.
       if (this.#failure) throw this.#poisoned();
       globalThis.NORI_CHECKS && mustAscend('the end never goes back', this.visibleEnd, store.end);
       this.visibleEnd = store.end;
@@ -313,7 +325,7 @@ export class LogWriter {
     }
   }
 
-  /** Whether the group can be written and made durable in one step: nothing else is to be synced, and nobody waits for its being written only. */
+  /** Write-through applies if all earlier data is synced and no append waits for the write alone. */
   #canWriteThrough(group: WriteGroup): boolean {
     return group.wantsSync && !group.wantsWritten && !group.closing && this.#store.isSynced;
   }
@@ -332,8 +344,10 @@ export class LogWriter {
   }
 
   /**
-   * Has what was only written synced: after a while, or at once if it is much. Measured on ext4 (2 cores, Node 20) with records of 1 KiB,
-   * 1,000 in flight: 345,000/s if a segment of 128 MiB is synced when it is full, 545,000/s with 4 MiB at once, 505,000/s with 16 MiB.
+   * Schedules a background sync: after `syncIntervalMs`, or at once when `syncBehindBytes` are unsynced.
+   *
+   * Measured on ext4 (2 cores, Node 20) with 1,000 appends of 1 KiB in flight: 345,000/s when a 128 MiB segment is
+   * synced only at rotation, 545,000/s with a sync every 4 MiB, 505,000/s every 16 MiB.
    */
   #syncLater(): void {
     const { synced, end } = this.#store;
@@ -367,7 +381,7 @@ export class LogWriter {
     );
   }
 
-  /** Takes a settled group off the books. */
+  /** Releases the buffers and staging budget of a settled group. */
   #done(group: WriteGroup): void {
     this.#pendingBytes -= group.bytes - MARKER_BYTES;
     globalThis.NORI_CHECKS && mustAscend('0 <= pending bytes', 0, this.#pendingBytes);
@@ -381,14 +395,14 @@ export class LogWriter {
     return this.#pendingBytes > 0 && this.#pendingBytes + bytes > this.#options.stagingBytesMax;
   }
 
-  /** Lets `start` run when its turn has come and there is room. */
+  /** Queues `start` until `#admit` reaches it. */
   #wait<T>(bytes: number, exclusive: boolean, start: () => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       this.#waiting.push({ bytes, exclusive, start: () => void start().then(resolve, reject), reject });
     });
   }
 
-  /** Starts those who wait, in order, as far as there is room. */
+  /** Starts waiters in order until one has to keep waiting. */
   #admit(): void {
     const { stagingBytesMax } = this.#options;
     while (this.#waiting.length > 0 && !this.#exclusive) {
@@ -399,7 +413,7 @@ export class LogWriter {
     }
   }
 
-  /** Nothing more is written, for a reason from outside. */
+  /** Poisons the log for an external cause, such as the loss of its directory. */
   fail(cause: unknown): void {
     this.#poison(cause);
     if (!this.#running && !this.#exclusive) this.#failAll();
@@ -410,7 +424,7 @@ export class LogWriter {
     const { code, file } = asWalError(cause);
     this.#failure = new WalError(
       code,
-      `The log failed: ${messageOf(cause)}`,
+      `Write-ahead log failed: ${messageOf(cause)}`,
       file === undefined ? { cause } : { cause, file },
     );
     this.#metrics.poisoned(this.#failure.message);
@@ -424,17 +438,18 @@ export class LogWriter {
     while (this.#waiting.length > 0) this.#waiting.shift()!.reject(this.#poisoned());
   }
 
-  /** A fresh error for each caller, with the stack of the call. */
+  /** Creates a new error for each caller, so that it carries that caller's stack. */
   #poisoned(): WalError {
     this.#isTold = true;
     return new WalError(
       'WAL_POISONED',
-      `The log is no longer written, because what it holds on disk is unknown. ${this.#failure?.message}. Close it, see to the disk, and open it again`,
+      `${this.#failure?.message}. The log rejects writes because its state on disk is unknown. ` +
+        'Close it, check the disk and reopen it',
       { cause: this.#failure },
     );
   }
 
-  #refusal(what: string, bytes: number): Error {
+  #invalidRecord(what: string, bytes: number): Error {
     if (Number.isNaN(bytes))
       return new TypeError('A record must be a Uint8Array that has not been transferred, or an array of them');
     return new WalError(

@@ -1,35 +1,37 @@
-// The file of the segment that is being written: writes at its end, syncs, and room made ahead of it.
-//
-//   0 ──── records ──── end ──── zeros, or bytes of an older segment ──── allocatedEnd
-//
-// Overwriting allocated blocks spares the file system a change of the file's size and blocks with every data sync: measured on
-// ext4 (2 cores, Node 20) a write of 8 KiB with its data sync takes 155 µs over allocated blocks and 300 µs at the end of a
-// file. So zeros are written ahead, in steps, while nobody waits for them; when there is no space for them, nothing happens.
-// Groups are written one at a time by the caller; only zeros are written beside them, never into the place of a group.
 import type { File } from 'nori-io';
 import { WalError } from './wal-error.js';
 
 const KIB = 1024;
-/** Smallest step, so that small logs stay small: a step is as long as what the segment holds already, within limits. */
+/** Minimum preallocation step. The step grows with the segment's size, so small logs stay small. */
 const STEP_BYTES_MIN = 64 * KIB;
-/** Zeros written at once, so that a group that is to be written waits for no more than that. */
+/** Zeros are written in slices of this size, which bounds how long a group waits for them. */
 const SLICE_BYTES = 128 * KIB;
 
 const zeros = new Uint8Array(SLICE_BYTES);
 
-/** See the top of this file. */
+/**
+ * The file of the segment being written: appends, syncs and preallocation.
+ *
+ *     0 ──── records ──── end ──── zeros, or stale bytes of a recycled file ──── allocatedEnd
+ *
+ * Overwriting allocated blocks saves a metadata update in every fdatasync. On ext4 (2 cores, Node 20), writing and
+ * syncing 8 KiB takes 155 µs over allocated blocks and 300 µs at the end of a file. Zeros are therefore written ahead
+ * in the background. Preallocation stops silently on a full disk.
+ *
+ * The caller writes one group at a time. Only zeros are written concurrently, and never into a group's range.
+ */
 export class OpenSegment {
   readonly #file: File;
-  /** Opens the same file so that writes are durable when they return. */
+  /** Opens a second handle whose writes are durable when they return. */
   readonly #openThrough: () => Promise<File>;
   #through: File | undefined;
-  /** File offset up to which blocks are allocated, as far as is known. */
+  /** File offset up to which blocks are known to be allocated. */
   #allocatedEnd: number;
-  /** Zeros on their way; undefined if none are. Never rejects. */
+  /** The preallocation in progress, if any. Never rejects. */
   #zeroing: Promise<void> | undefined;
-  /** Where they begin. */
+  /** File offset at which it started. */
   #zeroingFrom = 0;
-  /** Somebody waits for the zeros on their way: no more of them. */
+  /** A group is waiting for the preallocation, so it must stop after the current slice. */
   #hurried = false;
   #stopped = false;
 
@@ -39,7 +41,6 @@ export class OpenSegment {
     this.#allocatedEnd = allocatedEnd;
   }
 
-  /** File offset up to which blocks are allocated, as far as is known. */
   get allocatedEnd(): number {
     return this.#allocatedEnd;
   }
@@ -49,8 +50,8 @@ export class OpenSegment {
   }
 
   /**
-   * Writes, and makes what was written durable, and nothing else: one trip to the thread pool instead of two. Measured on ext4 (2 cores,
-   * Node 20) with 1 KiB and 5 ms between calls: 210 µs of CPU time with a data sync, 130 µs so.
+   * Writes these bytes durably in one thread pool call instead of two. Earlier writes are not synced. On ext4 (2 cores,
+   * Node 20), with 1 KiB every 5 ms, this takes 130 µs of CPU time against 210 µs for write plus fdatasync.
    */
   async writeThrough(pieces: readonly Uint8Array[], offset: number, bytes: number): Promise<void> {
     this.#through ??= await this.#openThrough();
@@ -63,7 +64,8 @@ export class OpenSegment {
       await this.#zeroing;
       this.#hurried = false;
     }
-    // Large records are written from where they are. Less than was planned would leave a gap, and what follows it would be lost.
+    // Large records are written from the caller's buffer, which may have been detached. A short write would leave a gap
+    // and lose everything after it.
     if (totalBytes(pieces) !== bytes) throw takenAway();
     await file.write(pieces, offset);
     if (offset + bytes > this.#allocatedEnd) this.#allocatedEnd = offset + bytes;
@@ -73,7 +75,7 @@ export class OpenSegment {
     return this.#file.datasync();
   }
 
-  /** Begins to write zeros behind `end`, up to `limit` and at most `stepBytesMax`, if less than half a step is left there. */
+  /** Starts writing zeros after `end` if at most half a step is allocated there. Never writes beyond `limit`. */
   preallocate(end: number, limit: number, stepBytesMax: number): Promise<void> | undefined {
     if (this.#zeroing || this.#stopped) return undefined;
     const step = Math.min(stepBytesMax, Math.max(STEP_BYTES_MIN, end));
@@ -85,7 +87,7 @@ export class OpenSegment {
     return this.#zeroing;
   }
 
-  /** Cuts the file to `end`: nothing is allocated behind it any more. Durable after the next data sync. */
+  /** Truncates the file to `end` and stops preallocation. Durable after the next fdatasync. */
   async trim(end: number): Promise<void> {
     this.#stopped = true;
     await this.#zeroing;
@@ -93,7 +95,7 @@ export class OpenSegment {
     this.#allocatedEnd = end;
   }
 
-  /** Resolves when no zeros are on their way any more, and keeps it so. */
+  /** Stops preallocation permanently and waits for the slice in flight. */
   async settle(): Promise<void> {
     this.#stopped = true;
     await this.#zeroing;
@@ -113,7 +115,7 @@ export class OpenSegment {
         await this.#file.write([bytes === SLICE_BYTES ? zeros : zeros.subarray(0, bytes)], at);
       }
     } catch {
-      // No space, or worse: then the writes of groups will tell.
+      // Preallocation is optional. If the error persists, the next group write reports it.
       this.#stopped = true;
     }
     this.#zeroing = undefined;
@@ -129,5 +131,5 @@ function totalBytes(pieces: readonly Uint8Array[]): number {
 const takenAway = (): WalError =>
   new WalError(
     'WAL_INVALID_OPTION',
-    'The memory of a record was taken away before it was written, and nothing was appended. Transfer it when the append is done',
+    "A record's buffer was detached before it was written. Nothing was appended. Transfer it only after the append",
   );

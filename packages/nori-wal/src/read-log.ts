@@ -1,22 +1,18 @@
-// Reads the log in a directory without owning it: no lock, no repair, not a byte or a name changed. What is a torn tail, what is
-// damage, and which records there are is judged as `Wal.open` judges it. A writer in another process may be at work meanwhile:
+// Reads a log without locking, repairing or modifying it. Torn tails and corruption are classified as in `Wal.open`. A
+// writer in another process may do any of the following meanwhile:
 //
-//   appends      A group that is half written looks like a torn tail, and is one for this reader: what it sees ends there. By the time
-//                the rest of the file is searched for proof of a loss the writer may have gone on, so that a marker says "synced" of
-//                what was bad a moment before. Whatever a marker vouches for was written before the marker: it is read a second time,
-//                and only what is bad then is damage (`SegmentScan.tail`).
-//   trims        The room behind a segment's end goes while it is read: it ends earlier than it seemed to, and is read up to there.
-//   rotates      The segment that was last when the directory was listed is read up to its end or a record before it; what came into
-//                the next one is later than this view.
-//   truncates    Segments vanish from the beginning. One that is gone before it was opened: `WAL_CHANGED`. One that is open stays
-//                readable, but its file may be overwritten to become another segment. A segment with a successor is read up to the
-//                end that its successor states, and checksums are salted with the segment's id, so that it is read right or not at all;
-//                the last one could seem to end too early. Files are renamed before they are overwritten: if the last segment still
-//                has its name after it was read, it was itself all the while.
+// - Append. A half-written group looks like a torn tail, and the read ends there. The writer may then add a marker that
+//   declares those bytes synced, which would look like data loss. Bytes are always written before the marker that
+//   covers them, so they are read again and count as corrupt only if still invalid (`SegmentVerifier.tail`).
+// - Trim. Preallocated space disappears during the read. The segment is read up to its new size.
+// - Rotate. The read ends in the segment that was last when the directory was listed.
+// - Truncate. A segment removed before it is opened causes `WAL_CHANGED`. An open segment stays readable, but its file
+//   may be recycled. A segment with a successor has a known end and salted checksums, so it is read correctly or not at
+//   all. The last segment could appear to end early. Files are renamed before they are overwritten, so the last segment
+//   was intact if it still has its name after the read.
 //
-// So what was handed over is what the log held at one moment between the call and its return, from `start` on. Records that the
-// writer has written and not yet acknowledged are among them. Relies on what POSIX says of one machine: who reads after a write
-// has returned reads what was written. Damage is told only when a second look finds the same.
+// This relies on POSIX read-after-write consistency on one machine. Corruption is reported only if a second pass finds
+// it at the same offset.
 import { type FileSystem, nodeFileSystem } from 'nori-io';
 import { checkSink, failureOf, guardedSink, type RecordSink } from './record-sink.js';
 import { type Inspection, inspect } from './recovery.js';
@@ -29,40 +25,41 @@ const MIB = 1024 * 1024;
 
 /** Options of {@link readLog}. */
 export interface ReadLogOptions {
-  /** The log's directory. One that is missing is an empty log. */
+  /** The log directory. A missing directory is an empty log. */
   readonly dir: string;
-  /** Default: the real one. */
+  /** Default: `nodeFileSystem`. */
   readonly fs?: FileSystem;
-  /** Largest record, in bytes, as the log is opened with. Default 64 MiB. */
+  /** Maximum record size in bytes, as passed to `Wal.open`. Default: 64 MiB. */
   readonly recordBytesMax?: number;
-  /** Position of the first record that `onRecords` gets. Default: the log's beginning. */
+  /** Position of the first record passed to `onRecords`. Default: the start of the log. */
   readonly from?: number;
   /**
-   * Gets the records in order, many at a time. What it returns is waited for; what it throws ends the reading, and is thrown. If
-   * the reading fails in the end, what was handed over is to be forgotten.
+   * Receives the records in order, in arrays. A returned promise is awaited. If the callback throws, `readLog` rejects
+   * with that error. If `readLog` rejects, discard the records received.
    */
   readonly onRecords?: RecordSink;
 }
 
-/** What {@link readLog} found. */
+/** Result of {@link readLog}. */
 export interface LogReading {
   readonly segments: number;
   readonly records: number;
-  /** Bytes of these records, uncompressed. */
+  /** Uncompressed payload bytes of the records. */
   readonly bytes: number;
-  /** Position of the log's beginning. */
+  /** Position of the start of the log. */
   readonly start: number;
-  /** Position behind the last record. */
+  /** Position after the last record. */
   readonly end: number;
-  /** What `Wal.open` would cut off: a torn tail, or what a writer is writing right now; undefined if there is nothing. */
+  /** What `Wal.open` would truncate, if anything: a torn tail, or a write in progress. */
   readonly cut?: RecoveryCut;
 }
 
 /**
- * Reads and verifies the log in a directory without changing anything, also while another process writes it; see the top of
- * this file.
- * @throws WalError `WAL_CHANGED` if its writer got in the way (read it again), `WAL_CORRUPT_RECORD`, `WAL_CORRUPT_HEADER`,
- * `WAL_MISSING_SEGMENT`, `WAL_NOT_A_LOG`, `WAL_UNSUPPORTED_VERSION`, `WAL_UNSUPPORTED_COMPRESSION`, `WAL_IO_FAILED`
+ * Reads and verifies a log without locking or modifying it. Another process may be writing the log. The result is the
+ * log as of one moment during the call, and may include records that are written but not yet acknowledged.
+ * @throws WalError `WAL_CHANGED` (the writer removed or recycled a file; retry), `WAL_CORRUPT_RECORD`,
+ * `WAL_CORRUPT_HEADER`, `WAL_MISSING_SEGMENT`, `WAL_NOT_A_LOG`, `WAL_UNSUPPORTED_VERSION`,
+ * `WAL_UNSUPPORTED_COMPRESSION`, `WAL_IO_FAILED`
  */
 export async function readLog(options: ReadLogOptions): Promise<LogReading> {
   const { dir, fs = nodeFileSystem, recordBytesMax = 64 * MIB, from: sinkFrom = 0, onRecords } = options;
@@ -71,7 +68,7 @@ export async function readLog(options: ReadLogOptions): Promise<LogReading> {
     const directory = await fs.stat(dir);
     if (directory === undefined) return { segments: 0, records: 0, bytes: 0, start: 0, end: 0 };
     if (directory.kind !== 'directory') {
-      throw new WalError('WAL_NOT_A_LOG', `${dir} is not a directory. There is no log`, { file: dir });
+      throw new WalError('WAL_NOT_A_LOG', `Cannot read the log: ${dir} is not a directory`, { file: dir });
     }
     const found = await inspect(fs, dir, { recordBytesMax, sink, sinkFrom, besideWriter: true });
     await checkStillThere(fs, dir, found);
@@ -88,14 +85,14 @@ export async function readLog(options: ReadLogOptions): Promise<LogReading> {
   }
 }
 
-/** @throws WalError `WAL_CHANGED` if the last segment may have been another one before it was read to its end */
+/** @throws WalError `WAL_CHANGED` if the last segment may have been recycled during the read */
 async function checkStillThere(fs: FileSystem, dir: string, { segments, unwritten }: Inspection): Promise<void> {
   const last = segments.at(-1);
   if (last !== undefined) {
     if ((await fs.stat(last.path)) === undefined) throw changed();
     return;
   }
-  // A segment can be begun and the one before it dropped while names are listed: then neither need be among them.
+  // If the writer rotates and truncates during the listing, the listing can miss both segments.
   const isEmpty = unwritten || !(await fs.readdir(dir)).some((name) => parseSegmentName(name) !== undefined);
   if (!isEmpty) throw changed();
 }
@@ -114,7 +111,7 @@ function isDamage({ code }: WalError): boolean {
   return code.startsWith('WAL_CORRUPT') || code === 'WAL_MISSING_SEGMENT' || code === 'WAL_NOT_A_LOG';
 }
 
-/** Whether a second look, begun after the first has ended, finds the same damage. */
+/** Checks whether a second pass finds the same corruption. */
 async function isFoundAgain(damage: WalError, look: () => Promise<unknown>): Promise<boolean> {
   try {
     await look();
@@ -126,6 +123,6 @@ async function isFoundAgain(damage: WalError, look: () => Promise<unknown>): Pro
 }
 
 function changed(cause?: unknown): WalError {
-  const message = 'The log was changed by its writer while it was read. Read it again';
+  const message = 'The writer removed or replaced a log segment during the read. Read the log again';
   return new WalError('WAL_CHANGED', message, cause === undefined ? {} : { cause });
 }

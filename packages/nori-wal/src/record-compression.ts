@@ -1,5 +1,5 @@
-// Compression of single records. Stored form: the uncompressed size as varint, then the compressed bytes; bits 4-5 of the flags
-// say how. What saves less than an eighth is stored as it is.
+// Per-record compression. The stored form is the uncompressed size as a varint, then the compressed bytes. Flag bits
+// 4-5 name the codec. A record that shrinks by less than an eighth is stored uncompressed.
 import {
   type Codec,
   type Compression,
@@ -14,20 +14,20 @@ import {
 import { COMPRESSION_SHIFT } from './record-format.js';
 import { WalError } from './wal-error.js';
 
-/** A record that is given whole, or in parts. */
+/** A record's payload: one array, or several that are concatenated. */
 export type RecordParts = Uint8Array | readonly Uint8Array[];
 
-/** Below this size nothing is tried. */
+/** Smaller records are never compressed. */
 const COMPRESSED_BYTES_MIN = 64;
 
 const cursor = new VarintCursor();
 
-/** The codec of an option; undefined for none. @throws WalError `WAL_UNSUPPORTED_COMPRESSION` */
+/** Returns the codec, or undefined for `none`. @throws WalError `WAL_UNSUPPORTED_COMPRESSION` */
 export function writingCodec(compression: Compression): Codec | undefined {
   return compression === 'none' ? undefined : knownCodec(compression, 'Cannot open the log');
 }
 
-/** The stored form of a record; undefined if it is better stored as it is, or there is no memory to compress it in. */
+/** Returns the stored form, or undefined if compression saves too little or runs out of memory. */
 export function compressRecord(codec: Codec, record: RecordParts, bytes: number): Uint8Array | undefined {
   if (bytes < COMPRESSED_BYTES_MIN) return undefined;
   try {
@@ -38,19 +38,19 @@ export function compressRecord(codec: Codec, record: RecordParts, bytes: number)
   }
 }
 
-/** The flags that say how a record is compressed. */
+/** The record flags that name `codec`. */
 export function compressionFlags(codec: Codec): number {
   return codec.id << COMPRESSION_SHIFT;
 }
 
-/** The size that a compressed record claims to have; a text that says what is wrong if it cannot be. */
+/** Returns the uncompressed size that a record declares, or a description of why that size is invalid. */
 export function claimedBytes(stored: Uint8Array, start: number, end: number, bytesMax: number): number | string {
   if (readVarint(stored, start, cursor, end) < 0) return `its uncompressed size is ${cursor.problem}`;
   if (cursor.value <= bytesMax) return cursor.value;
-  return `it claims ${cursor.value} bytes, more than the ${bytesMax} a record may have (recordBytesMax)`;
+  return `it declares ${cursor.value} uncompressed bytes; the limit is ${bytesMax} (recordBytesMax)`;
 }
 
-/** What a compressed record was; a text that says what is wrong if its bytes do not mean anything. */
+/** Returns the uncompressed payload, or a description of the corruption. */
 export function decompressRecord(codec: Codec, stored: Uint8Array, bytesMax: number): Uint8Array | string {
   try {
     return decompressWithSize(codec, stored, 0, stored.length, bytesMax);
@@ -60,12 +60,12 @@ export function decompressRecord(codec: Codec, stored: Uint8Array, bytesMax: num
   }
 }
 
-/** The codec for a name, or for a number in a record. @throws WalError `WAL_UNSUPPORTED_COMPRESSION` */
+/** Looks up a codec by name or stored ID. @throws WalError `WAL_UNSUPPORTED_COMPRESSION` */
 export function knownCodec(compression: Compression | number, what: string, file?: string, offset = 0): Codec {
   try {
     return codecFor(compression);
   } catch (error) {
-    const message = `${what}: ${(error as Error).message}. Use a runtime that has it`;
+    const message = `${what}: ${(error as Error).message}. Use a runtime that supports this compression`;
     throw new WalError(
       'WAL_UNSUPPORTED_COMPRESSION',
       message,

@@ -1,4 +1,4 @@
-// Records inside a segment. Little-endian; docs/formats/wal.md has it byte by byte.
+// Record layout, little-endian. See docs/formats/wal.md.
 //
 //   varint  length of the payload        flags   bits 0-1  kind: 0 none (so that zeros are no record), 1 data, 2 marker
 //   u8      flags                                bit 2     more records of this batch follow
@@ -8,12 +8,12 @@
 //
 // The payload of a compressed record is its uncompressed size as varint, then the compressed bytes.
 //
-// The salt is the CRC32C of the segment id; the checksum continues from it, so that bytes of another segment never
-// check out. Every write group opens with a marker, of fixed size, whose payload is
+// The checksum is seeded with the salt, the CRC32C of the segment ID, so records of another segment never validate.
+// Every write group starts with a fixed-size marker record. Its payload is
 //
-//   8  magic        8  position of the marker itself        8  position up to which the log was synced by then
+//   8  magic        8  position of the marker itself        8  synced position when the group was written
 //
-// so that it can be found by its magic and believed without the records before it.
+// Recovery can find a marker by its magic and validate it without reading the records before it.
 import {
   crc32c,
   readU32LE,
@@ -30,25 +30,25 @@ export const KIND_DATA = 1;
 export const KIND_MARKER = 2;
 export const BATCH_CONTINUES = 0b100;
 export const BATCH_ENDS = 0b1000;
-/** Where the number of the compression stands. */
+/** Bit position of the codec ID in the flags. */
 export const COMPRESSION_SHIFT = 4;
 export const COMPRESSION_MASK = 0b11;
-/** Bits this version knows nothing of. */
+/** Reserved bits. A valid record that sets them was written by a newer version. */
 export const UNKNOWN_FLAGS = 0b1100_0000;
 
-/** Flags and checksum, behind the length. */
+/** Size of the flags and checksum that follow the length. */
 export const FLAGS_AND_CRC_BYTES = 5;
-/** The most that comes before a payload. */
+/** Maximum size of a record header. */
 export const RECORD_OVERHEAD_MAX = VARINT_BYTES_MAX + FLAGS_AND_CRC_BYTES;
 
-/** Where the payload of an uncompressed record begins that has so many bytes and is at `position` of the log. */
+/** Returns the log position of the payload of an uncompressed record, given the record's position and size. */
 export function payloadPosition(position: number, payloadBytes: number): number {
   return position + varintSize(payloadBytes) + FLAGS_AND_CRC_BYTES;
 }
 
-/** Opens a marker's payload; random bytes, to be found by searching. */
+/** Random bytes at the start of a marker's payload. Recovery searches for them. */
 export const MARKER_MAGIC = Uint8Array.of(0xf5, 0x9a, 0x4e, 0x4d, 0xc1, 0x0b, 0xe2, 0x87);
-/** Where the magic stands in a marker: behind length (one byte), flags and checksum. */
+/** Offset of the magic in a marker, after the one-byte length, flags and checksum. */
 export const MARKER_MAGIC_OFFSET = 1 + FLAGS_AND_CRC_BYTES;
 const MARKER_PAYLOAD_BYTES = 24;
 /** Size of a whole marker record. */
@@ -56,15 +56,15 @@ export const MARKER_BYTES = MARKER_MAGIC_OFFSET + MARKER_PAYLOAD_BYTES;
 
 const scratch = new Uint8Array(16);
 
-/** What the checksums of a segment's records continue from. */
+/** The checksum seed for a segment's records. */
 export function segmentSalt(segmentId: number): number {
   writeU64LE(scratch, 0, segmentId);
   return crc32c(scratch, 0, 8);
 }
 
 /**
- * Writes what stands before a payload, the checksum left out, and returns the offset of the checksum; the payload belongs four
- * bytes behind that. {@link finishRecord} fills the checksum in.
+ * Writes a record's length and flags, and returns the offset of its checksum. The payload starts four bytes later.
+ * {@link finishRecord} fills in the checksum.
  */
 export function beginRecord(target: Uint8Array, offset: number, payloadBytes: number, flags: number): number {
   const at = writeVarint(target, offset, payloadBytes);
@@ -72,7 +72,7 @@ export function beginRecord(target: Uint8Array, offset: number, payloadBytes: nu
   return at + 1;
 }
 
-/** Fills in the checksum of a record whose payload stands right behind it in `target`. */
+/** Fills in the checksum of a record whose payload is already in `target`. */
 export function finishRecord(
   target: Uint8Array,
   start: number,
@@ -94,8 +94,8 @@ export function writeMarker(target: Uint8Array, offset: number, salt: number, po
 }
 
 /**
- * The synced position a marker at `offset` of `source` states, or -1 if there is no sound marker for `position` there.
- * All of it must be within `source`.
+ * Returns the synced position stored in the marker at `offset`, or -1 if there is no valid marker for `position`. The
+ * whole marker must lie within `source`.
  */
 export function readMarker(source: Uint8Array, offset: number, salt: number, position: number): number {
   if (source[offset] !== MARKER_PAYLOAD_BYTES || source[offset + 1] !== KIND_MARKER) return -1;

@@ -1,10 +1,3 @@
-// Walks the records of one segment in large reads, for recovery and for readers. Holds one chunk in memory, or one record if that
-// is larger. `step` is synchronous and moves to the next record; when it says 'more', await `fill` and step again:
-//
-//   step ─► 'record'  kind, flags, offset, nextOffset, data describe it
-//        ─► 'more'    the chunk is used up: await fill()
-//        ─► 'end'     the limit is reached exactly
-//        ─► 'bad'     no sound record at `offset`; `problem` says why
 import { type Codec, crc32c, type File, readU32LE, readVarint, VarintCursor } from 'nori-io';
 import { claimedBytes, decompressRecord, knownCodec } from './record-compression.js';
 import {
@@ -21,15 +14,12 @@ import {
 } from './record-format.js';
 import { corruptRecord, WalError } from './wal-error.js';
 
-/** What a step found. */
 export type ScanStep = 'record' | 'more' | 'end' | 'bad';
 
-/** What a scanner needs of a file. */
 export type ReadableFile = Pick<File, 'path' | 'read'>;
-/** What reading a whole segment needs of its file. */
 export type SizedFile = Pick<File, 'path' | 'read' | 'sizeSync' | 'close'>;
 
-/** What a scanner needs to know of its segment. */
+/** The part of a segment to scan. */
 export interface ScanRange {
   readonly file: ReadableFile;
   readonly salt: number;
@@ -41,30 +31,38 @@ export interface ScanRange {
   readonly to: number;
   /** Size of one read. */
   readonly chunkBytes: number;
-  /** True: payloads stay valid for ever (each read has a chunk of its own). False: until the next `fill`. */
+  /** If true, each read allocates a new chunk and payloads stay valid. If false, the next `fill` overwrites them. */
   readonly keepPayloads: boolean;
-  /** Largest record: a compressed one that claims more is damaged. */
+  /** A compressed record that declares a larger size is corrupt. */
   readonly recordBytesMax: number;
 }
 
-/** See the top of this file. */
+/**
+ * Decodes the records of one segment, for recovery and for readers. Holds one chunk in memory, or one record if that is
+ * larger. `step` is synchronous and returns:
+ *
+ * - `record`: `flags`, `offset`, `nextOffset` and `data()` describe the next record.
+ * - `more`: the chunk is exhausted. Await `fill()` and step again.
+ * - `end`: the scan reached the end of the range exactly.
+ * - `bad`: there is no valid record at `offset`. `problem` gives the reason.
+ */
 export class RecordScanner {
   readonly #range: ScanRange;
   readonly #cursor = new VarintCursor();
   #chunk = new Uint8Array(0);
   /** File offset of the chunk's first byte. */
   #chunkOffset: number;
-  /** Bytes of the chunk that are filled. */
+  /** Number of valid bytes in the chunk. */
   #filled = 0;
-  /** Bytes wanted in the chunk from `nextOffset` on, so that the next step can go on. */
+  /** Bytes from `nextOffset` on that the next step needs in the chunk. */
   #wanted = 1;
   #payloadStart = 0;
   #payloadEnd = 0;
   #dataBytes = 0;
 
-  /** File offset of the record last found, or of the bad bytes. */
+  /** File offset of the current record, or of the invalid bytes. */
   offset: number;
-  /** File offset behind it. */
+  /** File offset after the current record. */
   nextOffset: number;
   flags = 0;
   /** For a marker: the position up to which the log was synced when it was written. */
@@ -82,17 +80,17 @@ export class RecordScanner {
     return (this.flags & KIND_MASK) === KIND_MARKER;
   }
 
-  /** Whether the record last found, or the bad bytes, are the first of the range. */
+  /** True if `offset` is the start of the range. */
   get isFirst(): boolean {
     return this.offset === this.#range.from;
   }
 
-  /** Size of the record last found, uncompressed. */
+  /** Uncompressed size of the current record. */
   get dataBytes(): number {
     return this.#dataBytes;
   }
 
-  /** The record last found, uncompressed. @throws WalError `WAL_CORRUPT_RECORD` if it cannot be decompressed */
+  /** The current payload, uncompressed. @throws WalError `WAL_CORRUPT_RECORD` if decompression fails */
   data(): Uint8Array {
     const payload = this.#chunk.subarray(this.#payloadStart, this.#payloadEnd);
     const compression = (this.flags >> COMPRESSION_SHIFT) & COMPRESSION_MASK;
@@ -117,10 +115,10 @@ export class RecordScanner {
     const length = this.#cursor.value;
     const payloadAt = flagsAt + FLAGS_AND_CRC_BYTES;
     const bytes = payloadAt - start + length;
-    if (bytes > left) return this.#bad('it reaches beyond the end of the file');
+    if (bytes > left) return this.#bad('it extends past the end of the file');
     const flags = chunk[flagsAt]!;
     const kind = flags & KIND_MASK;
-    if (kind !== KIND_DATA && kind !== KIND_MARKER) return this.#bad('it is of no known kind');
+    if (kind !== KIND_DATA && kind !== KIND_MARKER) return this.#bad('its record type is unknown');
     if (bytes > available) return this.#want(bytes);
     const seed = crc32c(chunk, start, flagsAt + 1, salt);
     if (crc32c(chunk, payloadAt, payloadAt + length, seed) !== readU32LE(chunk, flagsAt + 1)) {
@@ -129,7 +127,7 @@ export class RecordScanner {
     if ((flags & UNKNOWN_FLAGS) !== 0) this.#refuseFlags(flags);
     if (kind === KIND_MARKER) {
       this.synced = bytes === MARKER_BYTES ? readMarker(chunk, start, salt, base + this.offset) : -1;
-      if (this.synced < 0) return this.#bad('it is a marker that does not belong here');
+      if (this.synced < 0) return this.#bad('it is not a valid marker for this position');
     }
     this.flags = flags;
     this.#payloadStart = payloadAt;
@@ -139,11 +137,11 @@ export class RecordScanner {
     return 'record';
   }
 
-  /** Reads on. @throws IoError; WalError `WAL_CORRUPT_RECORD` if the file is shorter than it was */
+  /** Reads the next chunk. @throws IoError; WalError `WAL_CORRUPT_RECORD` if the file has shrunk */
   async fill(): Promise<void> {
     const { file, to, chunkBytes, keepPayloads } = this.#range;
     const start = this.nextOffset - this.#chunkOffset;
-    // Payloads were handed over: whoever gave one to a stream of bytes, or transferred it, has taken the chunk along.
+    // The chunk is detached if the caller transferred a payload or enqueued one in a byte stream.
     const restBytes = this.#chunk.length === 0 ? 0 : this.#filled - start;
     const size = Math.min(Math.max(this.#wanted, chunkBytes), to - this.nextOffset);
     if (keepPayloads || this.#chunk.length < size) {
@@ -159,7 +157,7 @@ export class RecordScanner {
     if (this.#filled < size) {
       throw new WalError(
         'WAL_CORRUPT_RECORD',
-        `The log file ${file.path} ends at ${this.nextOffset + this.#filled}, before its time`,
+        `The log file ${file.path} ends unexpectedly at offset ${this.nextOffset + this.#filled}`,
         {
           file: file.path,
           offset: this.nextOffset + this.#filled,
@@ -179,7 +177,8 @@ export class RecordScanner {
   }
 
   /**
-   * The size a compressed record claims. Its checksum is right, so that a wrong one is no torn write.
+   * Returns the uncompressed size that a record declares. The checksum has matched, so an invalid size is corruption,
+   * not a torn write.
    * @throws WalError `WAL_CORRUPT_RECORD`, `WAL_UNSUPPORTED_COMPRESSION`
    */
   #claimed(flags: number): number {
@@ -200,7 +199,7 @@ export class RecordScanner {
     const file = this.#range.file.path;
     throw new WalError(
       'WAL_UNSUPPORTED_VERSION',
-      `A record at offset ${this.offset} of ${file} uses features (flags ${flags}) of a newer nori-wal. Use that one`,
+      `The record at offset ${this.offset} of ${file} has unknown flags (${flags}). Use a newer nori-wal`,
       { file, offset: this.offset },
     );
   }

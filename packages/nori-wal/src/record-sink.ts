@@ -1,8 +1,8 @@
-// Who takes the records of a log while it is read, and what is thrown there: the caller's own, passed on as it is.
+// The `onRecords` callback. Errors that it throws reach the caller unchanged, not wrapped in a WalError.
 import type { WalRecord } from './log-reader.js';
 import { asWalError, WalError } from './wal-error.js';
 
-/** Takes records as they are verified, in order; what it returns is waited for. */
+/** Receives verified records in order. A returned promise is awaited. */
 export type RecordSink = (records: WalRecord[]) => void | Promise<void>;
 
 /** @throws WalError `WAL_INVALID_OPTION` */
@@ -11,7 +11,7 @@ export function checkSink(onRecords: RecordSink | undefined): void {
   throw new WalError('WAL_INVALID_OPTION', `onRecords must be a function, not ${typeof onRecords}`);
 }
 
-/** What a sink threw. */
+/** Wraps an error thrown by the callback. */
 class SinkFailure {
   readonly cause: unknown;
 
@@ -20,7 +20,7 @@ class SinkFailure {
   }
 }
 
-/** A sink whose failures {@link failureOf} tells from others. */
+/** Wraps `sink` so that {@link failureOf} can distinguish its errors from I/O errors. */
 export function guardedSink(sink: RecordSink): RecordSink {
   return async (records) => {
     try {
@@ -31,7 +31,7 @@ export function guardedSink(sink: RecordSink): RecordSink {
   };
 }
 
-/** What to throw to the caller of a read: what the sink threw, or a WalError. */
+/** Returns the error for the caller: the callback's own error, or a WalError. */
 export function failureOf(error: unknown): unknown {
   return error instanceof SinkFailure ? error.cause : asWalError(error);
 }

@@ -1,16 +1,19 @@
-// Finds out what a log holds. `inspect` only reads: it verifies every record of every segment and either refuses, or says
-// what there is to repair. `repair` then changes the disk, so that a refusal never does.
+// Crash recovery, in two phases:
 //
-// Only the last segment may end badly, because a segment is synced in full before the next one is begun:
+// 1. `inspect` verifies every record of every segment without writing. It either throws or lists the repairs needed.
+// 2. `repair` applies them. A log that fails inspection is therefore never modified.
 //
-//   dropped segment lies between a segment that was begun by a cut and the one it continues: means nothing, is removed
-//   older segment   must have a sound header that fits its neighbour, and sound records up to the end its successor states
-//   last segment    no header yet            → nothing in it was ever acknowledged: it is removed
-//                   a bad record, and a sound marker behind it that says "synced" beyond it → acknowledged data is lost: refuse
-//                   a bad record otherwise, or a batch without its end                      → a torn tail, or room: cut
+// A segment is fully synced before the next one is created, so only the last can have a torn tail.
 //
-// What was written but never provably synced is written once more in place and synced before it counts as recovered: after a
-// failed sync the kernel takes such pages for clean, and a sync alone would not write them.
+// - A segment that a later header skips was dropped by `truncateAfter`. It is ignored and removed.
+// - A segment with a successor needs a valid header that matches its neighbours, and valid records up to the end given
+//   in the successor's header.
+// - A last segment without a header holds nothing acknowledged. It is removed.
+// - An invalid record in the last segment is corruption if a later valid marker declares it synced.
+// - Any other invalid record or incomplete batch there is a torn tail or preallocated space. It is truncated.
+//
+// Data that no marker declares synced is rewritten in place and synced before it counts as recovered. After a failed
+// fdatasync the kernel marks such pages clean, so another sync alone would not write them.
 import type { File, FileSystem } from 'nori-io';
 import type { SizedFile } from './record-scanner.js';
 import { inDirectory, type Segment, segmentPath } from './segment.js';
@@ -29,21 +32,21 @@ import { WalError } from './wal-error.js';
 
 const CHUNK_BYTES = 1024 * 1024;
 
-/** What a log was found to hold. */
+/** Result of {@link inspect}. */
 export interface Inspection {
-  /** In order; the last one may be written on. */
+  /** In log order. */
   readonly segments: Segment[];
   readonly records: number;
-  /** Bytes of these records, uncompressed. */
+  /** Uncompressed payload bytes of the records. */
   readonly bytes: number;
   readonly cut: RecoveryCut | undefined;
-  /** Files to be removed: a last one without a header, segments dropped by a cut, spares. */
+  /** Files to remove: a last segment without a header, segments dropped by `truncateAfter`, and spares. */
   readonly useless: readonly string[];
-  /** A last file without a header is among them. */
+  /** True if the last segment file has no header. */
   readonly unwritten: boolean;
-  /** Segments whose files go on behind their end. */
+  /** Segments whose files extend past their last record. */
   readonly overlong: readonly Segment[];
-  /** File offset in the last segment up to which everything was provably synced. */
+  /** File offset up to which markers prove that the last segment was synced. */
   readonly syncedOffset: number;
 }
 
@@ -85,7 +88,7 @@ export async function inspect(fs: FileSystem, dir: string, options: ScanOptions)
   return { segments, records, bytes, cut, useless, unwritten: unwritten !== undefined, overlong, syncedOffset };
 }
 
-/** Carries out what an inspection found necessary, and makes all that is kept durable. Says if the last segment may be written on. */
+/** Applies the repairs and makes all retained data durable. Returns whether the last segment can be appended to. */
 export async function repair(
   fs: FileSystem,
   dir: string,
@@ -107,7 +110,7 @@ export async function repair(
   return { appendable };
 }
 
-/** Ends the file of the last segment where its records end, and writes what may not be durable over itself. */
+/** Truncates the last segment after its last record, then rewrites and syncs it from offset `from`. */
 async function makeDurable(fs: FileSystem, segment: Segment, from: number): Promise<void> {
   const file = await fs.open(segment.path, 'write');
   try {
@@ -124,7 +127,7 @@ async function trim(fs: FileSystem, segment: Segment): Promise<void> {
   await file.truncate(segment.endOffset).finally(() => file.close());
 }
 
-/** Writes the bytes from `from` up to `to` over themselves. */
+/** Rewrites a byte range in place, to make its pages dirty. */
 async function rewrite(file: File, from: number, to: number): Promise<void> {
   for (let at = from; at < to; at += CHUNK_BYTES) {
     const chunk = new Uint8Array(Math.min(CHUNK_BYTES, to - at));
@@ -133,7 +136,7 @@ async function rewrite(file: File, from: number, to: number): Promise<void> {
   }
 }
 
-/** Ids of the segments among these names, ascending. */
+/** Returns the segment IDs among these file names, ascending. */
 export function segmentIds(names: readonly string[]): number[] {
   const ids: number[] = [];
   for (const name of names) {
@@ -144,14 +147,14 @@ export function segmentIds(names: readonly string[]): number[] {
 }
 
 interface Headers {
-  /** In order of their ids; without those that were dropped. */
+  /** In ID order, without dropped segments. */
   readonly headers: SegmentHeader[];
   readonly unwritten: { readonly path: string; readonly bytes: number } | undefined;
-  /** Paths of segments that were dropped by a cut. */
+  /** Paths of segments dropped by `truncateAfter`. */
   readonly dropped: string[];
 }
 
-/** Reads headers from the last one back, since each says which one it continues. */
+/** Reads headers from last to first, because each header names its predecessor. */
 async function readHeaders(fs: FileSystem, dir: string, ids: readonly number[]): Promise<Headers> {
   const headers: SegmentHeader[] = [];
   const dropped: string[] = [];
@@ -166,7 +169,7 @@ async function readHeaders(fs: FileSystem, dir: string, ids: readonly number[]):
     }
     if (expected !== undefined && id < expected) {
       const missing = segmentPath(dir, expected);
-      throw new WalError('WAL_MISSING_SEGMENT', `The log file ${missing} is missing. Restore it from a copy`, {
+      throw new WalError('WAL_MISSING_SEGMENT', `The log file ${missing} is missing. Restore it from a backup`, {
         file: missing,
       });
     }
@@ -179,7 +182,7 @@ async function readHeaders(fs: FileSystem, dir: string, ids: readonly number[]):
   return { headers, unwritten, dropped };
 }
 
-/** The header of a segment; undefined if it was never written, which only a last and empty one may be. */
+/** Returns the header, or undefined if it was never written. Only an empty last segment may lack one. */
 function checkHeader(
   verdict: HeaderVerdict,
   path: string,
@@ -188,18 +191,18 @@ function checkHeader(
 ): SegmentHeader | undefined {
   if (typeof verdict === 'object') {
     if (verdict.id === id) return verdict;
-    throw corruptHeader(path, 16, `it says that it is segment ${segmentName(verdict.id)}`);
+    throw corruptHeader(path, 16, `its header names segment ${segmentName(verdict.id)}`);
   }
   if (verdict === 'foreign') {
-    const message = `The file ${path} was not written by nori-wal. Move it out of the way`;
+    const message = `The file ${path} was not written by nori-wal. Move it out of the log directory`;
     throw new WalError('WAL_NOT_A_LOG', message, { file: path, offset: 0 });
   }
-  // Records follow a header only once it is durable: a file that holds more than a header had a sound one.
+  // Records are written only after the header is durable, so a longer file once had a valid header.
   if (verdict === 'damaged' || !mayBeUnwritten) throw corruptHeader(path, 0, 'its header is damaged');
   return undefined;
 }
 
-/** A segment's header, or why there is none, and the size of its file. */
+/** A segment's decoded header and its file size. */
 export interface ReadableHeader {
   readonly verdict: HeaderVerdict;
   readonly sizeBytes: number;
@@ -227,6 +230,6 @@ function checkNeighbours(dir: string, headers: readonly SegmentHeader[]): void {
 }
 
 function corruptHeader(file: string, offset: number, what: string): WalError {
-  const message = `The log file ${file} is damaged at offset ${offset}: ${what}. Restore it from a copy`;
+  const message = `The log file ${file} is damaged at offset ${offset}: ${what}. Restore it from a backup`;
   return new WalError('WAL_CORRUPT_HEADER', message, { file, offset });
 }

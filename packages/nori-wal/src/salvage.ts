@@ -1,11 +1,10 @@
-// What can be read of a damaged log, for repair tools: nothing here changes the disk. Where `readLog` refuses, `salvageLog` reads every
-// sound record there is, also behind damage, and so gives up the promise that what is read is a prefix of what was written.
+// Read-only salvage of a corrupt log, for repair tools. After an invalid record, reading resumes:
 //
-//   at damage: go on behind the record, if its length can be believed (a sound record begins there)
-//              else at the next marker, which is found by its magic and believed by its checksum
-//              else at the next segment
+// 1. at the end of that record, if a valid record starts there;
+// 2. otherwise at the next valid marker, found by its magic;
+// 3. otherwise at the next segment.
 //
-// What the disk cannot read is damage like any other: see `PatchyFile`.
+// Unreadable disk pages count as corruption (see `BadPageTolerantFile`).
 import { type File, type FileSystem, IoError, nodeFileSystem, readU64LE, readVarint, VarintCursor } from 'nori-io';
 import type { WalRecord } from './log-reader.js';
 import {
@@ -28,29 +27,30 @@ const CHUNK_BYTES = 1024 * 1024;
 const PAGE_BYTES = 4096;
 const RECORD_BYTES_MAX = 64 * 1024 * 1024;
 
-/** Which log, and who wants its records. */
+/** Options of {@link salvageLog}. */
 export interface LogSalvageOptions {
   readonly dir: string;
-  /** Default: the real one. */
+  /** Default: `nodeFileSystem`. */
   readonly fs?: FileSystem;
-  /** Largest record, as the log's owner has it. Default 64 MiB. */
+  /** Maximum record size in bytes, as passed to `Wal.open`. Default: 64 MiB. */
   readonly recordBytesMax?: number;
-  /** Gets the records in order, many at a time; what it returns is waited for. */
+  /** Receives the records in order, in arrays. A returned promise is awaited. */
   readonly onRecords?: RecordSink;
 }
 
-/** What was read of a damaged log. */
+/** Result of {@link salvageLog}. */
 export interface LogSalvage {
   readonly segments: number;
   readonly records: number;
-  /** Position of the first byte of the first segment, if its header is sound; 0 if there are no segments. */
+  /** Base position of the first segment. Undefined if its header is invalid; 0 if there are no segments. */
   readonly start: number | undefined;
-  /** Each damage, with file and offset, in the order of the log. */
+  /** One error per corrupt range, with file and offset, in log order. */
   readonly problems: readonly WalError[];
 }
 
 /**
- * Reads every sound record of a log, whatever else is damaged. A tail that was never acknowledged looks like damage here.
+ * Reads the valid records of a corrupt log, skipping the corrupt ranges. Modifies nothing. Unlike with `readLog`, the
+ * result can have gaps. An unacknowledged torn tail is reported as corruption.
  * @throws WalError `WAL_UNSUPPORTED_VERSION`, `WAL_UNSUPPORTED_COMPRESSION`, `WAL_IO_FAILED` if a file cannot be opened
  */
 export async function salvageLog(options: LogSalvageOptions): Promise<LogSalvage> {
@@ -75,13 +75,13 @@ export async function salvageLog(options: LogSalvageOptions): Promise<LogSalvage
 interface FoundSegment {
   readonly id: number;
   readonly path: string;
-  /** Undefined: it is not sound. */
+  /** Undefined if the header is invalid. */
   readonly header: SegmentHeader | undefined;
   readonly verdict: ReadableHeader['verdict'];
   readonly sizeBytes: number;
 }
 
-/** All segments in order, but for those that a cut has dropped. */
+/** Lists the segments in order, without those dropped by `truncateAfter`. */
 async function readSegments(fs: FileSystem, dir: string): Promise<FoundSegment[]> {
   const found: FoundSegment[] = [];
   for (const id of segmentIds(await fs.readdir(dir))) {
@@ -108,10 +108,10 @@ class Salvage {
   async segment(fs: FileSystem, segment: FoundSegment, next: FoundSegment | undefined): Promise<void> {
     const { id, path, header, verdict, sizeBytes } = segment;
     if (verdict === 'foreign') {
-      const message = `The file ${path} was not written by nori-wal, or its beginning is damaged`;
+      const message = `The file ${path} was not written by nori-wal, or its header is damaged`;
       this.problems.push(new WalError('WAL_NOT_A_LOG', message, { file: path, offset: 0 }));
     } else if (header === undefined && (next !== undefined || sizeBytes > HEADER_BYTES)) {
-      const message = `The log file ${path} is damaged at offset 0: its header is not sound`;
+      const message = `The log file ${path} is damaged at offset 0: its header is invalid`;
       this.problems.push(new WalError('WAL_CORRUPT_HEADER', message, { file: path, offset: 0 }));
     }
     if (sizeBytes <= HEADER_BYTES && header === undefined) return;
@@ -130,7 +130,7 @@ class Salvage {
     }
   }
 
-  /** Reads from the header up to `to`, over all damage. */
+  /** Reads from the header to offset `to`, skipping corrupt ranges. */
   async #walk(file: ReadableFile, salt: number, base: number, to: number): Promise<void> {
     let from = HEADER_BYTES;
     while (from < to) {
@@ -144,7 +144,7 @@ class Salvage {
     }
   }
 
-  /** Hands over records up to the end, or to damage; returns what is wrong there. */
+  /** Delivers records up to the end or the first invalid record. Returns the problem with that record, if any. */
   async #run(scanner: RecordScanner, base: number): Promise<string | undefined> {
     let batch: WalRecord[] = [];
     const handOver = async (): Promise<void> => {
@@ -172,7 +172,7 @@ class Salvage {
     }
   }
 
-  /** Where to read on after damage at `bad`; `to` if nothing sound is found. */
+  /** Returns the offset at which to resume after the invalid record at `bad`, or `to` if nothing valid follows. */
   async #resume(file: ReadableFile, salt: number, base: number, bad: number, to: number): Promise<number> {
     const behind = await endByLength(file, bad);
     if (behind === to) return to;
@@ -191,10 +191,10 @@ class Salvage {
   }
 }
 
-/** What is damage of a record rather than a reason to stop. */
+/** True for record corruption, which salvage skips. Other errors abort it. */
 const isDamage = (error: unknown): boolean => (error as { code?: string }).code === 'WAL_CORRUPT_RECORD';
 
-/** A file of which the disk cannot read some pages: they read as 0xff, which is the beginning of no record. */
+/** Reads unreadable pages as 0xff bytes, which never start a valid record. */
 class PatchyFile implements SizedFile {
   readonly path: string;
   readonly #file: File;
@@ -211,7 +211,7 @@ class PatchyFile implements SizedFile {
       if (!(error instanceof IoError) || error.code !== 'IO_FAILED') throw error;
     }
     const end = position + buffer.length;
-    // Halves, cut between pages, so that a large read loses no more than the pages that are bad.
+    // Bisect at page boundaries, so that a large read loses only the bad pages.
     let middle = Math.floor((position + end) / 2 / PAGE_BYTES) * PAGE_BYTES;
     if (middle <= position) middle += PAGE_BYTES;
     if (middle >= end) {
@@ -232,7 +232,7 @@ class PatchyFile implements SizedFile {
   }
 }
 
-/** File offset at which a segment ends, if its successor says so. */
+/** File offset at which a segment ends, according to its successor's header. */
 function endOf({ id, header }: FoundSegment, next: FoundSegment | undefined): number | undefined {
   if (header === undefined || next?.header?.previousId !== id) return undefined;
   const end = next.header.previousEnd - header.base;
@@ -246,7 +246,7 @@ function checkGap({ id, path }: FoundSegment, next: FoundSegment | undefined, pr
   problems.push(new WalError('WAL_MISSING_SEGMENT', message, { file: path, offset: 0 }));
 }
 
-/** Where the record at `offset` ends if its length is not damaged. */
+/** Offset at which the record at `offset` ends, assuming its length field is intact. */
 async function endByLength(file: ReadableFile, offset: number): Promise<number | undefined> {
   const head = await readSome(file, offset, RECORD_OVERHEAD_MAX);
   const length = new VarintCursor();
@@ -254,7 +254,7 @@ async function endByLength(file: ReadableFile, offset: number): Promise<number |
   return at < 0 ? undefined : offset + at + FLAGS_AND_CRC_BYTES + length.value;
 }
 
-/** File offset of the first sound marker from `from` on; `to` if there is none. */
+/** File offset of the first valid marker at or after `from`, or `to` if there is none. */
 async function findMarker(file: ReadableFile, salt: number, base: number, from: number, to: number): Promise<number> {
   for (let start = from; start < to; start += CHUNK_BYTES - MARKER_BYTES + 1) {
     const chunk = Buffer.from(await readSome(file, start, Math.min(CHUNK_BYTES, to - start)));
@@ -263,7 +263,7 @@ async function findMarker(file: ReadableFile, salt: number, base: number, from: 
   return to;
 }
 
-/** Position of a file's first byte by what its first sound marker says of its own; 0 if there is none. */
+/** Derives a segment's base position from its first valid marker. Returns 0 if there is none. */
 async function baseFromMarker(file: SizedFile, salt: number): Promise<number> {
   const to = file.sizeSync();
   for (let start = HEADER_BYTES; start < to; start += CHUNK_BYTES - MARKER_BYTES + 1) {
@@ -276,7 +276,7 @@ async function baseFromMarker(file: SizedFile, salt: number): Promise<number> {
   return 0;
 }
 
-/** Where markers may begin that lie wholly in a chunk. */
+/** Yields the offsets of candidate markers that lie entirely within the chunk. */
 function* magicsIn(chunk: Buffer): Generator<number> {
   for (let at = chunk.indexOf(MARKER_MAGIC); at >= 0; at = chunk.indexOf(MARKER_MAGIC, at + 1)) {
     const start = at - MARKER_MAGIC_OFFSET;

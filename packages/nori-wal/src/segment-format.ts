@@ -1,4 +1,4 @@
-// Names and headers of segment files. Little-endian; docs/formats/wal.md has it byte by byte.
+// Segment file names and headers, little-endian. See docs/formats/wal.md.
 //
 //   0  8  magic "NORIWAL\0"          32  8  end position of the previous segment
 //   8  4  format version (1 or 2)    40  8  created, milliseconds since the epoch
@@ -6,7 +6,7 @@
 //  16  8  segment id                 56  4  hints: bit 0 recycled
 //  24  8  base: position of byte 0   60  4  CRC32C of bytes 0 to 59
 //
-// Version 2 is written only by a cut (`truncateAfter`): the segments between the previous one and this one are dropped.
+// Only `truncateAfter` writes version 2. It drops the segments between the previous ID and its own.
 import { crc32c, readU32LE, readU64LE, writeU32LE, writeU64LE } from 'nori-io';
 import { WalError } from './wal-error.js';
 
@@ -14,7 +14,7 @@ import { WalError } from './wal-error.js';
 export const HEADER_BYTES = 64;
 /** Version of a segment that continues the one before it. */
 const VERSION_PLAIN = 1;
-/** Version of a segment that was begun by a cut; the newest that is read. */
+/** Version of a segment created by `truncateAfter`, and the newest supported version. */
 const VERSION_CUT = 2;
 const HINT_RECYCLED = 1;
 
@@ -24,21 +24,20 @@ const NAME = /^(\d{12,15})\.wal$/;
 const SPARE_NAME = /^\d{12,15}\.spare$/;
 const CRC_OFFSET = 60;
 
-/** What a header says. */
 export interface SegmentHeader {
   readonly id: number;
   /** Position of the file's first byte. */
   readonly base: number;
-  /** Where the segment before this one ended; 0 if there was none. */
+  /** Position at which the previous segment ended, or 0 in the first segment. */
   readonly previousEnd: number;
   readonly createdMs: number;
-  /** The segment before this one; ids between the two are of segments that were dropped by a cut. */
+  /** ID of the previous segment. Segments with IDs in between were dropped by `truncateAfter`. */
   readonly previousId: number;
-  /** The file has been another segment before: what lies behind its end may be anything. */
+  /** The file held another segment before, so arbitrary bytes may follow the last record. */
   readonly recycled: boolean;
 }
 
-/** A header, or why there is none: nothing of a header ever reached the file, it is damaged, or it is of another program. */
+/** A decoded header, or the reason there is none: never fully written, corrupt, or another program's file. */
 export type HeaderVerdict = SegmentHeader | 'unwritten' | 'damaged' | 'foreign';
 
 /** File name of a segment. */
@@ -46,7 +45,7 @@ export function segmentName(id: number): string {
   return `${String(id).padStart(ID_DIGITS, '0')}.wal`;
 }
 
-/** The segment id a file name stands for; undefined if it is not a segment's name. */
+/** Returns the segment ID in a file name, or undefined for other names. */
 export function parseSegmentName(name: string): number | undefined {
   const digits = NAME.exec(name)?.[1];
   if (digits === undefined) return undefined;
@@ -54,20 +53,18 @@ export function parseSegmentName(name: string): number | undefined {
   return id > 0 && segmentName(id) === name ? id : undefined;
 }
 
-/** Name of a file that is to become segment `id`, or was it once. */
+/** Name of a spare file that was, or is about to become, segment `id`. */
 export function spareName(id: number): string {
   return `${String(id).padStart(ID_DIGITS, '0')}.spare`;
 }
 
-/** Whether a file of this name is a spare. */
 export const isSpareName = (name: string): boolean => SPARE_NAME.test(name);
 
-/** Whether the segment begins where the log was cut back, rather than where the one before it ended. */
+/** True if `truncateAfter` created the segment, so that it does not continue from the previous end of the log. */
 export function beginsAtCut(header: SegmentHeader): boolean {
   return header.previousId !== header.id - 1 || header.base !== header.previousEnd;
 }
 
-/** The bytes of a header. */
 export function encodeHeader(header: SegmentHeader): Uint8Array {
   const bytes = new Uint8Array(HEADER_BYTES);
   const atCut = beginsAtCut(header);
@@ -85,8 +82,8 @@ export function encodeHeader(header: SegmentHeader): Uint8Array {
 }
 
 /**
- * Judges the first bytes of a segment file: `bytes` holds as many of the first 64 as there are.
- * @throws WalError `WAL_UNSUPPORTED_VERSION` for a sound header of a newer format
+ * Decodes a segment header. `bytes` holds the first 64 bytes of the file, or all of a shorter file.
+ * @throws WalError `WAL_UNSUPPORTED_VERSION` for a valid header of a newer format
  */
 export function decodeHeader(bytes: Uint8Array, file: string): HeaderVerdict {
   if (bytes.every((byte) => byte === 0)) return 'unwritten';
@@ -97,7 +94,7 @@ export function decodeHeader(bytes: Uint8Array, file: string): HeaderVerdict {
   if (version !== VERSION_PLAIN && version !== VERSION_CUT) {
     throw new WalError(
       'WAL_UNSUPPORTED_VERSION',
-      `The log file ${file} has format ${version}; this nori-wal reads formats up to ${VERSION_CUT}. Use a newer nori-wal`,
+      `The log file ${file} has format ${version}; the newest supported is ${VERSION_CUT}. Use a newer nori-wal`,
       { file, offset: 8 },
     );
   }

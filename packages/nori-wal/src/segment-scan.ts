@@ -1,5 +1,3 @@
-// Walks one segment when a log is opened: verifies every record, counts, finds out where the records end and how, and hands
-// the records over if someone wants them.
 import type { File } from 'nori-io';
 import type { WalRecord } from './log-reader.js';
 import {
@@ -19,10 +17,10 @@ import { corruptRecord, WalError } from './wal-error.js';
 const CHUNK_BYTES = 1024 * 1024;
 const PAGE_BYTES = 4096;
 const zeroPage = new Uint8Array(PAGE_BYTES);
-/** How often a segment may become shorter while it is read, before it is given up. */
+/** Maximum number of attempts to read a segment that a concurrent writer keeps trimming. */
 const TRIMS_MAX = 100;
 
-/** What is behind a bad record. */
+/** What follows an invalid record: see `#searchRest`. */
 interface Rest {
   readonly synced: number;
   readonly markersEnd: number;
@@ -31,43 +29,45 @@ interface Rest {
 
 const NO_REST: Rest = { synced: 0, markersEnd: 0, usedEnd: 0 };
 
-/** What was cut off the end of the log when it was opened. */
+/** The torn tail that recovery truncated: its file, offset and length. */
 export interface RecoveryCut {
   readonly file: string;
   readonly offset: number;
   readonly bytes: number;
 }
 
-/** How a scan is made. */
 export interface ScanOptions {
   readonly recordBytesMax: number;
-  /** Gets the records from `sinkFrom` on. */
+  /** Receives the records from position `sinkFrom` on. */
   readonly sink?: RecordSink | undefined;
   readonly sinkFrom?: number | undefined;
-  /** Whether a writer may be at work on the last segment meanwhile; see read-log.ts. */
+  /** True if another process may be writing the last segment. See read-log.ts. */
   readonly besideWriter?: boolean;
 }
 
-/** See the top of this file. */
+/**
+ * Verifies every record of one segment during recovery. Counts the records, finds where they end, distinguishes a torn
+ * tail from corruption, and passes complete batches to the sink.
+ */
 export class SegmentScan {
   readonly #file: File;
   readonly #base: number;
   readonly #salt: number;
   readonly #recycled: boolean;
   readonly #options: ScanOptions;
-  /** Records to hand over, and how many of them are of complete batches. */
+  /** Records not yet delivered. The first `#complete` of them belong to complete batches. */
   #batch: WalRecord[] = [];
   #complete = 0;
   records = 0;
-  /** Bytes of these records, uncompressed. */
+  /** Uncompressed payload bytes of the records. */
   bytes = 0;
   endOffset = HEADER_BYTES;
   syncedOffset = HEADER_BYTES;
-  /** The file goes on behind `endOffset`. */
+  /** True if the file extends past `endOffset`. */
   hasTail = false;
   cut: RecoveryCut | undefined;
   #problem = '';
-  /** File offset of the bad record; `endOffset` may lie before it, where its batch began. */
+  /** File offset of the invalid record. If it is part of a batch, `endOffset` is the start of that batch. */
   #badOffset = 0;
   #bareMarker = false;
 
@@ -79,14 +79,17 @@ export class SegmentScan {
     this.#options = options;
   }
 
-  /** A segment that has a successor, and ends where that says; `cutThere` if the log was cut there, maybe inside a batch. */
+  /**
+   * Verifies a segment whose successor's header gives its end. `cutThere` means that `truncateAfter` set that end,
+   * which may then lie inside a batch.
+   */
   async whole(endOffset: number, cutThere: boolean): Promise<void> {
     const path = this.#file.path;
     const sizeBytes = this.#file.sizeSync();
     if (sizeBytes < endOffset) {
       throw new WalError(
         'WAL_MISSING_SEGMENT',
-        `The log file ${path} ends at offset ${sizeBytes} instead of ${endOffset}. Restore it from a copy`,
+        `The log file ${path} ends at offset ${sizeBytes} instead of ${endOffset}. Restore it from a backup`,
         { file: path, offset: sizeBytes },
       );
     }
@@ -95,17 +98,20 @@ export class SegmentScan {
     this.hasTail = sizeBytes > endOffset;
   }
 
-  /** The last segment: what follows the sound records is room for more, or a torn tail, unless a marker in it proves a loss. */
+  /**
+   * Verifies the last segment. Bytes after the valid records are preallocated space or a torn tail, unless a marker
+   * proves that they had been synced.
+   */
   async tail(): Promise<void> {
     const { besideWriter = false } = this.#options;
     const { path } = this.#file;
     let isSound = await this.#walkToEnd(besideWriter);
     const rest = isSound ? NO_REST : await this.#searchRest(this.#file.sizeSync());
     const isProven = (): boolean => this.syncedOffset > this.endOffset || rest.synced > this.#base + this.#badOffset;
-    // What a marker vouches for was written before it: if it was bad only because it was being written, it is sound by now.
+    // Data is written before the marker that declares it synced. If it was only incomplete, it is valid by now.
     if (!isSound && besideWriter && isProven()) isSound = await this.#walkToEnd(true);
     if (isSound) {
-      // A marker alone at the end is where the next group will write its own; it holds nothing.
+      // The next group overwrites a closing marker.
       if (this.#bareMarker) this.endOffset -= MARKER_BYTES;
       return;
     }
@@ -115,7 +121,7 @@ export class SegmentScan {
     if (tornEnd > this.endOffset) this.cut = { file: path, offset: this.endOffset, bytes: tornEnd - this.endOffset };
   }
 
-  /** Walks from `endOffset` to the end of the file, which a writer may draw nearer meanwhile. */
+  /** Scans from `endOffset` to the end of the file, and retries if a concurrent writer trims the file. */
   async #walkToEnd(besideWriter: boolean): Promise<boolean> {
     for (let attempt = 1; ; attempt++) {
       const sizeBytes = this.#file.sizeSync();
@@ -128,7 +134,7 @@ export class SegmentScan {
     }
   }
 
-  /** True if everything from `endOffset` up to `to` is sound, and whole batches. */
+  /** Returns true if the range from `endOffset` to `to` holds only valid records and complete batches. */
   async #walk(to: number, cutThere: boolean): Promise<boolean> {
     const { sink, recordBytesMax } = this.#options;
     this.#batch = [];
@@ -150,7 +156,7 @@ export class SegmentScan {
       if (step === 'record') {
         const { flags } = scanner;
         if (scanner.isMarker) {
-          if (batchRecords > 0) return this.#stop(scanner.offset, 'a batch is broken off');
+          if (batchRecords > 0) return this.#stop(scanner.offset, 'a batch is incomplete');
           this.syncedOffset = Math.max(this.syncedOffset, scanner.synced - this.#base);
           this.endOffset = scanner.nextOffset;
           this.#bareMarker = scanner.synced === this.#base + scanner.offset;
@@ -161,7 +167,7 @@ export class SegmentScan {
         batchBytes += scanner.dataBytes;
         if (sink) this.#keep(scanner);
         if ((flags & BATCH_CONTINUES) !== 0) continue;
-        if (batchRecords > 1 && (flags & BATCH_ENDS) === 0) return this.#stop(scanner.offset, 'a batch is broken off');
+        if (batchRecords > 1 && (flags & BATCH_ENDS) === 0) return this.#stop(scanner.offset, 'a batch is incomplete');
         this.#count(batchRecords, batchBytes, scanner.nextOffset);
         batchRecords = 0;
         batchBytes = 0;
@@ -169,7 +175,7 @@ export class SegmentScan {
         await this.#handOver();
         await scanner.fill();
       } else if (step === 'end') {
-        if (batchRecords > 0 && !cutThere) return this.#stop(to, 'a batch is broken off');
+        if (batchRecords > 0 && !cutThere) return this.#stop(to, 'a batch is incomplete');
         if (batchRecords > 0) this.#count(batchRecords, batchBytes, to);
         await this.#handOver();
         return true;
@@ -192,17 +198,17 @@ export class SegmentScan {
     this.#batch.push({ position, next: this.#base + scanner.nextOffset, data: scanner.data() });
   }
 
-  /** Hands over the records that are certain to be kept. */
+  /** Delivers the records of complete batches, which recovery will keep. */
   async #handOver(): Promise<void> {
     if (this.#complete === 0) return;
     const complete = this.#batch;
-    // Copies, for who gets the others may take the memory that they share.
+    // Copy the remaining records, because the sink may detach the chunk that they share.
     this.#batch = complete.splice(this.#complete).map((record) => ({ ...record, data: record.data.slice() }));
     this.#complete = 0;
     await this.#options.sink!(complete);
   }
 
-  /** Ends a walk at a bad record, or inside a batch; what is complete before it is kept. */
+  /** Ends the scan at an invalid record or incomplete batch, and delivers the complete batches before it. */
   async #stop(offset: number, problem: string): Promise<false> {
     this.#badOffset = offset;
     this.#problem = problem;
@@ -211,8 +217,8 @@ export class SegmentScan {
   }
 
   /**
-   * What is behind the bad record: the highest synced position that a sound marker states (0 if there is none), where the last
-   * such marker ends, and where the last byte ends that is not zero.
+   * Scans past the invalid record. Returns the highest synced position in a valid marker (0 if none), the end offset of
+   * the last valid marker, and the end offset of the last non-zero byte.
    */
   async #searchRest(sizeBytes: number): Promise<Rest> {
     let synced = 0;
@@ -238,7 +244,7 @@ export class SegmentScan {
   }
 }
 
-/** How many bytes of the first `filled` there are up to the last one that is not zero. */
+/** Length of the first `filled` bytes without their trailing zeros. */
 function usedBytes(chunk: Buffer, filled: number): number {
   let end = filled;
   while (end > 0) {

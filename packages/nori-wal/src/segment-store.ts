@@ -1,68 +1,64 @@
-// The segments on disk, and the file that is being written. Opening, writing, syncing and cutting are serialized by the caller;
-// only `syncBehind` goes on beside them.
-// What they throw tells how bad it is: a WalError left everything as it was, and writing may go on; anything else means that the
-// state of the disk is unknown, and the log must not be written any more.
-
 import { type File, type FileSystem, IoError, type OpenMode } from 'nori-io';
 import { mustAscend } from 'nori-observe/invariants';
+import type { CutPlace } from './log-cut.js';
 import { OpenSegment } from './open-segment.js';
 import { endReading, inDirectory, type Segment, segmentEnd, segmentPath } from './segment.js';
 import { encodeHeader, HEADER_BYTES, type SegmentHeader, spareName } from './segment-format.js';
 import { SpareFiles } from './spare-files.js';
 import { asWalError, isNoSpace, isTooManyFiles, truncated, WalError } from './wal-error.js';
 
-/** What a store needs to know of the log's options. */
 export interface SegmentStoreOptions {
   readonly fs: FileSystem;
   readonly dir: string;
   readonly segmentBytesMax: number;
-  /** Most zeros to write ahead; 0 for none. */
+  /** Maximum bytes to preallocate. 0 disables preallocation. */
   readonly preallocateBytes: number;
-  /** Most spare files to keep. */
+  /** Maximum number of spare files. */
   readonly spareSegmentsMax: number;
 }
 
-/** What a store tells whoever measures. */
+/** Callbacks for metrics. */
 export interface SegmentStoreObserver {
   began(segmentId: number, recycled: boolean): void;
   preallocated(bytes: number): void;
 }
 
-/** A reader, as the store sees it: told how far it may read. */
+/** An active reader. Tail truncation lowers its limit. */
 export interface ReaderLimit {
-  /** Position of the lowest cut since the reader began. */
+  /** Lowest position at which the tail was truncated since the reader started. */
   limit: number;
 }
 
-/** Where the log is cut: in this segment, at this file offset. */
-interface Cut {
-  readonly index: number;
-  readonly offset: number;
-}
-
-/** See the top of this file. */
+/**
+ * Owns the segment files: rotation, writes, syncs, truncation and recycling.
+ *
+ * The caller serializes `open`, writes, `sync` and `cut`. `syncBehind` can run concurrently with them.
+ *
+ * The type of an error gives its severity. After a WalError the log is unchanged and writing can continue. After any
+ * other error the state on disk is unknown, and the caller must stop writing.
+ */
 export class SegmentStore {
   readonly #fs: FileSystem;
   readonly #dir: string;
   readonly #options: SegmentStoreOptions;
   readonly #segments: Segment[];
   readonly #spares: SpareFiles;
-  /** Segments that were dropped and whose files could not be removed. They mean nothing, but have to go some time. */
+  /** Dropped segments whose files are still to be removed. */
   readonly #leftovers: Segment[] = [];
-  /** False: a file that was taken out of the log may be back after a crash. */
+  /** False while a removed file could reappear after a crash, because the directory is not synced yet. */
   #namesSettled = true;
-  /** Open for the last segment; undefined until it is first written. */
+  /** The last segment's file. Undefined until the first write. */
   #file: OpenSegment | undefined;
-  /** The last segment is complete; writing goes on in a new one. */
+  /** True if the last segment is sealed, so that the next write starts a new one. */
   #complete: boolean;
-  /** The data sync that is under way. One at a time: the kernel tells of lost pages once, and to only one of two. */
+  /** The fdatasync in flight. Only one may run, because the kernel reports a writeback error to only one caller. */
   #syncing: Promise<void> | undefined;
-  /** A data sync failed: no later one is believed, since the kernel takes the pages that it lost for clean. */
+  /** Set by a failed fdatasync. Later syncs prove nothing, because the kernel marks the lost pages clean. */
   #syncFailure: { readonly error: unknown } | undefined;
   /** Position up to which everything is durable. */
   synced: number;
   observer: SegmentStoreObserver | undefined;
-  /** Those who read at the moment. */
+  /** Active readers. */
   readonly readers = new Set<ReaderLimit>();
 
   constructor(options: SegmentStoreOptions, segments: Segment[], appendable: boolean) {
@@ -79,7 +75,7 @@ export class SegmentStore {
     return this.#segments;
   }
 
-  /** Bytes that are allocated behind the end of the last segment. */
+  /** Bytes allocated after the end of the last segment. */
   get preallocatedBytes(): number {
     const last = this.#segments.at(-1);
     return this.#file && last ? Math.max(0, this.#file.allocatedEnd - last.endOffset) : 0;
@@ -96,25 +92,25 @@ export class SegmentStore {
     return this.#complete ? last.id + 1 : last.id;
   }
 
-  /** File offset at which the next group goes. */
+  /** File offset of the next group. */
   get writeOffset(): number {
     return this.#complete ? HEADER_BYTES : this.#segments.at(-1)!.endOffset;
   }
 
-  /** Position of the log's beginning. */
+  /** Position of the start of the log. */
   get start(): number {
     return this.#segments[0]?.base ?? 0;
   }
 
-  /** Position behind everything written. */
+  /** Position after the last byte written. */
   get end(): number {
     const last = this.#segments.at(-1);
     return last ? segmentEnd(last) : 0;
   }
 
   /**
-   * Makes `id` the segment that is written, beginning new ones as needed.
-   * @throws WalError if a file could not be created or opened
+   * Makes `id` the active segment, creating segments as needed.
+   * @throws WalError if a file cannot be created or opened
    */
   async open(id: number, createdMs: number): Promise<void> {
     while (this.#complete || this.#segments.at(-1)!.id < id) await this.#begin(createdMs);
@@ -123,26 +119,23 @@ export class SegmentStore {
     this.#file = this.#openSegment(await openFile(this.#fs, path, 'write'), path, endOffset);
   }
 
-  /** Begins another segment unless nothing is in the last one. Returns the position at which the last one begins then. @throws WalError */
+  /** Rotates unless the last segment is empty. Returns the base position of the last segment. @throws WalError */
   async beginEmpty(createdMs: number): Promise<number> {
     const last = this.#segments.at(-1);
     if (!last || last.endOffset > HEADER_BYTES) {
-      // In a spare file it would be as large as a full one from the start.
+      // A recycled file would occupy the space of a full segment from the start.
       await this.#spares.clear();
       await this.#begin(createdMs);
     }
     return this.#segments.at(-1)!.base;
   }
 
-  /** Whether `open` has nothing to do. */
+  /** True if `id` is already the active segment. */
   isOpen(id: number): boolean {
     return this.#file !== undefined && !this.#complete && this.#segments.at(-1)!.id === id;
   }
 
-  /**
-   * Writes at the end of the open segment.
-   * @throws WalError `WAL_NO_SPACE`
-   */
+  /** Appends to the active segment. @throws WalError `WAL_NO_SPACE` */
   async write(pieces: readonly Uint8Array[], bytes: number): Promise<void> {
     const segment = this.#segments.at(-1)!;
     const file = this.#file!;
@@ -156,8 +149,8 @@ export class SegmentStore {
   }
 
   /**
-   * As {@link SegmentStore.write}, and what is written is durable when it returns. Only while all before it {@link SegmentStore.isSynced}.
-   * @throws WalError `WAL_NO_SPACE`, or if the file could not be opened for it
+   * Like {@link SegmentStore.write}, but durable on return. Requires {@link SegmentStore.isSynced}.
+   * @throws WalError `WAL_NO_SPACE`, or if the write-through handle cannot be opened
    */
   async writeThrough(pieces: readonly Uint8Array[], bytes: number): Promise<void> {
     const segment = this.#segments.at(-1)!;
@@ -167,7 +160,8 @@ export class SegmentStore {
     } catch (error) {
       if (error instanceof WalError) throw error;
       if (!isNoSpace(error)) this.#syncFailure ??= { error };
-      // Had the sync no space, not the write, that is the same: all before is durable, and what was written is cut off.
+      // It does not matter whether the write or its sync ran out of space: earlier data is durable, and this write is
+      // rolled back.
       await this.#makeSpace(segment, file, error);
       return this.writeThrough(pieces, bytes);
     }
@@ -176,7 +170,7 @@ export class SegmentStore {
   }
 
   /**
-   * Fills `buffer` with what the segments have from `position` on, unchecked.
+   * Fills `buffer` from `position` on, without verifying checksums.
    * @throws WalError `WAL_TRUNCATED`, `WAL_IO_FAILED`
    */
   readSync(position: number, buffer: Uint8Array): void {
@@ -192,7 +186,7 @@ export class SegmentStore {
     throw truncated(position);
   }
 
-  /** Whether everything written is durable, and no data sync under way. */
+  /** True if all written data is durable and no sync is in flight. */
   get isSynced(): boolean {
     return this.synced === this.end && !this.#syncing && !this.#syncFailure;
   }
@@ -202,7 +196,7 @@ export class SegmentStore {
     return this.#syncAlone(() => this.#syncFile());
   }
 
-  /** Begins to make everything written so far durable, beside what is written next; joins a data sync that is under way. */
+  /** Starts a sync that runs concurrently with later writes, or joins the sync in flight. */
   syncBehind(): Promise<void> {
     return this.#syncing ?? this.#beginSync(() => this.#syncFile());
   }
@@ -237,7 +231,7 @@ export class SegmentStore {
     }
   }
 
-  /** Begins to make room behind the end of the open segment. Nobody waits for it, and it does not fail. */
+  /** Starts background preallocation in the active segment. Never fails. */
   preallocate(): void {
     const { preallocateBytes, segmentBytesMax } = this.#options;
     if (preallocateBytes === 0 || !this.#file) return;
@@ -246,7 +240,7 @@ export class SegmentStore {
     void zeroed?.then(() => this.observer?.preallocated(Math.max(0, this.preallocatedBytes - bytesBefore)));
   }
 
-  /** Gives up what is allocated behind the end of the open segment; durable after the next data sync. */
+  /** Releases the active segment's preallocated space. Durable after the next sync. */
   async trim(): Promise<void> {
     const end = this.#segments.at(-1)?.endOffset ?? 0;
     if (this.#file && this.#file.allocatedEnd > end) await this.#file.trim(end);
@@ -254,8 +248,8 @@ export class SegmentStore {
   }
 
   /**
-   * Takes segments that lie wholly below `position` out of the log, oldest first and durably one by one, so that no gap can
-   * arise. Returns how many.
+   * Removes the segments that lie entirely below `position` and returns their number. Removal goes oldest first with a
+   * directory sync after each, so a crash cannot leave a gap.
    */
   async removeBefore(position: number): Promise<number> {
     await this.#removeLeftovers();
@@ -270,15 +264,15 @@ export class SegmentStore {
     return removed;
   }
 
-  /** Removes the files that are kept for new segments. */
+  /** Removes the spare files. */
   async dropSpares(): Promise<void> {
     await this.#spares.clear();
   }
 
   /**
-   * Drops everything from file offset `offset` of the segment with index `index` on, by beginning a new segment that says so: its
-   * header under its name is the cut. What the dropped bytes are found in afterwards means nothing, and is removed.
-   * @throws WalError if the new file could not be created; then nothing was cut
+   * Drops everything from `offset` in the segment at `index` on, by creating a new segment whose header records that
+   * point. The rename of the new file is the commit point. The dropped data is removed afterwards.
+   * @throws WalError if the new file cannot be created, in which case nothing is dropped
    */
   async cut(index: number, offset: number, createdMs: number): Promise<void> {
     const dropped = this.#segments.slice(index + 1);
@@ -290,12 +284,12 @@ export class SegmentStore {
       const file = await this.#fs.open(before.path, 'write');
       await file.truncate(offset).finally(() => file.close());
     } catch (error) {
-      // The log is cut; only space is not free yet. But after a failed sync nothing is certain.
+      // The truncation is committed, and a failed cleanup only leaves space in use. A failed directory sync is fatal.
       if (error instanceof IoError && error.path === this.#dir && !isTooManyFiles(error)) throw error;
     }
   }
 
-  /** Gives up spare files and closes the file. */
+  /** Closes the files and removes the spares. */
   async close(): Promise<void> {
     await this.#syncing?.catch(() => undefined);
     const file = this.#file;
@@ -306,10 +300,10 @@ export class SegmentStore {
   }
 
   /**
-   * Begins the next segment: what is before is made durable first, and the new one before anything is written to it.
-   * With `cut`, it continues that place rather than the end.
+   * Rotates: syncs the current segment, then creates the next and makes it durable before any record goes into it. With
+   * `cut`, the new segment continues from that point instead of the end of the log.
    */
-  async #begin(createdMs: number, cut?: Cut): Promise<void> {
+  async #begin(createdMs: number, cut?: CutPlace): Promise<void> {
     await this.sync();
     await this.#file?.settle();
     const last = this.#segments.at(-1);
@@ -335,12 +329,12 @@ export class SegmentStore {
     this.#complete = false;
     this.synced = this.end;
     this.observer?.began(id, recycled);
-    // What is behind the end of the old one means nothing, whether it goes or not.
+    // Readers ignore bytes after the end of the old segment, so a failed trim is harmless.
     if (old && last && !cut && old.allocatedEnd > last.endOffset) await old.trim(last.endOffset).catch(() => undefined);
     await old?.close();
   }
 
-  #dropFrom({ index, offset }: Cut): void {
+  #dropFrom({ index, offset }: CutPlace): void {
     const segment = this.#segments[index]!;
     this.#segments.length = index + 1;
     segment.endOffset = offset;
@@ -348,12 +342,12 @@ export class SegmentStore {
     for (const reader of this.readers) reader.limit = Math.min(reader.limit, position);
   }
 
-  /** The file of a new segment with its header, durable under its name. @throws WalError if there is no space for it, or it cannot be created */
+  /** Creates a segment file with a durable header and name. @throws WalError if the disk is full or creation fails */
   async #create(header: SegmentHeader, atCut: boolean): Promise<{ file: OpenSegment; recycled: boolean }> {
     const path = segmentPath(this.#dir, header.id);
     const spare = this.#spares.take();
     const recycled = spare && (await this.#recycle(spare.path, encodeHeader({ ...header, recycled: true })));
-    // A cut takes effect with the name, so that the file gets it last.
+    // A truncation commits when the file gets its segment name, so the rename comes last.
     const created = recycled ? spare.path : atCut ? inDirectory(this.#dir, spareName(header.id)) : path;
     const file = recycled ?? (await this.#createFile(created, encodeHeader(header)));
     let name = created;
@@ -365,7 +359,7 @@ export class SegmentStore {
     } catch (error) {
       await file.close().catch(() => undefined);
       if (!isNoSpace(error) && !isTooManyFiles(error)) throw error;
-      // Nothing is in it: once it is gone for good, all is as it was.
+      // The file holds no records. Removing it durably restores the previous state.
       await this.#fs.unlink(name);
       await this.#fs.syncDir(this.#dir);
       throw asWalError(error);
@@ -378,7 +372,10 @@ export class SegmentStore {
     return new OpenSegment(file, allocatedEnd, () => openFile(this.#fs, path, 'write-through'));
   }
 
-  /** A spare file with a new header; undefined if it is not to be had, or (on file systems that copy on write) has no space. */
+  /**
+   * Writes a new header into a spare file. Returns undefined if the file cannot be opened, or if the overwrite runs out
+   * of space, as it can on a copy-on-write file system.
+   */
   async #recycle(path: string, header: Uint8Array): Promise<File | undefined> {
     let file: File | undefined;
     try {
@@ -393,7 +390,7 @@ export class SegmentStore {
     }
   }
 
-  /** @throws WalError if there is no space for it, or it cannot be created */
+  /** @throws WalError if the disk is full or the file cannot be created */
   async #createFile(path: string, header: Uint8Array): Promise<File> {
     for (let attempt = 0; ; attempt++) {
       try {
@@ -416,7 +413,7 @@ export class SegmentStore {
     }
   }
 
-  /** Takes back what was written of a group: it must not come back after a crash behind what is written in its place. */
+  /** Durably removes a partly written group, so that a crash cannot revive it after the data that replaces it. */
   #withdraw(segment: Segment, file: OpenSegment): Promise<void> {
     return this.#syncAlone(async () => {
       await file.trim(segment.endOffset);
@@ -425,7 +422,7 @@ export class SegmentStore {
     });
   }
 
-  /** After a write that failed: resolves if it was for want of space and there is some now. */
+  /** Handles a failed write. Resolves if the disk was full and removing the spares freed space; otherwise throws. */
   async #makeSpace(segment: Segment, file: OpenSegment, error: unknown): Promise<void> {
     if (!isNoSpace(error)) throw error;
     await this.#withdraw(segment, file);
@@ -441,7 +438,7 @@ export class SegmentStore {
     await this.#settleNames();
   }
 
-  /** Makes durable that files were taken out of the log, also what an earlier attempt has left. */
+  /** Syncs the directory if a file removal, from this or an earlier attempt, is not durable yet. */
   async #settleNames(): Promise<void> {
     if (this.#namesSettled) return;
     await this.#fs.syncDir(this.#dir);
@@ -450,7 +447,7 @@ export class SegmentStore {
   }
 }
 
-/** A failure between creating a file and having its header written, after which nothing is certain. */
+/** Wraps a failure between creating a file and writing its header, after which the state on disk is unknown. */
 class CreationFailed {
   readonly cause: unknown;
 

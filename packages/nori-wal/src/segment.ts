@@ -1,22 +1,21 @@
-// What the log knows of one of its segments.
 import type { File } from 'nori-io';
 import { segmentName } from './segment-format.js';
 
-/** One segment. `endOffset` grows while it is the last one, and goes back when the log is cut back. */
+/** In-memory state of a segment. `endOffset` grows while it is the last one, and shrinks on tail truncation. */
 export interface Segment {
   readonly id: number;
   readonly path: string;
   /** Position of the file's first byte. */
   readonly base: number;
-  /** Position at which the segment before it ended, or was cut: then it is smaller than `base`. */
+  /** Position at which the previous segment ended. Less than `base` after a tail truncation. */
   readonly previousEnd: number;
-  /** File offset behind the last record. */
+  /** File offset after the last record. */
   endOffset: number;
-  /** Readers that have the file open; while there are any, it is not recycled. */
+  /** Number of readers that have the file open. The file is recycled only if there are none. */
   readers: number;
-  /** Its file is being removed, or is. */
+  /** True once removal of the file has started. */
   leaving: boolean;
-  /** Open to be read at any place, since it first was. */
+  /** Handle for `readSync`, opened on first use. */
   reading?: File | undefined;
 }
 
@@ -30,14 +29,14 @@ export function inDirectory(dir: string, name: string): string {
   return dir.endsWith('/') ? `${dir}${name}` : `${dir}/${name}`;
 }
 
-/** Ends reading at any place: its file is to be removed, or the log to be closed. */
+/** Closes the `readSync` handle, before the file is removed or the log is closed. */
 export function endReading(segment: Segment): void {
   const { reading } = segment;
   segment.reading = undefined;
   reading?.closeSync();
 }
 
-/** Position behind the last record of a segment. */
+/** Position after the last record of a segment. */
 export function segmentEnd(segment: Segment): number {
   return segment.base + segment.endOffset;
 }

@@ -1,8 +1,3 @@
-// Files kept to become segments: those of segments that were dropped. Their blocks are allocated, so that data syncs over them
-// are cheap. What is in them means nothing, since checksums are salted with the segment's id. A spare becomes a segment only
-// with its new header written and synced, so that a file under a segment's name always has a header of its own.
-//
-//   segment ─► dropped ─► rename to NNN.spare ─► new header ─► data sync ─► rename to the new segment's name ─► directory sync
 import type { FileSystem } from 'nori-io';
 import { endReading, inDirectory, type Segment } from './segment.js';
 import { spareName } from './segment-format.js';
@@ -12,14 +7,22 @@ interface Spare {
   readonly bytes: number;
 }
 
-/** See the top of this file. The caller makes names durable, and then says so with {@link SpareFiles.settle}. */
+/**
+ * Files of dropped segments, kept for recycling. Their blocks are already allocated, which makes fdatasync cheaper.
+ * Their old records never validate, because checksums are salted with the segment ID.
+ *
+ *     rename to NNN.spare ─► directory sync ─► new header ─► fdatasync ─► rename to NNN.wal ─► directory sync
+ *
+ * This order ensures that a file with a segment name always has its own header. The caller syncs the directory and then
+ * calls {@link SpareFiles.settle}.
+ */
 export class SpareFiles {
   readonly #fs: FileSystem;
   readonly #dir: string;
   readonly #filesMax: number;
   readonly #bytesMin: number;
   readonly #spares: Spare[] = [];
-  /** Renamed, but their names are not durable yet: until then they are not overwritten. */
+  /** Files whose rename is not durable yet. They must not be overwritten until it is. */
   readonly #retired: Spare[] = [];
 
   /** Keeps at most `filesMax` files, of at least `bytesMin` each. */
@@ -40,7 +43,7 @@ export class SpareFiles {
     return bytes;
   }
 
-  /** Takes the file of a dropped segment out of the log: keeps it, or removes it. */
+  /** Turns a dropped segment's file into a spare, or deletes it. */
   async retire(segment: Segment): Promise<void> {
     segment.leaving = true;
     try {
@@ -52,12 +55,12 @@ export class SpareFiles {
     }
   }
 
-  /** The directory was synced: what was retired may be used. */
+  /** Makes retired files available. Call it after a directory sync. */
   settle(): void {
     this.#spares.push(...this.#retired.splice(0));
   }
 
-  /** Takes a spare, which is the caller's from now on; undefined if there is none. */
+  /** Takes ownership of a spare, if there is one. */
   take(): Spare | undefined {
     return this.#spares.pop();
   }
@@ -70,7 +73,7 @@ export class SpareFiles {
         await this.#fs.unlink(spare.path);
         any = true;
       } catch {
-        // It is gone already, or goes when the log is opened again.
+        // The file is already gone, or the next recovery removes it.
       }
     }
     return any;

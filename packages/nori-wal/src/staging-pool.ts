@@ -1,8 +1,8 @@
-// Reusable chunks for staging. Sizes are powers of two; what is free above the limit is left to the garbage collector.
+// Reusable staging buffers. Sizes are powers of two. Free chunks above the limit are left to the garbage collector.
 
 /** Smallest chunk. */
 export const CHUNK_BYTES_MIN = 64 * 1024;
-/** Largest chunk; records that are not small beside it are not copied at all. */
+/** Largest chunk. Large records bypass staging. */
 export const CHUNK_BYTES_MAX = 1024 * 1024;
 const FREE_BYTES_MAX = 4 * CHUNK_BYTES_MAX;
 
@@ -11,7 +11,7 @@ export class StagingPool {
   readonly #free: Uint8Array[] = [];
   #freeBytes = 0;
 
-  /** A chunk of at least `bytesMin` (at most {@link CHUNK_BYTES_MAX}), its content undefined. */
+  /** Returns an uninitialized chunk of at least `bytesMin`, which must not exceed {@link CHUNK_BYTES_MAX}. */
   take(bytesMin: number): Uint8Array {
     const top = this.#free.at(-1);
     if (top !== undefined && top.length >= bytesMin) {

@@ -1,10 +1,9 @@
-// What a log measures and reports. Handles are bound once; events are built only if someone wants them.
 import type { Clock } from 'nori-io';
 import type { Counter, Gauge, Histogram, Meter } from 'nori-observe';
 
 const MS_PER_SECOND = 1000;
 
-/** Metrics and events of one log. */
+/** Metrics and events of one log. Instruments are bound once. Events are built only if the meter wants them. */
 export class WalMetrics {
   readonly #meter: Meter;
   readonly #clock: Clock;
@@ -21,21 +20,21 @@ export class WalMetrics {
     this.#meter = meter;
     this.#clock = clock;
     this.#slowSyncMs = slowSyncMs;
-    this.#records = meter.counter('wal_records_total', undefined, { help: 'Records written to the log.' });
-    this.#bytes = meter.counter('wal_bytes_total', undefined, { help: 'Bytes written to the log, overhead included.' });
+    this.#records = meter.counter('wal_records_total', undefined, { help: 'Records written to the WAL.' });
+    this.#bytes = meter.counter('wal_bytes_total', undefined, { help: 'Bytes written to the WAL, including framing.' });
     this.#payloadBytes = meter.counter('wal_payload_bytes_total', undefined, {
-      help: 'Bytes of the records written to the log, before compression.',
+      help: 'Payload bytes written to the WAL, before compression.',
     });
     this.#preallocatedBytes = meter.counter('wal_preallocated_bytes_total', undefined, {
-      help: 'Bytes of zeros written ahead of the records.',
+      help: 'Bytes preallocated in WAL segments.',
     });
     this.#recycled = meter.counter('wal_segments_recycled_total', undefined, {
-      help: 'Segments begun in the file of a dropped one.',
+      help: 'WAL segments created by reusing the file of a removed segment.',
     });
     this.#syncSeconds = meter.histogram('wal_fsync_duration_seconds', undefined, {
-      help: 'Duration of data syncs of the log, with the write where both are one call.',
+      help: 'WAL fsync latency. Includes the write when write and sync are one system call.',
     });
-    this.#segments = meter.gauge('wal_segments', undefined, { help: 'Segment files of the log.' });
+    this.#segments = meter.gauge('wal_segments', undefined, { help: 'Number of WAL segment files.' });
   }
 
   recovered(segments: number, records: number, bytesCut: number): void {
@@ -75,7 +74,7 @@ export class WalMetrics {
     }
   }
 
-  /** The log was cut back to a position; so many bytes and segments are gone. */
+  /** Reports a tail truncation that dropped `bytes` and left `segments` segments. */
   cut(position: number, bytes: number, segments: number): void {
     this.#segments.set(segments);
     if (this.#meter.wantsEvents) {

@@ -1,4 +1,3 @@
-// Options of a log, their defaults and their check.
 import { resolve } from 'node:path';
 import { type Clock, type Compression, type FileSystem, nodeFileSystem, systemClock } from 'nori-io';
 import { type Meter, noopMeter } from 'nori-observe';
@@ -13,63 +12,63 @@ const MIB = 1024 * KIB;
 
 /**
  * When an append is acknowledged.
- * - `sync`: after a data sync that is started at once
- * - `batch`: after a data sync, shared with whatever else is appended meanwhile
- * - `os`: once the operating system has it; survives a crash of the process, not of the machine
+ * - `sync`: after an fdatasync that starts as soon as possible
+ * - `batch`: after an fdatasync shared with concurrent appends (group commit)
+ * - `os`: after the write to the page cache, which survives a process crash but not a power failure
  */
 export type Durability = 'sync' | 'batch' | 'os';
 
-/** The durability of appends that do not choose their own: `always` stands for `sync`. */
+/** The default durability of appends. `always` means `sync`. */
 export type FsyncPolicy = 'always' | 'batch' | 'os';
 
 /** Options of `Wal.open`. */
 export interface WalOptions {
-  /** The log's directory, for it alone; created if missing. */
+  /** A directory used only by this log. Created if missing. */
   readonly dir: string;
-  /** Default: the real one. */
+  /** Default: `nodeFileSystem`. */
   readonly fs?: FileSystem;
-  /** Default: the real one. */
+  /** Default: `systemClock`. */
   readonly clock?: Clock;
-  /** Default: none. */
+  /** Receives metrics and events. Default: none. */
   readonly meter?: Meter;
-  /** A segment that would grow beyond this many bytes is followed by a new one. Default 128 MiB, at least 4 KiB. */
+  /** Size at which the log rotates to a new segment. Default: 128 MiB. Minimum: 4 KiB. */
   readonly segmentBytesMax?: number;
-  /** Default `batch`. */
+  /** Default durability of appends. Default: `batch`. */
   readonly fsync?: FsyncPolicy;
-  /** Largest record, and largest sum of the records of a batch, in bytes. Default 64 MiB. */
+  /** Maximum size of a record, or of all records in a batch. Default: 64 MiB. */
   readonly recordBytesMax?: number;
-  /** Bytes appended and not yet written above which further appends wait. Default 16 MiB. */
+  /** Backpressure limit: appends wait while this many bytes are pending. Default: 16 MiB. */
   readonly stagingBytesMax?: number;
   /**
-   * How records are compressed, one by one, on the calling thread: `none` (default), `lz4`, `deflate`, or `zstd` where the runtime
-   * has it. A log may hold records of all kinds; what saves less than an eighth is stored as it is.
+   * Per-record compression, done on the calling thread: `none` (default), `lz4`, `deflate`, or `zstd` if the runtime
+   * supports it. A log can mix codecs. A record that shrinks by less than an eighth is stored uncompressed.
    */
   readonly compression?: Compression;
   /**
-   * Most bytes of zeros that are written ahead of the records, so that data syncs of small groups are cheap. Default 256 KiB;
-   * 0 for none. Never beyond `segmentBytesMax`, and given up when the disk is full.
+   * Maximum bytes of zeros written ahead of the records, which makes syncs of small groups cheaper. Default: 256 KiB. 0
+   * disables it. Preallocation never exceeds `segmentBytesMax`, and is released when the disk is full.
    */
   readonly preallocateBytes?: number;
-  /** Most files of dropped segments to keep for new ones while the log is open. Default 1; 0 for none. */
+  /** Maximum number of dropped segment files kept for recycling while the log is open. Default: 1. */
   readonly spareSegmentsMax?: number;
-  /** How long what was appended with durability `os` may stay unsynced, in milliseconds. Default 200. */
+  /** Maximum delay before a background sync of `os` appends starts. Default: 200. */
   readonly syncIntervalMs?: number;
   /**
-   * When so many bytes are written and not synced (of appends with durability `os`), a data sync is begun that goes on beside further
-   * writes, lest all of it be waited for when the segment is full. Default 4 MiB.
+   * A background sync starts when this many bytes of `os` appends are unsynced, so that segment rotation does not have
+   * to sync them all at once. Default: 4 MiB.
    */
   readonly syncBehindBytes?: number;
-  /** Data syncs that take longer than this are reported as `wal.slow_sync` events, in milliseconds. Default 250. */
+  /** Syncs that take longer emit a `wal.slow_sync` event. Default: 250. */
   readonly slowSyncMs?: number;
   /**
-   * Gets the records that the log holds while it is opened, so that they need not be read a second time: in order, many at a time,
-   * each once it is certain to be kept. What it returns is waited for; what it throws makes `open` fail. If `open` refuses the
-   * log in the end, what was handed over is to be forgotten.
+   * Receives the existing records during recovery, which saves a second pass. Records arrive in order, in arrays, once
+   * recovery is certain to keep them. A returned promise is awaited. If the callback throws, `open` rejects with that
+   * error. If `open` rejects, discard the records received.
    */
   readonly onRecords?: (records: WalRecord[]) => void | Promise<void>;
-  /** Position of the first record that {@link WalOptions.onRecords} gets. Default: the log's beginning. */
+  /** Position of the first record passed to {@link WalOptions.onRecords}. Default: the start of the log. */
   readonly onRecordsFrom?: number;
-  /** Whether to take the file `LOCK` in the directory. Default true; false if the caller holds a lock of its own. */
+  /** Whether to acquire the `LOCK` file in the directory. Default: true. Pass false if the caller holds a lock. */
   readonly lock?: boolean;
 }
 

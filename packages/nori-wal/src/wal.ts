@@ -1,8 +1,3 @@
-// A segmented, append-only write-ahead log. The format is in docs/formats/wal.md, what it promises in SPEC.md.
-//
-//   open ─► lock ─► inspect (reads only, may refuse) ─► repair ─► ready ─► close
-//
-// One process, one `Wal` per directory. All methods may be called at any time and concurrently.
 import { type DirectoryLock, type FileSystem, syncParents } from 'nori-io';
 import { cutPlace } from './log-cut.js';
 import { type ReadSource, readBatches, readRecords, type WalRecord } from './log-reader.js';
@@ -16,29 +11,29 @@ import { asWalError, invalidPosition, WalError } from './wal-error.js';
 import { WalMetrics } from './wal-metrics.js';
 import { type Durability, type ResolvedWalOptions, resolveOptions, type WalOptions } from './wal-options.js';
 
-/** Position of a record: bytes since the log was born, strictly increasing, below 2^53. */
+/** A byte offset from the creation of the log. Positions increase strictly and stay below 2^53. */
 export type WalPosition = number;
 
-/** What was found when the log was opened. */
+/** What recovery found when the log was opened. */
 export interface WalRecovery {
   readonly segments: number;
   readonly records: number;
-  /** Payload bytes of these records. */
+  /** Uncompressed payload bytes of the records. */
   readonly bytes: number;
   readonly start: WalPosition;
   readonly end: WalPosition;
-  /** What was cut off the end because it had never been acknowledged as durable; undefined if nothing was. */
+  /** The torn tail that was truncated, if any. It had never been acknowledged as durable. */
   readonly cut?: RecoveryCut;
 }
 
 /** State of a log. */
 export interface WalStats {
   readonly segments: number;
-  /** Bytes of the segments. */
+  /** Total size of the segments, without preallocated space. */
   readonly bytes: number;
-  /** Bytes allocated behind the end of the last segment. */
+  /** Bytes allocated after the end of the last segment. */
   readonly preallocatedBytes: number;
-  /** Files of dropped segments that are kept for new ones, and their bytes. */
+  /** Number of files kept for recycling. `spareBytes` is their total size. */
   readonly spareSegments: number;
   readonly spareBytes: number;
   readonly start: WalPosition;
@@ -47,26 +42,34 @@ export interface WalStats {
   readonly synced: WalPosition;
   /** Bytes appended and not yet acknowledged. */
   readonly pendingBytes: number;
-  /** Write groups since the log was opened. */
+  /** Write groups (group commits) since the log was opened. */
   readonly groups: number;
   readonly poisoned: boolean;
 }
 
 /** Options of an append. */
 export interface AppendOptions {
-  /** Default: as the log's `fsync` policy says. */
+  /** Default: the log's `fsync` policy. */
   readonly durability?: Durability;
 }
 
 /** Options of {@link Wal.truncateBefore}. */
 export interface TruncateOptions {
-  /** False: gives back the files of dropped segments that are kept for new ones as well, for a log that is to rest. Default true. */
+  /** If false, also deletes the files kept for recycling, which suits a log that will be idle. Default: true. */
   readonly keepSpares?: boolean;
 }
 
-/** See the top of this file. */
+/**
+ * A segmented, append-only write-ahead log with group commit.
+ *
+ * {@link Wal.open} locks the directory, verifies every record, and truncates a torn tail. After a crash the log holds a
+ * prefix of the appended records that includes every record acknowledged as durable.
+ *
+ * Only one `Wal` can have a directory open. All methods can be called concurrently. SPEC.md lists the guarantees, and
+ * docs/formats/wal.md describes the files.
+ */
 export class Wal {
-  /** What was found when the log was opened. */
+  /** What recovery found when the log was opened. */
   readonly recovery: WalRecovery;
   readonly #options: ResolvedWalOptions;
   readonly #source: ReadSource;
@@ -101,9 +104,10 @@ export class Wal {
   }
 
   /**
-   * Opens the log in `options.dir`, and repairs a torn tail. When it refuses, nothing on disk has been changed.
-   * @throws WalError `WAL_LOCKED`, `WAL_NOT_A_LOG`, `WAL_UNSUPPORTED_VERSION`, `WAL_CORRUPT_RECORD`, `WAL_CORRUPT_HEADER`,
-   * `WAL_MISSING_SEGMENT`, `WAL_NO_SPACE`, `WAL_INVALID_OPTION`, `WAL_UNSUPPORTED_COMPRESSION`, `WAL_IO_FAILED`
+   * Opens the log in `options.dir` and truncates a torn tail. A log that fails verification is not modified.
+   * @throws WalError `WAL_LOCKED`, `WAL_NOT_A_LOG`, `WAL_UNSUPPORTED_VERSION`, `WAL_CORRUPT_RECORD`,
+   * `WAL_CORRUPT_HEADER`, `WAL_MISSING_SEGMENT`, `WAL_NO_SPACE`, `WAL_INVALID_OPTION`, `WAL_UNSUPPORTED_COMPRESSION`,
+   * `WAL_IO_FAILED`
    */
   static async open(options: WalOptions): Promise<Wal> {
     const resolved = resolveOptions(options);
@@ -126,20 +130,21 @@ export class Wal {
     }
   }
 
-  /** Position of the log's beginning: nothing before it is kept. */
+  /** Position of the start of the log. Everything before it has been truncated. */
   get start(): WalPosition {
     return this.#store.start;
   }
 
-  /** Position behind the last record that readers see. */
+  /** Position after the last record visible to readers. */
   get end(): WalPosition {
     return this.#writer.visibleEnd;
   }
 
   /**
-   * Appends one record, given whole or in parts; resolves to its position when it is as durable as asked. The bytes must not be
-   * changed until then. Records become readable, and survive, in the order of the calls.
-   * @throws WalError `WAL_INVALID_OPTION`, `WAL_RECORD_TOO_LARGE`, `WAL_NO_SPACE` (nothing was appended; try again later), `WAL_POISONED`, `WAL_CLOSED`
+   * Appends one record and resolves to its position once the requested durability is met. Do not modify the bytes until
+   * then. Records become readable and durable in call order.
+   * @throws WalError `WAL_INVALID_OPTION`, `WAL_RECORD_TOO_LARGE`, `WAL_NO_SPACE` (nothing was appended; retry later),
+   * `WAL_POISONED`, `WAL_CLOSED`
    */
   append(record: RecordParts, options?: AppendOptions): Promise<WalPosition> {
     if (this.#closing) return Promise.reject(closed());
@@ -148,7 +153,7 @@ export class Wal {
     return this.#writer.append(record, durability);
   }
 
-  /** As {@link append}, for several records of which all or none survive a crash. Resolves to their positions. */
+  /** Like {@link append}, but atomic: all of the records survive a crash, or none. Resolves to their positions. */
   appendBatch(records: readonly RecordParts[], options?: AppendOptions): Promise<WalPosition[]> {
     if (this.#closing) return Promise.reject(closed());
     const durability = options?.durability ?? this.#options.durability;
@@ -156,33 +161,34 @@ export class Wal {
     return this.#writer.appendBatch(records, durability);
   }
 
-  /** Resolves when everything appended before is durable. @throws WalError `WAL_POISONED`, `WAL_CLOSED` */
+  /** Resolves when all earlier appends are durable. @throws WalError `WAL_POISONED`, `WAL_CLOSED` */
   sync(): Promise<void> {
     return this.#closing ? Promise.reject(closed()) : this.#writer.sync();
   }
 
   /**
-   * The records from `position` (of a record, or `next` of one; one before {@link start} means the start) up to the end
-   * as it is when the iteration begins. Each `data` is the caller's to keep.
-   * Any number of readers may be under way while the log is written and truncated.
-   * @throws WalError `WAL_INVALID_POSITION`, `WAL_TRUNCATED` (what was to be read next was dropped meanwhile), `WAL_CORRUPT_RECORD`,
-   * `WAL_UNSUPPORTED_COMPRESSION`, `WAL_IO_FAILED`, `WAL_CLOSED`
+   * Yields the records from `position` to the end of the log at the time iteration starts. `position` is a record's
+   * `position` or `next`; a value before {@link start} means the start. Each `data` stays valid. Any number of readers
+   * can run during appends and truncation.
+   * @throws WalError `WAL_INVALID_POSITION`, `WAL_TRUNCATED` (the next record was truncated meanwhile),
+   * `WAL_CORRUPT_RECORD`, `WAL_UNSUPPORTED_COMPRESSION`, `WAL_IO_FAILED`, `WAL_CLOSED`
    */
   async *readFrom(position: WalPosition): AsyncGenerator<WalRecord, void, undefined> {
     this.#checkReadable(position);
     yield* readRecords(this.#source, position, this.end);
   }
 
-  /** As {@link readFrom}, but many records at a time: several times as fast for small ones. */
+  /** Like {@link readFrom}, but yields arrays of records. Several times faster for small records. */
   async *readBatches(position: WalPosition): AsyncGenerator<WalRecord[], void, undefined> {
     this.#checkReadable(position);
     yield* readBatches(this.#source, position, this.end);
   }
 
   /**
-   * Fills `buffer` with the bytes of the log from `position` on, on the calling thread and without checking them: for those who remember
-   * where a part of a record lies ({@link payloadPosition}), and its checksum.
-   * @throws WalError `WAL_INVALID_POSITION`, `WAL_TRUNCATED` (it is not all there, or no more), `WAL_IO_FAILED`, `WAL_CLOSED`
+   * Fills `buffer` with the raw log bytes at `position`. Blocks the calling thread and verifies nothing. Intended for
+   * callers that keep the location ({@link payloadPosition}) and checksum of a part of a record.
+   * @throws WalError `WAL_INVALID_POSITION`, `WAL_TRUNCATED` (the range is not entirely in the log), `WAL_IO_FAILED`,
+   * `WAL_CLOSED`
    */
   readSync(position: WalPosition, buffer: Uint8Array): void {
     if (this.#closing) throw closed();
@@ -191,9 +197,9 @@ export class Wal {
   }
 
   /**
-   * Ends the last segment, however short it is, and begins another. Resolves to the position at which that begins: behind everything
-   * appended before the call, so that {@link truncateBefore} drops all of it. A log without records stays as it is.
-   * @throws WalError `WAL_NO_SPACE` (nothing was changed; try again), `WAL_POISONED`, `WAL_CLOSED`
+   * Rotates to a new segment, unless the last one is empty. Resolves to that segment's start position. Passing it to
+   * {@link truncateBefore} drops everything appended before this call.
+   * @throws WalError `WAL_NO_SPACE` (nothing changed; retry), `WAL_POISONED`, `WAL_CLOSED`
    */
   beginSegment(): Promise<WalPosition> {
     if (this.#closing) return Promise.reject(closed());
@@ -201,8 +207,8 @@ export class Wal {
   }
 
   /**
-   * Drops the segments that lie wholly below `position`. The last segment is always kept.
-   * @throws WalError `WAL_INVALID_POSITION`, `WAL_IO_FAILED` (try again), `WAL_CLOSED`
+   * Drops the segments that lie entirely below `position`. The last segment is always kept.
+   * @throws WalError `WAL_INVALID_POSITION`, `WAL_IO_FAILED` (retry), `WAL_CLOSED`
    */
   truncateBefore(position: WalPosition, { keepSpares = true }: TruncateOptions = {}): Promise<void> {
     if (this.#closing) return Promise.reject(closed());
@@ -213,11 +219,11 @@ export class Wal {
   }
 
   /**
-   * Drops every record from `position` on (of a record, or `next` of one; one before {@link start} means the start), durably. What
-   * was appended before the call is settled first, what is appended after it goes behind the cut. Positions of what was
-   * dropped are never used again. A crash leaves the log as it was before or as it is after.
-   * @throws WalError `WAL_INVALID_POSITION`, `WAL_TRUNCATED` (dropped already), `WAL_NO_SPACE` (nothing was dropped; try again),
-   * `WAL_POISONED`, `WAL_CLOSED`
+   * Atomically and durably drops the record at `position` and all later ones. `position` is a record's `position` or
+   * `next`; a value before {@link start} means the start. Earlier appends settle first, and later ones follow the
+   * truncation. Dropped positions are never reused.
+   * @throws WalError `WAL_INVALID_POSITION`, `WAL_TRUNCATED` (already dropped), `WAL_NO_SPACE` (nothing was dropped;
+   * retry), `WAL_POISONED`, `WAL_CLOSED`
    */
   truncateAfter(position: WalPosition): Promise<void> {
     if (this.#closing) return Promise.reject(closed());
@@ -248,8 +254,8 @@ export class Wal {
   }
 
   /**
-   * Makes everything appended durable, closes the files, gives up the lock, in this order. Idempotent.
-   * @throws WalError `WAL_POISONED` if that failed and no call was told of it before, `WAL_IO_FAILED`; the log is closed all the same
+   * Syncs all appends, closes the files, then releases the lock. Idempotent. The log is closed even if this rejects.
+   * @throws WalError `WAL_POISONED` if the sync failed and no earlier call reported it, `WAL_IO_FAILED`
    */
   close(): Promise<void> {
     this.#closing ??= this.#close();
@@ -295,15 +301,15 @@ export class Wal {
   #checkReadable(position: WalPosition): void {
     if (this.#closing) throw closed();
     if (!isPosition(position)) throw noPosition(position);
-    // An append with durability `os` may know its position before readers see it: its group waits for the sync that others asked for.
+    // An `os` append can resolve before readers see it, while its group waits for a sync that other appends requested.
     if (position > this.#store.end) throw invalidPosition(position, `the log ends at ${this.end}`);
   }
 }
 
-/** Nothing else is compared with positions: `null`, for one, would pass for the log's beginning, and a cut there drops everything. */
+/** Checked before any comparison: `null` would compare as 0, and `truncateAfter(null)` would drop everything. */
 const isPosition = (position: unknown): boolean => Number.isSafeInteger(position) && (position as number) >= 0;
 
-const noPosition = (position: unknown): WalError => invalidPosition(position, 'a position is an integer from 0 on');
+const noPosition = (position: unknown): WalError => invalidPosition(position, 'a position is a non-negative integer');
 
 const isDurability = (durability: unknown): boolean =>
   durability === 'batch' || durability === 'sync' || durability === 'os';
@@ -315,7 +321,7 @@ async function makeDirectory(fs: FileSystem, dir: string): Promise<void> {
   const found = await fs.stat(dir);
   if (found?.kind === 'directory') return;
   if (!found) return fs.mkdir(dir);
-  throw new WalError('WAL_NOT_A_LOG', `${dir} is not a directory. Choose another place for the log`, { file: dir });
+  throw new WalError('WAL_NOT_A_LOG', `${dir} is not a directory. Choose another path for the log`, { file: dir });
 }
 
 function closed(): WalError {

@@ -1,6 +1,3 @@
-// Records that will be written together: a marker, then records, in reusable chunks. A record is compressed if that was asked
-// for, copied once into a chunk and checksummed there; a big one is not copied but written from where it is. Positions inside a group are relative until it
-// is written, since an earlier group may fail and leave its place to this one.
 import { type Codec, crc32c, isBytes, isTaken, writeU32LE } from 'nori-io';
 import { compressionFlags, compressRecord, type RecordParts } from './record-compression.js';
 import {
@@ -13,10 +10,9 @@ import {
 } from './record-format.js';
 import { CHUNK_BYTES_MAX, CHUNK_BYTES_MIN, type StagingPool } from './staging-pool.js';
 
-/** Payloads from this size on are not copied. */
+/** Payloads of at least this size are written from the caller's buffer instead of being copied. */
 const UNCOPIED_BYTES_MIN = 64 * 1024;
 
-/** A promise with its two ends outside. */
 export class Deferred<T> {
   readonly promise: Promise<T>;
   resolve!: (value: T) => void;
@@ -30,7 +26,7 @@ export class Deferred<T> {
   }
 }
 
-/** Payload size of a record; NaN if it is none, or has lost its memory. */
+/** Payload size of a record, or NaN if it has the wrong type or a detached buffer. */
 export function recordBytes(record: RecordParts): number {
   if (isBytes(record)) return partBytes(record);
   if (!Array.isArray(record)) return Number.NaN;
@@ -41,7 +37,13 @@ export function recordBytes(record: RecordParts): number {
 
 const partBytes = (part: Uint8Array): number => (part.length === 0 && isTaken(part) ? Number.NaN : part.length);
 
-/** See the top of this file. Fill, then {@link seal}, write {@link pieces}, {@link WriteGroup.settle} or {@link fail}, {@link release}. */
+/**
+ * The records of one group commit: a marker followed by records, staged in pooled chunks. Each record is optionally
+ * compressed, copied once and checksummed. Large records are referenced instead of copied.
+ *
+ * Positions are relative until {@link seal}, because an earlier group may fail and leave its position to this one. Call
+ * order: {@link add}, {@link seal}, write {@link pieces}, {@link WriteGroup.settle} or {@link fail}, {@link release}.
+ */
 export class WriteGroup {
   readonly segmentId: number;
   readonly #salt: number;
@@ -50,13 +52,13 @@ export class WriteGroup {
   readonly #chunks: Uint8Array[];
   readonly #pieces: Uint8Array[] = [];
   #chunk: Uint8Array;
-  /** Start of what is staged in the chunk and not yet a piece. */
+  /** Start of the staged bytes that are not in `#pieces` yet. */
   #pieceStart = 0;
   #chunkEnd = MARKER_BYTES;
   #written: Deferred<void> | undefined;
   #synced: Deferred<void> | undefined;
 
-  /** Size in the file, the marker included. */
+  /** Size in the file, including the marker. */
   bytes = MARKER_BYTES;
   records = 0;
   /** Bytes of the records, uncompressed. */
@@ -75,7 +77,7 @@ export class WriteGroup {
     this.#chunks = [this.#chunk];
   }
 
-  /** Adds a record; returns where it begins, relative to the group. */
+  /** Adds a record and returns its offset within the group. */
   add(record: RecordParts, recordBytes: number, flags: number): number {
     this.records += 1;
     this.payloadBytes += recordBytes;
@@ -97,13 +99,13 @@ export class WriteGroup {
     return relative;
   }
 
-  /** Fixes the group's place: fills in the marker. */
+  /** Sets the group's position and fills in its marker. */
   seal(position: number, syncedPosition: number): void {
     this.position = position;
     writeMarker(this.#chunks[0]!, 0, this.#salt, position, syncedPosition);
   }
 
-  /** What to write, in order. */
+  /** The buffers to write, in order. */
   pieces(): readonly Uint8Array[] {
     this.#cutPiece();
     return this.#pieces;
@@ -123,7 +125,7 @@ export class WriteGroup {
     return this.#written.promise;
   }
 
-  /** Resolves when the group is durable; makes it be synced. */
+  /** Requests a sync, and resolves when the group is durable. */
   whenSynced(): Promise<void> {
     this.#synced ??= new Deferred();
     return this.#synced.promise;
@@ -144,7 +146,7 @@ export class WriteGroup {
     this.#synced?.reject(error);
   }
 
-  /** Gives the chunks back; nothing may be writing from them. */
+  /** Returns the chunks to the pool. No write from them may be in flight. */
   release(): void {
     for (const chunk of this.#chunks) this.#pool.give(chunk);
     this.#chunks.length = 0;
@@ -185,7 +187,7 @@ export class WriteGroup {
     this.#chunkEnd = 0;
   }
 
-  /** Turns what is staged since the last piece into one. */
+  /** Moves the bytes staged since the last piece into `#pieces`. */
   #cutPiece(): void {
     if (this.#chunkEnd > this.#pieceStart) this.#pieces.push(this.#chunk.subarray(this.#pieceStart, this.#chunkEnd));
     this.#pieceStart = this.#chunkEnd;

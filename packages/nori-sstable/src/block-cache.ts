@@ -1,16 +1,3 @@
-// The cache that tables share: data blocks, and the partitions of large indexes.
-//
-// Memory is held in units. Blocks of ordinary size are copied into *slabs*, several to one, with the index of their entries beside
-// them: one allocation for many blocks, and few objects for a look-up to touch. What is large, or is not a block, is a unit of its
-// own. Units stand in a queue. The one in front goes when room is needed; what was hit in it since it came is put
-// at the end once more (a slab's blocks are copied, at most half of them, so that room is always won). That is CLOCK, an
-// approximation of LRU. A slab is never written to again, so that views into it stay good; whoever keeps one keeps its slab.
-//
-//   front                                   end
-//   [slab][slab][partition][slab][large block][slab being filled]
-//
-// While there is room everything is taken. From then on a block is taken when it is missed for the second time within
-// about as many misses as there are blocks in the cache: what is read once, by a scan or by chance, drives out nothing.
 import { type Cacheable, CacheUnit, type SlotArray, UNIT_OVERHEAD_BYTES } from './cache-unit.js';
 import { DataBlock } from './data-block.js';
 import { copyEntryIndex, prepareEntryIndex, writeEntryIndex } from './entry-index.js';
@@ -19,17 +6,17 @@ import { sharedMemory } from './shared-memory.js';
 
 const SLAB_BYTES_MAX = 64 * 1024;
 const SLAB_BYTES_MIN = 1024;
-/** A cache is at least so many slabs, so that what goes at once is a small part of it. */
+/** Slabs are sized so that the cache holds at least this many, which keeps each eviction small. */
 const SLABS_MIN = 64;
-/** What is larger than this part of a slab is a unit of its own. */
+/** A block larger than 1/4 of a slab gets its own unit. */
 const SLAB_PARTS_MIN = 4;
-/** What a block costs beyond its bytes, roughly: its objects. */
+/** Approximate size of a block's JavaScript objects. */
 const BLOCK_OVERHEAD_BYTES = 192;
-/** Blocks of closed tables that are dropped at once, and with each block that comes. */
+/** Slots of closed tables that are swept on each close and on each insert. */
 const SWEEP_ON_CLOSE = 4096;
 const SWEEP_ON_INSERT = 64;
 
-/** A unit that is filled with blocks from front to back. A sixteenth is reckoned for their objects. */
+/** A unit filled with blocks from front to back. Its cost includes an extra 1/16 for their objects. */
 class Slab extends CacheUnit {
   readonly bytes: Uint8Array;
   readonly words: Uint32Array;
@@ -48,25 +35,44 @@ class Slab extends CacheUnit {
   }
 }
 
-/** A {@link BlockCache} in figures, since it was made. */
+/** Statistics of a {@link BlockCache}. Counters start at its creation. */
 export interface BlockCacheStats {
-  /** Data blocks asked for that were in the cache, and that were not. */
+  /** Data block lookups. */
   readonly hits: number;
   readonly misses: number;
-  /** The same of index partitions, which only large tables have. */
+  /** Index partition lookups. Only large tables have partitions. */
   readonly indexHits: number;
   readonly indexMisses: number;
   readonly evictions: number;
   /** Blocks and partitions now in the cache. */
   readonly blocks: number;
-  /** Memory held, with overhead: never more than `bytesMax`. */
+  /** Cache memory, including overhead. Never exceeds `bytesMax`. */
   readonly bytes: number;
   readonly bytesMax: number;
-  /** Memory that open tables keep besides: index (of large tables, its upper level), filter, properties. Not part of `bytes`. */
+  /** Memory that open tables pin outside the cache: top-level index, filter and properties. Not part of `bytes`. */
   readonly pinnedBytes: number;
 }
 
-/** A bounded cache of verified blocks, shared by any number of tables. Blocks in use stay valid when they are evicted. */
+/**
+ * A bounded cache of verified data blocks and index partitions, shared by any number of tables.
+ *
+ * Memory is allocated and evicted in units, which form a queue. Ordinary blocks are copied with their entry index into
+ * slabs, so many blocks share one allocation and a lookup touches few objects. A large block or an index partition is a
+ * unit by itself.
+ *
+ *     front                                                   end
+ *     [slab][slab][partition][slab][large block][slab being filled]
+ *
+ * 1. Admission. While there is room, every miss is admitted. After that, a block is admitted on its second miss within
+ *    about as many misses as the cache has blocks. Data that is read once, as in a scan, evicts nothing.
+ * 2. Hit. The table finds the block in its own `SlotArray` and sets the reference bit.
+ * 3. Eviction (CLOCK). The front unit is removed and its referenced members are requeued. At most half of a slab's
+ *    blocks, rounded up, are copied forward, so eviction makes progress.
+ *
+ * Invariants:
+ * - Cache memory never exceeds `bytesMax`.
+ * - Slab memory is never reused. A value stays valid after eviction, and keeps its slab from being collected.
+ */
 export class BlockCache {
   readonly #bytesMax: number;
   readonly #slabBytes: number;
@@ -77,7 +83,7 @@ export class BlockCache {
   #blocks = 0;
   #evictions = 0;
   #fullMisses = 0;
-  /** Slots of closed tables, and how far they are swept. */
+  /** Slot arrays of closed tables that are still to be swept. `#swept` is the position in the first. */
   readonly #closed: SlotArray<Cacheable>[] = [];
   #swept = 0;
   /** Counted by the tables. @internal */
@@ -92,19 +98,19 @@ export class BlockCache {
   pinnedBytes = 0;
 
   /**
-   * @param options `bytesMax`: upper bound of the memory held, 0 or more; 0 caches nothing.
+   * @param options `bytesMax` is the memory limit. 0 disables caching.
    * @throws SSTableError `SSTABLE_INVALID_OPTION`
    */
   constructor(options: { readonly bytesMax: number }) {
     if (!(options.bytesMax >= 0)) {
-      throw new SSTableError('SSTABLE_INVALID_OPTION', `bytesMax must be 0 or more, it is ${options.bytesMax}`);
+      throw new SSTableError('SSTABLE_INVALID_OPTION', `bytesMax must be 0 or more, not ${options.bytesMax}`);
     }
     this.#bytesMax = options.bytesMax;
     const part = Math.floor(options.bytesMax / SLABS_MIN / 16) * 16;
     this.#slabBytes = part < SLAB_BYTES_MIN ? 0 : Math.min(part, SLAB_BYTES_MAX);
   }
 
-  /** Whether what was just missed at `slot` should be inserted; to be asked once a miss. @internal */
+  /** Records a miss at `slot` and decides whether to admit the item. Call it once per miss. @internal */
   admits(slots: SlotArray<Cacheable>, slot: number, bytes: number): boolean {
     if (bytes > this.#bytesMax) return false;
     const roomBytes = Math.max(bytes, this.#slabBytes) + UNIT_OVERHEAD_BYTES + BLOCK_OVERHEAD_BYTES;
@@ -116,13 +122,13 @@ export class BlockCache {
     return last !== 0 && now - last <= Math.max(this.#blocks, 2 * SLAB_PARTS_MIN);
   }
 
-  /** Puts a copy of `source` into `slot` and returns it, or `undefined` if it does not fit at all. @internal */
+  /** Inserts a copy of `source` and returns it, or undefined if it is larger than the cache. @internal */
   insertBlock(slots: SlotArray<DataBlock>, slot: number, source: DataBlock): DataBlock | undefined {
     this.#sweep(SWEEP_ON_INSERT);
     return this.#place(slots, slot, source, prepareEntryIndex(source));
   }
 
-  /** Puts `item`, which holds `bytes` of memory, into `slot`, if it fits. @internal */
+  /** Inserts `item`, which occupies `bytes`, unless it is larger than the cache. @internal */
   insert<T extends Cacheable>(slots: SlotArray<T>, slot: number, item: T, bytes: number): void {
     this.#sweep(SWEEP_ON_INSERT);
     const unit = new CacheUnit(bytes + BLOCK_OVERHEAD_BYTES);
@@ -131,14 +137,14 @@ export class BlockCache {
     this.#enter(unit, slots, slot, item);
   }
 
-  /** Drops a block whose memory is gone, and all others that lay in it. @internal */
+  /** Drops a block whose buffer was detached, with the other blocks of its unit. @internal */
   forget(block: DataBlock): void {
     const unit = block.unit!;
     for (const item of unit.members) if (item.slots !== undefined) this.#leave(item);
     this.#remove(unit);
   }
 
-  /** Drops all of a table: soon, not at once, if there is much. Give it no more of the same slots. @internal */
+  /** Drops a closed table's items, incrementally if there are many. Do not insert into `slots` again. @internal */
   removeAll(slots: SlotArray<Cacheable>): void {
     slots.isClosed = true;
     this.#closed.push(slots);
@@ -159,7 +165,7 @@ export class BlockCache {
     };
   }
 
-  // `words`: size of the index of its entries, which prepareEntryIndex has just prepared; -1: copy that of `source`.
+  // `words` is the entry index size that prepareEntryIndex just returned, or -1 to copy the index of `source`.
   #place(slots: SlotArray<DataBlock>, slot: number, source: DataBlock, words: number): DataBlock | undefined {
     const indexBytes = 4 * (words < 0 ? 2 * source.entryCount : words);
     const size = source.size;
@@ -184,13 +190,13 @@ export class BlockCache {
     return block;
   }
 
-  // The slab with room for a block of `bytes`: a new one if need be.
+  // Returns a slab with room for `bytes`, allocating one if needed.
   #slabFor(bytes: number): Slab {
     for (;;) {
       if (this.#slab?.hasRoom(bytes)) return this.#slab;
       const cost = this.#slabBytes + this.#slabBytes / 16 + UNIT_OVERHEAD_BYTES;
       if (this.#bytes + cost > this.#bytesMax) {
-        // What is kept of a slab that goes may leave room in a new one.
+        // Blocks that survive the eviction may start a new slab with room to spare.
         this.#evictFront();
         continue;
       }
@@ -206,7 +212,7 @@ export class BlockCache {
     return true;
   }
 
-  // There is a unit: the caller has found bytes that are too many.
+  // The caller has found the cache over its limit, so the queue is not empty.
   #evictFront(): void {
     const unit = this.#front!;
     this.#remove(unit);
@@ -232,7 +238,7 @@ export class BlockCache {
       if (slots === undefined) continue;
       const isKept = item.referenced && !slots.isClosed && !item.isGone && keep-- > 0;
       this.#leave(item);
-      // The memory of this slab is given back already: one new slab at most takes all that is kept.
+      // This slab's cost is already released, and the survivors fit in one new slab.
       if (isKept) this.#place(slots, slot, item, -1);
       else this.#evictions++;
     }
@@ -292,7 +298,7 @@ export class BlockCache {
   }
 }
 
-// A block with the contents of `source`, copied to `start` in `bytes`, and what prepareEntryIndex has found in it.
+// Copies `source` to `bytes` at `start`, along with the fields that prepareEntryIndex computed.
 function copyBlock(source: DataBlock, bytes: Uint8Array, start: number): DataBlock {
   bytes.set(source.data.subarray(source.start, source.start + source.size), start);
   const block = new DataBlock().reset(bytes, start, source.size, source.file, source.fileOffset);

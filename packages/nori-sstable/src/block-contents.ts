@@ -1,21 +1,22 @@
-// From the stored bytes of a block to its contents: the checksum, then the compression.
+// Verifies and decompresses stored blocks.
 //
-//   contents, `size` bytes | compression type: u8 | CRC32C: u32        compressed contents: varint size | compressed bytes
+//   contents (`size` bytes) | compression type: u8 | CRC32C: u32
+//   compressed contents: uncompressed size as a varint | compressed bytes
 import { types } from 'node:util';
 import { codecFor, crc32c, decompressWithSize, IoError, readU32LE } from 'nori-io';
 import { SSTableError } from './errors.js';
 import { BLOCK_TRAILER_BYTES, COMPRESSION_NAMES, DATA_BLOCK_BYTES_MAX } from './format.js';
 
-/** A phrase that says what is wrong with the block of `size` bytes at `at`, or undefined. */
+/** Verifies the checksum of the block at `at`. Returns a description of the problem, or undefined. */
 export function checkBlock(bytes: Uint8Array, at: number, size: number): string | undefined {
   const end = at + size;
-  if (end + BLOCK_TRAILER_BYTES > bytes.length) return 'the file ends within it';
+  if (end + BLOCK_TRAILER_BYTES > bytes.length) return 'the file ends inside it';
   if (readU32LE(bytes, end + 1) !== crc32c(bytes, at, end + 1)) return 'its checksum does not match';
   return undefined;
 }
 
 /**
- * The contents of a compressed data block whose stored bytes are `size` from `at` on; a phrase if they are damaged.
+ * Decompresses the data block stored at `at`. Returns its contents, or a description of the corruption.
  * @throws SSTableError `SSTABLE_UNSUPPORTED_COMPRESSION`
  */
 export function decompressBlock(
@@ -35,7 +36,7 @@ export function decompressBlock(
   }
 }
 
-/** The error of a compression that this version does not know or this runtime cannot do. */
+/** The error for a codec that this version or runtime does not support. */
 export function unsupportedCompression(
   compression: string | number,
   file: string,
@@ -45,6 +46,6 @@ export function unsupportedCompression(
   const name =
     typeof compression === 'string' ? compression : (COMPRESSION_NAMES[compression] ?? 'an unknown algorithm');
   const reason = types.isNativeError(cause) ? `: ${cause.message}` : '';
-  const message = `A block is compressed with ${name} (type ${compression}), which cannot be read here${reason}`;
+  const message = `A block is compressed with ${name} (type ${compression}), which is not supported here${reason}`;
   return new SSTableError('SSTABLE_UNSUPPORTED_COMPRESSION', message, { file, offset, cause });
 }

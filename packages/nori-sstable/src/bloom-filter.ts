@@ -1,4 +1,4 @@
-// The blocked bloom filter: each key sets `probes` bits within one line of 64 bytes, so that a look-up touches one cache line.
+// A blocked Bloom filter. Each key sets `probes` bits in one 64-byte line, so a lookup touches one cache line.
 //
 //   line 0 .. line k-1, 64 bytes each | k: u32 | hash: u8 = 1 | probes: u8 | type: u8 = 1 | 0: u8
 import { readU32LE, writeU32LE } from 'nori-io';
@@ -14,7 +14,7 @@ const PROBES_MAX = 32;
 const GOLDEN = 0x9e3779b9;
 const HASHES_INITIAL = 1024;
 
-/** Collects the hashes of keys and makes the contents of a filter block of them. */
+/** Collects key hashes and builds the contents of a filter block. */
 export class BloomFilterBuilder {
   readonly #bitsPerKey: number;
   #hashes = new Int32Array(2 * HASHES_INITIAL);
@@ -24,7 +24,7 @@ export class BloomFilterBuilder {
     this.#bitsPerKey = bitsPerKey;
   }
 
-  /** Adds a key by its hash. Call it once per distinct key: repetitions cost space. */
+  /** Adds a key by its hash. Call it once per distinct key, because duplicates waste space. */
   add(hash: KeyHash): void {
     if (this.#length === this.#hashes.length) {
       const grown = new Int32Array(2 * this.#length);
@@ -67,10 +67,10 @@ export class BloomFilterBuilder {
   }
 }
 
-/** Why {@link BloomFilter.decode} gave no filter. */
+/** Why {@link BloomFilter.decode} failed. */
 export type FilterProblem = 'corrupt' | 'unknown';
 
-/** A filter over the contents of a filter block, which it keeps and does not copy. */
+/** A filter that reads the contents of a filter block in place. */
 export class BloomFilter {
   readonly #contents: Uint8Array;
   readonly #lines: number;
@@ -82,7 +82,7 @@ export class BloomFilter {
     this.#probes = probes;
   }
 
-  /** `unknown`: made by a later version, the table is to be read without a filter. */
+  /** Returns `unknown` for a filter type from a later version. The table is then read without a filter. */
   static decode(contents: Uint8Array): BloomFilter | FilterProblem {
     const tail = contents.length - TAIL_BYTES;
     if (tail < 0) return 'corrupt';
@@ -93,7 +93,7 @@ export class BloomFilter {
     return new BloomFilter(contents, lines, probes);
   }
 
-  /** False: no key with this hash is in the table. True: there may be one. */
+  /** False if the table definitely has no key with this hash. */
   mayContain(hash: KeyHash): boolean {
     const contents = this.#contents;
     const line = ((hash.h1 >>> 0) % this.#lines) * LINE_BYTES;

@@ -1,9 +1,9 @@
-// What the block cache is made of: memory that comes and goes as one, and the places of what lies in it.
+// Bookkeeping types of the block cache.
 
-/** What a unit costs beyond its bytes, roughly: its objects. */
+/** Approximate size of a unit's JavaScript objects. */
 export const UNIT_OVERHEAD_BYTES = 512;
 
-/** What can be in the cache. The fields are the cache's. */
+/** An item that can be cached. The cache owns these fields. */
 export interface Cacheable {
   referenced: boolean;
   unit: CacheUnit | undefined;
@@ -11,10 +11,10 @@ export interface Cacheable {
   slot: number;
 }
 
-/** Blocks of one table, or of a part of one, by number. */
+/** The cached items of one table or index partition, by block number. */
 export class SlotArray<T extends Cacheable> {
   readonly items: (T | undefined)[];
-  /** When each was last missed while the cache was full, by the cache's count of misses; 0: never. */
+  /** For each slot, the cache's miss counter at its last miss while the cache was full. 0 means never. */
   misses: Uint32Array | undefined = undefined;
   isClosed = false;
 
@@ -23,7 +23,7 @@ export class SlotArray<T extends Cacheable> {
   }
 }
 
-/** Memory that comes and goes as one. */
+/** Memory that is allocated and evicted as a whole. */
 export class CacheUnit {
   readonly costBytes: number;
   readonly members: Cacheable[] = [];

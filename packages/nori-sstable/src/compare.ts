@@ -1,5 +1,5 @@
-// Bytewise comparison. Keys are mostly short, and a JavaScript loop beats the native call on them; long common prefixes are
-// handed to the native one.
+// Bytewise key comparison. A JavaScript loop is faster than a native call for short keys, so only long common prefixes
+// use the native one.
 import { Buffer } from 'node:buffer';
 import { placeAlike } from './place-alike.js';
 
@@ -32,7 +32,7 @@ export function compareKeys(a: Uint8Array, b: Uint8Array): number {
   return compareRanges(a, 0, a.length, b, 0, b.length);
 }
 
-/** Copies `source[start..end)` to `target` at `offset`: by a loop when short, where that is faster. */
+/** Copies `source[start..end)` to `target` at `offset`. Short ranges use a loop, which is faster than `set`. */
 export function copyBytes(target: Uint8Array, offset: number, source: Uint8Array, start: number, end: number): void {
   if (end - start > 24) {
     target.set(start === 0 && end === source.length ? source : source.subarray(start, end), offset);
@@ -41,13 +41,13 @@ export function copyBytes(target: Uint8Array, offset: number, source: Uint8Array
   for (let from = start, to = offset; from < end; from++, to++) target[to] = source[from]!;
 }
 
-/** Up to here words through views beat the call that copies all at once. */
+/** Up to this size, copying words through DataViews is faster than `set`. */
 const VIEW_COPY_BYTES_MAX = 200;
 const WAY_BYTES = 16 * 1024;
-/** With room for where a source begins, see place-alike.ts. */
+/** Bounce buffer for `copyShared`, with slack for alignment. */
 const way = new Uint8Array(WAY_BYTES + 8);
 
-/** Copies `length` bytes from `start` of `source` to `offset` of `target`. Measured for 100 bytes: 30 ns, `set` of a `subarray` 100 ns. */
+/** Copies `length` bytes between views. For 100 bytes this takes 30 ns, against 100 ns for `set` of a `subarray`. */
 export function copyView(target: DataView, offset: number, source: DataView, start: number, length: number): void {
   if (length > VIEW_COPY_BYTES_MAX) {
     const bytes = new Uint8Array(source.buffer, source.byteOffset + start, length);
@@ -72,7 +72,7 @@ export function copyView(target: DataView, offset: number, source: DataView, sta
   for (; from < end; from++, to++) target.setUint8(to, source.getUint8(from));
 }
 
-/** Copies out of shared memory by way of memory where the bytes begin alike. For 1 KiB that takes less than half the time. */
+/** Copies out of a SharedArrayBuffer through an equally aligned buffer, which is over twice as fast for 1 KiB. */
 function copyShared(target: Uint8Array, source: Uint8Array): void {
   const shift = placeAlike(0, source, 0);
   for (let at = 0; at < source.length; at += WAY_BYTES) {

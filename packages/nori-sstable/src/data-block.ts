@@ -1,8 +1,6 @@
-// A verified data block in memory, and how to parse its entries. Its bytes lie somewhere in `data`, which it may share with other
-// blocks: all offsets within this package are offsets into `data`. Blocks are immutable and never reused, so that views into them
-// stay good as long as somebody holds them; the one exception is `TableFile.passingBlock`.
+// Data blocks and their entries. docs/formats/sstable.md describes the entry layout.
 //
-//   entry 0 .. entry m-1 | restart offsets: u32 x r | r: u32        entry: see docs/formats/sstable.md
+//   entry 0 .. entry m-1 | restart offsets: u32 x r | r: u32
 import { readU32LE } from 'nori-io';
 import type { CacheUnit, SlotArray } from './cache-unit.js';
 import { SSTableError } from './errors.js';
@@ -20,18 +18,22 @@ const TWO_28 = 0x1000_0000;
 const VARINT_BYTES_MAX = 8;
 const NO_BYTES = new Uint8Array(0);
 
-/** A data block whose checksum was verified. */
+/**
+ * A data block with a verified checksum. It may share `data` with other blocks, so all in-memory offsets are relative
+ * to `data`, not to the block. Blocks are immutable and views into them stay valid, except for
+ * `TableFile.transientBlock` and cursors with `reuseMemory`.
+ */
 export class DataBlock {
-  // What a look-up touches comes first, to be close together. `referenced` is the cache's: hit since the cache last looked.
+  // The fields that a lookup reads come first, for locality. `referenced` is the cache's CLOCK bit.
   referenced = false;
-  // The index of its entries (entry-index.ts), if it has one: `entryCount` prefixes and as many offsets, from `wordsAt` on.
+  // The entry index (entry-index.ts), if any: `entryCount` prefixes, then as many offsets, from `words[wordsAt]`.
   words: Uint32Array | undefined = undefined;
   wordsAt = 0;
   entryCount = 0;
   commonBytes = 0;
   firstKey = 0;
   data: Uint8Array = NO_BYTES;
-  /** Where the contents begin; the first entry is here. */
+  /** Offset of the first entry. */
   start = 0;
   /** Where the entries end and the restart array begins. */
   entriesEnd = 0;
@@ -45,7 +47,7 @@ export class DataBlock {
   slots: SlotArray<DataBlock> | undefined = undefined;
   slot = 0;
 
-  /** Becomes the block with verified contents of `size` bytes from `start` on in `data`. */
+  /** Points this object at the verified contents in `data[start, start + size)`. */
   reset(data: Uint8Array, start: number, size: number, file: string, fileOffset: number): this {
     if (data !== this.data) this.#view = undefined;
     this.data = data;
@@ -56,7 +58,7 @@ export class DataBlock {
     const count = size < DATA_BLOCK_BYTES_MIN ? 0 : readU32LE(data, end - 4);
     const entriesEnd = end - 4 - 4 * count;
     if (count === 0 || entriesEnd < start + ENTRY_BYTES_MIN || readU32LE(data, entriesEnd) !== 0) {
-      throw corruptBlock(file, fileOffset, 'its restart array is not possible');
+      throw corruptBlock(file, fileOffset, 'its restart array is invalid');
     }
     this.entriesEnd = entriesEnd;
     this.restartCount = count;
@@ -64,8 +66,8 @@ export class DataBlock {
   }
 
   /**
-   * Whether its memory is gone. Values are views into it, and a stream of bytes takes the memory of a view that it is given away from
-   * all others; `markAsUntransferable` keeps it from that only since Node 24.
+   * True if `data` was detached. Values are views into it, and enqueuing a view in a byte stream detaches the whole
+   * buffer. `markAsUntransferable` prevents that only since Node 24.
    */
   get isGone(): boolean {
     return this.data.length === 0;
@@ -85,7 +87,7 @@ export class DataBlock {
   /** Where the entry at restart point `index` begins, 0 ≤ index < restartCount. */
   restart(index: number): number {
     const offset = this.start + readU32LE(this.data, this.entriesEnd + 4 * index);
-    if (offset >= this.entriesEnd) throw corruptBlock(this.file, this.fileOffset, 'a restart point lies outside');
+    if (offset >= this.entriesEnd) throw corruptBlock(this.file, this.fileOffset, 'a restart point is out of range');
     return offset;
   }
 
@@ -114,7 +116,7 @@ export class EntryView {
   valueStart = 0;
   /** Where the value ends and the next entry begins. */
   end = 0;
-  /** Set by {@link findEntry}: the entry's key is the one searched for. */
+  /** Set by `findEntry` if the entry's key equals the search key. */
   matches = false;
 }
 
@@ -153,10 +155,10 @@ export function parseEntry(block: DataBlock, offset: number, out: EntryView): vo
   const kind = kindByte & 0x7f;
   const valueStart = at + unshared;
   const end = valueStart + valueLength;
-  // Written so that NaN, of a varint too long or a read beyond the data, fails too.
+  // Written so that NaN, from an invalid varint or an out-of-bounds read, also fails.
   const isPossible = end <= block.entriesEnd && shared + unshared <= KEY_BYTES_MAX && seq + expiresAtMs >= 0;
   if (!isPossible || (kind !== KIND_PUT && kind !== KIND_TOMBSTONE)) {
-    throw corruptBlock(block.file, block.fileOffset, `its entry at ${offset - block.start} is not possible`);
+    throw corruptBlock(block.file, block.fileOffset, `its entry at ${offset - block.start} is invalid`);
   }
   out.shared = shared;
   out.unshared = unshared;
@@ -168,15 +170,12 @@ export function parseEntry(block: DataBlock, offset: number, out: EntryView): vo
   out.end = end;
 }
 
-/** The error of a damaged data block. */
 export function corruptBlock(file: string, offset: number, what: string): SSTableError {
-  return new SSTableError('SSTABLE_CORRUPT_BLOCK', `A data block is damaged: ${what}. Restore the table from a copy`, {
-    file,
-    offset,
-  });
+  const message = `A data block is damaged: ${what}. Restore the table from a backup`;
+  return new SSTableError('SSTABLE_CORRUPT_BLOCK', message, { file, offset });
 }
 
-// Leaves NaN for what is too long or means 2^53 or more: no check that follows lets it pass.
+// Sets `varintValue` to NaN if the varint is too long or at least 2^53, which fails all later checks.
 function readLongVarint(data: Uint8Array, offset: number): number {
   let low = 0;
   let at = offset;

@@ -1,11 +1,10 @@
-// Everything in a table as a sequence of plain objects, for tools that print it. Keys and values are copies.
 import { compareKeys } from './compare.js';
 import { copyProperties } from './properties-block.js';
 import { TableCursor } from './table-cursor.js';
 import type { TableFile } from './table-file.js';
 import type { TableEntry, TableProperties } from './types.js';
 
-/** One thing in a table, told apart by `type`, in the order of the file: blocks each followed by their entries. */
+/** One item of a table dump, discriminated by `type`. Items are in file order, and keys and values are copies. */
 export type TableDumpItem =
   | {
       readonly type: 'block';
@@ -18,7 +17,7 @@ export type TableDumpItem =
     }
   | ({ readonly type: 'entry'; readonly block: number } & TableEntry)
   | {
-      /** A part of a two-level index, before the blocks that it names. */
+      /** A partition of a two-level index. It precedes the blocks that it indexes. */
       readonly type: 'index-partition';
       readonly number: number;
       readonly offset: number;

@@ -1,6 +1,6 @@
-// An index of the entries of one data block, made when the block goes into the cache: four bytes of each key, those behind what all
-// keys of the block share, and where each entry begins. A look-up then touches a few cache lines, where a scan
-// from a restart point would touch every entry of its run.
+// An in-memory index of a data block's entries, built when the block is cached. For each entry it holds the four key
+// bytes after the block's common prefix, and the entry's offset. A lookup then touches a few cache lines instead of
+// every entry since the restart point.
 //
 //   prefix 0 .. prefix n-1 (big-endian, padded with zeros) | offset 0 .. offset n-1 (from the start of the block)
 import { compareRanges } from './compare.js';
@@ -8,13 +8,13 @@ import { type DataBlock, EntryView, parseEntry } from './data-block.js';
 import { prefixAt } from './key-prefix.js';
 import { lowerBound } from './lower-bound.js';
 
-/** With more entries than this of one prefix, the restart points are the better guide. */
+/** If more entries than this share a prefix, searching the restart points is faster. */
 const TIES_MAX = 24;
 
 const view = new EntryView();
 let offsets = new Uint32Array(64);
 
-/** Parses all entries of `block` and notes what {@link writeEntryIndex} needs; returns how many words that will write. */
+/** Parses all entries of `block` for {@link writeEntryIndex}. Returns the size of the index in words. */
 export function prepareEntryIndex(block: DataBlock): number {
   parseEntry(block, block.start, view);
   const { data, start, entriesEnd } = block;
@@ -43,7 +43,7 @@ export function prepareEntryIndex(block: DataBlock): number {
   return 2 * count;
 }
 
-/** Writes the index of the block that was prepared last to `words` at `at`. */
+/** Writes the index of the most recently prepared block to `words` at `at`. */
 export function writeEntryIndex(block: DataBlock, words: Uint32Array, at: number): void {
   const { data, start, entryCount: count, commonBytes: common } = block;
   let prefix = 0;
@@ -62,7 +62,7 @@ export function writeEntryIndex(block: DataBlock, words: Uint32Array, at: number
   block.wordsAt = at;
 }
 
-/** Gives `target`, a copy of `source`, a copy of its index too, in `words` at `at`. */
+/** Copies the index of `source` to `words` at `at`, for its copy `target`. */
 export function copyEntryIndex(source: DataBlock, target: DataBlock, words: Uint32Array, at: number): void {
   words.set(source.words!.subarray(source.wordsAt, source.wordsAt + 2 * source.entryCount), at);
   target.words = words;
@@ -70,8 +70,8 @@ export function copyEntryIndex(source: DataBlock, target: DataBlock, words: Uint
 }
 
 /**
- * Where an entry begins such that all before it are before every version of `key`, and only few after it are too; the end of the
- * entries if all are before; -1 if the block has no index, or it is of no help.
+ * Returns an entry offset from which to scan for `key`. All earlier entries have smaller keys, and few later ones do.
+ * Returns `entriesEnd` if every key is smaller, and -1 if the block has no index or too many prefixes tie.
  */
 export function findInEntryIndex(block: DataBlock, key: Uint8Array): number {
   const words = block.words;

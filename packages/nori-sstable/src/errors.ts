@@ -1,4 +1,3 @@
-// The one error class of this package. Failures of the file system itself pass through as nori-io's `IoError`.
 import { type FileSystem, isBytes, isTaken } from 'nori-io';
 
 /** Every code an {@link SSTableError} can have. */
@@ -17,16 +16,16 @@ export const SSTABLE_ERROR_CODES = [
   'SSTABLE_CLOSED',
 ] as const;
 
-/** See the table in the README for what each one means and what to do. */
+/** The README explains each code and its remedy. */
 export type SSTableErrorCode = (typeof SSTABLE_ERROR_CODES)[number];
 
-/** Thrown by everything in nori-sstable. */
+/** An error from nori-sstable. File system failures are thrown unchanged as nori-io's `IoError`. */
 export class SSTableError extends Error {
   override readonly name = 'SSTableError';
   readonly code: SSTableErrorCode;
   /** Path of the table. */
   readonly file: string | undefined;
-  /** Byte offset in the file at which the damaged part begins. */
+  /** File offset of the corrupt part. */
   readonly offset: number | undefined;
 
   constructor(
@@ -45,7 +44,7 @@ export class SSTableError extends Error {
   }
 }
 
-/** `fs` has no default, so that it is easily forgotten. */
+/** Checks `fs` and `path`. `fs` has no default and is easy to forget. */
 export function checkPlace(options: { readonly fs: FileSystem; readonly path: string }): void {
   if (typeof options?.fs?.open !== 'function') {
     throw new SSTableError('SSTABLE_INVALID_OPTION', 'fs must be a file system, such as nodeFileSystem of nori-io');
@@ -54,11 +53,11 @@ export function checkPlace(options: { readonly fs: FileSystem; readonly path: st
   throw new SSTableError('SSTABLE_INVALID_OPTION', 'path must be the path of a file');
 }
 
-/** Text has a length too: taken for bytes, it would be found nowhere, or make a damaged table. */
+/** Rejects strings and detached arrays, which would otherwise match nothing or corrupt the table. */
 export function checkBytes(what: 'key' | 'value', bytes: Uint8Array): void {
   if (isBytes(bytes)) {
     if (bytes.length > 0 || !isTaken(bytes)) return;
-    const message = `A ${what} has lost its memory: it was transferred to a stream or a thread. Transfer a copy instead`;
+    const message = `The buffer of a ${what} is detached: it was transferred to a stream or thread. Transfer a copy`;
     throw new SSTableError('SSTABLE_INVALID_OPTION', message);
   }
   throw new SSTableError('SSTABLE_INVALID_OPTION', `A ${what} must be a Uint8Array, not ${typeof bytes}`);

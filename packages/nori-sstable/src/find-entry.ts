@@ -1,14 +1,13 @@
-// The search within a data block.
 import { compareRanges } from './compare.js';
 import { type DataBlock, type EntryView, parseEntry } from './data-block.js';
 import { findInEntryIndex } from './entry-index.js';
 
 /**
- * Finds the first entry at or after (key, seq) in entry order, leaves it parsed in `out`, and returns where it begins; -1 if all
- * entries come before. The found entry shares its first `out.shared` bytes with `key`.
+ * Finds the first entry at or after (key, seq), parses it into `out`, and returns its offset. Returns -1 if all entries
+ * are smaller. The entry shares its first `out.shared` bytes with `key`.
  *
- * No key is put together on the way: `matched` is what `key` has in common with the entry before, and an entry that shares more
- * than that with its predecessor compares as its predecessor did.
+ * The search does not reconstruct keys. `matched` is the length of the common prefix of `key` and the previous entry.
+ * An entry that shares more than that with its predecessor compares the same way as the predecessor.
  */
 export function findEntry(block: DataBlock, key: Uint8Array, seq: number, out: EntryView): number {
   const data = block.data;
@@ -18,8 +17,8 @@ export function findEntry(block: DataBlock, key: Uint8Array, seq: number, out: E
   for (; offset < block.entriesEnd; offset = out.end) {
     parseEntry(block, offset, out);
     const shared = out.shared;
-    // The first entry shares with its predecessor, which lies before the key, only what the key shares with both. And a
-    // restart point tells nothing about its predecessor.
+    // The first entry's predecessor is smaller than `key`, so the prefix that those two entries share also matches
+    // `key`. At a restart point, matching starts over.
     if (matched < 0 || shared === 0) matched = shared;
     if (shared > matched) continue;
     if (shared < matched) {
@@ -45,7 +44,7 @@ export function findEntry(block: DataBlock, key: Uint8Array, seq: number, out: E
   return -1;
 }
 
-// Where to begin to look: all entries before are before (key, seq), and it is not far.
+// Returns a nearby offset before which all entries are smaller than (key, seq).
 function findStart(block: DataBlock, key: Uint8Array, seq: number, out: EntryView): number {
   const indexed = findInEntryIndex(block, key);
   if (indexed >= 0) return indexed;

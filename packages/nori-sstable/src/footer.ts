@@ -1,4 +1,4 @@
-// The footer: the last 96 bytes of a table, which say where everything else is. Layout: docs/formats/sstable.md.
+// The footer is the last 96 bytes of a table and locates its other parts. See docs/formats/sstable.md.
 import { crc32c, readU32LE, readU64LE, writeU32LE, writeU64LE } from 'nori-io';
 import { SSTableError } from './errors.js';
 import { BLOCK_TRAILER_BYTES, FEATURE_TWO_LEVEL_INDEX, FOOTER_BYTES, FORMAT_VERSION } from './format.js';
@@ -9,7 +9,7 @@ const VERSION_OFFSET = 80;
 const CRC_OFFSET = 84;
 const MAGIC_OFFSET = 88;
 
-/** Where a block lies in the file: its contents begin at `offset` and are `size` bytes long; the trailer follows. */
+/** The location of a block's contents in the file. `size` excludes the trailer. */
 export interface BlockHandle {
   readonly offset: number;
   readonly size: number;
@@ -19,9 +19,9 @@ export interface BlockHandle {
 export interface Footer {
   readonly index: BlockHandle;
   readonly properties: BlockHandle;
-  /** Undefined: the table has no filter. */
+  /** Undefined if the table has no filter. */
   readonly filter: BlockHandle | undefined;
-  /** Where the first of these blocks begins. What lies before it are the data blocks, and the partitions of a two-level index. */
+  /** Offset of the first of these blocks. The data blocks and any index partitions precede it. */
   readonly tailStart: number;
   readonly hasTwoLevelIndex: boolean;
 }
@@ -39,7 +39,7 @@ export function encodeFooter({ index, properties, filter, hasTwoLevelIndex }: Om
 }
 
 /**
- * Decodes the footer of a file of `fileBytes`, checking that the parts it names fill the file without gaps.
+ * Decodes a footer, and checks that the blocks it references are contiguous up to the footer.
  * @throws SSTableError `SSTABLE_NOT_A_TABLE`, `SSTABLE_UNSUPPORTED_VERSION`, `SSTABLE_CORRUPT_FOOTER`
  */
 export function decodeFooter(bytes: Uint8Array, file: string, fileBytes: number): Footer {
@@ -47,7 +47,7 @@ export function decodeFooter(bytes: Uint8Array, file: string, fileBytes: number)
   if (bytes.length !== FOOTER_BYTES || MAGIC.some((byte, i) => bytes[MAGIC_OFFSET + i] !== byte)) throw notATable(file);
   const version = readU32LE(bytes, VERSION_OFFSET);
   if (version !== FORMAT_VERSION) {
-    const message = `The table has format version ${version}, this software reads ${FORMAT_VERSION}. Use a version that knows it`;
+    const message = `The table has format version ${version}, not ${FORMAT_VERSION}. Use a later nori-sstable`;
     throw new SSTableError('SSTABLE_UNSUPPORTED_VERSION', message, { file, offset });
   }
   if (readU32LE(bytes, CRC_OFFSET) !== crc32c(bytes, 0, CRC_OFFSET)) {
@@ -56,7 +56,7 @@ export function decodeFooter(bytes: Uint8Array, file: string, fileBytes: number)
   const required = readU32LE(bytes, REQUIRED_FEATURES_OFFSET);
   const unknown = (required & ~FEATURE_TWO_LEVEL_INDEX) >>> 0;
   if (unknown !== 0) {
-    const message = `The table needs features 0x${unknown.toString(16)}, which this software does not know. Use a later version`;
+    const message = `The table requires unknown features 0x${unknown.toString(16)}. Use a later nori-sstable`;
     throw new SSTableError('SSTABLE_UNSUPPORTED_VERSION', message, { file, offset });
   }
   const index = readHandle(bytes, 0);
@@ -67,14 +67,13 @@ export function decodeFooter(bytes: Uint8Array, file: string, fileBytes: number)
   const isContiguous =
     (!filter || endOf(filter) === index.offset) && endOf(index) === properties.offset && endOf(properties) === offset;
   if (!isContiguous || !Number.isSafeInteger(tailStart)) {
-    throw corruptFooter(file, offset, 'the parts that it names do not fill the file');
+    throw corruptFooter(file, offset, 'the blocks that it references do not fill the file');
   }
   return { index, properties, filter, tailStart, hasTwoLevelIndex: required === FEATURE_TWO_LEVEL_INDEX };
 }
 
-/** The error of a file that does not end in the magic number. */
 export function notATable(file: string): SSTableError {
-  const message = 'The file is not a table, or its end is missing: it does not end with the magic number of one';
+  const message = 'The file is not a table, or is truncated: it does not end with the SSTable magic number';
   return new SSTableError('SSTABLE_NOT_A_TABLE', message, { file });
 }
 
@@ -83,7 +82,7 @@ function endOf(handle: BlockHandle): number {
 }
 
 function corruptFooter(file: string, offset: number, what: string): SSTableError {
-  const message = `The footer is damaged: ${what}. Restore the table from a copy`;
+  const message = `The footer is damaged: ${what}. Restore the table from a backup`;
   return new SSTableError('SSTABLE_CORRUPT_FOOTER', message, { file, offset });
 }
 

@@ -3,7 +3,7 @@
 /** Format version this package writes, and the only one it reads. */
 export const FORMAT_VERSION = 1;
 
-/** Compression type of a block that is stored as it is. */
+/** Compression type of an uncompressed block. */
 export const COMPRESSION_NONE: number = 0;
 /** Names of the compression types, by number. */
 export const COMPRESSION_NAMES = ['none', 'lz4', 'deflate', 'zstd'] as const;
@@ -26,7 +26,7 @@ export const KIND_HAS_EXPIRY = 0x80;
 export const ENTRY_BYTES_MIN = 5;
 /** The smallest data block before compression: one entry, one restart offset, the restart count. */
 export const DATA_BLOCK_BYTES_MIN = ENTRY_BYTES_MIN + 8;
-/** The smallest contents of a data block as they are stored. */
+/** The smallest stored data block, after compression. */
 export const STORED_BLOCK_BYTES_MIN = 2;
 /** The smallest index entry: key length, sequence, offset, size, and an empty key. */
 export const INDEX_ENTRY_BYTES_MIN = 4;

@@ -1,8 +1,5 @@
-// An index block: one separator per block that it names. That are data blocks in an index of one level and in the partitions
-// of a two-level index, and partitions in its upper level. The writer builds the contents; a reader searches them
-// where they lie, with the positions of the keys and a 4-byte prefix of each (behind what all keys share) decoded into flat arrays.
-// Where keys have long beginnings in common, a few at a time, prefixes are alike in runs: four more bytes, behind what all keys of a run
-// share, tell these apart.
+// Index blocks hold one separator per indexed block. A single-level index and the partitions of a two-level index
+// point to data blocks. The top level of a two-level index points to partitions.
 //
 //   entry 0 .. entry n-1 | n: u32        entry: key length, sequence, offset, size (varints), key
 import { readU32LE, readVarint, VarintCursor, varintSize, writeU32LE, writeVarint } from 'nori-io';
@@ -19,22 +16,22 @@ const GROUP = 16;
 const COUNT_BYTES = 4;
 const PREFIX_MAX = 0xffff_ffff;
 const PREFIX_BYTES = 4;
-/** An index that is larger than so many partitions is written in two levels. */
+/** An index larger than this many partitions is written in two levels. */
 const ONE_LEVEL_PARTITIONS_MAX = 32;
-/** The objects of a decoded index block, roughly. */
+/** Approximate size of a decoded index block's JavaScript objects. */
 const OBJECT_BYTES = 1024;
 
-/** Collects separators and makes index blocks of them. */
+/** Collects separators and builds index blocks. */
 export class IndexBuilder {
   readonly #partitionBytes: number;
   #bytes = new Uint8Array(INITIAL_BYTES);
   #length = 0;
   #count = 0;
-  /** The partitions that are complete, of which only a large table makes use. */
+  /** Completed partitions. Used only if the index ends up with two levels. */
   readonly #partitions: Partition[] = [];
   #partitionStart = 0;
   #partitionCount = 0;
-  /** Where the key of the entry added last begins, and its sequence number. */
+  /** Key offset and sequence number of the last separator. */
   #lastKey = 0;
   #lastSeq = 0;
 
@@ -71,18 +68,18 @@ export class IndexBuilder {
     return this.#length + COUNT_BYTES;
   }
 
-  /** Whether the index is so large that it is to be written in two levels. */
+  /** True if the index must be written in two levels. */
   get isLarge(): boolean {
     return this.sizeBytes > ONE_LEVEL_PARTITIONS_MAX * this.#partitionBytes;
   }
 
-  /** The contents of the index in one level. */
+  /** Returns the contents of a single-level index. */
   build(): Uint8Array {
     writeU32LE(this.#bytes, this.#length, this.#count);
     return this.#bytes.subarray(0, this.sizeBytes);
   }
 
-  /** Hands the contents of each partition to `write`; returns the contents of the upper level. */
+  /** Passes each partition to `write`, and returns the contents of the top level. */
   buildTwoLevels(write: (contents: Uint8Array) => BlockHandle): Uint8Array {
     if (this.#partitionCount > 0) this.#endPartition();
     const upper = new IndexBuilder(Number.POSITIVE_INFINITY);
@@ -105,16 +102,19 @@ export class IndexBuilder {
 }
 
 interface Partition {
-  /** Its entries in the builder's bytes, and how many they are. */
+  /** Byte range and number of its entries in the builder. */
   readonly start: number;
   readonly end: number;
   readonly count: number;
-  /** Where the key of its last separator begins, which ends at `end`. */
+  /** Offset of its last separator key, which ends at `end`. */
   readonly key: number;
   readonly seq: number;
 }
 
-/** Which blocks an index block may name: contiguous, from `start` (undefined: from anywhere) up to `end` (or, if `isPart`, not beyond). */
+/**
+ * Constraints on the blocks that an index references. They must be contiguous from `start` (anywhere if undefined) to
+ * `end`. If `isPart` is set, they can end earlier.
+ */
 export interface IndexBounds {
   readonly start: number | undefined;
   readonly end: number;
@@ -123,24 +123,29 @@ export interface IndexBounds {
   readonly sizeMax: number;
 }
 
-/** A decoded index block. Can be in the block cache. */
+/**
+ * A decoded index block. Separators are searched in place, with their positions decoded into flat arrays.
+ *
+ * A search skips the prefix common to all separators and compares the next four bytes as an integer. Within a run of
+ * equal four-byte prefixes, it skips the run's common bytes and compares four more. Full keys break remaining ties.
+ */
 export class IndexBlock implements Cacheable {
-  /** Number of blocks that it names. */
+  /** Number of indexed blocks. */
   readonly count: number;
   readonly #contents: Uint8Array;
-  /** Begin and end of each separator's key in the contents. */
+  /** Start and end offset of each separator key. */
   readonly #keys: Uint32Array;
-  /** Undefined if all are 0, as they are unless one key has more versions than fit into a block. */
+  /** Undefined if all are 0, which holds unless the versions of one key span blocks. */
   #seqs: Float64Array | undefined;
   /** Offsets of the blocks, and the end of the last one. */
   readonly #offsets: Float64Array;
-  /** Four bytes of each separator behind the common prefix, big-endian, padded with zeros. */
+  /** The four bytes after the common prefix of each separator, big-endian and zero-padded. */
   readonly #prefixes: Uint32Array;
-  /** The last of each {@link GROUP} prefixes: a search looks at these, then at one cache line of the others. */
+  /** The last prefix of each {@link GROUP}. A search reads these first, then one cache line of `#prefixes`. */
   readonly #lasts: Uint32Array;
   #commonStart = 0;
   #commonEnd = 0;
-  /** If there are runs of equal prefixes: how many bytes behind its prefix each key shares with its whole run, and the four behind these. */
+  /** For keys in a run of equal prefixes: how many further bytes the whole run shares, and the next four bytes. */
   #runShares: Uint16Array | undefined;
   #runWords: Uint32Array | undefined;
   // State of the block cache.
@@ -158,7 +163,7 @@ export class IndexBlock implements Cacheable {
     this.#lasts = new Uint32Array(Math.ceil(count / GROUP));
   }
 
-  /** Keeps `contents` and does not copy them. Returns undefined if they are not an index block within `bounds`. */
+  /** Decodes `contents` without copying them. Returns undefined if they are invalid or violate `bounds`. */
   static decode(contents: Uint8Array, bounds: IndexBounds): IndexBlock | undefined {
     const end = contents.length - COUNT_BYTES;
     if (end < 0) return undefined;
@@ -219,7 +224,7 @@ export class IndexBlock implements Cacheable {
     }
   }
 
-  /** @param from bytes of the keys that are in their common beginning and their prefixes */
+  /** @param from length of the common prefix plus the four-byte prefix */
   #decodeRun(first: number, end: number, from: number): void {
     const shares = (this.#runShares ??= new Uint16Array(this.count));
     const words = (this.#runWords ??= new Uint32Array(this.count));
@@ -229,7 +234,7 @@ export class IndexBlock implements Cacheable {
     const length = Math.min(keys[2 * first + 1]! - keys[2 * first]!, keys[2 * last + 1]! - keys[2 * last]!);
     const start = keys[2 * first]!;
     const lastStart = keys[2 * last]!;
-    // They are in order: what the first and the last share, all share.
+    // The keys are sorted, so all of them share what the first and last share.
     let shared = from;
     while (shared < length && contents[start + shared] === contents[lastStart + shared]) shared++;
     for (let i = first; i < end; i++) {
@@ -238,7 +243,7 @@ export class IndexBlock implements Cacheable {
     }
   }
 
-  /** The first behind `first` that does not have its prefix. */
+  /** Index of the first separator after `first` with a different prefix. */
   #runEnd(first: number): number {
     const prefixes = this.#prefixes;
     const prefix = prefixes[first];
@@ -254,7 +259,7 @@ export class IndexBlock implements Cacheable {
     return low;
   }
 
-  /** The first block whose separator is at or after (key, seq): the one where that entry would be. `count` if there is none. */
+  /** Index of the block that would contain (key, seq), or `count` if all separators are smaller. */
   find(key: Uint8Array, seq: number): number {
     const contents = this.#contents;
     const keyLength = key.length;
@@ -274,12 +279,12 @@ export class IndexBlock implements Cacheable {
     return this.#findInRun(low, this.#runEnd(low), key, seq, common + PREFIX_BYTES);
   }
 
-  /** As {@link IndexBlock.find} among those of one prefix, which is the key's. */
+  /** Continues {@link IndexBlock.find} within the run that has the key's prefix. */
   #findInRun(first: number, end: number, key: Uint8Array, seq: number, from: number): number {
     const share = this.#runShares![first]!;
     const keyLength = key.length;
     if (share > 0) {
-      // All of the run have so many bytes.
+      // Compare the bytes that the whole run shares.
       const head = keyLength < from + share ? keyLength : from + share;
       const start = this.#keys[2 * first]! + from;
       const order = head < from ? -1 : compareRanges(key, from, head, this.#contents, start, start + share);
@@ -289,7 +294,7 @@ export class IndexBlock implements Cacheable {
     const word = prefixAt(key, from + share, keyLength);
     const low = lowerBound(words, first, end - first, word);
     if (low === end || words[low] !== word) return low;
-    // Among those of this word the whole keys decide.
+    // Full keys break the tie.
     const high = word === PREFIX_MAX ? end : lowerBound(words, low, end - low, word + 1);
     return this.#firstNotBefore(low, high, key, seq, from - PREFIX_BYTES);
   }
@@ -318,13 +323,12 @@ export class IndexBlock implements Cacheable {
     return order < 0 || (order === 0 && this.separatorSeq(i) > seq);
   }
 
-  /** Memory that it takes. */
   get memoryBytes(): number {
     const entryBytes = (this.#seqs === undefined ? 20 : 28) + (this.#runWords === undefined ? 0 : 6);
     return this.#contents.length + this.count * entryBytes + 4 * this.#lasts.length + OBJECT_BYTES;
   }
 
-  /** Offset of block `i` in the file; of block `count`, where the last one ends. */
+  /** File offset of block `i`. `offset(count)` is the end of the last block. */
   offset(i: number): number {
     return this.#offsets[i]!;
   }
@@ -334,7 +338,7 @@ export class IndexBlock implements Cacheable {
     return this.#offsets[i + 1]! - this.#offsets[i]! - BLOCK_TRAILER_BYTES;
   }
 
-  /** A view of the separator's key of block `i`. */
+  /** The separator key of block `i`, as a view. */
   separatorKey(i: number): Uint8Array {
     return this.#contents.subarray(this.#keys[2 * i], this.#keys[2 * i + 1]);
   }

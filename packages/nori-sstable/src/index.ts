@@ -1,6 +1,4 @@
-// For users.
 export { BlockCache, type BlockCacheStats } from './block-cache.js';
-// For storage engines: one key, many tables.
 export { compareKeys } from './compare.js';
 export type { TableDumpItem } from './dump.js';
 export { SSTABLE_ERROR_CODES, SSTableError, type SSTableErrorCode } from './errors.js';

@@ -1,5 +1,5 @@
-// The hash of a key that the filter uses: MurmurHash3_x86_32 with two seeds, computed in one pass (they share the scrambling
-// of the input words). A caller that asks many tables about one key computes it once and hands it to each `get`.
+// The filter's key hash: MurmurHash3_x86_32 with two seeds, computed in one pass. To look up one key in many tables,
+// compute it once and pass it to each `get`.
 
 const SEED_1 = 0;
 const SEED_2 = 0x9747b28c;

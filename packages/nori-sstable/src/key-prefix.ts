@@ -1,6 +1,6 @@
-// Four bytes of a key as a number that orders as the bytes do: one comparison of integers decides most searches.
+// Searches over four-byte key prefixes, which let one integer comparison decide most key comparisons.
 
-/** Bytes `start` up to `start + 4` as a big-endian number, those from `end` on counting as zeros. */
+/** Reads four bytes at `start` as a big-endian integer. Bytes from `end` on count as zero. */
 export function prefixAt(bytes: Uint8Array, start: number, end: number): number {
   let prefix = 0;
   if (start + 4 <= end) {

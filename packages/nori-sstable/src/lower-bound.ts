@@ -1,11 +1,10 @@
-// The search that look-ups spend their time in. It has no branch that depends on what is compared: a processor guesses such a
-// branch wrongly every other time, and each wrong guess costs more than a comparison.
-
 /**
- * The first of `words[first..first + count)`, which are sorted, that is at or above `word`; `first + count` if there is none.
+ * Index of the first value >= `word` in the sorted `words[first..first + count)`, or `first + count` if there is none.
+ * The search is branch-free, because a mispredicted branch costs more than a comparison and this is the hottest part of
+ * a lookup.
  */
 export function lowerBound(words: Uint32Array, first: number, count: number, word: number): number {
-  // Without their lowest bits, so that the sign of a difference of 32 bits tells which is smaller.
+  // Drop the lowest bit, so that the sign of a 32-bit difference gives the order.
   const half = word >>> 1;
   let low = first;
   let length = count;

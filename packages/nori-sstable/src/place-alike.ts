@@ -1,8 +1,10 @@
-// Where to copy to, or from, shared memory quickly. V8 copies its bytes one by one, 360 ns for 1 KiB instead of 75, unless source and target
-// begin alike within 8 bytes.
+// Byte copying, tuned for V8 and for SharedArrayBuffer sources.
 const WORD_BYTES = 8;
 
-/** The first place from `at` on that begins like `source[start]` does. */
+/**
+ * Returns the first offset >= `at` with the same 8-byte alignment as `source[start]`. V8 copies to or from a
+ * SharedArrayBuffer byte by byte unless both sides are equally aligned: 360 ns instead of 75 ns for 1 KiB.
+ */
 export function placeAlike(at: number, source: Uint8Array, start: number): number {
   return at + ((source.byteOffset + start - at) & (WORD_BYTES - 1));
 }

@@ -8,7 +8,7 @@ import { COMPRESSION_NAMES, COMPRESSION_NONE } from './format.js';
 import type { TableProperties } from './types.js';
 
 const NAME_BYTES_MAX = 255;
-/** Names that begin so belong to the format. */
+/** Property names with this prefix are reserved for the format. */
 export const RESERVED_PREFIX = 'nori.';
 
 /** Names of the properties that hold numbers. Properties that are not `required` default to 0. */
@@ -38,14 +38,14 @@ type NumberField = keyof typeof NUMBERS;
 const NUMBER_FIELDS = Object.keys(NUMBERS) as NumberField[];
 const EMPTY = new Uint8Array(0);
 
-/** True if `name` may be given to a property by a user. */
+/** True if `name` is valid for a user property. */
 export function isUserPropertyName(name: string): boolean {
   const bytes = new TextEncoder().encode(name);
   const isWellFormed = new TextDecoder('utf-8', { ignoreBOM: true }).decode(bytes) === name;
   return bytes.length > 0 && bytes.length <= NAME_BYTES_MAX && isWellFormed && !name.startsWith(RESERVED_PREFIX);
 }
 
-/** For whoever may do with the bytes in them what he likes. */
+/** A deep copy that the caller may modify or transfer. */
 export function copyProperties(properties: TableProperties): TableProperties {
   const extra = new Map<string, Uint8Array>();
   for (const [name, value] of properties.extra) extra.set(name, value.slice());
@@ -87,8 +87,8 @@ export function encodeProperties(properties: Omit<TableProperties, 'fileBytes'>)
 }
 
 /**
- * Returns what is wrong, as a phrase, if the contents are not a properties block; the number of the compression if this version
- * does not know it.
+ * Decodes a properties block. Returns a description of the problem if it is corrupt, or the compression type if that is
+ * unknown.
  */
 export function decodeProperties(contents: Uint8Array, fileBytes: number): TableProperties | string | number {
   const all = readAll(contents);
@@ -135,7 +135,7 @@ function readAll(contents: Uint8Array): Map<string, Uint8Array> | string {
   while (at < contents.length) {
     const name = readPart();
     const value = name && readPart();
-    if (!value || name.length === 0 || name.length > NAME_BYTES_MAX) return 'a length is not possible';
+    if (!value || name.length === 0 || name.length > NAME_BYTES_MAX) return 'a length is invalid';
     if (compareKeys(previous, name) >= 0) return 'names are not in order';
     try {
       all.set(decoder.decode(name), value);

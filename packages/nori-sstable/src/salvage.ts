@@ -1,9 +1,3 @@
-// What can still be read of a damaged table, for repair tools. Where its data blocks lie is known from the index alone, so footer and
-// index must be sound (of a large table's index, a damaged part loses the blocks that it names); all else may be
-// damaged. A block counts only if all of it is sound and its keys lie where the index has them: a block of
-// another table that was written to its place is none of this one.
-//
-//   footer ─ properties? ─ filter? ─ index ─ for each data block: its entries, or what was lost with it
 import { crc32c, type File, type FileSystem, IoError, readU32LE } from 'nori-io';
 import { checkBlock, decompressBlock, unsupportedCompression } from './block-contents.js';
 import { BloomFilter } from './bloom-filter.js';
@@ -27,29 +21,33 @@ import type { TableEntry, TableProperties } from './types.js';
 
 const FOOTER_CRC_OFFSET = 84;
 
-/** Something found in a damaged table, told apart by `type`. */
+/** One result of {@link salvageTable}, discriminated by `type`. */
 export type TableSalvageItem =
-  /** The properties, if they are sound; comes first. */
+  /** The table's properties, if they are intact. Always the first item. */
   | { readonly type: 'properties'; readonly properties: TableProperties }
-  /** Properties or filter are damaged: no entry is lost with them. */
+  /** The properties or the filter are corrupt. No entries are lost. */
   | { readonly type: 'damage'; readonly problem: SSTableError }
-  /** All entries of a sound data block, in order. Keys and values may be kept. */
+  /** The entries of an intact data block, in order. Keys and values stay valid. */
   | { readonly type: 'block'; readonly entries: readonly TableEntry[] }
-  /** A data block, or all blocks that a part of the index names, that cannot be read. */
+  /** An unreadable data block, or all blocks of an unreadable index partition. */
   | {
       readonly type: 'lost';
       readonly problem: SSTableError;
       /** Size in the file. */
       readonly bytes: number;
-      /** Lost keys come at or after this one (`undefined`: nothing is known of where they begin) … */
+      /** Inclusive lower bound of the lost keys, if known. */
       readonly from: Uint8Array | undefined;
-      /** … and at or before this one. */
+      /** Inclusive upper bound of the lost keys. */
       readonly to: Uint8Array;
     };
 
 /**
- * Reads all of a table that can be read.
- * @throws SSTableError if nothing can: `SSTABLE_NOT_A_TABLE`, `SSTABLE_CORRUPT_FOOTER`, `SSTABLE_CORRUPT_INDEX`; and
+ * Reads what is intact in a corrupt table, for repair tools.
+ *
+ * Only the index locates data blocks, so the footer and top-level index must be intact. A corrupt index partition loses
+ * the blocks that it indexes. A block is accepted only if it is entirely valid and its keys fit its separators, which
+ * rejects a misdirected write from another table.
+ * @throws SSTableError `SSTABLE_NOT_A_TABLE`, `SSTABLE_CORRUPT_FOOTER`, `SSTABLE_CORRUPT_INDEX`,
  * `SSTABLE_UNSUPPORTED_VERSION`, `SSTABLE_UNSUPPORTED_COMPRESSION`; IoError if the file cannot be opened
  */
 export async function* salvageTable(fs: FileSystem, path: string): AsyncGenerator<TableSalvageItem, void, undefined> {
@@ -67,7 +65,7 @@ class Salvage {
   readonly #file: File;
   readonly #path: string;
   readonly #entry = new EntryView();
-  /** The separator before the block at hand. */
+  /** The separator before the current block. */
   #lowKey: Uint8Array | undefined;
   #lowSeq = 0;
 
@@ -146,7 +144,7 @@ class Salvage {
     const damaged = (problem: string): SSTableError =>
       this.#corrupt('SSTABLE_CORRUPT_FILTER', 'filter', problem, handle.offset);
     if (typeof contents === 'string') return damaged(contents);
-    return BloomFilter.decode(contents) === 'corrupt' ? damaged('its size is not possible') : undefined;
+    return BloomFilter.decode(contents) === 'corrupt' ? damaged('its size is invalid') : undefined;
   }
 
   async #index({ index: handle, tailStart, hasTwoLevelIndex }: Footer): Promise<IndexBlock> {
@@ -157,10 +155,10 @@ class Salvage {
       : { start: 0, sizeMin: STORED_BLOCK_BYTES_MIN, sizeMax: DATA_BLOCK_BYTES_MAX };
     const index = IndexBlock.decode(contents, { ...bounds, end: tailStart, isPart: false });
     if (index) return index;
-    throw this.#corrupt('SSTABLE_CORRUPT_INDEX', 'index', 'an entry is not possible', handle.offset);
+    throw this.#corrupt('SSTABLE_CORRUPT_INDEX', 'index', 'an entry is invalid', handle.offset);
   }
 
-  /** Part `p` of a two-level index. */
+  /** Partition `p` of a two-level index. */
   async #part(index: IndexBlock, p: number): Promise<IndexBlock | SSTableError> {
     const handle = { offset: index.offset(p), size: index.size(p) };
     const contents = await this.#plain(handle);
@@ -168,7 +166,7 @@ class Salvage {
     const bounds = { start: undefined, end: index.offset(0), isPart: true, ...sizes };
     const part = typeof contents === 'string' ? undefined : IndexBlock.decode(contents, bounds);
     if (part) return part;
-    const problem = typeof contents === 'string' ? contents : 'an entry is not possible';
+    const problem = typeof contents === 'string' ? contents : 'an entry is invalid';
     return this.#corrupt('SSTABLE_CORRUPT_INDEX', `index partition ${p}`, problem, handle.offset);
   }
 
@@ -194,7 +192,7 @@ class Salvage {
     }
   }
 
-  /** All entries of a block; undefined if they are not in order, or not where the index has them. */
+  /** Decodes a block's entries. Returns undefined if they are out of order or outside the block's separators. */
   #entries(block: DataBlock, part: IndexBlock, i: number): TableEntry[] | undefined {
     const view = this.#entry;
     const entries: TableEntry[] = [];
@@ -217,16 +215,16 @@ class Salvage {
     return isWithin ? entries : undefined;
   }
 
-  /** The contents of a block that is never compressed, or what is wrong with it. */
+  /** Returns the contents of a metadata block, which is never compressed, or a description of the problem. */
   async #plain({ offset, size }: BlockHandle): Promise<Uint8Array | string> {
     const bytes = await this.#read(offset, size + BLOCK_TRAILER_BYTES);
     if (bytes === undefined) return 'it cannot be read';
     const problem = checkBlock(bytes, 0, size);
     if (problem) return problem;
-    return bytes[size] === COMPRESSION_NONE ? bytes.subarray(0, size) : 'it is said to be compressed';
+    return bytes[size] === COMPRESSION_NONE ? bytes.subarray(0, size) : 'it is marked as compressed';
   }
 
-  /** The bytes of a range, fewer at the end of the file; undefined where the disk fails. */
+  /** Reads a range, which may be short at the end of the file. Returns undefined on a device error. */
   async #read(offset: number, length: number): Promise<Uint8Array | undefined> {
     try {
       const bytes = new Uint8Array(length);

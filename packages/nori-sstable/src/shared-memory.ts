@@ -1,18 +1,19 @@
-// Memory that several values lie in, handed out as views.
+// Buffers that back several values. These are ordinary ArrayBuffers, not SharedArrayBuffers.
 import { Buffer } from 'node:buffer';
 import { markAsUntransferable } from 'node:worker_threads';
 
 /**
- * Memory whose views go to callers; its content is undefined. Whoever posts one of them to another thread with its buffer in the transfer list
- * would take all the others along: Node refuses that (before version 21 it copies instead), as it does for its own small Buffers.
+ * Allocates an uninitialized buffer whose views are returned to callers. Transferring one view to another thread would
+ * detach all the others, so the buffer is marked untransferable, like Node's Buffer pool. Node then throws on a
+ * transfer, or copies before version 21.
  */
 export function sharedMemory(bytes: number): Uint8Array<ArrayBuffer> {
-  // Not filled with zeros first: it is written before it is read.
+  // No need to zero it: it is written before it is read.
   const memory = Buffer.allocUnsafeSlow(bytes);
   return asSharedMemory(new Uint8Array(memory.buffer, memory.byteOffset, bytes));
 }
 
-/** Makes such memory of what is there. */
+/** Marks an existing buffer as untransferable. */
 export function asSharedMemory<T extends Uint8Array>(memory: T): T {
   markAsUntransferable(memory.buffer);
   return memory;

@@ -1,5 +1,3 @@
-// An open table: look-ups, cursors, checks. Index (or its upper level), filter and properties are in memory, verified; other blocks
-// come through the shared block cache or are read and verified. Everything but opening, `verify` and closing is synchronous.
 import type { File, FileSystem } from 'nori-io';
 import type { Meter } from 'nori-observe';
 import type { BlockCache } from './block-cache.js';
@@ -16,27 +14,38 @@ import type { TableEntry, TableProperties } from './types.js';
 import { copyOut } from './value-pool.js';
 import { type TableVerification, verifyTable } from './verify.js';
 
-/** Where a table is and what it shares. */
+/** Options of {@link SSTableReader.open}. */
 export interface SSTableReaderOptions {
   readonly fs: FileSystem;
   readonly path: string;
-  /** Shared by any number of tables. Default: none, every look-up reads its block. */
+  /** A cache that any number of tables can share. Without one, every lookup reads its block from the file. */
   readonly cache?: BlockCache;
   readonly meter?: Meter;
 }
 
-/** A reader in figures, since it was opened. */
+/** Statistics of a reader. Counters start when it is opened. */
 export interface SSTableReaderStats {
-  /** Look-ups that the filter answered with "not here". */
+  /** Lookups that the Bloom filter ruled out. */
   readonly filterNegatives: number;
-  /** Reads from the file, and their bytes. */
+  /** Number of file reads. `readBytes` is their total size. */
   readonly reads: number;
   readonly readBytes: number;
-  /** Bytes pinned in memory: index (of a large table, its upper level), filter and properties. */
+  /** Memory pinned for the top-level index, filter and properties. */
   readonly pinnedBytes: number;
 }
 
-/** Reads one table. */
+/**
+ * Reads one table. Opening it verifies and pins the footer, properties, filter and top-level index. A lookup then:
+ *
+ * 1. checks the Bloom filter;
+ * 2. searches the index for the data block, through an index partition in a large table;
+ * 3. takes the block from the cache, or reads it, verifies its checksum and offers it to the cache;
+ * 4. searches the block.
+ *
+ * Lookups and cursors are synchronous, so a cache miss blocks the calling thread. No data is returned from a block that
+ * fails its checksum, and the reader stays usable after such an error. Returned values stay valid after eviction and
+ * after `close`.
+ */
 export class SSTableReader {
   readonly properties: TableProperties;
   readonly #table: TableFile;
@@ -50,8 +59,9 @@ export class SSTableReader {
   }
 
   /**
-   * Opens a table and verifies all but its data blocks, which are verified as they are read.
-   * @throws SSTableError `SSTABLE_NOT_A_TABLE`, `SSTABLE_UNSUPPORTED_VERSION`, `SSTABLE_UNSUPPORTED_COMPRESSION`, `SSTABLE_CORRUPT_*`; IoError
+   * Opens a table and verifies its metadata. Data blocks and index partitions are verified when they are read.
+   * @throws SSTableError `SSTABLE_NOT_A_TABLE`, `SSTABLE_UNSUPPORTED_VERSION`, `SSTABLE_UNSUPPORTED_COMPRESSION`,
+   * `SSTABLE_CORRUPT_*`; IoError
    */
   static async open(options: SSTableReaderOptions): Promise<SSTableReader> {
     checkPlace(options);
@@ -71,7 +81,7 @@ export class SSTableReader {
     }
   }
 
-  /** As {@link SSTableReader.open}, on the calling thread. For workers. */
+  /** Synchronous {@link SSTableReader.open}, for worker threads. */
   static openSync(options: SSTableReaderOptions): SSTableReader {
     checkPlace(options);
     const file = options.fs.openSync(options.path, 'read');
@@ -99,8 +109,8 @@ export class SSTableReader {
   }
 
   /**
-   * The newest version of `key` with a sequence number of at most `maxSeq`, tombstones included; undefined if there is none.
-   * The entry's `key` is the `key` given. A caller that asks several tables hands over `hash`, computed once by `hashKey`.
+   * Returns the newest version of `key` with a sequence number of at most `maxSeq`, which may be a tombstone. The
+   * entry's `key` is the argument itself. To search several tables, compute `hash` once with `hashKey`.
    * @throws SSTableError `SSTABLE_CORRUPT_BLOCK`, `SSTABLE_CLOSED`; IoError
    */
   get(key: Uint8Array, maxSeq = Number.POSITIVE_INFINITY, hash?: KeyHash): TableEntry | undefined {
@@ -110,19 +120,19 @@ export class SSTableReader {
   }
 
   /**
-   * As {@link SSTableReader.get}, for a key that is probably here (of several tables that may hold it, the last one to be asked):
-   * a block that is in the cache is searched without asking the filter, which is asked only before a block is read.
+   * Like {@link SSTableReader.get}, for a key that is probably present, as in the last table that can hold it. Skips
+   * the filter if the block is cached, unless the table has a two-level index.
    */
   getExpected(key: Uint8Array, maxSeq = Number.POSITIVE_INFINITY): TableEntry | undefined {
     const table = this.#table;
     table.assertOpen();
     checkBytes('key', key);
-    // In a two-level index finding the block may cost a read by itself.
+    // With a two-level index, locating the block can itself need a read.
     const isFilteredFirst = table.contents.footer.hasTwoLevelIndex;
     return isFilteredFirst && this.#isFilteredOut(key) ? undefined : this.#find(key, maxSeq, !isFilteredFirst);
   }
 
-  /** False if the filter knows that no version of the key with this hash is here. Reads nothing. */
+  /** False if the Bloom filter rules out the key with this hash. Does no I/O. */
   mayContain(hash: KeyHash): boolean {
     return this.#table.contents.filter?.mayContain(hash) ?? true;
   }
@@ -134,8 +144,8 @@ export class SSTableReader {
   }
 
   /**
-   * About how many bytes of the data region lie before `key`: 0 to `properties.dataBytes`, to a data block or, in large tables, to
-   * an index partition. Reads nothing.
+   * Estimates the offset of `key` in the data region, from 0 to `properties.dataBytes`. The resolution is one data
+   * block, or one index partition in a large table. Does no I/O.
    */
   approximateOffset(key: Uint8Array): number {
     const { index, footer } = this.#table.contents;
@@ -146,15 +156,15 @@ export class SSTableReader {
   }
 
   /**
-   * Reads the whole file and checks everything: checksums, order, prefix compression, index, counts, filter. Does not use the cache.
-   * Awaits each read, so that others get their turn.
-   * @throws SSTableError of the first damage found; the reason of `signal`
+   * Reads every data block and checks checksums, order, prefix compression, index, counts and filter. Bypasses the
+   * cache and reads asynchronously.
+   * @throws SSTableError for the first corruption found; the abort reason of `signal`
    */
   verify(options: { readonly signal?: AbortSignal } = {}): Promise<TableVerification> {
     return verifyTable(this.#table, options.signal);
   }
 
-  /** Everything in the table, front to back, for tools. Reads on the calling thread. */
+  /** Yields the table's blocks, entries and metadata in file order, for tools. Reads synchronously. */
   dump(): Generator<TableDumpItem, void, void> {
     return dumpTable(this.#table);
   }
@@ -194,12 +204,12 @@ export class SSTableReader {
     };
   }
 
-  /** Drops the table's blocks from the cache, then closes the file. Idempotent. Values handed out stay good; cursors stop. */
+  /** Evicts the table's blocks and closes the file. Idempotent. Values stay valid; cursors cannot load more blocks. */
   close(): Promise<void> {
     return this.#table.close();
   }
 
-  /** As {@link SSTableReader.close}, on the calling thread. */
+  /** Synchronous {@link SSTableReader.close}. */
   closeSync(): void {
     this.#table.closeSync();
   }

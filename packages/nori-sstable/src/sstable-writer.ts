@@ -1,10 +1,3 @@
-// Writes one table from front to back: entries in, data blocks out; index, filter, properties and footer follow at the end.
-//
-//   create → add … add → finish    the table is complete, and durable once its directory is synced
-//                      ↘ abandon   the file is gone
-//
-// One writer is for one caller at a time. `add` is synchronous and does not allocate per entry; in the asynchronous variant its
-// output is written in the background, so await `drain` when `needsDrain` says that the file cannot keep up.
 import { types } from 'node:util';
 import { compressWithSize, crc32c, type File, type FileSystem, varintSize, writeU32LE, writeVarint } from 'nori-io';
 import { BloomFilterBuilder } from './bloom-filter.js';
@@ -31,7 +24,23 @@ import { resolveWriterOptions, type SSTableWriterOptions, type WriterSettings } 
 const ENTRY_HEADER_BYTES_MAX = 29;
 const RESTARTS_INITIAL = 64;
 
-/** Builds a table. */
+/**
+ * Builds one table in a single sequential pass.
+ *
+ * 1. {@link add} prefix-compresses an entry into the current data block, and records its key hash for the filter.
+ * 2. When the next entry would exceed `blockBytes`, the block gets its restart array, compression and checksum, and a
+ *    separator goes into the index. Full output chunks are written to the file.
+ * 3. {@link finish} writes the index partitions, filter, index, properties and footer, then syncs the file. The caller
+ *    syncs the directory. Alternatively, {@link abandon} deletes the file.
+ *
+ * Invariants:
+ * - Entries are strictly ordered by key ascending, then sequence number descending. An entry is validated before any of
+ *   it is encoded, so a rejected entry leaves the writer usable.
+ * - A block's separator is at or after its last entry and before the next block's first entry.
+ *
+ * `add` is synchronous and does not allocate per entry. A writer from {@link create} writes in the background: await
+ * {@link drain} when {@link needsDrain} is true. A writer must have only one caller at a time.
+ */
 export class SSTableWriter {
   readonly #fs: FileSystem;
   readonly #path: string;
@@ -45,7 +54,7 @@ export class SSTableWriter {
   #isFileClosed = false;
   #state: 'open' | 'finishing' | 'finished' | 'abandoned' = 'open';
 
-  // The data block being built: begins at #blockStart in the output's buffer, unless #blockEntries is 0.
+  // The current data block. If #blockEntries > 0, it starts at #blockStart in the output buffer.
   #blockStart = 0;
   #blockEntries = 0;
   #restarts = new Uint32Array(RESTARTS_INITIAL);
@@ -87,16 +96,17 @@ export class SSTableWriter {
     return new SSTableWriter(options, settings, await options.fs.open(options.path, 'create'), false);
   }
 
-  /** As {@link SSTableWriter.create}, on the calling thread; `add` then writes on the calling thread too. For workers. */
+  /** Synchronous {@link SSTableWriter.create}, for worker threads. `add` then also writes synchronously. */
   static createSync(options: SSTableWriterOptions): SSTableWriter {
     const settings = resolveWriterOptions(options);
     return new SSTableWriter(options, settings, options.fs.openSync(options.path, 'create'), true);
   }
 
   /**
-   * Adds an entry behind all added before: by key ascending (bytewise), then by `seq` descending. `key` and `value` are copied
-   * and may be views that change afterwards. `expiresAtMs` 0 means never. After an error the entry was not added.
-   * @throws SSTableError `SSTABLE_OUT_OF_ORDER`, `SSTABLE_LIMIT_EXCEEDED`, `SSTABLE_CLOSED`; IoError of an earlier write
+   * Appends an entry. Entries must be ordered by key ascending (bytewise), then by `seq` descending. `key` and `value`
+   * are copied. An `expiresAtMs` of 0 means no expiry. If this throws, the entry was not added.
+   * @throws SSTableError `SSTABLE_OUT_OF_ORDER`, `SSTABLE_LIMIT_EXCEEDED`, `SSTABLE_CLOSED`; the IoError of an earlier
+   * write
    */
   add(key: Uint8Array, seq: number, kind: EntryKind, expiresAtMs: number, value: Uint8Array): void {
     checkBytes('value', value);
@@ -106,8 +116,8 @@ export class SSTableWriter {
   }
 
   /**
-   * As {@link SSTableWriter.add}, of a value that lies at `valueStart` of larger memory, and without a view made for it.
-   * @throws SSTableError also `SSTABLE_INVALID_OPTION`, if it does not lie within that memory
+   * Like {@link SSTableWriter.add}, but takes the value as a range of `memory`, which avoids allocating a view.
+   * @throws SSTableError also `SSTABLE_INVALID_OPTION` if the range is outside `memory`
    */
   addFrom(
     key: Uint8Array,
@@ -124,7 +134,7 @@ export class SSTableWriter {
     this.#endEntry(key.length, seq, kind, at, valueLength);
   }
 
-  /** Checks an entry and writes all of it but its value; returns where in the output's buffer that goes. */
+  /** Validates an entry and encodes all but its value. Returns the value's offset in the output buffer. */
   #beginEntry(key: Uint8Array, seq: number, kind: EntryKind, expiresAtMs: number, valueLength: number): number {
     this.#assertOpen();
     checkBytes('key', key);
@@ -180,7 +190,7 @@ export class SSTableWriter {
     return at + keyLength - shared;
   }
 
-  /** Takes an entry into account whose value lies at `at` in the output's buffer. */
+  /** Completes an entry whose value was copied to `at`, and updates the table statistics. */
   #endEntry(keyLength: number, seq: number, kind: EntryKind, at: number, valueLength: number): void {
     this.#output.length = at + valueLength;
     this.#blockEntries++;
@@ -198,26 +208,26 @@ export class SSTableWriter {
     return this.#entries;
   }
 
-  /** About how large the file would be if it were finished now, in bytes. */
+  /** Approximate file size if the table were finished now. */
   get estimatedFileBytes(): number {
     const filterBytes = this.#filter ? this.#filter.sizeBytes + BLOCK_TRAILER_BYTES : 0;
     const indexBytes = this.#index.sizeBytes + BLOCK_TRAILER_BYTES;
     return this.#output.position + filterBytes + indexBytes + FOOTER_BYTES;
   }
 
-  /** True while much output waits for the file (asynchronous variant): await {@link SSTableWriter.drain} before adding more. */
+  /** True while background writes are backlogged. Await {@link SSTableWriter.drain} before adding more. */
   get needsDrain(): boolean {
     return this.#output.needsDrain;
   }
 
-  /** Waits until output handed to the file is written. Rejects with the IoError of a write that failed. */
+  /** Waits for the background writes. Rejects with the IoError of a failed write. */
   drain(): Promise<void> {
     return this.#output.drain();
   }
 
   /**
-   * Completes the table: writes the rest, syncs the data, closes the file. The name becomes durable with the sync of its
-   * directory, which is the caller's. After an error, call {@link SSTableWriter.abandon}.
+   * Writes the rest of the table, syncs it and closes the file. The caller must sync the directory to make the name
+   * durable. After an error, call {@link SSTableWriter.abandon}.
    */
   async finish(): Promise<TableProperties> {
     this.#assertOpen();
@@ -231,7 +241,7 @@ export class SSTableWriter {
     return properties;
   }
 
-  /** As {@link SSTableWriter.finish}, on the calling thread; only for a writer made by `createSync`. */
+  /** Synchronous {@link SSTableWriter.finish}. Requires a writer from `createSync`. */
   finishSync(): TableProperties {
     this.#assertOpen();
     if (!this.#isSync) {
@@ -250,7 +260,7 @@ export class SSTableWriter {
     return properties;
   }
 
-  /** Gives up: closes and removes the file. Does nothing if the table was finished or abandoned before. */
+  /** Closes and deletes the file. Does nothing if the table is already finished or abandoned. */
   async abandon(): Promise<void> {
     if (this.#state === 'finished' || this.#state === 'abandoned') return;
     this.#state = 'abandoned';
@@ -268,20 +278,20 @@ export class SSTableWriter {
   }
 
   #checkEntry(keyLength: number, seq: number, kind: number, expiresAtMs: number, valueLength: number): void {
-    if (keyLength > KEY_BYTES_MAX) throw limitExceeded(`A key has ${keyLength} bytes, ${KEY_BYTES_MAX} is the limit`);
+    if (keyLength > KEY_BYTES_MAX) throw limitExceeded(`A key has ${keyLength} bytes; the limit is ${KEY_BYTES_MAX}`);
     if (valueLength > VALUE_BYTES_MAX) {
-      throw limitExceeded(`A value has ${valueLength} bytes, ${VALUE_BYTES_MAX} is the limit`);
+      throw limitExceeded(`A value has ${valueLength} bytes; the limit is ${VALUE_BYTES_MAX}`);
     }
     if (!Number.isSafeInteger(seq) || seq < 0)
-      throw limitExceeded(`seq must be an integer from 0 to 2^53 - 1, it is ${String(seq)}`);
+      throw limitExceeded(`seq must be an integer from 0 to 2^53 - 1, not ${String(seq)}`);
     if (expiresAtMs !== 0 && (!Number.isSafeInteger(expiresAtMs) || expiresAtMs < 0)) {
-      throw limitExceeded(`expiresAtMs must be an integer from 0 to 2^53 - 1, it is ${String(expiresAtMs)}`);
+      throw limitExceeded(`expiresAtMs must be an integer from 0 to 2^53 - 1, not ${String(expiresAtMs)}`);
     }
-    if (kind !== KIND_PUT && kind !== KIND_TOMBSTONE) throw limitExceeded(`kind must be 1 or 2, it is ${String(kind)}`);
+    if (kind !== KIND_PUT && kind !== KIND_TOMBSTONE) throw limitExceeded(`kind must be 1 or 2, not ${String(kind)}`);
   }
 
   #beginKey(key: Uint8Array, common: number): void {
-    // Not by `slice`: that of a Buffer copies nothing.
+    // Not `slice`, which does not copy a Buffer.
     if (this.#keys === 0) this.#smallestKey = new Uint8Array(key);
     this.#keys++;
     if (this.#filter) this.#filter.add(hashKey(key, this.#hash));
@@ -326,7 +336,7 @@ export class SSTableWriter {
     output.flushIfFull();
   }
 
-  // Compresses the data block at the end of the output where it lies, if that pays; returns its compression type.
+  // Compresses the last data block in place if that saves enough. Returns its compression type.
   #compressBlock(): number {
     const output = this.#output;
     const start = this.#blockStart;
@@ -406,12 +416,12 @@ export class SSTableWriter {
   }
 
   #outOfOrder(): SSTableError {
-    const message = 'An entry must come after the one before it: key ascending, then seq descending. Sort the input';
+    const message = 'Entries must be sorted by key ascending, then seq descending. Sort the input';
     return new SSTableError('SSTABLE_OUT_OF_ORDER', message, { file: this.#path });
   }
 }
 
-/** Before anything is written: half an entry would spoil the table. */
+/** Runs before encoding starts, because a partial entry would corrupt the table. */
 function checkMemory(memory: DataView, start: number, length: number): void {
   if (!(memory instanceof DataView || types.isDataView(memory))) {
     throw new SSTableError('SSTABLE_INVALID_OPTION', `The memory of a value must be a DataView, not ${typeof memory}`);
@@ -419,7 +429,7 @@ function checkMemory(memory: DataView, start: number, length: number): void {
   if (Number.isSafeInteger(start) && Number.isSafeInteger(length) && start >= 0 && length >= 0) {
     if (start + length <= memory.byteLength) return;
   }
-  const message = `No value of ${String(length)} bytes can be at ${String(start)} of ${memory.byteLength} bytes`;
+  const message = `A value of ${String(length)} bytes at ${String(start)} does not fit in ${memory.byteLength} bytes`;
   throw new SSTableError('SSTABLE_INVALID_OPTION', message);
 }
 

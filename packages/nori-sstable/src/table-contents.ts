@@ -1,6 +1,4 @@
-// What a table keeps in memory while it is open, and how that is read: footer, properties, filter, and the index or its upper level,
-// all verified. `openTable` is written once for both ways of reading: it yields the ranges it needs and is given their bytes.
-// One range is enough unless keys are large: the end of the file by a guess of its size.
+// Loads and verifies the metadata that an open table pins: footer, properties, filter and top-level index.
 import { codecFor } from 'nori-io';
 import { checkBlock, unsupportedCompression } from './block-contents.js';
 import { BloomFilter } from './bloom-filter.js';
@@ -21,7 +19,7 @@ import type { TableProperties } from './types.js';
 const TAIL_BYTES_MAX = 2 ** 32;
 const FIRST_READ_BYTES_MIN = 16 * 1024;
 const FIRST_READ_BYTES_MAX = 512 * 1024;
-/** Index, filter and properties of an ordinary table are a smaller part of the file than this. */
+/** The metadata of a typical table is less than 1/32 of the file. */
 const FIRST_READ_SHIFT = 5;
 
 /** A range of the file that {@link openTable} needs. */
@@ -30,18 +28,21 @@ export interface ReadRequest {
   readonly length: number;
 }
 
-/** What a table keeps in memory while it is open. */
+/** The pinned metadata of an open table. */
 export interface TableContents {
   readonly footer: Footer;
   readonly properties: TableProperties;
-  /** The whole index, or the upper of its two levels. */
+  /** The whole index, or the top level of a two-level index. */
   readonly index: IndexBlock;
   readonly filter: BloomFilter | undefined;
-  /** Memory that all of it takes. */
+  /** Total memory use. */
   readonly memoryBytes: number;
 }
 
-/** Reads everything but data blocks and index partitions. Give it the bytes of each range it yields (fewer only at the end of the file). */
+/**
+ * Loads the metadata. It yields the file ranges it needs and receives their bytes, so synchronous and asynchronous
+ * callers share it. The first read guesses the metadata size, and is enough unless keys are large.
+ */
 export function* openTable(path: string, fileBytes: number): Generator<ReadRequest, TableContents, Uint8Array> {
   if (fileBytes < FOOTER_BYTES) throw notATable(path);
   const guess = Math.min(Math.max(fileBytes >>> FIRST_READ_SHIFT, FIRST_READ_BYTES_MIN), FIRST_READ_BYTES_MAX);
@@ -58,7 +59,7 @@ export function* openTable(path: string, fileBytes: number): Generator<ReadReque
   return decodeTail(path, fileBytes, footer, tail, start);
 }
 
-// `tail` are the bytes from `start` on, which is at or before footer.tailStart.
+// `tail` holds the file from offset `start`, which is at or before footer.tailStart.
 function decodeTail(path: string, fileBytes: number, footer: Footer, tail: Uint8Array, start: number): TableContents {
   const contentsOf = (handle: BlockHandle, code: SSTableErrorCode, what: string): Uint8Array => {
     const at = handle.offset - start;
@@ -76,19 +77,19 @@ function decodeTail(path: string, fileBytes: number, footer: Footer, tail: Uint8
   if (typeof properties === 'number') throw unsupportedCompression(properties, path, footer.properties.offset);
   requireCodec(properties, path, footer.properties.offset);
 
-  // Copies, for nothing is to hold on to all of the tail.
+  // Copy the blocks, so that the whole tail buffer is not retained.
   const indexBytes = contentsOf(footer.index, 'SSTABLE_CORRUPT_INDEX', 'index').slice();
   const index = IndexBlock.decode(indexBytes, boundsOf(footer, properties));
-  if (!index) throw corrupt('SSTABLE_CORRUPT_INDEX', 'index', 'an entry is not possible', path, footer.index);
+  if (!index) throw corrupt('SSTABLE_CORRUPT_INDEX', 'index', 'an entry is invalid', path, footer.index);
   const isAgreed = footer.hasTwoLevelIndex
     ? properties.dataBlocks >= index.count
     : properties.dataBlocks === index.count && properties.dataBytes === footer.tailStart;
-  if (!isAgreed) throw corruptProperties('they do not agree with the index');
+  if (!isAgreed) throw corruptProperties('it does not match the index');
   let filter: BloomFilter | undefined;
   if (footer.filter) {
     const decoded = BloomFilter.decode(contentsOf(footer.filter, 'SSTABLE_CORRUPT_FILTER', 'filter').slice());
     if (decoded === 'corrupt') {
-      throw corrupt('SSTABLE_CORRUPT_FILTER', 'filter', 'its size is not possible', path, footer.filter);
+      throw corrupt('SSTABLE_CORRUPT_FILTER', 'filter', 'its size is invalid', path, footer.filter);
     }
     if (decoded !== 'unknown') filter = decoded;
   }
@@ -105,7 +106,7 @@ function boundsOf(footer: Footer, properties: TableProperties): IndexBounds {
   return { start: 0, end: footer.tailStart, isPart, sizeMin: STORED_BLOCK_BYTES_MIN, sizeMax: DATA_BLOCK_BYTES_MAX };
 }
 
-// Says at once, not at the first look-up, that this runtime cannot read the table.
+// Fails at open, not at the first lookup, if this runtime lacks the table's codec.
 function requireCodec({ compression }: TableProperties, path: string, offset: number): void {
   try {
     codecFor(compression);
@@ -114,7 +115,7 @@ function requireCodec({ compression }: TableProperties, path: string, offset: nu
   }
 }
 
-/** The error of a damaged part other than a data block. */
+/** The error for a corrupt part of a table. */
 export function corrupt(
   code: SSTableErrorCode,
   what: string,
@@ -122,6 +123,6 @@ export function corrupt(
   file: string,
   handle: { readonly offset: number },
 ): SSTableError {
-  const message = `The ${what} is damaged: ${problem}. Restore the table from a copy`;
+  const message = `The ${what} is damaged: ${problem}. Restore the table from a backup`;
   return new SSTableError(code, message, { file, offset: handle.offset });
 }

@@ -1,11 +1,3 @@
-// Walks the entries of one table in order, in both directions. Synchronous: a block that is not in the cache is read on the calling
-// thread.
-//
-// The cursor stands on the entry at #offset of #block, parsed in #entry, its key put together in #key. A step forward appends
-// to what the keys share. A step backward needs the entry before, which only a scan from a restart point finds: the offsets of that
-// run are kept, so that one scan serves all its entries; the bytes of the key which the current entry does not share
-// are gathered from the suffixes before it.
-
 import { copyBytes } from './compare.js';
 import { corruptBlock, DataBlock, EntryView, parseEntry } from './data-block.js';
 import { checkBytes } from './errors.js';
@@ -19,7 +11,7 @@ const READ_AHEAD_BYTES_DEFAULT = 256 * 1024;
 const KEY_BYTES_INITIAL = 64;
 const RUN_INITIAL = 16;
 
-/** The last of `count` ascending offsets that is not beyond `offset`; 0 if there is none. */
+/** Index of the last of `count` ascending offsets that is <= `offset`, or 0 if there is none. */
 const lastAtOrBefore = (count: number, offsetOf: (at: number) => number, offset: number): number => {
   let low = 0;
   let high = count - 1;
@@ -31,27 +23,32 @@ const lastAtOrBefore = (count: number, offsetOf: (at: number) => number, offset:
   return low;
 };
 
-/** How a cursor sees and reads its table. */
+/** Options of `SSTableReader.cursor`. */
 export interface TableCursorOptions {
-  /** Hides entries with a higher sequence number. Default: none are hidden. */
+  /** Hides entries with a higher sequence number. Default: no limit. */
   readonly maxSeq?: number;
-  /** Whether blocks that were read go into the block cache. Default true; false for scans of whole tables. */
+  /** Whether to add the blocks read to the block cache. Default: true. Use false for full scans. */
   readonly fillCache?: boolean;
   /**
-   * How much to read at once when the cursor comes, stepping forward, to a block that is not in the cache. Blocks read ahead do not go into
-   * the cache. Default 256 KiB if `fillCache` is false, else 0: block by block.
+   * Read-ahead size when a forward step reaches an uncached block. Blocks read ahead bypass the cache. Default: 256 KiB
+   * if `fillCache` is false, otherwise 0 (one block at a time).
    */
   readonly readAheadBytes?: number;
   /**
-   * Whether what is read ahead takes the place of what was read before. Then a value is good until the cursor moves, not longer, and a long
-   * scan leaves the processor's caches to others. Default false.
+   * Reuses one read-ahead buffer, so that a long scan does not flush the CPU caches. A value is then valid only until
+   * the cursor moves. Default: false.
    */
   readonly reuseMemory?: boolean;
 }
 
 /**
- * A position among the entries of a table. Made by `SSTableReader.cursor`; not valid until it is positioned. Stepping a
- * cursor that is not valid does nothing. After an error it is not valid. It needs no closing.
+ * A bidirectional iterator over the entries of a table, from `SSTableReader.cursor`. It is invalid until positioned and
+ * after an error. Stepping an invalid cursor does nothing. It does not need closing. Uncached blocks are read
+ * synchronously.
+ *
+ * A forward step appends the entry's suffix to the shared key prefix. A backward step has to scan from a restart point,
+ * so the cursor keeps the entry offsets of that run and one scan serves all its entries. Key bytes that the current
+ * entry does not share are gathered from the earlier suffixes.
  */
 export class TableCursor {
   readonly #table: TableFile;
@@ -61,10 +58,10 @@ export class TableCursor {
 
   #valid = false;
   #block: DataBlock | undefined;
-  /** The block's part of the index, and its number there. */
+  /** The current block's index partition, and its number within that partition. */
   #blockPart = -1;
   #blockIndex = -1;
-  /** The part of the index that was used last. */
+  /** The most recently used index partition. */
   #part: IndexBlock | undefined;
   #partNumber = -1;
   #offset = 0;
@@ -74,17 +71,17 @@ export class TableCursor {
   #keyLength = 0;
   #keyView: Uint8Array;
 
-  // Offsets of the entries of a run in #runBlock, of which #offset is number #runPosition if the cursor still stands there.
+  // Entry offsets of one run in #runBlock. #run[#runPosition] equals #offset unless the cursor has moved on.
   readonly #scan = new EntryView();
   #run = new Int32Array(RUN_INITIAL);
   #runBlock: DataBlock | undefined;
   #runPosition = 0;
 
-  // If memory is used again: the block that lies in it, and where everything is read to.
+  // With `reuseMemory`: the reused block object and read buffer.
   readonly #passing: DataBlock | undefined;
   #room: Uint8Array | undefined;
 
-  // What lies in the file from #aheadStart up to #aheadEnd, read at once and not yet verified.
+  // The file range [#aheadStart, #aheadEnd), read ahead and not yet verified.
   #ahead: Uint8Array = new Uint8Array(0);
   #aheadStart = 0;
   #aheadEnd = 0;
@@ -99,12 +96,12 @@ export class TableCursor {
     this.#keyView = this.#key.subarray(0, 0);
   }
 
-  /** True if the cursor stands on an entry. The getters below are meaningful only then. */
+  /** True if the cursor is on an entry. The other getters are meaningful only then. */
   get valid(): boolean {
     return this.#valid;
   }
 
-  /** The key: a view that is good until the cursor moves. */
+  /** The key, as a view that is valid until the cursor moves. */
   get key(): Uint8Array {
     const view = this.#keyView;
     if (view.length === this.#keyLength && view.length > 0) return view;
@@ -120,18 +117,18 @@ export class TableCursor {
     return this.#entry.kind;
   }
 
-  /** Milliseconds since the epoch; 0: never. */
+  /** Expiry time in milliseconds since the epoch, or 0 for none. */
   get expiresAtMs(): number {
     return this.#entry.expiresAtMs;
   }
 
-  /** The value: a view into an immutable block, which may be kept (unless `reuseMemory` was asked for) and must not be written to. */
+  /** The value, as a read-only view. It stays valid unless the cursor has `reuseMemory`. */
   get value(): Uint8Array {
     this.#restoreIfGone();
     return this.#block!.data.subarray(this.#entry.valueStart, this.#entry.end);
   }
 
-  /** The memory that the value lies in, `valueLength` bytes from `valueStart` on: without making a view of the value alone. */
+  /** The buffer that holds the value at `valueStart`, for `valueLength` bytes. Avoids allocating a view. */
   get valueMemory(): DataView {
     this.#restoreIfGone();
     return this.#block!.view;
@@ -160,14 +157,14 @@ export class TableCursor {
     this.#skipBackward();
   }
 
-  /** Moves to the first entry at or after (`key`, `maxSeq`): versions of `key` newer than `maxSeq` are passed over. */
+  /** Moves to the first entry at or after (`key`, `maxSeq`), skipping newer versions of `key`. */
   seek(key: Uint8Array, maxSeq = Number.POSITIVE_INFINITY): void {
     this.#valid = false;
     this.#seek(key, maxSeq < this.#maxSeq ? maxSeq : this.#maxSeq);
     this.#skipForward();
   }
 
-  /** Moves to the last entry whose key is at or before `key`: of several versions of it, the oldest. */
+  /** Moves to the last entry with a key <= `key`. Among several versions, that is the oldest. */
   seekForPrev(key: Uint8Array): void {
     this.#valid = false;
     // No sequence number is below 0: this finds the first entry of a greater key.
@@ -199,7 +196,7 @@ export class TableCursor {
     if (this.#valid && this.#entry.seq > this.#maxSeq) this.#skipForward();
   }
 
-  /** Moves to the entry before. */
+  /** Moves to the previous entry. */
   prev(): void {
     if (!this.#valid) return;
     this.#restoreIfGone();
@@ -207,13 +204,13 @@ export class TableCursor {
     if (this.#valid && this.#entry.seq > this.#maxSeq) this.#skipBackward();
   }
 
-  // Whoever was given the value, or the key, may have taken the memory that it lies in; see `DataBlock.isGone`.
+  // The caller may have detached the buffer of the key or value. See `DataBlock.isDetached`.
   #restoreIfGone(): void {
     if (this.#valid && (this.#block!.isGone || this.#key.length === 0)) this.#restore();
   }
 
-  // Stands on the same entry again, in memory of its own. From then on blocks are read one by one: all that was read ahead would go with
-  // the first value that is taken.
+  // Reloads the current entry. If the block was detached, read-ahead is turned off, because the caller would detach
+  // each read-ahead buffer with its first value.
   #restore(): void {
     const before = this.#block!;
     const distance = this.#offset - before.start;
@@ -257,7 +254,7 @@ export class TableCursor {
     this.#valid = true;
   }
 
-  // Moves to the first entry of block `i` of part `p`, or of the part behind it if it has no such block, if there is one.
+  // Moves to the first entry of block `i` in partition `p`, or of the next partition if `i` is past the end.
   #enterFront(p: number, i: number): void {
     const part = this.#loadPart(p);
     if (i >= part.count) {
@@ -301,7 +298,7 @@ export class TableCursor {
     this.#enterBack(p, this.#loadPart(p).count - 1);
   }
 
-  // Moves to the last entry of block `i` of part `p`, if i < 0 of the part before it, if there is one.
+  // Moves to the last entry of block `i` in partition `p`, or of the previous partition if `i` < 0.
   #enterBack(p: number, i: number): void {
     if (i < 0) {
       if (p > 0) this.#enterBack(p - 1, this.#loadPart(p - 1).count - 1);
@@ -346,7 +343,7 @@ export class TableCursor {
     this.#runPosition = count - 1;
   }
 
-  // Loads the entry at #runPosition. The first `known` bytes of #key are already those of its key.
+  // Loads the entry at #runPosition. The first `known` bytes of #key are already correct.
   #loadFromRun(known: number): void {
     const block = this.#block!;
     const entry = this.#entry;
@@ -421,13 +418,13 @@ export class TableCursor {
       : table.decodeBlockAt(part, i, this.#ahead, at, this.#passing);
   }
 
-  // What was known of a block whose memory another one takes.
+  // Drops references to the reused block before it is overwritten.
   #forgetPassing(): void {
     if (this.#block === this.#passing) this.#block = undefined;
     if (this.#runBlock === this.#passing) this.#runBlock = undefined;
   }
 
-  // Reads block `first` and as many behind it, in the same part, as the limit allows.
+  // Reads block `first` and as many following blocks of the partition as fit the read-ahead size.
   #readAhead(part: IndexBlock, first: number): void {
     const start = part.offset(first);
     let next = first + 1;
@@ -449,6 +446,6 @@ export class TableCursor {
 
   #corrupt(offset: number): Error {
     const block = this.#block!;
-    return corruptBlock(block.file, block.fileOffset, `its entries around ${offset} do not fit together`);
+    return corruptBlock(block.file, block.fileOffset, `its entries near ${offset} are inconsistent`);
   }
 }

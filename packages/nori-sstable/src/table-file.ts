@@ -1,8 +1,3 @@
-// An open table as cursors, look-ups and checks see it: the file, what is pinned in memory, and how data blocks and index
-// partitions come into memory (from the cache, or read and verified).
-//
-// A *part* is an index block that names data blocks, with its number: the pinned index of a small table, the only one; or a
-// partition of a large one. A data block is known by its part and its number there.
 import type { File } from 'nori-io';
 import type { Counter, Meter } from 'nori-observe';
 import type { BlockCache } from './block-cache.js';
@@ -16,27 +11,32 @@ import { IndexBlock } from './index-block.js';
 import { asSharedMemory, sharedMemory } from './shared-memory.js';
 import { corrupt, type TableContents } from './table-contents.js';
 
-/** Blocks up to this size are read into memory that is used again and again. */
+/** Point lookups read blocks up to this size into a shared scratch buffer. */
 const SCRATCH_BYTES = 64 * 1024;
 const scratch = new Uint8Array(SCRATCH_BYTES);
 const scratchBlock = new DataBlock();
 
-/** Reads blocks of one open table. */
+/**
+ * Loads the data blocks and index partitions of an open table, from the cache or the file.
+ *
+ * A *part* is an index block that points to data blocks: the pinned index of a small table, or one partition of a
+ * two-level index. A data block is addressed by its part number `p` and its position `i` in that part.
+ */
 export class TableFile {
   readonly path: string;
   readonly contents: TableContents;
-  /** How many parts the index has: 1 if it has one level. */
+  /** Number of parts. 1 for a single-level index. */
   readonly partCount: number;
   readonly #single: IndexBlock | undefined;
   readonly #file: File;
   readonly #cache: BlockCache | undefined;
   readonly #partSlots: SlotArray<IndexBlock> | undefined;
-  /** The slots of the data blocks of each part, made when they are needed. */
+  /** Cache slots for the data blocks of each part, allocated on demand. */
   readonly #blockSlots: (SlotArray<DataBlock> | undefined)[];
   readonly #readCount: Counter | undefined;
   readonly #readBytes: Counter | undefined;
   #closed = false;
-  /** Reads from the file, and their bytes, since the table was opened. */
+  /** Number of file reads since the table was opened. `readBytes` is their total size. */
   reads = 0;
   readBytes = 0;
 
@@ -54,21 +54,21 @@ export class TableFile {
     this.#readCount = meter?.counter(
       'nori_sstable_reads_total',
       {},
-      { help: 'Reads of data blocks from table files.' },
+      { help: 'Data block and index partition reads from SSTable files.' },
     );
     this.#readBytes = meter?.counter(
       'nori_sstable_read_bytes_total',
       {},
-      { help: 'Bytes of data blocks read from table files.' },
+      { help: 'Bytes of data blocks and index partitions read from SSTable files.' },
     );
   }
 
-  /** The part in which the entry (key, seq) would be; `partCount` if all parts end before it. */
+  /** The part that would contain (key, seq), or `partCount` if all parts end before it. */
   findPart(key: Uint8Array, seq: number): number {
     return this.#single === undefined ? this.contents.index.find(key, seq) : 0;
   }
 
-  /** Part `p`: pinned, from the cache, or from the file; one that was read goes into the cache if `fillCache`. */
+  /** Returns part `p`. If it has to be read and `fillCache` is set, it is offered to the cache. */
   part(p: number, fillCache: boolean): IndexBlock {
     return this.#single ?? this.#partition(p, fillCache);
   }
@@ -91,24 +91,24 @@ export class TableFile {
     return part;
   }
 
-  /** Verifies `bytes`, partition `p` of a two-level index with its trailer, and keeps them. */
+  /** Verifies and decodes partition `p` in place. `bytes` includes the trailer. */
   decodePartition(p: number, bytes: Uint8Array): IndexBlock {
     const { index, properties } = this.contents;
     const size = index.size(p);
     const end = properties.dataBytes;
     const bounds = { end, isPart: true, sizeMin: STORED_BLOCK_BYTES_MIN, sizeMax: DATA_BLOCK_BYTES_MAX };
     let problem = checkBlock(bytes, 0, size);
-    if (problem === undefined && bytes[size] !== COMPRESSION_NONE) problem = 'it is said to be compressed';
+    if (problem === undefined && bytes[size] !== COMPRESSION_NONE) problem = 'it is marked as compressed';
     const part = problem
       ? undefined
       : IndexBlock.decode(bytes.subarray(0, size), { start: p === 0 ? 0 : undefined, ...bounds });
-    if (part === undefined) throw this.#corruptPartition(p, problem ?? 'an entry is not possible');
+    if (part === undefined) throw this.#corruptPartition(p, problem ?? 'an entry is invalid');
     const last = part.count - 1;
     const isAgreed =
       compareKeys(part.separatorKey(last), index.separatorKey(p)) === 0 &&
       part.separatorSeq(last) === index.separatorSeq(p) &&
       (p < this.partCount - 1 || part.offset(part.count) === end);
-    if (!isAgreed) throw this.#corruptPartition(p, 'its end is not where the upper level says');
+    if (!isAgreed) throw this.#corruptPartition(p, 'its end does not match the top-level index');
     return part;
   }
 
@@ -128,7 +128,7 @@ export class TableFile {
         cache.forget(block);
         return undefined;
       }
-      // Not written without need: that would cost the processor the memory's write-back.
+      // Skip a redundant store, which would dirty the cache line.
       if (!block.referenced) block.referenced = true;
       cache.hits++;
       return block;
@@ -136,14 +136,13 @@ export class TableFile {
     return undefined;
   }
 
-  /** Counts a block that the cache did not have and that is going to be read. */
   countMiss(): void {
     if (this.#cache !== undefined) this.#cache.misses++;
   }
 
   /**
-   * Data block `i` of `part`, which is part `p`, from the file, after {@link TableFile.cachedBlock} did not find it. It is put
-   * into the cache if that wants it. Otherwise it may lie in memory that the next read of any table uses again: see {@link isPassing}.
+   * Reads a data block after a {@link TableFile.cachedBlock} miss and offers it to the cache. If it is not admitted,
+   * the next read of any table may overwrite it. See {@link isTransient}.
    */
   passingBlock(part: IndexBlock, p: number, i: number): DataBlock {
     this.countMiss();
@@ -154,12 +153,12 @@ export class TableFile {
     return this.#admitted(block, part, p, i) ?? block;
   }
 
-  /** Whether `block` lies in memory that the next read overwrites. */
+  /** True if `block` is in the scratch buffer, which the next read overwrites. */
   isPassing(block: DataBlock): boolean {
     return block === scratchBlock && block.data.length <= SCRATCH_BYTES;
   }
 
-  /** Data block `i` of `part`, which is part `p`, from the cache or the file, to be kept at will. */
+  /** Returns a data block from the cache or the file. The block stays valid. */
   block(part: IndexBlock, p: number, i: number, fillCache: boolean): DataBlock {
     const cached = this.cachedBlock(p, i);
     if (cached) return cached;
@@ -169,7 +168,7 @@ export class TableFile {
     return (fillCache ? this.#admitted(block, part, p, i) : undefined) ?? block;
   }
 
-  // The copy of `block` in the cache, if that takes it.
+  // Offers `block` to the cache, and returns the cached copy if it is admitted.
   #admitted(block: DataBlock, part: IndexBlock, p: number, i: number): DataBlock | undefined {
     const cache = this.#cache;
     if (cache === undefined) return undefined;
@@ -177,12 +176,12 @@ export class TableFile {
     return cache.admits(slots, i, block.size) ? cache.insertBlock(slots, i, block) : undefined;
   }
 
-  /** Verifies `bytes`, data block `i` of `part` with its trailer, and keeps them (or what they mean, if they are compressed). */
+  /** Verifies and decodes data block `i`, in place unless it is compressed. `bytes` includes the trailer. */
   decodeBlock(part: IndexBlock, i: number, bytes: Uint8Array): DataBlock {
     return this.#decode(bytes, 0, part.size(i), part.offset(i), new DataBlock());
   }
 
-  /** As {@link TableFile.decodeBlock}, of a block that begins at `at` in `bytes`; it becomes `out`. */
+  /** Like {@link TableFile.decodeBlock}, for a block at offset `at` of `bytes`. Reuses `out`. */
   decodeBlockAt(part: IndexBlock, i: number, bytes: Uint8Array, at: number, out: DataBlock): DataBlock {
     return this.#decode(bytes, at, part.size(i), part.offset(i), out);
   }
@@ -197,7 +196,7 @@ export class TableFile {
     return out.reset(asSharedMemory(contents), 0, contents.length, this.path, offset);
   }
 
-  /** Fills `bytes` from `offset` and returns what could be read. */
+  /** Fills `bytes` from `offset` and returns the filled part. */
   readSync(offset: number, bytes: Uint8Array): Uint8Array {
     this.assertOpen();
     const count = this.#file.readSync(bytes, offset);
@@ -205,7 +204,7 @@ export class TableFile {
     return count === bytes.length ? bytes : bytes.subarray(0, count);
   }
 
-  /** As {@link TableFile.readSync}, awaited. */
+  /** Asynchronous {@link TableFile.readSync}. */
   async read(offset: number, bytes: Uint8Array): Promise<Uint8Array> {
     this.assertOpen();
     const count = await this.#file.read(bytes, offset);
@@ -218,7 +217,7 @@ export class TableFile {
       throw new SSTableError('SSTABLE_CLOSED', 'The table was closed. Open it again', { file: this.path });
   }
 
-  /** Gives back what is in the cache and closes the file. Idempotent. */
+  /** Evicts the table's blocks and closes the file. Idempotent. */
   async close(): Promise<void> {
     if (this.#release()) await this.#file.close();
   }

@@ -1,15 +1,17 @@
-// What a writer has encoded and not yet written. Encoders put bytes straight into `buffer` at `length`; full chunks go to the
-// file, on the calling thread or, in the asynchronous variant, one after the other behind the caller's back.
 import type { File } from 'nori-io';
 
 const CHUNK_BYTES = 128 * 1024;
 const INITIAL_BYTES = 64 * 1024;
 const SPARE_BUFFERS_MAX = 2;
-/** From so many bytes on that wait for the file, a caller of the asynchronous variant should pause. */
+/** Backlog at which an asynchronous writer asks its caller to drain. */
 const BACKLOG_BYTES_MAX = 4 * 1024 * 1024;
 
+/**
+ * The output buffer of a table writer. Encoders write directly into `buffer` at `length`. Full chunks go to the file,
+ * either synchronously or sequentially in the background.
+ */
 export class TableOutput {
-  /** Bytes to be written: `length` of them, which begin at `fileOffset` in the file. */
+  /** The first `length` bytes are pending, and belong at `fileOffset` in the file. */
   buffer: Uint8Array = new Uint8Array(INITIAL_BYTES);
   /** A view of `buffer`. */
   view = viewOf(this.buffer);
@@ -36,7 +38,7 @@ export class TableOutput {
     return this.#backlogBytes >= BACKLOG_BYTES_MAX;
   }
 
-  /** Makes room for `bytes` behind `length`. */
+  /** Ensures room for `bytes` after `length`. */
   reserve(bytes: number): void {
     const needed = this.length + bytes;
     if (needed <= this.buffer.length) return;
@@ -45,7 +47,7 @@ export class TableOutput {
     this.#use(grown);
   }
 
-  /** Hands the bytes to the file once they fill a chunk. Call it between blocks: what was handed over cannot be changed. */
+  /** Writes the buffer if it holds a full chunk. Call it only between blocks, as flushed bytes cannot be changed. */
   flushIfFull(): void {
     this.throwFailure();
     if (this.length < CHUNK_BYTES) return;
@@ -59,19 +61,19 @@ export class TableOutput {
     this.#advance();
   }
 
-  /** Writes all bytes, and waits for those on their way. Rejects with the first error that any write had. */
+  /** Writes the buffer and waits for all writes. Rejects with the first write error. */
   async write(): Promise<void> {
     if (this.length > 0) this.#enqueue();
     await this.drain();
   }
 
-  /** Waits for the writes on their way. */
+  /** Waits for the writes in flight. */
   async drain(): Promise<void> {
     await this.#writes;
     this.throwFailure();
   }
 
-  /** Waits until nothing is on its way, whether it succeeds or not. */
+  /** Waits for the writes in flight and ignores their errors. */
   settled(): Promise<void> {
     return this.#writes;
   }

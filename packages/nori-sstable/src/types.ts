@@ -1,7 +1,6 @@
-// What goes into a table and what comes out of it.
 import type { Compression } from 'nori-io';
 
-/** 1: the entry carries a value. 2: it is a tombstone, which hides older versions of its key. */
+/** 1 is a put. 2 is a tombstone, which hides older versions of its key. */
 export type EntryKind = 1 | 2;
 
 /** One version of one key. */
@@ -10,13 +9,13 @@ export interface TableEntry {
   /** Sequence number, 0 to 2^53 - 1. */
   readonly seq: number;
   readonly kind: EntryKind;
-  /** Milliseconds since the epoch; 0: never. Tables store it, they do not act on it. */
+  /** Expiry time in milliseconds since the epoch, or 0 for none. Tables store it but do not enforce it. */
   readonly expiresAtMs: number;
-  /** A view into an immutable block: it may be kept (it keeps the block in memory), and must not be written to. */
+  /** A read-only view into a block. It stays valid, and keeps the block in memory. */
   readonly value: Uint8Array;
 }
 
-/** What a table says about itself. Counts are exact; keys are copies that may be kept. */
+/** A table's metadata. Counts are exact, and keys are copies. */
 export interface TableProperties {
   /** All entries, tombstones included. */
   readonly entries: number;
@@ -32,7 +31,7 @@ export interface TableProperties {
   /** 0 if there are no entries. */
   readonly smallestSeq: number;
   readonly largestSeq: number;
-  /** Earliest and latest expiry time of any entry, milliseconds since the epoch; 0: no entry expires. */
+  /** Earliest and latest expiry time in milliseconds since the epoch. 0 if no entry expires. */
   readonly earliestExpiryMs: number;
   readonly latestExpiryMs: number;
   /** Sums of key and value lengths before prefix compression. */
@@ -42,14 +41,14 @@ export interface TableProperties {
   /** Size of all data blocks in the file. */
   readonly dataBytes: number;
   readonly fileBytes: number;
-  /** Level of the tree the table was written for: a hint, 0 by default. */
+  /** The LSM level that the table was written for. A hint, 0 by default. */
   readonly level: number;
   readonly blockBytes: number;
   readonly restartInterval: number;
-  /** 0: the table has no filter. */
+  /** 0 if the table has no filter. */
   readonly bloomBitsPerKey: number;
-  /** How the writer was told to compress data blocks. Single blocks may be stored as they are. */
+  /** The configured compression. Individual blocks may be uncompressed. */
   readonly compression: Compression;
-  /** The user's properties, and those of later format versions: name → bytes. */
+  /** User properties, and unknown properties from later format versions. */
   readonly extra: ReadonlyMap<string, Uint8Array>;
 }

@@ -1,5 +1,3 @@
-// Copies of values that were found in memory which is about to be used again. Short ones share a buffer, as Node's own small
-// Buffers do: an allocation of its own would cost more than the copy. What is handed out is never written to again.
 import { placeAlike } from './place-alike.js';
 import { sharedMemory } from './shared-memory.js';
 
@@ -9,7 +7,10 @@ const POOLED_BYTES_MAX = 2048;
 let pool = new Uint8Array(0);
 let used = 0;
 
-/** A copy of `source[start..end)`, which may be shared memory. Short ones keep 16 KiB of memory that others share. */
+/**
+ * Copies `source[start..end)`, which may be in a SharedArrayBuffer. Copies of up to 2 KiB share a 16 KiB pool, because
+ * a separate allocation would cost more than the copy. Pool memory is never reused.
+ */
 export function copyOut(source: Uint8Array, start: number, end: number): Uint8Array {
   const length = end - start;
   const shift = placeAlike(0, source, start);
@@ -22,12 +23,12 @@ export function copyOut(source: Uint8Array, start: number, end: number): Uint8Ar
     return copy;
   }
   used = placeAlike(used, source, start);
-  // Without a length it is new, or somebody took it away with a copy.
+  // An empty pool is either unallocated or was detached by a caller.
   if (pool.length === 0 || used + length > pool.length) {
     pool = sharedMemory(POOL_BYTES);
     used = shift;
   }
-  // A view costs as much as the copy.
+  // Creating a view costs as much as the copy, so avoid it where possible.
   pool.set(length === source.length ? source : source.subarray(start, end), used);
   const copy = pool.subarray(used, used + length);
   used += length;

@@ -1,14 +1,15 @@
-// The full check of a table: every block is read from the file, and everything that one part says about another is compared.
+// Full verification of a table: reads every data block and cross-checks it with the index, filter and properties.
 import { compareKeys } from './compare.js';
 import { corruptBlock, type DataBlock, EntryView, parseEntry } from './data-block.js';
-import { SSTableError } from './errors.js';
+import type { SSTableError } from './errors.js';
 import { KIND_TOMBSTONE } from './format.js';
 import type { IndexBlock } from './index-block.js';
 import { hashKey, KeyHash } from './key-hash.js';
+import { corrupt } from './table-contents.js';
 import { storedBytes, type TableFile } from './table-file.js';
 import type { TableProperties } from './types.js';
 
-/** What a successful check has seen. */
+/** Totals of a successful verification. */
 export interface TableVerification {
   readonly entries: number;
   readonly blocks: number;
@@ -21,7 +22,7 @@ type Counts = Omit<
 >;
 type MutableCounts = { -readonly [Name in keyof Counts]: Counts[Name] };
 
-/** @throws SSTableError of the first damage found; the reason of `signal` when it aborts */
+/** @throws SSTableError for the first corruption found; the abort reason of `signal` */
 export async function verifyTable(table: TableFile, signal?: AbortSignal): Promise<TableVerification> {
   const check = new TableCheck(table);
   for (let p = 0; p < table.partCount; p++) {
@@ -67,7 +68,7 @@ class TableCheck {
   #seq = 0;
   #part: IndexBlock | undefined;
   #partNumber = 0;
-  /** Where the data blocks of the parts so far end. */
+  /** End offset of the data blocks checked so far. */
   #dataEnd = 0;
   #separatorKey: Uint8Array = new Uint8Array(0);
   #separatorSeq = 0;
@@ -76,7 +77,7 @@ class TableCheck {
     this.#table = table;
   }
 
-  /** Goes on to part `p` of the index. */
+  /** Starts checking part `p` of the index. */
   part(p: number, part: IndexBlock): void {
     if (part.count > 0 && part.offset(0) !== this.#dataEnd) throw this.#corruptIndex('is followed by a gap');
     this.#partNumber = p;
@@ -97,7 +98,7 @@ class TableCheck {
         throw this.#corruptIndex(`is not before data block ${this.#counts.dataBlocks}`);
       }
     }
-    if (restart !== block.restartCount) throw corrupt(block, 'a restart point is not at an entry');
+    if (restart !== block.restartCount) throw corruptIn(block, 'a restart point is not at an entry');
     this.#separatorKey = this.#part!.separatorKey(i);
     this.#separatorSeq = this.#part!.separatorSeq(i);
     if (this.#isAfterSeparator())
@@ -115,9 +116,8 @@ class TableCheck {
       const isEqual =
         typeof found === 'number' || typeof stated === 'number' ? found === stated : compareKeys(found, stated) === 0;
       if (isEqual) continue;
-      const message = `The properties block is damaged: ${name} does not agree with the entries. Restore the table from a copy`;
-      const place = { file: this.#table.path, offset: footer.properties.offset };
-      throw new SSTableError('SSTABLE_CORRUPT_PROPERTIES', message, place);
+      const problem = `${name} does not match the entries`;
+      throw corrupt('SSTABLE_CORRUPT_PROPERTIES', 'properties block', problem, this.#table.path, footer.properties);
     }
   }
 
@@ -125,16 +125,16 @@ class TableCheck {
     const { shared, unshared, suffixStart, valueStart, end, seq, kind, expiresAtMs } = this.#entry;
     const previous = this.#key;
     if (isRestart ? shared !== 0 : shared > previous.length)
-      throw corrupt(block, `the entry at ${offset - block.start} shares too much`);
+      throw corruptIn(block, `the entry at ${offset - block.start} shares too much`);
     const key = new Uint8Array(shared + unshared);
     key.set(previous.subarray(0, shared));
     key.set(block.data.subarray(suffixStart, valueStart), shared);
     const isFirst = this.#counts.entries === 0;
     const order = isFirst ? 1 : compareKeys(key, previous);
     if (order < 0 || (order === 0 && seq >= this.#seq))
-      throw corrupt(block, `the entry at ${offset - block.start} is out of order`);
+      throw corruptIn(block, `the entry at ${offset - block.start} is out of order`);
     if (!isRestart && shared < key.length && shared < previous.length && key[shared] === previous[shared]) {
-      throw corrupt(block, `the entry at ${offset - block.start} shares too little`);
+      throw corruptIn(block, `the entry at ${offset - block.start} shares too little`);
     }
     const isNewKey = isFirst || order !== 0;
     if (isNewKey) this.#checkFilter(key);
@@ -169,14 +169,10 @@ class TableCheck {
   #checkFilter(key: Uint8Array): void {
     const { filter, footer } = this.#table.contents;
     if (!filter || filter.mayContain(hashKey(key, this.#hash))) return;
-    const message = 'The filter is damaged: it misses a key of the table. Restore the table from a copy';
-    throw new SSTableError('SSTABLE_CORRUPT_FILTER', message, {
-      file: this.#table.path,
-      offset: footer.filter!.offset,
-    });
+    throw corrupt('SSTABLE_CORRUPT_FILTER', 'filter', 'it misses a key of the table', this.#table.path, footer.filter!);
   }
 
-  // Whether the entry last seen comes after the separator last seen.
+  // True if the current entry is after the current separator.
   #isAfterSeparator(): boolean {
     const order = compareKeys(this.#key, this.#separatorKey);
     return order > 0 || (order === 0 && this.#seq < this.#separatorSeq);
@@ -184,12 +180,11 @@ class TableCheck {
 
   #corruptIndex(problem: string): SSTableError {
     const { footer, index } = this.#table.contents;
-    const message = `The index is damaged: a separator ${problem}. Restore the table from a copy`;
     const offset = footer.hasTwoLevelIndex ? index.offset(this.#partNumber) : footer.index.offset;
-    return new SSTableError('SSTABLE_CORRUPT_INDEX', message, { file: this.#table.path, offset });
+    return corrupt('SSTABLE_CORRUPT_INDEX', 'index', `a separator ${problem}`, this.#table.path, { offset });
   }
 }
 
-function corrupt(block: DataBlock, what: string): SSTableError {
+function corruptIn(block: DataBlock, what: string): SSTableError {
   return corruptBlock(block.file, block.fileOffset, what);
 }

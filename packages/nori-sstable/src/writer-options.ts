@@ -1,4 +1,3 @@
-// Options of a writer, checked and completed once.
 import { type Codec, type Compression, codecFor, type FileSystem } from 'nori-io';
 import { checkBytes, checkPlace, SSTableError } from './errors.js';
 import { BLOCK_BYTES_MAX, COMPRESSION_NAMES, RESTART_INTERVAL_MAX } from './format.js';
@@ -14,34 +13,37 @@ const INDEX_PARTITION_BYTES_DEFAULT = 8192;
 const INDEX_PARTITION_OPTION_MIN = 64;
 const INDEX_PARTITION_OPTION_MAX = 1024 * 1024;
 
-/** How a table is written. */
+/** Options of `SSTableWriter.create`. */
 export interface SSTableWriterOptions {
   readonly fs: FileSystem;
   /** Path of the file to create. */
   readonly path: string;
-  /** Target size of a data block, 64 B to 16 MiB. Default 4,096. A block is larger only when it holds a single entry. */
+  /**
+   * Target size of a data block, 64 B to 16 MiB. Default 4,096. A block is larger only when it holds a single entry.
+   */
   readonly blockBytes?: number;
-  /** Entries from one restart point of prefix compression to the next, 1 to 1,024. Default 16. */
+  /** Entries between prefix compression restart points, 1 to 1,024. Default 16. */
   readonly restartInterval?: number;
-  /** Bits of the bloom filter per key, 0 (no filter) to 64, an integer. Default 10: about 1 % false positives. */
+  /** Bloom filter bits per key, an integer from 0 (no filter) to 64. Default 10, for about 1% false positives. */
   readonly bloomBitsPerKey?: number;
   /**
-   * How data blocks are compressed, each on its own: `none`, `lz4`, `deflate`, or `zstd` where the runtime has it. Default `none`.
-   * A block of which that does not save at least an eighth is stored as it is.
+   * Compression of each data block: `none` (default), `lz4`, `deflate`, or `zstd` if the runtime supports it. A block
+   * that shrinks by less than an eighth is stored uncompressed.
    */
   readonly compression?: Compression;
   /**
-   * Size at which a part of a two-level index ends, 64 B to 1 MiB. Default 8,192. An index has two levels, of which only the upper
-   * one stays in memory, from 32 times this size on: by default, tables from about 50 MiB on with short keys.
+   * Target size of an index partition, 64 B to 1 MiB. Default 8,192. An index larger than 32 times this gets two
+   * levels, and only its top level is pinned in memory. With the defaults and short keys, that applies to tables from
+   * about 50 MiB.
    */
   readonly indexPartitionBytes?: number;
-  /** Level of the tree the table is for, 0 to 255: recorded in its properties. Default 0. */
+  /** The LSM level to record in the properties, 0 to 255. Default 0. */
   readonly level?: number;
-  /** The user's own properties; names of 1 to 255 bytes of UTF-8 that do not begin with `nori.`. */
+  /** User properties. A name is 1 to 255 bytes of UTF-8 and must not begin with `nori.`. */
   readonly properties?: Iterable<readonly [name: string, value: Uint8Array]>;
 }
 
-/** {@link SSTableWriterOptions} with nothing left open. */
+/** Validated {@link SSTableWriterOptions} with defaults applied. */
 export interface WriterSettings {
   readonly blockBytes: number;
   readonly restartInterval: number;
@@ -52,14 +54,17 @@ export interface WriterSettings {
   readonly extra: ReadonlyMap<string, Uint8Array>;
 }
 
-/** @throws SSTableError `SSTABLE_INVALID_OPTION` naming the option and what is allowed; `SSTABLE_UNSUPPORTED_COMPRESSION` */
+/**
+ * @throws SSTableError `SSTABLE_INVALID_OPTION` naming the option and what is allowed;
+ * `SSTABLE_UNSUPPORTED_COMPRESSION`
+ */
 export function resolveWriterOptions(options: SSTableWriterOptions): WriterSettings {
   checkPlace(options);
   const extra = new Map<string, Uint8Array>();
   for (const [name, value] of options.properties ?? []) {
     checkBytes('value', value);
     if (!isUserPropertyName(name)) {
-      const message = `A property cannot be named ${JSON.stringify(name)}: 1 to 255 bytes of UTF-8, not beginning with "nori."`;
+      const message = `Invalid property name ${JSON.stringify(name)}: use 1 to 255 UTF-8 bytes, not "nori.*"`;
       throw new SSTableError('SSTABLE_INVALID_OPTION', message);
     }
     extra.set(name, new Uint8Array(value.subarray()));
@@ -87,7 +92,7 @@ export function resolveWriterOptions(options: SSTableWriterOptions): WriterSetti
 
 function codecOf(compression: Compression): Codec {
   if (!COMPRESSION_NAMES.includes(compression)) {
-    const message = `compression must be one of ${COMPRESSION_NAMES.join(', ')}; it is ${String(compression)}`;
+    const message = `compression must be one of ${COMPRESSION_NAMES.join(', ')}, not ${String(compression)}`;
     throw new SSTableError('SSTABLE_INVALID_OPTION', message);
   }
   try {
@@ -102,6 +107,6 @@ function integer(name: string, value: number, min: number, max: number): number 
   if (Number.isInteger(value) && value >= min && value <= max) return value;
   throw new SSTableError(
     'SSTABLE_INVALID_OPTION',
-    `${name} must be an integer from ${min} to ${max}, it is ${String(value)}`,
+    `${name} must be an integer from ${min} to ${max}, not ${String(value)}`,
   );
 }

@@ -1,7 +1,6 @@
-// Addresses as text: `host:port`, IPv6 in brackets.
+// Parses and formats `host:port` addresses. IPv6 hosts are in brackets.
 import { SwimError, shown } from './errors.js';
 
-/** An address in its parts. */
 export interface HostPort {
   /** Without brackets. */
   readonly host: string;
@@ -11,8 +10,8 @@ export interface HostPort {
 const PATTERN = /^(?:\[([^[\]]+)\]|([^[\]:]+)):(\d{1,5})$/;
 
 /**
- * Takes `host:port` or `[v6]:port` apart.
- * @param what named in the error
+ * Parses `host:port` or `[v6]:port`.
+ * @param what the name to use in the error message
  * @throws SwimError SWIM_INVALID_OPTION
  */
 export function parseHostPort(text: string, what: string): HostPort {
@@ -26,7 +25,7 @@ export function parseHostPort(text: string, what: string): HostPort {
   return { host, port };
 }
 
-/** The opposite of {@link parseHostPort}. */
+/** The inverse of {@link parseHostPort}. */
 export function formatHostPort(host: string, port: number): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
 }

@@ -1,6 +1,4 @@
-// The error class of this package, and its codes. Each code is a row of the README's table of errors.
-
-/** What went wrong, as a stable string. */
+/** Stable codes of {@link SwimError}. The README explains each one. */
 export type SwimErrorCode =
   | 'SWIM_ADDRESS_IN_USE'
   | 'SWIM_BAD_PACKET'
@@ -22,7 +20,7 @@ export type SwimErrorCode =
   | 'SWIM_UNKNOWN_KEY'
   | 'SWIM_WIRE_VERSION';
 
-/** An error of this package. `code` is stable; the message says what happened and what to do. */
+/** An error from nori-swim. The message starts with the stable `code`. */
 export class SwimError extends Error {
   override readonly name = 'SwimError';
   readonly code: SwimErrorCode;
@@ -33,5 +31,5 @@ export class SwimError extends Error {
   }
 }
 
-/** A value that a caller gave, for a message: JSON has no words for some. */
+/** Formats a caller's value for an error message. Only strings use JSON, which cannot represent every value. */
 export const shown = (value: unknown): string => (typeof value === 'string' ? JSON.stringify(value) : String(value));

@@ -1,4 +1,4 @@
-// For applications.
+// Applications use `Swim`. `SwimCore` and `PacketCodec` are for running the protocol over another transport.
 
 // For those who drive the protocol themselves, over a network of their own.
 export type { SelfOptions } from './core/context.js';

@@ -1,43 +1,42 @@
-// What `Swim.events()` yields: each change of the membership, with what led to it.
 import type { Address, Member, NodeId, Reachability } from './member.js';
 
-/** How a probe of this node's own failed. */
+/** Details of a failed probe by this node. */
 export interface ProbeEvidence {
-  /** How long the member was given to answer the ping itself. */
+  /** The timeout of the direct ping. */
   readonly timeoutMs: number;
-  /** Who was asked to try as well, and what became of it: a `nack` says that the helper got no answer either. */
+  /** The indirect probers. `nack` means that the prober responded but got no ack either. */
   readonly helpers: readonly { readonly id: NodeId; readonly answer: 'nack' | 'silent' }[];
-  /** What came of a ping over TCP; `off` when it is turned off. */
+  /** Result of the TCP ping, or `off` if the fallback is disabled. */
   readonly tcp: 'failed' | 'no-answer' | 'off';
 }
 
-/** A change, in the order in which this node noticed it. */
+/** An event from `Swim.events()`. Events are in the order in which this node observed them. */
 export type MembershipEvent =
   | {
       readonly type: 'alive';
       readonly member: Member;
-      /** `restarted`: a new run of its process; `returned`: it was dead or had left; `refuted`: it was suspected. */
+      /** `restarted`: a new run of its process. `returned`: it was dead or left. `refuted`: it was suspect. */
       readonly reason: 'joined' | 'restarted' | 'returned' | 'refuted';
     }
   | {
       readonly type: 'suspect';
       readonly member: Member;
-      /** Who says so: this node or another. */
+      /** The accuser, which can be this node. */
       readonly by: NodeId;
-      /** How many helpers the accuser had asked, and how many of them answered that they got no answer either. */
+      /** Number of indirect probers that the accuser used. `nacks` of them sent a nack. */
       readonly helpers: number;
       readonly nacks: number;
-      /** If it is this node that says so: the details. */
+      /** Present if this node is the accuser. */
       readonly evidence?: ProbeEvidence;
     }
   | {
       readonly type: 'confirm';
       readonly member: Member;
-      /** Whose patience ended. */
+      /** The node on which the suspicion timed out. */
       readonly by: NodeId;
-      /** Who had suspected it. */
+      /** The members that suspected it. */
       readonly suspectedBy: readonly NodeId[];
-      /** How long it was suspected here; 0 if this node did not. */
+      /** How long this node suspected it, or 0 if it never did. */
       readonly suspectedMs: number;
     }
   | { readonly type: 'leave'; readonly member: Member }
@@ -49,9 +48,9 @@ export type MembershipEvent =
       readonly now: Exclude<Reachability, 'unknown'>;
     }
   | { readonly type: 'message'; readonly from: NodeId; readonly data: Uint8Array }
-  /** This node stood still for so long: what it made of the silence of others was thrown away. */
+  /** This node was paused, and discarded its probes in flight. */
   | { readonly type: 'paused'; readonly pausedMs: number }
-  /** An earlier node of the same id is alive: this one has stopped. */
+  /** An earlier node with the same ID is alive, so this node has stopped. */
   | { readonly type: 'conflict'; readonly id: NodeId; readonly address: Address; readonly otherAddress: Address }
-  /** So many events were not taken in time and are gone; ask `view()`. */
+  /** The reader was too slow and missed this many events. Call `view()` to resynchronize. */
   | { readonly type: 'lost'; readonly events: number };

@@ -1,61 +1,60 @@
-// The constants of the protocol, which all nodes of a cluster should share.
 import { SwimError, shown } from './errors.js';
 import { RECORDS_MAX } from './wire/limits.js';
 
-/** The parts of Lifeguard, to be turned off one by one in experiments. */
+/** The three Lifeguard mechanisms. Each can be disabled for experiments. */
 export interface LifeguardOptions {
-  /** Probe more slowly while this node itself seems to be slow. */
+  /** Local health aware probing: probe more slowly while this node seems to be slow. */
   readonly localHealth: boolean;
-  /** Give a suspected member more time until others confirm the suspicion. */
+  /** Local health aware suspicion: start with a long timeout and shorten it as others confirm. */
   readonly suspicion: boolean;
-  /** Tell a member that it is suspected with the very ping that it is to answer. */
+  /** Buddy system: send the suspicion with each ping to the suspect. */
   readonly buddy: boolean;
 }
 
-/** Constants of the protocol. Times are in milliseconds. */
+/** Protocol parameters. All nodes of a cluster should use the same values. */
 export interface ProtocolOptions {
   /** One member is probed each interval. Default 500. */
   readonly probeIntervalMs: number;
-  /** Time for the direct answer; what is left of the interval is for helpers and TCP. Default 250. */
+  /** Timeout of the direct ping. The rest of the interval is for indirect and TCP probes. Default 250. */
   readonly probeTimeoutMs: number;
-  /** Helpers that are asked when there is no direct answer. Default 3. */
+  /** Number of indirect probers after a direct ping times out. Default 3. */
   readonly indirectProbes: number;
-  /** Factor in the shortest suspicion. Default 4. */
+  /** Multiplier of the minimum suspicion timeout. Default 4. */
   readonly suspicionMult: number;
-  /** The longest suspicion is so many times the shortest. Default 6. */
+  /** Ratio of the maximum to the minimum suspicion timeout. Default 6. */
   readonly suspicionMaxMult: number;
-  /** Factor in the retransmission limit of a rumour. Default 4. */
+  /** Multiplier of a rumour's retransmit limit. Default 4. */
   readonly retransmitMult: number;
-  /** While there are rumours, they go to `gossipNodes` members each interval. Default 200. */
+  /** Interval between gossip rounds while rumours are queued. Default 200. */
   readonly gossipIntervalMs: number;
-  /** Default 3. */
+  /** Gossip fanout per round. Default 3. */
   readonly gossipNodes: number;
-  /** Members get rumours for so long after their death, so that they hear of it if they live. Default 30,000. */
+  /** How long dead members still receive gossip, so that a live one can refute its death. Default 30,000. */
   readonly gossipToDeadMs: number;
-  /** Whole views are exchanged with one member each interval; longer from 33 members on. Default 30,000. */
+  /** Interval between full state syncs with a random member. Scaled up above 32 members. Default 30,000. */
   readonly pushPullIntervalMs: number;
-  /** How often a dead member is tried. Default 5,000. */
+  /** Interval between attempts to reconnect to a dead member. Default 5,000. */
   readonly healIntervalMs: number;
-  /** Dead members are tried, and remembered, for so long. Default 24 hours. */
+  /** How long dead members are retained and retried. Default 24 hours. */
   readonly forgetDeadMs: number;
-  /** Members that have left are remembered for so long. Default 1 hour. */
+  /** How long left members are retained. Default 1 hour. */
   readonly forgetLeftMs: number;
-  /** Largest datagram, everything included. Default 1,400. */
+  /** Maximum datagram size, including the envelope. Default 1,400. */
   readonly packetBytesMax: number;
   /** Largest user message. Default 512. */
   readonly messageBytesMax: number;
-  /** User messages that wait to be passed on. Default 1,024. */
+  /** Maximum number of queued user messages. Default 1,024. */
   readonly messagesMax: number;
-  /** Members that are remembered, the dead included. Default 10,000. */
+  /** Maximum number of members, including dead and left ones. Default 10,000. */
   readonly membersMax: number;
-  /** Ping over TCP as well when UDP is silent. Default true. */
+  /** Also ping over TCP when the direct ping times out. Default true. */
   readonly tcpFallback: boolean;
-  /** Time for an exchange of views over TCP. Default 5,000. */
+  /** Timeout of a state sync over TCP. Default 5,000. */
   readonly streamTimeoutMs: number;
   readonly lifeguard: LifeguardOptions;
-  /** Ask whoever is suspected once more, out of turn, before it is called dead. Default true. */
+  /** Probe suspects again, outside the round, before declaring them dead. Default true. */
   readonly recheckSuspects: boolean;
-  /** Notice when this node stood still, and drop what it made of the silence. Default true. */
+  /** Detect local pauses, and discard the probes that they affected. Default true. */
   readonly pauseDetection: boolean;
 }
 
@@ -109,12 +108,12 @@ const RANGES: Readonly<Partial<Record<keyof ProtocolOptions, readonly [min: numb
   streamTimeoutMs: [10, 600_000],
 };
 
-/** What the envelope of a packet and the head of a user message take of it at most. */
+/** Maximum size of a packet's envelope plus a user message's header. */
 const MESSAGE_OVERHEAD_BYTES = 256;
 
 /**
- * The defaults with `given` over them, checked.
- * @throws SwimError SWIM_INVALID_OPTION, with the name of the option
+ * Validates `given` and fills in the defaults.
+ * @throws SwimError SWIM_INVALID_OPTION, naming the option
  */
 export function resolveProtocol(given: Partial<ProtocolOptions> = {}): ProtocolOptions {
   if (!isObject(given)) throw invalid(`protocol must be an object, not ${shown(given)}.`);
@@ -135,8 +134,9 @@ export function resolveProtocol(given: Partial<ProtocolOptions> = {}): ProtocolO
   const resolved = { ...options, lifeguard: { ...DEFAULT_PROTOCOL.lifeguard, ...lifeguard } };
   const protocol = resolved as unknown as ProtocolOptions;
   if (protocol.probeTimeoutMs >= protocol.probeIntervalMs) {
-    const what = `probeTimeoutMs (${protocol.probeTimeoutMs}) must be below probeIntervalMs (${protocol.probeIntervalMs})`;
-    throw invalid(`${what}: helpers need the rest of it.`);
+    const { probeTimeoutMs, probeIntervalMs } = protocol;
+    const what = `probeTimeoutMs (${probeTimeoutMs}) must be below probeIntervalMs (${probeIntervalMs})`;
+    throw invalid(`${what} to leave time for indirect probes.`);
   }
   if (protocol.messageBytesMax > protocol.packetBytesMax - MESSAGE_OVERHEAD_BYTES) {
     throw invalid(`messageBytesMax must be at least ${MESSAGE_OVERHEAD_BYTES} below packetBytesMax.`);

@@ -1,4 +1,4 @@
-// `nori-swim/sim`: clusters of up to thousands of nodes in one process of virtual time, and the experiments behind the README's tables.
+// `nori-swim/sim`: simulates clusters of thousands of nodes in virtual time. Includes the README's experiments.
 export { type Detection, type DetectionOptions, measureDetection } from './sim/detection.js';
 export { type Conviction, InvariantChecker } from './sim/invariants.js';
 export { type LifeguardOptions, type LifeguardParts, type LifeguardResult, tryLifeguard } from './sim/lifeguard.js';

@@ -99,7 +99,7 @@ describe('joining', () => {
     await new Promise<void>((resolve) => silent.listen(0, '127.0.0.1', resolve));
     const a = await start('a', { protocol: { streamTimeoutMs: 100 } });
     const { port } = silent.address() as { port: number };
-    await expect(a.join([`127.0.0.1:${port}`])).rejects.toThrow(/no answer within 100 ms/);
+    await expect(a.join([`127.0.0.1:${port}`])).rejects.toThrow(/no response within 100 ms/);
     const signal = AbortSignal.abort(new Error('Enough.'));
     await expect(a.join([`127.0.0.1:${port}`], { signal })).rejects.toThrow('Enough.');
     silent.close();
@@ -157,7 +157,7 @@ describe('the id of a live node', () => {
       const twin = await start('b');
       const error = await twin.join([seed.address]).catch((reason: unknown) => reason);
       expect(error).toMatchObject({ code: 'SWIM_ID_CONFLICT' });
-      expect((error as Error).message).toContain(`${b!.address}, so the one at ${twin.address}`);
+      expect((error as Error).message).toContain(`${b!.address}, so the later one at ${twin.address}`);
     }
   });
 

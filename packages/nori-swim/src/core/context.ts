@@ -1,4 +1,3 @@
-// What the parts of one core share: who it is, whom it knows, what is to be passed on, and the step that is under way.
 import type { Address, Member, NodeId } from '../member.js';
 import type { MembershipEvent } from '../membership-events.js';
 import type { ProtocolOptions } from '../protocol-options.js';
@@ -15,33 +14,34 @@ import { RumourQueue } from './rumour-queue.js';
 /** 2^32 divided by the golden ratio: maps neighbouring boot numbers to sequence numbers that are far apart. */
 const SEQ_SPREAD = 0x9e3779b1;
 
-/** Who a node is. */
+/** The identity of the local node. */
 export interface SelfOptions {
   readonly id: NodeId;
-  /** Where others reach it. */
+  /** The address that other members use to reach it. */
   readonly address: Address;
-  /** Greater than that of every earlier run under this id. */
+  /** Identifies this process run. Must exceed the boot number of every earlier run with this ID. */
   readonly boot: number;
-  /** Greater than every one that this id is known to have had. */
+  /** Must exceed every incarnation that this ID is known to have had. */
   readonly incarnation: number;
   readonly zone?: string;
   readonly metadata?: Uint8Array;
-  /** Counts towards the size of packets. */
+  /** The cluster name. The core uses it only to compute packet sizes. */
   readonly cluster?: string;
   readonly admission?: AdmissionPolicy | undefined;
 }
 
 /**
- * Incarnations that a member may have begun without a word of it here. More cannot have come about, and whoever had to rise above such a
- * one would soon be out of numbers.
+ * Largest plausible jump in a known member's incarnation. Larger values are ignored, because refuting them would
+ * exhaust the member's incarnation numbers.
  */
 const UNHEARD_MAX = 2 ** 32;
-/** Of a member that is not known. */
+/** Largest plausible incarnation of an unknown member. */
 const INCARNATION_MAX = 2 ** 52;
 
-/** Incarnations that are reserved durably at a time. */
+/** Number of incarnations reserved by one write to the state file. */
 const RESERVED = 64;
 
+/** State shared by the components of one core: identity, member table, gossip queues and the current step. */
 export class CoreContext {
   readonly options: ProtocolOptions;
   readonly id: NodeId;
@@ -50,10 +50,10 @@ export class CoreContext {
   readonly user = new RumourQueue();
   readonly health: LocalHealth;
   readonly realms: Realms;
-  /** `stopped`: an earlier node of this id is alive. */
+  /** `stopped` means that an earlier node with this ID is alive. */
   phase: 'running' | 'leaving' | 'left' | 'stopped' = 'running';
   alive: Alive;
-  /** Of the step under way. */
+  /** Time, random source and output of the current step. */
   nowMs = 0;
   random: Random = () => 0.5;
   actions: CoreAction[] = [];
@@ -68,7 +68,7 @@ export class CoreContext {
     this.id = self.id;
     this.nowMs = nowMs;
     this.#startedMs = nowMs;
-    // Each process starts elsewhere, so that a late ack to the previous one matches no ping of this one.
+    // Each run starts at a different number, so that a late ack for the previous run matches no ping.
     this.#seq = Math.imul(self.boot, SEQ_SPREAD) >>> 0;
     this.health = new LocalHealth(options.lifeguard.localHealth);
     this.alive = {
@@ -93,7 +93,7 @@ export class CoreContext {
     return this.table.active.length + 1;
   }
 
-  /** Of a rumour. The dead count as well: when one of ten dies, the others need to hear of it as before. */
+  /** Retransmit limit of a rumour. Dead members count too, so that a failure does not lower it. */
   get retransmits(): number {
     return retransmitLimit(this.table.size + 1, this.options.retransmitMult);
   }
@@ -123,7 +123,7 @@ export class CoreContext {
     this.actions.push({ type: 'ignored', reason });
   }
 
-  /** Whether a member can have come to an incarnation; if not, what names it is not used. */
+  /** Checks that an incarnation is plausible for a member, and counts a `far-future` drop if it is not. */
   isPossible(id: NodeId, incarnation: number): boolean {
     const known = id === this.id ? this.alive : this.table.get(id)?.alive;
     if (incarnation <= (known === undefined ? INCARNATION_MAX : known.incarnation + UNHEARD_MAX)) return true;
@@ -131,7 +131,7 @@ export class CoreContext {
     return false;
   }
 
-  /** Sends messages, and with them as many rumours as fit. */
+  /** Sends `lead` and piggybacks as many rumours as fit. */
   send(to: Address, lead: readonly Message[]): void {
     if (this.system.size === 0 && this.user.size === 0) {
       this.#datagram(to, lead);
@@ -144,7 +144,7 @@ export class CoreContext {
     this.#datagram(to, rumours.length === 0 ? lead : [...lead, ...rumours]);
   }
 
-  /** Sends rumours alone; false if there are none. */
+  /** Sends a packet of only rumours. Returns false if there are none. */
   sendRumours(to: Address): boolean {
     const rumours: Rumour[] = [];
     this.#fill(this.#room, rumours);
@@ -157,7 +157,7 @@ export class CoreContext {
     this.act(realm === '' ? { type: 'send', to, messages } : { type: 'send', to, messages, realm });
   }
 
-  /** User messages have half of the room for themselves, if they want it. */
+  /** Reserves up to half of the packet for user messages. */
   #fill(room: number, out: Rumour[]): void {
     const limit = this.retransmits;
     const forUser = Math.min(this.user.bytes, room >> 1);
@@ -166,9 +166,10 @@ export class CoreContext {
     this.user.take(left, half, limit, out);
   }
 
-  /** Lets others know about a member, until everybody should have heard of it. */
+  /** Queues a rumour about a member for gossip. */
   spread(rumour: Exclude<Rumour, { type: 'user' }>): void {
-    // Accusations are told apart by accuser, since each of them counts; everything else about a member replaces what was said before.
+    // Suspicions are keyed by accuser, because each confirmation counts. Any other rumour about a member replaces the
+    // earlier ones.
     if (rumour.type === 'suspect') {
       this.system.put(`${rumour.id}\n${rumour.from}`, rumour, messageBytes(rumour));
       return;
@@ -178,7 +179,7 @@ export class CoreContext {
     this.system.put(rumour.id, rumour, messageBytes(rumour));
   }
 
-  /** Begins a higher incarnation of this node, above `accused`, and says so. */
+  /** Raises this node's incarnation above `accused` and gossips it. */
   raise(accused: number, change: Partial<Pick<Alive, 'metadata'>> = {}): void {
     const incarnation = Math.max(this.alive.incarnation, accused) + 1;
     this.alive = { ...this.alive, ...change, incarnation };
@@ -186,20 +187,21 @@ export class CoreContext {
     this.spread(this.alive);
   }
 
-  /** Has a few incarnations kept durably before they are used. */
+  /** Persists a range of incarnations ahead of their use. */
   reserve(): void {
     if (this.alive.incarnation + RESERVED / 2 < this.#reserved) return;
     this.#reserved = this.alive.incarnation + RESERVED;
     this.act({ type: 'persist', incarnation: this.#reserved });
   }
 
-  /** This node's record first, then all others. */
+  /** The local state for a push-pull: this node's record first, then all others. */
   records(): MemberRecord[] {
     const state = this.phase === 'running' ? 'alive' : 'left';
     const records: MemberRecord[] = [{ alive: this.alive, state, ageMs: 0 }];
     for (const entry of this.table.values()) {
       const { alive, incarnation } = entry;
-      // What it is accused of counts at its incarnation; that it is alive, at the one that it said it with.
+      // A suspect, dead or left state is sent with the incarnation that it applies to. An alive state is sent with the
+      // incarnation that the member itself announced.
       const isAsSaid = incarnation === alive.incarnation || entry.state === 'alive';
       const said = isAsSaid ? alive : { ...alive, incarnation };
       records.push({ alive: said, state: entry.state, ageMs: this.nowMs - entry.stateSinceMs });
@@ -207,7 +209,7 @@ export class CoreContext {
     return records;
   }
 
-  /** A member as users see it. */
+  /** The public view of a member. */
   describe(entry: MemberEntry): Member {
     const { alive, udpMisses } = entry;
     return {
@@ -226,7 +228,7 @@ export class CoreContext {
     };
   }
 
-  /** This node as users see it. */
+  /** The public view of this node. */
   describeSelf(): Member {
     const { id, address, zone, metadata, incarnation, boot } = this.alive;
     const state = this.phase === 'running' ? 'alive' : 'left';
@@ -236,5 +238,5 @@ export class CoreContext {
   }
 }
 
-/** So many pings in a row without a direct answer make a living member unreachable over UDP. */
+/** A live member is reported as unreachable over UDP after this many consecutive pings without a direct ack. */
 export const UDP_MISSES_MAX = 3;

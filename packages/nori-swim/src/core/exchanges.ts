@@ -1,5 +1,3 @@
-// Exchanges of whole views: on joining, at intervals, with strangers, and with dead members that turn out to live. Also the check of
-// whether the id of a node that joins is taken.
 import type { Address } from '../member.js';
 import type { CoreContext } from './context.js';
 import type { MemberEntry } from './member-table.js';
@@ -7,17 +5,17 @@ import type { Membership } from './membership.js';
 import type { Ack, PushPull, PushPullReply, Refusal } from './messages.js';
 import { ping, pingWithAccusation, setTcp } from './prober.js';
 
-/** Joins whose id is being checked at a time. */
+/** Maximum number of concurrent ID conflict checks. */
 const CHECKS_MAX = 64;
 
 type Exchange =
   | { readonly purpose: 'sync'; readonly peer: MemberEntry | undefined }
   | { readonly purpose: 'join'; readonly ticket: number; readonly wasAlone: boolean }
-  /** Reads the view of a seed, to learn its realm before joining it. */
+  /** Reads a seed's state to learn its realm before joining it. */
   | { readonly purpose: 'inspect'; readonly ticket: number; readonly to: Address }
   | { readonly purpose: 'check'; readonly check: Check };
 
-/** Is the member that has the id of one that joins, elsewhere, still there? */
+/** A pending ID conflict check: a ping to the member at another address that has the joining node's ID. */
 interface Check {
   readonly stream: number;
   readonly request: PushPull;
@@ -26,18 +24,22 @@ interface Check {
   readonly endMs: number;
 }
 
-/** Probe intervals from a join to the next exchange of views; from there to the one after it is twice as long, and so on. */
+/** Probe intervals from a join to the next push-pull. The gap then doubles until it reaches the normal interval. */
 const SYNC_AFTER_JOIN = 3;
 
+/**
+ * Push-pull state synchronization over TCP. It runs on join, periodically with a random member, with an unknown sender
+ * of a ping, and with a dead member that responds again. Also checks joins for ID conflicts.
+ */
 export class Exchanges {
   readonly #c: CoreContext;
   readonly #membership: Membership;
   readonly #open = new Map<number, Exchange>();
   readonly #checks = new Set<Check>();
-  /** Pings to dead members that were not answered yet. */
+  /** Outstanding pings to dead members, by sequence number. */
   readonly #healing = new Map<number, MemberEntry>();
   #nextSyncMs: number;
-  /** From the next exchange of views to the one after, if that is less than it is otherwise. */
+  /** The shortened push-pull interval after a join. */
   #syncGapMs = Number.POSITIVE_INFINITY;
   #nextHealMs: number;
   #nextStrangerMs = 0;
@@ -81,7 +83,7 @@ export class Exchanges {
     this.#request(to, true, { purpose: 'join', ticket, wasAlone: this.#c.table.size === 0 });
   }
 
-  /** A node that is not known has pinged this one: they should know each other. */
+  /** Syncs with an unknown node that has pinged this one, at most once per probe interval. */
   stranger(from: Address): void {
     const c = this.#c;
     if (c.nowMs < this.#nextStrangerMs) return;
@@ -89,7 +91,7 @@ export class Exchanges {
     this.#sync(from, undefined);
   }
 
-  /** A request of another node. */
+  /** Handles an incoming push-pull. */
   answer(stream: number, request: PushPull): void {
     const c = this.#c;
     const [first] = request.records;
@@ -137,11 +139,11 @@ export class Exchanges {
       this.#membership.merge(message.records, from, open.purpose === 'sync' || !open.wasAlone);
       if (open.purpose === 'join') {
         c.act({ type: 'joined', ticket: open.ticket, id: from });
-        // Of those that join at the same time, gossip alone does not tell everybody: see soon, and again, who has come since.
+        // Gossip alone can miss nodes that join concurrently, so sync again soon.
         const gapMs = SYNC_AFTER_JOIN * c.options.probeIntervalMs;
         this.#nextSyncMs = Math.min(this.#nextSyncMs, c.nowMs + gapMs);
         this.#syncGapMs = 2 * gapMs;
-        // Whoever answered may know of an earlier run of this node: `merge` has risen above it. Everybody is told.
+        // `merge` has raised the incarnation above any earlier run that the seed knew. Gossip it.
         if (!c.system.has(c.id)) c.spread({ ...c.alive });
       }
     } else if (open.purpose !== 'sync') {
@@ -159,13 +161,13 @@ export class Exchanges {
     return true;
   }
 
-  /** An answer to a ping that belongs to no probe. */
+  /** Handles the ack of a heal ping or a conflict check. Returns false for any other ack. */
   ack(ack: Ack): boolean {
     const c = this.#c;
     const dead = this.#healing.get(ack.seq);
     if (dead !== undefined && dead.id === ack.from) {
       this.#healing.delete(ack.seq);
-      // Should TCP not get through, it has at least this node's own word.
+      // Send this node's alive message over UDP too, in case TCP is blocked.
       c.send(dead.alive.address, [{ ...c.alive }]);
       this.#sync(dead.alive.address, undefined);
       return true;
@@ -173,14 +175,14 @@ export class Exchanges {
     for (const check of this.#checks) {
       if (check.seq !== ack.seq || check.entry.id !== ack.from) continue;
       this.#checks.delete(check);
-      // Another run of it under the old address is not the one that is known, but alive all the same.
+      // Any run that responds at the old address is a conflict, even if it is not the known run.
       this.#refuse(check.stream, check.entry.alive.address);
       return true;
     }
     return false;
   }
 
-  /** Tries one of the dead; all members together try as many at a time as there are dead ones. */
+  /** Pings a random dead member, with a probability such that the cluster sends about one ping per dead member. */
   #heal(): void {
     const c = this.#c;
     this.#healing.clear();
@@ -227,7 +229,7 @@ export class Exchanges {
     c.act({ type: 'request', exchange, to: entry.alive.address, message: ping(c, entry, seq), timeoutMs });
   }
 
-  /** The member that had the id does not answer: the new one takes its place. */
+  /** The current holder of the ID did not respond, so the joining node replaces it. */
   #admit(check: Check): void {
     this.#checks.delete(check);
     this.#accept(check.stream, check.request);

@@ -1,6 +1,6 @@
-// Lifeguard's local health: how slow this node itself seems to be, from 0 (healthy) to 7. Probes are stretched by one more than that.
 const SCORE_MAX = 7;
 
+/** Lifeguard's local health multiplier: a score from 0 (healthy) to 7 for how slow this node seems to be. */
 export class LocalHealth {
   #score = 0;
   readonly #enabled: boolean;
@@ -13,12 +13,12 @@ export class LocalHealth {
     return this.#score;
   }
 
-  /** What intervals and timeouts are multiplied with. */
+  /** Multiplier for the probe interval and timeout. */
   get factor(): number {
     return this.#score + 1;
   }
 
-  /** Worse by `delta`; better if it is negative. */
+  /** Adds `delta` to the score. Positive means less healthy. */
   change(delta: number): void {
     if (this.#enabled) this.#score = Math.min(SCORE_MAX, Math.max(0, this.#score + delta));
   }

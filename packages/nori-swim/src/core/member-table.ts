@@ -1,25 +1,24 @@
-// All other members that a node knows, and the order in which it probes them.
 import type { MemberState, NodeId, Reachability } from '../member.js';
 import type { MessageWindow } from './message-window.js';
 import type { Alive } from './messages.js';
 import type { Random } from './ports.js';
 import type { Suspicion } from './suspicion.js';
 
-/** One other member. Only `Membership` changes state, incarnation and suspicion. */
+/** A remote member. `Membership` drives changes to its state, incarnation and suspicion. */
 export class MemberEntry {
-  /** What it last said about itself. */
+  /** The member's latest alive message. */
   alive: Alive;
-  /** At least that of `alive`: an accusation may name a later one. */
+  /** At least `alive.incarnation`. An accusation or an ack can carry a later one. */
   incarnation: number;
   state: MemberState = 'alive';
   stateSinceMs: number;
   suspicion: Suspicion | undefined;
   rttMs: number | undefined;
-  /** Pings in a row without a direct answer, although the member lives; -1 if there was none yet. */
+  /** Consecutive probes that succeeded without a direct ack. -1 until a probe has succeeded. */
   udpMisses = -1;
   tcp: Reachability = 'unknown';
   messages: MessageWindow | undefined;
-  /** Its place among the active or the inactive. */
+  /** Its index in the table's `active` or `inactive` list. */
   index = -1;
 
   constructor(alive: Alive, nowMs: number) {
@@ -37,15 +36,15 @@ export class MemberEntry {
   }
 }
 
+/** All known remote members, and the randomized round-robin order in which they are probed. */
 export class MemberTable {
   readonly #entries = new Map<NodeId, MemberEntry>();
-  /** Alive and suspect ones, in no order. */
+  /** Alive and suspect members, unordered. */
   readonly active: MemberEntry[] = [];
-  /** Dead ones and those that have left. */
+  /** Dead and left members. */
   readonly inactive: MemberEntry[] = [];
-  /** Suspect ones. */
   readonly suspects = new Set<MemberEntry>();
-  /** One round of probes, shuffled; entries that became inactive are skipped. */
+  /** The current probe round, shuffled. Entries that have become inactive are skipped. */
   #round: MemberEntry[] = [];
   #next = 0;
 
@@ -61,14 +60,14 @@ export class MemberTable {
     return this.#entries.values();
   }
 
-  /** Adds a member that is alive. It is probed at a random place of the round, so that nobody is probed late by everybody. */
+  /** Adds an alive member at a random position of the current round, so that some node probes it early. */
   add(alive: Alive, nowMs: number, random: Random): MemberEntry {
     const entry = this.addForNextRound(alive, nowMs);
     this.#enterRound(entry, random);
     return entry;
   }
 
-  /** As {@link MemberTable.add}; it is first probed in the next round. */
+  /** Like {@link MemberTable.add}, but the member is first probed in the next round. */
   addForNextRound(alive: Alive, nowMs: number): MemberEntry {
     const entry = new MemberEntry(alive, nowMs);
     this.#entries.set(entry.id, entry);
@@ -97,7 +96,7 @@ export class MemberTable {
     if (!wasActive) this.#enterRound(entry, random);
   }
 
-  /** Whom to probe next; undefined if there is nobody. */
+  /** The next probe target, or undefined if there is no active member. */
   nextToProbe(random: Random): MemberEntry | undefined {
     if (this.active.length === 0) return undefined;
     for (;;) {
@@ -111,12 +110,12 @@ export class MemberTable {
     }
   }
 
-  /** The last probe told nothing: the same member is next. */
+  /** Repeats the last target, because its probe was inconclusive. */
   probeAgain(): void {
     if (this.#next > 0) this.#next--;
   }
 
-  /** Up to `count` different active members that pass `wanted`, at random. */
+  /** Picks up to `count` distinct random active members that satisfy `wanted`. */
   pick(count: number, random: Random, wanted: (entry: MemberEntry) => boolean): MemberEntry[] {
     const picked: MemberEntry[] = [];
     const { active } = this;

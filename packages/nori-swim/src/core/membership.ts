@@ -1,8 +1,3 @@
-// The rules by which rumours change the view of a node. One incarnation only ever goes from left to right:
-//
-//   alive ──▶ suspect ──▶ dead ──▶ left           a higher incarnation, which the member alone begins, starts anew with alive
-//
-// What is news is passed on; what is not is dropped, so that rumours end.
 import type { Address, NodeId } from '../member.js';
 import type { ProbeEvidence } from '../membership-events.js';
 import { ACCUSERS_MAX } from '../wire/limits.js';
@@ -21,13 +16,21 @@ import {
 } from './messages.js';
 import { Suspicion } from './suspicion.js';
 
+/**
+ * Applies rumours to the member table. Within one incarnation, a member's state only moves forward:
+ *
+ *     alive ──▶ suspect ──▶ dead ──▶ left
+ *
+ * A higher incarnation, which only the member itself can create, resets it to alive. A rumour is gossiped further only
+ * if it changed the local state, so rumours die out.
+ */
 export class Membership {
   readonly #c: CoreContext;
-  /** When the suspicion that ends first ends; recomputed when suspicions change. */
+  /** The earliest suspicion deadline. Recomputed whenever suspicions change. */
   #deadlineMs = Number.POSITIVE_INFINITY;
-  /** Not before this is another node told that its id is taken. */
+  /** Rate limit for messages about ID conflicts. */
   #nextConflictMs = 0;
-  /** Another node that may have this node's id, while it is asked. */
+  /** The outstanding ping to another node that may have this node's ID. */
   #doubt: { readonly seq: number; readonly address: Address } | undefined;
   #nextDoubtMs = 0;
 
@@ -35,12 +38,12 @@ export class Membership {
     this.#c = context;
   }
 
-  /** When the next suspicion ends. */
+  /** The earliest suspicion deadline. */
   get deadlineMs(): number {
     return this.#deadlineMs;
   }
 
-  /** @param spread whether it is passed on if it is news */
+  /** @param spread whether to gossip the message if it is new */
   alive(said: Alive, spread = true): void {
     const c = this.#c;
     if (said.id === c.id) {
@@ -69,7 +72,7 @@ export class Membership {
     if (spread) c.spread(said);
     const before = { state: entry.state, alive: entry.alive };
     entry.alive = said;
-    // Of an incarnation that has been heard of already, as an accusation or an answer, this is only what the member says of itself.
+    // If an accusation or ack has already revealed this incarnation, only the member's details are updated.
     const isLater = said.incarnation > entry.incarnation;
     entry.incarnation = said.incarnation;
     if (before.alive.address !== said.address) {
@@ -85,7 +88,7 @@ export class Membership {
     else if (!isSameIdentity(before.alive, said)) c.emit({ type: 'update', member: c.describe(entry) });
   }
 
-  /** Somebody accuses a member: this node, with its `evidence`, or another. */
+  /** Handles a suspicion. `evidence` is set if it comes from this node's own probe. */
   suspect(said: Suspect, evidence?: ProbeEvidence): void {
     const c = this.#c;
     if (said.id === c.id) {
@@ -112,8 +115,8 @@ export class Membership {
   }
 
   /**
-   * A member has answered this node, or a helper of it. If it is suspected, its own word is as good as a refutation that got lost; and as
-   * long as it has not heard of the suspicion, it has all of its time once more.
+   * Handles a direct or indirect ack from a suspect. An ack with a higher incarnation stands in for a lost refutation.
+   * Otherwise the member has not heard of the suspicion yet, and its timeout restarts.
    */
   answered(entry: MemberEntry, { boot, incarnation }: Ack): void {
     const c = this.#c;
@@ -136,7 +139,7 @@ export class Membership {
     const entry = c.table.get(said.id);
     if (entry === undefined || said.incarnation < entry.incarnation) return;
     if (!entry.isActive) {
-      // That it died once more is of no interest, but nothing from before that may bring it back.
+      // Record the higher incarnation, so that an older alive message cannot revive the member.
       if (said.incarnation === entry.incarnation) return;
       entry.incarnation = said.incarnation;
       c.spread(said);
@@ -169,8 +172,9 @@ export class Membership {
   }
 
   /**
-   * Takes over what another node knows. A death that is news becomes a suspicion: the member may be on this side of a partition.
-   * @param from whose view it is
+   * Merges a remote node's state. A member that it reports as dead is only suspected here, because the member may be on
+   * this side of a partition.
+   * @param from the remote node
    */
   merge(records: readonly MemberRecord[], from: NodeId, spread: boolean): void {
     for (const { alive, state, ageMs } of records) {
@@ -181,7 +185,7 @@ export class Membership {
     }
   }
 
-  /** Another node is said to have this node's id, and to have been there earlier. It is asked itself before this node gives way. */
+  /** Handles a report that an earlier node has this node's ID. Pings that node before yielding. */
   conflict(said: Conflict): void {
     const c = this.#c;
     if (said.id !== c.id || said.address === c.alive.address || said.boot >= c.alive.boot) return;
@@ -192,7 +196,7 @@ export class Membership {
     c.send(said.address, [{ type: 'ping', seq, target: c.id, boot: said.boot, incarnation: 0, from: c.id }]);
   }
 
-  /** The answer of the other node of this id; false if it is something else. */
+  /** Handles the ack to that ping. Returns false for any other ack. */
   ack(ack: Ack): boolean {
     const c = this.#c;
     if (this.#doubt?.seq !== ack.seq || ack.from !== c.id) return false;
@@ -204,7 +208,7 @@ export class Membership {
     return true;
   }
 
-  /** Convicts those whose time is over. */
+  /** Declares dead the suspects whose timeout has expired. */
   tick(): void {
     const c = this.#c;
     if (c.nowMs < this.#deadlineMs) return;
@@ -216,13 +220,13 @@ export class Membership {
     this.#schedule();
   }
 
-  /** This node stood still: whoever is suspected gets all of the time once more. */
+  /** Restarts all suspicion timeouts after a local pause. */
   restartSuspicions(): void {
     for (const { suspicion } of this.#c.table.suspects) suspicion?.restart(this.#c.nowMs);
     this.#schedule();
   }
 
-  /** Forgets those that died or left long ago. */
+  /** Removes dead and left members whose retention time has expired. */
   prune(): void {
     const { table, options, nowMs } = this.#c;
     for (const entry of [...table.inactive]) {
@@ -237,14 +241,17 @@ export class Membership {
     if (c.phase !== 'running') return;
     if (said.boot !== boot && said.incarnation >= incarnation) c.raise(said.incarnation);
     else if (said.boot === boot && said.incarnation > incarnation) c.raise(said.incarnation);
-    // A later node goes by this id, elsewhere. What an earlier run of this one has left behind has a smaller boot.
+    // A later node at another address uses this ID. Records of this node's earlier runs have a lower boot.
     if (said.boot > boot && said.address !== address && c.nowMs >= this.#nextConflictMs) {
       this.#nextConflictMs = c.nowMs + c.options.probeIntervalMs;
       c.send(said.address, [{ type: 'conflict', id: c.id, boot, address }]);
     }
   }
 
-  /** Two nodes under one id, at one incarnation: neither would win. The earlier one is told of the later one, and will see to it. */
+  /**
+   * Two nodes with the same ID and incarnation cannot override each other. Sends the later node's alive message to the
+   * earlier node, which resolves the conflict.
+   */
   #noticeTwins(said: Alive, entry: MemberEntry): void {
     const c = this.#c;
     const held = entry.alive;
@@ -288,12 +295,12 @@ export class Membership {
       this.#learn(alive, state, ageMs, from);
       return;
     }
-    // Whoever only suspects it may have that from somebody whose word has been counted already.
+    // Not an independent confirmation: the remote node may have heard it from an accuser that is already counted.
     if (state === 'suspect' && entry?.suspicion !== undefined && incarnation === entry.incarnation) return;
     this.suspect({ type: 'suspect', id, incarnation, from, helpers: 0, nacks: 0 });
   }
 
-  /** A member that was not known and is not simply alive. */
+  /** Adds an unknown member that is suspect, dead or left. */
   #learn(alive: Alive, state: 'suspect' | 'dead' | 'left', ageMs: number, from: NodeId): void {
     const c = this.#c;
     const { options } = c;
@@ -312,7 +319,7 @@ export class Membership {
     c.table.setState(entry, state, c.nowMs - ageMs, c.random);
   }
 
-  /** Room for one more member; the one that is dead for longest makes place. */
+  /** Makes room for one more member, evicting the longest-inactive one if needed. False if the table stays full. */
   #hasRoom(): boolean {
     const { table, options } = this.#c;
     if (table.size + 1 < options.membersMax) return true;

@@ -1,11 +1,10 @@
-// The messages that nodes exchange, as the core sees them. Their bytes are in docs/formats/swim-packet.md; wire/message-codec.ts writes
-// and reads them.
+// Protocol messages. docs/formats/swim-packet.md describes their encoding, and wire/message-codec.ts implements it.
 import type { Address, MemberState, NodeId } from '../member.js';
 
-/** The version of the protocol that this code speaks. */
+/** The protocol version of this implementation. */
 export const WIRE_VERSION = 1;
 
-/** Are you there? Says whom the sender expects, so that a restarted member sees that it is taken for its former self. */
+/** A probe. It names the expected boot and incarnation, so that a restarted target can correct the sender. */
 export interface Ping {
   readonly type: 'ping';
   readonly seq: number;
@@ -15,7 +14,7 @@ export interface Ping {
   readonly from: NodeId;
 }
 
-/** The answer, from `from`; handed on by the helper `via`, or directly (empty). */
+/** The response of `from` to a ping. `via` is the indirect prober that relayed it, or empty if it is direct. */
 export interface Ack {
   readonly type: 'ack';
   readonly seq: number;
@@ -25,14 +24,14 @@ export interface Ack {
   readonly via: NodeId;
 }
 
-/** A helper got no answer, and is there itself. */
+/** Sent by an indirect prober that got no ack from the target. Shows that the prober itself is reachable. */
 export interface Nack {
   readonly type: 'nack';
   readonly seq: number;
   readonly from: NodeId;
 }
 
-/** Asks a helper to ping somebody. */
+/** Asks another member for an indirect probe (SWIM's ping-req). */
 export interface PingRequest {
   readonly type: 'ping-request';
   readonly seq: number;
@@ -40,12 +39,12 @@ export interface PingRequest {
   readonly address: Address;
   readonly boot: number;
   readonly incarnation: number;
-  /** After so long without an answer the helper sends a {@link Nack}. */
+  /** The indirect prober sends a {@link Nack} if it has no ack after this time. */
   readonly waitMs: number;
   readonly from: NodeId;
 }
 
-/** A member says who it is. Only the member itself makes this message; others pass it on. */
+/** A member's announcement of itself. Only that member creates it; others gossip it. */
 export interface Alive {
   readonly type: 'alive';
   readonly id: NodeId;
@@ -58,7 +57,7 @@ export interface Alive {
   readonly versionMax: number;
 }
 
-/** `from` got no answer. */
+/** `from` suspects `id`. It used `helpers` indirect probers, of which `nacks` sent a nack. */
 export interface Suspect {
   readonly type: 'suspect';
   readonly id: NodeId;
@@ -68,7 +67,7 @@ export interface Suspect {
   readonly nacks: number;
 }
 
-/** `from` has waited long enough. */
+/** The suspicion of `id` timed out on `from` (SWIM's confirm). */
 export interface Dead {
   readonly type: 'dead';
   readonly id: NodeId;
@@ -77,24 +76,24 @@ export interface Dead {
   readonly suspectedBy: readonly NodeId[];
 }
 
-/** A member has left on its own account. */
+/** A member left gracefully. */
 export interface Left {
   readonly type: 'left';
   readonly id: NodeId;
   readonly incarnation: number;
 }
 
-/** Bytes of the application, for everybody. */
+/** An application broadcast. */
 export interface UserMessage {
   readonly type: 'user';
   readonly from: NodeId;
   readonly boot: number;
-  /** Counted by the sender from 1, per boot. */
+  /** The sender's counter. Starts at 1 in each boot. */
   readonly seq: number;
   readonly data: Uint8Array;
 }
 
-/** To a node that came later under the same id: this id is taken. */
+/** Informs a node that an earlier node at `address` has its ID. */
 export interface Conflict {
   readonly type: 'conflict';
   readonly id: NodeId;
@@ -102,45 +101,45 @@ export interface Conflict {
   readonly address: Address;
 }
 
-/** What packets are made of. */
+/** A message in a datagram. */
 export type Message = Ping | Ack | Nack | PingRequest | Alive | Suspect | Dead | Left | UserMessage | Conflict;
 
-/** What is passed on from node to node. */
+/** A message that is disseminated by gossip. */
 export type Rumour = Alive | Suspect | Dead | Left | UserMessage;
 
-/** A member in an exchange of whole views. */
+/** One member's state in a push-pull. */
 export interface MemberRecord {
   readonly alive: Alive;
   readonly state: MemberState;
   readonly ageMs: number;
 }
 
-/** The whole view of a node, to be answered in kind. */
+/** A full state sync. Carries the sender's state and requests the receiver's. */
 export interface PushPull {
   readonly type: 'push-pull';
-  /** The first of a node that wants to become a member: its id is checked. */
+  /** True for a join, which makes the receiver check for an ID conflict. */
   readonly join: boolean;
   /** The sender's record comes first. */
   readonly records: readonly MemberRecord[];
 }
 
-/** The answer to {@link PushPull}. */
+/** The response to {@link PushPull}. */
 export interface PushPullReply {
   readonly type: 'push-pull-reply';
   readonly records: readonly MemberRecord[];
 }
 
-/** Why a request was not answered. */
+/** Why a request was rejected. */
 export type RefusalReason = 'id-conflict' | 'version';
 
-/** The answer to a request that is not granted. */
+/** The response to a rejected request. */
 export interface Refusal {
   readonly type: 'refusal';
   readonly reason: RefusalReason;
-  /** id-conflict: where the other one is. */
+  /** For `id-conflict`, the address of the node that has the ID. */
   readonly address: Address;
 }
 
-/** What goes over a stream: a ping or an exchange, each with one answer. */
+/** A TCP connection carries one request and one reply. */
 export type StreamRequest = Ping | PushPull;
 export type StreamReply = Ack | PushPullReply | Refusal;

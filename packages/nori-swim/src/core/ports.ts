@@ -1,5 +1,4 @@
-// What goes into the core and what comes out of it. The core does nothing by itself: whoever drives it carries out its actions, and
-// steps it with what happens.
+// The inputs and outputs of `SwimCore.step`.
 import type { Address, NodeId } from '../member.js';
 import type { MembershipEvent } from '../membership-events.js';
 import type { Message, Refusal, StreamReply, StreamRequest } from './messages.js';
@@ -7,32 +6,32 @@ import type { Message, Refusal, StreamReply, StreamRequest } from './messages.js
 /** A source of numbers in [0, 1). */
 export type Random = () => number;
 
-/** What happens to a node. */
+/** An input to the core. */
 export type CoreInput =
-  /** The time that `nextWakeMs` named has come. Harmless at any other time. */
+  /** The time `nextWakeMs` was reached. Harmless at any other time. */
   | { readonly type: 'tick' }
-  /** A packet has arrived; `from` is where it came from, `realm` its tag. */
+  /** A datagram arrived from `from`, tagged with `realm`. */
   | { readonly type: 'packet'; readonly from: Address; readonly messages: readonly Message[]; readonly realm?: string }
-  /** A request has arrived on a stream, to be answered by a `reply` with the same number. */
+  /** A request arrived on a stream. The response is a `reply` action with the same `stream`. */
   | { readonly type: 'request'; readonly stream: number; readonly from: Address; readonly message: StreamRequest }
-  /** A `request` of this node was answered, or was not. */
+  /** The result of a `request` action. */
   | { readonly type: 'reply'; readonly exchange: number; readonly message: StreamReply }
   | { readonly type: 'no-reply'; readonly exchange: number; readonly reason: 'failed' | 'no-answer' }
-  /** Ask for membership at an address; a `joined` or `join-failed` with this ticket follows. */
+  /** Join through the node at `to`. A `joined` or `join-failed` action with this ticket follows. */
   | { readonly type: 'join'; readonly ticket: number; readonly to: Address }
-  /** Say goodbye; a `left` follows. */
+  /** Leave gracefully. A `left` action follows. */
   | { readonly type: 'leave' }
-  /** Pass bytes on to everybody. */
+  /** Gossip bytes to all members. */
   | { readonly type: 'broadcast'; readonly data: Uint8Array }
   | { readonly type: 'metadata'; readonly metadata: Uint8Array }
-  /** The event loop was held up for so long at worst since this was last said. */
+  /** The maximum event loop lag since the previous report. */
   | { readonly type: 'loop-delay'; readonly delayMs: number };
 
-/** What a node wants done. */
+/** An action that the driver must perform. */
 export type CoreAction =
   /** Send one datagram, tagged with `realm` if there is one. */
   | { readonly type: 'send'; readonly to: Address; readonly messages: readonly Message[]; readonly realm?: string }
-  /** Send a request over a stream of its own; step with `reply` or `no-reply`, after `timeoutMs` at the latest. */
+  /** Send a request on a new stream. Report `reply` or `no-reply` within `timeoutMs`. */
   | {
       readonly type: 'request';
       readonly exchange: number;
@@ -42,7 +41,7 @@ export type CoreAction =
     }
   | { readonly type: 'reply'; readonly stream: number; readonly message: StreamReply }
   | { readonly type: 'event'; readonly event: MembershipEvent }
-  /** Keep this durably: the next run begins above it. */
+  /** Persist this incarnation. The next run must start above it. */
   | { readonly type: 'persist'; readonly incarnation: number }
   | { readonly type: 'joined'; readonly ticket: number; readonly id: NodeId }
   | {
@@ -51,12 +50,12 @@ export type CoreAction =
       readonly reason: 'failed' | 'no-answer' | Refusal;
     }
   | { readonly type: 'left' }
-  /** A probe ended. `rttMs` if the member answered the ping itself. */
+  /** A probe ended. `rttMs` is set for a direct ack, and `helper` means an indirect one. */
   | { readonly type: 'probed'; readonly result: 'direct' | 'helper' | 'tcp' | 'failed'; readonly rttMs?: number }
-  /** Something that came in was not used. */
+  /** An incoming message was dropped. */
   | { readonly type: 'ignored'; readonly reason: IgnoredReason };
 
-/** Why something that was well-formed was not used. */
+/** Why a well-formed message was dropped. */
 export type IgnoredReason =
   | 'misdirected'
   /** It comes from another realm. */
@@ -65,6 +64,6 @@ export type IgnoredReason =
   | 'messages-full'
   | 'relays-full'
   | 'unknown-origin'
-  /** It names an incarnation that no member can have come to. */
+  /** Its incarnation is implausibly high. */
   | 'far-future'
   | 'version';

@@ -1,8 +1,3 @@
-// Probes one member after the other. A probe:
-//
-//   ping ──(timeout)──▶ ping-request to helpers, ping over TCP ──(rest of the interval)──▶ the member is suspected
-//
-// An answer on any way ends it. Whoever is suspected is asked once more out of turn. Interval and timeout are stretched while this node's own health is bad.
 import type { NodeId } from '../member.js';
 import { HELPER_WAIT_MAX_MS } from '../wire/limits.js';
 import { type CoreContext, UDP_MISSES_MAX } from './context.js';
@@ -10,24 +5,32 @@ import type { MemberEntry } from './member-table.js';
 import type { Membership } from './membership.js';
 import type { Ack, Message, Nack, Ping, PingRequest, Suspect } from './messages.js';
 
-/** Share of the time that is left which a helper waits before it sends a nack, so that the nack comes in time. */
+/** Fraction of the remaining time that an indirect prober waits before it sends a nack, so that it arrives in time. */
 const HELPER_SHARE = 0.8;
 
 interface Probe {
   readonly entry: MemberEntry;
-  /** Because it is suspected. */
+  /** True for an extra probe of a suspect, outside the round. */
   readonly isOutOfTurn: boolean;
   readonly seq: number;
   readonly startedMs: number;
   readonly timeoutMs: number;
   readonly deadlineMs: number;
-  /** Who was asked to help, once the direct answer did not come in time. */
+  /** The indirect probers and their responses. Undefined until the direct ping times out. */
   helpers: Map<NodeId, 'nack' | 'silent'> | undefined;
   tcp: 'failed' | 'no-answer' | 'off';
   tcpExchange: number;
   done: boolean;
 }
 
+/**
+ * The failure detector. It probes one member per interval:
+ *
+ *     ping ──(timeout)──▶ indirect probes and TCP ping ──(rest of the interval)──▶ suspect
+ *
+ * An ack on any path ends the probe. Suspects get extra probes outside the round. The local health multiplier stretches
+ * both the interval and the timeout.
+ */
 export class Prober {
   readonly #c: CoreContext;
   readonly #membership: Membership;
@@ -57,7 +60,7 @@ export class Prober {
     if (nowMs >= this.#nextMs) this.#start();
   }
 
-  /** This node stood still: the silence of the member says nothing, so it is asked again. */
+  /** Discards the current probe after a local pause, and repeats it. The missing ack proves nothing. */
   drop(): void {
     const probe = this.#probe;
     if (probe === undefined || probe.done) return;
@@ -90,7 +93,7 @@ export class Prober {
     if (probe?.seq === nack.seq && probe.helpers?.has(nack.from)) probe.helpers.set(nack.from, 'nack');
   }
 
-  /** What came of a ping over TCP. */
+  /** Handles the result of a TCP ping. */
   tcp(exchange: number, answer: Ack | 'failed' | 'no-answer'): void {
     const probe = this.#probe;
     if (probe === undefined || probe.tcpExchange !== exchange) return;
@@ -131,7 +134,7 @@ export class Prober {
     c.send(entry.alive.address, pingWithAccusation(c, entry, seq));
   }
 
-  /** Whoever is suspected and should be asked once more; every second probe at most, so that the others have their turn. */
+  /** A suspect that is due for a recheck. At most every second probe is a recheck, so the round keeps moving. */
   #doubtful(): MemberEntry | undefined {
     const c = this.#c;
     if (this.#wasOutOfTurn || !c.options.recheckSuspects) return undefined;
@@ -182,7 +185,7 @@ export class Prober {
     const answers = probe.helpers ?? new Map<NodeId, 'nack' | 'silent'>();
     let nacks = 0;
     for (const answer of answers.values()) if (answer === 'nack') nacks++;
-    // Helpers that are silent as well make this node doubt itself; without helpers it cannot know.
+    // Each missing nack lowers the local health. Without indirect probers, the failed probe itself does.
     c.health.change(answers.size === 0 ? 1 : answers.size - nacks);
     if (!entry.isActive || c.table.get(entry.id) !== entry) return;
     const { id, incarnation } = entry;
@@ -205,7 +208,7 @@ export class Prober {
   }
 }
 
-/** Notes whether a member answers over TCP. */
+/** Records whether a member is reachable over TCP. */
 export function setTcp(c: CoreContext, entry: MemberEntry, answered: boolean): void {
   const now = answered ? 'reachable' : 'unreachable';
   if (entry.tcp === now) return;
@@ -214,25 +217,28 @@ export function setTcp(c: CoreContext, entry: MemberEntry, answered: boolean): v
   if (isNews) c.emit({ type: 'reachability', member: c.describe(entry), path: 'tcp', now });
 }
 
-/** A ping to whom this node knows under this id. */
+/** Builds a ping for the known run of a member. */
 export function ping(c: CoreContext, entry: MemberEntry, seq: number): Ping {
   const { id: target, incarnation } = entry;
   return { type: 'ping', seq, target, boot: expectedBoot(entry), incarnation, from: c.id };
 }
 
-/** The run that is expected to answer. None, if the member has said something about itself that has not come here: then it says it again. */
+/**
+ * The boot number to put in a ping. It is 0 if this node has missed the member's latest alive message, which makes the
+ * member resend it.
+ */
 function expectedBoot({ alive, incarnation, state }: MemberEntry): number {
   return state === 'alive' && alive.incarnation < incarnation ? 0 : alive.boot;
 }
 
-/** What the member is accused of, and a ping, in this order: so its answer is a refutation. */
+/** A ping preceded by the accusation against its target, so that the ack is a refutation (Lifeguard's buddy system). */
 export function pingWithAccusation(c: CoreContext, entry: MemberEntry, seq: number): Message[] {
   const message = ping(c, entry, seq);
   const accusation = accusationOf(c, entry);
   return accusation === undefined ? [message] : [accusation, message];
 }
 
-/** What this node holds against a member. */
+/** The suspect, dead or left message for a member's current state, if any. */
 export function accusationOf(c: CoreContext, entry: MemberEntry): Message | undefined {
   const { id, incarnation, state } = entry;
   if (state === 'suspect' && c.options.lifeguard.buddy) {
@@ -242,7 +248,7 @@ export function accusationOf(c: CoreContext, entry: MemberEntry): Message | unde
   return state === 'left' ? { type: 'left', id, incarnation } : undefined;
 }
 
-/** Helpers from as many zones as there are, so that the trouble of one zone is not taken for the member's. */
+/** Picks indirect probers from as many zones as possible, so that a fault in one zone is not blamed on the target. */
 function pickHelpers(c: CoreContext, target: MemberEntry): MemberEntry[] {
   const { indirectProbes } = c.options;
   const isUsable = (entry: MemberEntry) => entry !== target && entry.state === 'alive';

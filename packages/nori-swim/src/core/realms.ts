@@ -1,10 +1,3 @@
-// Keeps clusters apart that share a cluster name. A member's realm comes from its metadata, and may be set later.
-//
-//   records     a member of another realm is never added to the table, so it is never probed or gossiped about
-//   datagrams   are tagged with the sender's realm; those of another realm are dropped
-//   untagged    datagrams come from members without a realm, or from releases that cannot tag. Their accusations
-//               count only if they come from such a member's address, and an ack only if it names the known run
-//   joins       read the seed's view first, because a seed that cannot tag merges whatever it is sent
 import type { Address, Member, NodeId } from '../member.js';
 import type { MembershipEvent } from '../membership-events.js';
 import type { MemberEntry, MemberTable } from './member-table.js';
@@ -18,7 +11,7 @@ export const TAGGING_VERSION = 2;
 /** What a member announces about itself. */
 export type Announcement = Pick<Member, 'id' | 'address' | 'boot' | 'metadata'>;
 
-/** Decisions of the application about who belongs to the cluster. The callbacks must not throw or call the node. */
+/** Application callbacks that decide who belongs to the cluster. They must not throw or call back into the node. */
 export interface AdmissionPolicy {
   /** The realm that this metadata names, at most 32 bytes; empty if it names none yet. */
   realmOf(metadata: Uint8Array): string;
@@ -44,6 +37,15 @@ interface RealmContext {
   emit(event: MembershipEvent): void;
 }
 
+/**
+ * Separates clusters that share a cluster name. A member's realm is derived from its metadata and may be set later.
+ *
+ * - A member of another realm is never added to the table, so it is never probed or gossiped about.
+ * - Datagrams are tagged with the sender's realm. Those of another realm are dropped.
+ * - Untagged datagrams come from members without a realm, or from releases that cannot tag. Their accusations count
+ *   only if they come from such a member's address, and an ack only if it names the known run.
+ * - A join reads the seed's state first, because a seed that cannot tag merges whatever it is sent.
+ */
 export class Realms {
   readonly #c: RealmContext;
   readonly #policy: AdmissionPolicy | undefined;

@@ -1,10 +1,8 @@
-// What this node does as a helper: it pings for others under sequence numbers of its own, hands on the answer, and says so when there
-// is none.
 import type { Address, NodeId } from '../member.js';
 import type { CoreContext } from './context.js';
 import type { Ack, PingRequest } from './messages.js';
 
-/** Pings that this node makes for others at a time; more are not made. */
+/** Maximum number of concurrent indirect probes. Further requests are dropped. */
 const RELAYS_MAX = 512;
 
 interface Relay {
@@ -12,11 +10,12 @@ interface Relay {
   readonly seq: number;
   readonly target: NodeId;
   readonly nackMs: number;
-  /** A late answer is handed on until then. */
+  /** A late ack is still relayed until this time. */
   readonly endMs: number;
   nacked: boolean;
 }
 
+/** Serves ping-requests: pings the target with a local sequence number, then relays the ack or sends a nack. */
 export class Relays {
   readonly #c: CoreContext;
   readonly #relays = new Map<number, Relay>();
@@ -66,7 +65,7 @@ export class Relays {
     this.#wakeMs = wakeMs;
   }
 
-  /** This node stood still: it cannot say who was silent. */
+  /** Discards all indirect probes after a local pause, when missing acks prove nothing. */
   clear(): void {
     this.#relays.clear();
     this.#wakeMs = Number.POSITIVE_INFINITY;

@@ -1,8 +1,6 @@
-// Rumours that are to be passed on. Those that were sent least often go first, among equals the oldest; each is dropped after its
-// number of transmissions.
 import type { Rumour } from './messages.js';
 
-/** No rumour is smaller. */
+/** Size of the smallest rumour. */
 const RUMOUR_BYTES_MIN = 5;
 
 interface Entry {
@@ -12,8 +10,12 @@ interface Entry {
   sends: number;
 }
 
+/**
+ * The gossip queue. The least transmitted rumours go first, and the oldest among equals. A rumour is dropped when it
+ * reaches the retransmit limit.
+ */
 export class RumourQueue {
-  /** By number of transmissions. */
+  /** Entries by number of transmissions. */
   readonly #tiers: Set<Entry>[] = [];
   readonly #byKey = new Map<string, Entry>();
   #bytes = 0;
@@ -22,12 +24,12 @@ export class RumourQueue {
     return this.#byKey.size;
   }
 
-  /** Bytes of all that wait. */
+  /** Total size of the queued rumours. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** Puts a rumour in; one with the same key is replaced. */
+  /** Queues a rumour, replacing any with the same key. */
   put(key: string, rumour: Rumour, bytes: number): void {
     this.drop(key);
     const entry: Entry = { key, rumour, bytes, sends: 0 };
@@ -48,7 +50,9 @@ export class RumourQueue {
     return this.#byKey.has(key);
   }
 
-  /** Adds to `out` what fits into `room` bytes and counts a transmission of each; returns the bytes that are left. */
+  /**
+   * Appends the rumours that fit in `room` bytes to `out` and counts a transmission for each. Returns the room left.
+   */
   take(room: number, countMax: number, limit: number, out: Rumour[]): number {
     const taken: Entry[] = [];
     let left = room;

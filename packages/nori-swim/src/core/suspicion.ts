@@ -1,14 +1,14 @@
-// One suspicion: since when, by whom, how long it may last. It gets shorter with each member that confirms it.
 import type { NodeId } from '../member.js';
 import { suspicionTimeoutMs } from './formulas.js';
 
+/** The suspicion of one member. Its timeout shrinks with each independent confirmation, as in Lifeguard. */
 export class Suspicion {
-  /** When it began; later, if this node stood still meanwhile. */
+  /** Start of the timeout. Later than `sinceMs` after a restart. */
   #countsFromMs: number;
   readonly sinceMs: number;
-  /** The first accuser, then those that confirmed it. */
+  /** The first accuser, then the members that confirmed. */
   readonly accusers: NodeId[];
-  /** Not before this is the member asked out of turn. */
+  /** Earliest time of the next recheck. */
   nextCheckMs: number;
   readonly #wanted: number;
   readonly #minMs: number;
@@ -17,7 +17,7 @@ export class Suspicion {
   constructor(nowMs: number, accuser: NodeId, wanted: number, minMs: number, maxMs: number) {
     this.sinceMs = nowMs;
     this.#countsFromMs = nowMs;
-    // Most refutations are there by then.
+    // Most refutations arrive before this.
     this.nextCheckMs = nowMs + minMs / 4;
     this.accusers = [accuser];
     this.#wanted = wanted;
@@ -25,25 +25,25 @@ export class Suspicion {
     this.#maxMs = maxMs;
   }
 
-  /** When the member counts as dead. */
+  /** When the member will be declared dead. */
   get deadlineMs(): number {
     const confirmations = Math.min(this.accusers.length - 1, this.#wanted);
     return this.#countsFromMs + suspicionTimeoutMs(confirmations, this.#wanted, this.#minMs, this.#maxMs);
   }
 
-  /** True if this accuser is new and was still wanted: then others should hear of it. */
+  /** Records a confirmation. Returns true if it is new and still needed, and should therefore be gossiped. */
   confirm(accuser: NodeId): boolean {
     if (this.accusers.length > this.#wanted || this.accusers.includes(accuser)) return false;
     this.accusers.push(accuser);
     return true;
   }
 
-  /** It is being asked. */
+  /** Records that the member is being probed. */
   checked(nowMs: number): void {
     this.nextCheckMs = nowMs + this.#minMs / 2;
   }
 
-  /** Begins to count anew: what happened until now, this node could not hear. */
+  /** Restarts the timeout. */
   restart(nowMs: number): void {
     this.#countsFromMs = nowMs;
   }

@@ -1,7 +1,3 @@
-// The protocol as a state machine: `step(input, now, random) → actions`. No sockets, no timers, no clock, no randomness of its own.
-//
-// Whoever drives it carries out the actions, and steps it with `tick` when `nextWakeMs` has come; later is allowed, and noticed. Times
-// are milliseconds of any clock that does not jump.
 import type { Address, MemberState, NodeId, SwimView } from '../member.js';
 import type { ProtocolOptions } from '../protocol-options.js';
 import { messageBytes } from '../wire/message-size.js';
@@ -15,6 +11,24 @@ import type { CoreAction, CoreInput, Random } from './ports.js';
 import { accusationOf, Prober } from './prober.js';
 import { Relays } from './relays.js';
 
+/**
+ * SWIM with Lifeguard as a deterministic state machine, without sockets, timers, clock or randomness of its own. The
+ * driver calls {@link step} with each input, performs the returned actions, and sends a `tick` at {@link nextWakeMs}.
+ * Times are milliseconds of any monotonic clock.
+ *
+ * Each step:
+ * 1. Detects a local pause. If the step is much later than `nextWakeMs`, the current probe is discarded and suspicion
+ *    timeouts restart, because this node could not have received acks.
+ * 2. Applies the input. Rumours update the member table (`Membership`), acks complete probes (`Prober`), ping-requests
+ *    start indirect probes (`IndirectProber`), and push-pulls merge state (`StateSync`).
+ * 3. Runs the due timers: suspicion timeouts, nacks, the next probe, periodic sync and gossip.
+ *
+ * Invariants (SPEC.md has the full list):
+ * - Within one incarnation, a member only moves along alive, suspect, dead, left.
+ * - Only a member itself creates a new incarnation. It refutes an accusation by exceeding the accused one.
+ * - A node transmits a rumour at most as often as the retransmit limit, and no datagram exceeds `packetBytesMax`.
+ * - The same inputs, times and random numbers produce the same actions.
+ */
 export class SwimCore {
   readonly #c: CoreContext;
   readonly #membership: Membership;
@@ -23,14 +37,14 @@ export class SwimCore {
   readonly #exchanges: Exchanges;
   #nextGossipMs = 0;
   #messageSeq = 0;
-  /** A step at or after this was due then. */
+  /** When the next step is due. Pause detection measures lateness against it. */
   #dueMs: number;
-  /** While it leaves: not before this is the end of it. */
+  /** While leaving: the time at which to stop gossiping the departure. */
   #leaveUntilMs = Number.POSITIVE_INFINITY;
 
   /**
-   * @param random also used to spread the first probes of many nodes over an interval
-   * @param known members to begin with; they count as alive and are not passed on
+   * @param random also staggers the first probes of nodes that start together
+   * @param known initial members; they count as alive and are not gossiped
    */
   constructor(
     self: SelfOptions,
@@ -51,7 +65,7 @@ export class SwimCore {
     this.#dueMs = this.#wakeMs();
   }
 
-  /** When it wants to be stepped at the latest. */
+  /** The latest time for the next step. */
   get nextWakeMs(): number {
     return this.#dueMs;
   }
@@ -80,12 +94,12 @@ export class SwimCore {
     return this.#c.system.size + this.#c.user.size;
   }
 
-  /** User messages that are still to be passed on. */
+  /** Number of user messages in the gossip queue. */
   get pendingMessages(): number {
     return this.#c.user.size;
   }
 
-  /** All other members as they are now; do not change them. */
+  /** The live entries of all other members. Do not modify them. */
   entries(): IterableIterator<Readonly<MemberEntry>> {
     return this.#c.table.values();
   }
@@ -94,7 +108,7 @@ export class SwimCore {
     return this.#c.table.get(id);
   }
 
-  /** Members that are alive or suspect, this node included. */
+  /** Number of alive or suspect members, including this node. */
   get activeCount(): number {
     return this.#c.members;
   }
@@ -106,7 +120,7 @@ export class SwimCore {
     return counts;
   }
 
-  /** What this node knows, at `nowMs`. */
+  /** This node's view of the cluster at `nowMs`. */
   view(nowMs: number): SwimView {
     const c = this.#c;
     c.nowMs = Math.max(c.nowMs, nowMs);
@@ -114,12 +128,12 @@ export class SwimCore {
     return { self: c.describeSelf(), others, localHealth: c.health.score, pendingRumours: this.pendingRumours };
   }
 
-  /** This node's own record, as others would learn it. */
+  /** This node's own record, as in a push-pull. */
   record(): MemberRecord {
     return { alive: this.#c.alive, state: 'alive', ageMs: 0 };
   }
 
-  /** Takes in what has happened. `nowMs` must not be less than before. */
+  /** Processes one input and returns the actions to perform. `nowMs` must never decrease. */
   step(input: CoreInput, nowMs: number, random: Random): CoreAction[] {
     const c = this.#c;
     c.nowMs = nowMs;
@@ -130,7 +144,7 @@ export class SwimCore {
       this.#take(input);
       if (c.phase === 'running' || c.phase === 'leaving') this.#tick();
     }
-    // What was due in the past, because a suspicion has become shorter, is due now: it is no sign of a pause.
+    // A shortened suspicion can put the deadline in the past. Clamp it, so that it is not mistaken for a pause.
     this.#dueMs = Math.max(nowMs, this.#wakeMs());
     const { actions } = c;
     c.actions = [];
@@ -146,7 +160,7 @@ export class SwimCore {
         this.#packet(input.messages, input.from, input.realm ?? '');
         return;
       case 'request':
-        this.#request(input.stream, input.message, input.from);
+        this.#request(input.stream, input.message);
         return;
       case 'reply':
         if (input.message.type === 'ack' && !c.realms.isFromKnownRun(input.message)) {
@@ -173,12 +187,12 @@ export class SwimCore {
         this.#broadcast(input.data);
         return;
       case 'metadata':
-        // Who has said goodbye does not come back with it.
+        // A new incarnation would revive a node that is leaving.
         if (c.phase === 'running') c.raise(0, { metadata: input.metadata });
         c.realms.refresh();
         return;
       case 'loop-delay': {
-        // Half of the direct timeout spent waiting for the event loop, and this node's judgement is worth less.
+        // Each half probe timeout of event loop lag lowers the local health by one, up to two.
         const unit = c.options.probeTimeoutMs / 2;
         c.health.change(Math.min(2, Math.floor(input.delayMs / unit)));
       }
@@ -241,7 +255,7 @@ export class SwimCore {
     const sender = c.table.get(ping.from);
     const accusation = sender === undefined ? undefined : accusationOf(c, sender);
     const lead: Message[] = accusation === undefined ? [ack] : [accusation, ack];
-    // Whoever takes this node for its former self is told at once.
+    // Correct a sender that expects an earlier run or incarnation.
     if (ping.boot !== c.alive.boot || ping.incarnation < c.alive.incarnation) lead.push({ ...c.alive });
     c.send(from, lead);
     if (sender === undefined && ping.from !== c.id) this.#exchanges.stranger(from);
@@ -255,7 +269,7 @@ export class SwimCore {
     return { type: 'ack', seq: ping.seq, from: c.id, boot, incarnation, via: '' };
   }
 
-  #request(stream: number, message: StreamRequest, _from: Address): void {
+  #request(stream: number, message: StreamRequest): void {
     if (message.type === 'push-pull') {
       this.#exchanges.answer(stream, message);
       return;
@@ -304,7 +318,7 @@ export class SwimCore {
     if (c.phase !== 'running') return;
     c.phase = 'leaving';
     c.spread({ type: 'left', id: c.id, incarnation: c.alive.incarnation });
-    // Long enough for the rumour to go out as often as it may.
+    // Long enough for the rumour to reach its retransmit limit.
     const rounds = Math.ceil(c.retransmits / Math.min(c.options.gossipNodes, Math.max(1, c.table.active.length)));
     this.#leaveUntilMs = c.nowMs + (rounds + 1) * c.options.gossipIntervalMs;
   }
@@ -332,18 +346,19 @@ export class SwimCore {
       ({ state, stateSinceMs }) => state === 'dead' && c.nowMs - stateSinceMs < gossipToDeadMs,
     );
     const targets = c.table.pick(gossipNodes, c.random, () => true);
-    // One of them, as likely as any active member, and after these: a rumour has few transmissions, and the living need it more.
+    // Add at most one recently dead member, with the same probability as an active one. It goes last, because
+    // transmissions are limited and live members need them more.
     if (c.random() * (c.table.active.length + dying.length) < gossipNodes * dying.length) {
       targets.push(dying[Math.floor(c.random() * dying.length)]!);
     }
     for (const { alive } of targets) if (!c.sendRumours(alive.address)) return;
   }
 
-  /** A wake that came far too late: this node, not the others, was silent. */
+  /** A very late step means that this node was paused, not that the others were silent. */
   #noticePause(): void {
     const c = this.#c;
     const lateMs = c.nowMs - this.#dueMs;
-    // Relative to the stretched timeout: a node that is always late gets slower, but does not go blind.
+    // The threshold scales with local health, so a node that is always late still completes its probes.
     if (!c.options.pauseDetection || lateMs < (c.options.probeTimeoutMs * c.health.factor) / 2) return;
     c.health.change(1);
     this.#prober.drop();
@@ -362,7 +377,7 @@ export class SwimCore {
   }
 }
 
-/** Whose incarnation a message names. */
+/** The member whose incarnation a message carries. */
 function subjectOf(message: Extract<Message, { readonly incarnation: number }>): NodeId {
   if (message.type === 'ping' || message.type === 'ping-request') return message.target;
   return message.type === 'ack' ? message.from : message.id;

@@ -1,6 +1,3 @@
-// Runs a core on real sockets, timers and time:
-//
-//   datagrams, streams, timers ──▶ core.step ──▶ datagrams, streams, events, the state file
 import { isIPv4, isIPv6 } from 'node:net';
 import { clearTimeout, monotonic, setImmediate, setTimeout } from 'nori-observe/time';
 import { formatHostPort, parseHostPort } from '../address.js';
@@ -21,10 +18,9 @@ import { plainAddress, type Sockets } from './sockets.js';
 import type { StateFile } from './state-file.js';
 import type { StreamReceiver, StreamServer } from './stream-server.js';
 
-/** Longest time that a timer is set for. */
+/** Maximum timer delay. */
 const TIMER_MAX_MS = 60_000;
 
-/** What an engine is made of. */
 export interface EngineParts {
   readonly core: SwimCore;
   readonly protocol: ProtocolOptions;
@@ -38,7 +34,7 @@ export interface EngineParts {
   readonly state: { readonly file: StateFile; readonly boot: number } | undefined;
 }
 
-/** Who is told what the core wants to be known. */
+/** Callbacks from the driver to `Swim`. */
 export interface EngineHandlers {
   event(event: MembershipEvent): void;
   joined(ticket: number, id: NodeId): void;
@@ -46,6 +42,11 @@ export interface EngineHandlers {
   left(): void;
 }
 
+/**
+ * Runs a `SwimCore` on real sockets and timers:
+ *
+ *     datagrams, streams, timers ──▶ core.step ──▶ datagrams, streams, events, state file
+ */
 export class Engine implements StreamReceiver {
   readonly core: SwimCore;
   readonly protocol: ProtocolOptions;
@@ -55,11 +56,11 @@ export class Engine implements StreamReceiver {
   readonly #loopDelay = new LoopDelay();
   readonly #isV6: boolean;
   #handlers: EngineHandlers | undefined;
-  /** Requests under way, each with what gives it up. */
+  /** Cancel functions of the requests in flight. */
   readonly #requests = new Map<number, () => void>();
-  /** Tickets of joins, with whom they ask. */
+  /** Seed addresses of pending joins, by ticket. */
   readonly #asked = new Map<number, Address>();
-  /** Why the last request to an address failed; kept while a join asks it. */
+  /** The last request error for each address with a pending join. */
   readonly #failures = new Map<Address, SwimError>();
   #timer: NodeJS.Timeout | undefined;
   #armedMs = Number.POSITIVE_INFINITY;
@@ -80,22 +81,22 @@ export class Engine implements StreamReceiver {
     this.#handlers = handlers;
     server.start(this);
     sockets.udp.on('message', (bytes, from) => {
-      // UDP allows it; there is nobody to answer, and to try throws.
+      // UDP allows source port 0, but replying to it throws.
       if (from.port === 0) this.metrics.dropped('malformed');
       else this.#packet(bytes, formatHostPort(plainAddress(from.address), from.port));
     });
-    // Neither ends the node: what could not be sent counts as lost.
+    // Socket errors are not fatal. An unsent packet counts as lost.
     sockets.udp.on('error', () => this.metrics.dropped('send-failed'));
     sockets.server.on('error', () => this.metrics.dropped('overload'));
     this.#arm();
   }
 
-  /** Hands an input to the core and carries out what it wants done. */
+  /** Steps the core and performs its actions. */
   step(input: CoreInput): void {
     if (this.#isStopped) return;
     let hasChanged = false;
     for (const action of this.core.step(input, monotonic(), Math.random)) {
-      // An event may have ended this node: its sockets are closed.
+      // An event handler may have closed the node and its sockets.
       if (this.#isStopped) return;
       hasChanged ||= action.type === 'event';
       this.#act(action);
@@ -109,7 +110,7 @@ export class Engine implements StreamReceiver {
     this.step({ type: 'join', ticket, to });
   }
 
-  /** Does nothing more, but for what is being written to the state file. */
+  /** Stops timers and requests. A state file write in progress continues. */
   stop(): void {
     this.#isStopped = true;
     clearTimeout(this.#timer);
@@ -134,7 +135,7 @@ export class Engine implements StreamReceiver {
     } catch (error) {
       if (!(error instanceof SwimError)) throw error;
       this.metrics.dropped(dropReason(error.code));
-      // Who speaks another version can at least read the version of a reply.
+      // A peer with another version can at least read the version byte of the reply.
       if (error.code === 'SWIM_WIRE_VERSION') this.#reply(stream, { type: 'refusal', reason: 'version', address: '' });
       else server.drop(stream);
     }
@@ -243,22 +244,22 @@ export class Engine implements StreamReceiver {
     const to = this.#asked.get(ticket);
     this.#asked.delete(ticket);
     if (to === undefined) return;
-    const failure = this.#failures.get(to) ?? new SwimError('SWIM_SEED_UNREACHABLE', `${to} did not answer.`);
+    const failure = this.#failures.get(to) ?? new SwimError('SWIM_SEED_UNREACHABLE', `${to} did not respond.`);
     this.#handlers?.joinFailed(ticket, typeof reason === 'string' ? failure : this.#refusal(reason));
   }
 
   #refusal({ reason, address }: Refusal): SwimError {
     if (reason === 'id-conflict') return conflictError(this.core.id, this.core.address, address);
-    return new SwimError('SWIM_WIRE_VERSION', `It does not speak version ${WIRE_VERSION} of the protocol.`);
+    return new SwimError('SWIM_WIRE_VERSION', `The seed does not support protocol version ${WIRE_VERSION}.`);
   }
 
   #persist(incarnation: number): void {
     const { state, core } = this.#parts;
-    // Should it fail, the others know better: a node that comes back hears from them what it has to rise above.
+    // A failure is tolerable: a restarted node also learns its last incarnation from the other members.
     state?.file.write({ id: core.id, boot: state.boot, incarnation }).catch(() => this.metrics.dropped('state-failed'));
   }
 
-  /** One timer, for the time that the core names. */
+  /** Arms the single timer for the core's next wake time. */
   #arm(): void {
     if (this.#isStopped) return;
     const wakeMs = this.core.nextWakeMs;
@@ -266,7 +267,7 @@ export class Engine implements StreamReceiver {
     clearTimeout(this.#timer);
     this.#armedMs = wakeMs;
     const delayMs = Math.min(TIMER_MAX_MS, Math.max(0, wakeMs - monotonic()));
-    // What has arrived meanwhile is read before the timer is acted on: after a pause, an answer that waits in the socket counts.
+    // setImmediate lets pending datagrams be read first, so that an ack that arrived during a pause still counts.
     this.#timer = setTimeout(() => setImmediate(() => this.#wake()), delayMs);
   }
 
@@ -284,8 +285,11 @@ export class Engine implements StreamReceiver {
   }
 }
 
-/** Another live node has the id of this one. */
+/** The error for a live node that has this node's ID. */
 export function conflictError(id: NodeId, address: Address, otherAddress: Address): SwimError {
-  const what = `There is a live node ${JSON.stringify(id)} at ${otherAddress}, so the one at ${address}, which came later, is refused`;
-  return new SwimError('SWIM_ID_CONFLICT', `${what}. Give it an id of its own, or stop the other one first.`);
+  return new SwimError(
+    'SWIM_ID_CONFLICT',
+    `There is a live node ${JSON.stringify(id)} at ${otherAddress}, so the later one at ${address} is rejected. ` +
+      'Give it a unique ID, or stop the other node first.',
+  );
 }

@@ -1,9 +1,9 @@
-// Events for one reader, as an async iterator. What is not read in time is dropped, the oldest first, and counted.
 import type { MembershipEvent } from '../membership-events.js';
 
-/** Events that wait for a reader. */
+/** Maximum number of buffered events. */
 const WAITING_MAX = 4_096;
 
+/** An async iterator of events for one reader. On overflow it drops the oldest events and reports their number. */
 export class EventStream implements AsyncIterableIterator<MembershipEvent> {
   readonly #waiting: MembershipEvent[] = [];
   readonly #readers: ((result: IteratorResult<MembershipEvent>) => void)[] = [];
@@ -28,7 +28,7 @@ export class EventStream implements AsyncIterableIterator<MembershipEvent> {
     this.#lost++;
   }
 
-  /** No more events come; those that wait can still be read. */
+  /** Ends the stream. Buffered events can still be read. */
   end(): void {
     this.#isEnded = true;
     for (const reader of this.#readers.splice(0)) reader({ value: undefined, done: true });

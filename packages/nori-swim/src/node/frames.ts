@@ -1,21 +1,21 @@
-// Frames on a stream: the length in four bytes, big-endian, then an envelope. A stream carries one request and one reply.
+// TCP framing: a big-endian u32 length, then an envelope. A connection carries one request and one reply.
 import { connect, type Socket } from 'node:net';
 import { clearTimeout, setTimeout } from 'nori-observe/time';
 import type { HostPort } from '../address.js';
 import { FRAME_BYTES_MAX } from '../wire/limits.js';
 
-/** Collects the one frame that comes on a socket. */
+/** Assembles the single frame that arrives on a socket. */
 export class FrameCollector {
   readonly #chunks: Uint8Array[] = [];
   #bytes = 0;
   #wanted: number | undefined;
 
-  /** Bytes that are held. */
+  /** Number of buffered bytes. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** The frame once it is complete. @throws RangeError when it is too long, empty, or followed by more */
+  /** Returns the frame once it is complete. @throws RangeError if it is too long, empty, or followed by more data */
   add(chunk: Uint8Array): Uint8Array | undefined {
     this.#chunks.push(chunk);
     this.#bytes += chunk.length;
@@ -26,7 +26,7 @@ export class FrameCollector {
       this.#wanted = length.readUInt32BE(0);
     }
     if (this.#wanted === 0 || this.#wanted > FRAME_BYTES_MAX || this.#bytes > 4 + this.#wanted) {
-      throw new RangeError(`A frame of ${this.#wanted} bytes.`);
+      throw new RangeError(`Invalid frame of ${this.#wanted} bytes`);
     }
     if (this.#bytes < 4 + this.#wanted) return undefined;
     const all = Buffer.concat(this.#chunks);
@@ -34,7 +34,7 @@ export class FrameCollector {
   }
 }
 
-/** Writes a frame. Whoever asks leaves the stream open, or the other side would close it before its answer; whoever answers ends it. */
+/** Writes a frame. The requester must not half-close, or the peer would close the connection before it replies. */
 export function writeFrame(socket: Socket, frame: Uint8Array): void {
   const head = new Uint8Array(4);
   new DataView(head.buffer).setUint32(0, frame.length);
@@ -44,12 +44,11 @@ export function writeFrame(socket: Socket, frame: Uint8Array): void {
   socket.uncork();
 }
 
-/** What came of a request. */
 export type RequestOutcome =
   | { readonly reply: Uint8Array }
   | { readonly failure: 'failed' | 'no-answer'; readonly message: string };
 
-/** Sends one request and waits for its reply. Calls `done` once; the function that is returned gives up. */
+/** Sends one request and calls `done` once with the result. Returns a function that cancels it. */
 export function requestFrame(
   { host, port }: HostPort,
   frame: Uint8Array,
@@ -67,7 +66,7 @@ export function requestFrame(
     if (outcome !== undefined) done(outcome);
   };
   const timer = setTimeout(
-    () => finish({ failure: 'no-answer', message: `no answer within ${Math.round(timeoutMs)} ms` }),
+    () => finish({ failure: 'no-answer', message: `no response within ${Math.round(timeoutMs)} ms` }),
     timeoutMs,
   );
   socket.once('connect', () => writeFrame(socket, frame));
@@ -81,7 +80,7 @@ export function requestFrame(
   });
   socket.on('error', (error) => finish({ failure: 'failed', message: error.message }));
   socket.on('close', () =>
-    finish({ failure: 'failed', message: 'closed without an answer (another key, or not a member)' }),
+    finish({ failure: 'failed', message: 'closed without a response (wrong key, or not a member)' }),
   );
   return () => finish(undefined);
 }

@@ -1,25 +1,24 @@
-// The calls of `join` that are under way: each asks several addresses and is content with one answer.
 import { SwimError, type SwimErrorCode } from '../errors.js';
 import type { Address, NodeId } from '../member.js';
 
-/** Who was asked, and what became of it. */
+/** A failed attempt to contact a seed. */
 export interface JoinAttempt {
-  /** As it was given. */
+  /** The seed as passed to `join`. */
   readonly seed: string;
-  /** What it resolved to, if it did. */
+  /** The resolved address, if resolution succeeded. */
   readonly address?: Address;
   readonly error: SwimError;
 }
 
-/** Who answered. */
+/** Result of `Swim.join`. */
 export interface JoinResult {
-  /** The first that answered; empty if there was nobody to ask but this node itself. */
+  /** The first seed that responded. Empty if there was no seed other than this node. */
   readonly contacted: readonly { readonly seed: string; readonly id: NodeId }[];
 }
 
-/** Nobody answered. */
+/** A join failed. */
 export class SwimJoinError extends SwimError {
-  /** Everybody who was tried. */
+  /** Every failed attempt. */
   readonly attempts: readonly JoinAttempt[];
 
   constructor(code: SwimErrorCode, message: string, attempts: readonly JoinAttempt[]) {
@@ -28,7 +27,7 @@ export class SwimJoinError extends SwimError {
   }
 }
 
-/** One call of `join`. */
+/** One call of `join`. It contacts several addresses and succeeds on the first response. */
 export class Join {
   readonly result: Promise<JoinResult>;
   readonly #attempts: JoinAttempt[] = [];
@@ -46,11 +45,11 @@ export class Join {
     const over = () => {
       this.#isOver = true;
     };
-    // It may fail before anybody waits for it.
+    // This also handles a rejection that happens before the caller awaits the result.
     this.result.then(over, over);
   }
 
-  /** Nobody waits for further answers. */
+  /** True once the result has settled. */
   get isOver(): boolean {
     return this.#isOver;
   }
@@ -59,12 +58,12 @@ export class Join {
     this.#tickets.set(ticket, { seed, address });
   }
 
-  /** A seed that could not even be asked. */
+  /** Records a seed that could not be resolved. */
   unresolved(seed: string, error: SwimError): void {
     this.#attempts.push({ seed, error });
   }
 
-  /** All have been asked. */
+  /** Records that a request has been sent to every seed. */
   asked(): void {
     this.#isAsked = true;
     this.#settle();
@@ -75,7 +74,7 @@ export class Join {
     if (asked !== undefined) this.#resolve({ contacted: [{ seed: asked.seed, id }] });
   }
 
-  /** Who answered is the node that asked. */
+  /** Records that a seed turned out to be this node. */
   foundItself(ticket: number): void {
     if (this.#tickets.delete(ticket)) this.#settle();
   }
@@ -85,7 +84,7 @@ export class Join {
     if (asked === undefined) return;
     this.#tickets.delete(ticket);
     this.#attempts.push({ ...asked, error });
-    // To be refused is an answer, too: no other seed can say better.
+    // An ID conflict is final. No other seed can override it.
     if (error.code === 'SWIM_ID_CONFLICT') this.#reject(new SwimJoinError(error.code, plain(error), this.#attempts));
     else this.#settle();
   }
@@ -104,13 +103,9 @@ export class Join {
       const where = address === undefined || address === seed ? seed : `${seed} (${address})`;
       return `${where}: ${error.message}`;
     });
-    const advice = 'Try again when one of them runs and can be reached';
+    const advice = 'Retry when a seed is running and reachable';
     this.#reject(
-      new SwimJoinError(
-        'SWIM_JOIN_FAILED',
-        `None of the seeds answered. ${tried.join(' ')} ${advice}.`,
-        this.#attempts,
-      ),
+      new SwimJoinError('SWIM_JOIN_FAILED', `No seed responded. ${tried.join(' ')} ${advice}.`, this.#attempts),
     );
   }
 }

@@ -1,9 +1,9 @@
-// AES-256-GCM with several keys: one that seals, all of them open, so that a cluster can go from one key to the next while it runs.
+// AES-256-GCM with several keys. The primary key encrypts and all keys decrypt, which allows online key rotation.
 //
 //   sealed = key id 4 | nonce 12 | ciphertext | tag 16
 //
-// A nonce is eight random bytes, drawn anew for each key and each start, and a counter of four: with one key, no nonce comes twice
-// even where many nodes send for years, which cannot be said of nonces that are random as a whole.
+// A nonce is eight random bytes, drawn for each key at each start, and a four-byte counter. This makes a collision far
+// less likely than with fully random nonces when many nodes send with one key for years.
 import { createCipheriv, createDecipheriv, createHash, randomBytes } from 'node:crypto';
 import { types } from 'node:util';
 import { WIRE_VERSION } from '../core/messages.js';
@@ -15,20 +15,20 @@ const KEY_ID_BYTES = 4;
 const NONCE_BYTES = 12;
 const TAG_BYTES = 16;
 const HEAD_BYTES = KEY_ID_BYTES + NONCE_BYTES;
-/** Keys at a time. */
+/** Maximum number of installed keys. */
 const KEYS_MAX = 16;
 
 interface Key {
   readonly id: string;
   readonly bytes: Uint8Array;
-  /** Version, kind and key id: authenticated with each packet. */
+  /** Additional authenticated data: version, kind and key ID. */
   readonly associated: Uint8Array;
   readonly prefix: Uint8Array;
   counter: number;
 }
 
 export interface KeyringOptions {
-  /** The first one seals. 32 bytes each. */
+  /** 32 bytes each. The first is the primary key. */
   readonly keys: readonly Uint8Array[];
   readonly sealsOutgoing: boolean;
   readonly requiresSealed: boolean;
@@ -50,28 +50,28 @@ export class Keyring implements Sealer {
     this.#primary = this.#get(first);
   }
 
-  /** Names of the keys, the one that seals first. Not secret. */
+  /** Key IDs, primary first. They are not secret. */
   get ids(): string[] {
     return [this.#primary.id, ...[...this.#keys.keys()].filter((id) => id !== this.#primary.id)];
   }
 
-  /** From now on, what is sealed with this key is understood. */
+  /** Adds a decryption key. */
   install(bytes: Uint8Array): void {
     const id = keyId(bytes);
     if (this.#keys.has(id)) return;
     if (this.#keys.size >= KEYS_MAX)
-      throw new SwimError('SWIM_BAD_KEY', `There are ${KEYS_MAX} keys already: remove one.`);
+      throw new SwimError('SWIM_BAD_KEY', `${KEYS_MAX} keys are already installed: remove one first.`);
     const associated = Uint8Array.from([WIRE_VERSION, 1, ...Buffer.from(id, 'hex')]);
-    // Not by `slice`, which does not copy a Buffer: who gave the key may wipe it.
+    // Copy the key, because the caller may wipe it. `slice` would not copy a Buffer.
     this.#keys.set(id, { id, bytes: new Uint8Array(bytes), associated, prefix: randomBytes(8), counter: 0 });
   }
 
-  /** From now on, this key seals. @throws SwimError SWIM_UNKNOWN_KEY */
+  /** Makes an installed key the primary. @throws SwimError SWIM_UNKNOWN_KEY */
   use(bytes: Uint8Array): void {
     this.#primary = this.#get(bytes);
   }
 
-  /** From now on, what is sealed with this key is refused. @throws SwimError SWIM_UNKNOWN_KEY, or SWIM_BAD_KEY if it is in use */
+  /** Removes a key. @throws SwimError SWIM_UNKNOWN_KEY, or SWIM_BAD_KEY for the primary key */
   remove(bytes: Uint8Array): void {
     const key = this.#get(bytes);
     if (key === this.#primary) throw new SwimError('SWIM_BAD_KEY', `Key ${key.id} is in use: use another one first.`);
@@ -100,11 +100,11 @@ export class Keyring implements Sealer {
 
   open(sealed: Uint8Array): Uint8Array {
     const length = sealed.length - HEAD_BYTES - TAG_BYTES;
-    if (length < 0) throw new SwimError('SWIM_BAD_PACKET', `Only ${sealed.length} bytes.`);
+    if (length < 0) throw new SwimError('SWIM_BAD_PACKET', `The encrypted packet has only ${sealed.length} bytes.`);
     const id = Buffer.from(sealed.subarray(0, KEY_ID_BYTES)).toString('hex');
     const key = this.#keys.get(id);
     if (key === undefined)
-      throw new SwimError('SWIM_UNKNOWN_KEY', `It is sealed with key ${id}, which this node does not have.`);
+      throw new SwimError('SWIM_UNKNOWN_KEY', `The packet is encrypted with key ${id}, which is not installed.`);
     const decipher = createDecipheriv('aes-256-gcm', key.bytes, sealed.subarray(KEY_ID_BYTES, HEAD_BYTES));
     decipher.setAAD(key.associated);
     decipher.setAuthTag(sealed.subarray(HEAD_BYTES + length));
@@ -112,7 +112,7 @@ export class Keyring implements Sealer {
     try {
       decipher.final();
     } catch {
-      throw new SwimError('SWIM_BAD_PACKET', `It is not what was sealed with key ${id}.`);
+      throw new SwimError('SWIM_BAD_PACKET', `The packet fails authentication with key ${id}.`);
     }
     return payload;
   }
@@ -125,7 +125,7 @@ export class Keyring implements Sealer {
   }
 }
 
-/** The name of a key: says nothing about it but which one it is. @throws SwimError SWIM_BAD_KEY */
+/** A short hash that identifies a key without revealing it. @throws SwimError SWIM_BAD_KEY */
 function keyId(bytes: Uint8Array): string {
   if (!types.isUint8Array(bytes) || bytes.length !== KEY_BYTES) {
     throw new SwimError(

@@ -1,7 +1,7 @@
-// How long the event loop was held up, from Node's own monitor. Its timer's interval is part of what it reads, and is taken off again.
+// Measures event loop lag. Node's monitor includes its sampling interval in each value, so that is subtracted.
 import { type IntervalHistogram, monitorEventLoopDelay } from 'node:perf_hooks';
 
-/** Coarse, since only delays of a good part of a probe's timeout matter: a finer one costs CPU all the time. */
+/** Coarse, because only lag near the probe timeout matters and finer sampling costs CPU. */
 const RESOLUTION_MS = 50;
 
 export class LoopDelay {

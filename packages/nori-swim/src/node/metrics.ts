@@ -1,11 +1,11 @@
-// What a node measures: counts that `Swim.stats()` shows, and the same for a meter.
+// Counters for `Swim.stats()`, mirrored to the meter.
 import type { Counter, Gauge, Histogram, Meter } from 'nori-observe';
 import type { CoreAction, IgnoredReason } from '../core/ports.js';
 import type { SwimErrorCode } from '../errors.js';
 import type { MemberState } from '../member.js';
 import type { MembershipEvent } from '../membership-events.js';
 
-/** Why something that came in, or was to go out, came to nothing. */
+/** Why incoming or outgoing data was dropped. */
 export type DropReason =
   | 'malformed'
   | 'not-encrypted'
@@ -16,13 +16,13 @@ export type DropReason =
   | 'state-failed'
   | IgnoredReason;
 
-/** Counts since the start. */
+/** Counters since the node started. */
 export interface SwimStats {
   readonly packetsSent: number;
   readonly packetsReceived: number;
   readonly bytesSent: number;
   readonly bytesReceived: number;
-  /** Packets, frames and messages that were not used, by reason. */
+  /** Dropped packets, frames and messages, by reason. */
   readonly dropped: Readonly<Record<DropReason, number>>;
 }
 
@@ -68,23 +68,24 @@ export class Metrics {
   constructor(meter: Meter, nowMs: () => number) {
     this.#meter = meter;
     this.#nowMs = nowMs;
-    const packets = { help: 'Datagrams sent and received.' };
+    const packets = { help: 'Gossip datagrams sent and received.' };
     this.#sent = meter.counter('swim_packets_total', { operation: 'send' }, packets);
     this.#received = meter.counter('swim_packets_total', { operation: 'receive' }, packets);
-    const bytes = { help: 'Bytes of datagrams sent and received, without the headers of UDP and IP.' };
+    const bytes = { help: 'Bytes of gossip datagrams sent and received, without UDP and IP headers.' };
     this.#bytesSent = meter.counter('swim_bytes_total', { operation: 'send' }, bytes);
     this.#bytesReceived = meter.counter('swim_bytes_total', { operation: 'receive' }, bytes);
-    const help = 'Packets, frames and messages that were not used.';
+    const help = 'Gossip packets, frames and messages dropped, by reason.';
     this.#drops = byName(REASONS, (result) => meter.counter('swim_dropped_total', { result }, { help }));
-    const probes = { help: 'Probes of members: answered directly, to a helper, over TCP, or not at all.' };
+    const probes = { help: 'Probes by result: direct ack, indirect ack (helper), TCP ack, or failed.' };
     this.#probes = byName(PROBE_RESULTS, (result) => meter.counter('swim_probes_total', { result }, probes));
-    const members = { help: 'Other members, by the state in which this node holds them.' };
+    const members = { help: 'Other members by state, as seen by this node.' };
     this.#members = byName(STATES, (state) => meter.gauge('swim_members', { state }, members));
-    const suspicions = { help: 'Times that a member was suspected to be dead, rightly or not.' };
+    const suspicions = { help: 'Times a member became suspect, including refuted suspicions.' };
     this.#suspicions = meter.counter('swim_suspicions_total', undefined, suspicions);
-    this.#failed = meter.counter('swim_failed_members_total', undefined, { help: 'Members that were found dead.' });
-    this.#health = meter.gauge('swim_local_health', undefined, { help: 'How slow this node seems to be: 0 to 7.' });
-    const rtt = { help: 'Round trips of pings that were answered directly.', buckets: RTT_BUCKETS_SECONDS };
+    this.#failed = meter.counter('swim_failed_members_total', undefined, { help: 'Times a member was declared dead.' });
+    const health = { help: 'Lifeguard local health score, from 0 (healthy) to 7.' };
+    this.#health = meter.gauge('swim_local_health', undefined, health);
+    const rtt = { help: 'Round-trip time of direct pings.', buckets: RTT_BUCKETS_SECONDS };
     this.#rtt = meter.histogram('swim_rtt_seconds', undefined, rtt);
   }
 
@@ -120,7 +121,7 @@ export class Metrics {
     for (const state of STATES) this.#members[state].set(counts[state]);
   }
 
-  /** Counts a change, and hands it to the meter. */
+  /** Counts a membership event and forwards it to the meter. */
   event(event: MembershipEvent): void {
     if (event.type === 'suspect') this.#suspicions.inc();
     if (event.type === 'confirm') this.#failed.inc();
@@ -143,7 +144,7 @@ export class Metrics {
   }
 }
 
-/** How a packet that could not be read is counted. */
+/** Maps a decoding error to its drop reason. */
 export function dropReason(code: SwimErrorCode): DropReason {
   switch (code) {
     case 'SWIM_NOT_ENCRYPTED':

@@ -1,4 +1,3 @@
-// The options of `Swim.start`, checked.
 import { types } from 'node:util';
 import type { Meter } from 'nori-observe';
 import type { AdmissionPolicy } from '../core/realms.js';
@@ -13,33 +12,33 @@ import { utf8Bytes } from '../wire/msgpack-writer.js';
 export interface SwimOptions {
   /** Unique in the cluster, and the same after a restart: 1 to 128 bytes of UTF-8, no control characters. */
   readonly id: NodeId;
-  /** Where to listen, UDP and TCP: `host:port`, IPv6 in brackets; port 0: any. Default `127.0.0.1:7449`. */
+  /** UDP and TCP listen address: `host:port`, IPv6 in brackets. Port 0 picks a free port. Default `127.0.0.1:7449`. */
   readonly bind?: string;
-  /** Where others reach this node, if that is not where it listens; port 0: the same port. */
+  /** The address that other members use, if it differs from `bind`. Port 0 means the bound port. */
   readonly advertise?: Address;
-  /** Rack, machine or data centre: helpers are taken from different ones. Up to 64 bytes. */
+  /** Failure domain, such as a rack, in up to 64 bytes. Indirect probers are chosen from different zones. */
   readonly zone?: string;
-  /** Up to 512 bytes that all members get to know. */
+  /** Up to 512 bytes that are gossiped to all members. */
   readonly metadata?: Uint8Array;
-  /** Packets of clusters with another name are refused. Up to 64 bytes; default none. */
+  /** Cluster name of up to 64 bytes. Packets with another name are dropped. Default: empty. */
   readonly cluster?: string;
   /** Separates clusters that share a name, and settles id conflicts. Limits `cluster` to 31 bytes. Default none. */
   readonly admission?: AdmissionPolicy;
-  /** Keys of 32 bytes for AES-256-GCM: the first one encrypts, all decrypt. Default none: plain text. */
+  /** 32-byte AES-256-GCM keys. The first encrypts, and all decrypt. Default: no encryption. */
   readonly keys?: readonly Uint8Array[];
-  /** With keys: encrypt what is sent. Turn it off in the first step of turning encryption on while the cluster runs. Default true. */
+  /** With keys, whether to encrypt outgoing data. Set it to false in the first step of a rollout. Default true. */
   readonly encryptOutgoing?: boolean;
-  /** With keys: refuse what is not encrypted. Turn it on in the last step. Default: as `encryptOutgoing`. */
+  /** With keys, whether to drop plaintext. Enable it in the last step of a rollout. Default: `encryptOutgoing`. */
   readonly requireEncrypted?: boolean;
-  /** A file of this node's own, in which it keeps its incarnation over restarts. Default none: it learns it from the others. */
+  /** File in which the node persists its incarnation. Without one, it relearns it from the other members. */
   readonly stateFile?: string;
-  /** Constants of the protocol; the same on all nodes. */
+  /** Protocol parameters. Use the same values on all nodes. */
   readonly protocol?: Partial<ProtocolOptions>;
   /** Default: none. */
   readonly meter?: Meter;
 }
 
-/** Half of a character, which UTF-8 cannot write. */
+/** A lone surrogate, which UTF-8 cannot encode. */
 const SURROGATE = /\p{Surrogate}/u;
 
 /** {@link SwimOptions} with all defaults. */
@@ -72,7 +71,7 @@ export function resolveOptions(options: SwimOptions): ResolvedOptions {
   }
   checkText('cluster', cluster, CLUSTER_BYTES_MAX - (admission === undefined ? 0 : 1 + REALM_BYTES_MAX));
   checkMetadata(metadata, admission);
-  // Text of no length, say of a variable that is not set, would be no keys, and all that is sent be plain.
+  // An empty string, as from an unset variable, would otherwise mean no keys and silently disable encryption.
   if (!Array.isArray(keys)) throw new SwimError('SWIM_INVALID_OPTION', `keys must be an array, not ${shown(keys)}.`);
   for (const name of ['encryptOutgoing', 'requireEncrypted'] as const) {
     const value: unknown = options[name];
@@ -107,8 +106,8 @@ export function checkMetadata(metadata: Uint8Array, admission: AdmissionPolicy |
   if (!types.isUint8Array(metadata)) throw new SwimError('SWIM_INVALID_OPTION', 'metadata must be a Uint8Array.');
   if (admission !== undefined) checkText('A realm', admission.realmOf(metadata), REALM_BYTES_MAX);
   if (metadata.length <= METADATA_BYTES_MAX) return;
-  const what = `Metadata of ${metadata.length} bytes: ${METADATA_BYTES_MAX} are allowed`;
-  throw new SwimError('SWIM_METADATA_TOO_LARGE', `${what}. Keep a reference in it, and the rest elsewhere.`);
+  const what = `The metadata has ${metadata.length} bytes; the limit is ${METADATA_BYTES_MAX}`;
+  throw new SwimError('SWIM_METADATA_TOO_LARGE', `${what}. Store a reference to larger data instead.`);
 }
 
 function checkText(name: string, text: unknown, maxBytes: number): void {

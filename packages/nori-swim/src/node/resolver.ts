@@ -1,11 +1,11 @@
-// From names to addresses: seeds, and the address that others are told.
+// Resolves seed, bind and advertise addresses.
 import { lookup } from 'node:dns/promises';
 import { isIP, isIPv6 } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { formatHostPort, type HostPort, parseHostPort } from '../address.js';
 import { SwimError } from '../errors.js';
 
-/** Where to listen on all addresses. */
+/** Wildcard bind addresses. */
 const ANY_HOST: ReadonlySet<string> = new Set(['0.0.0.0', '::']);
 
 /** @throws SwimError SWIM_INVALID_OPTION */
@@ -19,7 +19,7 @@ export function checkSeed(seed: string): HostPort {
 export async function resolveSeed(seed: string, bindHost: string): Promise<string[]> {
   const { host, port } = checkSeed(seed);
   const found = isIP(host) === 0 ? await lookupAll(host, seed) : [host];
-  // A socket of IPv4 cannot send to IPv6; one of IPv6 can do both if it is bound to all addresses.
+  // An IPv4 socket cannot send to IPv6. An IPv6 socket can send to both if it is bound to `::`.
   const usable = found.filter((address) => isIPv6(address) === isIPv6(bindHost) || bindHost === '::');
   if (usable.length === 0) {
     const why = `it has the addresses ${found.join(', ')}, which cannot be reached from ${bindHost}`;
@@ -49,12 +49,12 @@ export async function resolveBind(text: string): Promise<HostPort> {
   }
 }
 
-/** What others are told: `advertise`, else where it is bound, else the first address that is not of this machine alone. */
+/** The advertised address: `advertise`, else the bound address, else the first external interface address. */
 export async function resolveAdvertised(advertise: string | undefined, bound: HostPort): Promise<string> {
   if (advertise !== undefined) {
     const { host, port } = await resolveBind(advertise);
     if (ANY_HOST.has(host)) {
-      throw new SwimError('SWIM_INVALID_OPTION', `advertise: nobody can be reached at ${host}; name an address.`);
+      throw new SwimError('SWIM_INVALID_OPTION', `advertise: ${host} is a wildcard; give a reachable address.`);
     }
     return formatHostPort(host, port === 0 ? bound.port : port);
   }
@@ -64,8 +64,8 @@ export async function resolveAdvertised(advertise: string | undefined, bound: Ho
   const usable = addresses.filter((each) => !each.internal && !each.address.startsWith('fe80'));
   const chosen = usable.find((each) => each.family === (family ?? 'IPv4')) ?? usable.find(() => family === undefined);
   if (chosen === undefined) {
-    const what = `It is bound to ${bound.host}, and this machine has no address that others could reach`;
-    throw new SwimError('SWIM_INVALID_OPTION', `${what}: say which one with advertise.`);
+    const what = `The node is bound to ${bound.host}, and this machine has no external address`;
+    throw new SwimError('SWIM_INVALID_OPTION', `${what}. Set the advertise option.`);
   }
   return formatHostPort(chosen.address, bound.port);
 }

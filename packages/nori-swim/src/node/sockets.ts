@@ -5,7 +5,7 @@ import type { HostPort } from '../address.js';
 import { formatHostPort } from '../address.js';
 import { SwimError } from '../errors.js';
 
-/** With port 0, TCP may be given a port that is taken for UDP: then another one is tried. */
+/** With port 0, the port chosen for TCP may be taken for UDP. The node then retries. */
 const PORT_TRIES = 16;
 
 export interface Sockets {
@@ -41,7 +41,7 @@ function listenTcp(server: Server, host: string, port: number): Promise<number> 
 
 function bindUdp(host: string, port: number): Promise<UdpSocket> {
   const isV6 = isIPv6(host);
-  // Addresses are literals: nothing is to be looked up, least of all once a packet.
+  // All addresses are IP literals, so skip the DNS lookup for each packet.
   const lookup = (name: string, _options: unknown, done: (error: null, address: string, family: number) => void) =>
     done(null, name, isV6 ? 6 : 4);
   const udp = createSocket({ type: isV6 ? 'udp6' : 'udp4', lookup: lookup as never });
@@ -67,7 +67,7 @@ function listenError(cause: Error, kind: string, host: string, port: number): Sw
   return new SwimError('SWIM_LISTEN_FAILED', `Cannot listen on ${where}: ${cause.message}.`, { cause });
 }
 
-/** The address without the prefix that an IPv6 socket gives to IPv4. */
+/** Strips the `::ffff:` prefix from an IPv4-mapped address. */
 export function plainAddress(address: string): string {
   return address.startsWith('::ffff:') && address.includes('.') ? address.slice(7) : address;
 }

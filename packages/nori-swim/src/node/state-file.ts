@@ -1,4 +1,4 @@
-// What a node keeps over its restarts: its id, the number of its run, and an incarnation that it has not gone beyond.
+// Persists a node's ID, boot number and an upper bound of its incarnation across restarts.
 import { open, readFile, rename } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { SwimError } from '../errors.js';
@@ -13,7 +13,7 @@ const FORMAT = 1;
 
 export class StateFile {
   readonly #path: string;
-  /** The write that is under way, and the one that waits for it. */
+  /** The write in flight. `#next` is the state to write after it. */
   #writing: Promise<void> | undefined;
   #next: NodeState | undefined;
 
@@ -34,7 +34,7 @@ export class StateFile {
     const state = parse(text);
     if (state === undefined) {
       const advice = 'restore it, or remove it if no other node of this cluster has this id';
-      throw new SwimError('SWIM_CORRUPT_STATE', `${this.#path} is damaged or of another version: ${advice}.`);
+      throw new SwimError('SWIM_CORRUPT_STATE', `${this.#path} is damaged or has an unknown format: ${advice}.`);
     }
     if (state.id !== id) {
       throw new SwimError(
@@ -56,7 +56,7 @@ export class StateFile {
     }
   }
 
-  /** Resolves when nothing is being written. */
+  /** Resolves when no write is in flight. */
   async settled(): Promise<void> {
     await this.#writing?.catch(() => {});
   }
@@ -80,9 +80,9 @@ export class StateFile {
     }
   }
 
-  #failed(what: string, cause: unknown): SwimError {
-    const why = `${this.#path} could not be ${what} (${(cause as Error).message}): see that its directory exists and is writable.`;
-    return new SwimError('SWIM_STATE_FAILED', why, { cause });
+  #failed(verb: string, cause: unknown): SwimError {
+    const what = `${this.#path} could not be ${verb} (${(cause as Error).message})`;
+    return new SwimError('SWIM_STATE_FAILED', `${what}: check that its directory exists and is writable.`, { cause });
   }
 }
 
@@ -100,7 +100,7 @@ function isCount(value: unknown): value is number {
   return Number.isSafeInteger(value) && (value as number) >= 0;
 }
 
-/** Not every system can: there the rename is as durable as it gets. */
+/** Best effort, because some systems cannot sync a directory. */
 async function syncDirectory(path: string): Promise<void> {
   try {
     const directory = await open(path, 'r');

@@ -1,4 +1,4 @@
-// Takes requests from streams, and answers them. How much strangers can make it hold is bounded.
+// The TCP server for pings and push-pulls. Bounds the connections and memory that untrusted peers can hold.
 import type { Server, Socket } from 'node:net';
 import { clearTimeout, setTimeout } from 'nori-observe/time';
 import { formatHostPort } from '../address.js';
@@ -6,11 +6,11 @@ import { FrameCollector, writeFrame } from './frames.js';
 import { plainAddress } from './sockets.js';
 
 const CONNECTIONS_MAX = 256;
-/** Of unfinished frames, over all connections. */
+/** Limit on incomplete frames, across all connections. */
 const HELD_BYTES_MAX = 64 * 2 ** 20;
 const CONNECTION_TIMEOUT_MS = 10_000;
 
-/** Gets the frames of requests. */
+/** Receives request frames. */
 export interface StreamReceiver {
   frame(stream: number, from: string, frame: Uint8Array): void;
   refused(reason: 'malformed' | 'overload'): void;
@@ -18,19 +18,19 @@ export interface StreamReceiver {
 
 export class StreamServer {
   #receiver: StreamReceiver | undefined;
-  /** Begin to read connections that came while the node was starting. */
+  /** Callbacks that start reading the connections accepted before `start`. */
   readonly #early: (() => void)[] = [];
   readonly #sockets = new Map<number, Socket>();
   #next = 0;
   #heldBytes = 0;
 
-  /** To be called once. What comes earlier waits until then. */
+  /** Call once. Connections accepted earlier wait until then. */
   start(receiver: StreamReceiver): void {
     this.#receiver = receiver;
     for (const read of this.#early.splice(0)) read();
   }
 
-  /** To be called with each connection of a server. */
+  /** Handles a new connection. */
   accept(socket: Socket): void {
     socket.on('error', () => socket.destroy());
     if (this.#sockets.size >= CONNECTIONS_MAX) {
@@ -71,7 +71,7 @@ export class StreamServer {
     else socket.on('data', onData);
   }
 
-  /** Answers a request, if who made it is still there. */
+  /** Sends the reply and closes the connection, if it is still open. */
   reply(stream: number, frame: Uint8Array): void {
     const socket = this.#sockets.get(stream);
     if (socket === undefined) return;
@@ -79,7 +79,7 @@ export class StreamServer {
     socket.end();
   }
 
-  /** Ends a request without an answer. */
+  /** Closes a connection without a reply. */
   drop(stream: number): void {
     this.#sockets.get(stream)?.destroy();
   }

@@ -1,4 +1,3 @@
-// `Swim`: a member of a cluster, for applications. What it does on the network is in engine.ts.
 import { randomInt } from 'node:crypto';
 import { types } from 'node:util';
 import { noopMeter } from 'nori-observe';
@@ -19,7 +18,11 @@ import { listen } from './sockets.js';
 import { StateFile } from './state-file.js';
 import { StreamServer } from './stream-server.js';
 
-/** A member of a cluster. Made by {@link Swim.start}. */
+/**
+ * A cluster member that runs SWIM with Lifeguard over UDP and TCP. Create it with {@link Swim.start}, connect it with
+ * {@link Swim.join}, and observe the cluster through {@link Swim.members} and {@link Swim.events}. Membership is
+ * eventually consistent. The protocol itself is in `SwimCore`.
+ */
 export class Swim implements AsyncDisposable {
   readonly #engine: Engine;
   readonly #keyring: Keyring | undefined;
@@ -30,7 +33,7 @@ export class Swim implements AsyncDisposable {
   readonly #joins = new Map<number, Join>();
   readonly #leaving: (() => void)[] = [];
   #ticket = 0;
-  /** Why it has stopped by itself. */
+  /** Set if the node stopped itself. */
   #failure: SwimError | undefined;
   #closed: Promise<void> | undefined;
 
@@ -43,7 +46,7 @@ export class Swim implements AsyncDisposable {
       event: (event) => this.#emit(event),
       joined: (ticket, id) => {
         const join = this.#joins.get(ticket);
-        // Names may lead back to this node by an address that it does not know as its own.
+        // A seed name can resolve to this node under an address other than its advertised one.
         if (id === this.id) join?.foundItself(ticket);
         else join?.answered(ticket, id);
       },
@@ -55,9 +58,9 @@ export class Swim implements AsyncDisposable {
   }
 
   /**
-   * Listens, and is a cluster of one until it has joined others.
-   * @throws SwimError SWIM_INVALID_OPTION, SWIM_METADATA_TOO_LARGE, SWIM_BAD_KEY, SWIM_ADDRESS_IN_USE, SWIM_LISTEN_FAILED,
-   * SWIM_CORRUPT_STATE, SWIM_STATE_FAILED
+   * Starts listening. The node is a cluster of one until it joins another.
+   * @throws SwimError SWIM_INVALID_OPTION, SWIM_METADATA_TOO_LARGE, SWIM_BAD_KEY, SWIM_ADDRESS_IN_USE,
+   * SWIM_LISTEN_FAILED, SWIM_CORRUPT_STATE, SWIM_STATE_FAILED
    */
   static async start(given: SwimOptions): Promise<Swim> {
     const options = resolveOptions(given);
@@ -92,16 +95,16 @@ export class Swim implements AsyncDisposable {
     return this.#engine.core.id;
   }
 
-  /** Where others reach this node: `host:port`. Good as a seed for them. */
+  /** The advertised `host:port`. Other nodes can use it as a seed. */
   get address(): Address {
     return this.#engine.core.address;
   }
 
   /**
-   * Asks nodes that are members for membership; resolves as soon as one of them has answered. Seeds are `host:port`; a name may have
-   * many addresses, and this node's own address may be among them.
-   * @throws SwimJoinError SWIM_JOIN_FAILED when nobody answers, with everybody who was tried; SWIM_ID_CONFLICT when another live
-   * node has this node's id; SwimError SWIM_CLOSED
+   * Joins a cluster through `seeds`, and resolves when the first one responds. A seed is `host:port`. A name can
+   * resolve to several addresses, which may include this node's own.
+   * @throws SwimJoinError SWIM_JOIN_FAILED if no seed responds, SWIM_ID_CONFLICT if a live node has this node's ID;
+   * SwimError SWIM_CLOSED
    */
   async join(seeds: readonly string[], options: { readonly signal?: AbortSignal } = {}): Promise<JoinResult> {
     this.#assertOpen();
@@ -113,7 +116,7 @@ export class Swim implements AsyncDisposable {
     const join = new Join();
     const abort = () => join.abandon(signal === undefined ? undefined : reasonOf(signal));
     signal?.addEventListener('abort', abort, { once: true });
-    // One answer is enough, and an abort too, while the names of other seeds are still being looked up.
+    // A response or an abort settles the join even while other seeds are still being resolved.
     void Promise.all(seeds.map((seed) => this.#askSeed(join, seed))).then(
       () => join.asked(),
       (error) => join.abandon(error),
@@ -126,7 +129,7 @@ export class Swim implements AsyncDisposable {
     }
   }
 
-  /** Says goodbye to all members, so that nobody takes this node for dead. It still has to be closed. */
+  /** Gossips a graceful departure, so that the others do not declare this node dead. Call `close` afterwards. */
   async leave(): Promise<void> {
     this.#assertOpen();
     if (this.#engine.core.phase === 'left') return;
@@ -135,25 +138,25 @@ export class Swim implements AsyncDisposable {
     await left;
   }
 
-  /** All members that are not known to be dead or to have left, this node first. */
+  /** This node, followed by all alive and suspect members. */
   members(): Member[] {
     const { self, others } = this.view();
     return [self, ...others.filter(({ state }) => state === 'alive' || state === 'suspect')];
   }
 
-  /** Everything that this node knows at this moment. */
+  /** This node's current view of the cluster, including dead and left members. */
   view(): SwimView {
     return this.#engine.core.view(monotonic());
   }
 
-  /** Whether a member is alive as far as is known; a suspicion is no death yet. */
+  /** True if the member is alive or suspect. */
   isAlive(id: NodeId): boolean {
     const { core } = this.#engine;
     if (id === core.id) return core.phase === 'running';
     return core.entry(id)?.isActive ?? false;
   }
 
-  /** All that happens from now on. A reader that is too slow is told how much it has missed. Ends when the node is closed. */
+  /** Iterates over future events until the node closes. A slow reader gets a `lost` event for what it missed. */
   events(): AsyncIterableIterator<MembershipEvent> {
     const stream = new EventStream((ended) => this.#streams.delete(ended));
     if (this.#closed === undefined) this.#streams.add(stream);
@@ -162,7 +165,7 @@ export class Swim implements AsyncDisposable {
   }
 
   /**
-   * Passes bytes on to all members, each of which gets them at most once, as a `message` event; usually all do, but nobody promises.
+   * Gossips bytes to all other members as a `message` event. Delivery is best effort and at most once.
    * @throws SwimError SWIM_INVALID_OPTION, SWIM_MESSAGE_TOO_LARGE, SWIM_QUEUE_FULL, SWIM_CLOSED
    */
   broadcast(message: Uint8Array): void {
@@ -171,16 +174,16 @@ export class Swim implements AsyncDisposable {
     const { messageBytesMax, messagesMax } = protocol;
     if (!types.isUint8Array(message)) throw new SwimError('SWIM_INVALID_OPTION', 'A message must be a Uint8Array.');
     if (message.length > messageBytesMax) {
-      const what = `A message of ${message.length} bytes: messageBytesMax allows ${messageBytesMax}`;
-      throw new SwimError('SWIM_MESSAGE_TOO_LARGE', `${what}. Send large things directly.`);
+      const what = `The message has ${message.length} bytes; the limit is ${messageBytesMax} (messageBytesMax)`;
+      throw new SwimError('SWIM_MESSAGE_TOO_LARGE', `${what}. Send large data directly.`);
     }
     if (core.pendingMessages >= messagesMax) {
-      throw new SwimError('SWIM_QUEUE_FULL', `${messagesMax} messages wait to be passed on: send fewer, or later.`);
+      throw new SwimError('SWIM_QUEUE_FULL', `The gossip queue is full (${messagesMax} messages). Retry later.`);
     }
     this.#engine.step({ type: 'broadcast', data: new Uint8Array(message) });
   }
 
-  /** Changes the metadata of this node; all members will know them. @throws SwimError SWIM_METADATA_TOO_LARGE, SWIM_CLOSED */
+  /** Replaces this node's metadata and gossips it. @throws SwimError SWIM_METADATA_TOO_LARGE, SWIM_CLOSED */
   setMetadata(metadata: Uint8Array): void {
     this.#assertOpen();
     checkMetadata(metadata, this.#admission);
@@ -188,30 +191,30 @@ export class Swim implements AsyncDisposable {
   }
 
   /**
-   * Changes the keys of this node. To go from one key to the next without interruption: `install` it on all nodes, then `use` it on
-   * all, then `remove` the old one on all.
-   * @returns the names of the keys, the one in use first; they are not secret
-   * @throws SwimError SWIM_INVALID_OPTION, SWIM_BAD_KEY, SWIM_UNKNOWN_KEY, SWIM_NOT_ENCRYPTED when the node was started without keys
+   * Performs one step of a key rotation. To rotate without downtime, `install` the new key on all nodes, then `use` it
+   * on all, then `remove` the old key on all.
+   * @returns the key IDs, primary first; they are not secret
+   * @throws SwimError SWIM_INVALID_OPTION, SWIM_BAD_KEY, SWIM_UNKNOWN_KEY, SWIM_NOT_ENCRYPTED if the node has no keys
    */
   rotateKey(step: 'install' | 'use' | 'remove', key: Uint8Array): readonly string[] {
     this.#assertOpen();
     const keyring = this.#keyring;
     if (keyring === undefined) throw new SwimError('SWIM_NOT_ENCRYPTED', 'This node was started without keys.');
     if (step !== 'install' && step !== 'use' && step !== 'remove') {
-      throw new SwimError('SWIM_INVALID_OPTION', `There is no step ${shown(step)}: install, use, remove.`);
+      throw new SwimError('SWIM_INVALID_OPTION', `step must be install, use or remove, not ${shown(step)}.`);
     }
     keyring[step](key);
     return keyring.ids;
   }
 
-  /** Counts since the start. */
+  /** Counters since the node started. */
   stats(): SwimStats {
     return this.#engine.metrics.stats();
   }
 
   /**
-   * Stops without a word; see {@link Swim.leave}. In this order: timers, what waits for others (rejected with SWIM_CLOSED), sockets,
-   * the state file, the event streams. May be called again.
+   * Stops the node without announcing it (see {@link Swim.leave}). Cancels timers, rejects pending joins with
+   * SWIM_CLOSED, closes the sockets, waits for the state file, and ends the event streams. Idempotent.
    */
   close(): Promise<void> {
     this.#closed ??= this.#close();
@@ -265,10 +268,10 @@ export class Swim implements AsyncDisposable {
   }
 }
 
-/** Signals of a polyfill know no reason. */
+/** A polyfilled signal may have no `reason`. */
 const reasonOf = (signal: AbortSignal) => signal.reason ?? new DOMException('This operation was aborted', 'AbortError');
 
-/** Seconds since the epoch, and 20 random bits: greater in later runs, and different in two that start at once. */
+/** Seconds since the epoch plus 20 random bits, so it grows between runs and differs for simultaneous starts. */
 function nextBoot(last: number): number {
   return Math.max(last + 1, Math.floor(now() / 1_000) * 2 ** 20 + randomInt(2 ** 20));
 }

@@ -1,10 +1,10 @@
-// How long it takes until a crash is known: one node is killed at a random moment, run after run.
+// Measures failure detection time.
 import type { ProtocolOptions } from '../protocol-options.js';
 import type { NetworkQuality } from './network.js';
 import { percentile } from './percentile.js';
 import { Simulation } from './simulation.js';
 
-/** What to measure. */
+/** Options of {@link measureDetection}. */
 export interface DetectionOptions {
   readonly nodes: number;
   readonly runs: number;
@@ -17,13 +17,13 @@ export interface DetectionOptions {
 export interface Detection {
   readonly nodes: number;
   readonly runs: number;
-  /** Until the first survivor called it dead. */
+  /** Until the first survivor declared the node dead. */
   readonly first: { readonly mean: number; readonly p50: number; readonly p99: number; readonly max: number };
   /** Until all did. */
   readonly everywhere: { readonly mean: number; readonly p50: number; readonly p99: number; readonly max: number };
 }
 
-/** Kills one node of a healthy cluster, `runs` times, and measures when the others know. */
+/** Kills one node of a healthy cluster at a random moment, `runs` times, and measures the detection time. */
 export function measureDetection(options: DetectionOptions): Detection {
   const firsts: number[] = [];
   const everywhere: number[] = [];
@@ -50,7 +50,7 @@ function detect({ nodes, protocol, network }: DetectionOptions, seed: number): n
     },
   });
   const { probeIntervalMs } = sim.protocol;
-  // Every node has finished a probe, and the phase is a random one.
+  // Let every node finish a probe, and randomize the phase.
   sim.run(probeIntervalMs * (2 + 4 * sim.random()));
   killedMs = sim.nowMs;
   sim.kill(victim);

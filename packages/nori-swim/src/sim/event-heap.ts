@@ -1,4 +1,5 @@
-// What is due when, in virtual time: a binary heap over parallel arrays; ties in the order of insertion.
+// Pending events in virtual time: a binary heap over parallel arrays, with ties in insertion order. nori-testkit has a
+// similar class, but it is private and this one ships in `nori-swim/sim`.
 export class EventHeap<T> {
   readonly #times: number[] = [];
   readonly #orders: number[] = [];
@@ -9,7 +10,7 @@ export class EventHeap<T> {
     return this.#items.length;
   }
 
-  /** When the next one is due; infinity if there is none. */
+  /** Time of the next event, or infinity if there is none. */
   get nextMs(): number {
     return this.#times[0] ?? Number.POSITIVE_INFINITY;
   }
@@ -29,7 +30,7 @@ export class EventHeap<T> {
     this.#set(i, atMs, order, item);
   }
 
-  /** The next one, which must exist. */
+  /** Removes the next event. The heap must not be empty. */
   pop(): T {
     const first = this.#items[0]!;
     const atMs = this.#times.pop()!;

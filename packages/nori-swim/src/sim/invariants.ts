@@ -1,4 +1,3 @@
-// What must hold in every run, whatever the network and the machines do; SPEC.md numbers it. Each step of each node is checked.
 import { retransmitLimit } from '../core/formulas.js';
 import type { Rumour } from '../core/messages.js';
 import type { CoreAction } from '../core/ports.js';
@@ -13,25 +12,25 @@ interface Seen {
   rank: number;
 }
 
-/** A member that was called dead. */
+/** One node declaring a member dead. */
 export interface Conviction {
-  /** Who noticed it, and about whom, by number. */
+  /** Index of the observing node. `victim` is the index of the member. */
   readonly node: number;
   readonly victim: number;
   readonly atMs: number;
-  /** Whether the victim's process existed at that time, paused or not. */
+  /** True for a false positive: the victim's process was running or paused. */
   readonly isFalse: boolean;
 }
 
-/** Watches a simulation; throws on the first step that breaks an invariant. */
+/** Checks the invariants of SPEC.md after every step of every node, and throws at the first violation. */
 export class InvariantChecker {
-  /** All deaths that were noticed. */
+  /** Every declaration of death so far. */
   readonly convictions: Conviction[] = [];
   readonly #sim: Simulation;
   readonly #limit: number;
   /** The highest incarnation that each node itself has had. */
   readonly #owned = new Map<NodeId, number>();
-  /** By node: its run, and what it thought of the others. */
+  /** For each node: its current run, and its last view of the others. */
   readonly #seen = new Map<number, { run: number; own: number; members: Map<NodeId, Seen> }>();
   readonly #sends = new WeakMap<Rumour, Map<string, number>>();
   readonly #heard = new Set<string>();
@@ -47,12 +46,12 @@ export class InvariantChecker {
     });
   }
 
-  /** Convictions of members that were there. */
+  /** The false positives among {@link convictions}. */
   get falseConvictions(): Conviction[] {
     return this.convictions.filter(({ isFalse }) => isFalse);
   }
 
-  /** What keeps the views of all running nodes from being the same and true; undefined if they are. */
+  /** Describes a running node's view that differs from the truth, or returns undefined if all have converged. */
   disagreement(): string | undefined {
     const sim = this.#sim;
     const running = sim.numbers.filter((node) => sim.isRunning(node) && sim.core(node).phase === 'running');
@@ -63,7 +62,7 @@ export class InvariantChecker {
         const incarnation = sim.core(other).incarnation;
         if (entry?.state === 'alive' && entry.incarnation === incarnation) continue;
         const held = `${entry?.state ?? 'unknown'} at ${entry?.incarnation ?? '-'}`;
-        return `node ${node} holds ${other} for ${held}, which is alive at ${incarnation}`;
+        return `node ${node} sees ${other} as ${held}, but it is alive at ${incarnation}`;
       }
       const active = sim.core(node).activeCount;
       if (active !== running.length) return `node ${node} counts ${active} members of ${running.length}`;
@@ -127,7 +126,7 @@ export class InvariantChecker {
   }
 
   #check(holds: boolean, what: string): void {
-    if (!holds) throw new Error(`Broken at ${this.#sim.nowMs} ms: ${what}.`);
+    if (!holds) throw new Error(`Invariant violated at ${this.#sim.nowMs} ms: ${what}.`);
   }
 }
 

@@ -1,21 +1,21 @@
-// Lifeguard's experiment (Dadgar, Phillips, Currey, "Lifeguard: local health awareness for more accurate failure detection", 2017): some
-// members of a cluster are slow, and the question is how many of the healthy ones are called dead. As there, what a slow member sends and
-// gets is held up again and again while its timers run; or it stands still as a whole, as a process with one event loop does.
+// The experiment from "Lifeguard: local health awareness for more accurate failure detection" (Dadgar, Phillips,
+// Currey, 2017). Some members are slow, and it counts how often healthy ones are declared dead. As in the paper, a slow
+// member's messages are repeatedly blocked while its timers run. Alternatively its whole process pauses.
 import type { ProtocolOptions } from '../protocol-options.js';
 import { Simulation } from './simulation.js';
 
-/** The parts that can be off. */
+/** The mechanisms to enable. */
 export interface LifeguardParts {
   readonly localHealth: boolean;
   readonly suspicion: boolean;
   readonly buddy: boolean;
-  /** Beyond Lifeguard: notice one's own pauses. */
+  /** Not in Lifeguard: detect local pauses. */
   readonly pauseDetection: boolean;
-  /** Beyond Lifeguard: ask whoever is suspected once more. */
+  /** Not in Lifeguard: probe suspects again. */
   readonly recheckSuspects: boolean;
 }
 
-/** What to try. */
+/** Options of {@link tryLifeguard}. */
 export interface LifeguardOptions {
   readonly nodes: number;
   /** How many of them are slow. */
@@ -23,26 +23,26 @@ export interface LifeguardOptions {
   readonly seconds: number;
   readonly seed: number;
   readonly parts: LifeguardParts;
-  /** What is slow about a slow member: what it sends and gets, or all of it. Default `network`. */
+  /** Whether a slow member's messages are blocked or its process is paused. Default `network`. */
   readonly slowness?: 'network' | 'process';
-  /** A slow member is held up for so long, uniform between the two. Default 500 and 8,000. */
+  /** Uniform range for the length of each stall. Default 500 to 8,000. */
   readonly heldUpMs?: readonly [min: number, max: number];
-  /** Then it is not, for so long. Default 1 and 50. */
+  /** Uniform range for the time between stalls. Default 1 to 50. */
   readonly freeMs?: readonly [min: number, max: number];
   readonly protocol?: Partial<ProtocolOptions>;
 }
 
-/** What came of it. A member that was called dead counts once for each node that held it for dead. */
+/** Counts of death declarations. Each observing node counts separately. */
 export interface LifeguardResult {
-  /** Healthy members that were called dead, by anybody. */
+  /** Healthy members declared dead, on any node. */
   readonly falsePositives: number;
-  /** … by nodes that are healthy themselves. */
+  /** Healthy members declared dead, on healthy nodes. */
   readonly atHealthy: number;
-  /** Slow members that were called dead, by healthy nodes: not wrong, as far as can be told from outside. */
+  /** Slow members declared dead, on healthy nodes. These are not errors: a stall looks like a crash. */
   readonly slowConvicted: number;
 }
 
-/** Lets `slow` members be held up again and again. */
+/** Runs a cluster in which `slow` members stall repeatedly. */
 export function tryLifeguard(options: LifeguardOptions): LifeguardResult {
   const { nodes, slow, seconds, seed, parts, heldUpMs = [500, 8_000], freeMs = [1, 50] } = options;
   const { localHealth, suspicion, buddy, pauseDetection, recheckSuspects } = parts;

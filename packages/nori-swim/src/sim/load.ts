@@ -1,11 +1,11 @@
-// What an idle cluster costs, and how fast news travels.
+// Measures idle network load and gossip dissemination time.
 import type { Message } from '../core/messages.js';
 import type { ProtocolOptions } from '../protocol-options.js';
 import type { NetworkQuality } from './network.js';
 import { percentile } from './percentile.js';
 import { Simulation } from './simulation.js';
 
-/** What to measure. */
+/** Options of {@link measureLoad}. */
 export interface LoadOptions {
   readonly nodes: number;
   readonly seed: number;
@@ -18,13 +18,13 @@ export interface LoadOptions {
 export interface Load {
   readonly nodes: number;
   readonly datagrams: number;
-  /** Encrypted, without the headers of UDP and IP. */
+  /** Encrypted size, without UDP and IP headers. */
   readonly bytes: number;
   /** Requests over TCP. */
   readonly streams: number;
 }
 
-/** Lets a healthy cluster idle. */
+/** Measures the traffic of an idle, healthy cluster. */
 export function measureLoad({ nodes, seed, seconds, protocol, network }: LoadOptions): Load {
   const sim = new Simulation({ seed, nodes, ...(protocol && { protocol }), ...(network && { network }) });
   sim.run(2 * sim.protocol.probeIntervalMs);
@@ -34,7 +34,7 @@ export function measureLoad({ nodes, seed, seconds, protocol, network }: LoadOpt
   return { nodes, datagrams: each('datagrams'), bytes: each('bytes'), streams: each('streams') };
 }
 
-/** Times until all nodes had heard of something, in milliseconds. */
+/** Times until an update reached all nodes, in milliseconds. */
 export interface Spread {
   readonly nodes: number;
   readonly p50: number;
@@ -42,11 +42,11 @@ export interface Spread {
   readonly max: number;
   /** Most transmissions of one rumour by one node. */
   readonly retransmissionsMax: number;
-  /** Runs in which somebody had not heard of it after ten seconds (views are exchanged later). */
+  /** Runs in which some node lacked the update after ten seconds. A later push-pull would deliver it. */
   readonly incomplete: number;
 }
 
-/** Has one node change its metadata, `runs` times, and measures until all others know. */
+/** Changes one node's metadata, `runs` times, and measures how long the update takes to reach all others. */
 export function measureSpread(options: Omit<LoadOptions, 'seconds'> & { readonly runs: number }): Spread {
   const { nodes, seed, runs, protocol, network } = options;
   const times: number[] = [];
@@ -54,7 +54,8 @@ export function measureSpread(options: Omit<LoadOptions, 'seconds'> & { readonly
   let incomplete = 0;
   for (let run = 0; run < runs; run++) {
     let heard = 0;
-    // By node and message: a member whose ping shows that it missed the news is told it in a message of its own, which is no rumour.
+    // Count by node and message object. A member whose ping shows that it missed the update gets a separate copy, which
+    // is not a retransmission.
     const sent = new Map<number, Map<Message, number>>();
     const sim: Simulation = new Simulation({
       seed: seed + run,

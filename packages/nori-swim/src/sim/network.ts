@@ -1,16 +1,13 @@
-// The simulated network: datagrams that are lost, duplicated, reordered and delayed, streams that are slower instead, and cuts by
-// direction and by kind.
-
 /** How the network behaves. */
 export interface NetworkQuality {
-  /** One way, uniform between the two. Default 0.2 and 2 ms. Datagrams overtake each other. */
+  /** Uniform range of the one-way delay. Default 0.2 to 2 ms. Datagrams can be reordered. */
   readonly delayMinMs: number;
   readonly delayMaxMs: number;
-  /** Share of datagrams, from 0 to 1, that are lost. On streams each such loss costs a retransmission of 200 ms. Default 0. */
+  /** Fraction of datagrams lost. On a stream, each loss costs a retransmission timeout from 200 ms. Default 0. */
   readonly lossRate: number;
-  /** Share of datagrams that come twice. Default 0. */
+  /** Fraction of datagrams duplicated. Default 0. */
   readonly duplicateRate: number;
-  /** Share of datagrams that take up to `tailMaxMs` longer. Default 0. */
+  /** Fraction of datagrams delayed by up to `tailMaxMs` more. Default 0. */
   readonly tailRate: number;
   readonly tailMaxMs: number;
 }
@@ -24,13 +21,14 @@ export const LAN: NetworkQuality = Object.freeze({
   tailMaxMs: 0,
 });
 
-/** What a cut holds up. */
+/** The traffic that a cut blocks. */
 export type CutKind = 'datagrams' | 'streams' | 'all';
 
-/** Nodes are known by number. */
+/** Limit on node indexes, so that a pair fits in one number. */
 const NODES_MAX = 2 ** 20;
 const STREAM_RETRANSMISSION_MS = 200;
 
+/** A network that loses, duplicates, reorders and delays datagrams, delays streams, and supports one-way cuts. */
 export class SimulatedNetwork {
   quality: NetworkQuality;
   readonly #random: () => number;
@@ -41,7 +39,7 @@ export class SimulatedNetwork {
     this.#random = random;
   }
 
-  /** Cuts the way from each of `from` to each of `to`. Cuts overlap; each is taken back on its own. */
+  /** Blocks traffic from each of `from` to each of `to`. Cuts can overlap. Returns a function that heals this one. */
   cut(from: readonly number[], to: readonly number[], kind: CutKind): () => void {
     const keys = from.flatMap((a) => to.filter((b) => a !== b).map((b) => a * NODES_MAX + b));
     const kinds = kind === 'all' ? (['datagrams', 'streams'] as const) : [kind];
@@ -63,7 +61,7 @@ export class SimulatedNetwork {
     };
   }
 
-  /** Takes back all cuts. */
+  /** Heals all cuts. */
   mend(): void {
     this.#cuts.datagrams.clear();
     this.#cuts.streams.clear();
@@ -74,7 +72,7 @@ export class SimulatedNetwork {
     return cuts.size > 0 && cuts.has(from * NODES_MAX + to);
   }
 
-  /** Hands the delay of each copy that will arrive to `deliver`. */
+  /** Calls `deliver` with the delay of each copy that arrives. */
   datagram(from: number, to: number, deliver: (delayMs: number) => void): void {
     const { lossRate, duplicateRate } = this.quality;
     if (this.isCut(from, to, 'datagrams')) return;
@@ -83,7 +81,7 @@ export class SimulatedNetwork {
     if (duplicateRate > 0 && this.#random() < duplicateRate) deliver(this.#delayMs());
   }
 
-  /** How long a message on a new stream takes; undefined if it does not get through. */
+  /** Latency of a message on a new stream, or undefined if the link is cut. */
   streamDelayMs(from: number, to: number): number | undefined {
     if (this.isCut(from, to, 'streams') || this.isCut(to, from, 'streams')) return undefined;
     let delayMs = this.#delayMs();

@@ -1,4 +1,5 @@
-// Seeded randomness of the simulator: sfc32 (Chris Doty-Humphrey, PractRand). The same seed gives the same run on every machine.
+// Seeded randomness of the simulator: sfc32 (Chris Doty-Humphrey, PractRand). The same seed gives the same run on every
+// machine.
 
 /** A source of numbers in [0, 1), from a seed. */
 export function seededRandom(seed: number): () => number {

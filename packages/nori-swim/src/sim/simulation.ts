@@ -1,7 +1,3 @@
-// Many nodes in one process of virtual time. A run is decided by its seed and what is done to it: the same calls give the same run.
-//
-// Nodes are known by number, from 0. They run the very core that `Swim` runs; sockets, timers and the file of the incarnation are
-// simulated. Use it to try constants, and to see what a cluster does when its network or its machines misbehave.
 import type { SelfOptions } from '../core/context.js';
 import type { MemberRecord, Message, StreamReply, StreamRequest } from '../core/messages.js';
 import type { CoreAction, CoreInput } from '../core/ports.js';
@@ -20,36 +16,36 @@ import { seededRandom } from './rng.js';
 export interface SimulationOptions extends SimulationObserver {
   /** An integer. */
   readonly seed: number;
-  /** How many nodes there are at most. */
+  /** Maximum number of nodes. */
   readonly nodes: number;
-  /** Constants of the protocol that are not the defaults. */
+  /** Overrides of the default protocol parameters. */
   readonly protocol?: Partial<ProtocolOptions>;
   /** Default: a good local network, see {@link LAN}. */
   readonly network?: Partial<NetworkQuality>;
-  /** All nodes run and know each other at the start. Default true; else {@link Simulation.start} them one by one. */
+  /** Whether all nodes start as one cluster. Default true. If false, start them with {@link Simulation.start}. */
   readonly formed?: boolean;
   /** The zone of a node. Default: none. */
   readonly zone?: (node: number) => string;
-  /** What a node does first when a pause ends: what its timers are late with (the harder case), or what has arrived. Default `timers`. */
+  /** What a node handles first after a pause: overdue timers (the default and harder case) or queued packets. */
   readonly wakeOrder?: 'timers' | 'packets';
-  /** Write and read every packet and frame as it would be sent. Default false: slower. */
+  /** Encode and decode every packet and frame, which is slower. Default false. */
   readonly throughCodec?: boolean;
-  /** A restarted node begins above the incarnation that it kept. Default true. */
+  /** Whether nodes persist their incarnation across restarts. Default true. */
   readonly persistent?: boolean;
 }
 
-/** Sees what happens in a simulation. */
+/** Callbacks that observe a simulation. */
 export interface SimulationObserver {
   /** Called with each event of each node. */
   readonly onEvent?: (node: number, event: MembershipEvent, nowMs: number) => void;
-  /** Called after each step of each node, once its actions are under way. */
+  /** Called after each step of each node, once its actions have been performed. */
   readonly onStep?: (node: number, actions: readonly CoreAction[], nowMs: number) => void;
 }
 
-/** What was sent so far. */
+/** Totals since the simulation started. */
 export interface SimulationStats {
   datagrams: number;
-  /** Of datagrams, with everything but the headers of UDP and IP, encrypted. */
+  /** Encrypted size of the datagrams, without UDP and IP headers. */
   bytes: number;
   streams: number;
   /** Steps of all cores. */
@@ -61,18 +57,18 @@ interface SimNode {
   readonly id: NodeId;
   readonly address: Address;
   core: SwimCore | undefined;
-  /** One for each time that it was started. */
+  /** Incremented on each start and kill, so that stale events are ignored. */
   run: number;
   kept: number;
-  /** When its next tick is on the heap; infinity if it is not. */
+  /** Time of its next tick on the heap, or infinity. */
   armedMs: number;
   pausedUntilMs: number;
   stalledUntilMs: number;
-  /** What was to be sent during a stall. */
+  /** Output held back during a stall. */
   readonly outgoing: CoreAction[];
-  /** What came during a pause or a stall. */
+  /** Input held back during a pause or stall. */
   readonly waiting: Happening[];
-  /** Requests that are not answered yet. */
+  /** Requests in flight. */
   readonly open: Set<number>;
   readonly streams: Map<number, { readonly from: SimNode; readonly run: number; readonly exchange: number }>;
   stream: number;
@@ -94,11 +90,16 @@ type Happening = { readonly node: SimNode; readonly run: number } & (
   | { readonly kind: 'timeout'; readonly exchange: number }
 );
 
+/**
+ * Simulates a cluster in virtual time. Nodes are numbered from 0 and run the same `SwimCore` as `Swim`, with simulated
+ * sockets, timers and state file. The same seed and calls give the same run. Use it to tune parameters and to study
+ * network and machine faults.
+ */
 export class Simulation {
   readonly stats: SimulationStats = { datagrams: 0, bytes: 0, streams: 0, steps: 0 };
   readonly protocol: ProtocolOptions;
   readonly network: SimulatedNetwork;
-  /** For decisions of the caller that are to be repeatable. */
+  /** A seeded random source for the caller's own decisions. */
   readonly random: () => number;
   readonly #options: SimulationOptions;
   readonly #nodes: SimNode[];
@@ -132,10 +133,10 @@ export class Simulation {
     return this.#nodes.map(({ index }) => index);
   }
 
-  /** The core of a node that runs. @throws Error when it does not */
+  /** The core of a running node. @throws Error if the node is not running */
   core(node: number): SwimCore {
     const { core } = this.#node(node);
-    if (core === undefined) throw new Error(`Node ${node} does not run.`);
+    if (core === undefined) throw new Error(`Node ${node} is not running.`);
     return core;
   }
 
@@ -160,22 +161,22 @@ export class Simulation {
     return Number(id.slice(id.lastIndexOf('-') + 1));
   }
 
-  /** Has somebody see what happens from now on. */
+  /** Adds an observer. */
   observe(observer: SimulationObserver): void {
     this.#observers.push(observer);
   }
 
-  /** How often a node was started. */
+  /** A counter that increases each time the node is started or killed. */
   runsOf(node: number): number {
     return this.#node(node).run;
   }
 
-  /** Lets time pass. */
+  /** Advances virtual time. */
   run(forMs: number): void {
     this.runUntil(() => false, forMs);
   }
 
-  /** Lets time pass until `condition` holds, which is looked at after each event, or `atMostMs` are over. Returns whether it holds. */
+  /** Advances time until `condition`, checked after each event, holds or `atMostMs` have passed. Returns its value. */
   runUntil(condition: () => boolean, atMostMs: number): boolean {
     const endMs = this.#nowMs + atMostMs;
     while (this.#heap.nextMs <= endMs) {
@@ -194,20 +195,20 @@ export class Simulation {
     this.#heap.push(this.#nowMs + delayMs, fn);
   }
 
-  /** Starts a node that does not run, knowing nobody, and lets it ask `seeds` for membership. */
+  /** Starts a stopped node with an empty member table, and joins it through `seeds`. */
   start(node: number, seeds: readonly number[] = []): void {
     const target = this.#node(node);
-    if (target.core !== undefined) throw new Error(`Node ${node} runs already.`);
+    if (target.core !== undefined) throw new Error(`Node ${node} is already running.`);
     this.#startCore(target, []);
     this.join(node, seeds);
   }
 
-  /** Lets a running node ask for membership. */
+  /** Joins a running node through `seeds`. */
   join(node: number, seeds: readonly number[]): void {
     for (const seed of seeds) this.input(node, { type: 'join', ticket: ++this.#ticket, to: this.addressOf(seed) });
   }
 
-  /** Ends a node without a word, as SIGKILL or a power failure do. */
+  /** Kills a node, like SIGKILL or a power failure. */
   kill(node: number): void {
     const target = this.#node(node);
     target.core = undefined;
@@ -221,7 +222,7 @@ export class Simulation {
     target.outgoing.length = 0;
   }
 
-  /** Stops a node for a while, as SIGSTOP or a stop-the-world pause do. What is sent to it waits. */
+  /** Pauses a node, like SIGSTOP or a long garbage collection. Incoming messages are queued. */
   pause(node: number, forMs: number): void {
     const target = this.#node(node);
     if (target.core === undefined) return;
@@ -230,8 +231,8 @@ export class Simulation {
   }
 
   /**
-   * Holds up all that a node sends and gets for a while, and its timers not, as a network or a thread does that is overloaded. Then all
-   * of it goes out and comes in at once.
+   * Blocks a node's incoming and outgoing messages while its timers keep running, as an overloaded network or thread
+   * would. The messages are released together afterwards.
    */
   stall(node: number, forMs: number): void {
     const target = this.#node(node);
@@ -240,7 +241,7 @@ export class Simulation {
     this.#heap.push(target.stalledUntilMs, { kind: 'flow', node: target, run: target.run });
   }
 
-  /** Splits the nodes into groups that do not reach each other. The function that is returned heals it. */
+  /** Partitions the nodes into isolated groups. Returns a function that heals the partition. */
   partition(groups: readonly (readonly number[])[], kind: CutKind = 'all'): () => void {
     const heals = groups.flatMap((from) =>
       groups.map((to) => (from === to ? undefined : this.network.cut(from, to, kind))),
@@ -250,13 +251,13 @@ export class Simulation {
     };
   }
 
-  /** Hands an input to a running node. */
+  /** Steps a running node with `input`. */
   input(node: number, input: CoreInput): void {
     const target = this.#node(node);
     if (target.core !== undefined) this.#step(target, input);
   }
 
-  /** Has a node pass bytes on to all others. */
+  /** Broadcasts a user message from a node. */
   broadcast(node: number, data: Uint8Array): void {
     this.input(node, { type: 'broadcast', data });
   }
@@ -358,7 +359,7 @@ export class Simulation {
   #step(node: SimNode, input: CoreInput | (Happening & { readonly kind: 'packet' })): void {
     const core = node.core!;
     this.stats.steps++;
-    // A packet on the heap has the shape of an input, but for the name of its type.
+    // A packet event has the shape of an input, except for its discriminator.
     const taken: CoreInput = 'kind' in input ? { type: 'packet', from: input.from, messages: input.messages } : input;
     const actions = core.step(taken, this.#nowMs, this.#coreRandom);
     for (const action of actions) this.#act(node, action);

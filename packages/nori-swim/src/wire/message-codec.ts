@@ -1,4 +1,4 @@
-// Messages as MessagePack arrays, the type's number first. The layout is in docs/formats/swim-packet.md.
+// Encodes each message as a MessagePack array that starts with its type number. See docs/formats/swim-packet.md.
 import type {
   Alive,
   MemberRecord,
@@ -173,7 +173,7 @@ export function readRequest(r: MsgpackReader): StreamRequest {
   return message;
 }
 
-/** Reads the answer to a request. @throws SwimError SWIM_BAD_PACKET */
+/** Reads a reply of a stream. @throws SwimError SWIM_BAD_PACKET */
 export function readReply(r: MsgpackReader): StreamReply {
   const message = readAny(r);
   if (message.type !== 'ack' && message.type !== 'push-pull-reply' && message.type !== 'refusal') {
@@ -299,7 +299,7 @@ function readId(r: MsgpackReader): string {
   return id;
 }
 
-/** Whether a text can be the id of a node, its length aside. */
+/** True if `id` is non-empty and has no control characters. Does not check the length limit. */
 export function isValidId(id: string): boolean {
   if (id === '') return false;
   for (let i = 0; i < id.length; i++) {
@@ -309,7 +309,7 @@ export function isValidId(id: string): boolean {
   return true;
 }
 
-/** An IP address and a port; not more than its form is looked at. */
+/** Syntax check for an IP address and port. */
 const ADDRESS = /^(?:\d{1,3}(?:\.\d{1,3}){3}|\[[0-9a-f:.]+(?:%[\w.-]+)?\]):[1-9]\d{0,4}$/i;
 
 function readAddress(r: MsgpackReader): string {

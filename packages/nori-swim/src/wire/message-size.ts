@@ -1,8 +1,8 @@
-// How many bytes a message takes, without writing it: packets are put together by size.
+// Computes message sizes without encoding, so that packets can be filled up to their limit.
 import type { Message } from '../core/messages.js';
 import { binaryBytes, textBytes, uintBytes } from './msgpack-writer.js';
 
-/** Bytes that `writeMessage` writes. All messages of packets have fewer than 16 fields and types below 128: two bytes of head. */
+/** Encoded size of a message. The header is two bytes, because there are under 16 fields and 128 types. */
 export function messageBytes(m: Message): number {
   switch (m.type) {
     case 'ping':
@@ -54,7 +54,7 @@ function stamp(m: { readonly boot: number; readonly incarnation: number }): numb
   return uintBytes(m.boot) + uintBytes(m.incarnation);
 }
 
-/** Bytes of a payload beside its messages: an array of up to 65,535 elements, the first of which is the cluster's name. */
+/** Size of a payload without its messages: the array header and the cluster name. */
 export function payloadOverhead(cluster: string): number {
   return 3 + textBytes(cluster);
 }

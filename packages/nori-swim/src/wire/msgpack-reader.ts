@@ -1,10 +1,10 @@
-// Reads the part of MessagePack that the protocol uses. Each read says what it expects and how large it may be, so whatever the bytes
-// claim, nothing is allocated that is not there, and nothing nests.
+// Reads the subset of MessagePack that the protocol uses. Each read specifies its type and maximum size, so malformed
+// input cannot cause large allocations.
 import { SwimError } from '../errors.js';
 
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
-/** Reads values one after the other. Every method throws SwimError SWIM_BAD_PACKET when the bytes are something else. */
+/** Reads values in sequence. Every method throws SwimError SWIM_BAD_PACKET on unexpected input. */
 export class MsgpackReader {
   readonly #bytes: Uint8Array;
   readonly #view: DataView;
@@ -61,7 +61,7 @@ export class MsgpackReader {
     return text;
   }
 
-  /** A copy, so that a packet is not kept for a few bytes of it. */
+  /** Returns a copy, so that the packet's buffer is not retained. */
   binary(maxBytes: number): Uint8Array {
     const tag = this.#byte();
     let length: number;
@@ -71,7 +71,7 @@ export class MsgpackReader {
     return new Uint8Array(this.#take(length, maxBytes));
   }
 
-  /** Everything must have been read. */
+  /** Throws if any input is left. */
   end(): void {
     if (this.#offset !== this.#bytes.length) throw this.bad('the end');
   }

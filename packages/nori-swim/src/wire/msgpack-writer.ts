@@ -1,7 +1,8 @@
-// Writes the part of MessagePack that the protocol uses: unsigned integers below 2^53, text, bytes, arrays; each in its shortest form.
+// Writes the subset of MessagePack that the protocol uses, in shortest form: unsigned integers below 2^53, strings,
+// binary data and arrays.
 const encoder = new TextEncoder();
 
-/** Grows as needed; `finish` hands out a copy, and the writer can be used again. */
+/** A growable, reusable writer. `finish` returns a copy and resets it. */
 export class MsgpackWriter {
   #bytes: Uint8Array = new Uint8Array(2_048);
   #view = new DataView(this.#bytes.buffer);
@@ -27,7 +28,7 @@ export class MsgpackWriter {
   }
 
   text(value: string): void {
-    // Three bytes a UTF-16 unit is the most there can be.
+    // A UTF-16 code unit takes at most three bytes.
     this.#need(5 + 3 * value.length);
     const length = utf8Bytes(value);
     if (length < 32) this.#bytes[this.#length++] = 0xa0 | length;
@@ -49,7 +50,7 @@ export class MsgpackWriter {
     this.#length += value.length;
   }
 
-  /** What was written, with room for `headBytes` before it. */
+  /** Returns the output, preceded by `headBytes` of free space. */
   finish(headBytes: number): Uint8Array {
     const out = new Uint8Array(headBytes + this.#length);
     out.set(this.#bytes.subarray(0, this.#length), headBytes);

@@ -1,4 +1,3 @@
-// Packets and frames: payloads in their envelopes. A payload is an array, the cluster's name first, then the messages.
 import type { Message, StreamReply, StreamRequest } from '../core/messages.js';
 import { SwimError } from '../errors.js';
 import { PLAIN_HEAD_BYTES, type Sealer, unwrap, wrap } from './envelope.js';
@@ -7,13 +6,13 @@ import { type AnyMessage, readMessage, readReply, readRequest, writeMessage } fr
 import { MsgpackReader } from './msgpack-reader.js';
 import { MsgpackWriter } from './msgpack-writer.js';
 
-/** Writes and reads what one node sends and gets. */
+/** Encodes and decodes packets and frames. A payload is an array of the cluster name followed by the messages. */
 export class PacketCodec {
   readonly #cluster: string;
   readonly #sealer: Sealer | undefined;
   readonly #writer = new MsgpackWriter();
 
-  /** @param cluster packets of clusters with another name are refused */
+  /** @param cluster packets with another cluster name are rejected */
   constructor(cluster: string, sealer?: Sealer) {
     this.#cluster = cluster;
     this.#sealer = sealer;
@@ -58,7 +57,7 @@ export class PacketCodec {
     const cluster = reader.text(CLUSTER_BYTES_MAX);
     const isTagged = allowsTag && cluster.startsWith(`${this.#cluster}/`);
     if (cluster !== this.#cluster && !isTagged) {
-      throw new SwimError('SWIM_OTHER_CLUSTER', `It belongs to cluster ${JSON.stringify(cluster)}.`);
+      throw new SwimError('SWIM_OTHER_CLUSTER', `The packet belongs to cluster ${JSON.stringify(cluster)}.`);
     }
     const messages: T[] = [];
     for (let i = 0; i < count; i++) messages.push(read(reader));
@@ -68,6 +67,6 @@ export class PacketCodec {
 }
 
 function only<T>(messages: readonly T[]): T {
-  if (messages.length !== 1) throw new SwimError('SWIM_BAD_PACKET', 'A frame holds one message.');
+  if (messages.length !== 1) throw new SwimError('SWIM_BAD_PACKET', 'A frame must hold exactly one message.');
   return messages[0]!;
 }

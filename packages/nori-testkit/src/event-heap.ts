@@ -1,13 +1,10 @@
-// What is due when, in virtual time: a binary heap ordered by time, and among equal times by order of insertion, so
-// that a simulation never depends on how the heap happens to break ties.
-
 interface Entry<T> {
   readonly atMs: number;
   readonly order: number;
   readonly item: T;
 }
 
-/** A queue of items by time. push and pop take O(log n). */
+/** A priority queue of items by time, with O(log n) push and pop. Ties keep insertion order, for determinism. */
 export class EventHeap<T> {
   readonly #entries: Entry<T>[] = [];
   #order = 0;

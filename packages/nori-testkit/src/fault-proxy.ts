@@ -1,32 +1,31 @@
-// A TCP proxy on loopback that stands before a process and can be cut, held, slowed down and reset. It tells by the first bytes of a
-// connection who has dialled, and has a link of its own for each sender: so single ways between processes can be disturbed.
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 
 /**
- * `open`: all passes. `held`: connections stand, nothing passes, and what was sent arrives when the link is opened again.
- * `cut`: there are no connections, and none can be made.
+ * - `open`: traffic passes.
+ * - `held`: connections stay up, and their data is buffered until the link is opened.
+ * - `cut`: existing and new connections are reset.
  */
 export type FaultLinkMode = 'open' | 'held' | 'cut';
 
 /** Options of {@link FaultProxy.open}. */
 export interface FaultProxyOptions {
-  /** Who has dialled, by what a connection begins with; undefined: more bytes are needed. Default: everybody is ''. */
+  /** Identifies the sender from a connection's first bytes, or returns undefined if it needs more. Default: ''. */
   readonly senderOf?: (head: Buffer) => string | undefined;
   /** Source of randomness in [0, 1), for losses. Default: `Math.random`. */
   readonly random?: () => number;
 }
 
-/** Bytes that wait in one direction before the proxy stops reading. */
+/** Bytes buffered in one direction before the proxy stops reading. */
 const QUEUE_BYTES_MAX = 256 * 1024;
-/** Whoever has not said who it is by then has nothing to say. */
+/** A connection whose sender is still unknown after this many bytes is closed. */
 const HEAD_BYTES_MAX = 4096;
 
-/** The way from one sender to the process behind the proxy, and back on the connections that the sender has made. */
+/** The connections from one sender to the target, in both directions. */
 export class FaultLink {
-  /** Each piece arrives so much later. */
+  /** Added latency per chunk. */
   delayMs = 0;
-  /** Share of the pieces that are lost; a connection that loses one breaks, since TCP hides no loss that lasts. */
+  /** Probability that a chunk is lost. A loss resets the connection, as persistent loss does in TCP. */
   lossRate = 0;
   readonly random: () => number;
   readonly #pipes = new Set<Pipe>();
@@ -46,19 +45,19 @@ export class FaultLink {
     else for (const pipe of this.#pipes) pipe.pump();
   }
 
-  /** Breaks the connections there are. What is on its way is lost. */
+  /** Resets the current connections and discards their buffered data. */
   reset(): void {
     for (const pipe of [...this.#pipes]) pipe.end();
   }
 
-  /** All as it should be. */
+  /** Removes all faults. */
   heal(): void {
     this.delayMs = 0;
     this.lossRate = 0;
     this.mode = 'open';
   }
 
-  /** Joins a connection to the one behind the proxy. For the proxy. */
+  /** Pipes a connection to the target. Called by the proxy. */
   carry(from: Socket, to: Socket, head: Buffer): void {
     const there = new Pipe(this, from, to);
     for (const pipe of [there, new Pipe(this, to, from)]) {
@@ -72,9 +71,12 @@ export class FaultLink {
   }
 }
 
-/** See the head of the file. */
+/**
+ * A loopback TCP proxy that injects network faults in front of a process. It identifies each connection's sender from
+ * its first bytes and keeps one link per sender, so individual paths between processes can be disturbed.
+ */
 export class FaultProxy {
-  /** host:port of the process; undefined: nobody is there. */
+  /** `host:port` of the process. While undefined, connections are reset. */
   target: string | undefined;
   readonly #options: FaultProxyOptions;
   readonly #server: Server;
@@ -93,12 +95,12 @@ export class FaultProxy {
     return proxy;
   }
 
-  /** host:port to dial. */
+  /** The proxy's `host:port`. */
   get address(): string {
     return `127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
   }
 
-  /** What `sender` sends goes this way. */
+  /** The link for `sender`. */
   link(sender = ''): FaultLink {
     let link = this.#links.get(sender);
     if (link === undefined) {
@@ -200,7 +202,7 @@ class Pipe {
     clearTimeout(this.#timer);
     this.#queue = [];
     this.#queuedBytes = 0;
-    // With an RST, as by a firewall or a machine that went down.
+    // Send an RST, like a firewall or a rebooted machine.
     this.from.resetAndDestroy();
     this.#to.resetAndDestroy();
   }

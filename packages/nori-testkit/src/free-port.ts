@@ -1,9 +1,9 @@
-// Ports for processes that a test starts, and that must be known before they are.
+// Allocates ports that must be known before a test starts its process.
 import { randomInt } from 'node:crypto';
 import { createSocket } from 'node:dgram';
 import { createServer } from 'node:net';
 
-/** Whether a port is free for UDP and TCP alike. */
+/** True if a port is free for both UDP and TCP. */
 const isFree = async (port: number, host: string): Promise<boolean> => {
   const server = createServer();
   const tcp = await new Promise<boolean>((resolve) => {
@@ -22,8 +22,8 @@ const isFree = async (port: number, host: string): Promise<boolean> => {
 };
 
 /**
- * Ports below those that systems hand out by themselves (a connection would take one in between), and a range for each worker of vitest: test
- * files that run side by side never choose the same.
+ * Ports come from below the ephemeral range, where an outgoing connection cannot take them. Each vitest worker has its
+ * own range, so parallel test files do not collide.
  */
 const RANGES = 16;
 const RANGE_PORTS = 500;
@@ -31,11 +31,11 @@ const FIRST_PORT = 12_000 + (Number(process.env.VITEST_POOL_ID ?? 0) % RANGES) *
 const given = new Set<number>();
 
 /**
- * A port of `host` that is free for UDP and TCP, and is not given again for long: between a look at it and the start of a process nobody else takes
- * it, and a process that ends finds it free when it comes back.
+ * Returns a port of `host` that is free for UDP and TCP. It is not returned again soon, so a process can bind it later
+ * or rebind it after a restart.
  */
 export const freePort = async (host = '127.0.0.1'): Promise<number> => {
-  // Those of long ago are free again.
+  // Older allocations become available again.
   if (given.size > RANGE_PORTS / 2) given.clear();
   for (;;) {
     const port = randomInt(FIRST_PORT, FIRST_PORT + RANGE_PORTS);

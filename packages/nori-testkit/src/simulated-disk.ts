@@ -1,27 +1,14 @@
-// A disk in virtual time: files of 512-byte sectors behind a volatile cache.
-//
-//   write ──▶ cache (what `read` shows) ──sync──▶ durable (what a crash leaves)
-//
-// Every call takes effect in the cache at once and is completed by an event: the disk hands a DiskCompletion to
-// `schedule`; when its time has come, the owner gives it back to `complete`, which makes data durable and says how it
-// ended. Calls complete in the order in which they were made.
-//
-// A crash keeps, loses or tears each sector that was not synced, independently of the others. A failed sync is as bad
-// as on Linux: its sectors stay readable and count as clean, so a later sync does not write them; whether they reached
-// the disk shows after a crash. A directory keeps the order of its changes, but they are durable only after
-// `syncDirectory`.
-
 export const SECTOR_BYTES = 512;
 
 export type DiskOperation = 'write' | 'sync' | 'sync-directory';
 
-/** How an operation ended. `stale`: it belongs to the time before a crash; forget it. `stalled`: it was put off. */
+/** Result of `complete`. `stale`: it predates a crash, so ignore it. `stalled`: it was rescheduled. */
 export type DiskResult = 'ok' | 'error' | 'stale' | 'stalled';
 
-/** An operation that is to be completed: hand it to {@link SimulatedDisk.complete} when it is due. */
+/** A pending completion. Pass it to {@link SimulatedDisk.complete} when it is due. */
 export interface DiskCompletion {
   readonly operation: DiskOperation;
-  /** Whatever the caller gave along. */
+  /** The caller's tag. */
   readonly tag: number;
   readonly generation: number;
   /** Operations complete in this order. */
@@ -30,7 +17,7 @@ export interface DiskCompletion {
   /** Sectors as they were when a sync was called. */
   readonly captured: readonly CapturedSector[];
   readonly length: number;
-  /** Changes of the directory that a sync of it covers, counted from the start. */
+  /** Number of directory changes, since the start, that a directory sync covers. */
   readonly changes: number;
   readonly fails: boolean;
 }
@@ -47,9 +34,9 @@ interface DiskFile {
   length: number;
   durable: Uint8Array;
   durableLength: number;
-  /** Written, not synced: version of the last write by sector. */
+  /** Unsynced sectors, with the version of their last write. */
   readonly dirty: Map<number, number>;
-  /** Sectors of failed syncs: the cache calls them clean, the disk may not have them. */
+  /** Sectors of failed syncs. They are marked clean but may not be on disk. */
   readonly abandoned: Set<number>;
 }
 
@@ -58,7 +45,7 @@ type DirectoryChange =
   | { readonly type: 'rename'; readonly name: string; readonly to: string }
   | { readonly type: 'remove'; readonly name: string };
 
-/** A stall may be ended early: what has stalled looks again after this time. */
+/** A stalled operation is retried at this interval, because the stall can end early. */
 const STALL_LOOK_MS = 500;
 
 const NOTHING_CAPTURED: readonly CapturedSector[] = [];
@@ -74,7 +61,7 @@ export interface DiskLatency {
 /** An ordinary SSD. */
 export const SSD_LATENCY: DiskLatency = { writeMinMs: 0.02, writeMaxMs: 0.1, syncMinMs: 0.1, syncMaxMs: 1 };
 
-/** What has happened so far. */
+/** Cumulative counters. */
 export interface DiskStats {
   writes: number;
   syncs: number;
@@ -93,7 +80,18 @@ export interface SimulatedDiskOptions {
   readonly latency?: DiskLatency;
 }
 
-/** A flat directory of files. */
+/**
+ * A disk in virtual time: one directory of files, with 512-byte sectors behind a volatile cache.
+ *
+ *     write ──▶ cache (visible to `read`) ──sync──▶ durable (survives a crash)
+ *
+ * A call changes the cache immediately and passes a {@link DiskCompletion} to `schedule`. When it is due, the owner
+ * calls `complete`, which applies durability and returns the result. Operations complete in call order.
+ *
+ * A crash keeps, loses or tears each unsynced sector independently. As on Linux, a failed sync leaves its sectors
+ * readable and marked clean, so later syncs skip them. Directory changes survive in order, and are durable only after
+ * `syncDirectory`.
+ */
 export class SimulatedDisk {
   readonly stats: DiskStats = { writes: 0, syncs: 0, errors: 0, crashes: 0, sectorsLost: 0, sectorsTorn: 0 };
   latency: DiskLatency;
@@ -104,12 +102,12 @@ export class SimulatedDisk {
   readonly #schedule: (delayMs: number, completion: DiskCompletion) => void;
   #files = new Map<string, DiskFile>();
   #durableFiles = new Map<string, DiskFile>();
-  /** Changes of the directory that are not durable, and how many came before them. */
+  /** Directory changes that are not durable yet. `#changesDone` counts the earlier ones. */
   #changes: DirectoryChange[] = [];
   #changesDone = 0;
   #version = 0;
   #generation = 0;
-  /** Operations called for, and how many of them are complete. */
+  /** Number of operations submitted and completed. */
   #planned = 0;
   #completed = 0;
   #stalledUntilMs = 0;
@@ -122,7 +120,7 @@ export class SimulatedDisk {
     this.latency = options.latency ?? SSD_LATENCY;
   }
 
-  /** Writes to the cache; what `read` shows has changed when this returns, unless the write is going to fail. */
+  /** Writes to the cache, visibly to `read`. A write that is going to fail writes only a prefix. */
   write(nowMs: number, name: string, offset: number, bytes: Uint8Array, tag: number): void {
     this.stats.writes++;
     const file = this.#files.get(name) ?? this.#create(name);
@@ -147,7 +145,7 @@ export class SimulatedDisk {
     this.#plan(nowMs, syncMinMs, syncMaxMs, 'sync', tag, fails, file, captured, 0);
   }
 
-  /** Gives a file another name, in place of whatever had that name. */
+  /** Renames a file, replacing any file named `to`. */
   rename(name: string, to: string): void {
     const file = this.#files.get(name);
     if (file === undefined) throw new Error(`There is no file ${name}.`);
@@ -167,7 +165,7 @@ export class SimulatedDisk {
     this.#plan(nowMs, syncMinMs, syncMaxMs, 'sync-directory', tag, fails, undefined, NOTHING_CAPTURED, changes);
   }
 
-  /** What the file holds, as far as the cache knows. A view: do not keep it over the next write. */
+  /** The cached content, as a view that is valid until the next write. */
   read(name: string): Uint8Array | undefined {
     const file = this.#files.get(name);
     return file?.cache.subarray(0, file.length);
@@ -184,29 +182,29 @@ export class SimulatedDisk {
     return [...this.#files.keys()].sort();
   }
 
-  /** Nothing completes before that time. */
+  /** Delays all completions until `atMs`. */
   stallUntil(atMs: number): void {
     this.#stalledUntilMs = Math.max(this.#stalledUntilMs, atMs);
   }
 
-  /** What has stalled goes on, a moment from now. */
+  /** Ends a stall. Stalled operations complete at their next retry. */
   endStall(): void {
     this.#stalledUntilMs = 0;
   }
 
-  /** No more errors; a stall lasts until its time, or until `endStall`. */
+  /** Stops injecting errors. Does not end a stall. */
   heal(): void {
     this.writeErrorRate = 0;
     this.syncErrorRate = 0;
     this.#failing = undefined;
   }
 
-  /** Lets the next operation of this type fail. */
+  /** Makes the next operation of this type fail. */
   failNext(operation: DiskOperation): void {
     this.#failing = operation;
   }
 
-  /** Ends an operation whose time has come. */
+  /** Completes an operation that is due. */
   complete(nowMs: number, completion: DiskCompletion): DiskResult {
     if (completion.generation !== this.#generation) return 'stale';
     if (nowMs < this.#stalledUntilMs || completion.order !== this.#completed) {
@@ -221,14 +219,14 @@ export class SimulatedDisk {
     return fails ? 'error' : 'ok';
   }
 
-  /** The process that used the disk has died: what it had asked for is not reported any more, the cache stays. */
+  /** Simulates a process crash: pending completions become stale, and the cache survives. */
   abandon(): void {
     this.#generation++;
     this.#completed = this.#planned;
     this.#lastDueMs = 0;
   }
 
-  /** The power has failed: the cache is gone. */
+  /** Simulates a power failure: the cache is lost. */
   crash(): void {
     this.abandon();
     this.stats.crashes++;
@@ -290,7 +288,7 @@ export class SimulatedDisk {
     changes: number,
   ): void {
     const delayMs = minMs + this.#random() * (maxMs - minMs);
-    // Stalls are left to `complete`, which knows of those that begin later, too.
+    // `complete` handles stalls, because they can also start later.
     this.#lastDueMs = Math.max(this.#lastDueMs, nowMs + delayMs);
     const length = file === undefined ? 0 : file.length;
     const order = this.#planned++;

@@ -1,11 +1,4 @@
-// A network in virtual time: directed links with delay, loss, duplication and reordering, and cuts of any shape.
-//
-// The network draws what happens to a message when it is sent, and hands each copy that will arrive to `schedule`, as a
-// plain object to be put on the caller's event heap. It holds no clock and calls nothing else, so the same seed and the
-// same calls give the same deliveries. A cut drops what is sent from then on; what is already under way still arrives,
-// which is the harder case for a protocol.
-
-/** How a link behaves. Delays are uniform in [min, max], but for the tail. */
+/** Behaviour of a link. Delays are uniform in [min, max], except for the tail. */
 export interface LinkQuality {
   readonly delayMinMs: number;
   readonly delayMaxMs: number;
@@ -31,22 +24,22 @@ export const CALM_LINK: LinkQuality = {
   ordered: true,
 };
 
-/** A message on its way. */
+/** A message in flight. */
 export interface Delivery<M> {
   readonly from: number;
   readonly to: number;
   readonly message: M;
 }
 
-/** From one node to another; the way back is a link of its own. */
+/** A directed link. */
 export type Link = readonly [from: number, to: number];
 
-/** What has happened so far. */
+/** Cumulative counters. */
 export interface NetworkStats {
   sent: number;
   lost: number;
   duplicated: number;
-  /** Sent into a cut. */
+  /** Dropped by a cut. */
   cut: number;
 }
 
@@ -62,14 +55,20 @@ export interface SimulatedNetworkOptions<M> {
 /** Node ids are integers below this. */
 const NODES_MAX = 2 ** 20;
 
-/** Directed links between nodes that are known by number. */
+/**
+ * A network of directed links in virtual time, with delay, loss, duplication, reordering and arbitrary partitions.
+ *
+ * The fate of a message is decided when it is sent, and each copy that will arrive is passed to `schedule`. The network
+ * has no clock, so the same seed and calls give the same deliveries. A cut drops only later messages. Those in flight
+ * still arrive, which is the harder case for a protocol.
+ */
 export class SimulatedNetwork<M> {
   readonly stats: NetworkStats = { sent: 0, lost: 0, duplicated: 0, cut: 0 };
   readonly #random: () => number;
   readonly #schedule: (delayMs: number, delivery: Delivery<M>) => void;
   #quality: LinkQuality;
   readonly #links = new Map<number, LinkQuality>();
-  /** How many cuts hold a link down: cuts overlap and are mended one by one. */
+  /** Number of active cuts per link. Cuts can overlap. */
   readonly #cuts = new Map<number, number>();
   /** Latest arrival on an ordered link. */
   readonly #arrivals = new Map<number, number>();
@@ -80,23 +79,23 @@ export class SimulatedNetwork<M> {
     this.#quality = options.quality ?? CALM_LINK;
   }
 
-  /** How all links behave that have no quality of their own. */
+  /** Sets the default link quality. */
   setQuality(quality: LinkQuality): void {
     this.#quality = quality;
   }
 
-  /** How one link behaves from now on; undefined: as all others. */
+  /** Overrides the quality of one link. Undefined restores the default. */
   setLinkQuality(from: number, to: number, quality: LinkQuality | undefined): void {
     if (quality === undefined) this.#links.delete(key(from, to));
     else this.#links.set(key(from, to), quality);
   }
 
-  /** Cuts links. Each call is to be mended on its own: a link works again when all its cuts are mended. */
+  /** Cuts links. A link works again once every cut of it has been undone with `mend`. */
   cut(links: readonly Link[]): void {
     for (const [from, to] of links) this.#cuts.set(key(from, to), (this.#cuts.get(key(from, to)) ?? 0) + 1);
   }
 
-  /** Takes back one {@link SimulatedNetwork.cut} of the same links. */
+  /** Undoes one {@link SimulatedNetwork.cut} of the same links. */
   mend(links: readonly Link[]): void {
     for (const [from, to] of links) {
       const count = this.#cuts.get(key(from, to)) ?? 0;
@@ -105,7 +104,7 @@ export class SimulatedNetwork<M> {
     }
   }
 
-  /** Mends all cuts, and lets all links behave as `quality` says. */
+  /** Removes all cuts and overrides, and sets the default quality. */
   heal(quality: LinkQuality): void {
     this.#cuts.clear();
     this.#links.clear();
@@ -163,17 +162,17 @@ export function splitLinks(groups: readonly (readonly number[])[]): Link[] {
   return groups.flatMap((group, i) => groups.flatMap((other, j) => (i === j ? [] : oneWayLinks(group, other))));
 }
 
-/** Every link but those between neighbours: of five nodes in a chain no majority sees each other. */
+/** All links except those between neighbours. In a chain of five, no majority is fully connected. */
 export function chainLinks(nodes: readonly number[]): Link[] {
   return linksWhere(nodes, (i, j) => Math.abs(i - j) > 1);
 }
 
-/** As {@link chainLinks}, but first and last are neighbours too. */
+/** Like {@link chainLinks}, but the first and last node are also neighbours. */
 export function ringLinks(nodes: readonly number[]): Link[] {
   return linksWhere(nodes, (i, j) => Math.abs(i - j) > 1 && Math.abs(i - j) < nodes.length - 1);
 }
 
-/** Two halves that see each other only through the node in the middle. */
+/** The links to cut so that two halves are connected only through the middle node. */
 export function bridgeLinks(nodes: readonly number[]): Link[] {
   const middle = nodes.length >>> 1;
   return linksWhere(nodes, (i, j) => i !== middle && j !== middle && i < middle !== j < middle);

@@ -1,7 +1,3 @@
-// Time that stands still until a test moves it. It has the shape of nori-io's `Clock`.
-//
-// `advance` and `runUntilIdle` call what is due one by one, in order of time, on the caller's stack. Code that awaits
-// between two timers needs its microtasks run in between: use `advanceAsync` and `runUntilIdleAsync` there.
 import { EventHeap } from './event-heap.js';
 
 interface Timer {
@@ -12,23 +8,28 @@ interface Timer {
 
 /** Options of {@link VirtualClock}. */
 export interface VirtualClockOptions {
-  /** What `now()` says at first. Default: 2025-01-01T00:00:00Z. */
+  /** Initial value of `now()`. Default: 2025-01-01T00:00:00Z. */
   readonly startMs?: number;
   /**
-   * Promises settle between two callbacks in one turn of Node's event loop. Then this is asked whether another one is needed, as HTTP/2 does
-   * from a request to its bytes. Default: no.
+   * Between callbacks, promises get one real event loop iteration to settle. Return true to get another, as HTTP/2
+   * needs between a request and its bytes. Default: never.
    */
   readonly needsTurn?: () => boolean;
 }
 
-/** How many callbacks {@link VirtualClock.runUntilIdle} calls before it concludes that it would never end. */
+/** Number of callbacks after which {@link VirtualClock.runUntilIdle} reports an endless loop. */
 const CALLBACKS_MAX = 1_000_000;
 
-/** A clock whose time is moved by hand. */
+/**
+ * A manually advanced implementation of nori-io's `Clock`.
+ *
+ * `advance` and `runUntilIdle` run due callbacks synchronously, in time order. If the code under test awaits between
+ * timers, use `advanceAsync` and `runUntilIdleAsync`, which let promises settle.
+ */
 export class VirtualClock {
   #elapsedMs = 0;
   #wallOffsetMs: number;
-  /** Pending timers that hold up {@link VirtualClock.runUntilIdle}. */
+  /** Number of pending timers without `unref`. */
   #referenced = 0;
   readonly #timers = new EventHeap<Timer>();
   readonly #needsTurn: () => boolean;
@@ -58,17 +59,17 @@ export class VirtualClock {
     this.#schedule(0, fn, false);
   }
 
-  /** Timers and turns that have neither fired nor been cancelled and would hold up {@link VirtualClock.runUntilIdle}. */
+  /** Number of pending callbacks that {@link VirtualClock.runUntilIdle} would wait for. */
   get pending(): number {
     return this.#referenced;
   }
 
-  /** Moves wall time alone, as an administrator or NTP does. */
+  /** Steps the wall clock only, as an administrator or NTP would. */
   jumpWallTime(deltaMs: number): void {
     this.#wallOffsetMs += deltaMs;
   }
 
-  /** Moves time on by `ms` and calls what is due on the way, at its own time each. */
+  /** Advances time by `ms`, running each due callback at its own time. */
   advance(ms: number): void {
     const until = this.#elapsedMs + ms;
     while (this.#runNext(until)) {}
@@ -84,7 +85,7 @@ export class VirtualClock {
     await this.#settle();
   }
 
-  /** Moves time on to each pending timer in turn, until there is none but those with `unref`. */
+  /** Runs timers in order until only those with `unref` remain. */
   runUntilIdle(): void {
     for (let called = 0; this.#referenced > 0; called++) {
       refuseEndless(called);
@@ -142,6 +143,6 @@ export class VirtualClock {
 
 function refuseEndless(called: number): void {
   if (called >= CALLBACKS_MAX) {
-    throw new Error(`Still not idle after ${CALLBACKS_MAX} callbacks: something arms its timer again for ever.`);
+    throw new Error(`Still not idle after ${CALLBACKS_MAX} callbacks: a timer keeps rearming itself.`);
   }
 }

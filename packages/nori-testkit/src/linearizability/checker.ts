@@ -1,5 +1,3 @@
-// The linearizability checker: is there an order of the operations in which each takes effect between its call and its
-// return, and all answers are those of the sequential model?
 import { explain } from './explanation.js';
 import { assertTimes, FAILED, type Operation } from './history.js';
 import type { SequentialModel } from './model.js';
@@ -7,7 +5,7 @@ import { type SearchResult, searchOrder } from './search.js';
 
 /** Options of {@link checkLinearizability}. */
 export interface CheckOptions {
-  /** Operations tried in one partition before the checker gives up and says `undecided`. Default 5 million. */
+  /** Search steps per partition before the result is `undecided`. Default 5 million. */
   readonly stepsMax?: number;
 }
 
@@ -16,17 +14,17 @@ export interface Violation<Input, Output> {
   /** The model's partition; undefined when it has none. */
   readonly partition: string | number | undefined;
   /**
-   * The first operation, by return, that cannot be placed: up to its return the history has no order, with its return left
-   * out it has one.
+   * The earliest-returning operation that cannot be linearized. The history up to its return has no valid order, but it
+   * has one without that return.
    */
   readonly operation: Operation<Input, Output>;
-  /** A longest order of what came before. */
+  /** A longest valid order of the earlier operations. */
   readonly prefix: readonly Operation<Input, Output>[];
-  /** All of it for people, in the order of time. */
+  /** A readable explanation, in time order. */
   readonly text: string;
 }
 
-/** What {@link checkLinearizability} found. `steps`: operations tried. */
+/** Result of {@link checkLinearizability}. `steps` is the number of operations tried. */
 export type Verdict<Input, Output> =
   | { readonly result: 'linearizable'; readonly steps: number }
   | { readonly result: 'undecided'; readonly steps: number; readonly partition: string | number | undefined }
@@ -50,7 +48,7 @@ const partitionsOf = <State, Input, Output>(
   return partitions;
 };
 
-/** Looks at a violation again as it was, not simplified, so that it is told with the values that were written. */
+/** Repeats the search without simplification, so that the explanation shows the values actually written. */
 const findOut = <State, Input, Output>(
   model: SequentialModel<State, Input, Output>,
   operations: readonly Operation<Input, Output>[],
@@ -61,8 +59,9 @@ const findOut = <State, Input, Output>(
 };
 
 /**
- * Checks a history against a model. A bad partition decides, also when another one could not be decided.
- * @throws RangeError when an operation's times make no sense
+ * Checks whether each operation can take effect between its call and its return so that all outputs match the
+ * sequential model. A violation in one partition takes precedence over an undecided one.
+ * @throws RangeError if an operation has invalid times
  */
 export const checkLinearizability = <State, Input, Output>(
   model: SequentialModel<State, Input, Output>,

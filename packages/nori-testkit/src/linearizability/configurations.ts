@@ -1,14 +1,13 @@
-// A set of integers-only records, kept in flat arrays: where a search has been. Compared exactly; the hash only finds
-// candidates.
-//
-// Record: next record in its bucket, then `headWords` words that must be equal, then `tailWords` words that are a bit set.
-
-/** Remembers configurations of a search and says which need no visit. */
+/**
+ * The visited set of the search, as integer records in flat arrays. Comparison is exact; the hash only finds
+ * candidates. A record is a link to the next in its bucket, `headWords` words that must be equal, and a bit set of
+ * `tailWords` words.
+ */
 export class ConfigurationSet {
   readonly #headWords: number;
   readonly #tailWords: number;
   readonly #recordWords: number;
-  /** First record of each bucket, as offset + 1; 0: none. */
+  /** First record of each bucket, as offset + 1. 0 means empty. */
   #buckets = new Int32Array(1024);
   #records = new Int32Array(8192);
   #size = 0;
@@ -20,8 +19,7 @@ export class ConfigurationSet {
   }
 
   /**
-   * Adds the configuration at `at` of `words`, unless one is there with the same head and a bit set that is contained in
-   * this one's.
+   * Adds the configuration at `words[at]`, unless a stored one has the same head and a subset of its bits.
    * @returns whether it was added
    */
   add(words: Int32Array, at: number): boolean {

@@ -1,8 +1,8 @@
-// A violation for people: what cannot be placed, what the state could be, and the operations around it in the order of time.
+// Formats a violation: the blocked operation, the possible states, and the nearby operations in time order.
 import { type Operation, UNKNOWN } from './history.js';
 import type { SequentialModel } from './model.js';
 
-/** What is to be explained. Operations are positions in the partition's history. */
+/** Search results to explain. Operations are indexes into the partition's history. */
 interface Findings<State> {
   readonly partition: string | number | undefined;
   readonly blockedAt: number;
@@ -10,7 +10,7 @@ interface Findings<State> {
   readonly states: readonly State[];
 }
 
-/** Operations shown that had returned before the blocked one was called. */
+/** Maximum number of operations shown that returned before the blocked one was called. */
 const EARLIER_MAX = 12;
 const STATES_MAX = 8;
 
@@ -27,7 +27,7 @@ const describe = <State, Input, Output>(
 const endOf = (operation: Operation<unknown, unknown>): number =>
   operation.output === UNKNOWN ? Number.POSITIVE_INFINITY : operation.returnAt!;
 
-/** Positions of what was called before the blocked operation returned, without the earliest. */
+/** Indexes of the operations called before the blocked one returned, without the earliest ones. */
 const surroundings = (
   history: readonly Operation<unknown, unknown>[],
   { blockedAt }: Findings<unknown>,
@@ -71,8 +71,9 @@ export const explain = <State, Input, Output>(
   });
   const width = Math.max(...spans.map((span) => span.length));
   return [
-    `Not linearizable${where}: process ${blocked.process}, ${describe(model, blocked)}, from ${blocked.callAt} to ${blocked.returnAt}.`,
-    `Whatever the order of what had returned before, the state could then only be ${stateTexts(model, findings.states)}.`,
+    `Not linearizable${where}: process ${blocked.process}, ${describe(model, blocked)}, ` +
+      `from ${blocked.callAt} to ${blocked.returnAt}.`,
+    `In any order of the earlier operations, the state can only be ${stateTexts(model, findings.states)}.`,
     earlier === 0 ? 'By time of call:' : `By time of call, without the first ${earlier}:`,
     ...shown.map((at, i) => {
       const operation = history[at]!;

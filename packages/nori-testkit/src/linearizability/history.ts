@@ -1,8 +1,7 @@
-// What a test saw: operations with the times of their calls and returns. Times are numbers of any unit; the order of a
-// simulator's events serves as well as milliseconds. An operation called at the very time at which another returned
-// counts as concurrent with it.
+// Recorded operations with their call and return times. Times can have any unit, including a simulator's event count. A
+// call at the same time as another operation's return is concurrent with it.
 
-/** Output of an operation that may have taken effect at any time after its call, or never: a timeout, a lost connection. */
+/** Output of an operation that may take effect at any time after its call, or never, as after a timeout. */
 export const UNKNOWN: unique symbol = Symbol('unknown');
 
 /** Output of an operation that is known not to have happened. The checker leaves it out. */
@@ -10,7 +9,7 @@ export const FAILED: unique symbol = Symbol('failed');
 
 /** One operation of a history. */
 export interface Operation<Input, Output> {
-  /** Who called it. For people: the checker goes by times alone. */
+  /** The caller, for explanations only. The checker uses just the times. */
   readonly process: number;
   readonly input: Input;
   readonly output: Output | typeof UNKNOWN | typeof FAILED;

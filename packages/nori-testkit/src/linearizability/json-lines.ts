@@ -1,9 +1,9 @@
-// Histories for checkers from elsewhere: one JSON object a line, in the order of time, as Jepsen and Knossos have them:
+// Exports histories for other checkers, as time-ordered JSON lines in the event format of Jepsen and Knossos:
 // {"process":0,"type":"invoke","f":"write","value":["x",1],"time":17}, then `ok`, `fail` or `info` (unknown).
 import { assertTimes, FAILED, type Operation, UNKNOWN } from './history.js';
 import type { RegisterInput, RegisterOutput } from './register-map.js';
 
-/** What an operation is called there, and its value at the call or, with an output, at the return. */
+/** Maps an operation to its `f` and `value`: at the call, or at the return if `output` is given. */
 export type EventOf<Input, Output> = (input: Input, output?: Output) => { readonly f: string; readonly value: unknown };
 
 interface Event {
@@ -14,7 +14,7 @@ interface Event {
   readonly time: number;
 }
 
-/** Events of {@link registerMap}: values are [key, value], as of independent keys; that of cas is [key, [from, to]]. */
+/** Events of {@link registerMap}. Values are [key, value], as for independent keys, and [key, [from, to]] for cas. */
 export const registerEvent: EventOf<RegisterInput, RegisterOutput> = (input, output) => {
   switch (input.f) {
     case 'get':
@@ -36,10 +36,10 @@ const lastOf = (output: unknown): 'ok' | 'fail' | 'info' => {
 };
 
 /**
- * Writes a history, each line with its newline. A cas that did not write is a `fail`. After an operation of unknown
- * outcome its process is given a new number, since those checkers take the old one to be busy for ever; such an operation
- * without a time of return ends with the history.
- * @throws RangeError when a process calls before, or at the same time as, its last call returns
+ * Formats a history as JSON lines. A cas that did not write is a `fail`. After an unknown outcome, the process gets a
+ * new number, because those checkers treat the old one as busy forever. An unknown operation without a return time ends
+ * with the history.
+ * @throws RangeError if a process calls before, or at the same time as, its previous call returns
  */
 export const historyLines = <Input, Output>(
   history: readonly Operation<Input, Output>[],
@@ -64,7 +64,7 @@ export const historyLines = <Input, Output>(
     events.push({ process: number, type: 'invoke', ...invoked, time: callAt });
     events.push({ process: number, type, ...returned, time: Number.isFinite(returnAt) ? returnAt! : endAt });
   }
-  // At the same time calls come first: they count as concurrent.
+  // At equal times, calls come first, so that the operations are concurrent.
   const isReturn = ({ type }: Event) => (type === 'invoke' ? 0 : 1);
   events.sort((a, b) => a.time - b.time || isReturn(a) - isReturn(b));
   return events.map((event) => `${JSON.stringify(event)}\n`).join('');

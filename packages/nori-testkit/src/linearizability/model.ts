@@ -1,28 +1,24 @@
-// What the checker asks of a sequential specification.
 import type { Operation, UNKNOWN } from './history.js';
 
-/** Tells two states apart: equal keys, equal states. Cheap to make. */
+/** A cheap identity of a state. Equal keys mean equal states. */
 export type StateKey = string | number | boolean | null;
 
-/** How an object behaves when it is used by one caller at a time. States are immutable. */
+/** The sequential specification of an object. States are immutable. */
 export interface SequentialModel<State, Input, Output> {
   init(): State;
   /**
-   * The state after `input` was answered with `output`; undefined when it could not have been answered so. With
-   * `UNKNOWN` the state that the operation leads to, whatever it answered.
+   * Returns the state after `input` produced `output`, or undefined if that output is impossible. With `UNKNOWN`,
+   * returns the resulting state whatever the output was.
    */
   step(state: State, input: Input, output: Output | typeof UNKNOWN): State | undefined;
   key(state: State): StateKey;
-  /** Histories of different partitions have nothing to do with each other and are checked one by one, each from `init`. */
+  /** Partitions are independent and checked separately, each starting from `init`. */
   partition?(input: Input): string | number;
-  /**
-   * True only if this operation, answered so, leaves every state as it is in which it is possible at all, as reads do.
-   * Saves most of the search.
-   */
+  /** True only if the operation with this output never changes the state, like a read. Prunes most of the search. */
   isRead?(input: Input, output: Output | typeof UNKNOWN): boolean;
   /**
-   * The operations of a partition, one for one, with what makes no difference made equal: pending operations whose inputs
-   * are equal as JSON are interchangeable, which saves much when many outcomes are unknown.
+   * Maps a partition's operations one to one, making irrelevant differences equal. Pending operations with equal JSON
+   * inputs are interchangeable, which prunes the search when many outcomes are unknown.
    */
   simplify?(operations: readonly Operation<Input, Output>[]): readonly Operation<Input, Output>[];
   /** For explanations. Default: both as JSON. */

@@ -1,8 +1,8 @@
-// The sequential model of a key-value store: each key is a register, and a partition of its own.
+// The sequential model of a key-value store. Each key is a register in its own partition.
 import { type Operation, UNKNOWN } from './history.js';
 import type { SequentialModel } from './model.js';
 
-/** What can be stored. Use each value for one write only where you can: the checker sees more then. */
+/** A stored value. Unique values let the checker detect more violations. */
 export type RegisterValue = string | number;
 
 /** One call of a key-value store. */
@@ -10,7 +10,7 @@ export type RegisterInput =
   | { readonly f: 'get'; readonly key: string }
   | { readonly f: 'put'; readonly key: string; readonly value: RegisterValue }
   | { readonly f: 'delete'; readonly key: string }
-  /** Writes `value` if the key holds `expected`; undefined: if it is absent. */
+  /** Writes `value` if the key holds `expected`. An undefined `expected` means absent. */
   | {
       readonly f: 'cas';
       readonly key: string;
@@ -21,8 +21,8 @@ export type RegisterInput =
   | { readonly f: 'increment'; readonly key: string; readonly by: number };
 
 /**
- * Its answer. `get`: the value, undefined when absent. `put`: anything. `delete`: whether the key was there, or undefined
- * when the store does not tell. `cas`: whether it wrote. `increment`: the sum.
+ * The output of a call. `get`: the value, or undefined if absent. `put`: anything. `delete`: whether the key existed,
+ * or undefined if the store does not report that. `cas`: whether it wrote. `increment`: the sum.
  */
 export type RegisterOutput = RegisterValue | boolean | undefined;
 
@@ -57,14 +57,14 @@ const step = (state: RegisterState, input: RegisterInput, output: Answer): Regis
 
 type RegisterOperation = Operation<RegisterInput, RegisterOutput>;
 
-/** Stands for all values of a key that nobody reads or expects. No store can answer with it. */
+/** Replaces all values of a key that are never read or expected. */
 const UNSEEN = 'a value that nobody sees';
 
-/** Writes the same value wherever the one written is neither read nor expected. */
+/** Replaces every written value that is never observed with the same placeholder. */
 const simplify = (operations: readonly RegisterOperation[]): readonly RegisterOperation[] => {
   const seen = new Set<unknown>();
   for (const { input, output } of operations) {
-    // Sums depend on values that are not seen themselves.
+    // A sum depends on values that are not observed directly.
     if (input.f === 'increment') return operations;
     if (input.f === 'get') seen.add(output);
     if (input.f === 'cas') seen.add(input.expected);
@@ -77,6 +77,8 @@ const simplify = (operations: readonly RegisterOperation[]): readonly RegisterOp
   );
 };
 
+const json = JSON.stringify;
+
 const callText = (input: RegisterInput): string => {
   switch (input.f) {
     case 'get':
@@ -85,7 +87,7 @@ const callText = (input: RegisterInput): string => {
     case 'put':
       return `put(${JSON.stringify(input.key)}, ${JSON.stringify(input.value)})`;
     case 'cas':
-      return `cas(${JSON.stringify(input.key)}, ${JSON.stringify(input.expected) ?? 'absent'} to ${JSON.stringify(input.value)})`;
+      return `cas(${JSON.stringify(input.key)}, ${json(input.expected) ?? 'absent'} to ${json(input.value)})`;
     case 'increment':
       return `increment(${JSON.stringify(input.key)}, ${input.by})`;
   }

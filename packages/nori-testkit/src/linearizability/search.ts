@@ -1,33 +1,31 @@
-// The search for an order: depth first, with memory, after Wing & Gong, with Lowe's improvements ("Testing for
-// linearizability", 2017): what has been tried is remembered as (operations placed, state), and operations are placed
-// when the return of one of them asks for it, not before.
+// Depth-first search for a linearization, after Wing and Gong, with Lowe's improvements ("Testing for linearizability",
+// 2017). Visited configurations are memoized, and an operation is placed only when a return requires it.
 //
-// A configuration is (rank of the first return whose operation is not placed, bits of the operations open then that are
-// placed, state, bits of the pending operations used). Two things keep the search small beyond that:
+// A configuration is the rank of the first return whose operation is not placed, the set of placed operations that are
+// open at that time, the model state, and the set of pending operations used. Two more rules prune the search:
 //
-// - A read that is possible now is placed now: nothing can become impossible by it.
-// - A pending operation need not be placed at all, so a configuration is not worth a visit if one was visited that
-//   differs only in having used fewer of them. They are tried last for the same reason. Of several that ask for the same
-//   the first goes first.
+// - A read that is possible now is placed now, because that cannot rule out any order.
+// - A pending operation need not be placed at all. A configuration is therefore skipped if a visited one differs only
+//   by using fewer of them, and they are tried last. Among identical ones, the earliest goes first.
 import { ConfigurationSet } from './configurations.js';
 import type { Operation, UNKNOWN } from './history.js';
 import type { SequentialModel, StateKey } from './model.js';
 import { layOut, type Timeline } from './timeline.js';
 
-/** How a search ended. */
+/** Result of a search. */
 export interface SearchResult<State> {
   readonly result: 'linearizable' | 'not-linearizable' | 'undecided';
   /** Operations tried. */
   readonly steps: number;
-  /** Positions in the history, in the order found; without a full one the longest. */
+  /** History indexes of the linearization, or of the longest partial one. */
   readonly order: readonly number[];
-  /** Position of the operation that returned when it could not be placed. */
+  /** Index of the operation that could not be placed by its return. */
   readonly blockedAt: number | undefined;
   /** States in which the longest orders end. */
   readonly states: readonly State[];
 }
 
-// Words of a frame on the stack. What identifies its configuration comes first, as the memory wants it.
+// Word offsets in a stack frame. The configuration comes first, in the layout that `ConfigurationSet` expects.
 const RANK = 0;
 const STATE = 1;
 const PLACED = 2;
@@ -41,7 +39,7 @@ class Search<State, Input, Output> {
   readonly #states: State[] = [];
   readonly #stateIds = new Map<StateKey, number>();
   readonly #seen: ConfigurationSet;
-  /** Where in a frame the bits of pending operations begin, how many candidates were tried, how many operations are placed. */
+  /** Frame offsets of the pending bit set, the candidate cursor, and the number of placed operations. */
   readonly #used: number;
   readonly #cursor: number;
   readonly #length: number;
@@ -96,7 +94,7 @@ class Search<State, Input, Output> {
     return this.#result('not-linearizable', 0);
   }
 
-  /** Tries the candidates of `frame` that are left until one gives a configuration that is new; it becomes the next frame. */
+  /** Tries the remaining candidates of `frame` until one yields a new configuration, which becomes the next frame. */
   #placeNext(frame: number, stepsMax: number): 'pushed' | 'exhausted' | 'linearizable' | 'undecided' {
     const { open, openFrom, pendingBefore, returned, bits } = this.#timeline;
     const stack = this.#stack;
@@ -131,13 +129,13 @@ class Search<State, Input, Output> {
     return 'exhausted';
   }
 
-  /** Whether another pending operation that asks for the same has to be used before. */
+  /** True if an identical earlier pending operation has to be used first. */
   #mustWait(frame: number, pending: number): boolean {
     const twin = this.#timeline.twins[pending]!;
     return twin >= 0 && (this.#stack[frame + this.#used + (twin >>> 5)]! & (1 << (twin & 31))) === 0;
   }
 
-  /** Places the reads that are possible, and goes on past the returns of what is placed. True at the end of the history. */
+  /** Places all possible reads and advances past the returns of placed operations. True at the end of the history. */
   #settle(frame: number): boolean {
     const { open, openFrom, returned, bits } = this.#timeline;
     const stack = this.#stack;
@@ -163,7 +161,7 @@ class Search<State, Input, Output> {
     }
   }
 
-  /** Number of the state that placing the operation leads to, or -1. */
+  /** ID of the state after the operation, or -1 if it is impossible. */
   #step(state: number, rank: number): number {
     const { input, output } = this.#history[this.#timeline.operations[rank]!]!;
     const next = this.#model.step(this.#states[state]!, input, output as Output | typeof UNKNOWN);
@@ -181,7 +179,7 @@ class Search<State, Input, Output> {
     return id;
   }
 
-  /** Keeps the order that comes farthest; of several, one that uses the fewest operations for it. */
+  /** Keeps the order that gets furthest, preferring the one with the fewest operations. */
   #noteDeadEnd(frame: number): void {
     const rank = this.#stack[frame + RANK]!;
     const length = this.#stack[frame + this.#length]!;
@@ -206,7 +204,7 @@ class Search<State, Input, Output> {
   }
 }
 
-/** Looks for an order of `history`, in which no operation may have failed. */
+/** Searches for a linearization of `history`, which must not contain failed operations. */
 export const searchOrder = <State, Input, Output>(
   model: SequentialModel<State, Input, Output>,
   history: readonly Operation<Input, Output>[],

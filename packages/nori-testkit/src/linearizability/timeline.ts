@@ -1,4 +1,4 @@
-// A history laid out for the search: operations by the order of their returns, and who is open when.
+// Indexes a history for the search: operations in return order, and the set that is open at each return.
 import { type Operation, UNKNOWN } from './history.js';
 
 /** Names operations by rank: 0 is the first to return. Pending ones come after, in the order of their calls. */
@@ -9,17 +9,17 @@ export interface Timeline {
   readonly returned: number;
   readonly pending: number;
   /**
-   * Bit of each rank. Those that return share bits if they are never open together; pending ones have bits of their own,
-   * counted from 0 again.
+   * The bit of each rank. Completed operations share a bit if they never overlap. Pending operations have a separate
+   * bit set.
    */
   readonly bits: Int32Array;
   readonly bitCount: number;
-  /** `open[openFrom[r]]` to before `open[openFrom[r + 1]]`: ranks open when rank r returns, itself included, ascending. */
+  /** The ranks open when rank r returns, ascending and including r, are `open[openFrom[r]..openFrom[r + 1])`. */
   readonly open: readonly number[];
   readonly openFrom: Int32Array;
   /** Pending operations that were called before rank r returned. */
   readonly pendingBefore: Int32Array;
-  /** For each pending operation the number of the one before it that asks for the same, or -1: they are interchangeable. */
+  /** For each pending operation, the previous one with the same input, or -1. They are interchangeable. */
   readonly twins: Int32Array;
 }
 
@@ -58,7 +58,7 @@ const twinsOf = (history: readonly Operation<unknown, unknown>[], pending: reado
   });
 };
 
-/** Lays out a history, in which no operation may have failed. */
+/** Indexes a history, which must not contain failed operations. */
 export const layOut = (history: readonly Operation<unknown, unknown>[]): Timeline => {
   const positions = history.map((_, at) => at);
   const done = positions.filter((at) => history[at]!.output !== UNKNOWN).sort(byReturn(history));

@@ -1,7 +1,7 @@
 // Bytewise key comparison. A JavaScript loop is faster than a native call for short keys, so only long common prefixes
 // use the native one.
 import { Buffer } from 'node:buffer';
-import { placeAlike } from './place-alike.js';
+import { placeAlike } from './copy.js';
 
 const NATIVE_FROM_BYTES = 48;
 const nativeCompare = Buffer.prototype.compare;

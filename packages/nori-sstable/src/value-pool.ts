@@ -1,4 +1,4 @@
-import { placeAlike } from './place-alike.js';
+import { placeAlike } from './copy.js';
 import { sharedMemory } from './shared-memory.js';
 
 const POOL_BYTES = 16 * 1024;

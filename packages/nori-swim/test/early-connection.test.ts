@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { noopMeter } from 'nori-observe';
 import { resolveProtocol, Swim, SwimCore } from 'nori-swim';
 import { expect, test } from 'vitest';
-import { Engine } from '../src/node/engine.js';
+import { Engine } from '../src/node/driver.js';
 import { Metrics } from '../src/node/metrics.js';
 import { listen } from '../src/node/sockets.js';
 import { StreamServer } from '../src/node/stream-server.js';

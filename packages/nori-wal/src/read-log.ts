@@ -18,7 +18,7 @@ import { checkSink, failureOf, guardedSink, type RecordSink } from './record-sin
 import { type Inspection, inspect } from './recovery.js';
 import { segmentEnd } from './segment.js';
 import { parseSegmentName } from './segment-format.js';
-import type { RecoveryCut } from './segment-scan.js';
+import type { RecoveryCut } from './segment-verifier.js';
 import { WalError } from './wal-error.js';
 
 const MIB = 1024 * 1024;

@@ -27,7 +27,7 @@ import {
   type SegmentHeader,
   segmentName,
 } from './segment-format.js';
-import { type RecoveryCut, type ScanOptions, SegmentScan } from './segment-scan.js';
+import { type RecoveryCut, type ScanOptions, SegmentScan } from './segment-verifier.js';
 import { WalError } from './wal-error.js';
 
 const CHUNK_BYTES = 1024 * 1024;

@@ -1,7 +1,7 @@
 import { type File, type FileSystem, IoError, type OpenMode } from 'nori-io';
 import { mustAscend } from 'nori-observe/invariants';
-import type { CutPlace } from './log-cut.js';
-import { OpenSegment } from './open-segment.js';
+import type { CutPlace } from './truncation-point.js';
+import { OpenSegment } from './active-segment.js';
 import { endReading, inDirectory, type Segment, segmentEnd, segmentPath } from './segment.js';
 import { encodeHeader, HEADER_BYTES, type SegmentHeader, spareName } from './segment-format.js';
 import { SpareFiles } from './spare-files.js';

@@ -1,11 +1,11 @@
 import { type DirectoryLock, type FileSystem, syncParents } from 'nori-io';
-import { cutPlace } from './log-cut.js';
+import { cutPlace } from './truncation-point.js';
 import { type ReadSource, readBatches, readRecords, type WalRecord } from './log-reader.js';
 import { LogWriter } from './log-writer.js';
 import type { RecordParts } from './record-compression.js';
 import { failureOf, guardedSink } from './record-sink.js';
 import { type Inspection, inspect, repair } from './recovery.js';
-import type { RecoveryCut } from './segment-scan.js';
+import type { RecoveryCut } from './segment-verifier.js';
 import { SegmentStore } from './segment-store.js';
 import { asWalError, invalidPosition, WalError } from './wal-error.js';
 import { WalMetrics } from './wal-metrics.js';

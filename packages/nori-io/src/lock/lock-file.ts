@@ -5,7 +5,7 @@ import { fromNodeError, IoError } from '../io-error.js';
 import { now } from '../time.js';
 import { linked, readClaim, removeClaim, removeIfThere, stake } from './claims.js';
 import { BEAT_MS, Heartbeat } from './heartbeat.js';
-import { judgeHolder, realSurroundings, type Surroundings } from './judge-holder.js';
+import { judgeHolder, realSurroundings, type Surroundings } from './holder-liveness.js';
 import { isLocal } from './local-file-system.js';
 import { type FoundLock, type LockRecord, readLock } from './lock-record.js';
 import { type ListeningSocket, listenBeside, probeBeside } from './lock-socket.js';

@@ -1,5 +1,5 @@
 import { BatchExporter, type BatchOptions } from './batch-exporter.js';
-import { encodeLogs } from './encode-logs.js';
+import { encodeLogs } from './logs.js';
 import type { LogRecord } from './log-record.js';
 
 /** Options of {@link OtlpLogsExporter}. Do not export the errors passed to `onFailure` through the same exporter. */

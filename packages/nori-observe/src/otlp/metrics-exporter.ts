@@ -2,7 +2,7 @@ import { type RenderOptions, shownMetrics } from '../exposition.js';
 import type { MetricRegistry } from '../metric-registry.js';
 import { clearTimeout, now, setTimeout } from '../time.js';
 import { Collector, type CollectorOptions, waitFor } from './collector.js';
-import { encodeMetrics } from './encode-metrics.js';
+import { encodeMetrics } from './metrics.js';
 
 /** Options of {@link OtlpMetricsExporter}. */
 export interface OtlpMetricsOptions extends CollectorOptions, RenderOptions {

@@ -1,5 +1,5 @@
 import { BatchExporter, type BatchOptions } from './batch-exporter.js';
-import { encodeSpans } from './encode-spans.js';
+import { encodeSpans } from './spans.js';
 import type { Span } from './span.js';
 
 /** Options of {@link OtlpSpansExporter}. */

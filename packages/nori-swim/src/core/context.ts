@@ -7,7 +7,7 @@ import { pushPullIntervalMs, retransmitLimit } from './formulas.js';
 import { LocalHealth } from './local-health.js';
 import { type MemberEntry, MemberTable } from './member-table.js';
 import { type Alive, type MemberRecord, type Message, type Rumour, WIRE_VERSION } from './messages.js';
-import type { CoreAction, IgnoredReason, Random } from './ports.js';
+import type { CoreAction, IgnoredReason, Random } from './step.js';
 import { type AdmissionPolicy, Realms, TAGGING_VERSION } from './realms.js';
 import { RumourQueue } from './rumour-queue.js';
 

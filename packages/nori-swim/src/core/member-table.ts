@@ -1,7 +1,7 @@
 import type { MemberState, NodeId, Reachability } from '../member.js';
 import type { MessageWindow } from './message-window.js';
 import type { Alive } from './messages.js';
-import type { Random } from './ports.js';
+import type { Random } from './step.js';
 import type { Suspicion } from './suspicion.js';
 
 /** A remote member. `Membership` drives changes to its state, incarnation and suspicion. */

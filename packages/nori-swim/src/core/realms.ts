@@ -2,7 +2,7 @@ import type { Address, Member, NodeId } from '../member.js';
 import type { MembershipEvent } from '../membership-events.js';
 import type { MemberEntry, MemberTable } from './member-table.js';
 import type { Ack, Alive, Message, Ping, PushPull } from './messages.js';
-import type { Random } from './ports.js';
+import type { Random } from './step.js';
 import type { RumourQueue } from './rumour-queue.js';
 
 /** The `versionMax` of a member that reads tagged datagrams. */

@@ -2,14 +2,14 @@ import type { Address, MemberState, NodeId, SwimView } from '../member.js';
 import type { ProtocolOptions } from '../protocol-options.js';
 import { messageBytes } from '../wire/message-size.js';
 import { CoreContext, type SelfOptions } from './context.js';
-import { Exchanges } from './exchanges.js';
+import { Exchanges } from './state-sync.js';
 import type { MemberEntry } from './member-table.js';
 import { Membership } from './membership.js';
 import { MessageWindow } from './message-window.js';
 import type { Ack, MemberRecord, Message, Ping, StreamRequest, UserMessage } from './messages.js';
-import type { CoreAction, CoreInput, Random } from './ports.js';
+import type { CoreAction, CoreInput, Random } from './step.js';
 import { accusationOf, Prober } from './prober.js';
-import { Relays } from './relays.js';
+import { Relays } from './indirect-prober.js';
 
 /**
  * SWIM with Lifeguard as a deterministic state machine, without sockets, timers, clock or randomness of its own. The

@@ -1,6 +1,6 @@
 // Counters for `Swim.stats()`, mirrored to the meter.
 import type { Counter, Gauge, Histogram, Meter } from 'nori-observe';
-import type { CoreAction, IgnoredReason } from '../core/ports.js';
+import type { CoreAction, IgnoredReason } from '../core/step.js';
 import type { SwimErrorCode } from '../errors.js';
 import type { MemberState } from '../member.js';
 import type { MembershipEvent } from '../membership-events.js';

@@ -7,7 +7,7 @@ import { SwimCore } from '../core/swim-core.js';
 import { SwimError, shown } from '../errors.js';
 import type { Address, Member, NodeId, SwimView } from '../member.js';
 import type { MembershipEvent } from '../membership-events.js';
-import { conflictError, Engine } from './engine.js';
+import { conflictError, Engine } from './driver.js';
 import { EventStream } from './event-stream.js';
 import { Join, type JoinResult } from './joins.js';
 import { Keyring } from './keyring.js';

@@ -1,6 +1,6 @@
 import { retransmitLimit } from '../core/formulas.js';
 import type { Rumour } from '../core/messages.js';
-import type { CoreAction } from '../core/ports.js';
+import type { CoreAction } from '../core/step.js';
 import type { MemberState, NodeId } from '../member.js';
 import type { MembershipEvent } from '../membership-events.js';
 import type { Simulation } from './simulation.js';

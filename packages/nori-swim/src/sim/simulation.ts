@@ -1,6 +1,6 @@
 import type { SelfOptions } from '../core/context.js';
 import type { MemberRecord, Message, StreamReply, StreamRequest } from '../core/messages.js';
-import type { CoreAction, CoreInput } from '../core/ports.js';
+import type { CoreAction, CoreInput } from '../core/step.js';
 import { SwimCore } from '../core/swim-core.js';
 import type { Address, NodeId } from '../member.js';
 import type { MembershipEvent } from '../membership-events.js';

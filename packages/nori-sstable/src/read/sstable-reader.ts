@@ -1,0 +1,220 @@
+import type { File, FileSystem } from 'nori-io';
+import type { Meter } from 'nori-observe';
+import type { BlockCache } from '../cache/block-cache.js';
+import { EntryView } from '../format/data-block.js';
+import { dumpTable, type TableDumpItem } from './dump.js';
+import { checkBytes, checkPlace } from '../errors.js';
+import { findEntry } from './find-entry.js';
+import { hashKey, KeyHash } from '../format/key-hash.js';
+import { copyProperties } from '../format/properties-block.js';
+import { openTable, type TableContents } from './table-metadata.js';
+import { TableCursor, type TableCursorOptions } from './table-cursor.js';
+import { TableFile } from './table-file.js';
+import type { TableEntry, TableProperties } from '../types.js';
+import { copyOut } from '../value-pool.js';
+import { type TableVerification, verifyTable } from './verify.js';
+
+/** Options of {@link SSTableReader.open}. */
+export interface SSTableReaderOptions {
+  readonly fs: FileSystem;
+  readonly path: string;
+  /** A cache that any number of tables can share. Without one, every lookup reads its block from the file. */
+  readonly cache?: BlockCache;
+  readonly meter?: Meter;
+}
+
+/** Statistics of a reader. Counters start when it is opened. */
+export interface SSTableReaderStats {
+  /** Lookups that the Bloom filter ruled out. */
+  readonly filterNegatives: number;
+  /** Number of file reads. `readBytes` is their total size. */
+  readonly reads: number;
+  readonly readBytes: number;
+  /** Memory pinned for the top-level index, filter and properties. */
+  readonly pinnedBytes: number;
+}
+
+/**
+ * Reads one table. Opening it verifies and pins the footer, properties, filter and top-level index. A lookup then:
+ *
+ * 1. checks the Bloom filter;
+ * 2. searches the index for the data block, through an index partition in a large table;
+ * 3. takes the block from the cache, or reads it, verifies its checksum and offers it to the cache;
+ * 4. searches the block.
+ *
+ * Lookups and cursors are synchronous, so a cache miss blocks the calling thread. No data is returned from a block that
+ * fails its checksum, and the reader stays usable after such an error. Returned values stay valid after eviction and
+ * after `close`.
+ */
+export class SSTableReader {
+  readonly properties: TableProperties;
+  readonly #table: TableFile;
+  readonly #hash = new KeyHash();
+  readonly #entry = new EntryView();
+  #filterNegatives = 0;
+
+  private constructor(table: TableFile) {
+    this.#table = table;
+    this.properties = copyProperties(table.contents.properties);
+  }
+
+  /**
+   * Opens a table and verifies its metadata. Data blocks and index partitions are verified when they are read.
+   * @throws SSTableError `SSTABLE_NOT_A_TABLE`, `SSTABLE_UNSUPPORTED_VERSION`, `SSTABLE_UNSUPPORTED_COMPRESSION`,
+   * `SSTABLE_CORRUPT_*`; IoError
+   */
+  static async open(options: SSTableReaderOptions): Promise<SSTableReader> {
+    checkPlace(options);
+    const file = await options.fs.open(options.path, 'read');
+    try {
+      const steps = openTable(options.path, file.sizeSync());
+      let step = steps.next();
+      while (!step.done) {
+        const bytes = new Uint8Array(step.value.length);
+        const count = await file.read(bytes, step.value.offset);
+        step = steps.next(bytes.subarray(0, count));
+      }
+      return SSTableReader.#of(file, step.value, options);
+    } catch (error) {
+      await file.close();
+      throw error;
+    }
+  }
+
+  /** Synchronous {@link SSTableReader.open}, for worker threads. */
+  static openSync(options: SSTableReaderOptions): SSTableReader {
+    checkPlace(options);
+    const file = options.fs.openSync(options.path, 'read');
+    try {
+      const steps = openTable(options.path, file.sizeSync());
+      let step = steps.next();
+      while (!step.done) {
+        const bytes = new Uint8Array(step.value.length);
+        const count = file.readSync(bytes, step.value.offset);
+        step = steps.next(bytes.subarray(0, count));
+      }
+      return SSTableReader.#of(file, step.value, options);
+    } catch (error) {
+      file.closeSync();
+      throw error;
+    }
+  }
+
+  static #of(file: File, contents: TableContents, options: SSTableReaderOptions): SSTableReader {
+    return new SSTableReader(new TableFile(file, options.path, contents, options.cache, options.meter));
+  }
+
+  get path(): string {
+    return this.#table.path;
+  }
+
+  /**
+   * Returns the newest version of `key` with a sequence number of at most `maxSeq`, which may be a tombstone. The
+   * entry's `key` is the argument itself. To search several tables, compute `hash` once with `hashKey`.
+   * @throws SSTableError `SSTABLE_CORRUPT_BLOCK`, `SSTABLE_CLOSED`; IoError
+   */
+  get(key: Uint8Array, maxSeq = Number.POSITIVE_INFINITY, hash?: KeyHash): TableEntry | undefined {
+    this.#table.assertOpen();
+    checkBytes('key', key);
+    return this.#isFilteredOut(key, hash) ? undefined : this.#find(key, maxSeq, false);
+  }
+
+  /**
+   * Like {@link SSTableReader.get}, for a key that is probably present, as in the last table that can hold it. Skips
+   * the filter if the block is cached, unless the table has a two-level index.
+   */
+  getExpected(key: Uint8Array, maxSeq = Number.POSITIVE_INFINITY): TableEntry | undefined {
+    const table = this.#table;
+    table.assertOpen();
+    checkBytes('key', key);
+    // With a two-level index, locating the block can itself need a read.
+    const isFilteredFirst = table.contents.footer.hasTwoLevelIndex;
+    return isFilteredFirst && this.#isFilteredOut(key) ? undefined : this.#find(key, maxSeq, !isFilteredFirst);
+  }
+
+  /** False if the Bloom filter rules out the key with this hash. Does no I/O. */
+  mayContain(hash: KeyHash): boolean {
+    return this.#table.contents.filter?.mayContain(hash) ?? true;
+  }
+
+  /** A new cursor, not yet positioned. */
+  cursor(options: TableCursorOptions = {}): TableCursor {
+    this.#table.assertOpen();
+    return new TableCursor(this.#table, options);
+  }
+
+  /**
+   * Estimates the offset of `key` in the data region, from 0 to `properties.dataBytes`. The resolution is one data
+   * block, or one index partition in a large table. Does no I/O.
+   */
+  approximateOffset(key: Uint8Array): number {
+    const { index, footer } = this.#table.contents;
+    const { dataBytes } = this.properties;
+    const i = index.find(key, Number.POSITIVE_INFINITY);
+    if (footer.hasTwoLevelIndex) return Math.floor((dataBytes * i) / index.count);
+    return i < index.count ? index.offset(i) : dataBytes;
+  }
+
+  /**
+   * Reads every data block and checks checksums, order, prefix compression, index, counts and filter. Bypasses the
+   * cache and reads asynchronously.
+   * @throws SSTableError for the first corruption found; the abort reason of `signal`
+   */
+  verify(options: { readonly signal?: AbortSignal } = {}): Promise<TableVerification> {
+    return verifyTable(this.#table, options.signal);
+  }
+
+  /** Yields the table's blocks, entries and metadata in file order, for tools. Reads synchronously. */
+  dump(): Generator<TableDumpItem, void, void> {
+    return dumpTable(this.#table);
+  }
+
+  #isFilteredOut(key: Uint8Array, hash?: KeyHash): boolean {
+    const { filter } = this.#table.contents;
+    if (filter === undefined || filter.mayContain(hash ?? hashKey(key, this.#hash))) return false;
+    this.#filterNegatives++;
+    return true;
+  }
+
+  #find(key: Uint8Array, maxSeq: number, isFilteredBeforeRead: boolean): TableEntry | undefined {
+    const table = this.#table;
+    const p = table.findPart(key, maxSeq);
+    if (p >= table.partCount) return undefined;
+    const part = table.part(p, true);
+    const i = part.find(key, maxSeq);
+    if (i >= part.count) return undefined;
+    let block = table.cachedBlock(p, i);
+    if (block === undefined) {
+      if (isFilteredBeforeRead && this.#isFilteredOut(key)) return undefined;
+      block = table.passingBlock(part, p, i);
+    }
+    const entry = this.#entry;
+    if (findEntry(block, key, maxSeq, entry) < 0 || !entry.matches) return undefined;
+    const { valueStart, end } = entry;
+    const value = table.isPassing(block) ? copyOut(block.data, valueStart, end) : block.data.subarray(valueStart, end);
+    return { key, seq: entry.seq, kind: entry.kind, expiresAtMs: entry.expiresAtMs, value };
+  }
+
+  stats(): SSTableReaderStats {
+    return {
+      filterNegatives: this.#filterNegatives,
+      reads: this.#table.reads,
+      readBytes: this.#table.readBytes,
+      pinnedBytes: this.#table.contents.memoryBytes,
+    };
+  }
+
+  /** Evicts the table's blocks and closes the file. Idempotent. Values stay valid; cursors cannot load more blocks. */
+  close(): Promise<void> {
+    return this.#table.close();
+  }
+
+  /** Synchronous {@link SSTableReader.close}. */
+  closeSync(): void {
+    this.#table.closeSync();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+}

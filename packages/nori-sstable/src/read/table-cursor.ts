@@ -1,0 +1,451 @@
+import { copyBytes } from '../compare.js';
+import { corruptBlock, DataBlock, EntryView, parseEntry } from '../format/data-block.js';
+import { checkBytes } from '../errors.js';
+import { findEntry } from './find-entry.js';
+import type { IndexBlock } from '../format/index-block.js';
+import { sharedMemory } from '../shared-memory.js';
+import type { TableFile } from './table-file.js';
+import type { EntryKind } from '../types.js';
+
+const READ_AHEAD_BYTES_DEFAULT = 256 * 1024;
+const KEY_BYTES_INITIAL = 64;
+const RUN_INITIAL = 16;
+
+/** Index of the last of `count` ascending offsets that is <= `offset`, or 0 if there is none. */
+const lastAtOrBefore = (count: number, offsetOf: (at: number) => number, offset: number): number => {
+  let low = 0;
+  let high = count - 1;
+  while (low < high) {
+    const middle = (low + high + 1) >>> 1;
+    if (offsetOf(middle) <= offset) low = middle;
+    else high = middle - 1;
+  }
+  return low;
+};
+
+/** Options of `SSTableReader.cursor`. */
+export interface TableCursorOptions {
+  /** Hides entries with a higher sequence number. Default: no limit. */
+  readonly maxSeq?: number;
+  /** Whether to add the blocks read to the block cache. Default: true. Use false for full scans. */
+  readonly fillCache?: boolean;
+  /**
+   * Read-ahead size when a forward step reaches an uncached block. Blocks read ahead bypass the cache. Default: 256 KiB
+   * if `fillCache` is false, otherwise 0 (one block at a time).
+   */
+  readonly readAheadBytes?: number;
+  /**
+   * Reuses one read-ahead buffer, so that a long scan does not flush the CPU caches. A value is then valid only until
+   * the cursor moves. Default: false.
+   */
+  readonly reuseMemory?: boolean;
+}
+
+/**
+ * A bidirectional iterator over the entries of a table, from `SSTableReader.cursor`. It is invalid until positioned and
+ * after an error. Stepping an invalid cursor does nothing. It does not need closing. Uncached blocks are read
+ * synchronously.
+ *
+ * A forward step appends the entry's suffix to the shared key prefix. A backward step has to scan from a restart point,
+ * so the cursor keeps the entry offsets of that run and one scan serves all its entries. Key bytes that the current
+ * entry does not share are gathered from the earlier suffixes.
+ */
+export class TableCursor {
+  readonly #table: TableFile;
+  readonly #maxSeq: number;
+  readonly #fillCache: boolean;
+  #readAheadBytes: number;
+
+  #valid = false;
+  #block: DataBlock | undefined;
+  /** The current block's index partition, and its number within that partition. */
+  #blockPart = -1;
+  #blockIndex = -1;
+  /** The most recently used index partition. */
+  #part: IndexBlock | undefined;
+  #partNumber = -1;
+  #offset = 0;
+  readonly #entry = new EntryView();
+
+  #key = new Uint8Array(KEY_BYTES_INITIAL);
+  #keyLength = 0;
+  #keyView: Uint8Array;
+
+  // Entry offsets of one run in #runBlock. #run[#runPosition] equals #offset unless the cursor has moved on.
+  readonly #scan = new EntryView();
+  #run = new Int32Array(RUN_INITIAL);
+  #runBlock: DataBlock | undefined;
+  #runPosition = 0;
+
+  // With `reuseMemory`: the reused block object and read buffer.
+  readonly #passing: DataBlock | undefined;
+  #room: Uint8Array | undefined;
+
+  // The file range [#aheadStart, #aheadEnd), read ahead and not yet verified.
+  #ahead: Uint8Array = new Uint8Array(0);
+  #aheadStart = 0;
+  #aheadEnd = 0;
+
+  /** @internal */
+  constructor(table: TableFile, options: TableCursorOptions) {
+    this.#table = table;
+    this.#maxSeq = options.maxSeq ?? Number.POSITIVE_INFINITY;
+    this.#fillCache = options.fillCache ?? true;
+    this.#readAheadBytes = options.readAheadBytes ?? (this.#fillCache ? 0 : READ_AHEAD_BYTES_DEFAULT);
+    if (options.reuseMemory === true) this.#passing = new DataBlock();
+    this.#keyView = this.#key.subarray(0, 0);
+  }
+
+  /** True if the cursor is on an entry. The other getters are meaningful only then. */
+  get valid(): boolean {
+    return this.#valid;
+  }
+
+  /** The key, as a view that is valid until the cursor moves. */
+  get key(): Uint8Array {
+    const view = this.#keyView;
+    if (view.length === this.#keyLength && view.length > 0) return view;
+    this.#restoreIfGone();
+    return (this.#keyView = this.#key.subarray(0, this.#keyLength));
+  }
+
+  get seq(): number {
+    return this.#entry.seq;
+  }
+
+  get kind(): EntryKind {
+    return this.#entry.kind;
+  }
+
+  /** Expiry time in milliseconds since the epoch, or 0 for none. */
+  get expiresAtMs(): number {
+    return this.#entry.expiresAtMs;
+  }
+
+  /** The value, as a read-only view. It stays valid unless the cursor has `reuseMemory`. */
+  get value(): Uint8Array {
+    this.#restoreIfGone();
+    return this.#block!.data.subarray(this.#entry.valueStart, this.#entry.end);
+  }
+
+  /** The buffer that holds the value at `valueStart`, for `valueLength` bytes. Avoids allocating a view. */
+  get valueMemory(): DataView {
+    this.#restoreIfGone();
+    return this.#block!.view;
+  }
+
+  get valueStart(): number {
+    this.#restoreIfGone();
+    return this.#entry.valueStart;
+  }
+
+  get valueLength(): number {
+    return this.#entry.end - this.#entry.valueStart;
+  }
+
+  /** Moves to the first entry. */
+  first(): void {
+    this.#valid = false;
+    this.#enterFront(0, 0);
+    this.#skipForward();
+  }
+
+  /** Moves to the last entry. */
+  last(): void {
+    this.#valid = false;
+    this.#enterLast();
+    this.#skipBackward();
+  }
+
+  /** Moves to the first entry at or after (`key`, `maxSeq`), skipping newer versions of `key`. */
+  seek(key: Uint8Array, maxSeq = Number.POSITIVE_INFINITY): void {
+    this.#valid = false;
+    this.#seek(key, maxSeq < this.#maxSeq ? maxSeq : this.#maxSeq);
+    this.#skipForward();
+  }
+
+  /** Moves to the last entry with a key <= `key`. Among several versions, that is the oldest. */
+  seekForPrev(key: Uint8Array): void {
+    this.#valid = false;
+    // No sequence number is below 0: this finds the first entry of a greater key.
+    this.#seek(key, -1);
+    if (this.#valid) this.#stepBackward();
+    else this.#enterLast();
+    this.#skipBackward();
+  }
+
+  /** Moves to the first entry of the block that holds byte `offset` of the data region, 0 to `properties.dataBytes`. */
+  seekOffset(offset: number): void {
+    this.#valid = false;
+    const { partCount } = this.#table;
+    if (partCount === 0) return;
+    const p = lastAtOrBefore(partCount, (at) => this.#loadPart(at).offset(0), offset);
+    const part = this.#loadPart(p);
+    this.#enterFront(
+      p,
+      lastAtOrBefore(part.count, (at) => part.offset(at), offset),
+    );
+    this.#skipForward();
+  }
+
+  /** Moves to the next entry: an older version of the key, or the next key. */
+  next(): void {
+    if (!this.#valid) return;
+    this.#restoreIfGone();
+    this.#stepForward();
+    if (this.#valid && this.#entry.seq > this.#maxSeq) this.#skipForward();
+  }
+
+  /** Moves to the previous entry. */
+  prev(): void {
+    if (!this.#valid) return;
+    this.#restoreIfGone();
+    this.#stepBackward();
+    if (this.#valid && this.#entry.seq > this.#maxSeq) this.#skipBackward();
+  }
+
+  // The caller may have detached the buffer of the key or value. See `DataBlock.isDetached`.
+  #restoreIfGone(): void {
+    if (this.#valid && (this.#block!.isGone || this.#key.length === 0)) this.#restore();
+  }
+
+  // Reloads the current entry. If the block was detached, read-ahead is turned off, because the caller would detach
+  // each read-ahead buffer with its first value.
+  #restore(): void {
+    const before = this.#block!;
+    const distance = this.#offset - before.start;
+    this.#valid = false;
+    if (before.isGone) this.#readAheadBytes = 0;
+    const block = this.#loadBlock(this.#loadPart(this.#blockPart), this.#blockPart, this.#blockIndex, true);
+    const target = block.start + distance;
+    this.#keyLength = 0;
+    this.#loadEntry(block.restart(block.restartBefore(target + 1)));
+    while (this.#offset < target) this.#loadEntry(this.#entry.end);
+    this.#valid = true;
+  }
+
+  #skipForward(): void {
+    while (this.#valid && this.#entry.seq > this.#maxSeq) this.#stepForward();
+  }
+
+  #skipBackward(): void {
+    while (this.#valid && this.#entry.seq > this.#maxSeq) this.#stepBackward();
+  }
+
+  #seek(key: Uint8Array, seq: number): void {
+    checkBytes('key', key);
+    const p = this.#table.findPart(key, seq);
+    if (p >= this.#table.partCount) return;
+    const part = this.#loadPart(p);
+    const i = part.find(key, seq);
+    if (i >= part.count) return;
+    const block = this.#loadBlock(part, p, i, true);
+    const offset = findEntry(block, key, seq, this.#entry);
+    if (offset < 0) {
+      this.#enterFront(p, i + 1);
+      return;
+    }
+    const { shared, unshared, suffixStart, valueStart } = this.#entry;
+    this.#reserveKey(shared + unshared);
+    copyBytes(this.#key, 0, key, 0, shared);
+    copyBytes(this.#key, shared, block.data, suffixStart, valueStart);
+    this.#keyLength = shared + unshared;
+    this.#offset = offset;
+    this.#valid = true;
+  }
+
+  // Moves to the first entry of block `i` in partition `p`, or of the next partition if `i` is past the end.
+  #enterFront(p: number, i: number): void {
+    const part = this.#loadPart(p);
+    if (i >= part.count) {
+      if (p + 1 < this.#table.partCount) this.#enterFront(p + 1, 0);
+      return;
+    }
+    const block = this.#loadBlock(part, p, i, true);
+    this.#keyLength = 0;
+    this.#loadEntry(block.start);
+    this.#valid = true;
+  }
+
+  #stepForward(): void {
+    const block = this.#block!;
+    this.#valid = false;
+    const offset = this.#entry.end;
+    if (offset >= block.entriesEnd) {
+      this.#enterFront(this.#blockPart, this.#blockIndex + 1);
+      return;
+    }
+    this.#loadEntry(offset);
+    this.#valid = true;
+  }
+
+  // Parses the entry at `offset`, which follows the one whose key is in #key.
+  #loadEntry(offset: number): void {
+    const block = this.#block!;
+    const entry = this.#entry;
+    parseEntry(block, offset, entry);
+    const shared = entry.shared;
+    const keyLength = shared + entry.unshared;
+    if (shared > this.#keyLength) throw this.#corrupt(offset);
+    if (keyLength > this.#key.length) this.#reserveKey(keyLength);
+    copyBytes(this.#key, shared, block.data, entry.suffixStart, entry.valueStart);
+    this.#keyLength = keyLength;
+    this.#offset = offset;
+  }
+
+  #enterLast(): void {
+    const p = this.#table.partCount - 1;
+    this.#enterBack(p, this.#loadPart(p).count - 1);
+  }
+
+  // Moves to the last entry of block `i` in partition `p`, or of the previous partition if `i` < 0.
+  #enterBack(p: number, i: number): void {
+    if (i < 0) {
+      if (p > 0) this.#enterBack(p - 1, this.#loadPart(p - 1).count - 1);
+      return;
+    }
+    const block = this.#loadBlock(this.#loadPart(p), p, i, false);
+    this.#scanRun(block, block.restartBefore(block.entriesEnd), block.entriesEnd);
+    this.#loadFromRun(0);
+  }
+
+  #stepBackward(): void {
+    const block = this.#block!;
+    this.#valid = false;
+    if (this.#offset === block.start) {
+      this.#enterBack(this.#blockPart, this.#blockIndex - 1);
+      return;
+    }
+    const known = this.#entry.shared;
+    const isInRun = this.#runBlock === block && this.#runPosition > 0 && this.#run[this.#runPosition] === this.#offset;
+    if (isInRun) this.#runPosition--;
+    else this.#scanRun(block, block.restartBefore(this.#offset), this.#offset);
+    this.#loadFromRun(known);
+  }
+
+  // Collects the offsets of the entries from a restart point up to `end`, exclusive; the last one becomes the position.
+  #scanRun(block: DataBlock, restart: number, end: number): void {
+    const scan = this.#scan;
+    let count = 0;
+    let offset = block.restart(restart);
+    while (offset < end) {
+      if (count === this.#run.length) {
+        const grown = new Int32Array(2 * count);
+        grown.set(this.#run);
+        this.#run = grown;
+      }
+      this.#run[count++] = offset;
+      parseEntry(block, offset, scan);
+      offset = scan.end;
+    }
+    if (offset !== end) throw this.#corrupt(end);
+    this.#runBlock = block;
+    this.#runPosition = count - 1;
+  }
+
+  // Loads the entry at #runPosition. The first `known` bytes of #key are already correct.
+  #loadFromRun(known: number): void {
+    const block = this.#block!;
+    const entry = this.#entry;
+    const offset = this.#run[this.#runPosition]!;
+    parseEntry(block, offset, entry);
+    const shared = entry.shared;
+    const keyLength = shared + entry.unshared;
+    if (keyLength > this.#key.length) this.#reserveKey(keyLength);
+    if (known < shared) this.#gatherKey(known, shared);
+    copyBytes(this.#key, shared, block.data, entry.suffixStart, entry.valueStart);
+    this.#keyLength = keyLength;
+    this.#offset = offset;
+    this.#valid = true;
+  }
+
+  // Fills #key[from..to), which the entry at #runPosition shares with its predecessor, from the suffixes before it.
+  #gatherKey(from: number, to: number): void {
+    const block = this.#block!;
+    const scan = this.#scan;
+    let missingEnd = to;
+    for (let position = this.#runPosition - 1; missingEnd > from; position--) {
+      if (position < 0) throw this.#corrupt(this.#run[0]!);
+      parseEntry(block, this.#run[position]!, scan);
+      if (scan.shared + scan.unshared < missingEnd) throw this.#corrupt(this.#run[position]!);
+      if (scan.shared >= missingEnd) continue;
+      const start = scan.shared > from ? scan.shared : from;
+      const suffix = scan.suffixStart - scan.shared;
+      copyBytes(this.#key, start, block.data, suffix + start, suffix + missingEnd);
+      missingEnd = start;
+    }
+  }
+
+  #reserveKey(length: number): void {
+    if (length <= this.#key.length) return;
+    const grown = new Uint8Array(2 * length);
+    if (this.#key.length > 0) grown.set(this.#key);
+    this.#key = grown;
+    this.#keyView = grown.subarray(0, 0);
+  }
+
+  #loadPart(p: number): IndexBlock {
+    if (this.#part === undefined || this.#partNumber !== p) {
+      this.#part = this.#table.part(p, this.#fillCache);
+      this.#partNumber = p;
+    }
+    return this.#part;
+  }
+
+  #loadBlock(part: IndexBlock, p: number, i: number, isForward: boolean): DataBlock {
+    const block = this.#readBlock(part, p, i, isForward);
+    this.#block = block;
+    this.#blockPart = p;
+    this.#blockIndex = i;
+    return block;
+  }
+
+  #readBlock(part: IndexBlock, p: number, i: number, isForward: boolean): DataBlock {
+    const current = this.#block;
+    if (current && i === this.#blockIndex && p === this.#blockPart && !current.isGone) return current;
+    const table = this.#table;
+    if (this.#readAheadBytes === 0 || !isForward) return table.block(part, p, i, this.#fillCache);
+    const start = part.offset(i);
+    const end = part.offset(i + 1);
+    const isAhead = start >= this.#aheadStart && end <= this.#aheadEnd && this.#ahead.length > 0;
+    const cached = isAhead ? undefined : table.cachedBlock(p, i);
+    if (cached) return cached;
+    this.#forgetPassing();
+    if (!isAhead) this.#readAhead(part, i);
+    const at = start - this.#aheadStart;
+    return this.#passing === undefined
+      ? table.decodeBlock(part, i, this.#ahead.subarray(at, end - this.#aheadStart))
+      : table.decodeBlockAt(part, i, this.#ahead, at, this.#passing);
+  }
+
+  // Drops references to the reused block before it is overwritten.
+  #forgetPassing(): void {
+    if (this.#block === this.#passing) this.#block = undefined;
+    if (this.#runBlock === this.#passing) this.#runBlock = undefined;
+  }
+
+  // Reads block `first` and as many following blocks of the partition as fit the read-ahead size.
+  #readAhead(part: IndexBlock, first: number): void {
+    const start = part.offset(first);
+    let next = first + 1;
+    while (next < part.count && part.offset(next + 1) - start <= this.#readAheadBytes) next++;
+    const end = part.offset(next);
+    this.#aheadEnd = 0;
+    this.#ahead = this.#table.readSync(start, this.#memoryFor(end - start));
+    this.#aheadStart = start;
+    this.#aheadEnd = end;
+  }
+
+  #memoryFor(bytes: number): Uint8Array {
+    if (this.#passing === undefined) return sharedMemory(bytes);
+    if (this.#room === undefined || this.#room.length < bytes) {
+      this.#room = sharedMemory(Math.max(bytes, this.#readAheadBytes));
+    }
+    return this.#room.subarray(0, bytes);
+  }
+
+  #corrupt(offset: number): Error {
+    const block = this.#block!;
+    return corruptBlock(block.file, block.fileOffset, `its entries near ${offset} are inconsistent`);
+  }
+}

@@ -1,0 +1,251 @@
+import type { File } from 'nori-io';
+import type { Counter, Meter } from 'nori-observe';
+import type { BlockCache } from '../cache/block-cache.js';
+import { checkBlock, decompressBlock } from '../format/block-contents.js';
+import { SlotArray } from '../cache/cache-unit.js';
+import { compareKeys } from '../compare.js';
+import { corruptBlock, DataBlock } from '../format/data-block.js';
+import { SSTableError } from '../errors.js';
+import { BLOCK_TRAILER_BYTES, COMPRESSION_NONE, DATA_BLOCK_BYTES_MAX, STORED_BLOCK_BYTES_MIN } from '../format/constants.js';
+import { IndexBlock } from '../format/index-block.js';
+import { asSharedMemory, sharedMemory } from '../shared-memory.js';
+import { corrupt, type TableContents } from './table-metadata.js';
+
+/** Point lookups read blocks up to this size into a shared scratch buffer. */
+const SCRATCH_BYTES = 64 * 1024;
+const scratch = new Uint8Array(SCRATCH_BYTES);
+const scratchBlock = new DataBlock();
+
+/**
+ * Loads the data blocks and index partitions of an open table, from the cache or the file.
+ *
+ * A *part* is an index block that points to data blocks: the pinned index of a small table, or one partition of a
+ * two-level index. A data block is addressed by its part number `p` and its position `i` in that part.
+ */
+export class TableFile {
+  readonly path: string;
+  readonly contents: TableContents;
+  /** Number of parts. 1 for a single-level index. */
+  readonly partCount: number;
+  readonly #single: IndexBlock | undefined;
+  readonly #file: File;
+  readonly #cache: BlockCache | undefined;
+  readonly #partSlots: SlotArray<IndexBlock> | undefined;
+  /** Cache slots for the data blocks of each part, allocated on demand. */
+  readonly #blockSlots: (SlotArray<DataBlock> | undefined)[];
+  readonly #readCount: Counter | undefined;
+  readonly #readBytes: Counter | undefined;
+  #closed = false;
+  /** Number of file reads since the table was opened. `readBytes` is their total size. */
+  reads = 0;
+  readBytes = 0;
+
+  constructor(file: File, path: string, contents: TableContents, cache?: BlockCache, meter?: Meter) {
+    const { footer, index, memoryBytes } = contents;
+    this.path = path;
+    this.contents = contents;
+    this.partCount = footer.hasTwoLevelIndex ? index.count : 1;
+    this.#single = footer.hasTwoLevelIndex ? undefined : index;
+    this.#file = file;
+    this.#cache = cache;
+    if (cache) cache.pinnedBytes += memoryBytes;
+    this.#partSlots = cache && footer.hasTwoLevelIndex ? new SlotArray(index.count) : undefined;
+    this.#blockSlots = new Array<SlotArray<DataBlock> | undefined>(this.partCount).fill(undefined);
+    this.#readCount = meter?.counter(
+      'nori_sstable_reads_total',
+      {},
+      { help: 'Data block and index partition reads from SSTable files.' },
+    );
+    this.#readBytes = meter?.counter(
+      'nori_sstable_read_bytes_total',
+      {},
+      { help: 'Bytes of data blocks and index partitions read from SSTable files.' },
+    );
+  }
+
+  /** The part that would contain (key, seq), or `partCount` if all parts end before it. */
+  findPart(key: Uint8Array, seq: number): number {
+    return this.#single === undefined ? this.contents.index.find(key, seq) : 0;
+  }
+
+  /** Returns part `p`. If it has to be read and `fillCache` is set, it is offered to the cache. */
+  part(p: number, fillCache: boolean): IndexBlock {
+    return this.#single ?? this.#partition(p, fillCache);
+  }
+
+  #partition(p: number, fillCache: boolean): IndexBlock {
+    this.assertOpen();
+    const cache = this.#cache;
+    const slots = this.#partSlots;
+    const cached = slots?.items[p];
+    if (cached) {
+      cached.referenced = true;
+      cache!.indexHits++;
+      return cached;
+    }
+    if (cache) cache.indexMisses++;
+    const { index } = this.contents;
+    const part = this.decodePartition(p, this.readSync(index.offset(p), new Uint8Array(storedBytes(index, p))));
+    if (cache && fillCache && cache.admits(slots!, p, part.memoryBytes))
+      cache.insert(slots!, p, part, part.memoryBytes);
+    return part;
+  }
+
+  /** Verifies and decodes partition `p` in place. `bytes` includes the trailer. */
+  decodePartition(p: number, bytes: Uint8Array): IndexBlock {
+    const { index, properties } = this.contents;
+    const size = index.size(p);
+    const end = properties.dataBytes;
+    const bounds = { end, isPart: true, sizeMin: STORED_BLOCK_BYTES_MIN, sizeMax: DATA_BLOCK_BYTES_MAX };
+    let problem = checkBlock(bytes, 0, size);
+    if (problem === undefined && bytes[size] !== COMPRESSION_NONE) problem = 'it is marked as compressed';
+    const part = problem
+      ? undefined
+      : IndexBlock.decode(bytes.subarray(0, size), { start: p === 0 ? 0 : undefined, ...bounds });
+    if (part === undefined) throw this.#corruptPartition(p, problem ?? 'an entry is invalid');
+    const last = part.count - 1;
+    const isAgreed =
+      compareKeys(part.separatorKey(last), index.separatorKey(p)) === 0 &&
+      part.separatorSeq(last) === index.separatorSeq(p) &&
+      (p < this.partCount - 1 || part.offset(part.count) === end);
+    if (!isAgreed) throw this.#corruptPartition(p, 'its end does not match the top-level index');
+    return part;
+  }
+
+  #corruptPartition(p: number, problem: string): SSTableError {
+    const offset = this.contents.index.offset(p);
+    return corrupt('SSTABLE_CORRUPT_INDEX', `index partition ${p}`, problem, this.path, { offset });
+  }
+
+  /** Data block `i` of part `p` from the cache, if it is there. */
+  cachedBlock(p: number, i: number): DataBlock | undefined {
+    this.assertOpen();
+    const cache = this.#cache;
+    if (cache === undefined) return undefined;
+    const block = this.#blockSlots[p]?.items[i];
+    if (block !== undefined) {
+      if (block.isGone) {
+        cache.forget(block);
+        return undefined;
+      }
+      // Skip a redundant store, which would dirty the cache line.
+      if (!block.referenced) block.referenced = true;
+      cache.hits++;
+      return block;
+    }
+    return undefined;
+  }
+
+  countMiss(): void {
+    if (this.#cache !== undefined) this.#cache.misses++;
+  }
+
+  /**
+   * Reads a data block after a {@link TableFile.cachedBlock} miss and offers it to the cache. If it is not admitted,
+   * the next read of any table may overwrite it. See {@link isTransient}.
+   */
+  passingBlock(part: IndexBlock, p: number, i: number): DataBlock {
+    this.countMiss();
+    const stored = storedBytes(part, i);
+    const bytes = stored <= SCRATCH_BYTES ? scratch.subarray(0, stored) : new Uint8Array(stored);
+    const offset = part.offset(i);
+    const block = this.#decode(this.readSync(offset, bytes), 0, part.size(i), offset, scratchBlock);
+    return this.#admitted(block, part, p, i) ?? block;
+  }
+
+  /** True if `block` is in the scratch buffer, which the next read overwrites. */
+  isPassing(block: DataBlock): boolean {
+    return block === scratchBlock && block.data.length <= SCRATCH_BYTES;
+  }
+
+  /** Returns a data block from the cache or the file. The block stays valid. */
+  block(part: IndexBlock, p: number, i: number, fillCache: boolean): DataBlock {
+    const cached = this.cachedBlock(p, i);
+    if (cached) return cached;
+    this.countMiss();
+    const bytes = this.readSync(part.offset(i), sharedMemory(storedBytes(part, i)));
+    const block = this.decodeBlock(part, i, bytes);
+    return (fillCache ? this.#admitted(block, part, p, i) : undefined) ?? block;
+  }
+
+  // Offers `block` to the cache, and returns the cached copy if it is admitted.
+  #admitted(block: DataBlock, part: IndexBlock, p: number, i: number): DataBlock | undefined {
+    const cache = this.#cache;
+    if (cache === undefined) return undefined;
+    const slots = (this.#blockSlots[p] ??= new SlotArray<DataBlock>(part.count));
+    return cache.admits(slots, i, block.size) ? cache.insertBlock(slots, i, block) : undefined;
+  }
+
+  /** Verifies and decodes data block `i`, in place unless it is compressed. `bytes` includes the trailer. */
+  decodeBlock(part: IndexBlock, i: number, bytes: Uint8Array): DataBlock {
+    return this.#decode(bytes, 0, part.size(i), part.offset(i), new DataBlock());
+  }
+
+  /** Like {@link TableFile.decodeBlock}, for a block at offset `at` of `bytes`. Reuses `out`. */
+  decodeBlockAt(part: IndexBlock, i: number, bytes: Uint8Array, at: number, out: DataBlock): DataBlock {
+    return this.#decode(bytes, at, part.size(i), part.offset(i), out);
+  }
+
+  #decode(bytes: Uint8Array, at: number, size: number, offset: number, out: DataBlock): DataBlock {
+    const problem = checkBlock(bytes, at, size);
+    if (problem) throw corruptBlock(this.path, offset, problem);
+    const type = bytes[at + size]!;
+    if (type === COMPRESSION_NONE) return out.reset(bytes, at, size, this.path, offset);
+    const contents = decompressBlock(bytes, at, size, type, this.path, offset);
+    if (typeof contents === 'string') throw corruptBlock(this.path, offset, contents);
+    return out.reset(asSharedMemory(contents), 0, contents.length, this.path, offset);
+  }
+
+  /** Fills `bytes` from `offset` and returns the filled part. */
+  readSync(offset: number, bytes: Uint8Array): Uint8Array {
+    this.assertOpen();
+    const count = this.#file.readSync(bytes, offset);
+    this.#countRead(count);
+    return count === bytes.length ? bytes : bytes.subarray(0, count);
+  }
+
+  /** Asynchronous {@link TableFile.readSync}. */
+  async read(offset: number, bytes: Uint8Array): Promise<Uint8Array> {
+    this.assertOpen();
+    const count = await this.#file.read(bytes, offset);
+    this.#countRead(count);
+    return count === bytes.length ? bytes : bytes.subarray(0, count);
+  }
+
+  assertOpen(): void {
+    if (this.#closed)
+      throw new SSTableError('SSTABLE_CLOSED', 'The table was closed. Open it again', { file: this.path });
+  }
+
+  /** Evicts the table's blocks and closes the file. Idempotent. */
+  async close(): Promise<void> {
+    if (this.#release()) await this.#file.close();
+  }
+
+  closeSync(): void {
+    if (this.#release()) this.#file.closeSync();
+  }
+
+  #release(): boolean {
+    if (this.#closed) return false;
+    this.#closed = true;
+    const cache = this.#cache;
+    if (cache === undefined) return true;
+    cache.pinnedBytes -= this.contents.memoryBytes;
+    if (this.#partSlots) cache.removeAll(this.#partSlots);
+    for (const slots of this.#blockSlots) if (slots) cache.removeAll(slots);
+    return true;
+  }
+
+  #countRead(count: number): void {
+    this.reads++;
+    this.readBytes += count;
+    this.#readCount?.inc();
+    this.#readBytes?.inc(count);
+  }
+}
+
+/** Size of block `i` in the file, with its trailer. */
+export function storedBytes(index: IndexBlock, i: number): number {
+  return index.size(i) + BLOCK_TRAILER_BYTES;
+}

@@ -1,0 +1,128 @@
+// Loads and verifies the metadata that an open table pins: footer, properties, filter and top-level index.
+import { codecFor } from 'nori-io';
+import { checkBlock, unsupportedCompression } from '../format/block-contents.js';
+import { BloomFilter } from '../format/bloom-filter.js';
+import { SSTableError, type SSTableErrorCode } from '../errors.js';
+import { type BlockHandle, decodeFooter, type Footer, notATable } from '../format/footer.js';
+import {
+  COMPRESSION_NONE,
+  DATA_BLOCK_BYTES_MAX,
+  FOOTER_BYTES,
+  INDEX_PARTITION_BYTES_MAX,
+  INDEX_PARTITION_BYTES_MIN,
+  STORED_BLOCK_BYTES_MIN,
+} from '../format/constants.js';
+import { IndexBlock, type IndexBounds } from '../format/index-block.js';
+import { decodeProperties } from '../format/properties-block.js';
+import type { TableProperties } from '../types.js';
+
+const TAIL_BYTES_MAX = 2 ** 32;
+const FIRST_READ_BYTES_MIN = 16 * 1024;
+const FIRST_READ_BYTES_MAX = 512 * 1024;
+/** The metadata of a typical table is less than 1/32 of the file. */
+const FIRST_READ_SHIFT = 5;
+
+/** A range of the file that {@link openTable} needs. */
+export interface ReadRequest {
+  readonly offset: number;
+  readonly length: number;
+}
+
+/** The pinned metadata of an open table. */
+export interface TableContents {
+  readonly footer: Footer;
+  readonly properties: TableProperties;
+  /** The whole index, or the top level of a two-level index. */
+  readonly index: IndexBlock;
+  readonly filter: BloomFilter | undefined;
+  /** Total memory use. */
+  readonly memoryBytes: number;
+}
+
+/**
+ * Loads the metadata. It yields the file ranges it needs and receives their bytes, so synchronous and asynchronous
+ * callers share it. The first read guesses the metadata size, and is enough unless keys are large.
+ */
+export function* openTable(path: string, fileBytes: number): Generator<ReadRequest, TableContents, Uint8Array> {
+  if (fileBytes < FOOTER_BYTES) throw notATable(path);
+  const guess = Math.min(Math.max(fileBytes >>> FIRST_READ_SHIFT, FIRST_READ_BYTES_MIN), FIRST_READ_BYTES_MAX);
+  let start = Math.max(0, fileBytes - guess);
+  let tail = yield { offset: start, length: fileBytes - start };
+  if (tail.length < fileBytes - start) throw notATable(path);
+  const footer = decodeFooter(tail.subarray(tail.length - FOOTER_BYTES), path, fileBytes);
+  if (footer.tailStart < start) {
+    start = footer.tailStart;
+    const length = fileBytes - FOOTER_BYTES - start;
+    if (length > TAIL_BYTES_MAX) throw corrupt('SSTABLE_CORRUPT_INDEX', 'index', 'it is too large', path, footer.index);
+    tail = yield { offset: start, length };
+  }
+  return decodeTail(path, fileBytes, footer, tail, start);
+}
+
+// `tail` holds the file from offset `start`, which is at or before footer.tailStart.
+function decodeTail(path: string, fileBytes: number, footer: Footer, tail: Uint8Array, start: number): TableContents {
+  const contentsOf = (handle: BlockHandle, code: SSTableErrorCode, what: string): Uint8Array => {
+    const at = handle.offset - start;
+    const problem = checkBlock(tail, at, handle.size);
+    if (problem) throw corrupt(code, what, problem, path, handle);
+    const type = tail[at + handle.size]!;
+    if (type !== COMPRESSION_NONE) throw unsupportedCompression(type, path, handle.offset);
+    return tail.subarray(at, at + handle.size);
+  };
+  const propertyBytes = contentsOf(footer.properties, 'SSTABLE_CORRUPT_PROPERTIES', 'properties block');
+  const corruptProperties = (problem: string): SSTableError =>
+    corrupt('SSTABLE_CORRUPT_PROPERTIES', 'properties block', problem, path, footer.properties);
+  const properties = decodeProperties(propertyBytes, fileBytes);
+  if (typeof properties === 'string') throw corruptProperties(properties);
+  if (typeof properties === 'number') throw unsupportedCompression(properties, path, footer.properties.offset);
+  requireCodec(properties, path, footer.properties.offset);
+
+  // Copy the blocks, so that the whole tail buffer is not retained.
+  const indexBytes = contentsOf(footer.index, 'SSTABLE_CORRUPT_INDEX', 'index').slice();
+  const index = IndexBlock.decode(indexBytes, boundsOf(footer, properties));
+  if (!index) throw corrupt('SSTABLE_CORRUPT_INDEX', 'index', 'an entry is invalid', path, footer.index);
+  const isAgreed = footer.hasTwoLevelIndex
+    ? properties.dataBlocks >= index.count
+    : properties.dataBlocks === index.count && properties.dataBytes === footer.tailStart;
+  if (!isAgreed) throw corruptProperties('it does not match the index');
+  let filter: BloomFilter | undefined;
+  if (footer.filter) {
+    const decoded = BloomFilter.decode(contentsOf(footer.filter, 'SSTABLE_CORRUPT_FILTER', 'filter').slice());
+    if (decoded === 'corrupt') {
+      throw corrupt('SSTABLE_CORRUPT_FILTER', 'filter', 'its size is invalid', path, footer.filter);
+    }
+    if (decoded !== 'unknown') filter = decoded;
+  }
+  const memoryBytes = index.memoryBytes + (filter ? footer.filter!.size : 0) + footer.properties.size;
+  return { footer, properties, index, filter, memoryBytes };
+}
+
+function boundsOf(footer: Footer, properties: TableProperties): IndexBounds {
+  const isPart = false;
+  if (footer.hasTwoLevelIndex) {
+    const sizes = { sizeMin: INDEX_PARTITION_BYTES_MIN, sizeMax: INDEX_PARTITION_BYTES_MAX };
+    return { start: properties.dataBytes, end: footer.tailStart, isPart, ...sizes };
+  }
+  return { start: 0, end: footer.tailStart, isPart, sizeMin: STORED_BLOCK_BYTES_MIN, sizeMax: DATA_BLOCK_BYTES_MAX };
+}
+
+// Fails at open, not at the first lookup, if this runtime lacks the table's codec.
+function requireCodec({ compression }: TableProperties, path: string, offset: number): void {
+  try {
+    codecFor(compression);
+  } catch (error) {
+    throw unsupportedCompression(compression, path, offset, error);
+  }
+}
+
+/** The error for a corrupt part of a table. */
+export function corrupt(
+  code: SSTableErrorCode,
+  what: string,
+  problem: string,
+  file: string,
+  handle: { readonly offset: number },
+): SSTableError {
+  const message = `The ${what} is damaged: ${problem}. Restore the table from a backup`;
+  return new SSTableError(code, message, { file, offset: handle.offset });
+}

@@ -1,0 +1,44 @@
+// Cursors that read everything into the same memory: nothing that they know of one block may be taken for another's.
+import { expect, test } from 'vitest';
+import { SSTableReader, type TableEntry } from '../../src/index.js';
+import { entryAt, memoryFileSystem, PATH, put, readBytes, tableOf, writeBytes, writeTable } from '../support.js';
+
+const valuesOf = (prefix: string, sizes: readonly number[]): TableEntry[] =>
+  sizes.map((size, i) => put(`${prefix}${i}`, prefix.repeat(size)));
+
+// Two blocks, in which the third entries begin at the same offset, and the second ones do not.
+const entries = [...valuesOf('a', [10, 40, 20, 100]), ...valuesOf('b', [40, 10, 20, 100])];
+const BLOCKS = { blockBytes: 240 };
+/** One block at a time. */
+const REUSING = { fillCache: false, readAheadBytes: 1, reuseMemory: true };
+
+test('a step backward finds the entry before, not where one was in the block before', async () => {
+  const table = await tableOf(entries, BLOCKS);
+  expect(table.properties.dataBlocks).toBe(2);
+  const cursor = table.cursor(REUSING);
+  cursor.seek(entries[3]!.key);
+  cursor.prev();
+  for (const next of [3, 4, 5, 6]) {
+    cursor.next();
+    expect(entryAt(cursor)).toEqual(entries[next]);
+  }
+  cursor.prev();
+  expect(entryAt(cursor)).toEqual(entries[5]);
+  await table.close();
+});
+
+test('after a damaged block the one before is read again', async () => {
+  const fs = await memoryFileSystem();
+  const { dataBytes } = await writeTable(fs, PATH, entries, BLOCKS);
+  const bytes = await readBytes(fs, PATH);
+  bytes[dataBytes - 20]! ^= 1;
+  await writeBytes(fs, PATH, bytes);
+  const table = await SSTableReader.open({ fs, path: PATH });
+  const cursor = table.cursor(REUSING);
+  cursor.seek(entries[3]!.key);
+  expect(() => cursor.next()).toThrow(/checksum/);
+  expect(cursor.valid).toBe(false);
+  cursor.seek(entries[1]!.key);
+  expect(entryAt(cursor)).toEqual(entries[1]);
+  await table.close();
+});

@@ -1,8 +1,7 @@
 // Values are copied by different ways, depending on their length, on whose memory they lie in, and on where in it they begin.
 import { expect, test } from 'vitest';
-import { copyView } from '../src/compare.js';
+import { copyOut, copyView } from '../src/copy.js';
 import { BlockCache, SSTableReader, SSTableWriter } from '../src/index.js';
-import { copyOut } from '../src/value-pool.js';
 import { COMPRESSIONS, memoryFileSystem, PATH, put, tableOf, text, utf8 } from './support.js';
 
 const MEMORY_BYTES = 40_000;

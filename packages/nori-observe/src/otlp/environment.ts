@@ -1,9 +1,9 @@
 // Parses the standard OpenTelemetry environment variables:
 // https://opentelemetry.io/docs/specs/otel/configuration/sdk-environment-variables
 import type { CollectorOptions } from './collector.js';
-import type { OtlpLogsOptions } from './logs-exporter.js';
-import type { OtlpMetricsOptions } from './metrics-exporter.js';
-import type { OtlpSpansOptions } from './spans-exporter.js';
+import type { OtlpLogsOptions } from './logs.js';
+import type { OtlpMetricsOptions } from './metrics.js';
+import type { OtlpSpansOptions } from './spans.js';
 
 type Environment = Readonly<Record<string, string | undefined>>;
 

@@ -1,6 +1,31 @@
+import { BatchExporter, type BatchOptions } from './batch-exporter.js';
 import { fromHex, nanoseconds, writeAttributes } from './encoding.js';
-import type { LogRecord, LogSeverity } from './log-record.js';
 import { ProtobufWriter } from './protobuf-writer.js';
+
+export type LogSeverity = 'trace' | 'debug' | 'info' | 'warn' | 'error' | 'fatal';
+
+export interface LogRecord {
+  /** Milliseconds since the epoch. */
+  readonly atMs: number;
+  readonly severity: LogSeverity;
+  /** The message. */
+  readonly body: string;
+  readonly attributes?: Readonly<Record<string, string | number | boolean>>;
+  /** 32 hex digits, if the record belongs to a trace. */
+  readonly traceId?: string | undefined;
+  /** 16 hex digits. */
+  readonly spanId?: string | undefined;
+}
+
+/** Options of {@link OtlpLogsExporter}. Do not export the errors passed to `onFailure` through the same exporter. */
+export interface OtlpLogsOptions extends BatchOptions {}
+
+/** Sends log records to an OpenTelemetry collector in batches. */
+export class OtlpLogsExporter extends BatchExporter<LogRecord> {
+  constructor(options: OtlpLogsOptions) {
+    super(options, { what: 'Logs', delayMs: 1000, encode: encodeLogs });
+  }
+}
 
 const SEVERITIES: Readonly<Record<LogSeverity, number>> = {
   trace: 1,
@@ -12,7 +37,7 @@ const SEVERITIES: Readonly<Record<LogSeverity, number>> = {
 };
 
 /** Encodes an OTLP 1 `ExportLogsServiceRequest`. */
-export function encodeLogs(records: readonly LogRecord[], resource: Readonly<Record<string, string>>): Uint8Array {
+function encodeLogs(records: readonly LogRecord[], resource: Readonly<Record<string, string>>): Uint8Array {
   const out = new ProtobufWriter();
   out.message(1, (resourceLogs) => {
     resourceLogs.message(1, (to) => writeAttributes(to, 1, Object.entries(resource)));

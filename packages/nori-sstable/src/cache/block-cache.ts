@@ -1,8 +1,8 @@
-import { type Cacheable, CacheUnit, type SlotArray, UNIT_OVERHEAD_BYTES } from './cache-unit.js';
-import { DataBlock } from '../format/data-block.js';
-import { copyEntryIndex, prepareEntryIndex, writeEntryIndex } from './entry-index.js';
 import { SSTableError } from '../errors.js';
+import { DataBlock } from '../format/data-block.js';
 import { sharedMemory } from '../shared-memory.js';
+import { type Cacheable, CacheUnit, type SlotArray, UNIT_OVERHEAD_BYTES } from './cache-unit.js';
+import { copyEntryIndex, prepareEntryIndex, writeEntryIndex } from './entry-index.js';
 
 const SLAB_BYTES_MAX = 64 * 1024;
 const SLAB_BYTES_MIN = 1024;

@@ -5,8 +5,7 @@
 //   prefix 0 .. prefix n-1 (big-endian, padded with zeros) | offset 0 .. offset n-1 (from the start of the block)
 import { compareRanges } from '../compare.js';
 import { type DataBlock, EntryView, parseEntry } from '../format/data-block.js';
-import { prefixAt } from '../prefix-search.js';
-import { lowerBound } from '../lower-bound.js';
+import { lowerBound, prefixAt } from '../prefix-search.js';
 
 /** If more entries than this share a prefix, searching the restart points is faster. */
 const TIES_MAX = 24;

@@ -4,6 +4,7 @@
 import { readU32LE } from 'nori-io';
 import type { CacheUnit, SlotArray } from '../cache/cache-unit.js';
 import { SSTableError } from '../errors.js';
+import type { EntryKind } from '../types.js';
 import {
   DATA_BLOCK_BYTES_MIN,
   ENTRY_BYTES_MIN,
@@ -12,7 +13,6 @@ import {
   KIND_PUT,
   KIND_TOMBSTONE,
 } from './constants.js';
-import type { EntryKind } from '../types.js';
 
 const TWO_28 = 0x1000_0000;
 const VARINT_BYTES_MAX = 8;

@@ -4,11 +4,11 @@
 //   entry 0 .. entry n-1 | n: u32        entry: key length, sequence, offset, size (varints), key
 import { readU32LE, readVarint, VarintCursor, varintSize, writeU32LE, writeVarint } from 'nori-io';
 import type { Cacheable, CacheUnit, SlotArray } from '../cache/cache-unit.js';
-import { compareRanges, copyBytes } from '../compare.js';
-import type { BlockHandle } from './footer.js';
+import { compareRanges } from '../compare.js';
+import { copyBytes } from '../copy.js';
+import { lowerBound, prefixAt } from '../prefix-search.js';
 import { BLOCK_TRAILER_BYTES, INDEX_ENTRY_BYTES_MIN, KEY_BYTES_MAX } from './constants.js';
-import { prefixAt } from '../prefix-search.js';
-import { lowerBound } from '../lower-bound.js';
+import type { BlockHandle } from './footer.js';
 
 const INITIAL_BYTES = 4096;
 /** Prefixes that fill a cache line. */

@@ -4,8 +4,8 @@
 import { TextDecoder, TextEncoder } from 'node:util';
 import { readVarint, VarintCursor, varintSize, writeVarint } from 'nori-io';
 import { compareKeys } from '../compare.js';
-import { COMPRESSION_NAMES, COMPRESSION_NONE } from './constants.js';
 import type { TableProperties } from '../types.js';
+import { COMPRESSION_NAMES, COMPRESSION_NONE } from './constants.js';
 
 const NAME_BYTES_MAX = 255;
 /** Property names with this prefix are reserved for the format. */

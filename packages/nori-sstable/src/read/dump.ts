@@ -1,8 +1,8 @@
 import { compareKeys } from '../compare.js';
 import { copyProperties } from '../format/properties-block.js';
+import type { TableEntry, TableProperties } from '../types.js';
 import { TableCursor } from './table-cursor.js';
 import type { TableFile } from './table-file.js';
-import type { TableEntry, TableProperties } from '../types.js';
 
 /** One item of a table dump, discriminated by `type`. Items are in file order, and keys and values are copies. */
 export type TableDumpItem =

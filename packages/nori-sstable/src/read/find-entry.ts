@@ -1,6 +1,6 @@
+import { findInEntryIndex } from '../cache/entry-index.js';
 import { compareRanges } from '../compare.js';
 import { type DataBlock, type EntryView, parseEntry } from '../format/data-block.js';
-import { findInEntryIndex } from '../cache/entry-index.js';
 
 /**
  * Finds the first entry at or after (key, seq), parses it into `out`, and returns its offset. Returns -1 if all entries

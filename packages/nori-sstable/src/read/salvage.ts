@@ -1,10 +1,8 @@
 import { crc32c, type File, type FileSystem, IoError, readU32LE } from 'nori-io';
+import { compareKeys } from '../compare.js';
+import { checkPlace, SSTableError, type SSTableErrorCode } from '../errors.js';
 import { checkBlock, decompressBlock, unsupportedCompression } from '../format/block-contents.js';
 import { BloomFilter } from '../format/bloom-filter.js';
-import { compareKeys } from '../compare.js';
-import { DataBlock, EntryView, parseEntry } from '../format/data-block.js';
-import { checkPlace, SSTableError, type SSTableErrorCode } from '../errors.js';
-import { type BlockHandle, decodeFooter, type Footer, notATable } from '../format/footer.js';
 import {
   BLOCK_TRAILER_BYTES,
   COMPRESSION_NONE,
@@ -14,10 +12,12 @@ import {
   INDEX_PARTITION_BYTES_MIN,
   STORED_BLOCK_BYTES_MIN,
 } from '../format/constants.js';
+import { DataBlock, EntryView, parseEntry } from '../format/data-block.js';
+import { type BlockHandle, decodeFooter, type Footer, notATable } from '../format/footer.js';
 import { IndexBlock } from '../format/index-block.js';
 import { decodeProperties } from '../format/properties-block.js';
-import { corrupt } from './table-metadata.js';
 import type { TableEntry, TableProperties } from '../types.js';
+import { corrupt } from './table-metadata.js';
 
 const FOOTER_CRC_OFFSET = 84;
 

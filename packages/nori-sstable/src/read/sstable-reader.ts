@@ -1,17 +1,17 @@
 import type { File, FileSystem } from 'nori-io';
 import type { Meter } from 'nori-observe';
 import type { BlockCache } from '../cache/block-cache.js';
-import { EntryView } from '../format/data-block.js';
-import { dumpTable, type TableDumpItem } from './dump.js';
+import { copyOut } from '../copy.js';
 import { checkBytes, checkPlace } from '../errors.js';
-import { findEntry } from './find-entry.js';
+import { EntryView } from '../format/data-block.js';
 import { hashKey, KeyHash } from '../format/key-hash.js';
 import { copyProperties } from '../format/properties-block.js';
-import { openTable, type TableContents } from './table-metadata.js';
+import type { TableEntry, TableProperties } from '../types.js';
+import { dumpTable, type TableDumpItem } from './dump.js';
+import { findEntry } from './find-entry.js';
 import { TableCursor, type TableCursorOptions } from './table-cursor.js';
 import { TableFile } from './table-file.js';
-import type { TableEntry, TableProperties } from '../types.js';
-import { copyOut } from '../value-pool.js';
+import { openTable, type TableContents } from './table-metadata.js';
 import { type TableVerification, verifyTable } from './verify.js';
 
 /** Options of {@link SSTableReader.open}. */

@@ -1,11 +1,11 @@
-import { copyBytes } from '../compare.js';
-import { corruptBlock, DataBlock, EntryView, parseEntry } from '../format/data-block.js';
+import { copyBytes } from '../copy.js';
 import { checkBytes } from '../errors.js';
-import { findEntry } from './find-entry.js';
+import { corruptBlock, DataBlock, EntryView, parseEntry } from '../format/data-block.js';
 import type { IndexBlock } from '../format/index-block.js';
 import { sharedMemory } from '../shared-memory.js';
-import type { TableFile } from './table-file.js';
 import type { EntryKind } from '../types.js';
+import { findEntry } from './find-entry.js';
+import type { TableFile } from './table-file.js';
 
 const READ_AHEAD_BYTES_DEFAULT = 256 * 1024;
 const KEY_BYTES_INITIAL = 64;

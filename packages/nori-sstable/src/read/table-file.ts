@@ -1,12 +1,17 @@
 import type { File } from 'nori-io';
 import type { Counter, Meter } from 'nori-observe';
 import type { BlockCache } from '../cache/block-cache.js';
-import { checkBlock, decompressBlock } from '../format/block-contents.js';
 import { SlotArray } from '../cache/cache-unit.js';
 import { compareKeys } from '../compare.js';
-import { corruptBlock, DataBlock } from '../format/data-block.js';
 import { SSTableError } from '../errors.js';
-import { BLOCK_TRAILER_BYTES, COMPRESSION_NONE, DATA_BLOCK_BYTES_MAX, STORED_BLOCK_BYTES_MIN } from '../format/constants.js';
+import { checkBlock, decompressBlock } from '../format/block-contents.js';
+import {
+  BLOCK_TRAILER_BYTES,
+  COMPRESSION_NONE,
+  DATA_BLOCK_BYTES_MAX,
+  STORED_BLOCK_BYTES_MIN,
+} from '../format/constants.js';
+import { corruptBlock, DataBlock } from '../format/data-block.js';
 import { IndexBlock } from '../format/index-block.js';
 import { asSharedMemory, sharedMemory } from '../shared-memory.js';
 import { corrupt, type TableContents } from './table-metadata.js';

@@ -1,9 +1,8 @@
 // Loads and verifies the metadata that an open table pins: footer, properties, filter and top-level index.
 import { codecFor } from 'nori-io';
+import { SSTableError, type SSTableErrorCode } from '../errors.js';
 import { checkBlock, unsupportedCompression } from '../format/block-contents.js';
 import { BloomFilter } from '../format/bloom-filter.js';
-import { SSTableError, type SSTableErrorCode } from '../errors.js';
-import { type BlockHandle, decodeFooter, type Footer, notATable } from '../format/footer.js';
 import {
   COMPRESSION_NONE,
   DATA_BLOCK_BYTES_MAX,
@@ -12,6 +11,7 @@ import {
   INDEX_PARTITION_BYTES_MIN,
   STORED_BLOCK_BYTES_MIN,
 } from '../format/constants.js';
+import { type BlockHandle, decodeFooter, type Footer, notATable } from '../format/footer.js';
 import { IndexBlock, type IndexBounds } from '../format/index-block.js';
 import { decodeProperties } from '../format/properties-block.js';
 import type { TableProperties } from '../types.js';

@@ -1,13 +1,13 @@
 // Full verification of a table: reads every data block and cross-checks it with the index, filter and properties.
 import { compareKeys } from '../compare.js';
-import { corruptBlock, type DataBlock, EntryView, parseEntry } from '../format/data-block.js';
 import type { SSTableError } from '../errors.js';
 import { KIND_TOMBSTONE } from '../format/constants.js';
+import { corruptBlock, type DataBlock, EntryView, parseEntry } from '../format/data-block.js';
 import type { IndexBlock } from '../format/index-block.js';
 import { hashKey, KeyHash } from '../format/key-hash.js';
-import { corrupt } from './table-metadata.js';
-import { storedBytes, type TableFile } from './table-file.js';
 import type { TableProperties } from '../types.js';
+import { storedBytes, type TableFile } from './table-file.js';
+import { corrupt } from './table-metadata.js';
 
 /** Totals of a successful verification. */
 export interface TableVerification {

@@ -1,9 +1,8 @@
 import { types } from 'node:util';
 import { compressWithSize, crc32c, type File, type FileSystem, varintSize, writeU32LE, writeVarint } from 'nori-io';
-import { BloomFilterBuilder } from '../format/bloom-filter.js';
-import { copyBytes, copyView } from '../compare.js';
+import { copyBytes, copyView } from '../copy.js';
 import { checkBytes, SSTableError } from '../errors.js';
-import { type BlockHandle, encodeFooter } from '../format/footer.js';
+import { BloomFilterBuilder } from '../format/bloom-filter.js';
 import {
   BLOCK_TRAILER_BYTES,
   COMPRESSION_NONE,
@@ -14,11 +13,12 @@ import {
   KIND_TOMBSTONE,
   VALUE_BYTES_MAX,
 } from '../format/constants.js';
+import { type BlockHandle, encodeFooter } from '../format/footer.js';
 import { IndexBuilder } from '../format/index-block.js';
 import { hashKey, KeyHash } from '../format/key-hash.js';
 import { encodeProperties } from '../format/properties-block.js';
-import { TableOutput } from './table-output.js';
 import type { EntryKind, TableProperties } from '../types.js';
+import { TableOutput } from './table-output.js';
 import { resolveWriterOptions, type SSTableWriterOptions, type WriterSettings } from './writer-options.js';
 
 const ENTRY_HEADER_BYTES_MAX = 29;

@@ -1,8 +1,8 @@
 // Values are views into memory that others share. A stream of bytes takes the memory of what it is given away from all of them: on
 // Node 20 and 22 whatever that is, later only what is not marked. Tables then read again.
 import { expect, test } from 'vitest';
+import { copyOut } from '../../src/copy.js';
 import { BlockCache, type SSTableReader, SSTableWriter, type TableCursor } from '../../src/index.js';
-import { copyOut } from '../../src/value-pool.js';
 import { COMPRESSIONS, memoryFileSystem, PATH, put, tableOf, text, utf8 } from '../support.js';
 
 const keyAt = (i: number): string => `key:${String(i).padStart(4, '0')}`;

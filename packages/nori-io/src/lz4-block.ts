@@ -30,10 +30,10 @@ export function compressLz4(source: Uint8Array): Uint8Array {
   try {
     return loadLz4().compress(source).subarray(SIZE_BYTES);
   } catch (error) {
-    letGo();
+    unloadLz4();
     throw error;
   } finally {
-    if (source.length > KEPT_BYTES_MAX) letGo();
+    if (source.length > KEPT_BYTES_MAX) unloadLz4();
   }
 }
 
@@ -49,14 +49,14 @@ export function decompressLz4(source: Uint8Array, bytes: number): Uint8Array {
     return loadLz4().decompress(input);
   } catch (error) {
     // The decoder throws strings. Anything else is a WebAssembly failure, after which the instance is unsafe.
-    if (typeof error !== 'string') letGo();
+    if (typeof error !== 'string') unloadLz4();
     throw typeof error === 'string' ? new RangeError(error) : error;
   } finally {
-    if (length > KEPT_BYTES_MAX || bytes > KEPT_BYTES_MAX) letGo();
+    if (length > KEPT_BYTES_MAX || bytes > KEPT_BYTES_MAX) unloadLz4();
   }
 }
 
-function letGo(): void {
+function unloadLz4(): void {
   const require = createRequire(import.meta.url);
   delete require.cache[require.resolve('lz4-wasm-nodejs')];
   instance = undefined;

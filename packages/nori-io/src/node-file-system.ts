@@ -4,7 +4,7 @@ import path from 'node:path';
 import { checkOpening, checkPath } from './file-arguments.js';
 import type { DirectoryLock, File, FileStat, FileSystem, OpenMode } from './file-system.js';
 import { fromNodeError, IoError } from './io-error.js';
-import { takeLock } from './lock/lock-file.js';
+import { acquireLock } from './lock/lock-file.js';
 import { NodeFile } from './node-file.js';
 import { parentOf } from './parent-directories.js';
 
@@ -149,6 +149,6 @@ export const nodeFileSystem: FileSystem = Object.freeze({
 
   async lock(target: string): Promise<DirectoryLock> {
     checkPath(target, 'lock');
-    return takeLock(path.resolve(target), () => randomBytes(8).toString('hex'));
+    return acquireLock(path.resolve(target), () => randomBytes(8).toString('hex'));
   },
 });

@@ -28,7 +28,7 @@ export class NodeFile implements File {
       const next = (): void => {
         fs.read(fd, buffer, done, length - done, position + done, (error, count) => {
           if (error && !isInterrupted(error)) return reject(fromNodeError(error, 'read', this.path));
-          if (buffer.length !== length) return reject(takenAway('read', this.path));
+          if (buffer.length !== length) return reject(detachedBuffer('read', this.path));
           if (error) return next();
           done += count;
           if (count === 0 || done === length) resolve(done);
@@ -82,7 +82,7 @@ export class NodeFile implements File {
           if (count === 0) reject(nothingWritten(this.path));
           else next();
         } else if (at === end) resolve();
-        else reject(takenAway('write', this.path));
+        else reject(detachedBuffer('write', this.path));
       };
       const next = (): void => {
         if (rest.length === 1) fs.write(fd, rest[0]!, 0, rest[0]!.length, at, done);
@@ -197,7 +197,7 @@ function readOnceSync(fd: number, buffer: Uint8Array, offset: number, position: 
 }
 
 /** A buffer was transferred, or enqueued in a byte stream, during the operation. */
-const takenAway = (action: string, path: string): IoError =>
+const detachedBuffer = (action: string, path: string): IoError =>
   new IoError('IO_INVALID_ARGUMENT', `Cannot ${action} ${path}: a buffer was detached during the operation`, {
     path,
   });

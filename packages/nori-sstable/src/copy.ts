@@ -56,9 +56,9 @@ export function copyBytes(target: Uint8Array, offset: number, source: Uint8Array
 
 /** Up to this size, copying words through DataViews is faster than `set`. */
 const VIEW_COPY_BYTES_MAX = 200;
-const WAY_BYTES = 16 * 1024;
+const BOUNCE_BYTES = 16 * 1024;
 /** Bounce buffer for `copyShared`, with slack for alignment. */
-const way = new Uint8Array(WAY_BYTES + 8);
+const bounce = new Uint8Array(BOUNCE_BYTES + 8);
 
 /** Copies `length` bytes between views. For 100 bytes this takes 30 ns, against 100 ns for `set` of a `subarray`. */
 export function copyView(target: DataView, offset: number, source: DataView, start: number, length: number): void {
@@ -88,9 +88,9 @@ export function copyView(target: DataView, offset: number, source: DataView, sta
 /** Copies out of a SharedArrayBuffer through an equally aligned buffer, which is over twice as fast for 1 KiB. */
 function copyShared(target: Uint8Array, source: Uint8Array): void {
   const shift = placeAlike(0, source, 0);
-  for (let at = 0; at < source.length; at += WAY_BYTES) {
-    const length = Math.min(WAY_BYTES, source.length - at);
-    way.set(length === source.length ? source : source.subarray(at, at + length), shift);
-    target.set(way.subarray(shift, shift + length), at);
+  for (let at = 0; at < source.length; at += BOUNCE_BYTES) {
+    const length = Math.min(BOUNCE_BYTES, source.length - at);
+    bounce.set(length === source.length ? source : source.subarray(at, at + length), shift);
+    target.set(bounce.subarray(shift, shift + length), at);
   }
 }

@@ -45,7 +45,7 @@ export class SSTableError extends Error {
 }
 
 /** Checks `fs` and `path`. `fs` has no default and is easy to forget. */
-export function checkPlace(options: { readonly fs: FileSystem; readonly path: string }): void {
+export function checkLocation(options: { readonly fs: FileSystem; readonly path: string }): void {
   if (typeof options?.fs?.open !== 'function') {
     throw new SSTableError('SSTABLE_INVALID_OPTION', 'fs must be a file system, such as nodeFileSystem of nori-io');
   }

@@ -3,8 +3,8 @@
 // For those who drive the protocol themselves, over a network of their own.
 export type { SelfOptions } from './core/context.js';
 export type * from './core/messages.js';
-export type { CoreAction, CoreInput, IgnoredReason, Random } from './core/step.js';
 export type { AdmissionPolicy, Announcement } from './core/realms.js';
+export type { CoreAction, CoreInput, IgnoredReason, Random } from './core/step.js';
 export { SwimCore } from './core/swim-core.js';
 export { SwimError, type SwimErrorCode } from './errors.js';
 export type * from './member.js';

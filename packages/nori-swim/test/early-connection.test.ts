@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { noopMeter } from 'nori-observe';
 import { resolveProtocol, Swim, SwimCore } from 'nori-swim';
 import { expect, test } from 'vitest';
-import { Engine } from '../src/node/driver.js';
+import { Driver } from '../src/node/driver.js';
 import { Metrics } from '../src/node/metrics.js';
 import { listen } from '../src/node/sockets.js';
 import { StreamServer } from '../src/node/stream-server.js';
@@ -21,12 +21,12 @@ test('a node can be joined as soon as it listens', async () => {
   const core = new SwimCore({ id: 'a', address, boot: 1, incarnation: 1 }, protocol, performance.now(), Math.random);
   const metrics = new Metrics(noopMeter, () => Date.now());
   const parts = { core, protocol, cluster: '', keyring: undefined, sockets, server, metrics, state: undefined };
-  const engine = new Engine(parts);
-  engine.start({ event: () => {}, joined: () => {}, joinFailed: () => {}, left: () => {} });
+  const driver = new Driver(parts);
+  driver.start({ event: () => {}, joined: () => {}, joinFailed: () => {}, left: () => {} });
   try {
     expect(await joining).toEqual({ contacted: [{ seed: address, id: 'a' }] });
   } finally {
-    engine.stop();
-    await engine.close();
+    driver.stop();
+    await driver.close();
   }
 });

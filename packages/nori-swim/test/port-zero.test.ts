@@ -3,7 +3,7 @@
 import { noopMeter } from 'nori-observe';
 import { type Message, PacketCodec, resolveProtocol, SwimCore } from 'nori-swim';
 import { expect, test } from 'vitest';
-import { Engine } from '../src/node/driver.js';
+import { Driver } from '../src/node/driver.js';
 import { Metrics } from '../src/node/metrics.js';
 import { listen } from '../src/node/sockets.js';
 import { StreamServer } from '../src/node/stream-server.js';
@@ -16,15 +16,15 @@ test('a ping from port 0 is not answered, and does not end the process', async (
   const core = new SwimCore(self, protocol, performance.now(), Math.random);
   const metrics = new Metrics(noopMeter, () => Date.now());
   const parts = { core, protocol, cluster: '', keyring: undefined, sockets, server, metrics, state: undefined };
-  const engine = new Engine(parts);
-  engine.start({ event: () => {}, joined: () => {}, joinFailed: () => {}, left: () => {} });
+  const driver = new Driver(parts);
+  driver.start({ event: () => {}, joined: () => {}, joinFailed: () => {}, left: () => {} });
   const ping: Message = { type: 'ping', seq: 1, target: 'a', boot: 1, incarnation: 1, from: 'b' };
   const packet = Buffer.from(new PacketCodec('').encode([ping]));
   try {
     const from = { address: '127.0.0.1', family: 'IPv4', port: 0, size: packet.length } as const;
     expect(() => sockets.udp.emit('message', packet, from)).not.toThrow();
   } finally {
-    engine.stop();
-    await engine.close();
+    driver.stop();
+    await driver.close();
   }
 });

@@ -46,7 +46,7 @@ type DirectoryChange =
   | { readonly type: 'remove'; readonly name: string };
 
 /** A stalled operation is retried at this interval, because the stall can end early. */
-const STALL_LOOK_MS = 500;
+const STALL_RETRY_MS = 500;
 
 const NOTHING_CAPTURED: readonly CapturedSector[] = [];
 
@@ -208,7 +208,7 @@ export class SimulatedDisk {
   complete(nowMs: number, completion: DiskCompletion): DiskResult {
     if (completion.generation !== this.#generation) return 'stale';
     if (nowMs < this.#stalledUntilMs || completion.order !== this.#completed) {
-      this.#schedule(Math.min(Math.max(0, this.#stalledUntilMs - nowMs), STALL_LOOK_MS), completion);
+      this.#schedule(Math.min(Math.max(0, this.#stalledUntilMs - nowMs), STALL_RETRY_MS), completion);
       return 'stalled';
     }
     this.#completed++;

@@ -88,7 +88,7 @@ export class VirtualClock {
   /** Runs timers in order until only those with `unref` remain. */
   runUntilIdle(): void {
     for (let called = 0; this.#referenced > 0; called++) {
-      refuseEndless(called);
+      assertNotEndless(called);
       this.#runNext(Infinity);
     }
   }
@@ -97,7 +97,7 @@ export class VirtualClock {
   async runUntilIdleAsync(): Promise<void> {
     await this.#settle();
     for (let called = 0; this.#referenced > 0; called++) {
-      refuseEndless(called);
+      assertNotEndless(called);
       this.#runNext(Infinity);
       await this.#settle();
     }
@@ -141,7 +141,7 @@ export class VirtualClock {
   }
 }
 
-function refuseEndless(called: number): void {
+function assertNotEndless(called: number): void {
   if (called >= CALLBACKS_MAX) {
     throw new Error(`Still not idle after ${CALLBACKS_MAX} callbacks: a timer keeps rearming itself.`);
   }

@@ -20,7 +20,7 @@ const zeros = new Uint8Array(SLICE_BYTES);
  *
  * The caller writes one group at a time. Only zeros are written concurrently, and never into a group's range.
  */
-export class OpenSegment {
+export class ActiveSegment {
   readonly #file: File;
   /** Opens a second handle whose writes are durable when they return. */
   readonly #openThrough: () => Promise<File>;
@@ -32,7 +32,7 @@ export class OpenSegment {
   /** File offset at which it started. */
   #zeroingFrom = 0;
   /** A group is waiting for the preallocation, so it must stop after the current slice. */
-  #hurried = false;
+  #isWriteWaiting = false;
   #stopped = false;
 
   constructor(file: File, allocatedEnd: number, openThrough: () => Promise<File>) {
@@ -60,13 +60,13 @@ export class OpenSegment {
 
   async #write(file: File, pieces: readonly Uint8Array[], offset: number, bytes: number): Promise<void> {
     if (this.#zeroing && offset + bytes > this.#zeroingFrom) {
-      this.#hurried = true;
+      this.#isWriteWaiting = true;
       await this.#zeroing;
-      this.#hurried = false;
+      this.#isWriteWaiting = false;
     }
     // Large records are written from the caller's buffer, which may have been detached. A short write would leave a gap
     // and lose everything after it.
-    if (totalBytes(pieces) !== bytes) throw takenAway();
+    if (totalBytes(pieces) !== bytes) throw detachedBuffer();
     await file.write(pieces, offset);
     if (offset + bytes > this.#allocatedEnd) this.#allocatedEnd = offset + bytes;
   }
@@ -109,7 +109,7 @@ export class OpenSegment {
 
   async #writeZeros(from: number, to: number): Promise<void> {
     try {
-      for (let at = from; at < to && !this.#stopped && !this.#hurried; at += SLICE_BYTES) {
+      for (let at = from; at < to && !this.#stopped && !this.#isWriteWaiting; at += SLICE_BYTES) {
         const bytes = Math.min(SLICE_BYTES, to - at);
         this.#allocatedEnd = at + bytes;
         await this.#file.write([bytes === SLICE_BYTES ? zeros : zeros.subarray(0, bytes)], at);
@@ -128,7 +128,7 @@ function totalBytes(pieces: readonly Uint8Array[]): number {
   return bytes;
 }
 
-const takenAway = (): WalError =>
+const detachedBuffer = (): WalError =>
   new WalError(
     'WAL_INVALID_OPTION',
     "A record's buffer was detached before it was written. Nothing was appended. Transfer it only after the append",

@@ -101,7 +101,7 @@ class SegmentReader {
     segment.readers += 1;
     let file: File | undefined;
     try {
-      file = await this.#source.fs.open(segment.path, 'read').catch((error) => this.#explain(from, error));
+      file = await this.#source.fs.open(segment.path, 'read').catch((error) => this.#throwReadError(from, error));
       const scanner = this.#scanner(file, from, to);
       for (;;) {
         const batch = this.#batch(scanner, fromCaller);
@@ -113,7 +113,7 @@ class SegmentReader {
         }
         if (batch.length > 0) yield batch;
         if (scanner.nextOffset === to) return;
-        await scanner.fill().catch((error) => this.#explain(scanner.nextOffset, error));
+        await scanner.fill().catch((error) => this.#throwReadError(scanner.nextOffset, error));
       }
     } finally {
       segment.readers -= 1;
@@ -155,7 +155,7 @@ class SegmentReader {
   }
 
   /** Reports a read error as `WAL_TRUNCATED` if truncation has removed that part of the log. */
-  #explain(offset: number, error: unknown): never {
+  #throwReadError(offset: number, error: unknown): never {
     const position = this.#segment.base + offset;
     const dropped = this.#segment.leaving || segmentEnd(this.#segment) <= position || position >= this.#reader.limit;
     throw dropped ? truncated(position) : asWalError(error);

@@ -85,7 +85,7 @@ export class LogWriter {
   #closing = false;
   #failure: WalError | undefined;
   /** True once a caller has received the failure. */
-  #isTold = false;
+  #isFailureReported = false;
   /** Resolves when the current `#run` loop ends. */
   #idle: Promise<void> = Promise.resolve();
   #groups = 0;
@@ -147,9 +147,9 @@ export class LogWriter {
    * Runs `task` after all earlier appends have settled, and holds back later appends until it ends. If the task throws
    * anything but a WalError, the log is poisoned.
    */
-  alone<T>(task: () => Promise<T>): Promise<T> {
+  exclusive<T>(task: () => Promise<T>): Promise<T> {
     if (this.#failure) return Promise.reject(this.#poisoned());
-    const done = this.#wait(0, true, () => this.#runAlone(task));
+    const done = this.#wait(0, true, () => this.#runExclusive(task));
     this.#admit();
     return done;
   }
@@ -161,13 +161,13 @@ export class LogWriter {
   async finish(): Promise<void> {
     this.#closing = true;
     this.#syncTimer?.cancel();
-    const wasTold = this.#isTold;
+    const wasReported = this.#isFailureReported;
     try {
       await this.sync();
       // Recovery works without the marker.
       await this.#writeClosingMarker().catch(() => undefined);
     } catch (error) {
-      if (!wasTold) throw error;
+      if (!wasReported) throw error;
     } finally {
       await this.#idle;
     }
@@ -188,7 +188,7 @@ export class LogWriter {
     return this.#staged(group, relative, durability).then(() => group.position + relative);
   }
 
-  async #runAlone<T>(task: () => Promise<T>): Promise<T> {
+  async #runExclusive<T>(task: () => Promise<T>): Promise<T> {
     this.#exclusive = true;
     try {
       const result = await task();
@@ -440,7 +440,7 @@ export class LogWriter {
 
   /** Creates a new error for each caller, so that it carries that caller's stack. */
   #poisoned(): WalError {
-    this.#isTold = true;
+    this.#isFailureReported = true;
     return new WalError(
       'WAL_POISONED',
       `${this.#failure?.message}. The log rejects writes because its state on disk is unknown. ` +

@@ -64,23 +64,23 @@ export interface LogReading {
 export async function readLog(options: ReadLogOptions): Promise<LogReading> {
   const { dir, fs = nodeFileSystem, recordBytesMax = 64 * MIB, from: sinkFrom = 0, onRecords } = options;
   checkSink(onRecords);
-  const look = async (sink?: RecordSink): Promise<LogReading> => {
+  const scan = async (sink?: RecordSink): Promise<LogReading> => {
     const directory = await fs.stat(dir);
     if (directory === undefined) return { segments: 0, records: 0, bytes: 0, start: 0, end: 0 };
     if (directory.kind !== 'directory') {
       throw new WalError('WAL_NOT_A_LOG', `Cannot read the log: ${dir} is not a directory`, { file: dir });
     }
-    const found = await inspect(fs, dir, { recordBytesMax, sink, sinkFrom, besideWriter: true });
+    const found = await inspect(fs, dir, { recordBytesMax, sink, sinkFrom, hasConcurrentWriter: true });
     await checkStillThere(fs, dir, found);
     return readingOf(found);
   };
   try {
-    return await look(onRecords && guardedSink(onRecords));
+    return await scan(onRecords && guardedSink(onRecords));
   } catch (error) {
     const failure = failureOf(error);
     if (!(failure instanceof WalError)) throw failure;
     if (isMissingFile(failure)) throw changed(failure);
-    if (isDamage(failure) && !(await isFoundAgain(failure, look))) throw changed(failure);
+    if (isDamage(failure) && !(await isReproducible(failure, scan))) throw changed(failure);
     throw failure;
   }
 }
@@ -112,9 +112,9 @@ function isDamage({ code }: WalError): boolean {
 }
 
 /** Checks whether a second pass finds the same corruption. */
-async function isFoundAgain(damage: WalError, look: () => Promise<unknown>): Promise<boolean> {
+async function isReproducible(damage: WalError, scan: () => Promise<unknown>): Promise<boolean> {
   try {
-    await look();
+    await scan();
     return false;
   } catch (error) {
     const again = failureOf(error) as WalError;

@@ -124,7 +124,7 @@ export class RecordScanner {
     if (crc32c(chunk, payloadAt, payloadAt + length, seed) !== readU32LE(chunk, flagsAt + 1)) {
       return this.#bad('its checksum does not match');
     }
-    if ((flags & UNKNOWN_FLAGS) !== 0) this.#refuseFlags(flags);
+    if ((flags & UNKNOWN_FLAGS) !== 0) this.#rejectFlags(flags);
     if (kind === KIND_MARKER) {
       this.synced = bytes === MARKER_BYTES ? readMarker(chunk, start, salt, base + this.offset) : -1;
       if (this.synced < 0) return this.#bad('it is not a valid marker for this position');
@@ -195,7 +195,7 @@ export class RecordScanner {
     return knownCodec(compression, what, path, this.offset);
   }
 
-  #refuseFlags(flags: number): never {
+  #rejectFlags(flags: number): never {
     const file = this.#range.file.path;
     throw new WalError(
       'WAL_UNSUPPORTED_VERSION',

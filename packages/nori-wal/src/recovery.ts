@@ -27,7 +27,7 @@ import {
   type SegmentHeader,
   segmentName,
 } from './segment-format.js';
-import { type RecoveryCut, type ScanOptions, SegmentScan } from './segment-verifier.js';
+import { type RecoveryCut, type ScanOptions, SegmentVerifier } from './segment-verifier.js';
 import { WalError } from './wal-error.js';
 
 const CHUNK_BYTES = 1024 * 1024;
@@ -41,7 +41,7 @@ export interface Inspection {
   readonly bytes: number;
   readonly cut: RecoveryCut | undefined;
   /** Files to remove: a last segment without a header, segments dropped by `truncateAfter`, and spares. */
-  readonly useless: readonly string[];
+  readonly obsolete: readonly string[];
   /** True if the last segment file has no header. */
   readonly unwritten: boolean;
   /** Segments whose files extend past their last record. */
@@ -67,7 +67,7 @@ export async function inspect(fs: FileSystem, dir: string, options: ScanOptions)
     const file = await fs.open(path, 'read');
     try {
       const next = headers[index + 1];
-      const scan = new SegmentScan(file, header, options);
+      const scan = new SegmentVerifier(file, header, options);
       if (next) await scan.whole(next.previousEnd - header.base, beginsAtCut(next));
       else await scan.tail();
       const { id, base, previousEnd } = header;
@@ -83,9 +83,9 @@ export async function inspect(fs: FileSystem, dir: string, options: ScanOptions)
     }
   }
   if (unwritten) cut ??= unwritten.bytes > 0 ? { file: unwritten.path, offset: 0, bytes: unwritten.bytes } : undefined;
-  const useless = [...found.dropped, ...names.filter(isSpareName).map((name) => inDirectory(dir, name))];
-  if (unwritten) useless.push(unwritten.path);
-  return { segments, records, bytes, cut, useless, unwritten: unwritten !== undefined, overlong, syncedOffset };
+  const obsolete = [...found.dropped, ...names.filter(isSpareName).map((name) => inDirectory(dir, name))];
+  if (unwritten) obsolete.push(unwritten.path);
+  return { segments, records, bytes, cut, obsolete, unwritten: unwritten !== undefined, overlong, syncedOffset };
 }
 
 /** Applies the repairs and makes all retained data durable. Returns whether the last segment can be appended to. */
@@ -105,8 +105,8 @@ export async function repair(
       appendable &&= last.endOffset === HEADER_BYTES;
     }
   }
-  for (const path of found.useless) await fs.unlink(path);
-  if (segments.length > 0 || found.useless.length > 0) await fs.syncDir(dir);
+  for (const path of found.obsolete) await fs.unlink(path);
+  if (segments.length > 0 || found.obsolete.length > 0) await fs.syncDir(dir);
   return { appendable };
 }
 

@@ -86,7 +86,7 @@ async function readSegments(fs: FileSystem, dir: string): Promise<FoundSegment[]
   const found: FoundSegment[] = [];
   for (const id of segmentIds(await fs.readdir(dir))) {
     const path = segmentPath(dir, id);
-    const { verdict, sizeBytes } = await readHeader(new PatchyFile(await fs.open(path, 'read')));
+    const { verdict, sizeBytes } = await readHeader(new BadPageTolerantFile(await fs.open(path, 'read')));
     const header = typeof verdict === 'object' && verdict.id === id ? verdict : undefined;
     while (header !== undefined && found.length > 0 && found.at(-1)!.id > header.previousId) found.pop();
     found.push({ id, path, header, verdict, sizeBytes });
@@ -115,7 +115,7 @@ class Salvage {
       this.problems.push(new WalError('WAL_CORRUPT_HEADER', message, { file: path, offset: 0 }));
     }
     if (sizeBytes <= HEADER_BYTES && header === undefined) return;
-    const file = new PatchyFile(await fs.open(path, 'read'));
+    const file = new BadPageTolerantFile(await fs.open(path, 'read'));
     try {
       const base = header?.base ?? (await baseFromMarker(file, segmentSalt(id)));
       const end = endOf(segment, next);
@@ -147,7 +147,7 @@ class Salvage {
   /** Delivers records up to the end or the first invalid record. Returns the problem with that record, if any. */
   async #run(scanner: RecordScanner, base: number): Promise<string | undefined> {
     let batch: WalRecord[] = [];
-    const handOver = async (): Promise<void> => {
+    const deliver = async (): Promise<void> => {
       this.records += batch.length;
       if (batch.length > 0) await this.#sink?.(batch);
       batch = [];
@@ -158,15 +158,15 @@ class Salvage {
         if (step === 'record' && !scanner.isMarker) {
           batch.push({ position: base + scanner.offset, next: base + scanner.nextOffset, data: scanner.data() });
         } else if (step === 'end' || step === 'bad') {
-          await handOver();
+          await deliver();
           return step === 'end' ? undefined : scanner.problem;
         } else if (step === 'more') {
-          await handOver();
+          await deliver();
           await scanner.fill();
         }
       } catch (error) {
         if (!isDamage(error)) throw error;
-        await handOver();
+        await deliver();
         return (error as Error).message;
       }
     }
@@ -195,7 +195,7 @@ class Salvage {
 const isDamage = (error: unknown): boolean => (error as { code?: string }).code === 'WAL_CORRUPT_RECORD';
 
 /** Reads unreadable pages as 0xff bytes, which never start a valid record. */
-class PatchyFile implements SizedFile {
+class BadPageTolerantFile implements SizedFile {
   readonly path: string;
   readonly #file: File;
 

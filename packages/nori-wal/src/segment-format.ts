@@ -107,11 +107,11 @@ export function decodeHeader(bytes: Uint8Array, file: string): HeaderVerdict {
     previousId: version === VERSION_CUT ? readU64LE(bytes, 48) : id - 1,
     recycled: (readU32LE(bytes, 56) & HINT_RECYCLED) !== 0,
   };
-  const sound =
+  const isValid =
     Number.isSafeInteger(id) &&
     Number.isSafeInteger(header.base) &&
     header.previousEnd <= header.base &&
     header.previousId < id &&
     readU32LE(bytes, 12) === HEADER_BYTES;
-  return sound ? header : 'damaged';
+  return isValid ? header : 'damaged';
 }

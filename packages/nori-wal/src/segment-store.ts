@@ -1,10 +1,10 @@
 import { type File, type FileSystem, IoError, type OpenMode } from 'nori-io';
 import { mustAscend } from 'nori-observe/invariants';
-import type { CutPlace } from './truncation-point.js';
-import { OpenSegment } from './active-segment.js';
-import { endReading, inDirectory, type Segment, segmentEnd, segmentPath } from './segment.js';
+import { ActiveSegment } from './active-segment.js';
+import { closeReadHandle, inDirectory, type Segment, segmentEnd, segmentPath } from './segment.js';
 import { encodeHeader, HEADER_BYTES, type SegmentHeader, spareName } from './segment-format.js';
 import { SpareFiles } from './spare-files.js';
+import type { TruncationPoint } from './truncation-point.js';
 import { asWalError, isNoSpace, isTooManyFiles, truncated, WalError } from './wal-error.js';
 
 export interface SegmentStoreOptions {
@@ -48,7 +48,7 @@ export class SegmentStore {
   /** False while a removed file could reappear after a crash, because the directory is not synced yet. */
   #namesSettled = true;
   /** The last segment's file. Undefined until the first write. */
-  #file: OpenSegment | undefined;
+  #file: ActiveSegment | undefined;
   /** True if the last segment is sealed, so that the next write starts a new one. */
   #complete: boolean;
   /** The fdatasync in flight. Only one may run, because the kernel reports a writeback error to only one caller. */
@@ -116,7 +116,7 @@ export class SegmentStore {
     while (this.#complete || this.#segments.at(-1)!.id < id) await this.#begin(createdMs);
     if (this.#file) return;
     const { path, endOffset } = this.#segments.at(-1)!;
-    this.#file = this.#openSegment(await openFile(this.#fs, path, 'write'), path, endOffset);
+    this.#file = this.#activeSegment(await openFile(this.#fs, path, 'write'), path, endOffset);
   }
 
   /** Rotates unless the last segment is empty. Returns the base position of the last segment. @throws WalError */
@@ -193,7 +193,7 @@ export class SegmentStore {
 
   /** Makes everything written durable. */
   sync(): Promise<void> {
-    return this.#syncAlone(() => this.#syncFile());
+    return this.#syncExclusive(() => this.#syncFile());
   }
 
   /** Starts a sync that runs concurrently with later writes, or joins the sync in flight. */
@@ -201,7 +201,7 @@ export class SegmentStore {
     return this.#syncing ?? this.#beginSync(() => this.#syncFile());
   }
 
-  async #syncAlone(work: () => Promise<void>): Promise<void> {
+  async #syncExclusive(work: () => Promise<void>): Promise<void> {
     while (this.#syncing) await this.#syncing;
     await this.#beginSync(work);
   }
@@ -221,7 +221,7 @@ export class SegmentStore {
     globalThis.NORI_CHECKS && mustAscend('synced <= written', this.synced, this.end);
   }
 
-  async #datasync(file: OpenSegment): Promise<void> {
+  async #datasync(file: ActiveSegment): Promise<void> {
     if (this.#syncFailure) throw this.#syncFailure.error;
     try {
       await file.datasync();
@@ -295,7 +295,7 @@ export class SegmentStore {
     const file = this.#file;
     this.#file = undefined;
     await file?.close();
-    for (const segment of [...this.#segments, ...this.#leftovers]) endReading(segment);
+    for (const segment of [...this.#segments, ...this.#leftovers]) closeReadHandle(segment);
     await this.#spares.clear();
   }
 
@@ -303,7 +303,7 @@ export class SegmentStore {
    * Rotates: syncs the current segment, then creates the next and makes it durable before any record goes into it. With
    * `cut`, the new segment continues from that point instead of the end of the log.
    */
-  async #begin(createdMs: number, cut?: CutPlace): Promise<void> {
+  async #begin(createdMs: number, cut?: TruncationPoint): Promise<void> {
     await this.sync();
     await this.#file?.settle();
     const last = this.#segments.at(-1);
@@ -334,7 +334,7 @@ export class SegmentStore {
     await old?.close();
   }
 
-  #dropFrom({ index, offset }: CutPlace): void {
+  #dropFrom({ index, offset }: TruncationPoint): void {
     const segment = this.#segments[index]!;
     this.#segments.length = index + 1;
     segment.endOffset = offset;
@@ -343,7 +343,7 @@ export class SegmentStore {
   }
 
   /** Creates a segment file with a durable header and name. @throws WalError if the disk is full or creation fails */
-  async #create(header: SegmentHeader, atCut: boolean): Promise<{ file: OpenSegment; recycled: boolean }> {
+  async #create(header: SegmentHeader, atCut: boolean): Promise<{ file: ActiveSegment; recycled: boolean }> {
     const path = segmentPath(this.#dir, header.id);
     const spare = this.#spares.take();
     const recycled = spare && (await this.#recycle(spare.path, encodeHeader({ ...header, recycled: true })));
@@ -365,11 +365,11 @@ export class SegmentStore {
       throw asWalError(error);
     }
     const allocatedEnd = recycled ? spare.bytes : HEADER_BYTES;
-    return { file: this.#openSegment(file, path, allocatedEnd), recycled: recycled !== undefined };
+    return { file: this.#activeSegment(file, path, allocatedEnd), recycled: recycled !== undefined };
   }
 
-  #openSegment(file: File, path: string, allocatedEnd: number): OpenSegment {
-    return new OpenSegment(file, allocatedEnd, () => openFile(this.#fs, path, 'write-through'));
+  #activeSegment(file: File, path: string, allocatedEnd: number): ActiveSegment {
+    return new ActiveSegment(file, allocatedEnd, () => openFile(this.#fs, path, 'write-through'));
   }
 
   /**
@@ -414,8 +414,8 @@ export class SegmentStore {
   }
 
   /** Durably removes a partly written group, so that a crash cannot revive it after the data that replaces it. */
-  #withdraw(segment: Segment, file: OpenSegment): Promise<void> {
-    return this.#syncAlone(async () => {
+  #rollBack(segment: Segment, file: ActiveSegment): Promise<void> {
+    return this.#syncExclusive(async () => {
       await file.trim(segment.endOffset);
       await this.#datasync(file);
       this.synced = segmentEnd(segment);
@@ -423,9 +423,9 @@ export class SegmentStore {
   }
 
   /** Handles a failed write. Resolves if the disk was full and removing the spares freed space; otherwise throws. */
-  async #makeSpace(segment: Segment, file: OpenSegment, error: unknown): Promise<void> {
+  async #makeSpace(segment: Segment, file: ActiveSegment, error: unknown): Promise<void> {
     if (!isNoSpace(error)) throw error;
-    await this.#withdraw(segment, file);
+    await this.#rollBack(segment, file);
     if (!(await this.#spares.clear())) throw asWalError(error);
   }
 

@@ -42,14 +42,14 @@ export interface ScanOptions {
   readonly sink?: RecordSink | undefined;
   readonly sinkFrom?: number | undefined;
   /** True if another process may be writing the last segment. See read-log.ts. */
-  readonly besideWriter?: boolean;
+  readonly hasConcurrentWriter?: boolean;
 }
 
 /**
  * Verifies every record of one segment during recovery. Counts the records, finds where they end, distinguishes a torn
  * tail from corruption, and passes complete batches to the sink.
  */
-export class SegmentScan {
+export class SegmentVerifier {
   readonly #file: File;
   readonly #base: number;
   readonly #salt: number;
@@ -69,7 +69,7 @@ export class SegmentScan {
   #problem = '';
   /** File offset of the invalid record. If it is part of a batch, `endOffset` is the start of that batch. */
   #badOffset = 0;
-  #bareMarker = false;
+  #endsWithClosingMarker = false;
 
   constructor(file: File, header: SegmentHeader, options: ScanOptions) {
     this.#file = file;
@@ -103,16 +103,16 @@ export class SegmentScan {
    * proves that they had been synced.
    */
   async tail(): Promise<void> {
-    const { besideWriter = false } = this.#options;
+    const { hasConcurrentWriter = false } = this.#options;
     const { path } = this.#file;
-    let isSound = await this.#walkToEnd(besideWriter);
-    const rest = isSound ? NO_REST : await this.#searchRest(this.#file.sizeSync());
+    let isValid = await this.#walkToEnd(hasConcurrentWriter);
+    const rest = isValid ? NO_REST : await this.#searchRest(this.#file.sizeSync());
     const isProven = (): boolean => this.syncedOffset > this.endOffset || rest.synced > this.#base + this.#badOffset;
     // Data is written before the marker that declares it synced. If it was only incomplete, it is valid by now.
-    if (!isSound && besideWriter && isProven()) isSound = await this.#walkToEnd(true);
-    if (isSound) {
+    if (!isValid && hasConcurrentWriter && isProven()) isValid = await this.#walkToEnd(true);
+    if (isValid) {
       // The next group overwrites a closing marker.
-      if (this.#bareMarker) this.endOffset -= MARKER_BYTES;
+      if (this.#endsWithClosingMarker) this.endOffset -= MARKER_BYTES;
       return;
     }
     if (isProven()) throw corruptRecord(path, this.#badOffset, `${this.#problem}, although it had been synced`);
@@ -122,13 +122,13 @@ export class SegmentScan {
   }
 
   /** Scans from `endOffset` to the end of the file, and retries if a concurrent writer trims the file. */
-  async #walkToEnd(besideWriter: boolean): Promise<boolean> {
+  async #walkToEnd(hasConcurrentWriter: boolean): Promise<boolean> {
     for (let attempt = 1; ; attempt++) {
       const sizeBytes = this.#file.sizeSync();
       try {
         return await this.#walk(sizeBytes, false);
       } catch (error) {
-        const isShorter = besideWriter && error instanceof WalError && this.#file.sizeSync() < sizeBytes;
+        const isShorter = hasConcurrentWriter && error instanceof WalError && this.#file.sizeSync() < sizeBytes;
         if (!isShorter || attempt === TRIMS_MAX) throw error;
       }
     }
@@ -159,10 +159,10 @@ export class SegmentScan {
           if (batchRecords > 0) return this.#stop(scanner.offset, 'a batch is incomplete');
           this.syncedOffset = Math.max(this.syncedOffset, scanner.synced - this.#base);
           this.endOffset = scanner.nextOffset;
-          this.#bareMarker = scanner.synced === this.#base + scanner.offset;
+          this.#endsWithClosingMarker = scanner.synced === this.#base + scanner.offset;
           continue;
         }
-        this.#bareMarker = false;
+        this.#endsWithClosingMarker = false;
         batchRecords += 1;
         batchBytes += scanner.dataBytes;
         if (sink) this.#keep(scanner);
@@ -172,12 +172,12 @@ export class SegmentScan {
         batchRecords = 0;
         batchBytes = 0;
       } else if (step === 'more') {
-        await this.#handOver();
+        await this.#deliver();
         await scanner.fill();
       } else if (step === 'end') {
         if (batchRecords > 0 && !cutThere) return this.#stop(to, 'a batch is incomplete');
         if (batchRecords > 0) this.#count(batchRecords, batchBytes, to);
-        await this.#handOver();
+        await this.#deliver();
         return true;
       } else {
         return this.#stop(scanner.offset, scanner.problem);
@@ -199,7 +199,7 @@ export class SegmentScan {
   }
 
   /** Delivers the records of complete batches, which recovery will keep. */
-  async #handOver(): Promise<void> {
+  async #deliver(): Promise<void> {
     if (this.#complete === 0) return;
     const complete = this.#batch;
     // Copy the remaining records, because the sink may detach the chunk that they share.
@@ -212,7 +212,7 @@ export class SegmentScan {
   async #stop(offset: number, problem: string): Promise<false> {
     this.#badOffset = offset;
     this.#problem = problem;
-    await this.#handOver();
+    await this.#deliver();
     return false;
   }
 

@@ -30,7 +30,7 @@ export function inDirectory(dir: string, name: string): string {
 }
 
 /** Closes the `readSync` handle, before the file is removed or the log is closed. */
-export function endReading(segment: Segment): void {
+export function closeReadHandle(segment: Segment): void {
   const { reading } = segment;
   segment.reading = undefined;
   reading?.closeSync();

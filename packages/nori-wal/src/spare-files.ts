@@ -1,5 +1,5 @@
 import type { FileSystem } from 'nori-io';
-import { endReading, inDirectory, type Segment } from './segment.js';
+import { closeReadHandle, inDirectory, type Segment } from './segment.js';
 import { spareName } from './segment-format.js';
 
 interface Spare {
@@ -47,7 +47,7 @@ export class SpareFiles {
   async retire(segment: Segment): Promise<void> {
     segment.leaving = true;
     try {
-      endReading(segment);
+      closeReadHandle(segment);
       await this.#removeOrKeep(segment);
     } catch (error) {
       segment.leaving = false;

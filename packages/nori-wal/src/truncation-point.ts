@@ -9,7 +9,7 @@ import { asWalError, invalidPosition, truncated } from './wal-error.js';
 const CHUNK_BYTES = 64 * 1024;
 
 /** Where the log's tail is cut off: the segment's index in the segment list, and an offset in its file. */
-export interface CutPlace {
+export interface TruncationPoint {
   readonly index: number;
   readonly offset: number;
 }
@@ -19,12 +19,12 @@ export interface CutPlace {
  * before the start of the log means the start.
  * @throws WalError `WAL_INVALID_POSITION`, `WAL_TRUNCATED`
  */
-export async function cutPlace(
+export async function findTruncationPoint(
   fs: FileSystem,
   segments: readonly Segment[],
   position: number,
   recordBytesMax: number,
-): Promise<CutPlace | undefined> {
+): Promise<TruncationPoint | undefined> {
   const last = segments.at(-1);
   const end = last ? segmentEnd(last) : 0;
   if (!(position >= 0 && position <= end)) throw invalidPosition(position, `the log ends at ${end}`);
@@ -33,7 +33,7 @@ export async function cutPlace(
     segments.findLastIndex(({ base }) => base <= position),
   );
   const segment = segments[index];
-  if (!segment || (segment === last && position <= end && isEmptyBehind(segment, position))) return undefined;
+  if (!segment || (segment === last && position <= end && isEmptyAfter(segment, position))) return undefined;
   const offset = Math.max(position - segment.base, HEADER_BYTES);
   if (offset > segment.endOffset) throw truncated(position);
   if (offset > HEADER_BYTES && offset < segment.endOffset) {
@@ -44,7 +44,7 @@ export async function cutPlace(
   return { index, offset };
 }
 
-const isEmptyBehind = ({ base, endOffset }: Segment, position: number): boolean =>
+const isEmptyAfter = ({ base, endOffset }: Segment, position: number): boolean =>
   Math.max(position - base, HEADER_BYTES) >= endOffset;
 
 /** Throws unless a valid record starts at `offset`. */

@@ -85,7 +85,7 @@ const COMPRESSIONS: readonly Compression[] = ['none', 'lz4', 'deflate', 'zstd'];
 /** Checks options and fills in the defaults. @throws WalError `WAL_INVALID_OPTION`, `WAL_UNSUPPORTED_COMPRESSION` */
 export function resolveOptions(options: WalOptions): ResolvedWalOptions {
   const { dir, fs = nodeFileSystem } = options ?? {};
-  if (typeof dir !== 'string' || dir === '') refuse('dir must be a path');
+  if (typeof dir !== 'string' || dir === '') invalidOption('dir must be a path');
   const resolved = {
     // The process may change its working directory while the log is open.
     dir: fs === nodeFileSystem ? resolve(dir) : dir,
@@ -107,7 +107,7 @@ export function resolveOptions(options: WalOptions): ResolvedWalOptions {
     lock: options.lock ?? true,
   };
   checkSink(resolved.onRecords);
-  if (resolved.durability === undefined) refuse('fsync must be "always", "batch" or "os"');
+  if (resolved.durability === undefined) invalidOption('fsync must be "always", "batch" or "os"');
   checkRange('segmentBytesMax', resolved.segmentBytesMax, 4 * KIB, 2 ** 40);
   checkRange('recordBytesMax', resolved.recordBytesMax, 1, 2 ** 30);
   checkRange('stagingBytesMax', resolved.stagingBytesMax, HEADER_BYTES, 2 ** 40);
@@ -116,17 +116,18 @@ export function resolveOptions(options: WalOptions): ResolvedWalOptions {
   checkRange('syncIntervalMs', resolved.syncIntervalMs, 1, 2 ** 31 - 1);
   checkRange('syncBehindBytes', resolved.syncBehindBytes, 1, 2 ** 40);
   checkRange('slowSyncMs', resolved.slowSyncMs, 0, 2 ** 31 - 1);
-  if (!COMPRESSIONS.includes(resolved.compression)) refuse(`compression must be one of ${COMPRESSIONS.join(', ')}`);
+  if (!COMPRESSIONS.includes(resolved.compression))
+    invalidOption(`compression must be one of ${COMPRESSIONS.join(', ')}`);
   writingCodec(resolved.compression);
   return Object.freeze(resolved);
 }
 
 function checkRange(name: string, value: number, min: number, max: number): void {
   if (!Number.isSafeInteger(value) || value < min || value > max) {
-    refuse(`${name} must be an integer from ${min} to ${max}, not ${String(value)}`);
+    invalidOption(`${name} must be an integer from ${min} to ${max}, not ${String(value)}`);
   }
 }
 
-function refuse(what: string): never {
+function invalidOption(what: string): never {
   throw new WalError('WAL_INVALID_OPTION', `Cannot open the log: ${what}`);
 }

@@ -1,12 +1,12 @@
 import { type DirectoryLock, type FileSystem, syncParents } from 'nori-io';
-import { cutPlace } from './truncation-point.js';
 import { type ReadSource, readBatches, readRecords, type WalRecord } from './log-reader.js';
 import { LogWriter } from './log-writer.js';
 import type { RecordParts } from './record-compression.js';
 import { failureOf, guardedSink } from './record-sink.js';
 import { type Inspection, inspect, repair } from './recovery.js';
-import type { RecoveryCut } from './segment-verifier.js';
 import { SegmentStore } from './segment-store.js';
+import type { RecoveryCut } from './segment-verifier.js';
+import { findTruncationPoint } from './truncation-point.js';
 import { asWalError, invalidPosition, WalError } from './wal-error.js';
 import { WalMetrics } from './wal-metrics.js';
 import { type Durability, type ResolvedWalOptions, resolveOptions, type WalOptions } from './wal-options.js';
@@ -203,7 +203,7 @@ export class Wal {
    */
   beginSegment(): Promise<WalPosition> {
     if (this.#closing) return Promise.reject(closed());
-    return this.#writer.alone(() => this.#store.beginEmpty(this.#options.clock.now()));
+    return this.#writer.exclusive(() => this.#store.beginEmpty(this.#options.clock.now()));
   }
 
   /**
@@ -228,7 +228,7 @@ export class Wal {
   truncateAfter(position: WalPosition): Promise<void> {
     if (this.#closing) return Promise.reject(closed());
     if (!isPosition(position)) return Promise.reject(noPosition(position));
-    return this.#writer.alone(() => {
+    return this.#writer.exclusive(() => {
       const done = this.#truncating.then(() => this.#cutAt(position));
       this.#truncating = done.catch(() => undefined);
       return done;
@@ -291,7 +291,7 @@ export class Wal {
 
   async #cutAt(position: WalPosition): Promise<void> {
     const { fs, store, recordBytesMax } = this.#source;
-    const place = await cutPlace(fs, store.segments, position, recordBytesMax);
+    const place = await findTruncationPoint(fs, store.segments, position, recordBytesMax);
     if (!place) return;
     const endBefore = store.end;
     await store.cut(place.index, place.offset, this.#options.clock.now());

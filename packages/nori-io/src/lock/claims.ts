@@ -36,15 +36,15 @@ export async function linked(existing: string, path: string): Promise<boolean | 
 }
 
 /** Publishes the record at `temporary` as `claim`. Returns false if another process won. */
-export async function stake(aside: string, claim: string): Promise<boolean> {
-  return (await linked(aside, claim)) ?? (await stakeDirectory(aside, claim));
+export async function createClaim(temporary: string, claim: string): Promise<boolean> {
+  return (await linked(temporary, claim)) ?? (await createClaimDirectory(temporary, claim));
 }
 
-async function stakeDirectory(aside: string, claim: string): Promise<boolean> {
-  const directory = `${aside}.claim`;
+async function createClaimDirectory(temporary: string, claim: string): Promise<boolean> {
+  const directory = `${temporary}.claim`;
   await fs.promises.mkdir(directory);
   try {
-    await fs.promises.writeFile(`${directory}/${RECORD}`, await fs.promises.readFile(aside), { flush: true });
+    await fs.promises.writeFile(`${directory}/${RECORD}`, await fs.promises.readFile(temporary), { flush: true });
     await fs.promises.rename(directory, claim);
     return true;
   } catch (error) {
@@ -70,15 +70,15 @@ export async function readClaim(claim: string): Promise<FoundLock | undefined> {
 /** Removes a file or a claim directory, if it exists. */
 export async function removeClaim(claim: string): Promise<void> {
   if (await isDirectory(claim)) {
-    await removeIfThere(`${claim}/${RECORD}`);
+    await removeIfExists(`${claim}/${RECORD}`);
     // This fails if another claimant has already replaced the empty directory with its own.
     await fs.promises.rmdir(claim).catch(() => undefined);
   } else {
-    await removeIfThere(claim);
+    await removeIfExists(claim);
   }
 }
 
-export async function removeIfThere(path: string): Promise<void> {
+export async function removeIfExists(path: string): Promise<void> {
   try {
     await fs.promises.unlink(path);
   } catch (error) {

@@ -39,10 +39,10 @@ export class Heartbeat {
 
 /** Watches `path` for a heartbeat from a holder whose interval is `beatMs`. */
 export async function watchBeats(path: string, beatMs: number, sleep: (ms: number) => Promise<void>): Promise<Watched> {
-  const first = await lookAt(path);
+  const first = await statUncached(path);
   for (let poll = 0; poll < BEATS_MISSED_MAX * POLLS_PER_BEAT; poll++) {
     await sleep(beatMs / POLLS_PER_BEAT);
-    const found = await lookAt(path);
+    const found = await statUncached(path);
     if (first === undefined || found === undefined || found.ino !== first.ino) return 'changed';
     if (found.mtimeNs !== first.mtimeNs) return 'beats';
   }
@@ -50,7 +50,7 @@ export async function watchBeats(path: string, beatMs: number, sleep: (ms: numbe
 }
 
 /** Opens the file before `stat`, which makes a network file system bypass its attribute cache. */
-async function lookAt(path: string): Promise<fs.BigIntStats | undefined> {
+async function statUncached(path: string): Promise<fs.BigIntStats | undefined> {
   try {
     const file = await fs.promises.open(path, 'r');
     try {

@@ -3,14 +3,14 @@ import { setTimeout } from '../time.js';
 import { type Watched, watchBeats } from './heartbeat.js';
 import { isLocal } from './local-file-system.js';
 import type { FoundLock, LockRecord } from './lock-record.js';
-import { probeBeside, type SocketState } from './lock-socket.js';
+import { probeSocket, type SocketState } from './lock-socket.js';
 import { type OwnProcess, processLives } from './own-process.js';
 
 /** Liveness of a holder. `changed` means that the lock changed hands during the check. */
-export type Verdict = 'alive' | 'dead' | 'unknown' | 'changed';
+export type Liveness = 'alive' | 'dead' | 'unknown' | 'changed';
 
 /** The system queries that the liveness check uses. Tests replace them. */
-export interface Surroundings {
+export interface LivenessProbes {
   readonly own: OwnProcess;
   processLives(pid: number, startTime: string, thread: number): Promise<boolean>;
   probe(lockPath: string, socket: string): Promise<SocketState>;
@@ -18,12 +18,12 @@ export interface Surroundings {
   isLocal(directory: string): Promise<boolean>;
 }
 
-export function realSurroundings(own: OwnProcess): Surroundings {
+export function systemProbes(own: OwnProcess): LivenessProbes {
   const sleep = (ms: number) => new Promise<void>((resolve) => setTimeout(resolve, ms));
   return {
     own,
     processLives,
-    probe: probeBeside,
+    probe: probeSocket,
     watch: (path, beatMs) => watchBeats(path, beatMs, sleep),
     isLocal,
   };
@@ -44,16 +44,16 @@ export function realSurroundings(own: OwnProcess): Surroundings {
  * The kernel is the same if the boot IDs match. Without boot IDs, Linux compares hostnames and other systems assume the
  * same kernel. docs/decisions.md gives the reasons.
  */
-export async function judgeHolder(found: FoundLock, around: Surroundings): Promise<Verdict> {
+export async function holderLiveness(found: FoundLock, probes: LivenessProbes): Promise<Liveness> {
   const { record } = found;
-  const { own } = around;
-  if (!sameKernel(record, own)) return await fromAnotherKernel(found, around);
-  const socket = record.socket === '' ? 'unknown' : await around.probe(found.path, record.socket);
-  if (await isCopy(found, socket, around)) return 'dead';
-  if (record.pidNamespace === own.pidNamespace) return await byProcess(record, around);
-  if (socket === 'answers') return 'alive';
+  const { own } = probes;
+  if (!sameKernel(record, own)) return await fromAnotherKernel(found, probes);
+  const socket = record.socket === '' ? 'unknown' : await probes.probe(found.path, record.socket);
+  if (await isCopy(found, socket, probes)) return 'dead';
+  if (record.pidNamespace === own.pidNamespace) return await byProcess(record, probes);
+  if (socket === 'listening') return 'alive';
   if (socket === 'refused') return 'dead';
-  return record.beatMs > 0 ? await byHeartbeat(found, around) : 'unknown';
+  return record.beatMs > 0 ? await byHeartbeat(found, probes) : 'unknown';
 }
 
 function sameKernel(record: LockRecord, own: OwnProcess): boolean {
@@ -61,25 +61,25 @@ function sameKernel(record: LockRecord, own: OwnProcess): boolean {
   return own.platform !== 'linux' || record.hostname === own.hostname;
 }
 
-async function isCopy(found: FoundLock, socket: SocketState, around: Surroundings): Promise<boolean> {
+async function isCopy(found: FoundLock, socket: SocketState, probes: LivenessProbes): Promise<boolean> {
   const { record } = found;
   if (socket !== 'refused' && socket !== 'missing') return false;
   if (found.inode !== record.inode) return true;
   // The same inode on another device is a snapshot, or the same file seen through a network mount of this machine.
-  return found.device !== record.device && (await around.isLocal(dirname(found.path)));
+  return found.device !== record.device && (await probes.isLocal(dirname(found.path)));
 }
 
-async function fromAnotherKernel(found: FoundLock, around: Surroundings): Promise<Verdict> {
-  if (found.record.beatMs > 0) return await byHeartbeat(found, around);
-  return (await around.isLocal(dirname(found.path))) ? 'dead' : 'unknown';
+async function fromAnotherKernel(found: FoundLock, probes: LivenessProbes): Promise<Liveness> {
+  if (found.record.beatMs > 0) return await byHeartbeat(found, probes);
+  return (await probes.isLocal(dirname(found.path))) ? 'dead' : 'unknown';
 }
 
-async function byProcess({ pid, startTime, thread }: LockRecord, around: Surroundings): Promise<Verdict> {
-  return (await around.processLives(pid, startTime, thread)) ? 'alive' : 'dead';
+async function byProcess({ pid, startTime, thread }: LockRecord, probes: LivenessProbes): Promise<Liveness> {
+  return (await probes.processLives(pid, startTime, thread)) ? 'alive' : 'dead';
 }
 
-async function byHeartbeat(found: FoundLock, around: Surroundings): Promise<Verdict> {
-  const watched = await around.watch(found.path, found.record.beatMs);
+async function byHeartbeat(found: FoundLock, probes: LivenessProbes): Promise<Liveness> {
+  const watched = await probes.watch(found.path, found.record.beatMs);
   if (watched === 'changed') return 'changed';
   return watched === 'beats' ? 'alive' : 'dead';
 }

@@ -3,18 +3,18 @@ import { basename, dirname } from 'node:path';
 import type { DirectoryLock } from '../file-system.js';
 import { fromNodeError, IoError } from '../io-error.js';
 import { now } from '../time.js';
-import { linked, readClaim, removeClaim, removeIfThere, stake } from './claims.js';
+import { createClaim, linked, readClaim, removeClaim, removeIfExists } from './claims.js';
 import { BEAT_MS, Heartbeat } from './heartbeat.js';
-import { judgeHolder, realSurroundings, type Surroundings } from './holder-liveness.js';
+import { holderLiveness, type LivenessProbes, systemProbes } from './holder-liveness.js';
 import { isLocal } from './local-file-system.js';
 import { type FoundLock, type LockRecord, readLock } from './lock-record.js';
-import { type ListeningSocket, listenBeside, probeBeside } from './lock-socket.js';
+import { type ListeningSocket, listenOnSocket, probeSocket } from './lock-socket.js';
 import { describeOwnProcess, type OwnProcess } from './own-process.js';
-import { HeldPaths } from './path-watch.js';
+import { PathWatcher } from './path-watch.js';
 
 const ATTEMPTS_MAX = 100;
 /** The nonce of the first holder's imaginary predecessor. */
-const NOBODY = '0';
+const NO_HOLDER = '0';
 
 /**
  * Acquires the directory lock at the absolute `path`. `newNonce` returns a unique hexadecimal string.
@@ -43,11 +43,11 @@ const NOBODY = '0';
  * - The sweep may remove a live contender's unpublished files. That contender finds its record or socket missing and
  *   starts again.
  */
-export async function takeLock(path: string, newNonce: () => string): Promise<DirectoryLock> {
+export async function acquireLock(path: string, newNonce: () => string): Promise<DirectoryLock> {
   try {
-    const around = realSurroundings(await describeOwnProcess());
+    const probes = systemProbes(await describeOwnProcess());
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-      const lock = await attemptLock(path, newNonce(), around);
+      const lock = await attemptLock(path, newNonce(), probes);
       if (lock) return lock;
     }
   } catch (error) {
@@ -57,20 +57,20 @@ export async function takeLock(path: string, newNonce: () => string): Promise<Di
 }
 
 /** One attempt. Returns undefined after a lost race, and throws if a live process holds the lock. */
-async function attemptLock(path: string, nonce: string, around: Surroundings): Promise<DirectoryLock | undefined> {
+async function attemptLock(path: string, nonce: string, probes: LivenessProbes): Promise<DirectoryLock | undefined> {
   const found = await readChain(path);
   const last = found.chain.at(-1);
   if (last) {
-    const verdict = await judgeHolder(last, around);
+    const verdict = await holderLiveness(last, probes);
     if (verdict === 'changed') return undefined;
-    if (verdict !== 'dead') throw lockedBy(path, last.record, verdict === 'alive', around.own);
+    if (verdict !== 'dead') throw lockedBy(path, last.record, verdict === 'alive', probes.own);
   }
-  const own = await OwnLock.prepare(path, nonce, around.own);
+  const own = await OwnLock.prepare(path, nonce, probes.own);
   let taken = false;
   try {
-    taken = await own.putInPlace(found);
+    taken = await own.publish(found);
   } finally {
-    await own.removeAside();
+    await own.removeTemporary();
     if (!taken) await own.release();
   }
   if (!taken) return undefined;
@@ -83,7 +83,7 @@ async function attemptLock(path: string, nonce: string, around: Surroundings): P
 
 /** This process's record, socket and heartbeat, from preparation to release. */
 class OwnLock implements DirectoryLock {
-  readonly watch = new HeldPaths();
+  readonly watch = new PathWatcher();
   readonly #path: string;
   readonly #nonce: string;
   readonly #socketName: string;
@@ -106,13 +106,13 @@ class OwnLock implements DirectoryLock {
 
   /** Listens on the socket and writes the temporary record. */
   static async prepare(path: string, nonce: string, own: OwnProcess): Promise<OwnLock> {
-    const aside = asidePath(path, nonce);
-    const file = await fs.promises.open(aside, 'wx', 0o644);
+    const temporary = temporaryPath(path, nonce);
+    const file = await fs.promises.open(temporary, 'wx', 0o644);
     let socket: ListeningSocket | undefined;
     try {
-      socket = await listenBeside(path, socketName(path, nonce));
+      socket = await listenOnSocket(path, socketName(path, nonce));
       // Some file systems fail to bind the socket but leave a regular file with its name.
-      if (socket === undefined) await removeIfThere(besidePath(path, socketName(path, nonce)));
+      if (socket === undefined) await removeIfExists(siblingPath(path, socketName(path, nonce)));
       const { dev, ino } = await file.stat({ bigint: true });
       const { platform, ...described } = own;
       const beats =
@@ -134,27 +134,27 @@ class OwnLock implements DirectoryLock {
     } catch (error) {
       await file.close().catch(() => undefined);
       await socket?.close();
-      await removeIfThere(aside);
-      await removeIfThere(besidePath(path, socketName(path, nonce)));
+      await removeIfExists(temporary);
+      await removeIfExists(siblingPath(path, socketName(path, nonce)));
       throw error;
     }
   }
 
   /** Publishes the record, succeeding any dead holders in `found`. Returns false if another process won. */
-  async putInPlace(found: Found): Promise<boolean> {
+  async publish(found: Found): Promise<boolean> {
     if (!(await this.#take(found))) return false;
-    return this.#socket === undefined || (await exists(besidePath(this.#path, this.#socketName)));
+    return this.#socket === undefined || (await exists(siblingPath(this.#path, this.#socketName)));
   }
 
   async #take({ holder, chain }: Found): Promise<boolean> {
-    const aside = asidePath(this.#path, this.#nonce);
+    const temporary = temporaryPath(this.#path, this.#nonce);
     if (chain.length === 0) {
-      const isLinked = await linked(aside, this.#path);
+      const isLinked = await linked(temporary, this.#path);
       if (isLinked !== undefined) return isLinked;
     }
-    const nonces = [...(holder === undefined ? [NOBODY] : []), ...chain.map(({ record }) => record.nonce)];
+    const nonces = [...(holder === undefined ? [NO_HOLDER] : []), ...chain.map(({ record }) => record.nonce)];
     const claim = claimPath(this.#path, nonces.at(-1)!);
-    if (!(await stake(aside, claim)) || !(await this.#succeed(holder, claim))) return false;
+    if (!(await createClaim(temporary, claim)) || !(await this.#succeed(holder, claim))) return false;
     for (const nonce of nonces) await removeClaim(claimPath(this.#path, nonce));
     return true;
   }
@@ -165,7 +165,7 @@ class OwnLock implements DirectoryLock {
     try {
       const current = await readLock(this.#path);
       if (current?.record.nonce !== holder) return false;
-      await fs.promises.rename(asidePath(this.#path, this.#nonce), this.#path);
+      await fs.promises.rename(temporaryPath(this.#path, this.#nonce), this.#path);
       succeeded = true;
       return true;
     } finally {
@@ -173,8 +173,8 @@ class OwnLock implements DirectoryLock {
     }
   }
 
-  removeAside(): Promise<void> {
-    return removeIfThere(asidePath(this.#path, this.#nonce));
+  removeTemporary(): Promise<void> {
+    return removeIfExists(temporaryPath(this.#path, this.#nonce));
   }
 
   /** Removes the lock file if it is still ours, then stops listening. Idempotent. */
@@ -184,14 +184,14 @@ class OwnLock implements DirectoryLock {
     await this.watch.stop();
     try {
       const current = await readLock(this.#path);
-      if (current?.record.nonce === this.#nonce) await removeIfThere(this.#path);
+      if (current?.record.nonce === this.#nonce) await removeIfExists(this.#path);
     } catch (error) {
       throw fromNodeError(error, 'unlock', this.#path);
     } finally {
       await this.#heartbeat?.stop();
       if (this.#socket !== undefined) {
         await this.#socket.close();
-        await removeIfThere(besidePath(this.#path, this.#socketName));
+        await removeIfExists(siblingPath(this.#path, this.#socketName));
       }
     }
   }
@@ -205,14 +205,14 @@ async function sweep(path: string, ownNonce: string): Promise<void> {
     const [, nonce, kind] =
       /^(?:after-)?([0-9a-f]+)(\.tmp|\.tmp\.claim|\.sock|)$/.exec(name.slice(prefix.length)) ?? [];
     if (nonce === undefined || nonce === ownNonce) continue;
-    if (kind === '.sock' && (await probeBeside(path, name)) !== 'refused') continue;
-    await removeClaim(besidePath(path, name));
+    if (kind === '.sock' && (await probeSocket(path, name)) !== 'refused') continue;
+    await removeClaim(siblingPath(path, name));
   }
 }
 
-const besidePath = (path: string, name: string): string => `${dirname(path)}/${name}`;
+const siblingPath = (path: string, name: string): string => `${dirname(path)}/${name}`;
 const socketName = (path: string, nonce: string): string => `${basename(path)}.${nonce}.sock`;
-const asidePath = (path: string, nonce: string): string => `${path}.${nonce}.tmp`;
+const temporaryPath = (path: string, nonce: string): string => `${path}.${nonce}.tmp`;
 const claimPath = (path: string, nonce: string): string => `${path}.after-${nonce}`;
 
 /** The lock file and its claims, as read from disk. */
@@ -226,7 +226,7 @@ interface Found {
 async function readChain(path: string): Promise<Found> {
   const chain: FoundLock[] = [];
   const lock = await readLock(path);
-  let found = lock ?? (await readClaim(claimPath(path, NOBODY)));
+  let found = lock ?? (await readClaim(claimPath(path, NO_HOLDER)));
   while (found) {
     chain.push(found);
     found = await readClaim(claimPath(path, found.record.nonce));

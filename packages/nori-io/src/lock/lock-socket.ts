@@ -15,7 +15,7 @@ const ADDRESS_BYTES_MAX = 107;
 /** Result of a connection attempt. */
 export type SocketState =
   /** A process is listening. */
-  | 'answers'
+  | 'listening'
   /** No process is listening. */
   | 'refused'
   /** The socket file does not exist. */
@@ -38,9 +38,9 @@ const listening = new Set<string>();
 function replaceSockets(): void {
   for (const path of listening) {
     try {
-      const aside = path.replace(/sock$/, 'tmp');
-      fs.writeFileSync(aside, '');
-      fs.renameSync(aside, path);
+      const temporary = path.replace(/sock$/, 'tmp');
+      fs.writeFileSync(temporary, '');
+      fs.renameSync(temporary, path);
     } catch {
       // The directory is gone, or full. The next holder removes what is left.
     }
@@ -48,9 +48,9 @@ function replaceSockets(): void {
 }
 
 /** Listens on a new socket `name` next to `lockPath`, without keeping the process alive. Undefined on failure. */
-export async function listenBeside(lockPath: string, name: string): Promise<ListeningSocket | undefined> {
+export async function listenOnSocket(lockPath: string, name: string): Promise<ListeningSocket | undefined> {
   if (process.platform !== 'linux') return undefined;
-  const socket = await besides(lockPath, name, undefined, listenAt);
+  const socket = await withSocketAddress(lockPath, name, undefined, listenAt);
   if (socket === undefined) return undefined;
   const path = `${dirname(lockPath)}/${name}`;
   if (listening.size === 0) process.on('exit', replaceSockets);
@@ -65,11 +65,11 @@ export async function listenBeside(lockPath: string, name: string): Promise<List
 }
 
 /** Tries to connect to the socket `name` next to `lockPath`. */
-export async function probeBeside(lockPath: string, name: string): Promise<SocketState> {
-  return await besides<SocketState>(lockPath, name, 'unknown', probeAt);
+export async function probeSocket(lockPath: string, name: string): Promise<SocketState> {
+  return await withSocketAddress<SocketState>(lockPath, name, 'unknown', probeAt);
 }
 
-async function besides<T>(
+async function withSocketAddress<T>(
   lockPath: string,
   name: string,
   otherwise: T,
@@ -112,25 +112,25 @@ async function listenAt(address: string): Promise<ListeningSocket | undefined> {
 
 async function probeAt(address: string): Promise<SocketState> {
   const { code } = await new Promise<NodeJS.ErrnoException>((resolve) => new Probe(resolve).connect(address));
-  if (code === undefined) return 'answers';
+  if (code === undefined) return 'listening';
   if (code === 'ECONNREFUSED') return 'refused';
   if (code === 'ENOENT') return 'missing';
-  return code === 'EAGAIN' ? 'answers' : 'unknown';
+  return code === 'EAGAIN' ? 'listening' : 'unknown';
 }
 
 /** Reports the result of a connection attempt from `_destroy`, without waiting for an error event. */
 class Probe extends net.Socket {
-  readonly #tell: (error: NodeJS.ErrnoException) => void;
+  readonly #report: (error: NodeJS.ErrnoException) => void;
 
-  constructor(tell: (error: NodeJS.ErrnoException) => void) {
+  constructor(report: (error: NodeJS.ErrnoException) => void) {
     super();
-    this.#tell = tell;
+    this.#report = report;
     this.on('connect', () => this.destroy());
     this.on('error', () => undefined);
   }
 
   override _destroy(error: Error | null, done: (error?: Error | null) => void): void {
-    this.#tell(error ?? new Error('connected'));
+    this.#report(error ?? new Error('connected'));
     super._destroy(error, done);
   }
 }

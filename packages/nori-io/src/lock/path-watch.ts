@@ -4,7 +4,7 @@ import type { PathWatch } from '../file-system.js';
 import { IoError } from '../io-error.js';
 import { clearInterval, setInterval } from '../time.js';
 
-const LOOK_MS = 1000;
+const CHECK_INTERVAL_MS = 1000;
 /** Consecutive failed checks after which a path is lost. */
 const MISSES_MAX = 2;
 
@@ -31,18 +31,18 @@ interface Held {
  * - a path that does not match its own descriptor at the start is not watched;
  * - a path must fail two consecutive checks.
  */
-export class HeldPaths implements PathWatch {
+export class PathWatcher implements PathWatch {
   readonly lost: Promise<IoError>;
-  #tell!: (error: IoError) => void;
+  #report!: (error: IoError) => void;
   readonly #held: Held[] = [];
   readonly #timer: NodeJS.Timeout;
-  #looking: Promise<void> | undefined;
+  #checking: Promise<void> | undefined;
   #found: IoError | undefined;
   #isStopped = false;
 
   constructor() {
-    this.lost = new Promise((tell) => (this.#tell = tell));
-    this.#timer = setInterval(() => void this.#look(), LOOK_MS);
+    this.lost = new Promise((report) => (this.#report = report));
+    this.#timer = setInterval(() => void this.#checkOnce(), CHECK_INTERVAL_MS);
     this.#timer.unref();
   }
 
@@ -64,31 +64,31 @@ export class HeldPaths implements PathWatch {
   }
 
   async check(): Promise<IoError | undefined> {
-    for (let look = 0; look < MISSES_MAX; look++) await this.#look();
+    for (let attempt = 0; attempt < MISSES_MAX; attempt++) await this.#checkOnce();
     return this.#found;
   }
 
   async stop(): Promise<void> {
     this.#isStopped = true;
     clearInterval(this.#timer);
-    await this.#looking;
+    await this.#checking;
     for (const { file } of this.#held.splice(0)) await file.close();
   }
 
   /** Runs one check at a time, so that checks do not pile up on a hung file system. */
-  #look(): Promise<void> {
-    this.#looking ??= this.#lookAtAll().finally(() => {
-      this.#looking = undefined;
+  #checkOnce(): Promise<void> {
+    this.#checking ??= this.#checkAll().finally(() => {
+      this.#checking = undefined;
     });
-    return this.#looking;
+    return this.#checking;
   }
 
-  async #lookAtAll(): Promise<void> {
+  async #checkAll(): Promise<void> {
     for (const held of this.#held) {
       held.misses = (await isLost(held)) ? held.misses + 1 : 0;
       if (held.misses < MISSES_MAX || this.#found !== undefined) continue;
       this.#found = lostError(held.path);
-      this.#tell(this.#found);
+      this.#report(this.#found);
     }
   }
 }

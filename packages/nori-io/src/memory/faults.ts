@@ -39,7 +39,7 @@ export class FaultRules {
 
   /** Returns the rule that fails this operation, if any, and counts the hit. */
   match(kind: OperationKind, path: string): FaultRule | undefined {
-    for (const fault of this.#faults) if (fault.strikes(kind, path)) return fault.rule;
+    for (const fault of this.#faults) if (fault.matches(kind, path)) return fault.rule;
     return undefined;
   }
 }
@@ -56,7 +56,7 @@ class ActiveFault implements Fault {
     this.#toPass = rule.after ?? 0;
   }
 
-  strikes(kind: OperationKind, path: string): boolean {
+  matches(kind: OperationKind, path: string): boolean {
     const { on, path: pattern, times = 1 } = this.rule;
     if (typeof on === 'string' ? on !== kind : !on.includes(kind)) return false;
     if (typeof pattern === 'string' && !path.includes(pattern)) return false;

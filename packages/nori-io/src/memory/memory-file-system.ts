@@ -71,8 +71,8 @@ export class MemoryFileSystem implements FileSystem {
    * is fully durable and has no locks, hook, fault rules or open files.
    */
   crash(rng: RandomSource): MemoryFileSystem {
-    const mood = rng.next();
-    const keep = mood < 0.15 ? 0 : mood > 0.85 ? 1 : rng.next();
+    const severity = rng.next();
+    const keep = severity < 0.15 ? 0 : severity > 0.85 ? 1 : rng.next();
     const found = new MemoryFileSystem({ capacityBytes: this.capacityBytes });
     found.#names = this.#names.crash(
       rng,
@@ -127,7 +127,7 @@ export class MemoryFileSystem implements FileSystem {
   async readdir(path: string): Promise<string[]> {
     const name = key(path);
     this.#begin('readdir', name);
-    this.#failIfRuled('readdir', name, 'list');
+    this.#injectFault('readdir', name, 'list');
     if (this.#names.file(name)) throw ioError('IO_WRONG_KIND', 'list', path);
     if (!this.#names.isDirectory(name)) throw ioError('IO_NOT_FOUND', 'list', path);
     return this.#names.list(name);
@@ -136,7 +136,7 @@ export class MemoryFileSystem implements FileSystem {
   async mkdir(path: string): Promise<void> {
     const name = key(path);
     await this.#begin('mkdir', name);
-    this.#failIfRuled('mkdir', name, 'create directory');
+    this.#injectFault('mkdir', name, 'create directory');
     let at = '';
     for (const part of name.split('/').slice(1)) {
       at += `/${part}`;
@@ -154,7 +154,7 @@ export class MemoryFileSystem implements FileSystem {
 
   async rename(from: string, to: string): Promise<void> {
     await this.#begin('rename', key(to));
-    this.#failIfRuled('rename', key(to), 'rename');
+    this.#injectFault('rename', key(to), 'rename');
     const inode = this.#existing(from, 'rename');
     this.#names.checkParent(key(to), 'rename');
     if (this.#names.isDirectory(key(to))) throw ioError('IO_WRONG_KIND', 'rename', from);
@@ -163,14 +163,14 @@ export class MemoryFileSystem implements FileSystem {
 
   async unlink(path: string): Promise<void> {
     await this.#begin('unlink', key(path));
-    this.#failIfRuled('unlink', key(path), 'remove');
+    this.#injectFault('unlink', key(path), 'remove');
     this.#existing(path, 'remove');
     this.#names.unlink(key(path));
   }
 
   async link(existing: string, path: string): Promise<void> {
     await this.#begin('link', key(path));
-    this.#failIfRuled('link', key(path), 'link');
+    this.#injectFault('link', key(path), 'link');
     const inode = this.#existing(existing, 'link');
     this.#names.checkParent(key(path), 'link');
     if (this.#names.exists(key(path))) throw ioError('IO_EXISTS', 'link', path);
@@ -179,7 +179,7 @@ export class MemoryFileSystem implements FileSystem {
 
   async syncDir(path: string): Promise<void> {
     await this.#begin('sync-dir', key(path));
-    this.#failIfRuled('sync-dir', key(path), 'sync directory');
+    this.#injectFault('sync-dir', key(path), 'sync directory');
     if (!this.#names.isDirectory(key(path))) throw ioError('IO_NOT_FOUND', 'sync directory', path);
     this.#names.sync(key(path));
   }
@@ -197,7 +197,7 @@ export class MemoryFileSystem implements FileSystem {
     this.#locks.add(name);
     try {
       await this.#begin('lock', name);
-      this.#failIfRuled('lock', name, 'lock');
+      this.#injectFault('lock', name, 'lock');
       this.#names.checkParent(name, 'lock');
       if (!this.#names.exists(name)) this.#names.link(name, new MemoryInode());
     } catch (error) {
@@ -216,7 +216,7 @@ export class MemoryFileSystem implements FileSystem {
 
   #create(path: string): File {
     const name = key(path);
-    this.#failIfRuled('create', name, 'create');
+    this.#injectFault('create', name, 'create');
     this.#names.checkParent(name, 'create');
     if (this.#names.exists(name)) throw ioError('IO_EXISTS', 'create', path);
     const inode = new MemoryInode();
@@ -226,7 +226,7 @@ export class MemoryFileSystem implements FileSystem {
 
   #openExisting(path: string, mode: OpenMode): File {
     this.#begin('open', key(path));
-    this.#failIfRuled('open', key(path), 'open');
+    this.#injectFault('open', key(path), 'open');
     return this.#handle(path, this.#existing(path, 'open'), mode);
   }
 
@@ -254,7 +254,7 @@ export class MemoryFileSystem implements FileSystem {
     return this.onOperation?.({ index, kind, path, offset, length }) ?? undefined;
   }
 
-  #failIfRuled(kind: OperationKind, path: string, action: string): void {
+  #injectFault(kind: OperationKind, path: string, action: string): void {
     const rule = this.#rules.match(kind, path);
     if (rule) throw injected(rule.code, action, path);
   }

@@ -46,7 +46,7 @@ export class MemoryFile implements File {
     checkBuffer(buffer, 'read', this.path);
     checkOffset(position, 'read', this.path);
     this.#host.begin('read', this.#key);
-    this.#failIfRuled('read', 'read');
+    this.#injectFault('read', 'read');
     return this.#inode.read(buffer, position);
   }
 
@@ -94,7 +94,7 @@ export class MemoryFile implements File {
     checkOffset(sizeBytes, 'truncate', this.path);
     const held = this.#host.begin('truncate', this.#key, sizeBytes);
     if (held) await held;
-    this.#failIfRuled('truncate', 'truncate');
+    this.#injectFault('truncate', 'truncate');
     this.#inode.truncate(sizeBytes);
   }
 
@@ -147,7 +147,7 @@ export class MemoryFile implements File {
     this.#inode.datasync(start, end);
   }
 
-  #failIfRuled(kind: OperationKind, action: string): void {
+  #injectFault(kind: OperationKind, action: string): void {
     const rule = this.#host.fault(kind, this.#key);
     if (rule) throw injected(rule.code, action, this.path);
   }

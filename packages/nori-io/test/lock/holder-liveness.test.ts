@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { judgeHolder, type Surroundings, type Verdict } from '../../src/lock/holder-liveness.js';
+import { holderLiveness, type Liveness, type LivenessProbes } from '../../src/lock/holder-liveness.js';
 import type { FoundLock, LockRecord } from '../../src/lock/lock-record.js';
 
 const HERE = 'pid:[1]';
@@ -10,13 +10,13 @@ interface World {
   readonly platform?: NodeJS.Platform;
   readonly bootId?: string;
   readonly process?: 'lives' | 'dead';
-  readonly socket?: 'answers' | 'refused' | 'missing' | 'unknown';
+  readonly socket?: 'listening' | 'refused' | 'missing' | 'unknown';
   readonly watched?: 'beats' | 'silent' | 'changed';
   readonly local?: boolean;
 }
 
 /** What the rules say of a lock by pid 1 in another namespace of this kernel, unless the world differs. */
-async function verdict(world: World): Promise<Verdict> {
+async function verdict(world: World): Promise<Liveness> {
   const record: LockRecord = {
     pid: 1,
     hostname: 'there',
@@ -37,7 +37,7 @@ async function verdict(world: World): Promise<Verdict> {
     if (answer === undefined) throw new Error(`nobody should ask for ${what}`);
     return answer;
   };
-  const around: Surroundings = {
+  const around: LivenessProbes = {
     own: {
       platform: world.platform ?? 'linux',
       pid: 1,
@@ -56,12 +56,12 @@ async function verdict(world: World): Promise<Verdict> {
     watch: async () => ask('the heartbeat', world.watched),
     isLocal: async () => ask('the file system', world.local),
   };
-  return judgeHolder({ record, path: '/d/LOCK', device: '5', inode: '6', ...world.found }, around);
+  return holderLiveness({ record, path: '/d/LOCK', device: '5', inode: '6', ...world.found }, around);
 }
 
 /** [name, world, verdict]: the cases of docs/decisions.md, and more. */
-const cases: readonly (readonly [string, World, Verdict])[] = [
-  ['same namespace, process lives', { record: { pidNamespace: HERE }, socket: 'answers', process: 'lives' }, 'alive'],
+const cases: readonly (readonly [string, World, Liveness])[] = [
+  ['same namespace, process lives', { record: { pidNamespace: HERE }, socket: 'listening', process: 'lives' }, 'alive'],
   ['same namespace, process dead', { record: { pidNamespace: HERE }, socket: 'refused', process: 'dead' }, 'dead'],
   [
     'same namespace, process lives, socket removed by hand',
@@ -73,7 +73,7 @@ const cases: readonly (readonly [string, World, Verdict])[] = [
     { record: { pidNamespace: HERE }, socket: 'refused', process: 'lives' },
     'alive',
   ],
-  ['other namespace, socket answers: pid 1 meets pid 1', { socket: 'answers' }, 'alive'],
+  ['other namespace, socket answers: pid 1 meets pid 1', { socket: 'listening' }, 'alive'],
   ['other namespace, socket refused', { socket: 'refused' }, 'dead'],
   ['other namespace, socket removed by hand', { socket: 'missing' }, 'unknown'],
   ['other namespace, socket not permitted', { socket: 'unknown' }, 'unknown'],
@@ -94,7 +94,7 @@ const cases: readonly (readonly [string, World, Verdict])[] = [
     { record: { pidNamespace: HERE }, found: { device: '9' }, socket: 'refused', local: false, process: 'lives' },
     'alive',
   ],
-  ['other inode, but the socket answers', { found: { inode: '9' }, socket: 'answers' }, 'alive'],
+  ['other inode, but the socket answers', { found: { inode: '9' }, socket: 'listening' }, 'alive'],
   ['other inode, but the socket is not permitted', { found: { inode: '9' }, socket: 'unknown' }, 'unknown'],
   ['rebooted, local disk', { bootId: 'next', local: true }, 'dead'],
   ['disk moved to another machine', { bootId: 'theirs', record: { hostname: 'x' }, local: true }, 'dead'],

@@ -170,7 +170,7 @@ export class BlockCache {
     const indexBytes = 4 * (words < 0 ? 2 * source.entryCount : words);
     const size = source.size;
     const bytes = (indexBytes + size + 7) & ~7;
-    if (bytes * SLAB_PARTS_MIN > this.#slabBytes) return this.#placeAlone(slots, slot, source, indexBytes);
+    if (bytes * SLAB_PARTS_MIN > this.#slabBytes) return this.#placeInOwnUnit(slots, slot, source, indexBytes);
     const slab = this.#slabFor(bytes);
     const block = copyBlock(source, slab.bytes, slab.used + indexBytes);
     if (words < 0) copyEntryIndex(source, block, slab.words, slab.used >>> 2);
@@ -180,7 +180,12 @@ export class BlockCache {
     return block;
   }
 
-  #placeAlone(slots: SlotArray<DataBlock>, slot: number, source: DataBlock, indexBytes: number): DataBlock | undefined {
+  #placeInOwnUnit(
+    slots: SlotArray<DataBlock>,
+    slot: number,
+    source: DataBlock,
+    indexBytes: number,
+  ): DataBlock | undefined {
     const unit = new CacheUnit(indexBytes + source.size + BLOCK_OVERHEAD_BYTES);
     if (!this.#makeRoom(unit.costBytes)) return undefined;
     const block = copyBlock(source, sharedMemory(source.size), 0);
@@ -236,7 +241,7 @@ export class BlockCache {
     for (const item of slab.members as DataBlock[]) {
       const { slots, slot } = item;
       if (slots === undefined) continue;
-      const isKept = item.referenced && !slots.isClosed && !item.isGone && keep-- > 0;
+      const isKept = item.referenced && !slots.isClosed && !item.isDetached && keep-- > 0;
       this.#leave(item);
       // This slab's cost is already released, and the survivors fit in one new slab.
       if (isKept) this.#place(slots, slot, item, -1);

@@ -69,7 +69,7 @@ export class DataBlock {
    * True if `data` was detached. Values are views into it, and enqueuing a view in a byte stream detaches the whole
    * buffer. `markAsUntransferable` prevents that only since Node 24.
    */
-  get isGone(): boolean {
+  get isDetached(): boolean {
     return this.data.length === 0;
   }
 

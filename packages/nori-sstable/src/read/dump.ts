@@ -33,7 +33,7 @@ export type TableDumpItem =
     };
 
 export function* dumpTable(table: TableFile): Generator<TableDumpItem, void, void> {
-  const { footer, properties, index } = table.contents;
+  const { footer, properties, index } = table.metadata;
   const cursor = new TableCursor(table, { fillCache: false });
   cursor.first();
   let number = 0;

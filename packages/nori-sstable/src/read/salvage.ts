@@ -1,6 +1,6 @@
 import { crc32c, type File, type FileSystem, IoError, readU32LE } from 'nori-io';
 import { compareKeys } from '../compare.js';
-import { checkPlace, SSTableError, type SSTableErrorCode } from '../errors.js';
+import { checkLocation, SSTableError, type SSTableErrorCode } from '../errors.js';
 import { checkBlock, decompressBlock, unsupportedCompression } from '../format/block-contents.js';
 import { BloomFilter } from '../format/bloom-filter.js';
 import {
@@ -51,7 +51,7 @@ export type TableSalvageItem =
  * `SSTABLE_UNSUPPORTED_VERSION`, `SSTABLE_UNSUPPORTED_COMPRESSION`; IoError if the file cannot be opened
  */
 export async function* salvageTable(fs: FileSystem, path: string): AsyncGenerator<TableSalvageItem, void, undefined> {
-  checkPlace({ fs, path });
+  checkLocation({ fs, path });
   const file = await fs.open(path, 'read');
   try {
     const salvage = new Salvage(file, path);

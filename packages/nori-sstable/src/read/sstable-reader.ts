@@ -2,7 +2,7 @@ import type { File, FileSystem } from 'nori-io';
 import type { Meter } from 'nori-observe';
 import type { BlockCache } from '../cache/block-cache.js';
 import { copyOut } from '../copy.js';
-import { checkBytes, checkPlace } from '../errors.js';
+import { checkBytes, checkLocation } from '../errors.js';
 import { EntryView } from '../format/data-block.js';
 import { hashKey, KeyHash } from '../format/key-hash.js';
 import { copyProperties } from '../format/properties-block.js';
@@ -11,7 +11,7 @@ import { dumpTable, type TableDumpItem } from './dump.js';
 import { findEntry } from './find-entry.js';
 import { TableCursor, type TableCursorOptions } from './table-cursor.js';
 import { TableFile } from './table-file.js';
-import { openTable, type TableContents } from './table-metadata.js';
+import { loadMetadata, type TableMetadata } from './table-metadata.js';
 import { type TableVerification, verifyTable } from './verify.js';
 
 /** Options of {@link SSTableReader.open}. */
@@ -55,7 +55,7 @@ export class SSTableReader {
 
   private constructor(table: TableFile) {
     this.#table = table;
-    this.properties = copyProperties(table.contents.properties);
+    this.properties = copyProperties(table.metadata.properties);
   }
 
   /**
@@ -64,10 +64,10 @@ export class SSTableReader {
    * `SSTABLE_CORRUPT_*`; IoError
    */
   static async open(options: SSTableReaderOptions): Promise<SSTableReader> {
-    checkPlace(options);
+    checkLocation(options);
     const file = await options.fs.open(options.path, 'read');
     try {
-      const steps = openTable(options.path, file.sizeSync());
+      const steps = loadMetadata(options.path, file.sizeSync());
       let step = steps.next();
       while (!step.done) {
         const bytes = new Uint8Array(step.value.length);
@@ -83,10 +83,10 @@ export class SSTableReader {
 
   /** Synchronous {@link SSTableReader.open}, for worker threads. */
   static openSync(options: SSTableReaderOptions): SSTableReader {
-    checkPlace(options);
+    checkLocation(options);
     const file = options.fs.openSync(options.path, 'read');
     try {
-      const steps = openTable(options.path, file.sizeSync());
+      const steps = loadMetadata(options.path, file.sizeSync());
       let step = steps.next();
       while (!step.done) {
         const bytes = new Uint8Array(step.value.length);
@@ -100,8 +100,8 @@ export class SSTableReader {
     }
   }
 
-  static #of(file: File, contents: TableContents, options: SSTableReaderOptions): SSTableReader {
-    return new SSTableReader(new TableFile(file, options.path, contents, options.cache, options.meter));
+  static #of(file: File, metadata: TableMetadata, options: SSTableReaderOptions): SSTableReader {
+    return new SSTableReader(new TableFile(file, options.path, metadata, options.cache, options.meter));
   }
 
   get path(): string {
@@ -128,13 +128,13 @@ export class SSTableReader {
     table.assertOpen();
     checkBytes('key', key);
     // With a two-level index, locating the block can itself need a read.
-    const isFilteredFirst = table.contents.footer.hasTwoLevelIndex;
+    const isFilteredFirst = table.metadata.footer.hasTwoLevelIndex;
     return isFilteredFirst && this.#isFilteredOut(key) ? undefined : this.#find(key, maxSeq, !isFilteredFirst);
   }
 
   /** False if the Bloom filter rules out the key with this hash. Does no I/O. */
   mayContain(hash: KeyHash): boolean {
-    return this.#table.contents.filter?.mayContain(hash) ?? true;
+    return this.#table.metadata.filter?.mayContain(hash) ?? true;
   }
 
   /** A new cursor, not yet positioned. */
@@ -148,7 +148,7 @@ export class SSTableReader {
    * block, or one index partition in a large table. Does no I/O.
    */
   approximateOffset(key: Uint8Array): number {
-    const { index, footer } = this.#table.contents;
+    const { index, footer } = this.#table.metadata;
     const { dataBytes } = this.properties;
     const i = index.find(key, Number.POSITIVE_INFINITY);
     if (footer.hasTwoLevelIndex) return Math.floor((dataBytes * i) / index.count);
@@ -170,7 +170,7 @@ export class SSTableReader {
   }
 
   #isFilteredOut(key: Uint8Array, hash?: KeyHash): boolean {
-    const { filter } = this.#table.contents;
+    const { filter } = this.#table.metadata;
     if (filter === undefined || filter.mayContain(hash ?? hashKey(key, this.#hash))) return false;
     this.#filterNegatives++;
     return true;
@@ -186,12 +186,14 @@ export class SSTableReader {
     let block = table.cachedBlock(p, i);
     if (block === undefined) {
       if (isFilteredBeforeRead && this.#isFilteredOut(key)) return undefined;
-      block = table.passingBlock(part, p, i);
+      block = table.transientBlock(part, p, i);
     }
     const entry = this.#entry;
     if (findEntry(block, key, maxSeq, entry) < 0 || !entry.matches) return undefined;
     const { valueStart, end } = entry;
-    const value = table.isPassing(block) ? copyOut(block.data, valueStart, end) : block.data.subarray(valueStart, end);
+    const value = table.isTransient(block)
+      ? copyOut(block.data, valueStart, end)
+      : block.data.subarray(valueStart, end);
     return { key, seq: entry.seq, kind: entry.kind, expiresAtMs: entry.expiresAtMs, value };
   }
 
@@ -200,7 +202,7 @@ export class SSTableReader {
       filterNegatives: this.#filterNegatives,
       reads: this.#table.reads,
       readBytes: this.#table.readBytes,
-      pinnedBytes: this.#table.contents.memoryBytes,
+      pinnedBytes: this.#table.metadata.memoryBytes,
     };
   }
 

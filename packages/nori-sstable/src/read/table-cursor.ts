@@ -78,8 +78,8 @@ export class TableCursor {
   #runPosition = 0;
 
   // With `reuseMemory`: the reused block object and read buffer.
-  readonly #passing: DataBlock | undefined;
-  #room: Uint8Array | undefined;
+  readonly #reusedBlock: DataBlock | undefined;
+  #readBuffer: Uint8Array | undefined;
 
   // The file range [#aheadStart, #aheadEnd), read ahead and not yet verified.
   #ahead: Uint8Array = new Uint8Array(0);
@@ -92,7 +92,7 @@ export class TableCursor {
     this.#maxSeq = options.maxSeq ?? Number.POSITIVE_INFINITY;
     this.#fillCache = options.fillCache ?? true;
     this.#readAheadBytes = options.readAheadBytes ?? (this.#fillCache ? 0 : READ_AHEAD_BYTES_DEFAULT);
-    if (options.reuseMemory === true) this.#passing = new DataBlock();
+    if (options.reuseMemory === true) this.#reusedBlock = new DataBlock();
     this.#keyView = this.#key.subarray(0, 0);
   }
 
@@ -105,7 +105,7 @@ export class TableCursor {
   get key(): Uint8Array {
     const view = this.#keyView;
     if (view.length === this.#keyLength && view.length > 0) return view;
-    this.#restoreIfGone();
+    this.#restoreIfDetached();
     return (this.#keyView = this.#key.subarray(0, this.#keyLength));
   }
 
@@ -124,18 +124,18 @@ export class TableCursor {
 
   /** The value, as a read-only view. It stays valid unless the cursor has `reuseMemory`. */
   get value(): Uint8Array {
-    this.#restoreIfGone();
+    this.#restoreIfDetached();
     return this.#block!.data.subarray(this.#entry.valueStart, this.#entry.end);
   }
 
   /** The buffer that holds the value at `valueStart`, for `valueLength` bytes. Avoids allocating a view. */
   get valueMemory(): DataView {
-    this.#restoreIfGone();
+    this.#restoreIfDetached();
     return this.#block!.view;
   }
 
   get valueStart(): number {
-    this.#restoreIfGone();
+    this.#restoreIfDetached();
     return this.#entry.valueStart;
   }
 
@@ -191,7 +191,7 @@ export class TableCursor {
   /** Moves to the next entry: an older version of the key, or the next key. */
   next(): void {
     if (!this.#valid) return;
-    this.#restoreIfGone();
+    this.#restoreIfDetached();
     this.#stepForward();
     if (this.#valid && this.#entry.seq > this.#maxSeq) this.#skipForward();
   }
@@ -199,14 +199,14 @@ export class TableCursor {
   /** Moves to the previous entry. */
   prev(): void {
     if (!this.#valid) return;
-    this.#restoreIfGone();
+    this.#restoreIfDetached();
     this.#stepBackward();
     if (this.#valid && this.#entry.seq > this.#maxSeq) this.#skipBackward();
   }
 
   // The caller may have detached the buffer of the key or value. See `DataBlock.isDetached`.
-  #restoreIfGone(): void {
-    if (this.#valid && (this.#block!.isGone || this.#key.length === 0)) this.#restore();
+  #restoreIfDetached(): void {
+    if (this.#valid && (this.#block!.isDetached || this.#key.length === 0)) this.#restore();
   }
 
   // Reloads the current entry. If the block was detached, read-ahead is turned off, because the caller would detach
@@ -215,7 +215,7 @@ export class TableCursor {
     const before = this.#block!;
     const distance = this.#offset - before.start;
     this.#valid = false;
-    if (before.isGone) this.#readAheadBytes = 0;
+    if (before.isDetached) this.#readAheadBytes = 0;
     const block = this.#loadBlock(this.#loadPart(this.#blockPart), this.#blockPart, this.#blockIndex, true);
     const target = block.start + distance;
     this.#keyLength = 0;
@@ -402,7 +402,7 @@ export class TableCursor {
 
   #readBlock(part: IndexBlock, p: number, i: number, isForward: boolean): DataBlock {
     const current = this.#block;
-    if (current && i === this.#blockIndex && p === this.#blockPart && !current.isGone) return current;
+    if (current && i === this.#blockIndex && p === this.#blockPart && !current.isDetached) return current;
     const table = this.#table;
     if (this.#readAheadBytes === 0 || !isForward) return table.block(part, p, i, this.#fillCache);
     const start = part.offset(i);
@@ -410,18 +410,18 @@ export class TableCursor {
     const isAhead = start >= this.#aheadStart && end <= this.#aheadEnd && this.#ahead.length > 0;
     const cached = isAhead ? undefined : table.cachedBlock(p, i);
     if (cached) return cached;
-    this.#forgetPassing();
+    this.#releaseReusedBlock();
     if (!isAhead) this.#readAhead(part, i);
     const at = start - this.#aheadStart;
-    return this.#passing === undefined
+    return this.#reusedBlock === undefined
       ? table.decodeBlock(part, i, this.#ahead.subarray(at, end - this.#aheadStart))
-      : table.decodeBlockAt(part, i, this.#ahead, at, this.#passing);
+      : table.decodeBlockAt(part, i, this.#ahead, at, this.#reusedBlock);
   }
 
   // Drops references to the reused block before it is overwritten.
-  #forgetPassing(): void {
-    if (this.#block === this.#passing) this.#block = undefined;
-    if (this.#runBlock === this.#passing) this.#runBlock = undefined;
+  #releaseReusedBlock(): void {
+    if (this.#block === this.#reusedBlock) this.#block = undefined;
+    if (this.#runBlock === this.#reusedBlock) this.#runBlock = undefined;
   }
 
   // Reads block `first` and as many following blocks of the partition as fit the read-ahead size.
@@ -437,11 +437,11 @@ export class TableCursor {
   }
 
   #memoryFor(bytes: number): Uint8Array {
-    if (this.#passing === undefined) return sharedMemory(bytes);
-    if (this.#room === undefined || this.#room.length < bytes) {
-      this.#room = sharedMemory(Math.max(bytes, this.#readAheadBytes));
+    if (this.#reusedBlock === undefined) return sharedMemory(bytes);
+    if (this.#readBuffer === undefined || this.#readBuffer.length < bytes) {
+      this.#readBuffer = sharedMemory(Math.max(bytes, this.#readAheadBytes));
     }
-    return this.#room.subarray(0, bytes);
+    return this.#readBuffer.subarray(0, bytes);
   }
 
   #corrupt(offset: number): Error {

@@ -14,7 +14,7 @@ import {
 import { corruptBlock, DataBlock } from '../format/data-block.js';
 import { IndexBlock } from '../format/index-block.js';
 import { asSharedMemory, sharedMemory } from '../shared-memory.js';
-import { corrupt, type TableContents } from './table-metadata.js';
+import { corrupt, type TableMetadata } from './table-metadata.js';
 
 /** Point lookups read blocks up to this size into a shared scratch buffer. */
 const SCRATCH_BYTES = 64 * 1024;
@@ -29,7 +29,7 @@ const scratchBlock = new DataBlock();
  */
 export class TableFile {
   readonly path: string;
-  readonly contents: TableContents;
+  readonly metadata: TableMetadata;
   /** Number of parts. 1 for a single-level index. */
   readonly partCount: number;
   readonly #single: IndexBlock | undefined;
@@ -45,10 +45,10 @@ export class TableFile {
   reads = 0;
   readBytes = 0;
 
-  constructor(file: File, path: string, contents: TableContents, cache?: BlockCache, meter?: Meter) {
-    const { footer, index, memoryBytes } = contents;
+  constructor(file: File, path: string, metadata: TableMetadata, cache?: BlockCache, meter?: Meter) {
+    const { footer, index, memoryBytes } = metadata;
     this.path = path;
-    this.contents = contents;
+    this.metadata = metadata;
     this.partCount = footer.hasTwoLevelIndex ? index.count : 1;
     this.#single = footer.hasTwoLevelIndex ? undefined : index;
     this.#file = file;
@@ -70,7 +70,7 @@ export class TableFile {
 
   /** The part that would contain (key, seq), or `partCount` if all parts end before it. */
   findPart(key: Uint8Array, seq: number): number {
-    return this.#single === undefined ? this.contents.index.find(key, seq) : 0;
+    return this.#single === undefined ? this.metadata.index.find(key, seq) : 0;
   }
 
   /** Returns part `p`. If it has to be read and `fillCache` is set, it is offered to the cache. */
@@ -89,7 +89,7 @@ export class TableFile {
       return cached;
     }
     if (cache) cache.indexMisses++;
-    const { index } = this.contents;
+    const { index } = this.metadata;
     const part = this.decodePartition(p, this.readSync(index.offset(p), new Uint8Array(storedBytes(index, p))));
     if (cache && fillCache && cache.admits(slots!, p, part.memoryBytes))
       cache.insert(slots!, p, part, part.memoryBytes);
@@ -98,7 +98,7 @@ export class TableFile {
 
   /** Verifies and decodes partition `p` in place. `bytes` includes the trailer. */
   decodePartition(p: number, bytes: Uint8Array): IndexBlock {
-    const { index, properties } = this.contents;
+    const { index, properties } = this.metadata;
     const size = index.size(p);
     const end = properties.dataBytes;
     const bounds = { end, isPart: true, sizeMin: STORED_BLOCK_BYTES_MIN, sizeMax: DATA_BLOCK_BYTES_MAX };
@@ -109,16 +109,16 @@ export class TableFile {
       : IndexBlock.decode(bytes.subarray(0, size), { start: p === 0 ? 0 : undefined, ...bounds });
     if (part === undefined) throw this.#corruptPartition(p, problem ?? 'an entry is invalid');
     const last = part.count - 1;
-    const isAgreed =
+    const isConsistent =
       compareKeys(part.separatorKey(last), index.separatorKey(p)) === 0 &&
       part.separatorSeq(last) === index.separatorSeq(p) &&
       (p < this.partCount - 1 || part.offset(part.count) === end);
-    if (!isAgreed) throw this.#corruptPartition(p, 'its end does not match the top-level index');
+    if (!isConsistent) throw this.#corruptPartition(p, 'its end does not match the top-level index');
     return part;
   }
 
   #corruptPartition(p: number, problem: string): SSTableError {
-    const offset = this.contents.index.offset(p);
+    const offset = this.metadata.index.offset(p);
     return corrupt('SSTABLE_CORRUPT_INDEX', `index partition ${p}`, problem, this.path, { offset });
   }
 
@@ -129,7 +129,7 @@ export class TableFile {
     if (cache === undefined) return undefined;
     const block = this.#blockSlots[p]?.items[i];
     if (block !== undefined) {
-      if (block.isGone) {
+      if (block.isDetached) {
         cache.forget(block);
         return undefined;
       }
@@ -149,7 +149,7 @@ export class TableFile {
    * Reads a data block after a {@link TableFile.cachedBlock} miss and offers it to the cache. If it is not admitted,
    * the next read of any table may overwrite it. See {@link isTransient}.
    */
-  passingBlock(part: IndexBlock, p: number, i: number): DataBlock {
+  transientBlock(part: IndexBlock, p: number, i: number): DataBlock {
     this.countMiss();
     const stored = storedBytes(part, i);
     const bytes = stored <= SCRATCH_BYTES ? scratch.subarray(0, stored) : new Uint8Array(stored);
@@ -159,7 +159,7 @@ export class TableFile {
   }
 
   /** True if `block` is in the scratch buffer, which the next read overwrites. */
-  isPassing(block: DataBlock): boolean {
+  isTransient(block: DataBlock): boolean {
     return block === scratchBlock && block.data.length <= SCRATCH_BYTES;
   }
 
@@ -236,7 +236,7 @@ export class TableFile {
     this.#closed = true;
     const cache = this.#cache;
     if (cache === undefined) return true;
-    cache.pinnedBytes -= this.contents.memoryBytes;
+    cache.pinnedBytes -= this.metadata.memoryBytes;
     if (this.#partSlots) cache.removeAll(this.#partSlots);
     for (const slots of this.#blockSlots) if (slots) cache.removeAll(slots);
     return true;

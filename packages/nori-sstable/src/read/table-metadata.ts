@@ -22,14 +22,14 @@ const FIRST_READ_BYTES_MAX = 512 * 1024;
 /** The metadata of a typical table is less than 1/32 of the file. */
 const FIRST_READ_SHIFT = 5;
 
-/** A range of the file that {@link openTable} needs. */
+/** A range of the file that {@link loadMetadata} needs. */
 export interface ReadRequest {
   readonly offset: number;
   readonly length: number;
 }
 
 /** The pinned metadata of an open table. */
-export interface TableContents {
+export interface TableMetadata {
   readonly footer: Footer;
   readonly properties: TableProperties;
   /** The whole index, or the top level of a two-level index. */
@@ -43,7 +43,7 @@ export interface TableContents {
  * Loads the metadata. It yields the file ranges it needs and receives their bytes, so synchronous and asynchronous
  * callers share it. The first read guesses the metadata size, and is enough unless keys are large.
  */
-export function* openTable(path: string, fileBytes: number): Generator<ReadRequest, TableContents, Uint8Array> {
+export function* loadMetadata(path: string, fileBytes: number): Generator<ReadRequest, TableMetadata, Uint8Array> {
   if (fileBytes < FOOTER_BYTES) throw notATable(path);
   const guess = Math.min(Math.max(fileBytes >>> FIRST_READ_SHIFT, FIRST_READ_BYTES_MIN), FIRST_READ_BYTES_MAX);
   let start = Math.max(0, fileBytes - guess);
@@ -60,7 +60,7 @@ export function* openTable(path: string, fileBytes: number): Generator<ReadReque
 }
 
 // `tail` holds the file from offset `start`, which is at or before footer.tailStart.
-function decodeTail(path: string, fileBytes: number, footer: Footer, tail: Uint8Array, start: number): TableContents {
+function decodeTail(path: string, fileBytes: number, footer: Footer, tail: Uint8Array, start: number): TableMetadata {
   const contentsOf = (handle: BlockHandle, code: SSTableErrorCode, what: string): Uint8Array => {
     const at = handle.offset - start;
     const problem = checkBlock(tail, at, handle.size);
@@ -81,10 +81,10 @@ function decodeTail(path: string, fileBytes: number, footer: Footer, tail: Uint8
   const indexBytes = contentsOf(footer.index, 'SSTABLE_CORRUPT_INDEX', 'index').slice();
   const index = IndexBlock.decode(indexBytes, boundsOf(footer, properties));
   if (!index) throw corrupt('SSTABLE_CORRUPT_INDEX', 'index', 'an entry is invalid', path, footer.index);
-  const isAgreed = footer.hasTwoLevelIndex
+  const isConsistent = footer.hasTwoLevelIndex
     ? properties.dataBlocks >= index.count
     : properties.dataBlocks === index.count && properties.dataBytes === footer.tailStart;
-  if (!isAgreed) throw corruptProperties('it does not match the index');
+  if (!isConsistent) throw corruptProperties('it does not match the index');
   let filter: BloomFilter | undefined;
   if (footer.filter) {
     const decoded = BloomFilter.decode(contentsOf(footer.filter, 'SSTABLE_CORRUPT_FILTER', 'filter').slice());

@@ -35,12 +35,12 @@ export async function verifyTable(table: TableFile, signal?: AbortSignal): Promi
     }
   }
   check.finish();
-  const { entries, dataBlocks, fileBytes } = table.contents.properties;
+  const { entries, dataBlocks, fileBytes } = table.metadata.properties;
   return { entries, blocks: dataBlocks, bytes: fileBytes };
 }
 
 async function readPart(table: TableFile, p: number): Promise<IndexBlock> {
-  const { footer, index } = table.contents;
+  const { footer, index } = table.metadata;
   if (!footer.hasTwoLevelIndex) return index;
   return table.decodePartition(p, await table.read(index.offset(p), new Uint8Array(storedBytes(index, p))));
 }
@@ -107,7 +107,7 @@ class TableCheck {
   }
 
   finish(): void {
-    const { properties, footer } = this.#table.contents;
+    const { properties, footer } = this.#table.metadata;
     const counts = this.#counts;
     counts.largestKey = this.#key;
     for (const name of Object.keys(counts) as (keyof Counts)[]) {
@@ -167,7 +167,7 @@ class TableCheck {
   }
 
   #checkFilter(key: Uint8Array): void {
-    const { filter, footer } = this.#table.contents;
+    const { filter, footer } = this.#table.metadata;
     if (!filter || filter.mayContain(hashKey(key, this.#hash))) return;
     throw corrupt('SSTABLE_CORRUPT_FILTER', 'filter', 'it misses a key of the table', this.#table.path, footer.filter!);
   }
@@ -179,7 +179,7 @@ class TableCheck {
   }
 
   #corruptIndex(problem: string): SSTableError {
-    const { footer, index } = this.#table.contents;
+    const { footer, index } = this.#table.metadata;
     const offset = footer.hasTwoLevelIndex ? index.offset(this.#partNumber) : footer.index.offset;
     return corrupt('SSTABLE_CORRUPT_INDEX', 'index', `a separator ${problem}`, this.#table.path, { offset });
   }

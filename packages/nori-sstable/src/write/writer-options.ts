@@ -1,5 +1,5 @@
 import { type Codec, type Compression, codecFor, type FileSystem } from 'nori-io';
-import { checkBytes, checkPlace, SSTableError } from '../errors.js';
+import { checkBytes, checkLocation, SSTableError } from '../errors.js';
 import { BLOCK_BYTES_MAX, COMPRESSION_NAMES, RESTART_INTERVAL_MAX } from '../format/constants.js';
 import { isUserPropertyName } from '../format/properties-block.js';
 
@@ -59,7 +59,7 @@ export interface WriterSettings {
  * `SSTABLE_UNSUPPORTED_COMPRESSION`
  */
 export function resolveWriterOptions(options: SSTableWriterOptions): WriterSettings {
-  checkPlace(options);
+  checkLocation(options);
   const extra = new Map<string, Uint8Array>();
   for (const [name, value] of options.properties ?? []) {
     checkBytes('value', value);

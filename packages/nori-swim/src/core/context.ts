@@ -7,9 +7,9 @@ import { pushPullIntervalMs, retransmitLimit } from './formulas.js';
 import { LocalHealth } from './local-health.js';
 import { type MemberEntry, MemberTable } from './member-table.js';
 import { type Alive, type MemberRecord, type Message, type Rumour, WIRE_VERSION } from './messages.js';
-import type { CoreAction, IgnoredReason, Random } from './step.js';
 import { type AdmissionPolicy, Realms, TAGGING_VERSION } from './realms.js';
 import { RumourQueue } from './rumour-queue.js';
+import type { CoreAction, IgnoredReason, Random } from './step.js';
 
 /** 2^32 divided by the golden ratio: maps neighbouring boot numbers to sequence numbers that are far apart. */
 const SEQ_SPREAD = 0x9e3779b1;
@@ -34,7 +34,7 @@ export interface SelfOptions {
  * Largest plausible jump in a known member's incarnation. Larger values are ignored, because refuting them would
  * exhaust the member's incarnation numbers.
  */
-const UNHEARD_MAX = 2 ** 32;
+const INCARNATION_JUMP_MAX = 2 ** 32;
 /** Largest plausible incarnation of an unknown member. */
 const INCARNATION_MAX = 2 ** 52;
 
@@ -126,7 +126,7 @@ export class CoreContext {
   /** Checks that an incarnation is plausible for a member, and counts a `far-future` drop if it is not. */
   isPossible(id: NodeId, incarnation: number): boolean {
     const known = id === this.id ? this.alive : this.table.get(id)?.alive;
-    if (incarnation <= (known === undefined ? INCARNATION_MAX : known.incarnation + UNHEARD_MAX)) return true;
+    if (incarnation <= (known === undefined ? INCARNATION_MAX : known.incarnation + INCARNATION_JUMP_MAX)) return true;
     this.ignore('far-future');
     return false;
   }
@@ -202,9 +202,9 @@ export class CoreContext {
       const { alive, incarnation } = entry;
       // A suspect, dead or left state is sent with the incarnation that it applies to. An alive state is sent with the
       // incarnation that the member itself announced.
-      const isAsSaid = incarnation === alive.incarnation || entry.state === 'alive';
-      const said = isAsSaid ? alive : { ...alive, incarnation };
-      records.push({ alive: said, state: entry.state, ageMs: this.nowMs - entry.stateSinceMs });
+      const isAsAnnounced = incarnation === alive.incarnation || entry.state === 'alive';
+      const record = isAsAnnounced ? alive : { ...alive, incarnation };
+      records.push({ alive: record, state: entry.state, ageMs: this.nowMs - entry.stateSinceMs });
     }
     return records;
   }

@@ -16,7 +16,7 @@ interface Relay {
 }
 
 /** Serves ping-requests: pings the target with a local sequence number, then relays the ack or sends a nack. */
-export class Relays {
+export class IndirectProber {
   readonly #c: CoreContext;
   readonly #relays = new Map<number, Relay>();
   #wakeMs = Number.POSITIVE_INFINITY;

@@ -31,8 +31,8 @@ export class Membership {
   /** Rate limit for messages about ID conflicts. */
   #nextConflictMs = 0;
   /** The outstanding ping to another node that may have this node's ID. */
-  #doubt: { readonly seq: number; readonly address: Address } | undefined;
-  #nextDoubtMs = 0;
+  #conflictPing: { readonly seq: number; readonly address: Address } | undefined;
+  #nextConflictPingMs = 0;
 
   constructor(context: CoreContext) {
     this.#c = context;
@@ -44,38 +44,38 @@ export class Membership {
   }
 
   /** @param spread whether to gossip the message if it is new */
-  alive(said: Alive, spread = true): void {
+  alive(message: Alive, spread = true): void {
     const c = this.#c;
-    if (said.id === c.id) {
-      this.#aliveAboutSelf(said);
+    if (message.id === c.id) {
+      this.#aliveAboutSelf(message);
       return;
     }
-    if (said.versionMin > WIRE_VERSION || said.versionMax < WIRE_VERSION) {
+    if (message.versionMin > WIRE_VERSION || message.versionMax < WIRE_VERSION) {
       c.ignore('version');
       return;
     }
-    const entry = c.table.get(said.id);
+    const entry = c.table.get(message.id);
     if (entry === undefined) {
       if (!this.#hasRoom()) {
         c.ignore('members-full');
         return;
       }
-      const added = c.table.add(said, c.nowMs, c.random);
-      if (spread) c.spread(said);
+      const added = c.table.add(message, c.nowMs, c.random);
+      if (spread) c.spread(message);
       c.emit({ type: 'alive', member: c.describe(added), reason: 'joined' });
       return;
     }
-    if (said.incarnation < entry.incarnation || said.incarnation <= entry.alive.incarnation) {
-      this.#noticeTwins(said, entry);
+    if (message.incarnation < entry.incarnation || message.incarnation <= entry.alive.incarnation) {
+      this.#detectDuplicateId(message, entry);
       return;
     }
-    if (spread) c.spread(said);
+    if (spread) c.spread(message);
     const before = { state: entry.state, alive: entry.alive };
-    entry.alive = said;
+    entry.alive = message;
     // If an accusation or ack has already revealed this incarnation, only the member's details are updated.
-    const isLater = said.incarnation > entry.incarnation;
-    entry.incarnation = said.incarnation;
-    if (before.alive.address !== said.address) {
+    const isLater = message.incarnation > entry.incarnation;
+    entry.incarnation = message.incarnation;
+    if (before.alive.address !== message.address) {
       entry.udpMisses = -1;
       entry.tcp = 'unknown';
     }
@@ -83,33 +83,33 @@ export class Membership {
       c.table.setState(entry, 'alive', c.nowMs, c.random);
       this.#schedule();
     }
-    const reason = isLater ? aliveReason(before.state, before.alive.boot !== said.boot) : undefined;
+    const reason = isLater ? aliveReason(before.state, before.alive.boot !== message.boot) : undefined;
     if (reason !== undefined) c.emit({ type: 'alive', member: c.describe(entry), reason });
-    else if (!isSameIdentity(before.alive, said)) c.emit({ type: 'update', member: c.describe(entry) });
+    else if (!isSameIdentity(before.alive, message)) c.emit({ type: 'update', member: c.describe(entry) });
   }
 
   /** Handles a suspicion. `evidence` is set if it comes from this node's own probe. */
-  suspect(said: Suspect, evidence?: ProbeEvidence): void {
+  suspect(message: Suspect, evidence?: ProbeEvidence): void {
     const c = this.#c;
-    if (said.id === c.id) {
-      this.#refute(said.incarnation);
+    if (message.id === c.id) {
+      this.#refute(message.incarnation);
       return;
     }
-    const entry = c.table.get(said.id);
-    if (entry === undefined || said.incarnation < entry.incarnation || !entry.isActive) return;
-    if (entry.suspicion !== undefined && said.incarnation === entry.incarnation) {
-      if (!entry.suspicion.confirm(said.from)) return;
-      c.spread(said);
+    const entry = c.table.get(message.id);
+    if (entry === undefined || message.incarnation < entry.incarnation || !entry.isActive) return;
+    if (entry.suspicion !== undefined && message.incarnation === entry.incarnation) {
+      if (!entry.suspicion.confirm(message.from)) return;
+      c.spread(message);
       this.#schedule();
       return;
     }
-    entry.incarnation = said.incarnation;
-    entry.suspicion = this.#suspicion(said.from);
+    entry.incarnation = message.incarnation;
+    entry.suspicion = this.#suspicion(message.from);
     if (evidence !== undefined) entry.suspicion.checked(c.nowMs);
     c.table.setState(entry, 'suspect', c.nowMs, c.random);
     this.#schedule();
-    c.spread(said);
-    const { helpers, nacks, from: by } = said;
+    c.spread(message);
+    const { helpers, nacks, from: by } = message;
     const event = { type: 'suspect', member: c.describe(entry), by, helpers, nacks } as const;
     c.emit(evidence === undefined ? event : { ...event, evidence });
   }
@@ -118,7 +118,7 @@ export class Membership {
    * Handles a direct or indirect ack from a suspect. An ack with a higher incarnation stands in for a lost refutation.
    * Otherwise the member has not heard of the suspicion yet, and its timeout restarts.
    */
-  answered(entry: MemberEntry, { boot, incarnation }: Ack): void {
+  onAck(entry: MemberEntry, { boot, incarnation }: Ack): void {
     const c = this.#c;
     const { suspicion } = entry;
     if (suspicion === undefined || !c.options.recheckSuspects || boot !== entry.alive.boot) return;
@@ -130,42 +130,42 @@ export class Membership {
     this.#schedule();
   }
 
-  dead(said: Dead): void {
+  dead(message: Dead): void {
     const c = this.#c;
-    if (said.id === c.id) {
-      this.#refute(said.incarnation);
+    if (message.id === c.id) {
+      this.#refute(message.incarnation);
       return;
     }
-    const entry = c.table.get(said.id);
-    if (entry === undefined || said.incarnation < entry.incarnation) return;
+    const entry = c.table.get(message.id);
+    if (entry === undefined || message.incarnation < entry.incarnation) return;
     if (!entry.isActive) {
       // Record the higher incarnation, so that an older alive message cannot revive the member.
-      if (said.incarnation === entry.incarnation) return;
-      entry.incarnation = said.incarnation;
-      c.spread(said);
+      if (message.incarnation === entry.incarnation) return;
+      entry.incarnation = message.incarnation;
+      c.spread(message);
       return;
     }
-    entry.incarnation = said.incarnation;
+    entry.incarnation = message.incarnation;
     const suspectedMs = entry.suspicion === undefined ? 0 : c.nowMs - entry.suspicion.sinceMs;
-    c.spread(said);
+    c.spread(message);
     c.table.setState(entry, 'dead', c.nowMs, c.random);
     this.#schedule();
-    const { from: by, suspectedBy } = said;
+    const { from: by, suspectedBy } = message;
     c.emit({ type: 'confirm', member: c.describe(entry), by, suspectedBy, suspectedMs });
   }
 
-  left(said: Left): void {
+  left(message: Left): void {
     const c = this.#c;
-    if (said.id === c.id) {
-      this.#refute(said.incarnation);
+    if (message.id === c.id) {
+      this.#refute(message.incarnation);
       return;
     }
-    const entry = c.table.get(said.id);
-    if (entry === undefined || said.incarnation < entry.incarnation) return;
-    if (entry.state === 'left' && said.incarnation === entry.incarnation) return;
+    const entry = c.table.get(message.id);
+    if (entry === undefined || message.incarnation < entry.incarnation) return;
+    if (entry.state === 'left' && message.incarnation === entry.incarnation) return;
     const wasActive = entry.isActive;
-    entry.incarnation = said.incarnation;
-    c.spread(said);
+    entry.incarnation = message.incarnation;
+    c.spread(message);
     c.table.setState(entry, 'left', c.nowMs, c.random);
     this.#schedule();
     if (wasActive) c.emit({ type: 'leave', member: c.describe(entry) });
@@ -186,22 +186,22 @@ export class Membership {
   }
 
   /** Handles a report that an earlier node has this node's ID. Pings that node before yielding. */
-  conflict(said: Conflict): void {
+  conflict(message: Conflict): void {
     const c = this.#c;
-    if (said.id !== c.id || said.address === c.alive.address || said.boot >= c.alive.boot) return;
-    if (c.nowMs < this.#nextDoubtMs) return;
-    this.#nextDoubtMs = c.nowMs + c.options.probeIntervalMs;
-    this.#doubt = { seq: c.nextSeq(), address: said.address };
-    const { seq } = this.#doubt;
-    c.send(said.address, [{ type: 'ping', seq, target: c.id, boot: said.boot, incarnation: 0, from: c.id }]);
+    if (message.id !== c.id || message.address === c.alive.address || message.boot >= c.alive.boot) return;
+    if (c.nowMs < this.#nextConflictPingMs) return;
+    this.#nextConflictPingMs = c.nowMs + c.options.probeIntervalMs;
+    this.#conflictPing = { seq: c.nextSeq(), address: message.address };
+    const { seq } = this.#conflictPing;
+    c.send(message.address, [{ type: 'ping', seq, target: c.id, boot: message.boot, incarnation: 0, from: c.id }]);
   }
 
   /** Handles the ack to that ping. Returns false for any other ack. */
   ack(ack: Ack): boolean {
     const c = this.#c;
-    if (this.#doubt?.seq !== ack.seq || ack.from !== c.id) return false;
-    const { address: otherAddress } = this.#doubt;
-    this.#doubt = undefined;
+    if (this.#conflictPing?.seq !== ack.seq || ack.from !== c.id) return false;
+    const { address: otherAddress } = this.#conflictPing;
+    this.#conflictPing = undefined;
     if (ack.boot >= c.alive.boot || !c.realms.yieldsId) return true;
     c.phase = 'stopped';
     c.emit({ type: 'conflict', id: c.id, address: c.alive.address, otherAddress });
@@ -235,16 +235,16 @@ export class Membership {
     }
   }
 
-  #aliveAboutSelf(said: Alive): void {
+  #aliveAboutSelf(message: Alive): void {
     const c = this.#c;
     const { boot, address, incarnation } = c.alive;
     if (c.phase !== 'running') return;
-    if (said.boot !== boot && said.incarnation >= incarnation) c.raise(said.incarnation);
-    else if (said.boot === boot && said.incarnation > incarnation) c.raise(said.incarnation);
+    if (message.boot !== boot && message.incarnation >= incarnation) c.raise(message.incarnation);
+    else if (message.boot === boot && message.incarnation > incarnation) c.raise(message.incarnation);
     // A later node at another address uses this ID. Records of this node's earlier runs have a lower boot.
-    if (said.boot > boot && said.address !== address && c.nowMs >= this.#nextConflictMs) {
+    if (message.boot > boot && message.address !== address && c.nowMs >= this.#nextConflictMs) {
       this.#nextConflictMs = c.nowMs + c.options.probeIntervalMs;
-      c.send(said.address, [{ type: 'conflict', id: c.id, boot, address }]);
+      c.send(message.address, [{ type: 'conflict', id: c.id, boot, address }]);
     }
   }
 
@@ -252,13 +252,14 @@ export class Membership {
    * Two nodes with the same ID and incarnation cannot override each other. Sends the later node's alive message to the
    * earlier node, which resolves the conflict.
    */
-  #noticeTwins(said: Alive, entry: MemberEntry): void {
+  #detectDuplicateId(message: Alive, entry: MemberEntry): void {
     const c = this.#c;
     const held = entry.alive;
-    const areTwins = said.boot !== held.boot && said.address !== held.address && said.incarnation === held.incarnation;
-    if (!areTwins || !entry.isActive || c.nowMs < this.#nextConflictMs) return;
+    const isDuplicate =
+      message.boot !== held.boot && message.address !== held.address && message.incarnation === held.incarnation;
+    if (!isDuplicate || !entry.isActive || c.nowMs < this.#nextConflictMs) return;
     this.#nextConflictMs = c.nowMs + c.options.probeIntervalMs;
-    const [earlier, later] = said.boot < held.boot ? [said, held] : [held, said];
+    const [earlier, later] = message.boot < held.boot ? [message, held] : [held, message];
     c.send(earlier.address, [{ ...later }]);
   }
 

@@ -1,17 +1,17 @@
 import type { NodeId } from '../member.js';
-import { HELPER_WAIT_MAX_MS } from '../wire/limits.js';
+import { NACK_WAIT_MAX_MS } from '../wire/limits.js';
 import { type CoreContext, UDP_MISSES_MAX } from './context.js';
 import type { MemberEntry } from './member-table.js';
 import type { Membership } from './membership.js';
 import type { Ack, Message, Nack, Ping, PingRequest, Suspect } from './messages.js';
 
 /** Fraction of the remaining time that an indirect prober waits before it sends a nack, so that it arrives in time. */
-const HELPER_SHARE = 0.8;
+const NACK_WAIT_SHARE = 0.8;
 
 interface Probe {
   readonly entry: MemberEntry;
   /** True for an extra probe of a suspect, outside the round. */
-  readonly isOutOfTurn: boolean;
+  readonly isRecheck: boolean;
   readonly seq: number;
   readonly startedMs: number;
   readonly timeoutMs: number;
@@ -36,7 +36,7 @@ export class Prober {
   readonly #membership: Membership;
   #probe: Probe | undefined;
   #nextMs: number;
-  #wasOutOfTurn = false;
+  #wasRecheck = false;
 
   constructor(context: CoreContext, membership: Membership, firstMs: number) {
     this.#c = context;
@@ -55,7 +55,7 @@ export class Prober {
     const probe = this.#probe;
     if (probe !== undefined && !probe.done) {
       if (nowMs >= probe.deadlineMs) this.#fail(probe);
-      else if (probe.helpers === undefined && nowMs >= probe.startedMs + probe.timeoutMs) this.#askHelpers(probe);
+      else if (probe.helpers === undefined && nowMs >= probe.startedMs + probe.timeoutMs) this.#probeIndirectly(probe);
     }
     if (nowMs >= this.#nextMs) this.#start();
   }
@@ -65,7 +65,7 @@ export class Prober {
     const probe = this.#probe;
     if (probe === undefined || probe.done) return;
     this.#probe = undefined;
-    if (probe.isOutOfTurn) probe.entry.suspicion?.restart(this.#c.nowMs);
+    if (probe.isRecheck) probe.entry.suspicion?.restart(this.#c.nowMs);
     else this.#c.table.probeAgain();
     this.#nextMs = this.#c.nowMs;
   }
@@ -74,7 +74,7 @@ export class Prober {
     const probe = this.#probe;
     if (probe === undefined || probe.seq !== ack.seq || probe.entry.id !== ack.from) return false;
     const { entry } = probe;
-    this.#membership.answered(entry, ack);
+    this.#membership.onAck(entry, ack);
     if (ack.via === '') {
       const rttMs = this.#c.nowMs - probe.startedMs;
       entry.rttMs = rttMs;
@@ -101,7 +101,7 @@ export class Prober {
     setTcp(this.#c, probe.entry, answered);
     if (!answered) probe.tcp = typeof answer === 'string' ? answer : 'failed';
     else {
-      this.#membership.answered(probe.entry, answer);
+      this.#membership.onAck(probe.entry, answer);
       if (probe.done) return;
       this.#missed(probe.entry);
       this.#succeed(probe, 'tcp');
@@ -114,14 +114,14 @@ export class Prober {
     const intervalMs = options.probeIntervalMs * c.health.factor;
     this.#nextMs = nowMs + intervalMs;
     this.#probe = undefined;
-    const doubtful = this.#doubtful();
-    this.#wasOutOfTurn = doubtful !== undefined;
-    const entry = doubtful ?? c.table.nextToProbe(c.random);
+    const suspect = this.#suspectToRecheck();
+    this.#wasRecheck = suspect !== undefined;
+    const entry = suspect ?? c.table.nextToProbe(c.random);
     if (entry === undefined) return;
     const seq = c.nextSeq();
     this.#probe = {
       entry,
-      isOutOfTurn: this.#wasOutOfTurn,
+      isRecheck: this.#wasRecheck,
       seq,
       startedMs: nowMs,
       timeoutMs: options.probeTimeoutMs * c.health.factor,
@@ -135,9 +135,9 @@ export class Prober {
   }
 
   /** A suspect that is due for a recheck. At most every second probe is a recheck, so the round keeps moving. */
-  #doubtful(): MemberEntry | undefined {
+  #suspectToRecheck(): MemberEntry | undefined {
     const c = this.#c;
-    if (this.#wasOutOfTurn || !c.options.recheckSuspects) return undefined;
+    if (this.#wasRecheck || !c.options.recheckSuspects) return undefined;
     let first: MemberEntry | undefined;
     for (const entry of c.table.suspects) {
       const checkMs = entry.suspicion?.nextCheckMs ?? Number.POSITIVE_INFINITY;
@@ -147,7 +147,7 @@ export class Prober {
     return first;
   }
 
-  #askHelpers(probe: Probe): void {
+  #probeIndirectly(probe: Probe): void {
     const c = this.#c;
     const { entry, seq } = probe;
     const leftMs = probe.deadlineMs - c.nowMs;
@@ -158,10 +158,10 @@ export class Prober {
       address: entry.alive.address,
       boot: expectedBoot(entry),
       incarnation: entry.incarnation,
-      waitMs: Math.min(HELPER_WAIT_MAX_MS, Math.floor(leftMs * HELPER_SHARE)),
+      waitMs: Math.min(NACK_WAIT_MAX_MS, Math.floor(leftMs * NACK_WAIT_SHARE)),
       from: c.id,
     };
-    const helpers = pickHelpers(c, entry);
+    const helpers = pickIndirectProbers(c, entry);
     probe.helpers = new Map(helpers.map(({ id }) => [id, 'silent']));
     for (const helper of helpers) c.send(helper.alive.address, [request]);
     if (!c.options.tcpFallback) return;
@@ -249,7 +249,7 @@ export function accusationOf(c: CoreContext, entry: MemberEntry): Message | unde
 }
 
 /** Picks indirect probers from as many zones as possible, so that a fault in one zone is not blamed on the target. */
-function pickHelpers(c: CoreContext, target: MemberEntry): MemberEntry[] {
+function pickIndirectProbers(c: CoreContext, target: MemberEntry): MemberEntry[] {
   const { indirectProbes } = c.options;
   const isUsable = (entry: MemberEntry) => entry !== target && entry.state === 'alive';
   const candidates = c.table.pick(3 * indirectProbes, c.random, isUsable);

@@ -2,8 +2,8 @@ import type { Address, Member, NodeId } from '../member.js';
 import type { MembershipEvent } from '../membership-events.js';
 import type { MemberEntry, MemberTable } from './member-table.js';
 import type { Ack, Alive, Message, Ping, PushPull } from './messages.js';
-import type { Random } from './step.js';
 import type { RumourQueue } from './rumour-queue.js';
+import type { Random } from './step.js';
 
 /** The `versionMax` of a member that reads tagged datagrams. */
 export const TAGGING_VERSION = 2;
@@ -77,18 +77,19 @@ export class Realms {
   }
 
   /** Whether a record may be merged. */
-  admits(said: Alive): boolean {
+  admits(record: Alive): boolean {
     if (this.#policy === undefined) return true;
     const c = this.#c;
-    if (this.#isForeign(said)) {
+    if (this.#isForeign(record)) {
       // A member without a realm has chosen another one.
-      this.#forget(said);
+      this.#forget(record);
       return false;
     }
-    if (this.own !== '' && said.id === c.id) return said.boot === c.alive.boot || this.#realmOf(said) === this.own;
-    const entry = c.table.get(said.id);
-    if (!entry?.isActive || entry.alive.boot === said.boot || entry.alive.address === said.address) return true;
-    return this.#policy.mayReplace?.(c.describe(entry), said) ?? true;
+    if (this.own !== '' && record.id === c.id)
+      return record.boot === c.alive.boot || this.#realmOf(record) === this.own;
+    const entry = c.table.get(record.id);
+    if (!entry?.isActive || entry.alive.boot === record.boot || entry.alive.address === record.address) return true;
+    return this.#policy.mayReplace?.(c.describe(entry), record) ?? true;
   }
 
   /** Whether the sender of a view belongs to another realm; reports it if so. */
@@ -142,9 +143,9 @@ export class Realms {
     return this.#policy?.realmOf(metadata) ?? '';
   }
 
-  #isForeign(said: Alive): boolean {
+  #isForeign(record: Alive): boolean {
     if (this.own === '') return false;
-    const realm = this.#realmOf(said);
+    const realm = this.#realmOf(record);
     return realm !== '' && realm !== this.own;
   }
 

@@ -31,7 +31,7 @@ const SYNC_AFTER_JOIN = 3;
  * Push-pull state synchronization over TCP. It runs on join, periodically with a random member, with an unknown sender
  * of a ping, and with a dead member that responds again. Also checks joins for ID conflicts.
  */
-export class Exchanges {
+export class StateSync {
   readonly #c: CoreContext;
   readonly #membership: Membership;
   readonly #open = new Map<number, Exchange>();
@@ -42,7 +42,7 @@ export class Exchanges {
   /** The shortened push-pull interval after a join. */
   #syncGapMs = Number.POSITIVE_INFINITY;
   #nextHealMs: number;
-  #nextStrangerMs = 0;
+  #nextUnknownSyncMs = 0;
 
   constructor(context: CoreContext, membership: Membership, firstSyncMs: number, firstHealMs: number) {
     this.#c = context;
@@ -84,15 +84,15 @@ export class Exchanges {
   }
 
   /** Syncs with an unknown node that has pinged this one, at most once per probe interval. */
-  stranger(from: Address): void {
+  syncWithUnknown(from: Address): void {
     const c = this.#c;
-    if (c.nowMs < this.#nextStrangerMs) return;
-    this.#nextStrangerMs = c.nowMs + c.options.probeIntervalMs;
+    if (c.nowMs < this.#nextUnknownSyncMs) return;
+    this.#nextUnknownSyncMs = c.nowMs + c.options.probeIntervalMs;
     this.#sync(from, undefined);
   }
 
   /** Handles an incoming push-pull. */
-  answer(stream: number, request: PushPull): void {
+  handleRequest(stream: number, request: PushPull): void {
     const c = this.#c;
     const [first] = request.records;
     if (first === undefined || c.phase !== 'running') return;

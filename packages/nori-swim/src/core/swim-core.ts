@@ -2,14 +2,14 @@ import type { Address, MemberState, NodeId, SwimView } from '../member.js';
 import type { ProtocolOptions } from '../protocol-options.js';
 import { messageBytes } from '../wire/message-size.js';
 import { CoreContext, type SelfOptions } from './context.js';
-import { Exchanges } from './state-sync.js';
+import { IndirectProber } from './indirect-prober.js';
 import type { MemberEntry } from './member-table.js';
 import { Membership } from './membership.js';
 import { MessageWindow } from './message-window.js';
 import type { Ack, MemberRecord, Message, Ping, StreamRequest, UserMessage } from './messages.js';
-import type { CoreAction, CoreInput, Random } from './step.js';
 import { accusationOf, Prober } from './prober.js';
-import { Relays } from './indirect-prober.js';
+import { StateSync } from './state-sync.js';
+import type { CoreAction, CoreInput, Random } from './step.js';
 
 /**
  * SWIM with Lifeguard as a deterministic state machine, without sockets, timers, clock or randomness of its own. The
@@ -33,8 +33,8 @@ export class SwimCore {
   readonly #c: CoreContext;
   readonly #membership: Membership;
   readonly #prober: Prober;
-  readonly #relays: Relays;
-  readonly #exchanges: Exchanges;
+  readonly #indirectProber: IndirectProber;
+  readonly #stateSync: StateSync;
   #nextGossipMs = 0;
   #messageSeq = 0;
   /** When the next step is due. Pause detection measures lateness against it. */
@@ -58,9 +58,9 @@ export class SwimCore {
     this.#membership = new Membership(this.#c);
     const { probeIntervalMs, pushPullIntervalMs, healIntervalMs } = options;
     this.#prober = new Prober(this.#c, this.#membership, nowMs + random() * probeIntervalMs);
-    this.#relays = new Relays(this.#c);
+    this.#indirectProber = new IndirectProber(this.#c);
     const [syncMs, healMs] = [nowMs + random() * pushPullIntervalMs, nowMs + random() * healIntervalMs];
-    this.#exchanges = new Exchanges(this.#c, this.#membership, syncMs, healMs);
+    this.#stateSync = new StateSync(this.#c, this.#membership, syncMs, healMs);
     for (const { alive } of known) if (alive.id !== self.id) this.#c.table.addForNextRound(alive, nowMs);
     this.#dueMs = this.#wakeMs();
   }
@@ -140,7 +140,7 @@ export class SwimCore {
     c.random = random;
     c.actions = [];
     if (c.phase !== 'stopped' && c.phase !== 'left') {
-      this.#noticePause();
+      this.#detectPause();
       this.#take(input);
       if (c.phase === 'running' || c.phase === 'leaving') this.#tick();
     }
@@ -170,15 +170,15 @@ export class SwimCore {
         if (input.message.type === 'ack' && c.isPossible(input.message.from, input.message.incarnation)) {
           this.#prober.tcp(input.exchange, input.message);
         }
-        this.#exchanges.reply(input.exchange, input.message);
+        this.#stateSync.reply(input.exchange, input.message);
         return;
       case 'no-reply':
         this.#prober.tcp(input.exchange, input.reason);
-        this.#exchanges.noReply(input.exchange, input.reason);
+        this.#stateSync.noReply(input.exchange, input.reason);
         return;
       case 'join':
         c.reserve();
-        this.#exchanges.join(input.ticket, input.to);
+        this.#stateSync.join(input.ticket, input.to);
         return;
       case 'leave':
         this.#leave();
@@ -215,14 +215,14 @@ export class SwimCore {
         this.#ping(message, from);
         return;
       case 'ack':
-        if (this.#prober.ack(message) || this.#membership.ack(message) || this.#exchanges.ack(message)) return;
-        this.#relays.ack(message);
+        if (this.#prober.ack(message) || this.#membership.ack(message) || this.#stateSync.ack(message)) return;
+        this.#indirectProber.ack(message);
         return;
       case 'nack':
         this.#prober.nack(message);
         return;
       case 'ping-request':
-        this.#relays.request(message, from);
+        this.#indirectProber.request(message, from);
         return;
       case 'alive':
         if (this.#c.realms.admits(message)) this.#membership.alive(message);
@@ -251,17 +251,17 @@ export class SwimCore {
       c.ignore('misdirected');
       return;
     }
-    const ack = this.#answer(ping);
+    const ack = this.#ackFor(ping);
     const sender = c.table.get(ping.from);
     const accusation = sender === undefined ? undefined : accusationOf(c, sender);
     const lead: Message[] = accusation === undefined ? [ack] : [accusation, ack];
     // Correct a sender that expects an earlier run or incarnation.
     if (ping.boot !== c.alive.boot || ping.incarnation < c.alive.incarnation) lead.push({ ...c.alive });
     c.send(from, lead);
-    if (sender === undefined && ping.from !== c.id) this.#exchanges.stranger(from);
+    if (sender === undefined && ping.from !== c.id) this.#stateSync.syncWithUnknown(from);
   }
 
-  #answer(ping: Ping): Ack {
+  #ackFor(ping: Ping): Ack {
     const c = this.#c;
     const isFormerSelf = ping.boot !== c.alive.boot && ping.incarnation >= c.alive.incarnation;
     if (isFormerSelf && c.phase === 'running') c.raise(ping.incarnation);
@@ -271,7 +271,7 @@ export class SwimCore {
 
   #request(stream: number, message: StreamRequest): void {
     if (message.type === 'push-pull') {
-      this.#exchanges.answer(stream, message);
+      this.#stateSync.handleRequest(stream, message);
       return;
     }
     if (message.target !== this.#c.id || !this.#c.realms.isForThisRun(message)) {
@@ -279,13 +279,13 @@ export class SwimCore {
       return;
     }
     if (!this.#c.isPossible(message.target, message.incarnation)) return;
-    this.#c.act({ type: 'reply', stream, message: this.#answer(message) });
+    this.#c.act({ type: 'reply', stream, message: this.#ackFor(message) });
   }
 
   #broadcast(data: Uint8Array): void {
     const c = this.#c;
     const seq = ++this.#messageSeq;
-    this.#passOn({ type: 'user', from: c.id, boot: c.alive.boot, seq, data });
+    this.#enqueueUserMessage({ type: 'user', from: c.id, boot: c.alive.boot, seq, data });
   }
 
   #user(message: UserMessage): void {
@@ -301,10 +301,10 @@ export class SwimCore {
     }
     if (sender.messages.boot !== message.boot || !sender.messages.accept(message.seq)) return;
     c.emit({ type: 'message', from: message.from, data: message.data });
-    this.#passOn(message);
+    this.#enqueueUserMessage(message);
   }
 
-  #passOn(message: UserMessage): void {
+  #enqueueUserMessage(message: UserMessage): void {
     const c = this.#c;
     if (c.user.size >= c.options.messagesMax) {
       c.ignore('messages-full');
@@ -326,10 +326,10 @@ export class SwimCore {
   #tick(): void {
     const c = this.#c;
     this.#membership.tick();
-    this.#relays.tick();
+    this.#indirectProber.tick();
     if (c.phase === 'running') {
       this.#prober.tick();
-      this.#exchanges.tick();
+      this.#stateSync.tick();
     }
     if (this.pendingRumours > 0 && c.nowMs >= this.#nextGossipMs) this.#gossip();
     if (c.phase !== 'leaving') return;
@@ -355,14 +355,14 @@ export class SwimCore {
   }
 
   /** A very late step means that this node was paused, not that the others were silent. */
-  #noticePause(): void {
+  #detectPause(): void {
     const c = this.#c;
     const lateMs = c.nowMs - this.#dueMs;
     // The threshold scales with local health, so a node that is always late still completes its probes.
     if (!c.options.pauseDetection || lateMs < (c.options.probeTimeoutMs * c.health.factor) / 2) return;
     c.health.change(1);
     this.#prober.drop();
-    this.#relays.clear();
+    this.#indirectProber.clear();
     this.#membership.restartSuspicions();
     c.emit({ type: 'paused', pausedMs: lateMs });
   }
@@ -371,9 +371,9 @@ export class SwimCore {
     const c = this.#c;
     if (c.phase === 'left' || c.phase === 'stopped') return Number.POSITIVE_INFINITY;
     const gossipMs = this.pendingRumours > 0 ? this.#nextGossipMs : Number.POSITIVE_INFINITY;
-    const wakeMs = Math.min(gossipMs, this.#membership.deadlineMs, this.#relays.wakeMs);
+    const wakeMs = Math.min(gossipMs, this.#membership.deadlineMs, this.#indirectProber.wakeMs);
     if (c.phase === 'leaving') return Math.min(wakeMs, this.#leaveUntilMs);
-    return Math.min(wakeMs, this.#prober.wakeMs, this.#exchanges.wakeMs);
+    return Math.min(wakeMs, this.#prober.wakeMs, this.#stateSync.wakeMs);
   }
 }
 

@@ -21,7 +21,7 @@ import type { StreamReceiver, StreamServer } from './stream-server.js';
 /** Maximum timer delay. */
 const TIMER_MAX_MS = 60_000;
 
-export interface EngineParts {
+export interface DriverDependencies {
   readonly core: SwimCore;
   readonly protocol: ProtocolOptions;
   readonly cluster: string;
@@ -35,7 +35,7 @@ export interface EngineParts {
 }
 
 /** Callbacks from the driver to `Swim`. */
-export interface EngineHandlers {
+export interface DriverHandlers {
   event(event: MembershipEvent): void;
   joined(ticket: number, id: NodeId): void;
   joinFailed(ticket: number, error: SwimError): void;
@@ -47,19 +47,19 @@ export interface EngineHandlers {
  *
  *     datagrams, streams, timers ──▶ core.step ──▶ datagrams, streams, events, state file
  */
-export class Engine implements StreamReceiver {
+export class Driver implements StreamReceiver {
   readonly core: SwimCore;
   readonly protocol: ProtocolOptions;
   readonly metrics: Metrics;
-  readonly #parts: EngineParts;
+  readonly #dependencies: DriverDependencies;
   readonly #codec: PacketCodec;
   readonly #loopDelay = new LoopDelay();
   readonly #isV6: boolean;
-  #handlers: EngineHandlers | undefined;
+  #handlers: DriverHandlers | undefined;
   /** Cancel functions of the requests in flight. */
   readonly #requests = new Map<number, () => void>();
   /** Seed addresses of pending joins, by ticket. */
-  readonly #asked = new Map<number, Address>();
+  readonly #joinTargets = new Map<number, Address>();
   /** The last request error for each address with a pending join. */
   readonly #failures = new Map<Address, SwimError>();
   #timer: NodeJS.Timeout | undefined;
@@ -67,17 +67,17 @@ export class Engine implements StreamReceiver {
   #delayTakenMs = monotonic();
   #isStopped = false;
 
-  constructor(parts: EngineParts) {
-    this.#parts = parts;
-    this.core = parts.core;
-    this.protocol = parts.protocol;
-    this.metrics = parts.metrics;
-    this.#codec = new PacketCodec(parts.cluster, parts.keyring);
-    this.#isV6 = isIPv6(parts.sockets.udp.address().address);
+  constructor(dependencies: DriverDependencies) {
+    this.#dependencies = dependencies;
+    this.core = dependencies.core;
+    this.protocol = dependencies.protocol;
+    this.metrics = dependencies.metrics;
+    this.#codec = new PacketCodec(dependencies.cluster, dependencies.keyring);
+    this.#isV6 = isIPv6(dependencies.sockets.udp.address().address);
   }
 
-  start(handlers: EngineHandlers): void {
-    const { sockets, server } = this.#parts;
+  start(handlers: DriverHandlers): void {
+    const { sockets, server } = this.#dependencies;
     this.#handlers = handlers;
     server.start(this);
     sockets.udp.on('message', (bytes, from) => {
@@ -106,7 +106,7 @@ export class Engine implements StreamReceiver {
   }
 
   join(ticket: number, to: Address): void {
-    this.#asked.set(ticket, to);
+    this.#joinTargets.set(ticket, to);
     this.step({ type: 'join', ticket, to });
   }
 
@@ -115,20 +115,20 @@ export class Engine implements StreamReceiver {
     this.#isStopped = true;
     clearTimeout(this.#timer);
     this.#loopDelay.stop();
-    for (const giveUp of this.#requests.values()) giveUp();
+    for (const cancel of this.#requests.values()) cancel();
     this.#requests.clear();
   }
 
   /** Closes the sockets. */
   async close(): Promise<void> {
-    const { sockets, server, state } = this.#parts;
+    const { sockets, server, state } = this.#dependencies;
     const udpClosed = new Promise<void>((resolve) => sockets.udp.close(resolve));
     await Promise.all([udpClosed, server.close(sockets.server)]);
     await state?.file.settled();
   }
 
   frame(stream: number, from: Address, frame: Uint8Array): void {
-    const { server } = this.#parts;
+    const { server } = this.#dependencies;
     try {
       const message = this.#codec.decodeRequest(frame);
       this.step({ type: 'request', stream, from, message });
@@ -153,7 +153,7 @@ export class Engine implements StreamReceiver {
       return;
     }
     try {
-      const packet = this.#parts.hasRealms
+      const packet = this.#dependencies.hasRealms
         ? this.#codec.decodeTaggedPacket(bytes)
         : { messages: this.#codec.decodePacket(bytes) };
       this.step({ type: 'packet', from, ...packet });
@@ -182,7 +182,7 @@ export class Engine implements StreamReceiver {
         this.#persist(action.incarnation);
         break;
       case 'joined':
-        this.#asked.delete(action.ticket);
+        this.#joinTargets.delete(action.ticket);
         this.#handlers?.joined(action.ticket, action.id);
         break;
       case 'join-failed':
@@ -204,7 +204,7 @@ export class Engine implements StreamReceiver {
     const { host, port } = parseHostPort(to, 'An address');
     this.metrics.sent(packet.length);
     const target = this.#isV6 && isIPv4(host) ? `::ffff:${host}` : host;
-    this.#parts.sockets.udp.send(packet, port, target, (error) => {
+    this.#dependencies.sockets.udp.send(packet, port, target, (error) => {
       if (error) this.metrics.dropped('send-failed');
     });
   }
@@ -233,16 +233,16 @@ export class Engine implements StreamReceiver {
         this.step({ type: 'no-reply', exchange, reason: 'failed' });
       }
     }
-    if (![...this.#asked.values()].includes(to)) this.#failures.delete(to);
+    if (![...this.#joinTargets.values()].includes(to)) this.#failures.delete(to);
   }
 
   #reply(stream: number, message: StreamReply): void {
-    this.#parts.server.reply(stream, this.#codec.encode([message]));
+    this.#dependencies.server.reply(stream, this.#codec.encode([message]));
   }
 
   #joinFailed({ ticket, reason }: CoreAction & { readonly type: 'join-failed' }): void {
-    const to = this.#asked.get(ticket);
-    this.#asked.delete(ticket);
+    const to = this.#joinTargets.get(ticket);
+    this.#joinTargets.delete(ticket);
     if (to === undefined) return;
     const failure = this.#failures.get(to) ?? new SwimError('SWIM_SEED_UNREACHABLE', `${to} did not respond.`);
     this.#handlers?.joinFailed(ticket, typeof reason === 'string' ? failure : this.#refusal(reason));
@@ -254,7 +254,7 @@ export class Engine implements StreamReceiver {
   }
 
   #persist(incarnation: number): void {
-    const { state, core } = this.#parts;
+    const { state, core } = this.#dependencies;
     // A failure is tolerable: a restarted node also learns its last incarnation from the other members.
     state?.file.write({ id: core.id, boot: state.boot, incarnation }).catch(() => this.metrics.dropped('state-failed'));
   }

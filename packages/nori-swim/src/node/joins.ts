@@ -32,7 +32,7 @@ export class Join {
   readonly result: Promise<JoinResult>;
   readonly #attempts: JoinAttempt[] = [];
   readonly #tickets = new Map<number, { readonly seed: string; readonly address: Address }>();
-  #isAsked = false;
+  #areAllSent = false;
   #isOver = false;
   #resolve!: (result: JoinResult) => void;
   #reject!: (error: SwimError) => void;
@@ -65,7 +65,7 @@ export class Join {
 
   /** Records that a request has been sent to every seed. */
   asked(): void {
-    this.#isAsked = true;
+    this.#areAllSent = true;
     this.#settle();
   }
 
@@ -94,7 +94,7 @@ export class Join {
   }
 
   #settle(): void {
-    if (!this.#isAsked || this.#tickets.size > 0) return;
+    if (!this.#areAllSent || this.#tickets.size > 0) return;
     if (this.#attempts.length === 0) {
       this.#resolve({ contacted: [] });
       return;

@@ -7,7 +7,7 @@ import { SwimCore } from '../core/swim-core.js';
 import { SwimError, shown } from '../errors.js';
 import type { Address, Member, NodeId, SwimView } from '../member.js';
 import type { MembershipEvent } from '../membership-events.js';
-import { conflictError, Engine } from './driver.js';
+import { conflictError, Driver } from './driver.js';
 import { EventStream } from './event-stream.js';
 import { Join, type JoinResult } from './joins.js';
 import { Keyring } from './keyring.js';
@@ -24,7 +24,7 @@ import { StreamServer } from './stream-server.js';
  * eventually consistent. The protocol itself is in `SwimCore`.
  */
 export class Swim implements AsyncDisposable {
-  readonly #engine: Engine;
+  readonly #driver: Driver;
   readonly #keyring: Keyring | undefined;
   readonly #bindHost: string;
   readonly #admission: AdmissionPolicy | undefined;
@@ -37,12 +37,12 @@ export class Swim implements AsyncDisposable {
   #failure: SwimError | undefined;
   #closed: Promise<void> | undefined;
 
-  private constructor(engine: Engine, keyring: Keyring | undefined, bindHost: string, admission?: AdmissionPolicy) {
+  private constructor(driver: Driver, keyring: Keyring | undefined, bindHost: string, admission?: AdmissionPolicy) {
     this.#admission = admission;
-    this.#engine = engine;
+    this.#driver = driver;
     this.#keyring = keyring;
     this.#bindHost = bindHost;
-    engine.start({
+    driver.start({
       event: (event) => this.#emit(event),
       joined: (ticket, id) => {
         const join = this.#joins.get(ticket);
@@ -82,8 +82,8 @@ export class Swim implements AsyncDisposable {
       const metrics = new Metrics(given.meter ?? noopMeter, now);
       const state = stateFile === undefined ? undefined : { file: stateFile, boot };
       const hasRealms = admission !== undefined;
-      const engine = new Engine({ core, protocol, cluster, hasRealms, keyring, sockets, server, metrics, state });
-      return new Swim(engine, keyring, bind.host, admission);
+      const driver = new Driver({ core, protocol, cluster, hasRealms, keyring, sockets, server, metrics, state });
+      return new Swim(driver, keyring, bind.host, admission);
     } catch (error) {
       sockets.udp.close();
       await server.close(sockets.server);
@@ -92,12 +92,12 @@ export class Swim implements AsyncDisposable {
   }
 
   get id(): NodeId {
-    return this.#engine.core.id;
+    return this.#driver.core.id;
   }
 
   /** The advertised `host:port`. Other nodes can use it as a seed. */
   get address(): Address {
-    return this.#engine.core.address;
+    return this.#driver.core.address;
   }
 
   /**
@@ -117,7 +117,7 @@ export class Swim implements AsyncDisposable {
     const abort = () => join.abandon(signal === undefined ? undefined : reasonOf(signal));
     signal?.addEventListener('abort', abort, { once: true });
     // A response or an abort settles the join even while other seeds are still being resolved.
-    void Promise.all(seeds.map((seed) => this.#askSeed(join, seed))).then(
+    void Promise.all(seeds.map((seed) => this.#contactSeed(join, seed))).then(
       () => join.asked(),
       (error) => join.abandon(error),
     );
@@ -132,9 +132,9 @@ export class Swim implements AsyncDisposable {
   /** Gossips a graceful departure, so that the others do not declare this node dead. Call `close` afterwards. */
   async leave(): Promise<void> {
     this.#assertOpen();
-    if (this.#engine.core.phase === 'left') return;
+    if (this.#driver.core.phase === 'left') return;
     const left = new Promise<void>((resolve) => this.#leaving.push(resolve));
-    this.#engine.step({ type: 'leave' });
+    this.#driver.step({ type: 'leave' });
     await left;
   }
 
@@ -146,12 +146,12 @@ export class Swim implements AsyncDisposable {
 
   /** This node's current view of the cluster, including dead and left members. */
   view(): SwimView {
-    return this.#engine.core.view(monotonic());
+    return this.#driver.core.view(monotonic());
   }
 
   /** True if the member is alive or suspect. */
   isAlive(id: NodeId): boolean {
-    const { core } = this.#engine;
+    const { core } = this.#driver;
     if (id === core.id) return core.phase === 'running';
     return core.entry(id)?.isActive ?? false;
   }
@@ -170,7 +170,7 @@ export class Swim implements AsyncDisposable {
    */
   broadcast(message: Uint8Array): void {
     this.#assertOpen();
-    const { core, protocol } = this.#engine;
+    const { core, protocol } = this.#driver;
     const { messageBytesMax, messagesMax } = protocol;
     if (!types.isUint8Array(message)) throw new SwimError('SWIM_INVALID_OPTION', 'A message must be a Uint8Array.');
     if (message.length > messageBytesMax) {
@@ -180,14 +180,14 @@ export class Swim implements AsyncDisposable {
     if (core.pendingMessages >= messagesMax) {
       throw new SwimError('SWIM_QUEUE_FULL', `The gossip queue is full (${messagesMax} messages). Retry later.`);
     }
-    this.#engine.step({ type: 'broadcast', data: new Uint8Array(message) });
+    this.#driver.step({ type: 'broadcast', data: new Uint8Array(message) });
   }
 
   /** Replaces this node's metadata and gossips it. @throws SwimError SWIM_METADATA_TOO_LARGE, SWIM_CLOSED */
   setMetadata(metadata: Uint8Array): void {
     this.#assertOpen();
     checkMetadata(metadata, this.#admission);
-    this.#engine.step({ type: 'metadata', metadata: new Uint8Array(metadata) });
+    this.#driver.step({ type: 'metadata', metadata: new Uint8Array(metadata) });
   }
 
   /**
@@ -209,7 +209,7 @@ export class Swim implements AsyncDisposable {
 
   /** Counters since the node started. */
   stats(): SwimStats {
-    return this.#engine.metrics.stats();
+    return this.#driver.metrics.stats();
   }
 
   /**
@@ -225,7 +225,7 @@ export class Swim implements AsyncDisposable {
     return this.close();
   }
 
-  async #askSeed(join: Join, seed: string): Promise<void> {
+  async #contactSeed(join: Join, seed: string): Promise<void> {
     let addresses: string[];
     try {
       addresses = await resolveSeed(seed, this.#bindHost);
@@ -241,7 +241,7 @@ export class Swim implements AsyncDisposable {
       const ticket = ++this.#ticket;
       join.ask(ticket, seed, address);
       this.#joins.set(ticket, join);
-      this.#engine.join(ticket, address);
+      this.#driver.join(ticket, address);
     }
   }
 
@@ -254,10 +254,10 @@ export class Swim implements AsyncDisposable {
 
   async #close(): Promise<void> {
     const error = this.#failure ?? new SwimError('SWIM_CLOSED', 'This node was closed.');
-    this.#engine.stop();
+    this.#driver.stop();
     for (const join of this.#joins.values()) join.abandon(error);
     for (const resolve of this.#leaving.splice(0)) resolve();
-    await this.#engine.close();
+    await this.#driver.close();
     for (const stream of this.#streams) stream.end();
     this.#streams.clear();
   }

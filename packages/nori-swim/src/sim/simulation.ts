@@ -67,14 +67,14 @@ interface SimNode {
   /** Output held back during a stall. */
   readonly outgoing: CoreAction[];
   /** Input held back during a pause or stall. */
-  readonly waiting: Happening[];
+  readonly waiting: SimEvent[];
   /** Requests in flight. */
   readonly open: Set<number>;
   readonly streams: Map<number, { readonly from: SimNode; readonly run: number; readonly exchange: number }>;
   stream: number;
 }
 
-type Happening = { readonly node: SimNode; readonly run: number } & (
+type SimEvent = { readonly node: SimNode; readonly run: number } & (
   | { readonly kind: 'tick' }
   | { readonly kind: 'resume' }
   | { readonly kind: 'flow' }
@@ -104,7 +104,7 @@ export class Simulation {
   readonly #options: SimulationOptions;
   readonly #nodes: SimNode[];
   readonly #byAddress = new Map<Address, SimNode>();
-  readonly #heap = new EventHeap<Happening | (() => void)>();
+  readonly #heap = new EventHeap<SimEvent | (() => void)>();
   readonly #coreRandom: () => number;
   readonly #codec: PacketCodec | undefined;
   readonly #observers: SimulationObserver[] = [];
@@ -183,7 +183,7 @@ export class Simulation {
       this.#nowMs = this.#heap.nextMs;
       const next = this.#heap.pop();
       if (typeof next === 'function') next();
-      else this.#happen(next);
+      else this.#dispatch(next);
       if (condition()) return true;
     }
     this.#nowMs = endMs;
@@ -288,7 +288,7 @@ export class Simulation {
     return node;
   }
 
-  #happen(what: Happening): void {
+  #dispatch(what: SimEvent): void {
     const { node } = what;
     if (what.run !== node.run || node.core === undefined) return;
     if (what.kind === 'resume') {
@@ -326,7 +326,7 @@ export class Simulation {
     for (const what of node.waiting.splice(0)) this.#deliver(node, what);
   }
 
-  #deliver(node: SimNode, what: Happening): void {
+  #deliver(node: SimNode, what: SimEvent): void {
     if (node.core === undefined) return;
     switch (what.kind) {
       case 'tick':
@@ -356,7 +356,7 @@ export class Simulation {
     }
   }
 
-  #step(node: SimNode, input: CoreInput | (Happening & { readonly kind: 'packet' })): void {
+  #step(node: SimNode, input: CoreInput | (SimEvent & { readonly kind: 'packet' })): void {
     const core = node.core!;
     this.stats.steps++;
     // A packet event has the shape of an input, except for its discriminator.

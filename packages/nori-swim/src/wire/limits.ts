@@ -12,7 +12,7 @@ export const ACCUSERS_MAX = 5;
 export const MESSAGES_PER_PACKET_MAX = 1_024;
 /** Largest frame on a stream: 10,000 members with full metadata. */
 export const FRAME_BYTES_MAX = 16 * 2 ** 20;
-export const HELPER_WAIT_MAX_MS = 10_000;
+export const NACK_WAIT_MAX_MS = 10_000;
 /** Size of an encrypted envelope: version, kind, key ID, nonce and tag. A plaintext envelope is smaller. */
 export const ENVELOPE_BYTES_MAX = 1 + 1 + 4 + 12 + 16;
 /** Members in one push-pull. */

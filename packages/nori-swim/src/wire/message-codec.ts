@@ -13,8 +13,8 @@ import { METADATA_BYTES_MAX } from '../protocol-options.js';
 import {
   ACCUSERS_MAX,
   ADDRESS_BYTES_MAX,
-  HELPER_WAIT_MAX_MS,
   ID_BYTES_MAX,
+  NACK_WAIT_MAX_MS,
   RECORDS_MAX,
   ZONE_BYTES_MAX,
 } from './limits.js';
@@ -207,7 +207,7 @@ const READERS: { readonly [T in AnyMessage['type']]: (r: MsgpackReader) => AnyMe
     address: readAddress(r),
     boot: r.uint(),
     incarnation: r.uint(),
-    waitMs: r.uint(HELPER_WAIT_MAX_MS),
+    waitMs: r.uint(NACK_WAIT_MAX_MS),
     from: readId(r),
   }),
   alive: readAliveBody,

@@ -2,7 +2,7 @@
 import { InvariantChecker, Simulation } from 'nori-swim/sim';
 
 /** Runs one of them. @throws Error with the seed in its message */
-export function badDay(seed: number): { readonly convergedMs: number; readonly events: number } {
+export function runRandomFaults(seed: number): { readonly convergedMs: number; readonly events: number } {
   try {
     return run(seed);
   } catch (error) {

@@ -1,7 +1,7 @@
 // The other half of them, see bad-days.test.ts.
 import { seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
-import { badDay } from '../helpers/random-faults.js';
+import { runRandomFaults } from '../helpers/random-faults.js';
 
 const rounds = process.env.NORI_SEED === undefined ? Number(process.env.NORI_ROUNDS ?? 300) / 2 : 1;
 
@@ -10,6 +10,6 @@ test('under faults of all kinds the invariants hold, and afterwards all views ar
 }, () => {
   const first = seedFromEnv();
   let events = 0;
-  for (let i = 0; i < rounds; i++) events += badDay(first + i).events;
+  for (let i = 0; i < rounds; i++) events += runRandomFaults(first + i).events;
   expect(events).toBeGreaterThan(rounds);
 });

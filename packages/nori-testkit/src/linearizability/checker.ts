@@ -49,7 +49,7 @@ const partitionsOf = <State, Input, Output>(
 };
 
 /** Repeats the search without simplification, so that the explanation shows the values actually written. */
-const findOut = <State, Input, Output>(
+const searchUnsimplified = <State, Input, Output>(
   model: SequentialModel<State, Input, Output>,
   operations: readonly Operation<Input, Output>[],
   found: SearchResult<State>,
@@ -77,7 +77,7 @@ export const checkLinearizability = <State, Input, Output>(
     steps += found.steps;
     if (found.result === 'undecided') undecided ??= { partition };
     if (found.result !== 'not-linearizable') continue;
-    const { blockedAt, order, states } = findOut(model, operations, found);
+    const { blockedAt, order, states } = searchUnsimplified(model, operations, found);
     const violation = {
       partition,
       operation: operations[blockedAt!]!,

@@ -77,19 +77,19 @@ const simplify = (operations: readonly RegisterOperation[]): readonly RegisterOp
   );
 };
 
-const json = JSON.stringify;
+const json = (value: unknown): string | undefined => JSON.stringify(value);
 
 const callText = (input: RegisterInput): string => {
   switch (input.f) {
     case 'get':
     case 'delete':
-      return `${input.f}(${JSON.stringify(input.key)})`;
+      return `${input.f}(${json(input.key)})`;
     case 'put':
-      return `put(${JSON.stringify(input.key)}, ${JSON.stringify(input.value)})`;
+      return `put(${json(input.key)}, ${json(input.value)})`;
     case 'cas':
-      return `cas(${JSON.stringify(input.key)}, ${json(input.expected) ?? 'absent'} to ${json(input.value)})`;
+      return `cas(${json(input.key)}, ${json(input.expected) ?? 'absent'} to ${json(input.value)})`;
     case 'increment':
-      return `increment(${JSON.stringify(input.key)}, ${input.by})`;
+      return `increment(${json(input.key)}, ${input.by})`;
   }
 };
 

@@ -111,7 +111,7 @@ test('a violation names the operation, what came before, and tells both in words
   expect(verdict.violation.prefix).toEqual([history[1], history[2]]);
   expect(verdict.violation.text.split('\n')).toEqual([
     'Not linearizable in partition "x": process 3, get("x") -> 1, from 6 to 7.',
-    'Whatever the order of what had returned before, the state could then only be 3 or 2.',
+    'In any order of the earlier operations, the state can only be 3 or 2.',
     'By time of call:',
     '  2..3  process 0  put("x", 1) -> true  (placed 1.)',
     '  4..5  process 1  put("x", 2) -> true  (placed 2.)',

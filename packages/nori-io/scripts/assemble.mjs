@@ -1,4 +1,4 @@
-// Assembles src/crc32c.wat into src/crc32c-wasm.ts. A test holds the two together.
+// Assembles src/crc32c.wat into src/crc32c-wasm.ts. A test checks that they match.
 import { readFileSync, writeFileSync } from 'node:fs';
 import wabt from 'wabt';
 

@@ -52,20 +52,20 @@ function damaged(rng: Rng, compressed: Uint8Array): Uint8Array {
 const EMPTY_FRAME = Buffer.from('28b52ffd2000010000', 'hex');
 
 describe.runIf(hasZstd)('zstd of Node, which appends an empty frame to one that fills a chunk', () => {
-  test('makes one frame also where chunks of a power of two would be full', () => {
+  test('produces one frame even when the output would fill a power-of-two chunk', () => {
     const codec = codecFor('zstd');
     const full = 2 ** 21;
     const random = new Rng(seed).bytes(full);
     let bytes = full - 100;
     let frame = codec.compress(random, 0, bytes);
-    // What does not compress grows by a constant.
+    // Incompressible input grows by a constant.
     bytes += full - frame.length;
     frame = codec.compress(random, 0, bytes);
     expect(frame).toHaveLength(full);
     expect(codec.decompress(frame, 0, full, bytes)).toHaveLength(bytes);
   });
 
-  test('is read when that was stored, and nothing else may follow a frame', () => {
+  test('accepts a stored trailing empty frame, but no other trailing bytes', () => {
     const codec = codecFor('zstd');
     const source = new Uint8Array(5000).fill(7);
     const frame = codec.compress(source, 0, source.length);
@@ -82,7 +82,7 @@ describe.runIf(hasZstd)('zstd of Node, which appends an empty frame to one that 
 describe.each(names)('%s', (name) => {
   const codec = codecFor(name);
 
-  test(`any bytes come back, from any place of a larger buffer (seed ${seed})`, () => {
+  test(`round-trips any range of a larger buffer (seed ${seed})`, () => {
     const rng = new Rng(seed);
     for (let round = 0; round < 500; round++) {
       const bytes = someBytes(rng, round % 50 === 0 ? 200_000 : 5000);
@@ -96,7 +96,7 @@ describe.each(names)('%s', (name) => {
     }
   });
 
-  test(`a wrong size is refused (seed ${seed})`, () => {
+  test(`rejects a wrong uncompressed size (seed ${seed})`, () => {
     const rng = new Rng(seed);
     for (let round = 0; round < 200; round++) {
       const bytes = someBytes(rng, 2000);
@@ -108,7 +108,7 @@ describe.each(names)('%s', (name) => {
     }
   });
 
-  test(`damaged bytes give the stated size or IO_CORRUPT, and nothing is spoilt (seed ${seed})`, () => {
+  test(`returns the stated size or IO_CORRUPT for corrupt input, and stays usable (seed ${seed})`, () => {
     const rng = new Rng(seed);
     const refused = { count: 0 };
     for (let round = 0; round < 3000; round++) {
@@ -127,12 +127,12 @@ describe.each(names)('%s', (name) => {
     expect(codec.decompress(compressed, 0, compressed.length, bytes.length)).toEqual(bytes);
   });
 
-  test('the empty input comes back', () => {
+  test('round-trips empty input', () => {
     const compressed = codec.compress(new Uint8Array(9), 4, 4);
     expect(codec.decompress(compressed, 0, compressed.length, 0).length).toBe(0);
   });
 
-  test('a later result leaves an earlier one alone', () => {
+  test('does not overwrite an earlier result', () => {
     const first = codec.compress(new Uint8Array(500).fill(1), 0, 500);
     const kept = first.slice();
     const back = codec.decompress(first, 0, first.length, 500);
@@ -143,7 +143,7 @@ describe.each(names)('%s', (name) => {
   });
 });
 
-test('the numbers on disk are fixed, and name the same codecs', () => {
+test('stored codec IDs are stable', () => {
   const ids: Record<string, number> = { none: 0, lz4: 1, deflate: 2, zstd: 3 };
   for (const name of names) {
     expect(codecFor(name).id).toBe(ids[name]);
@@ -151,7 +151,7 @@ test('the numbers on disk are fixed, and name the same codecs', () => {
   }
 });
 
-test('the formats are the public ones', () => {
+test('codecs use the standard formats', () => {
   const text = new TextEncoder().encode('abcdabcdabcdabcdabcdabcdabcdabcd');
   // Token: 4 literals, match of 4 + 15 or more; offset 4; then the last literals.
   const block = Uint8Array.of(0x4f, 0x61, 0x62, 0x63, 0x64, 4, 0, 4, 0x50, 0x64, 0x61, 0x62, 0x63, 0x64);
@@ -162,7 +162,7 @@ test('the formats are the public ones', () => {
   );
 });
 
-test('an LZ4 match from before the start, or at distance 0, is refused or harmless', () => {
+test('an LZ4 match before the start or at distance 0 is rejected or harmless', () => {
   const lz4 = codecFor('lz4');
   const before = Uint8Array.of(0x10, 0x61, 2, 0, 0x50, 1, 2, 3, 4, 5);
   expect(codeOf(() => lz4.decompress(before, 0, before.length, 10))).toBe('IO_CORRUPT');
@@ -170,7 +170,7 @@ test('an LZ4 match from before the start, or at distance 0, is refused or harmle
   expect(['IO_CORRUPT', 'no error']).toContain(codeOf(() => lz4.decompress(zero, 0, zero.length, 10)));
 });
 
-test('a few bytes that claim to mean very many cost nothing', () => {
+test('a tiny input that declares a huge size is rejected cheaply', () => {
   const before = process.memoryUsage();
   for (const name of names) {
     const codec = codecFor(name);
@@ -184,7 +184,7 @@ test('a few bytes that claim to mean very many cost nothing', () => {
   expect(after.arrayBuffers + after.external - before.arrayBuffers - before.external).toBeLessThan(256 * 2 ** 20);
 });
 
-test('a bomb is cut off at the stated size', () => {
+test('a decompression bomb stops at the stated size', () => {
   const zeros = new Uint8Array(8 * 2 ** 20);
   for (const name of names.filter((name) => name !== 'none')) {
     const codec = codecFor(name);
@@ -194,7 +194,7 @@ test('a bomb is cut off at the stated size', () => {
   }
 });
 
-test.skipIf(hasZstd)('zstd is refused where the runtime has none, saying which has', () => {
+test.skipIf(hasZstd)('zstd is rejected on a runtime without it, naming the required version', () => {
   for (const which of ['zstd', 3] as const) {
     expect(() => codecFor(which)).toThrow(
       expect.objectContaining({ code: 'IO_UNSUPPORTED', message: expect.stringMatching(/zstd needs Node 22\.15/) }),
@@ -203,7 +203,7 @@ test.skipIf(hasZstd)('zstd is refused where the runtime has none, saying which h
   expect(zstdCodec(zlib as object)).toBeUndefined();
 });
 
-test('unknown names and numbers are refused', () => {
+test('unknown codec names and IDs are rejected', () => {
   for (const which of [4, -1, 0.5, 'snappy' as Compression, '' as Compression]) {
     expect(codeOf(() => codecFor(which))).toBe('IO_UNSUPPORTED');
   }
@@ -212,7 +212,7 @@ test('unknown names and numbers are refused', () => {
 describe('with size', () => {
   const text = new TextEncoder().encode('the same words again and the same words again, '.repeat(20));
 
-  test.each(names.filter((name) => name !== 'none'))('%s comes back, with the size before it', (name) => {
+  test.each(names.filter((name) => name !== 'none'))('%s round-trips with a size prefix', (name) => {
     const codec = codecFor(name);
     const stored = compressWithSize(codec, text, 0, text.length)!;
     expect([stored[0], stored[1]]).toEqual([(text.length & 0x7f) | 0x80, text.length >> 7]);
@@ -221,7 +221,7 @@ describe('with size', () => {
     expect(codeOf(() => decompressWithSize(codec, stored, 0, stored.length, text.length - 1))).toBe('IO_CORRUPT');
   });
 
-  test('what saves less than an eighth is not compressed, nor is anything with none', () => {
+  test('skips compression that saves less than an eighth, and the none codec', () => {
     const bytes = new Rng(seed).bytes(1000);
     for (const name of names) expect(compressWithSize(codecFor(name), bytes, 0, bytes.length)).toBeUndefined();
     expect(compressWithSize(codecFor('none'), text, 0, text.length)).toBeUndefined();
@@ -230,7 +230,7 @@ describe('with size', () => {
     expect(compressWithSize(fakeCodec(99), new Uint8Array(114), 0, 114)).toBeUndefined();
   });
 
-  test(`any bytes give bytes within the limit or IO_CORRUPT (seed ${seed})`, () => {
+  test(`decodes arbitrary input within the limit or throws IO_CORRUPT (seed ${seed})`, () => {
     const rng = new Rng(seed);
     for (let round = 0; round < 3000; round++) {
       const codec = codecFor(rng.pick(names));

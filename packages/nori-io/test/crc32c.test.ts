@@ -17,7 +17,7 @@ function reference(bytes: Uint8Array): number {
   return ~crc >>> 0;
 }
 
-test('known vectors come out', () => {
+test('matches known test vectors', () => {
   expect(crc32c(text('123456789'))).toBe(0xe3069283);
   expect(crc32c(new Uint8Array(0))).toBe(0);
   // RFC 3720, appendix B.4.
@@ -27,7 +27,7 @@ test('known vectors come out', () => {
   expect(crc32c(Uint8Array.from({ length: 32 }, (_, index) => 31 - index))).toBe(0x113fdb5c);
 });
 
-test('any length agrees with the definition, whole, in a range, and continued with a seed', () => {
+test('matches the bitwise definition for any length, range and seed', () => {
   fc.assert(
     fc.property(
       fc.integer({ min: 0, max: 20_000 }),
@@ -46,7 +46,7 @@ test('any length agrees with the definition, whole, in a range, and continued wi
   );
 });
 
-test('the memory may be shared, large, or change from call to call', () => {
+test('accepts shared, large and changing buffers', () => {
   const small = Uint8Array.from({ length: 3000 }, (_, index) => index * 7);
   const large = new Uint8Array(3 * 1024 * 1024);
   large.set(small, 1_000_001);
@@ -61,7 +61,7 @@ test('the memory may be shared, large, or change from call to call', () => {
   }
 });
 
-test('every length around the bounds of folding agrees with the definition', () => {
+test('matches the definition at every length near the folding thresholds', () => {
   const bytes = Uint8Array.from({ length: 20_000 }, (_, index) => Math.imul(index, 0x9e37_79b1) >>> 13);
   const lengths = [...range(200, 700), ...range(8192 - 300, 8192 + 600), ...range(2 * 8192 - 600, 2 * 8192 + 300)];
   for (const length of lengths) {
@@ -69,7 +69,7 @@ test('every length around the bounds of folding agrees with the definition', () 
   }
 });
 
-test('without WebAssembly, or where it is forbidden, checksums are the same', async () => {
+test('gives the same checksums when WebAssembly is missing or blocked', async () => {
   const bytes = Uint8Array.from({ length: 10_000 }, (_, index) => index * 31);
   class Forbidden {
     constructor() {
@@ -86,7 +86,7 @@ test('without WebAssembly, or where it is forbidden, checksums are the same', as
   }
 });
 
-test('the multiple of the polynomial that folding rests on is one', () => {
+test('the folding polynomial is a multiple of the CRC polynomial', () => {
   // x^n modulo the polynomial, bits reversed as everywhere: x^0 is the highest bit.
   const power = (exponent: number): number => {
     let value = 0x8000_0000;
@@ -96,7 +96,7 @@ test('the multiple of the polynomial that folding rests on is one', () => {
   expect([0, 112, 312, 432, 1152, 1672].reduce((sum, exponent) => sum ^ power(exponent), 0)).toBe(0);
 });
 
-test('the module is what its source says', async () => {
+test('the embedded module matches crc32c.wat', async () => {
   const { parseWat } = await wabt();
   const source = readFileSync(new URL('../src/crc32c.wat', import.meta.url), 'utf8');
   const { buffer } = parseWat('crc32c.wat', source, { simd: true }).toBinary({});
@@ -109,7 +109,7 @@ function range(from: number, to: number): number[] {
   return Array.from({ length: to - from }, (_, index) => from + index);
 }
 
-test('a range that is not within the bytes is refused', () => {
+test('rejects a range outside the input', () => {
   const bytes = new Uint8Array(300);
   for (const [start, end] of [
     [0, 301],

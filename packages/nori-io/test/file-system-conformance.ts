@@ -1,4 +1,4 @@
-// What every implementation of FileSystem must do. Call it with a way to make an empty directory on a file system.
+// The conformance suite for FileSystem implementations.
 import { type FileSystem, IoError } from 'nori-io';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
@@ -36,7 +36,7 @@ export function fileSystemConformance(name: string, make: () => Promise<Playgrou
     });
     afterAll(() => ground.remove());
 
-    test('a file is written and read at positions', async () => {
+    test('writes and reads at positions', async () => {
       const path = fresh();
       const file = await fs.open(path, 'create');
       expect(file.path).toBe(path);
@@ -57,7 +57,7 @@ export function fileSystemConformance(name: string, make: () => Promise<Playgrou
       await file.close();
     });
 
-    test('a place that is none, and what are no bytes, are refused, and the file stays as it was', async () => {
+    test('rejects invalid offsets and buffers without changing the file', async () => {
       const path = fresh();
       await put(path, 'hello');
       const file = await fs.open(path, 'write');
@@ -89,7 +89,7 @@ export function fileSystemConformance(name: string, make: () => Promise<Playgrou
       expect(content(path)).toBe('hello');
     });
 
-    test('what is written through is in the file for all, and written and read as otherwise', async () => {
+    test('write-through data is visible through other handles', async () => {
       const path = fresh();
       const file = await fs.open(path, 'create');
       await file.write([bytes('hello')], 0);
@@ -105,7 +105,7 @@ export function fileSystemConformance(name: string, make: () => Promise<Playgrou
       await file.close();
     });
 
-    test('a gap, and what truncation adds, reads as zeros', async () => {
+    test('holes and extensions read as zeros', async () => {
       const file = await fs.open(fresh(), 'create');
       await file.write([bytes('end')], 10_000);
       await file.truncate(5);
@@ -127,7 +127,7 @@ export function fileSystemConformance(name: string, make: () => Promise<Playgrou
       await file.close();
     });
 
-    test('modes tell new files from existing ones', async () => {
+    test('open modes distinguish new files from existing ones', async () => {
       const path = fresh();
       for (const mode of ['read', 'write', 'write-through'] as const) {
         await expect(fs.open(path, mode)).rejects.toMatchObject({ code: 'IO_NOT_FOUND', path });
@@ -145,7 +145,7 @@ export function fileSystemConformance(name: string, make: () => Promise<Playgrou
       expect(content(path)).toBe('there');
     });
 
-    test('a closed file refuses, and closing twice is fine', async () => {
+    test('a closed file rejects operations, and close is idempotent', async () => {
       const file = await fs.open(fresh(), 'create');
       await file.close();
       await file.close();
@@ -187,7 +187,7 @@ export function fileSystemConformance(name: string, make: () => Promise<Playgrou
       await file.close();
     });
 
-    test('stat tells kind and size, or undefined', async () => {
+    test('stat returns kind and size, or undefined', async () => {
       const path = fresh();
       expect(await fs.stat(path)).toBeUndefined();
       await put(path, 'seven..');

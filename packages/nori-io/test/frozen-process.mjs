@@ -1,5 +1,5 @@
-// A process in which every timer, the date, and all that calls later stand still, as with fake timers that fake everything. Takes a lock that
-// a dead process has left, waits by the clock, and gives the lock back. Says on stdout how far it came.
+// A process in which all timers, the date and deferred callbacks are frozen, as with fully faked timers. It takes over
+// a stale lock, waits on the clock and releases the lock, printing its progress.
 import fs from 'node:fs';
 import net from 'node:net';
 import timers from 'node:timers';
@@ -21,7 +21,7 @@ function freeze() {
 }
 
 const say = (what) => fs.writeSync(1, `${what}\n`);
-// Loaded before, and kept: a module that is loaded on demand asks for the next tick.
+// Load these up front, because loading on demand needs the next tick.
 net.Socket;
 if (isLate) freeze();
 const { nodeFileSystem, systemClock } = await import('nori-io');

@@ -2,13 +2,13 @@ import { constants } from 'node:os';
 import { expect, test } from 'vitest';
 import { fromNodeError } from '../src/io-error.js';
 
-test('a file system that is mounted read-only is called that', () => {
+test('reports a read-only mount as such', () => {
   const error = fromNodeError(Object.assign(new Error('open'), { code: 'EROFS' }), 'lock', '/a');
   expect(error).toMatchObject({ code: 'IO_PERMISSION', message: expect.stringContaining('mounted read-only') });
 });
 
-test('a full disk and a quota that is used up are the same to the caller', () => {
-  // As Node 20 tells them; `code` depends on whether the call was synchronous.
+test('maps a full disk and an exceeded quota to the same code', () => {
+  // The errors as Node 20 reports them. `code` depends on whether the call was synchronous.
   const full = { code: 'ENOSPC', errno: -constants.errno.ENOSPC };
   const quota = { code: 'UNKNOWN', errno: -constants.errno.EDQUOT };
   const quotaSync = { code: `Unknown system error ${-constants.errno.EDQUOT}`, errno: -constants.errno.EDQUOT };

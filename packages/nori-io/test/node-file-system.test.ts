@@ -11,24 +11,24 @@ fileSystemConformance('nodeFileSystem', async () => {
 });
 
 test.runIf(process.platform === 'linux')(
-  'making directories ends with an error where a directory takes none',
+  'mkdir fails instead of looping where a directory cannot take entries',
   async () => {
     await expect(nodeFileSystem.mkdir('/proc/none')).rejects.toMatchObject({ code: 'IO_NOT_FOUND' });
     await expect(nodeFileSystem.mkdir('/proc/none/below')).rejects.toMatchObject({ code: 'IO_NOT_FOUND' });
   },
 );
 
-test.runIf(process.platform === 'linux')('a directory whose file system cannot sync it is taken as it is', async () => {
+test.runIf(process.platform === 'linux')('syncDir succeeds on a file system that cannot sync directories', async () => {
   await nodeFileSystem.syncDir('/proc');
   await expect(nodeFileSystem.syncDir('/proc/none')).rejects.toMatchObject({ code: 'IO_NOT_FOUND' });
 });
 
-test('many make the same missing directories at once', async () => {
+test('concurrent mkdir calls for the same missing directories succeed', async () => {
   const dir = await mkdtemp(path.join(os.tmpdir(), 'nori-io-'));
   try {
     for (let round = 0; round < 10; round++) {
       const nodes = Array.from({ length: 12 }, (_, i) => `${dir}/${round}/a/b/n${i % 6}/data`);
-      // What another process does comes between any two steps of ours.
+      // Simulate another process acting between any two of our steps.
       const others = nodes.map((node) => mkdir(path.dirname(node), { recursive: true }));
       await Promise.all([...nodes.map((node) => nodeFileSystem.mkdir(node)), ...others]);
       for (const node of nodes) expect(await nodeFileSystem.stat(node)).toMatchObject({ kind: 'directory' });
@@ -38,7 +38,7 @@ test('many make the same missing directories at once', async () => {
   }
 });
 
-test('a link to a disk that is not mounted is called that', async () => {
+test('mkdir reports a broken symbolic link as such', async () => {
   const dir = await mkdtemp(path.join(os.tmpdir(), 'nori-io-'));
   try {
     await symlink(`${dir}/nowhere`, `${dir}/data`);

@@ -1,4 +1,4 @@
-// What a file system may answer to a read or a write without having done all of it.
+// Interrupted and incomplete reads and writes.
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
@@ -21,7 +21,7 @@ afterEach(async () => {
 
 const interrupted = Object.assign(new Error('EINTR: interrupted system call, read'), { code: 'EINTR' });
 
-test('a read that a signal interrupts is repeated', async () => {
+test('an interrupted read is retried', async () => {
   vi.spyOn(fs, 'read').mockImplementationOnce(((...args: unknown[]) =>
     (args.at(-1) as (e: Error) => void)(interrupted)) as never);
   vi.spyOn(fs, 'readSync').mockImplementationOnce(() => {
@@ -34,7 +34,7 @@ test('a read that a signal interrupts is repeated', async () => {
   expect(buffer.toString()).toBe('hello');
 });
 
-test('a write of which nothing is taken ends with an error', async () => {
+test('a write that makes no progress fails', async () => {
   vi.spyOn(fs, 'write').mockImplementation(((...args: unknown[]) =>
     (args.at(-1) as (e: null, n: number) => void)(null, 0)) as never);
   vi.spyOn(fs, 'writeSync').mockReturnValue(0);
@@ -42,14 +42,14 @@ test('a write of which nothing is taken ends with an error', async () => {
   expect(() => file.writeSync(Buffer.from('a'), 0)).toThrow(expect.objectContaining({ code: 'IO_FAILED' }));
 });
 
-test('a buffer whose memory is taken away while it is filled is refused', async () => {
+test('a read fails if its buffer is detached meanwhile', async () => {
   const buffer = new Uint8Array(10);
   const reading = file.read(buffer, 0);
   structuredClone(buffer, { transfer: [buffer.buffer] });
   await expect(reading).rejects.toMatchObject({ code: 'IO_INVALID_ARGUMENT' });
 });
 
-test('an open file tells when it was written, not when its name was changed', async () => {
+test('modifiedMsSync reports the last write, not the last rename', async () => {
   const writtenMs = file.modifiedMsSync!();
   fs.linkSync(file.path, path.join(dir, 'b'));
   fs.unlinkSync(file.path);

@@ -9,7 +9,7 @@ import { expect, test, vi } from 'vitest';
 
 const foreign = vm.runInNewContext('new Uint8Array([1, 2, 3])') as Uint8Array;
 
-test('bytes of another realm are bytes, and nothing else is', () => {
+test('isBytes accepts a Uint8Array from another realm, and no other type', () => {
   expect(foreign instanceof Uint8Array).toBe(false);
   for (const bytes of [foreign, new Uint8Array(1), Buffer.from('a')]) expect(isBytes(bytes)).toBe(true);
   const others = [undefined, null, 'a', [1], new ArrayBuffer(1), new DataView(new ArrayBuffer(1)), new Int8Array(1)];
@@ -18,7 +18,7 @@ test('bytes of another realm are bytes, and nothing else is', () => {
   }
 });
 
-test('files take them and fill them', async () => {
+test('files read and write buffers from another realm', async () => {
   const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'nori-realm-'));
   try {
     for (const [each, place] of [[nodeFileSystem, dir] as const, [new MemoryFileSystem(), '/'] as const]) {

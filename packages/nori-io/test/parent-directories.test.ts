@@ -3,7 +3,7 @@ import { MemoryFileSystem } from 'nori-io/memory';
 import { Rng } from 'nori-testkit';
 import { expect, test } from 'vitest';
 
-test('the parent of a path is taken from its text, and the upward way ends', () => {
+test('parentOf works on the text of a path and ends at a root', () => {
   const parents: Record<string, string> = {
     '/a/b/c': '/a/b',
     '/a/b/': '/a',
@@ -32,7 +32,7 @@ const synced = async (dir: string, prepare: (fs: MemoryFileSystem) => void = () 
   return paths;
 };
 
-test('every directory above is synced, so that the new ones survive a power failure', async () => {
+test('syncParents makes new directories survive a power failure', async () => {
   expect(await synced('/data/node/log')).toEqual(['/data/node', '/data', '/']);
   const fs = new MemoryFileSystem();
   await fs.mkdir('/data/node/log');
@@ -41,7 +41,7 @@ test('every directory above is synced, so that the new ones survive a power fail
     expect(await fs.crash(new Rng(i)).stat('/data/node/log')).toMatchObject({ kind: 'directory' });
 });
 
-test('directories of others are passed over, other trouble is not', async () => {
+test('syncParents skips inaccessible directories and reports other errors', async () => {
   const denied = (fs: MemoryFileSystem) => fs.inject({ on: 'sync-dir', path: '/data', code: 'IO_PERMISSION' });
   await expect(synced('/data/log', denied)).resolves.toContain('/');
   const failing = (fs: MemoryFileSystem) => fs.inject({ on: 'sync-dir', after: 1 });

@@ -24,7 +24,7 @@ test('timers fire once, unless they are cancelled', async () => {
   expect(fired).toEqual(['unreferenced', 'last']);
 });
 
-test('the next turn comes after the microtasks of this one', async () => {
+test('nextTurn runs after the pending microtasks', async () => {
   const order: string[] = [];
   await new Promise<void>((resolve) => {
     systemClock.nextTurn(() => {

@@ -1,4 +1,4 @@
-// Tests of users fake timers. What waits for a database must not wait for them.
+// Fake timers in a user's tests must not stall the database.
 import { execFile } from 'node:child_process';
 import fs from 'node:fs/promises';
 import os from 'node:os';
@@ -23,26 +23,23 @@ afterEach(async () => {
 test.each([
   ['after', ''],
   ['before', 'late'],
-])('lock and clock work where all time stands still, faked %s they were loaded', async (_, isLate) => {
+])('lock and clock work with all timers frozen %s the module is loaded', async (_, isLate) => {
   const lockPath = path.join(dir, 'LOCK');
   await expect(run(process.execPath, [HOLDER, lockPath, 'die'])).rejects.toMatchObject({ signal: 'SIGKILL' });
   const { stdout } = await run(process.execPath, [PROCESS, lockPath, isLate], { timeout: 25_000 });
   expect(stdout.split('\n')).toEqual(['locked', 'turned', 'waited', 'dated', 'released', '']);
 });
 
-test.each([false, true])(
-  'the clock goes on under fake timers, loaded again while they are in place: %s',
-  async (again) => {
-    const realNow = Date.now();
-    vi.useFakeTimers({ now: 0, toFake: ['setTimeout', 'clearTimeout', 'setImmediate', 'Date', 'performance'] });
-    if (again) vi.resetModules();
-    const { systemClock } = await import('../src/system-clock.js');
-    await new Promise<void>((resolve) => systemClock.nextTurn(resolve));
-    await new Promise<void>((resolve) => systemClock.setTimer(1, resolve));
-    systemClock.setTimer(1, () => expect.unreachable('cancelled')).cancel();
-    expect(systemClock.now()).toBeGreaterThanOrEqual(realNow);
-    const before = systemClock.monotonic();
-    await new Promise<void>((resolve) => systemClock.setTimer(5, resolve));
-    expect(systemClock.monotonic()).toBeGreaterThan(before);
-  },
-);
+test.each([false, true])('the clock advances when it is loaded under fake timers: %s', async (again) => {
+  const realNow = Date.now();
+  vi.useFakeTimers({ now: 0, toFake: ['setTimeout', 'clearTimeout', 'setImmediate', 'Date', 'performance'] });
+  if (again) vi.resetModules();
+  const { systemClock } = await import('../src/system-clock.js');
+  await new Promise<void>((resolve) => systemClock.nextTurn(resolve));
+  await new Promise<void>((resolve) => systemClock.setTimer(1, resolve));
+  systemClock.setTimer(1, () => expect.unreachable('cancelled')).cancel();
+  expect(systemClock.now()).toBeGreaterThanOrEqual(realNow);
+  const before = systemClock.monotonic();
+  await new Promise<void>((resolve) => systemClock.setTimer(5, resolve));
+  expect(systemClock.monotonic()).toBeGreaterThan(before);
+});

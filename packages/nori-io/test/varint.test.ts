@@ -21,11 +21,11 @@ function roundTrip(value: number): void {
   }
 }
 
-test('every power of two and its neighbours come back, and no prefix of them does', () => {
+test('powers of two and their neighbours round-trip, and their prefixes do not decode', () => {
   for (const value of boundaries) roundTrip(value);
 });
 
-test('any value below 2^53 comes back', () => {
+test('any value below 2^53 round-trips', () => {
   fc.assert(fc.property(fc.maxSafeNat(), roundTrip));
 });
 
@@ -37,7 +37,7 @@ test('known encodings are those of LEB128', () => {
   ]);
 });
 
-test('overlong and too large encodings are refused', () => {
+test('overlong and oversized encodings are rejected', () => {
   expect(readVarint(Uint8Array.of(0x80, 0x00), 0, cursor)).toBe(-1);
   expect(cursor.problem).toBe('overlong');
   expect(readVarint(Uint8Array.of(0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x10), 0, cursor)).toBe(-1);
@@ -46,7 +46,7 @@ test('overlong and too large encodings are refused', () => {
   expect(cursor.problem).toBe('too-large');
 });
 
-test('any bytes either decode to a value with exactly these bytes, or are refused', () => {
+test('arbitrary bytes are either a canonical encoding or rejected', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 12 }), (bytes) => {
       const end = readVarint(bytes, 0, cursor);

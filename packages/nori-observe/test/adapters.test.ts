@@ -1,4 +1,4 @@
-// Components that measure into the libraries that an application has already: prom-client and OpenTelemetry's SDK, as they are published.
+// Tests the adapters against the published prom-client and OpenTelemetry SDK packages.
 import { metrics } from '@opentelemetry/api';
 import {
   AggregationTemporality,
@@ -33,7 +33,7 @@ const measure = (meter: Meter): void => {
 };
 
 describe('prom-client', () => {
-  test('has the metrics in its registry, with labels and buckets', async () => {
+  test('records into the given registry, with labels and buckets', async () => {
     const register = new client.Registry();
     measure(promClientMeter(client, register));
     const text = await register.metrics();
@@ -54,7 +54,7 @@ describe('prom-client', () => {
     }
   });
 
-  test('has them in its global registry if no other is named, also through two meters', async () => {
+  test('uses the global registry by default, also from two meters', async () => {
     promClientMeter(client).counter('once_total').inc();
     promClientMeter(client).counter('once_total').inc();
     expect(await client.register.getSingleMetricAsString('once_total')).toContain('\nonce_total 2');
@@ -62,7 +62,7 @@ describe('prom-client', () => {
   });
 });
 
-test("OpenTelemetry's SDK has the metrics, with attributes, units and buckets", async () => {
+test('the OpenTelemetry SDK receives the metrics with attributes, units and buckets', async () => {
   const exporter = new InMemoryMetricExporter(AggregationTemporality.CUMULATIVE);
   const provider = new MeterProvider({ readers: [new PeriodicExportingMetricReader({ exporter })] });
   metrics.setGlobalMeterProvider(provider);

@@ -47,13 +47,13 @@ describe('handles', () => {
     expect(currentValue(registry, 'b')).toBe(-2);
   });
 
-  test('a counter refuses to go down and refuses NaN', () => {
+  test('a counter rejects negative and NaN increments', () => {
     const counter = new MetricRegistry().counter('a_total');
     expect(codeOf(() => counter.inc(-1))).toBe('OBSERVE_NEGATIVE_INCREMENT');
     expect(codeOf(() => counter.inc(Number.NaN))).toBe('OBSERVE_NEGATIVE_INCREMENT');
   });
 
-  test('a histogram puts a value that equals a bound below it, and what is above all bounds in the last bucket', () => {
+  test('histogram bounds are inclusive, and larger values go to the last bucket', () => {
     const registry = new MetricRegistry();
     const histogram = registry.histogram('h', undefined, { buckets: [1, 2, 4] });
     for (const value of [-1, 1, 1.5, 2, 3, 4, 4.001, Infinity, Number.NaN]) histogram.observe(value);
@@ -82,7 +82,7 @@ describe('handles', () => {
   });
 });
 
-describe('refusals', () => {
+describe('rejects', () => {
   test.each(['', '1a', 'a-b', 'a b', 'é', 'a\n'])('the metric name %j', (name) => {
     expect(codeOf(() => new MetricRegistry().counter(name))).toBe('OBSERVE_INVALID_NAME');
   });
@@ -91,7 +91,7 @@ describe('refusals', () => {
     expect(codeOf(() => new MetricRegistry().gauge('a', { [name]: 'x' }))).toBe('OBSERVE_INVALID_LABEL');
   });
 
-  test('a label value that is no string, and le on a histogram alone', () => {
+  test('a non-string label value, and the label le only on a histogram', () => {
     const registry = new MetricRegistry();
     expect(codeOf(() => registry.gauge('a', { level: 1 as unknown as string }))).toBe('OBSERVE_INVALID_LABEL');
     expect(codeOf(() => registry.histogram('h', { le: '1' }))).toBe('OBSERVE_INVALID_LABEL');
@@ -117,21 +117,21 @@ describe('refusals', () => {
     expect(codeOf(() => registry.histogram('g'))).toBe('OBSERVE_TYPE_CONFLICT');
   });
 
-  test('a refused metric leaves no trace', () => {
+  test('an invalid metric without registering it', () => {
     const registry = new MetricRegistry();
     codeOf(() => registry.histogram('h', {}, { buckets: [] }));
     expect(registry.snapshot()).toEqual([]);
     expect(codeOf(() => registry.counter('h'))).toBeUndefined();
   });
 
-  test('a refused label leaves no metric behind', () => {
+  test('an invalid label without registering the metric', () => {
     const registry = new MetricRegistry();
     codeOf(() => registry.gauge('a', { 'no-name': 'x' }));
     expect(registry.snapshot()).toEqual([]);
   });
 });
 
-test('the first registration decides on bounds, the first help that is given stays', () => {
+test('the first registration sets the bounds, and the first non-empty help is kept', () => {
   const registry = new MetricRegistry();
   registry.histogram('h', { level: '0' }, { buckets: [1] });
   registry.histogram('h', { level: '1' }, { buckets: [1, 2], help: 'First.' });
@@ -139,7 +139,7 @@ test('the first registration decides on bounds, the first help that is given sta
   expect(registry.snapshot()).toMatchObject([{ bounds: [1], help: 'First.', series: [{}, {}, {}] }]);
 });
 
-test('collectors run before each snapshot until they are ended', () => {
+test('collectors run before each snapshot until they are removed', () => {
   const registry = new MetricRegistry();
   const gauge = registry.gauge('queue_length');
   let length = 3;
@@ -152,7 +152,7 @@ test('collectors run before each snapshot until they are ended', () => {
   expect(currentValue(registry, 'queue_length')).toBe(4);
 });
 
-test('events go to the application when it asked for them', () => {
+test('events are delivered to onEvent if it is set', () => {
   const seen: string[] = [];
   const registry = new MetricRegistry({ onEvent: (event) => seen.push(event.type) });
   expect(registry.wantsEvents).toBe(true);
@@ -161,7 +161,7 @@ test('events go to the application when it asked for them', () => {
   expect(new MetricRegistry().wantsEvents).toBe(false);
 });
 
-test('what the application throws at an event does not reach the component that tells it', () => {
+test('an error thrown by onEvent does not reach the emitting component', () => {
   const later = vi.fn();
   vi.stubGlobal('queueMicrotask', later);
   try {
@@ -176,7 +176,7 @@ test('what the application throws at an event does not reach the component that 
 });
 
 describe('arguments of other types', () => {
-  test('are refused when a handle is bound, so that the metrics can always be rendered', () => {
+  test('are rejected when a handle is bound, so that rendering never fails', () => {
     const registry = new MetricRegistry();
     const wrong = (...given: unknown[]) => codeOf(() => registry.histogram(...(given as [string])));
     for (const name of [undefined, null, true, Number.NaN, 1n, Symbol('a')])
@@ -189,7 +189,7 @@ describe('arguments of other types', () => {
     expect(registry.snapshot()).toEqual([]);
   });
 
-  test('do not spoil what was counted', () => {
+  test('do not corrupt recorded values', () => {
     const registry = new MetricRegistry();
     const counter = registry.counter('a_total');
     const histogram = registry.histogram('b', {}, { buckets: [1] });

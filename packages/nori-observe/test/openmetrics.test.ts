@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { MetricRegistry } from '../src/index.js';
 import { prefersOpenMetrics, renderOpenMetrics, renderPrometheus } from '../src/prometheus.js';
 
-test('counters, gauges and histograms are written as OpenMetrics wants them, with the traces that buckets remember', () => {
+test('renders counters, gauges and histograms with exemplars as OpenMetrics', () => {
   const registry = new MetricRegistry();
   const histogram = registry.histogram(
     'latency_seconds',
@@ -40,7 +40,7 @@ odd_total 1
   );
 });
 
-test('metrics can be shown under other names, several, or not at all', () => {
+test('metrics can be renamed, duplicated or omitted', () => {
   const registry = new MetricRegistry();
   for (const name of ['b_total', 'a_total', 'c_total']) registry.counter(name).inc();
   const namesOf = (name: string) => (name === 'a_total' ? [] : [`x_${name}`, name]);
@@ -48,9 +48,10 @@ test('metrics can be shown under other names, several, or not at all', () => {
   expect(text.match(/^[a-z_]+ 1$/gm)).toEqual(['b_total 1', 'c_total 1', 'x_b_total 1', 'x_c_total 1']);
 });
 
-test('who gets OpenMetrics is who would rather have it', () => {
+test('prefersOpenMetrics follows the Accept header', () => {
   const prometheus2 =
-    'application/openmetrics-text;version=1.0.0;q=0.5,application/openmetrics-text;version=0.0.1;q=0.4,text/plain;version=0.0.4;q=0.3,*/*;q=0.2';
+    'application/openmetrics-text;version=1.0.0;q=0.5,application/openmetrics-text;version=0.0.1;q=0.4,' +
+    'text/plain;version=0.0.4;q=0.3,*/*;q=0.2';
   expect(prefersOpenMetrics(prometheus2)).toBe(true);
   expect(prefersOpenMetrics('Application/OpenMetrics-Text')).toBe(true);
   for (const accept of [

@@ -1,4 +1,4 @@
-// Metrics, traces and logs on their way to a collector: read again with the messages that OpenTelemetry publishes, and taken by a server as collectors are.
+// Exports to a mock collector, and decodes the requests with OpenTelemetry's published message types.
 import { createServer, type IncomingHttpHeaders } from 'node:http';
 import { createRequire } from 'node:module';
 import type { AddressInfo } from 'node:net';
@@ -28,7 +28,7 @@ afterEach(async () => {
   for (const end of ends.splice(0)) await end();
 });
 
-/** A collector that answers with the statuses of `answers` first. */
+/** A collector that first responds with the statuses in `answers`. */
 const collector = async (...answers: number[]) => {
   const received: Received[] = [];
   const server = createServer(async (request, response) => {
@@ -45,7 +45,7 @@ const collector = async (...answers: number[]) => {
   return { received, base: `http://127.0.0.1:${(server.address() as AddressInfo).port}` };
 };
 
-test('a collector gets counters, gauges and histograms with their traces, under the names that are asked for', async () => {
+test('exports counters, gauges and histograms with exemplars under the requested names', async () => {
   const { received, base } = await collector();
   const registry = new MetricRegistry();
   registry.counter('done_total', { status: 'ok' }, { help: 'Done.' }).inc(3);
@@ -85,7 +85,7 @@ test('a collector gets counters, gauges and histograms with their traces, under 
   expect(level).toMatchObject({ name: 'x_level_bytes', unit: 'By', gauge: { dataPoints: [{ asDouble: -1.5 }] } });
 });
 
-test('a collector that is away is told of once, and gets everything when it is back', async () => {
+test('reports an unavailable collector once, and exports everything when it returns', async () => {
   const { received, base } = await collector(503, 503, 200, 503);
   const registry = new MetricRegistry();
   const counter = registry.counter('done_total');
@@ -103,7 +103,7 @@ test('a collector that is away is told of once, and gets everything when it is b
   await exporter.stop();
 });
 
-test('spans arrive with their parents, many at a time', async () => {
+test('exports spans in batches, with their parents', async () => {
   const { received, base } = await collector();
   const exporter = new OtlpSpansExporter({ url: `${base}/v1/traces`, batchMax: 2, queueMax: 3, delayMs: 10 });
   const traceId = '0af7651916cd43dd8448eb211c80319c';
@@ -141,7 +141,7 @@ test('spans arrive with their parents, many at a time', async () => {
   expect(spans[0]).toMatchObject({ status: { code: 2, message: 'no' } });
 });
 
-test('lines of a log arrive with their severity and their trace', async () => {
+test('exports log records with severity and trace', async () => {
   const { received, base } = await collector();
   const exporter = new OtlpLogsExporter({ url: `${base}/v1/logs`, resource: { 'service.name': 'shop' } });
   const [traceId, spanId] = ['0af7651916cd43dd8448eb211c80319c', 'b7ad6b7169203331'];
@@ -170,7 +170,7 @@ test('lines of a log arrive with their severity and their trace', async () => {
   ]);
 });
 
-test('what a collector is too busy for is sent again, in order and as far as there is room; what it refuses is not', async () => {
+test('retries retryable failures in order within the queue limit, and drops rejected batches', async () => {
   const { received, base } = await collector(503, 429, 200, 400);
   const failures: string[] = [];
   const exporter = new OtlpLogsExporter({
@@ -191,7 +191,7 @@ test('what a collector is too busy for is sent again, in order and as far as the
   expect(failures).toEqual([expect.stringContaining('503'), expect.stringContaining('400')]);
 });
 
-test('a collector that says nothing holds up nobody who ends', async () => {
+test('an unresponsive collector does not block shutdown', async () => {
   const arrived: string[] = [];
   const server = createServer((request) => void arrived.push(request.url!));
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
@@ -207,7 +207,7 @@ test('a collector that says nothing holds up nobody who ends', async () => {
   await new Promise((resolve) => server.close(resolve));
 });
 
-test('a trace is known by the header that programs send', () => {
+test('parses the traceparent header', () => {
   const text = '00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01';
   const context = parseTraceparent(` ${text} `)!;
   expect(context).toMatchObject({ spanId: 'b7ad6b7169203331', isSampled: true });
@@ -223,7 +223,7 @@ test('a trace is known by the header that programs send', () => {
   }
 });
 
-test('the variables of OpenTelemetry are read as people write them', () => {
+test('parses the OTEL_* variables leniently', () => {
   const read = (environment: Record<string, string>) => otlpFromEnvironment(environment);
   expect(read({})).toEqual({
     metrics: undefined,

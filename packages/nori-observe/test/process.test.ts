@@ -35,7 +35,7 @@ test('process metrics come from the injected readers, at each snapshot', () => {
   expect(stopped).toEqual(['event loop', 'gc']);
 });
 
-test('the readers of this process give numbers', () => {
+test('the default readers return numbers', () => {
   const registry = new MetricRegistry();
   const end = collectProcessMetrics(registry);
   try {
@@ -47,17 +47,17 @@ test('the readers of this process give numbers', () => {
   }
 });
 
-test('the event loop is late by what held it up, and the interval of the probe is not counted', async () => {
+test('event loop lag measures the stall without the sampling interval', async () => {
   const loop = nodeProcessReaders.eventLoop();
   loop.read();
-  // Times are taken from the first probe after a reading on.
+  // Measurement starts with the first sample after a read.
   await setTimeout(200);
   const endMs = performance.now() + 300;
   while (performance.now() < endMs);
   await setTimeout(200);
   const { p50, max } = loop.read();
   loop.stop();
-  // A probe was due at most one interval after the loop was held up.
+  // A sample was due at most one interval after the stall began.
   expect(max).toBeGreaterThan(0.2);
   expect(p50).toBeLessThan(max);
 });

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { MetricRegistry } from '../src/index.js';
 import { PROMETHEUS_CONTENT_TYPE, renderPrometheus } from '../src/prometheus.js';
 
-test('counters, gauges and histograms are written as the text format wants them', () => {
+test('renders counters, gauges and histograms in the Prometheus text format', () => {
   const registry = new MetricRegistry();
   const options = { help: 'Latency.', buckets: [0.5, 1] };
   const histogram = registry.histogram('latency_seconds', { operation: 'put' }, options);
@@ -36,14 +36,14 @@ test('backslashes, quotes and newlines are escaped in values, backslashes and ne
   );
 });
 
-test('a label with an empty value is none, so that no series is written twice', () => {
+test('omits empty labels, so that no series appears twice', () => {
   const registry = new MetricRegistry();
   registry.counter('a_total').inc();
   registry.counter('a_total', { result: '' }).inc();
   expect(renderPrometheus(registry)).toBe('# TYPE a_total counter\na_total 2\n');
 });
 
-test('numbers that are not finite have their own spelling', () => {
+test('renders non-finite numbers', () => {
   const registry = new MetricRegistry();
   registry.gauge('a', { level: '0' }).set(Infinity);
   registry.gauge('a', { level: '1' }).set(-Infinity);

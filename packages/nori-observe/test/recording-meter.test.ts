@@ -26,7 +26,7 @@ test('events are kept in order', () => {
   expect(meter.events.map(({ type }) => type)).toEqual(['node.ready', 'node.writes_resumed']);
 });
 
-test('the meter that does nothing takes everything', () => {
+test('the no-op meter accepts every call', () => {
   noopMeter.counter('not even a name').inc(-1);
   noopMeter.gauge('a').set(1);
   noopMeter.gauge('a').add(1);

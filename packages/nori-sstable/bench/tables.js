@@ -1,5 +1,5 @@
-// How fast tables are written, read and walked: keys of 16 bytes, values of 100 (or as given), everything from the cache after
-// a warm-up. Build first, then: node packages/nori-sstable/bench/tables.js [keys] [value bytes]
+// Measures writes, lookups and scans with 16-byte keys and 100-byte values by default. Reads use a warm cache. Build
+// first, then run: node packages/nori-sstable/bench/tables.js [keys] [value bytes]
 import { randomBytes } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -12,7 +12,7 @@ const VALUE_BYTES = Number(process.argv[3] ?? 100);
 const ROUNDS = 5;
 
 const dir = mkdtempSync(join(tmpdir(), 'nori-sstable-bench-'));
-// Keys are made in one buffer as they are asked for, so that it is not the search for them in memory that is measured.
+// Generate keys on demand in one buffer, so that fetching them from memory is not measured.
 const key = new Uint8Array(16);
 function keyOf(number) {
   for (let at = 15, rest = number; at >= 0; at--) {

@@ -1,4 +1,4 @@
-// Values are copied by different ways, depending on their length, on whose memory they lie in, and on where in it they begin.
+// The copy routine depends on a value's length, buffer type and alignment.
 import { expect, test } from 'vitest';
 import { copyOut, copyView } from '../src/copy.js';
 import { BlockCache, SSTableReader, SSTableWriter } from '../src/index.js';
@@ -13,7 +13,7 @@ for (const memory of Object.values(memories)) {
   for (let i = 0; i < bytes.length; i++) bytes[i] = (i * 31 + (i >> 8)) & 0xff;
 }
 
-test.each(Object.entries(memories))('%s memory is copied whole, wherever both begin', (_, memory) => {
+test.each(Object.entries(memories))('copies from %s memory at any alignment', (_, memory) => {
   const source = new Uint8Array(memory);
   for (const length of LENGTHS) {
     for (let start = 8; start < 16; start++) {
@@ -21,7 +21,7 @@ test.each(Object.entries(memories))('%s memory is copied whole, wherever both be
       expect(Buffer.from(copyOut(source, start, start + length)).equals(expected)).toBe(true);
       for (let offset = 0; offset < 8; offset++) {
         const target = new Uint8Array(MEMORY_BYTES).fill(7);
-        // Views that do not begin where their memory does.
+        // Use views with a non-zero byte offset.
         copyView(new DataView(target.buffer, 3), offset, new DataView(memory, 5), start - 5, length);
         const at = 3 + offset;
         expect(Buffer.from(target.buffer, at, length).equals(expected), `${length} bytes, ${start} to ${offset}`).toBe(
@@ -34,7 +34,7 @@ test.each(Object.entries(memories))('%s memory is copied whole, wherever both be
 });
 
 test.each(COMPRESSIONS)(
-  'who wants to transfer the memory of a value takes nothing from the table; compression %s',
+  'transferring a value does not detach the buffers of the table; compression %s',
   async (compression) => {
     for (const size of [20, 20_000, 100_000]) {
       const entries = ['a', 'b', 'c'].map((letter) => put(letter, letter.repeat(size)));
@@ -59,7 +59,7 @@ test.each(COMPRESSIONS)(
   },
 );
 
-test('a writer keeps nothing of the Buffers that it is given', async () => {
+test('a writer does not retain the Buffers passed to it', async () => {
   const fs = await memoryFileSystem();
   const [key, property] = [Buffer.from('?'), Buffer.from('mine')];
   const writer = await SSTableWriter.create({ fs, path: PATH, properties: [['user', property]] });

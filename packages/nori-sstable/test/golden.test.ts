@@ -1,4 +1,4 @@
-// The golden files: what was written once can be read for ever, and is written the same way still.
+// Golden files: released tables must stay readable, and the writer must still produce the same bytes.
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { nodeFileSystem } from 'nori-io';
@@ -44,14 +44,14 @@ describe.each(features)('the golden file %s', (name, options) => {
     await table.close();
   });
 
-  test.skipIf(isReadable)('is refused where the runtime cannot decompress it', async () => {
+  test.skipIf(isReadable)('is rejected if the runtime lacks its codec', async () => {
     await expect(SSTableReader.open({ fs: nodeFileSystem, path })).rejects.toMatchObject({
       code: 'SSTABLE_UNSUPPORTED_COMPRESSION',
       file: path,
     });
   });
 
-  // What a compressor makes of its input may change with its version; what it means may not.
+  // Compressed output can change between library versions, so only uncompressed files are compared.
   test.runIf(compression === 'none')('is still written byte by byte', async () => {
     const fs = await memoryFileSystem();
     await writeTable(fs, PATH, featureEntries(), options);

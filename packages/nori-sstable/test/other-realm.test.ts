@@ -1,4 +1,4 @@
-// Bytes, signals and views of another realm, as tests in Jest hand them over.
+// Bytes, signals and views from another realm, as under Jest.
 import vm from 'node:vm';
 import { SSTableReader, SSTableWriter } from 'nori-sstable';
 import { expect, test } from 'vitest';
@@ -6,7 +6,7 @@ import { memoryFileSystem, PATH, text } from './support.js';
 
 const foreign = <T>(code: string): T => vm.runInNewContext(code) as T;
 
-test('a table is written and read with what another realm hands over', async () => {
+test('a table is written and read with objects from another realm', async () => {
   const fs = await memoryFileSystem();
   const key = foreign<Uint8Array>('new Uint8Array([97])');
   const value = foreign<Uint8Array>('new Uint8Array(3000).fill(98)');
@@ -20,7 +20,7 @@ test('a table is written and read with what another realm hands over', async () 
   const cursor = table.cursor();
   cursor.seek(key);
   expect(cursor.valid).toBe(true);
-  // A polyfill's signal has neither a method that throws nor a reason.
+  // A polyfilled signal has neither throwIfAborted nor a reason.
   const verification = table.verify({ signal: foreign<AbortSignal>('({ aborted: true })') });
   await expect(verification).rejects.toThrow('aborted');
   await table.close();

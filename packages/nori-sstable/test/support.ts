@@ -1,4 +1,4 @@
-// What several tests share: a model of a table, random tables, bytes in and out of a file system.
+// Shared test helpers: a table model, random tables and file access.
 import { type Compression, codecFor, type FileSystem } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
 import type { Rng } from 'nori-testkit';
@@ -15,7 +15,7 @@ import {
 
 export const PATH = '/table.sst';
 
-/** What this runtime can do. */
+/** The codecs that this runtime supports. */
 export const COMPRESSIONS: readonly Compression[] = (['none', 'lz4', 'deflate', 'zstd'] as const).filter((name) => {
   try {
     return codecFor(name) !== undefined;
@@ -76,7 +76,7 @@ export async function writeBytes(fs: FileSystem, path: string, bytes: Uint8Array
   await file.close();
 }
 
-/** A copy of the entry on which a cursor stands. */
+/** A copy of the cursor's current entry. */
 export function entryAt(cursor: TableCursor): TableEntry | undefined {
   if (!cursor.valid) return undefined;
   const { key, seq, kind, expiresAtMs, value } = cursor;

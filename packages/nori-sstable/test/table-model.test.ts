@@ -1,4 +1,4 @@
-// Random tables against a sorted array: look-ups with and without maxSeq, walks in both directions with turns anywhere.
+// Compares random tables with a sorted array: lookups with and without maxSeq, and scans that change direction.
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { describe, expect, test } from 'vitest';
 import { BlockCache, compareKeys, type SSTableReader, type TableEntry } from '../src/index.js';
@@ -44,7 +44,7 @@ function probeSeq(rng: Rng, entries: readonly TableEntry[]): number {
 }
 
 describe.each(Array.from({ length: TABLES }, (_, i) => base + i))('with seed %i', (seed) => {
-  test('look-ups find what the model finds', async () => {
+  test('lookups match the model', async () => {
     const rng = new Rng(seed);
     const { table, entries } = await randomTable(rng);
     for (let i = 0; i < 300; i++) {
@@ -59,7 +59,7 @@ describe.each(Array.from({ length: TABLES }, (_, i) => base + i))('with seed %i'
     await table.close();
   });
 
-  test('cursors walk as the model does', async () => {
+  test('cursor movements match the model', async () => {
     const rng = new Rng(seed);
     const { table, entries } = await randomTable(rng);
     for (let walk = 0; walk < 6; walk++) {

@@ -1,5 +1,5 @@
-// Prints the tables of the README, on this machine: `node bench/tables.mjs [table …]` after a build. Tables: detection, spread, load,
-// lifeguard, cost. All but `cost` are of virtual time and the same everywhere; seeds are fixed.
+// Prints the README's tables. Build first, then run `node bench/tables.mjs [table …]` with any of detection, spread,
+// load, lifeguard and cost. All but `cost` use virtual time and fixed seeds, so they are the same on every machine.
 import { execFileSync, fork } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { resolveProtocol, SwimCore } from '../dist/index.js';
@@ -22,7 +22,7 @@ function detection() {
     'p50',
     'p99',
     'max',
-    'all know with the LAN constants of memberlist: mean',
+    'all detect, memberlist LAN parameters: mean',
   ]);
   for (const [nodes, runs] of [
     [3, 1_000],
@@ -46,7 +46,7 @@ function spread() {
     'p99',
     'max',
     'transmissions by one member, at most',
-    'runs in which somebody had not heard after 10 s',
+    'runs incomplete after 10 s',
   ]);
   for (const [nodes, runs] of [
     [3, 500],
@@ -62,9 +62,9 @@ function spread() {
 function load() {
   head([
     'members',
-    'datagrams a second and member',
+    'datagrams per second per member',
     'bytes (encrypted)',
-    'exchanges over TCP a minute',
+    'TCP requests per minute',
     'the same at 10 % loss',
   ]);
   for (const nodes of [3, 10, 100, 1_000]) {
@@ -83,7 +83,7 @@ function lifeguard() {
     ['suspicion', 0, 1, 0],
     ['buddy', 0, 0, 1],
     ['Lifeguard: all three', 1, 1, 1],
-    ['Lifeguard, pauses noticed, suspects asked again', 1, 1, 1, 1],
+    ['Lifeguard, pause detection, rechecks', 1, 1, 1, 1],
   ];
   const counts = [1, 2, 4, 8, 16, 32];
   head(['on', ...counts.map((slow) => `${slow} slow`)]);
@@ -110,7 +110,7 @@ const cpuMs = () => {
   return (user + system) / 1_000;
 };
 
-/** Bytes of heap that a member takes: a core that knows ten thousand beside one that knows nobody. */
+/** Heap bytes per member: the difference between a core with 10,000 members and one with none. */
 function bytesPerMember(count = 10_000) {
   const options = resolveProtocol({ membersMax: 100_000 });
   const alive = (i) => ({
@@ -139,7 +139,7 @@ function bytesPerMember(count = 10_000) {
     const records = Array.from({ length: count }, (_, i) => ({ alive: alive(i), state: 'alive', ageMs: 0 }));
     core.step({ type: 'reply', exchange, message: { type: 'push-pull-reply', records } }, 0, Math.random);
   }
-  // A probe, so that there is a round of probes.
+  // Run a probe, so that the probe round is allocated.
   core.step({ type: 'tick' }, 500, Math.random);
   const bytes = (used() - before) / count;
   if (core.activeCount !== count + 1) throw new Error('Not all are members.');

@@ -1,4 +1,4 @@
-// A node listens a moment before it can answer (it writes its state file, looks up its address): who asks meanwhile waits.
+// A node listens before it can respond, while it writes its state file and resolves its address. Early requests wait.
 import { once } from 'node:events';
 import { noopMeter } from 'nori-observe';
 import { resolveProtocol, Swim, SwimCore } from 'nori-swim';
@@ -15,7 +15,7 @@ test('a node can be joined as soon as it listens', async () => {
   await using b = await Swim.start({ id: 'b', bind: '127.0.0.1:0' });
   const joining = b.join([address]).catch((error: unknown) => error);
   await once(sockets.server, 'connection');
-  await new Promise((resolve) => setTimeout(resolve, 50)); // for what it asks to arrive
+  await new Promise((resolve) => setTimeout(resolve, 50)); // let its request arrive
 
   const protocol = resolveProtocol();
   const core = new SwimCore({ id: 'a', address, boot: 1, incarnation: 1 }, protocol, performance.now(), Math.random);

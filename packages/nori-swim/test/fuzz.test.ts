@@ -1,4 +1,4 @@
-// Whatever comes from the network is judged: dropped and counted, never a crash, and never more memory than the limits allow.
+// Malformed network input is dropped and counted. It never crashes the node or exceeds the memory limits.
 import { createSocket } from 'node:dgram';
 import { connect } from 'node:net';
 import { PacketCodec, resolveProtocol, Swim, SwimCore, SwimError } from 'nori-swim';
@@ -45,7 +45,7 @@ function mutate(rng: Rng, packets: readonly Uint8Array[]): Uint8Array {
   if (rng.chance(0.1)) return rng.bytes(rng.int(1_500));
   if (rng.chance(0.2)) return bytes.subarray(0, rng.int(bytes.length + 1));
   for (let changes = 1 + rng.int(4); changes > 0; changes--) bytes[rng.int(bytes.length)] = rng.int(256);
-  // Behind the checksum, or nothing would get through it.
+  // Mutate before checksumming, or every packet would fail the checksum.
   return rng.chance(0.9) ? withSum(bytes) : bytes;
 }
 
@@ -65,7 +65,7 @@ function withSum(bytes: Uint8Array): Uint8Array {
   return bytes;
 }
 
-test('mutated packets are refused with a code, or do what the protocol says', { timeout: 600_000 }, () => {
+test('mutated packets are either rejected with a code or handled correctly', { timeout: 600_000 }, () => {
   const seed = seedFromEnv();
   const rng = new Rng(seed);
   const random = () => rng.next();
@@ -92,12 +92,12 @@ test('mutated packets are refused with a code, or do what the protocol says', { 
   }
   expect(refused).toBeGreaterThan(rounds / 10);
   expect(taken).toBeGreaterThan(rounds / 10);
-  // It still does what it is for.
+  // The node still works.
   expect(core.phase).toBe('running');
   expect(core.nextWakeMs).toBeLessThan(rounds + 10_000);
 });
 
-test('strangers cannot make a node remember more than its limits', () => {
+test('unknown senders cannot grow the state of a node beyond its limits', () => {
   const rng = new Rng(3);
   const random = () => rng.next();
   const protocol = resolveProtocol({ membersMax: 100 });
@@ -131,7 +131,7 @@ test('strangers cannot make a node remember more than its limits', () => {
   expect(core.pendingRumours).toBeLessThan(99 * 4 + protocol.messagesMax);
 });
 
-test('a node under fire from UDP and TCP stays a member', async () => {
+test('a node flooded with garbage over UDP and TCP stays a member', async () => {
   const seed = seedFromEnv();
   const rng = new Rng(seed);
   await using target = await Swim.start({ id: 'a', bind: '127.0.0.1:0' });
@@ -145,7 +145,7 @@ test('a node under fire from UDP and TCP stays a member', async () => {
   for (let i = 0; i < 2_000; i++) {
     const bytes = i % 100 === 0 ? rng.bytes(1_500) : rng.chance(0.5) ? rng.pick(packets) : rng.bytes(rng.int(200));
     udp.send(bytes, port, '127.0.0.1');
-    // Now and then the socket's buffer is let run empty, or most would be lost before they are read.
+    // Let the socket buffer drain regularly, or most datagrams would be lost before they are read.
     if (i % 50 === 0) await new Promise((resolve) => setTimeout(resolve, 2));
   }
   const frames = [

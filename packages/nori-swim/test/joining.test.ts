@@ -1,4 +1,4 @@
-// What `join` does with seeds whose names take long to be looked up, that are wrong, or that lead back to the node itself.
+// `join` with seeds that resolve slowly, are invalid, or point back to the node itself.
 
 import { Swim } from 'nori-swim';
 import { freePort } from 'nori-testkit';
@@ -9,7 +9,7 @@ const DEAD = `127.0.0.1:${await freePort()}`;
 
 const names = vi.hoisted(() => ({ found: (_address: string) => {} }));
 
-/** `slow.example` is found when a test says where it is. */
+/** `slow.example` resolves only when a test supplies its address. */
 vi.mock('node:dns/promises', async (original) => {
   const { lookup } = await original<typeof import('node:dns/promises')>();
   const slowly = () =>
@@ -34,12 +34,12 @@ const portOf = ({ address }: Swim) => address.slice(address.lastIndexOf(':') + 1
 /** Longer than an exchange on one machine takes. */
 const moment = () => new Promise((resolve) => setTimeout(resolve, 50));
 
-test('resolves with the first answer while another seed is still being looked up', async () => {
+test('resolves on the first response while another seed is still being resolved', async () => {
   const [a, b] = [await start('a'), await start('b')];
   expect(await b.join(['slow.example:7449', a.address])).toEqual({ contacted: [{ seed: a.address, id: 'a' }] });
 });
 
-test('an abort ends it while a seed is being looked up, which is not asked any more', async () => {
+test('an abort during name resolution ends the join, and the seed is not contacted', async () => {
   const [a, b] = [await start('a'), await start('b')];
   const controller = new AbortController();
   const joining = b.join([`slow.example:${portOf(a)}`], { signal: controller.signal });
@@ -50,14 +50,14 @@ test('an abort ends it while a seed is being looked up, which is not asked any m
   expect(b.members()).toHaveLength(1);
 });
 
-test('nobody is asked when one of the seeds is wrong', async () => {
+test('no seed is contacted if one is invalid', async () => {
   const [a, b] = [await start('a'), await start('b')];
   await expect(b.join([a.address, 'nonsense'])).rejects.toMatchObject({ code: 'SWIM_INVALID_OPTION' });
   await moment();
   expect(b.members()).toHaveLength(1);
 });
 
-test('a node that answers itself, under another address, has joined nobody', async () => {
+test('a seed that is this node under another address does not count as contacted', async () => {
   const a = await start('a', { bind: '0.0.0.0:0', advertise: '127.0.0.9:0' });
   const itself = `127.0.0.1:${portOf(a)}`;
   expect(await a.join([itself])).toEqual({ contacted: [] });

@@ -1,10 +1,9 @@
-// A view that has as many members as may be remembered goes through the wire format.
 import { PacketCodec, resolveProtocol } from 'nori-swim';
 import { expect, test } from 'vitest';
 
 const MEMBERS_MAX = 65_535;
 
-test('a view of as many members as may be remembered can be read', () => {
+test('a push-pull with the maximum number of members can be decoded', () => {
   expect(() => resolveProtocol({ membersMax: MEMBERS_MAX + 1 })).toThrow('membersMax');
   const { membersMax } = resolveProtocol({ membersMax: MEMBERS_MAX });
   const member = { id: 'b', address: '10.0.0.1:7449', boot: 1, incarnation: 1, zone: '', metadata: new Uint8Array(0) };

@@ -1,4 +1,4 @@
-// What is published, installed the way its users would and run on three processes: the example of the README. No network is used.
+// Installs the packed package and runs the README example on three processes, without using the registry.
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -60,7 +60,7 @@ async function start(...args: readonly string[]) {
   return node;
 }
 
-test('three processes find each other; one dies, one leaves, and the last one says so', {
+test('three processes form a cluster, and the last one reports a crash and a departure', {
   timeout: 60_000,
 }, async () => {
   const ports = [await freePort(), await freePort(), await freePort()];
@@ -75,14 +75,14 @@ test('three processes find each other; one dies, one leaves, and the last one sa
       n2.output.includes('n3 is alive (joined)'),
   );
   await end(n3.child);
-  await until(() => /n3 did not answer n[12]/.test(n1.output) && /n3 is dead, say n[12]/.test(n1.output));
+  await until(() => /n3 is suspected by n[12]/.test(n1.output) && /n3 is dead, suspected by n[12]/.test(n1.output));
   n2.child.kill('SIGINT');
   await until(() => n1.output.includes('n2 has left'));
   await until(() => n2.child.exitCode !== null);
   expect(n2.child.exitCode).toBe(0);
 });
 
-test('it can be required as well, and its parts have types', async () => {
+test('the package can be loaded with require and has types', async () => {
   const { stdout } = await run(
     process.execPath,
     ['-e', "console.log(typeof require('nori-swim').Swim.start, typeof require('nori-swim/sim').Simulation)"],

@@ -1,4 +1,4 @@
-// A datagram may come without a port to answer to (RFC 768 allows 0): there is nobody to answer, and the node goes on.
+// RFC 768 allows source port 0, to which no reply can be sent.
 
 import { noopMeter } from 'nori-observe';
 import { type Message, PacketCodec, resolveProtocol, SwimCore } from 'nori-swim';
@@ -8,7 +8,7 @@ import { Metrics } from '../src/node/metrics.js';
 import { listen } from '../src/node/sockets.js';
 import { StreamServer } from '../src/node/stream-server.js';
 
-test('a ping from port 0 is not answered, and does not end the process', async () => {
+test('a ping from port 0 is dropped without crashing the process', async () => {
   const server = new StreamServer();
   const sockets = await listen({ host: '127.0.0.1', port: 0 }, (socket) => server.accept(socket));
   const protocol = resolveProtocol();

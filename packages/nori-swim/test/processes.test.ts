@@ -1,4 +1,4 @@
-// Real processes on loopback with the shipped defaults: killed, stopped, restarted, with wrong keys. Build first: they run from dist.
+// Real processes on loopback with default settings. Build first, because they run from dist.
 import { randomBytes } from 'node:crypto';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -8,12 +8,12 @@ import { describe, expect, test } from 'vitest';
 import { ProcessCluster, type ProcessOptions, sleep, until } from './helpers/processes.js';
 
 const KNOWN_WITHIN_MS = 5_000;
-/** A machine with other work may hold up a process; that is not what is tried here. */
+/** Allows for scheduling delays on a busy machine. */
 const ATTEMPTS = 3;
 
 type OnFinished = (end: () => Promise<void>) => void;
 
-/** Tests run beside each other: each one ends its own processes. */
+/** The tests run concurrently, and each stops its own processes. */
 async function cluster(
   onTestFinished: OnFinished,
   count: number,
@@ -24,7 +24,7 @@ async function cluster(
   return started;
 }
 
-/** Kills the last of `count` members; returns when the last of the others knew, after how long. */
+/** Kills the last of `count` members and returns the time until all others have detected it. */
 async function timeUntilKnown(onTestFinished: OnFinished, count: number): Promise<number> {
   const { members } = await cluster(onTestFinished, count);
   const victim = members.at(-1)!;
@@ -43,7 +43,7 @@ async function timeUntilKnown(onTestFinished: OnFinished, count: number): Promis
 
 describe.concurrent('processes on loopback', { timeout: 60_000 }, () => {
   test.for([3, 5])(
-    'of %i members, one that is killed is known to be dead everywhere within 5 seconds',
+    'with %i members, a killed member is declared dead everywhere within 5 seconds',
     async (count, { onTestFinished }) => {
       const times: number[] = [];
       while (times.length < ATTEMPTS && !times.some((time) => time <= KNOWN_WITHIN_MS)) {
@@ -53,9 +53,7 @@ describe.concurrent('processes on loopback', { timeout: 60_000 }, () => {
     },
   );
 
-  test('one that is stopped for less than the shortest suspicion is not dead to the others, and they are not to it', async ({
-    onTestFinished,
-  }) => {
+  test('a pause shorter than the minimum suspicion timeout causes no deaths', async ({ onTestFinished }) => {
     const { members } = await cluster(onTestFinished, 3);
     const stopped = members[2]!;
     const { suspicionMult, probeIntervalMs } = DEFAULT_PROTOCOL;
@@ -70,9 +68,7 @@ describe.concurrent('processes on loopback', { timeout: 60_000 }, () => {
     }
   });
 
-  test('one whose event loop is held up again and again convicts nobody and is not convicted', async ({
-    onTestFinished,
-  }) => {
+  test('repeated event loop stalls cause no deaths', async ({ onTestFinished }) => {
     const { members } = await cluster(onTestFinished, 3);
     for (let i = 0; i < 4; i++) {
       await members[0]!.call('block', 1_000);
@@ -85,7 +81,7 @@ describe.concurrent('processes on loopback', { timeout: 60_000 }, () => {
   });
 
   test.for([false, true])(
-    'one that is restarted under its name and address is back at once (state file: %s)',
+    'a member restarted with the same ID and address rejoins immediately (state file: %s)',
     async (hasState, { onTestFinished }) => {
       const dir = await mkdtemp(join(tmpdir(), 'nori-swim-'));
       onTestFinished(() => rm(dir, { recursive: true, force: true }));
@@ -109,7 +105,7 @@ describe.concurrent('processes on loopback', { timeout: 60_000 }, () => {
     },
   );
 
-  test('one that is restarted and joins nobody is found by those that probe it', async ({ onTestFinished }) => {
+  test('a restarted member without seeds is found by the nodes that probe it', async ({ onTestFinished }) => {
     const started = await cluster(onTestFinished, 2);
     const [a, b] = started.members;
     await b!.kill();
@@ -117,7 +113,7 @@ describe.concurrent('processes on loopback', { timeout: 60_000 }, () => {
     await started.agree([a!, again]);
   });
 
-  test('one that was dead comes back under its name, at another address', async ({ onTestFinished }) => {
+  test('a dead member can return with its ID at another address', async ({ onTestFinished }) => {
     const started = await cluster(onTestFinished, 2);
     const [a, b] = started.members;
     await b!.kill();
@@ -128,7 +124,7 @@ describe.concurrent('processes on loopback', { timeout: 60_000 }, () => {
     await started.agree([a!, again]);
   });
 
-  test('one with a wrong key or none is kept out, and counted', async ({ onTestFinished }) => {
+  test('a node with a wrong key or none is rejected and counted', async ({ onTestFinished }) => {
     const key = () => randomBytes(32).toString('hex');
     const started = await cluster(onTestFinished, 2, { keys: [key()] });
     const [a, b] = started.members;
@@ -143,7 +139,7 @@ describe.concurrent('processes on loopback', { timeout: 60_000 }, () => {
     for (const member of [wrong, none]) expect(Object.keys(await member.call<object>('states'))).toEqual([]);
   });
 
-  test('the later of two live ones with one id is refused, and told both addresses', async ({ onTestFinished }) => {
+  test('the later of two live nodes with one ID is rejected with both addresses', async ({ onTestFinished }) => {
     const started = await cluster(onTestFinished, 2);
     const [a, b] = started.members;
     const twin = await started.add({ id: b!.id });
@@ -154,7 +150,7 @@ describe.concurrent('processes on loopback', { timeout: 60_000 }, () => {
     await started.agree([a!, b!]);
   });
 
-  test('one that leaves has left for all, and nobody takes it for dead', async ({ onTestFinished }) => {
+  test('a member that leaves is seen as left, not dead', async ({ onTestFinished }) => {
     const { members } = await cluster(onTestFinished, 3);
     const [a, b, leaving] = members;
     await leaving!.call('leave');

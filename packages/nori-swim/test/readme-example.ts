@@ -9,7 +9,7 @@ console.log(`${id} listens on ${swim.address}`);
 
 for await (const event of events) {
   if (event.type === 'alive') console.log(`${event.member.id} is alive (${event.reason})`);
-  if (event.type === 'suspect') console.log(`${event.member.id} did not answer ${event.by}`);
-  if (event.type === 'confirm') console.log(`${event.member.id} is dead, say ${event.suspectedBy}`);
+  if (event.type === 'suspect') console.log(`${event.member.id} is suspected by ${event.by}`);
+  if (event.type === 'confirm') console.log(`${event.member.id} is dead, suspected by ${event.suspectedBy}`);
   if (event.type === 'leave') console.log(`${event.member.id} has left`);
 }

@@ -1,6 +1,6 @@
 import { InvariantChecker, Simulation } from 'nori-swim/sim';
 
-/** Ten members, a tenth of all datagrams lost; one dies, another one stands still for a second and a half. */
+/** Ten members with 10% packet loss. One crashes, and another pauses for 1.5 seconds. */
 export function example(seed: number): string[] {
   const sim = new Simulation({ seed, nodes: 10, network: { lossRate: 0.1 } });
   const checker = new InvariantChecker(sim);

@@ -14,11 +14,11 @@ test('the README shows the examples that are run, the first in fifteen lines', a
   expect(lines.length).toBeLessThanOrEqual(15);
 });
 
-test('the example of the simulator runs, and finds what the README says', () => {
+test('the simulator example returns the documented result', () => {
   expect(example(1)).toEqual(['3 rightly']);
 });
 
-test('the README names every error code, every drop reason, every event and every constant with its default', async () => {
+test('the README names every error code, drop reason, event and parameter default', async () => {
   const [readme, errors, metrics, events] = await Promise.all(
     ['../README.md', '../src/errors.ts', '../src/node/metrics.ts', '../src/membership-events.ts'].map(read),
   );

@@ -1,4 +1,4 @@
-// `Swim` on real sockets of this process: its surface, and what it does with bad input.
+// The public API of `Swim` on real sockets, including bad input.
 
 import { randomBytes } from 'node:crypto';
 import { createSocket } from 'node:dgram';
@@ -50,7 +50,7 @@ const collect = (swim: Swim): MembershipEvent[] => {
 const text = (value: string) => new TextEncoder().encode(value);
 
 describe('joining', () => {
-  test('resolves with who answered, and all get to know each other', async () => {
+  test('resolves with the seed that responded, and all members converge', async () => {
     const a = await start('a', { zone: 'z1', metadata: text('hi') });
     const b = await start('b');
     expect(await b.join([DEAD, a.address])).toEqual({ contacted: [{ seed: a.address, id: 'a' }] });
@@ -60,7 +60,7 @@ describe('joining', () => {
     expect([a.isAlive('b'), b.isAlive('a'), b.isAlive('b'), b.isAlive('nobody')]).toEqual([true, true, true, false]);
   });
 
-  test('rejects when nobody answers, and says who was tried and what became of it', async () => {
+  test('rejects with every failed attempt if no seed responds', async () => {
     const a = await start('a');
     const error = await a.join([DEAD, `${UNRESOLVABLE}:7449`]).catch((reason: unknown) => reason);
     expect(error).toBeInstanceOf(SwimJoinError);
@@ -76,7 +76,7 @@ describe('joining', () => {
     );
   });
 
-  test('with one answer the other seeds do not matter', async () => {
+  test('succeeds if any one seed responds', async () => {
     const a = await start('a');
     const b = await start('b');
     expect((await b.join([`${UNRESOLVABLE}:7449`, DEAD, a.address])).contacted).toHaveLength(1);
@@ -94,7 +94,7 @@ describe('joining', () => {
     expect(await a.join([a.address])).toEqual({ contacted: [] });
   });
 
-  test('a seed that says nothing is given up, and named', async () => {
+  test('times out on a silent seed and names it', async () => {
     const silent = createServer(() => {});
     await new Promise<void>((resolve) => silent.listen(0, '127.0.0.1', resolve));
     const a = await start('a', { protocol: { streamTimeoutMs: 100 } });
@@ -106,14 +106,14 @@ describe('joining', () => {
   });
 
   test.each(['7449', 'host', '1.2.3.4:70000', '[::1]', '::1:7449', '127.0.0.1:0'])(
-    'the seed %s is refused',
+    'rejects the seed %s',
     async (seed) => {
       const a = await start('a');
       await expect(a.join([seed])).rejects.toMatchObject({ code: 'SWIM_INVALID_OPTION' });
     },
   );
 
-  test('a node of another version is refused by name, in both directions', async () => {
+  test('reports a protocol version mismatch in both directions', async () => {
     const a = await start('a');
     const newer = createServer((socket) => socket.end(Uint8Array.of(0, 0, 0, 8, 9, 0, 0, 0, 0, 0, 0, 0)));
     await new Promise<void>((resolve) => newer.listen(0, '127.0.0.1', resolve));
@@ -150,8 +150,8 @@ test('bound to all addresses, it can be reached over IPv4 and IPv6', async () =>
   await until(() => all.members().find(({ id }) => id === 'four')?.udp === 'reachable');
 });
 
-describe('the id of a live node', () => {
-  test('is refused to a later one, with both addresses', async () => {
+describe('the ID of a live node', () => {
+  test('is refused to a later node, with both addresses', async () => {
     const [a, b] = await cluster(['a', 'b', 'c']);
     for (const seed of [a!, b!]) {
       const twin = await start('b');
@@ -161,7 +161,7 @@ describe('the id of a live node', () => {
     }
   });
 
-  test('is given up by a later one that came in another way', async () => {
+  test('is given up by a later node when two clusters merge', async () => {
     const [a] = await cluster(['a', 'b'], { protocol: FAST });
     // Two clusters that know nothing of each other have a `b` each; then they meet.
     await new Promise((resolve) => setTimeout(resolve, 1_100));
@@ -172,7 +172,7 @@ describe('the id of a live node', () => {
     await expect(twin!.join([a!.address])).rejects.toMatchObject({ code: 'SWIM_ID_CONFLICT' });
   });
 
-  test('ends the later one, whatever else came with the news', async () => {
+  test('stops the later node safely in the middle of a packet', async () => {
     const later = await start('a');
     const ended = (async () => {
       for await (const { type } of later.events()) if (type === 'conflict') return true;
@@ -188,7 +188,7 @@ describe('the id of a live node', () => {
       const ping = codec.decodePacket(bytes).find((message) => message.type === 'ping');
       if (ping === undefined) return;
       const { seq } = ping;
-      // The second message asks a node that has just ended to send something.
+      // The second message would make the stopped node send a packet.
       say(
         { type: 'ack', seq, from: 'a', boot: 1, incarnation: 1, via: '' },
         { type: 'ping-request', seq, target: 'b', address, boot: 1, incarnation: 1, waitMs: 10, from: 'a' },
@@ -239,12 +239,12 @@ describe('bad options', () => {
     { id: 'a', protocol: 5 },
     { id: 'a', protocol: { tcpFallback: 'false' } },
     { id: 'a', protocol: { lifeguard: { buddy: 0 } } },
-  ])('of other types are refused: %o', async (options) => {
+  ])('of the wrong type are rejected: %o', async (options) => {
     const given = options && { bind: '127.0.0.1:0', ...options };
     await expect(Swim.start(given as never)).rejects.toMatchObject({ code: 'SWIM_INVALID_OPTION' });
   });
 
-  test('so are seeds that are no array, and a step of rotating that there is not', async () => {
+  test('include non-array seeds and an unknown rotation step', async () => {
     const key = new Uint8Array(32);
     const a = await Swim.start({ id: 'a', bind: '127.0.0.1:0', keys: [key] });
     for (const seeds of [undefined, a.address, 7] as never[]) {
@@ -256,7 +256,7 @@ describe('bad options', () => {
     await a.close();
   });
 
-  test('a port in use is refused by name, whichever of the two sockets has it', async () => {
+  test('a UDP or TCP port in use is reported with its address', async () => {
     const a = await start('a');
     const again = Swim.start({ id: 'b', bind: a.address });
     await expect(again).rejects.toMatchObject({
@@ -291,14 +291,14 @@ describe('metadata and messages', () => {
     }
   });
 
-  test('that are text, not bytes, are refused', async () => {
+  test('are rejected if they are strings', async () => {
     const a = await start('a');
     const refused = expect.objectContaining({ code: 'SWIM_INVALID_OPTION' });
     expect(() => a.broadcast('hello' as unknown as Uint8Array)).toThrow(refused);
     expect(() => a.setMetadata('hello' as unknown as Uint8Array)).toThrow(refused);
   });
 
-  test('that are too large, or too many, are refused', async () => {
+  test('are rejected if too large or too many', async () => {
     const a = await start('a', { protocol: { messagesMax: 2 } });
     expect(() => a.setMetadata(new Uint8Array(513))).toThrow(
       expect.objectContaining({ code: 'SWIM_METADATA_TOO_LARGE' }),
@@ -310,7 +310,7 @@ describe('metadata and messages', () => {
   });
 });
 
-test('a member that leaves has left; one that is closed is dead', async () => {
+test('leave marks a member as left, and close alone as dead', async () => {
   const meter = new RecordingMeter();
   const a = await start('a', { protocol: FAST, meter });
   const [b, c] = [await start('b', { protocol: FAST }), await start('c', { protocol: FAST })];
@@ -352,7 +352,7 @@ test('a member that leaves has left; one that is closed is dead', async () => {
 describe('keys', () => {
   const key = () => Uint8Array.from(randomBytes(32));
 
-  test('are rotated without anybody being missed', async () => {
+  test('rotate without losing a member', async () => {
     const [old, next] = [key(), key()];
     const nodes = await cluster(['a', 'b', 'c'], { keys: [old], protocol: FAST });
     const pause = () => new Promise((resolve) => setTimeout(resolve, 150));
@@ -379,7 +379,7 @@ describe('keys', () => {
     await expect(late.join([nodes[0]!.address])).rejects.toMatchObject({ code: 'SWIM_JOIN_FAILED' });
   });
 
-  test('are turned on node by node while the cluster runs', async () => {
+  test('can be enabled node by node in a running cluster', async () => {
     const shared = key();
     const nodes = await cluster(['a', 'b', 'c'], { protocol: FAST });
     const phases = [
@@ -401,7 +401,7 @@ describe('keys', () => {
     expect(nodes[0]!.stats().dropped['not-encrypted']).toBeGreaterThan(0);
   });
 
-  test('that are wrong are refused', async () => {
+  test('are rejected if invalid', async () => {
     const [plain, sealed] = [await start('plain'), await start('sealed', { keys: [key()] })];
     expect(() => plain.rotateKey('install', key())).toThrow(expect.objectContaining({ code: 'SWIM_NOT_ENCRYPTED' }));
     expect(() => sealed.rotateKey('use', key())).toThrow(expect.objectContaining({ code: 'SWIM_UNKNOWN_KEY' }));
@@ -411,7 +411,7 @@ describe('keys', () => {
   });
 });
 
-test('clusters of different names keep apart', async () => {
+test('clusters with different names stay separate', async () => {
   const blue = await start('a', { cluster: 'blue' });
   const green = await start('b', { cluster: 'green' });
   await expect(green.join([blue.address])).rejects.toMatchObject({ code: 'SWIM_JOIN_FAILED' });
@@ -428,7 +428,7 @@ describe('the state file', () => {
     }
   };
 
-  test('lets each run begin above the one before', async () => {
+  test('makes each run start above the previous one', async () => {
     await inDirectory(async (stateFile) => {
       const peer = await start('peer');
       let [incarnation, boot] = [0, 0];
@@ -452,7 +452,7 @@ describe('the state file', () => {
     '{"format":2,"id":"a","boot":1,"incarnation":1}',
     '{"format":1,"id":"a","boot":-1,"incarnation":1}',
     '{"format":1,"id":"z","boot":1,"incarnation":1}',
-  ])('with %s in it is refused by name', async (content) => {
+  ])('with %s in it is rejected by name', async (content) => {
     await inDirectory(async (stateFile) => {
       await writeFile(stateFile, content);
       const failed = Swim.start({ id: 'a', bind: '127.0.0.1:0', stateFile });
@@ -463,7 +463,7 @@ describe('the state file', () => {
     });
   });
 
-  test('that cannot be written is refused by name', async () => {
+  test('is reported by name if it cannot be written', async () => {
     const stateFile = join(tmpdir(), 'no-such-directory-of-nori-swim', 'state');
     await expect(Swim.start({ id: 'a', bind: '127.0.0.1:0', stateFile })).rejects.toMatchObject({
       code: 'SWIM_STATE_FAILED',
@@ -472,7 +472,7 @@ describe('the state file', () => {
 });
 
 describe('events', () => {
-  test('that are not read in time are counted', async () => {
+  test('that overflow the buffer are counted as lost', async () => {
     const a = await start('a', { protocol: { messagesMax: 10 } });
     const stream = a.events();
     const codec = new PacketCodec('');
@@ -500,7 +500,7 @@ describe('events', () => {
     expect((await stream.next()).value.type).toBe('update');
   });
 
-  test('end when the reader has enough, or the node is closed', async () => {
+  test('end when the reader returns or the node closes', async () => {
     const a = await start('a');
     const stream = a.events();
     const waiting = stream.next();
@@ -515,7 +515,7 @@ describe('events', () => {
   });
 });
 
-test('a closed node refuses everything, lets go of its port, and can be closed again', async () => {
+test('a closed node rejects all calls, releases its port, and can be closed again', async () => {
   const a = await start('a');
   const b = await start('b', { protocol: { streamTimeoutMs: 60_000 } });
   const silent = createServer(() => {});

@@ -22,7 +22,7 @@ test('items come out by time, and in order of insertion among equal times', () =
   }
 });
 
-test('an empty heap has nothing to give', () => {
+test('an empty heap returns undefined', () => {
   const heap = new EventHeap<string>();
   expect(heap.pop()).toBeUndefined();
   heap.push(1, 'a');

@@ -1,4 +1,3 @@
-// The proxy between processes: what passes, what is held, cut, delayed and lost, for one sender and not for others.
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 import { afterEach, beforeEach, expect, test } from 'vitest';
@@ -31,10 +30,10 @@ afterEach(async () => {
   await new Promise((resolve) => echo.close(resolve));
 });
 
-/** A connection through the proxy, and all that has come back on it. */
+/** A connection through the proxy, and the data received on it. */
 class Peer {
   readonly socket: Socket;
-  /** Resolves when it has ended, however. */
+  /** Resolves when the connection ends for any reason. */
   readonly ended: Promise<void>;
   #received = '';
   #look = () => {};
@@ -71,10 +70,10 @@ class Peer {
   }
 }
 
-/** Long enough for bytes on loopback to arrive, were they on their way. */
+/** Long enough for bytes in flight on loopback to arrive. */
 const aWhile = () => new Promise((resolve) => setTimeout(resolve, 50));
 
-test('passes everything on, both ways, when it is open', async () => {
+test('an open link passes data both ways', async () => {
   const peer = new Peer();
   peer.send('a');
   await aWhile();
@@ -86,7 +85,7 @@ test('passes everything on, both ways, when it is open', async () => {
   await peer.hears(`a:1${much}`);
 });
 
-test('holds what one sender sends and gets, until it is opened again, and lets others be', async () => {
+test('a held link buffers one sender until it is reopened, without affecting others', async () => {
   const [a, b] = [new Peer(), new Peer()];
   a.send('a:1');
   b.send('b:1');
@@ -102,7 +101,7 @@ test('holds what one sender sends and gets, until it is opened again, and lets o
   await a.hears(`a:1${much}`);
 });
 
-test('a new connection of a sender that is held waits, too', async () => {
+test('a new connection on a held link also waits', async () => {
   proxy.link('a').mode = 'held';
   const a = new Peer();
   a.send('a:1');
@@ -131,7 +130,7 @@ test('a cut ends the connections of one sender, and refuses new ones', async () 
   await later.hears('a:3');
 });
 
-test('a reset ends connections once, and what was held is lost', async () => {
+test('a reset closes current connections and discards buffered data', async () => {
   const a = new Peer();
   a.send('a:1');
   await a.hears('a:1');
@@ -147,7 +146,7 @@ test('a reset ends connections once, and what was held is lost', async () => {
   await again.hears('a:2');
 });
 
-test('delays every piece, in order, and no connection of others', async () => {
+test('a delay keeps the order and affects only one sender', async () => {
   const [a, b] = [new Peer(), new Peer()];
   a.send('a:');
   b.send('b:');
@@ -165,7 +164,7 @@ test('delays every piece, in order, and no connection of others', async () => {
   expect(performance.now() - startMs).toBeGreaterThanOrEqual(2 * 200 - 2);
 });
 
-test('a piece that is lost breaks its connection', async () => {
+test('a lost chunk breaks its connection', async () => {
   await proxy.close();
   let drawn = 0.9;
   proxy = await FaultProxy.open({ senderOf, random: () => drawn });
@@ -180,7 +179,7 @@ test('a piece that is lost breaks its connection', async () => {
   expect(a.received).toBe('a:1');
 });
 
-test('refuses whoever dials while nobody is behind it, and whoever does not say who it is', async () => {
+test('rejects connections without a target or an identifiable sender', async () => {
   const { target } = proxy;
   proxy.target = undefined;
   const early = new Peer();
@@ -193,7 +192,7 @@ test('refuses whoever dials while nobody is behind it, and whoever does not say 
   expect([early.received, nameless.received]).toEqual(['', '']);
 });
 
-test('ends the connection in front when the one behind it ends, and when there is none to be had', async () => {
+test('closes the client connection when the target closes or is unreachable', async () => {
   const a = new Peer();
   const behind = once(echo, 'connection') as Promise<[Socket]>;
   a.send('a:1');
@@ -207,7 +206,7 @@ test('ends the connection in front when the one behind it ends, and when there i
   expect(b.received).toBe('');
 });
 
-test('without a way to tell senders apart, all go one way', async () => {
+test('without senderOf, all connections share one link', async () => {
   const plain = await FaultProxy.open();
   try {
     plain.target = proxy.target;

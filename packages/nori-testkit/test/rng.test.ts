@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { Rng, seedFromEnv } from '../src/index.js';
 
 describe('Rng', () => {
-  test('gives the same numbers for the same seed, for ever', () => {
+  test('gives stable numbers for a seed', () => {
     // From a second implementation of sfc32, seeded with (0, 42, 0).
     const rng = new Rng(42);
     expect([rng.uint32(), rng.uint32(), rng.uint32()]).toEqual([1264412219, 1947509147, 3919439299]);

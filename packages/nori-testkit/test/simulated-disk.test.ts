@@ -59,7 +59,7 @@ class Bench {
 
 const filled = (length: number, byte: number) => new Uint8Array(length).fill(byte);
 
-test('what is written can be read at once, and survives a crash once file and directory are synced', () => {
+test('a write is readable immediately, and survives a crash once file and directory are synced', () => {
   for (let seed = 0; seed < 50; seed++) {
     const bench = new Bench(seed);
     bench.write('a', 0, filled(1300, 1));
@@ -74,7 +74,7 @@ test('what is written can be read at once, and survives a crash once file and di
   }
 });
 
-test('a sync covers what was written before it was called, not what came during it', () => {
+test('a sync covers only the writes before it', () => {
   const bench = new Bench();
   bench.write('a', 0, filled(10, 1));
   bench.syncDirectory();
@@ -114,7 +114,7 @@ test('a crash keeps, loses or tears each unsynced sector, and never touches a sy
   }
 });
 
-test('names are durable in the order of their changes, and a rename replaces a file as one', () => {
+test('directory changes become durable in order, and rename is atomic', () => {
   const seen = new Set<string>();
   for (let seed = 0; seed < 100; seed++) {
     const bench = new Bench(seed);
@@ -134,7 +134,7 @@ test('names are durable in the order of their changes, and a rename replaces a f
   expect([...seen].sort()).toEqual(['a,b:1', 'a:1', 'a:2']);
 });
 
-test('a removed file is gone for good only after the directory is synced', () => {
+test('a removal is durable only after a directory sync', () => {
   const bench = new Bench();
   bench.write('a', 0, filled(5, 1));
   bench.sync('a');
@@ -170,7 +170,7 @@ test('after a failed sync the bytes can be read, but no later sync writes them',
   expect(survived.size).toBeGreaterThan(3);
 });
 
-test('a failed write may leave a part of itself', () => {
+test('a failed write can be partial', () => {
   const bench = new Bench();
   bench.disk.failNext('write');
   bench.write('a', 0, filled(100, 1));
@@ -184,7 +184,7 @@ test('a failed write may leave a part of itself', () => {
   expect(bench.run()).toEqual(['ok']);
 });
 
-test('nothing completes during a stall, and the order of the calls is kept over it', () => {
+test('nothing completes during a stall, and the call order is preserved', () => {
   const bench = new Bench();
   bench.write('a', 0, filled(10, 1));
   bench.disk.stallUntil(1000);
@@ -198,7 +198,7 @@ test('nothing completes during a stall, and the order of the calls is kept over 
   for (const { atMs } of bench.done) expect(atMs).toBeGreaterThanOrEqual(2000);
 });
 
-test('what a dead process had asked for is not reported, and its writes stay in the cache', () => {
+test('a process crash discards pending completions and keeps the cache', () => {
   const bench = new Bench();
   bench.write('a', 0, filled(10, 1));
   bench.sync('a');
@@ -217,7 +217,7 @@ test('random calls agree with a model: synced bytes survive, others come from wh
     bench.sync('f');
     bench.syncDirectory();
     bench.run();
-    /** By offset: the byte that is certain, and those that may be there instead. */
+    /** For each offset: the durable byte, and the unsynced bytes that may replace it. */
     const certain = new Map<number, number>();
     const possible = new Map<number, Set<number>>();
     for (let step = 0; step < 40; step++) {

@@ -65,7 +65,7 @@ test('a calm link delivers everything once, in order, within its delays', () => 
   }
 });
 
-test('a wild link loses, doubles, delays and reorders about as often as it says', () => {
+test('a lossy link drops, duplicates, delays and reorders at the configured rates', () => {
   const bench = new Bench(WILD);
   let copies = 0;
   for (let i = 0; i < 10_000; i++) copies += bench.send(1, 2, i);
@@ -99,7 +99,7 @@ test('the same seed gives the same deliveries, another seed others', () => {
   expect(run(7)).not.toEqual(run(8));
 });
 
-test('a cut is one-way, drops what is sent during it, and lets what is under way arrive', () => {
+test('a cut is one-way, drops new messages, and lets those in flight arrive', () => {
   const bench = new Bench(CALM_LINK);
   bench.send(1, 2, 10);
   bench.network.cut([[1, 2]]);
@@ -113,7 +113,7 @@ test('a cut is one-way, drops what is sent during it, and lets what is under way
   expect(bench.network.stats.cut).toBe(1);
 });
 
-test('overlapping cuts are mended one by one, or all at once', () => {
+test('overlapping cuts are healed individually or all at once', () => {
   const { network } = new Bench(CALM_LINK);
   network.cut(splitLinks([[1], [2, 3]]));
   network.cut(oneWayLinks([1], [2]));

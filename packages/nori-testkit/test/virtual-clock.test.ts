@@ -10,7 +10,7 @@ function setUp() {
 }
 
 describe('VirtualClock', () => {
-  test('stands still until it is moved', () => {
+  test('does not advance by itself', () => {
     const { clock } = setUp();
     expect([clock.now(), clock.monotonic()]).toEqual([1000, 0]);
     clock.advance(2.5);
@@ -50,7 +50,7 @@ describe('VirtualClock', () => {
     expect(clock.pending).toBe(0);
   });
 
-  test('nextTurn waits for the clock to be moved, if only by nothing', () => {
+  test('nextTurn runs on the next advance, even by 0 ms', () => {
     const { clock, log, note } = setUp();
     clock.nextTurn(note('turn'));
     expect(log).toEqual([]);
@@ -68,21 +68,21 @@ describe('VirtualClock', () => {
     expect(clock.monotonic()).toBe(2000);
   });
 
-  test('runUntilIdle gives up on a timer that arms itself for ever', () => {
+  test('runUntilIdle fails on a timer that keeps rearming itself', () => {
     const { clock } = setUp();
     const again = () => clock.nextTurn(again);
     again();
     expect(() => clock.runUntilIdle()).toThrow('Still not idle');
   });
 
-  test('wall time jumps alone', () => {
+  test('jumpWallTime changes only the wall clock', () => {
     const { clock } = setUp();
     clock.jumpWallTime(-500);
     clock.advance(1);
     expect([clock.now(), clock.monotonic()]).toEqual([501, 1]);
   });
 
-  test('the async moves let promises settle between callbacks', async () => {
+  test('the async methods let promises settle between callbacks', async () => {
     const { clock, log, note } = setUp();
     const sleep = (ms: number) => new Promise<void>((resolve) => clock.setTimer(ms, resolve));
     const run = async () => {

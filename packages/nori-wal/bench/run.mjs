@@ -1,6 +1,6 @@
-// Measures the log on this machine: `node bench/run.mjs [record bytes] [records]` after a build. Appends by durability and by how
-// many are in flight, with room made ahead and without; opening; reading. CPU is user time of this process, all threads, a record.
-// Figures depend on the disk and on what else runs; compare runs of one machine only.
+// Benchmarks appends (by durability, concurrency and preallocation), recovery and reads. Build first, then run `node
+// bench/run.mjs [record bytes] [records]`. CPU is user time per record, across all threads. Results depend on the disk
+// and on other load, so compare runs on one machine only.
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -96,7 +96,7 @@ await withDirectory(async (dir) => {
     });
     await wal.close();
     let handed = 0;
-    await measure('open, records handed over', count, async () => {
+    await measure('open with onRecords', count, async () => {
       wal = await Wal.open({ dir, onRecords: (records) => void (handed += records.length) });
     });
     await wal.close();

@@ -11,7 +11,7 @@ const SEED = seedFromEnv();
 const zstd = 'zstdCompressSync' in (await import('node:zlib'));
 
 describe('compression', () => {
-  test('yields what was appended, from logs with records of all kinds', async () => {
+  test('round-trips logs that mix codecs', async () => {
     const fs = new MemoryFileSystem();
     const rng = new Rng(SEED);
     const sent: string[] = [];
@@ -38,7 +38,7 @@ describe('compression', () => {
     await again.close();
   });
 
-  test('that finds no memory leaves the record as it is, and its batch whole', async () => {
+  test('stores a record uncompressed when out of memory, keeping its batch intact', async () => {
     const fs = new MemoryFileSystem();
     const wal = await openMemory(fs, { compression: 'deflate' });
     const records = ['a', 'b', 'c'].map((letter) => letter.repeat(500));
@@ -53,7 +53,7 @@ describe('compression', () => {
     expect(await texts(await openMemory(fs))).toEqual([...records, 'after']);
   });
 
-  test('saves space, is measured, and leaves alone what does not become smaller', async () => {
+  test('saves space, updates the metrics and skips incompressible records', async () => {
     const meter = new RecordingMeter();
     const rng = new Rng(SEED);
     for (const compression of ['lz4', 'deflate'] as const) {
@@ -71,12 +71,12 @@ describe('compression', () => {
     expect(meter.value('wal_bytes_total')).toBeLessThan(15_000);
   });
 
-  test('a choice that there is not is refused', async () => {
+  test('rejects an unknown codec', async () => {
     const wrong = openMemory(undefined, { compression: 'gzip' as never });
     await expect(wrong).rejects.toMatchObject({ code: 'WAL_INVALID_OPTION' });
   });
 
-  test.skipIf(zstd)('zstd is refused where the runtime has none, as an option and in a record', async () => {
+  test.skipIf(zstd)('rejects zstd, as an option and in a record, on a runtime without it', async () => {
     const fs = new MemoryFileSystem();
     await expect(openMemory(fs, { compression: 'zstd' })).rejects.toMatchObject({
       code: 'WAL_UNSUPPORTED_COMPRESSION',
@@ -89,7 +89,7 @@ describe('compression', () => {
     });
   });
 
-  test('a size that is wrong, or more than a record may have, is damage with file and offset', async () => {
+  test('reports a wrong or oversized declared size as corruption, with file and offset', async () => {
     const tooLarge = new Uint8Array(9);
     writeVarint(tooLarge, 0, 2 ** 40);
     const wrong = [tooLarge, Uint8Array.of(0x80), new Uint8Array(0), Uint8Array.of(0x80, 0x80)];
@@ -103,7 +103,7 @@ describe('compression', () => {
     }
   });
 
-  test('bytes that do not mean that size are damage when they are read', async () => {
+  test('reports corruption on read if a payload does not match its declared size', async () => {
     for (const compression of [1, 2]) {
       for (const payload of [Uint8Array.of(5, 1, 2, 3), Uint8Array.of(200, 1, 0xff, 0xff, 0xff), Uint8Array.of(3)]) {
         const fs = new MemoryFileSystem();
@@ -118,7 +118,7 @@ describe('compression', () => {
   });
 });
 
-/** A log of one record with this payload, its checksum right. */
+/** A log with one record that has this payload and a valid checksum. */
 async function withRecord(fs: MemoryFileSystem, compression: number, payload: Uint8Array): Promise<{ path: string }> {
   const wal = await openMemory(fs, { preallocateBytes: 0 });
   await wal.append(new Uint8Array(payload.length));

@@ -1,8 +1,7 @@
-// The oracle: what is recovered is a prefix of what was issued, holds everything acknowledged as durable, and no batch in part.
-// `truncateAfter` divides a run into eras: a crash while one is under way leaves the log of the era before or of the one after.
+// The oracle: recovery yields a prefix of the issued records that includes everything acknowledged as durable and no
+// partial batch. `truncateAfter` divides a run into eras. A crash during it leaves the era before or the one after.
 //
-// A run keeps disks of many moments: (operation about to be done, what survives of everything unsynced). NORI_ROUNDS=n makes n
-// runs instead of the short form's.
+// A run captures disk images at many crash points. NORI_ROUNDS=n sets the number of runs.
 import { crc32c } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { Rng, seedFromEnv } from 'nori-testkit';
@@ -13,7 +12,7 @@ import { readAll } from './helpers.js';
 const DIR = '/data/log';
 const SEED = seedFromEnv();
 const ROUNDS = Number(process.env.NORI_ROUNDS ?? 60);
-/** Distinct pairs of boundary and surviving set that a round yields at least, on average. */
+/** Minimum average number of distinct (crash point, surviving set) pairs per round. */
 const PAIRS_PER_ROUND_MIN = 25;
 
 interface Issued {
@@ -26,9 +25,9 @@ interface Issued {
   position: WalPosition | undefined;
 }
 
-/** What the log was told between two cuts. */
+/** The history of the log between two tail truncations. */
 interface Era {
-  /** What it should hold, from its birth on. */
+  /** The expected records since the log was created. */
   readonly log: Issued[];
   /** How many of these are acknowledged as durable. */
   durable: number;
@@ -36,7 +35,7 @@ interface Era {
   start: number;
 }
 
-/** A disk as it was at one moment, and what had been promised by then: one era, or two while the log is being cut. */
+/** A disk image and the guarantees given by then: one era, or two during a tail truncation. */
 interface Moment {
   readonly fs: MemoryFileSystem;
   readonly what: string;
@@ -73,7 +72,7 @@ async function collect(wal: Wal): Promise<{ position: number; data: Uint8Array }
   return records;
 }
 
-/** Holds what a log was found to hold against one era. Returns how many of the era's records survived. */
+/** Checks recovered records against one era. Returns how many of its records survived. */
 function checkEra(found: readonly { position: number; data: Uint8Array }[], { log, durable, start }: Era): number {
   const numbers = found.map(({ data }) => new DataView(data.buffer, data.byteOffset).getUint32(0));
   const first = numbers.length === 0 ? 0 : log.findIndex(({ number }) => number === numbers[0]);
@@ -97,8 +96,8 @@ function checkEra(found: readonly { position: number; data: Uint8Array }[], { lo
 }
 
 /**
- * Opens the log on `fs` and holds it against the oracle, then appends one more record durably. Returns the era it was found in, as
- * far as it survived.
+ * Recovers the log on `fs`, checks it against the oracle and appends one durable record. Returns the surviving part of
+ * the matching era.
  */
 async function check(fs: MemoryFileSystem, eras: readonly Era[], rng: Rng, append?: Issued): Promise<Era> {
   const handed: WalPosition[] = [];
@@ -126,7 +125,7 @@ async function check(fs: MemoryFileSystem, eras: readonly Era[], rng: Rng, appen
   throw errors[0];
 }
 
-/** Runs random appends, batches, syncs, truncations and cuts, and keeps disks of random moments: crashed, or killed. */
+/** Runs random appends, batches, syncs and truncations, and captures crashed or killed disks at random points. */
 async function run(seed: number, pairs: Set<string>): Promise<void> {
   const rng = new Rng(seed);
   const fs = new MemoryFileSystem();
@@ -143,7 +142,7 @@ async function run(seed: number, pairs: Set<string>): Promise<void> {
       const found = crashes.chance(0.8) ? fs.crash(crashes) : fs.kill();
       moments.push({ fs: found, what, eras: (before ? [before, era] : [era]).map(snapshot) });
     }
-    // Some operations take longer, so that what runs beside them gets ahead.
+    // Delay some operations, so that concurrent ones overtake them.
     return crashes.chance(0.1) ? new Promise((resolve) => setImmediate(resolve)) : undefined;
   };
   const wal = await Wal.open({ dir: DIR, fs, ...randomOptions(rng), stagingBytesMax: 20_000 });
@@ -188,7 +187,7 @@ async function run(seed: number, pairs: Set<string>): Promise<void> {
     await cutting;
     before = undefined;
   };
-  /** Lets the log begin anew, as its owner does once it needs nothing of it. */
+  /** Rotates and drops all earlier segments, as an owner does when it no longer needs them. */
   const emptied = async (): Promise<void> => {
     const [own, end] = [era, era.log.length];
     const beginning = wal.beginSegment();
@@ -228,18 +227,18 @@ async function run(seed: number, pairs: Set<string>): Promise<void> {
   }
 }
 
-/** What is on a disk, in short. */
+/** A short description of a disk. */
 async function fingerprint(fs: MemoryFileSystem): Promise<string> {
   const names = (await fs.stat(DIR)) ? await fs.readdir(DIR) : [];
   return names.map((name) => `${name}:${crc32c(readAll(fs, `${DIR}/${name}`))}`).join(' ');
 }
 
-/** Holds a moment against the oracle, appends to it, and lets the power fail once more. */
+/** Checks a disk image against the oracle, appends to it, and crashes it again. */
 async function verify(moment: Moment, rng: Rng, what: string): Promise<void> {
   try {
     const kept = await check(moment.fs, moment.eras, rng);
     if (rng.chance(0.5)) return;
-    // Whatever was recovered once is durable, and what is appended then is, too.
+    // Recovered and newly appended records must both be durable.
     for (const found of [moment.fs.kill(), moment.fs.crash(rng)]) {
       const extra: Issued = { payload: numbered(2 ** 31, 100), number: 2 ** 31, call: -1, position: undefined };
       expect((await check(found, [kept], rng, extra)).log.length).toBe(kept.log.length);
@@ -251,14 +250,14 @@ async function verify(moment: Moment, rng: Rng, what: string): Promise<void> {
   }
 }
 
-test('after a crash at any moment, the log holds a prefix of what was issued with everything acknowledged', async () => {
+test('after a crash at any point, the log is a prefix that includes every acknowledged record', async () => {
   const rng = new Rng(SEED);
   const pairs = new Set<string>();
   for (let round = 0; round < ROUNDS; round++) await run(rng.int(2 ** 31), pairs);
   expect(pairs.size).toBeGreaterThan(ROUNDS * PAIRS_PER_ROUND_MIN);
 }, 3_600_000);
 
-test('after a failed sync the log takes no more, and what a reopened log recovers survives a power failure', async () => {
+test('after a failed sync the log rejects writes, and recovered records survive a power failure', async () => {
   const rng = new Rng(SEED + 1);
   for (let round = 0; round < 60; round++) {
     const seed = rng.int(2 ** 31);

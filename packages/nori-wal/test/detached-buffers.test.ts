@@ -1,4 +1,4 @@
-// Streams of bytes, and transfers, take the memory of what they are given from all who share it.
+// Byte streams and transfers detach a buffer for every view that shares it.
 import { MemoryFileSystem } from 'nori-io/memory';
 import { expect, test } from 'vitest';
 import { bytes, openMemory, texts } from './helpers.js';
@@ -7,7 +7,7 @@ const take = (data: Uint8Array): unknown => structuredClone(null, { transfer: [d
 const text = (data: Uint8Array): string => new TextDecoder().decode(data);
 
 test.each(['none', 'deflate'] as const)(
-  'a reader that takes each record gets all of them; compression %s',
+  'a reader that detaches each record still receives all of them; compression %s',
   async (compression) => {
     const wal = await openMemory(undefined, { segmentBytesMax: 2 ** 20, compression });
     // More than one chunk, and records across its end.
@@ -29,7 +29,7 @@ test.each(['none', 'deflate'] as const)(
   },
 );
 
-test('records that are taken while the log is opened take no others along', async () => {
+test('detaching records during recovery does not affect other records', async () => {
   const fs = new MemoryFileSystem();
   const options = { segmentBytesMax: 2 ** 24 };
   const wal = await openMemory(fs, options);
@@ -50,7 +50,7 @@ test('records that are taken while the log is opened take no others along', asyn
   await again.close();
 });
 
-test('a record that was taken is refused, and an empty one is not', async () => {
+test('a detached record is rejected, and an empty one is accepted', async () => {
   const wal = await openMemory();
   const record = bytes('record');
   take(record);
@@ -60,7 +60,7 @@ test('a record that was taken is refused, and an empty one is not', async () => 
   await wal.close();
 });
 
-test('a large record that is taken before it is written is refused, and the log stays whole', async () => {
+test('a large record detached before its write is rejected, and the log stays intact', async () => {
   const fs = new MemoryFileSystem();
   const options = { segmentBytesMax: 2 ** 24 };
   const wal = await openMemory(fs, options);

@@ -6,7 +6,7 @@ import { expect, test } from 'vitest';
 import { Wal } from '../src/index.js';
 import { bytes } from './helpers.js';
 
-test('a relative directory stays the one it was when the process goes elsewhere', async () => {
+test('a relative directory is unaffected by a later chdir', async () => {
   const [home, away] = [mkdtempSync(join(tmpdir(), 'nori-wal-')), mkdtempSync(join(tmpdir(), 'nori-wal-'))];
   const before = process.cwd();
   try {

@@ -1,6 +1,6 @@
-// A data sync fails somewhere in a random load, in which syncs run beside writes. Whatever the timing: one data sync of a file at a
-// time (the kernel tells of a lost page once), everybody is answered, and what a power failure then leaves opens, with all that
-// was acknowledged as durable. NORI_ROUNDS=n makes n rounds; NORI_SEED=n repeats what a failure printed.
+// An fdatasync fails during a random workload with background syncs. For any timing, at most one sync per file is in
+// flight (the kernel reports a writeback error once), every call settles, and everything acknowledged as durable
+// survives a power failure. NORI_ROUNDS=n sets the rounds, and NORI_SEED=n repeats a failure.
 import { MemoryFileSystem, type MemoryOperation } from 'nori-io/memory';
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
@@ -13,13 +13,13 @@ const CALLS = 60;
 
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
-/** A wait of some microtasks, or of some turns: what settles beside it comes before or after. */
+/** Waits a random number of microtasks or event loop iterations, to vary the interleaving. */
 const pause = async (rng: Rng): Promise<void> => {
   if (rng.chance(0.5)) for (let left = rng.int(12); left > 0; left--) await undefined;
   else for (let left = rng.range(1, 4); left > 0; left--) await turn();
 };
 
-/** Counts the data syncs that are under way, by file; the file system must not be asked for two of one. */
+/** Counts the syncs in flight per file. There must never be two. */
 const watchSyncs = (fs: MemoryFileSystem, rng: Rng, failing: number): { overlapped: boolean } => {
   const found = { overlapped: false };
   const underWay = new Map<string, number>();
@@ -84,7 +84,7 @@ const run = async (seed: number): Promise<void> => {
   await again.close();
 };
 
-test('a data sync that fails is believed by all, and keeps nobody waiting', { timeout: 300_000 }, async () => {
+test('a failed sync poisons the log and leaves no call pending', { timeout: 300_000 }, async () => {
   const rng = new Rng(SEED);
   for (let round = 0; round < ROUNDS; round++) {
     const seed = round === 0 ? SEED : rng.int(2 ** 31);
@@ -94,7 +94,7 @@ test('a data sync that fails is believed by all, and keeps nobody waiting', { ti
   }
 });
 
-test('a cut that waits while a sync beside it fails is answered, in whichever microtask that is', async () => {
+test('a waiting truncateAfter settles when a background sync fails, in any microtask', async () => {
   for (let microtasks = 0; microtasks < 40; microtasks++) {
     const fs = new MemoryFileSystem();
     const wal = await openMemory(fs, { syncBehindBytes: 1, preallocateBytes: 0 });

@@ -6,7 +6,7 @@ import { describe, expect, test } from 'vitest';
 import { Deferred } from '../src/write-group.js';
 import { bytes, openMemory, segmentFiles, texts } from './helpers.js';
 
-/** The files that are open, from now on. */
+/** Tracks the files opened from now on. */
 function countOpen(fs: MemoryFileSystem): ReadonlySet<File> {
   const files = new Set<File>();
   const open = fs.open.bind(fs);
@@ -24,7 +24,7 @@ function countOpen(fs: MemoryFileSystem): ReadonlySet<File> {
 }
 
 describe('a full disk', () => {
-  test('fails the appends that do not fit, keeps the log readable, and is over when there is space again', async () => {
+  test('fails appends that do not fit, keeps the log readable, and recovers when space is freed', async () => {
     const fs = new MemoryFileSystem({ capacityBytes: 12 * 4096 });
     const wal = await openMemory(fs, { segmentBytesMax: 16_384 });
     const kept: string[] = [];
@@ -51,7 +51,7 @@ describe('a full disk', () => {
     expect(await texts(again)).toEqual(kept);
   });
 
-  test('that stops a write half-way leaves nothing of it', async () => {
+  test('rolls back a partial write', async () => {
     const fs = new MemoryFileSystem();
     const wal = await openMemory(fs);
     await wal.append(bytes('before'));
@@ -70,7 +70,7 @@ describe('a full disk', () => {
     await wal.close();
   });
 
-  test('that stops a write half-way leaves nothing behind what is written in its place', async () => {
+  test('leaves no trace of a partial write after the data that replaces it', async () => {
     const fs = new MemoryFileSystem();
     const wal = await openMemory(fs);
     fs.inject({ on: 'write', after: 1, code: 'IO_NO_SPACE', writtenFraction: 0.99 });
@@ -85,7 +85,7 @@ describe('a full disk', () => {
     await wal.close();
   });
 
-  test('that only the sync finds fails the appends that wait for it, and no others', async () => {
+  test('detected at sync fails only the appends waiting for that sync', async () => {
     const fs = new MemoryFileSystem();
     const wal = await openMemory(fs);
     await wal.append(bytes('before'));
@@ -99,7 +99,7 @@ describe('a full disk', () => {
     await wal.close();
   });
 
-  test('does not keep what was only written from being synced', async () => {
+  test('does not prevent syncing earlier writes', async () => {
     const fs = new MemoryFileSystem();
     const wal = await openMemory(fs);
     await wal.append(bytes('written'), { durability: 'os' });
@@ -112,7 +112,7 @@ describe('a full disk', () => {
     await wal.close();
   });
 
-  test('when a segment is begun fails that group only', async () => {
+  test('at rotation fails only that group', async () => {
     const fs = new MemoryFileSystem();
     const wal = await openMemory(fs);
     await wal.append(new Uint8Array(4000));
@@ -134,7 +134,7 @@ describe('a full disk', () => {
     await again.close();
   });
 
-  test('that only the sync of a new segment, or of its name, finds fails that group only', async () => {
+  test('detected when syncing a new segment or its directory fails only that group', async () => {
     for (const rule of [{ on: 'datasync', path: '2.wal' }, { on: 'sync-dir' }] as const) {
       const fs = new MemoryFileSystem();
       const wal = await openMemory(fs);
@@ -150,7 +150,7 @@ describe('a full disk', () => {
     }
   });
 
-  test('does not keep a log from being opened and read', async () => {
+  test('does not prevent opening and reading the log', async () => {
     const fs = new MemoryFileSystem();
     const wal = await openMemory(fs);
     await wal.append(bytes('here'));
@@ -164,7 +164,7 @@ describe('a full disk', () => {
 });
 
 describe('a failed sync', () => {
-  test('fails everything that is not acknowledged and everything after, and says why', async () => {
+  test('fails all unacknowledged and later appends, with the cause', async () => {
     const fs = new MemoryFileSystem();
     const meter = new RecordingMeter();
     const wal = await openMemory(fs, { meter, stagingBytesMax: 300 });
@@ -184,7 +184,7 @@ describe('a failed sync', () => {
     expect(await texts(await openMemory(fs))).toContain('before');
   });
 
-  test('of a new segment, or of the directory, poisons as well', async () => {
+  test('of a new segment or the directory also poisons the log', async () => {
     for (const rule of [{ on: 'datasync', path: '2.wal' }, { on: 'sync-dir' }] as const) {
       const fs = new MemoryFileSystem();
       const wal = await openMemory(fs);
@@ -198,7 +198,7 @@ describe('a failed sync', () => {
     }
   });
 
-  test('that nobody was told of is told when the log is closed', async () => {
+  test('that no call has reported is reported by close', async () => {
     const fs = new MemoryFileSystem();
     const wal = await openMemory(fs);
     await wal.append(bytes('durable'));
@@ -222,7 +222,7 @@ describe('a failed sync', () => {
     }
   });
 
-  test('beside writes fails what waits for a sync of its own, and everything after', async () => {
+  test('concurrent with writes fails appends waiting for their own sync, and all later ones', async () => {
     const fs = new MemoryFileSystem();
     const wal = await openMemory(fs, { syncBehindBytes: 1 });
     await wal.append(bytes('before'));
@@ -237,7 +237,7 @@ describe('a failed sync', () => {
     };
     await wal.append(bytes('written'), { durability: 'os' });
     await began.promise;
-    // Written while that sync goes on. The kernel tells of a lost page once: a sync of its own might be told that all is well.
+    // Written during that sync. The kernel reports a writeback error once, so a second sync could falsely succeed.
     const own = wal.append(bytes('own'));
     await wal.append(bytes('also written'), { durability: 'os' });
     expect(dataSyncs).toBe(1);
@@ -260,7 +260,7 @@ describe('a failed sync', () => {
   });
 });
 
-test('a write that fails otherwise poisons, and a read that fails is reported', async () => {
+test('any other write error poisons the log, and a read error is reported', async () => {
   const fs = new MemoryFileSystem();
   const wal = await openMemory(fs);
   await wal.append(bytes('before'));
@@ -289,7 +289,7 @@ test('a slow disk is reported: data syncs beyond slowSyncMs become events', asyn
   await wal.close();
 });
 
-test('the name of a new segment that was not synced is lost with a crash, and nothing acknowledged with it', async () => {
+test('a crash that loses the unsynced name of a new segment loses nothing acknowledged', async () => {
   const fs = new MemoryFileSystem();
   const wal = await openMemory(fs);
   await wal.append(new Uint8Array(4000));
@@ -309,7 +309,7 @@ test('the name of a new segment that was not synced is lost with a crash, and no
   await wal.close();
 });
 
-test('a directory that could not be synced is, before more segments go: no crash leaves a gap', async () => {
+test('a failed directory sync is retried before more segments are removed, so a crash leaves no gap', async () => {
   const fs = new MemoryFileSystem();
   const wal = await openMemory(fs, { spareSegmentsMax: 0 });
   const positions: number[] = [];

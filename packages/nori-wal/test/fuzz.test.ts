@@ -1,5 +1,5 @@
-// Any bytes under the name of a segment: opening and reading end, in bounded memory, with a correct prefix or a typed error.
-// NORI_ROUNDS=n makes n rounds of each instead of the short form's.
+// With arbitrary bytes in a segment file, opening and reading terminate in bounded memory with a correct prefix or a
+// typed error. NORI_ROUNDS=n sets the rounds of each test.
 import { crc32c, writeU32LE, writeU64LE, writeVarint } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { Rng, seedFromEnv } from 'nori-testkit';
@@ -13,7 +13,7 @@ const SEED = seedFromEnv();
 const ROUNDS = Number(process.env.NORI_ROUNDS ?? 400);
 const HEADER = encodeHeader({ id: 1, base: 0, previousEnd: 0, createdMs: 0, previousId: 0, recycled: false });
 
-/** Opens a log whose files are these, reads it, appends to it, and reads it again. What it held; undefined if it was refused. */
+/** Opens, reads, appends to and rereads a log of these files. Returns its records, or undefined if it is rejected. */
 async function judge(files: ReadonlyMap<string, Uint8Array>): Promise<string[] | undefined> {
   const fs = new MemoryFileSystem();
   await fs.mkdir(DIR);
@@ -39,7 +39,7 @@ async function judge(files: ReadonlyMap<string, Uint8Array>): Promise<string[] |
   }
 }
 
-test('random bytes as a segment, with a sound header or without, are judged', async () => {
+test('handles random bytes as a segment, with or without a valid header', async () => {
   const rng = new Rng(SEED);
   const path = `${DIR}/000000000001.wal`;
   for (let round = 0; round < ROUNDS; round++) {
@@ -49,7 +49,7 @@ test('random bytes as a segment, with a sound header or without, are judged', as
   }
 });
 
-test('records with a sound checksum and any length, flags and payload are judged', async () => {
+test('handles records with a valid checksum and arbitrary length, flags and payload', async () => {
   const rng = new Rng(SEED + 1);
   const path = `${DIR}/000000000001.wal`;
   let read = 0;
@@ -64,7 +64,7 @@ test('records with a sound checksum and any length, flags and payload are judged
   expect(Math.min(read, refused)).toBeGreaterThan(ROUNDS / 20);
 });
 
-/** A record that checks out; what it says is random. */
+/** A record with a valid checksum and random content. */
 function soundRecord(rng: Rng): Uint8Array {
   const payload = rng.chance(0.5) ? rng.bytes(rng.int(300)) : new Uint8Array(rng.int(300)).fill(rng.int(256));
   if (payload.length > 8 && rng.chance(0.3))
@@ -78,7 +78,7 @@ function soundRecord(rng: Rng): Uint8Array {
   return record.subarray(0, flagsAt + 5 + payload.length);
 }
 
-test('headers with a sound checksum and any fields are judged', async () => {
+test('handles headers with a valid checksum and arbitrary fields', async () => {
   const rng = new Rng(SEED + 2);
   const values = [0, 1, 2, 3, 64, 2 ** 32, 2 ** 53 - 1, 2 ** 53, 2 ** 63];
   for (let round = 0; round < ROUNDS; round++) {
@@ -108,7 +108,7 @@ test('headers with a sound checksum and any fields are judged', async () => {
   }
 });
 
-test('a valid log of every kind, with any of its bytes changed, yields a prefix or is refused', async () => {
+test('a valid log with any bytes changed yields a prefix or is rejected', async () => {
   const rng = new Rng(SEED + 3);
   const { files, expected } = await valid();
   const paths = [...files.keys()];
@@ -122,13 +122,13 @@ test('a valid log of every kind, with any of its bytes changed, yields a prefix 
     const found = await judge(changed);
     if (!found) continue;
     kept += 1;
-    // The beginning may be gone with its segment only if that was taken away whole, which nothing here does.
+    // The start of the log could be missing only if its whole segment were removed, which this test never does.
     expect(found).toEqual(expected.slice(0, found.length));
   }
   expect(kept).toBeGreaterThan(0);
 });
 
-/** A log with compressed records, a cut, a recycled segment and room ahead; not closed. */
+/** An unclosed log with compressed records, a tail truncation, a recycled segment and preallocated space. */
 async function valid(): Promise<{ files: Map<string, Uint8Array>; expected: string[] }> {
   const fs = new MemoryFileSystem();
   const wal = await openMemory(fs, { compression: 'lz4', spareSegmentsMax: 2 });

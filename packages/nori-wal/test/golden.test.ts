@@ -1,4 +1,4 @@
-// Logs of each kind, checked in. NORI_UPDATE_GOLDEN=1 writes those that are missing; what is there is never changed.
+// Checked-in golden logs. NORI_UPDATE_GOLDEN=1 writes missing ones and never changes existing ones.
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { MemoryFileSystem } from 'nori-io/memory';
@@ -7,11 +7,11 @@ import { Wal, type WalOptions } from 'nori-wal';
 import { describe, expect, test } from 'vitest';
 import { bytes, DIR, readAll, replaceAll, segmentFiles, texts } from './helpers.js';
 
-/** One log: how it came to be, and what it holds. */
+/** How a golden log is produced, and its expected content. */
 interface Golden {
   readonly name: string;
   readonly expected: readonly string[];
-  /** What opening it finds. */
+  /** The expected recovery result. */
   readonly recovery: object;
   /** Whether the same appends make the same bytes, whatever the version of a compression library. */
   readonly exact: boolean;
@@ -83,7 +83,7 @@ const GOLDEN: readonly Golden[] = [
     },
   },
   {
-    // Not closed: behind the end of the last segment stand records of the segment whose file it was.
+    // Not closed, so stale records of the recycled file follow the end of the last segment.
     name: 'recycled',
     expected: numbered(10, 22),
     recovery: { segments: 3, records: 12 },
@@ -117,7 +117,7 @@ describe.each(GOLDEN)('the golden log "$name"', ({ name, expected, recovery, wri
 describe.each(GOLDEN.filter(({ exact }) => exact))('the golden log "$name"', ({ name, write }) => {
   const folder = new URL(`./golden/${name}/`, import.meta.url);
 
-  test('is made by the same appends, bit by bit', async () => {
+  test('is reproduced byte for byte by the same appends', async () => {
     const fs = new MemoryFileSystem();
     await write(fs);
     const files = await segmentFiles(fs);

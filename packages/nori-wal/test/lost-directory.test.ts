@@ -6,7 +6,7 @@ import { Wal } from 'nori-wal';
 import { expect, test } from 'vitest';
 import { bytes } from './helpers.js';
 
-test.skipIf(platform() === 'win32')('a log whose directory was moved takes no records any more', async () => {
+test.skipIf(platform() === 'win32')('a log whose directory was moved rejects appends', async () => {
   const base = await realpath(await mkdtemp(join(tmpdir(), 'nori-wal-lost-')));
   try {
     const dir = join(base, 'log');

@@ -1,4 +1,4 @@
-// Room made ahead of the records, and files of dropped segments that become new ones.
+// Preallocation and segment recycling.
 import { MemoryFileSystem } from 'nori-io/memory';
 import { RecordingMeter } from 'nori-observe';
 import { Rng, seedFromEnv } from 'nori-testkit';
@@ -33,7 +33,7 @@ describe('preallocation', () => {
     await wal.close();
   });
 
-  test('is for synced groups only, and can be left off', async () => {
+  test('applies only to synced groups, and can be disabled', async () => {
     for (const options of [{ fsync: 'os' as const }, { preallocateBytes: 0 }]) {
       const wal = await openMemory(undefined, { segmentBytesMax: 2 ** 20, ...options });
       for (let index = 0; index < 50; index++) await wal.append(record(index));
@@ -42,7 +42,7 @@ describe('preallocation', () => {
     }
   });
 
-  test('leaves nothing in a log that was closed, and nothing to report in one that was not', async () => {
+  test('is trimmed on close, and not reported as a torn tail after a crash', async () => {
     const fs = new MemoryFileSystem();
     const wal = await openMemory(fs, { segmentBytesMax: 2 ** 20 });
     for (let index = 0; index < 20; index++) await wal.append(record(index));
@@ -58,7 +58,7 @@ describe('preallocation', () => {
     expect(after.stats().bytesWritten).toBe(0);
   });
 
-  test('a group too large for the room that is being made waits for it, and is not overwritten', async () => {
+  test('never overwrites a large group, which waits for it', async () => {
     const fs = new MemoryFileSystem();
     const wal = await openMemory(fs, { segmentBytesMax: 2 ** 24 });
     let release = (): void => undefined;
@@ -83,7 +83,7 @@ describe('preallocation', () => {
     await wal.close();
   });
 
-  test('that finds no space, or fails, fails no append that fits', async () => {
+  test('does not fail an append that fits, even if it runs out of space or fails', async () => {
     for (const code of ['IO_NO_SPACE', 'IO_FAILED'] as const) {
       const fs = new MemoryFileSystem();
       const wal = await openMemory(fs, { segmentBytesMax: 2 ** 20 });
@@ -97,7 +97,7 @@ describe('preallocation', () => {
     }
   });
 
-  test('on a disk that fills up gives its room to the records', async () => {
+  test('releases its space to records when the disk fills up', async () => {
     const fs = new MemoryFileSystem({ capacityBytes: 20 * 4096 });
     const wal = await openMemory(fs, { segmentBytesMax: 40 * KIB });
     const kept: string[] = [];
@@ -130,7 +130,7 @@ describe('recycling', () => {
     return wal;
   }
 
-  test('keeps a bounded number of dropped files, and begins segments in them', async () => {
+  test('keeps a bounded number of dropped files and reuses them', async () => {
     const fs = new MemoryFileSystem();
     const meter = new RecordingMeter();
     const wal = await withSpares(fs, 2, meter);
@@ -156,7 +156,7 @@ describe('recycling', () => {
     expect(await texts(await openMemory(fs))).toEqual(found);
   });
 
-  test('can be left off, and takes no file that a reader has open', async () => {
+  test('can be disabled, and skips files that a reader has open', async () => {
     const off = new MemoryFileSystem();
     await withSpares(off, 0);
     expect(await spares(off)).toEqual([]);
@@ -173,7 +173,7 @@ describe('recycling', () => {
     await wal.close();
   });
 
-  test('never writes into a file whose name may still be that of a dropped segment', async () => {
+  test('never overwrites a file before its rename is durable', async () => {
     const fs = new MemoryFileSystem();
     const wal = await openMemory(fs, { spareSegmentsMax: 3 });
     for (let index = 0; index < 11; index++) await wal.append(record(index));
@@ -191,7 +191,7 @@ describe('recycling', () => {
     await wal.close();
   });
 
-  test('gives spare files back when the disk is full', async () => {
+  test('deletes spare files when the disk is full', async () => {
     const fs = new MemoryFileSystem();
     const wal = await withSpares(fs, 3);
     fs.capacityBytes = 4 * 4096;
@@ -204,7 +204,7 @@ describe('recycling', () => {
     await wal.close();
   });
 
-  test('a spare that cannot be opened is done without', async () => {
+  test('falls back to a new file if a spare cannot be opened', async () => {
     const fs = new MemoryFileSystem();
     const wal = await withSpares(fs, 1);
     for (const name of await spares(fs)) await fs.unlink(`${DIR}/${name}`);
@@ -213,7 +213,7 @@ describe('recycling', () => {
     await wal.close();
   });
 
-  test('a spare that was removed, or cannot be opened, is not missed when the log is closed', async () => {
+  test('tolerates a missing or unopenable spare on close', async () => {
     const fs = new MemoryFileSystem();
     const removed = await withSpares(fs, 2);
     for (const name of await spares(fs)) await fs.unlink(`${DIR}/${name}`);
@@ -227,7 +227,7 @@ describe('recycling', () => {
     expect(await spares(other)).toEqual([]);
   });
 
-  test('a spare that has no space for its header is given up', async () => {
+  test('discards a spare whose header cannot be written for lack of space', async () => {
     const fs = new MemoryFileSystem();
     const wal = await withSpares(fs, 1);
     const fault = fs.inject({ on: 'write', path: '.spare', code: 'IO_NO_SPACE' });
@@ -237,7 +237,7 @@ describe('recycling', () => {
     await wal.close();
   });
 
-  test('old bytes behind the end of a recycled segment never speak, wherever it ends', async () => {
+  test('never reads stale bytes of a recycled segment as records, wherever it ends', async () => {
     const fs = new MemoryFileSystem();
     const wal = await withSpares(fs, 3);
     for (let index = 30; index < 33; index++) await wal.append(record(index));

@@ -1,4 +1,4 @@
-// Reading a log that is another's: the same verdicts as opening it, nothing changed, and a writer at work meanwhile.
+// `readLog` classifies a log as `open` does, modifies nothing, and tolerates a concurrent writer.
 import type { File, FileSystem, OpenMode } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { Rng, seedFromEnv } from 'nori-testkit';
@@ -11,7 +11,7 @@ const ROUNDS = Number(process.env.NORI_ROUNDS ?? 30);
 
 const decode = (record: WalRecord): string => new TextDecoder().decode(record.data);
 
-/** Records of a log in memory as text, and the rest of what reading it tells. */
+/** The result of `readLog`, with the records as text. */
 async function read(fs: FileSystem, from = 0) {
   const found: string[] = [];
   const reading = await readLog({
@@ -35,8 +35,8 @@ async function written(): Promise<MemoryFileSystem> {
   return fs.kill();
 }
 
-describe('a log that nobody has open', () => {
-  test('is read as it would be opened, from any position', async () => {
+describe('readLog without a writer', () => {
+  test('returns the same records as open, from any position', async () => {
     const fs = await written();
     const before = fs.stats().mutations;
     const all = await read(fs);
@@ -51,7 +51,7 @@ describe('a log that nobody has open', () => {
     await wal.close();
   });
 
-  test('is judged as it would be when opened, whatever is damaged', { timeout: 60_000 }, async () => {
+  test('classifies any corruption as open does', { timeout: 60_000 }, async () => {
     const fs = await written();
     for (const path of await segmentFiles(fs)) {
       const size = readAll(fs, path).length;
@@ -75,7 +75,7 @@ describe('a log that nobody has open', () => {
     }
   });
 
-  test('is empty if it is not there, and no log if it is a file', async () => {
+  test('treats a missing directory as empty, and rejects a file', async () => {
     const fs = new MemoryFileSystem();
     const nothing = { found: [], segments: 0, records: 0, bytes: 0, start: 0, end: 0 };
     expect(await read(fs)).toEqual(nothing);
@@ -84,7 +84,7 @@ describe('a log that nobody has open', () => {
     await expect(readLog({ dir: '/a/b', fs: await withFile('/a/b') })).rejects.toMatchObject({ code: 'WAL_NOT_A_LOG' });
   });
 
-  test('what the sink throws is thrown as it is', async () => {
+  test('rethrows the error of onRecords unchanged', async () => {
     const failure = new Error('mine');
     const onRecords = (): never => {
       throw failure;
@@ -92,7 +92,7 @@ describe('a log that nobody has open', () => {
     await expect(readLog({ dir: DIR, fs: await written(), onRecords })).rejects.toBe(failure);
   });
 
-  test('a segment that is listed and gone is a change, one that stays damaged is damage', async () => {
+  test('reports a vanished segment as WAL_CHANGED, and persistent damage as corruption', async () => {
     const fs = await written();
     const path = (await segmentFiles(fs))[0]!;
     const lister = { ...bound(fs), readdir: async () => ['000000000001.wal', '000000000002.wal', '000000000003.wal'] };
@@ -126,7 +126,7 @@ function bound(fs: FileSystem): FileSystem {
   };
 }
 
-/** A file system whose writes arrive piece by piece and whose reads see them so; other things may happen between any two pieces. */
+/** A file system whose writes become visible piece by piece, with other operations in between. */
 function slow(fs: FileSystem, rng: Rng): FileSystem {
   const others = async (): Promise<void> => {
     for (let turns = rng.int(4); turns > 0; turns--) await Promise.resolve();
@@ -180,7 +180,7 @@ function slow(fs: FileSystem, rng: Rng): FileSystem {
   };
 }
 
-test(`beside a writer that appends, rotates, truncates and recycles it sees the log as it was at one moment (${ROUNDS} rounds)`, {
+test(`with a concurrent writer, readLog returns a consistent point-in-time view (${ROUNDS} rounds)`, {
   timeout: 60_000 + ROUNDS * 1000,
 }, async () => {
   console.info(`NORI_SEED=${SEED}`);
@@ -223,7 +223,7 @@ test(`beside a writer that appends, rotates, truncates and recycles it sees the 
       views++;
       if (reading.cut) torn++;
       const numbers = found.map((record) => Number.parseInt(record, 10));
-      // Without a gap, from its place or the log's beginning on, with all that was acknowledged before and nothing that was not issued.
+      // The records are contiguous, include everything acknowledged before the call, and were all issued.
       numbers.forEach((number, index) => void (index > 0 && expect(number).toBe(numbers[index - 1]! + 1)));
       expect(reading.start).toBeGreaterThanOrEqual(start);
       const first = positions.findIndex((position) => position >= Math.max(from ?? 0, reading.start));
@@ -236,7 +236,7 @@ test(`beside a writer that appends, rotates, truncates and recycles it sees the 
     await writing;
     await wal.close();
   }
-  // It must not be saved by giving up, nor by never meeting a half-written group.
+  // The test must not pass by always failing with WAL_CHANGED, or by never meeting a partial group.
   expect(views).toBeGreaterThan(changes);
   expect(torn).toBeGreaterThan(0);
 });

@@ -1,4 +1,4 @@
-// Many readers beside appends, rotation, truncateBefore and truncateAfter.
+// Many readers concurrent with appends, rotation, truncateBefore and truncateAfter.
 import { MemoryFileSystem } from 'nori-io/memory';
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { payloadPosition, type Wal, WalError } from 'nori-wal';
@@ -7,12 +7,14 @@ import { bytes, openMemory } from './helpers.js';
 
 const SEED = seedFromEnv();
 
-/** What the log should hold, by position, and what was dropped from where on. */
+/** The expected records by position, and the truncations so far. */
 interface Model {
   readonly records: { position: number; number: number }[];
 }
 
-/** Reads from `position` and checks that the records are contiguous in some state the log was in. Returns how it ended. */
+/**
+ * Reads from `position` and checks that the records are contiguous in some state the log was in. Returns how it ended.
+ */
 async function read(wal: Wal, position: number, model: Model, rng: Rng, inBatches: boolean): Promise<string> {
   const expected = model.records.map((record) => ({ ...record }));
   const seen: { position: number; number: number }[] = [];
@@ -36,7 +38,7 @@ async function read(wal: Wal, position: number, model: Model, rng: Rng, inBatche
     ended = (error as WalError).code;
     expect(ended).toBe('WAL_TRUNCATED');
   }
-  // What it saw was in the log when it began, from its place on and without a gap.
+  // Its records were in the log when it started, and are contiguous from its position.
   const first = expected.findIndex((record) => record.position === seen[0]?.position);
   if (seen.length > 0) {
     expect(first).toBeGreaterThanOrEqual(0);
@@ -50,7 +52,7 @@ const pause = async (rng: Rng): Promise<void> => {
 };
 
 describe('readers', () => {
-  test('each see a contiguous prefix while the log is written, rotated, truncated and cut', async () => {
+  test('each see a contiguous prefix during appends, rotation and truncation', async () => {
     const rng = new Rng(SEED);
     const ends = new Map<string, number>();
     for (let round = 0; round < 12; round++) {
@@ -94,7 +96,7 @@ describe('readers', () => {
     expect(ends.get('WAL_TRUNCATED')).toBeGreaterThan(3);
   });
 
-  test('that stand beyond a cut are told so, and those before it are once they reach it', async () => {
+  test('get WAL_TRUNCATED when they reach or are past a truncation point', async () => {
     const wal = await openMemory(undefined, { segmentBytesMax: 2 ** 20 });
     const positions: number[] = [];
     for (let index = 0; index < 100; index++) positions.push(await wal.append(bytes(String(index))));
@@ -114,7 +116,7 @@ describe('readers', () => {
     await wal.close();
   });
 
-  test('batches hold the records in order, as many as a chunk has', async () => {
+  test('receive batches in order, one per chunk', async () => {
     const fs = new MemoryFileSystem();
     const wal = await openMemory(fs, { segmentBytesMax: 2 ** 21, fsync: 'os' });
     const sent = Array.from({ length: 5000 }, (_, index) => String(index).padEnd(index % 300));
@@ -131,7 +133,7 @@ describe('readers', () => {
     await wal.close();
   });
 
-  test('records are handed over while a log is opened, from a position on, and what the taker throws is passed on', async () => {
+  test('onRecords receives records from a position during open, and its errors propagate', async () => {
     const fs = new MemoryFileSystem();
     const wal = await openMemory(fs);
     const positions: number[] = [];
@@ -156,7 +158,7 @@ describe('readers', () => {
 });
 
 describe('readSync', () => {
-  test('gives any part of a record, wherever it lies, until its segment is dropped', async () => {
+  test('returns any part of a record until its segment is dropped', async () => {
     const fs = new MemoryFileSystem();
     const wal = await openMemory(fs, { spareSegmentsMax: 1 });
     const parts = Array.from({ length: 300 }, (_, i) => bytes(`${i}:`.padEnd(100 + i, 'x')));
@@ -170,7 +172,7 @@ describe('readSync', () => {
     expect(wal.stats().segments).toBeGreaterThan(10);
     for (const i of [299, 0, 150, 1, 127, 128]) expect(read(i)).toEqual(parts[i]);
     await wal.truncateBefore(positions[200]!);
-    // The file of a dropped segment becomes another one.
+    // The file of a dropped segment is recycled.
     for (const part of parts) await wal.append(part);
     expect(() => read(0)).toThrow(expect.objectContaining({ code: 'WAL_TRUNCATED' }));
     for (const i of [200, 299]) expect(read(i)).toEqual(parts[i]);

@@ -30,7 +30,7 @@ async function written(close: boolean): Promise<{ fs: MemoryFileSystem; expected
   return { fs: live.kill(), expected, lastGroup: last.length };
 }
 
-/** Opens a copy of `fs` after `change`d one file; what is refused leaves no trace. */
+/** Opens a copy of `fs` with one file changed, and checks that a rejected log is not modified. */
 async function openChanged(
   fs: MemoryFileSystem,
   path: string,
@@ -55,8 +55,8 @@ const flipped = (at: number, mask: number) => (content: Uint8Array) => {
   return content;
 };
 
-describe('a damaged byte', () => {
-  test('anywhere in a log that was closed is refused, except in its closing marker, which holds nothing', async () => {
+describe('a corrupt byte', () => {
+  test('in a closed log is rejected anywhere but in the closing marker', async () => {
     const { fs, expected } = await written(true);
     const files = await segmentFiles(fs);
     for (const path of files) {
@@ -76,7 +76,7 @@ describe('a damaged byte', () => {
     }
   });
 
-  test('in a log that was not closed is refused below the last group, and never makes wrong data', async () => {
+  test('in an unclosed log is rejected before the last group, and never yields wrong data', async () => {
     const { fs, expected, lastGroup } = await written(false);
     const path = (await segmentFiles(fs)).at(-1)!;
     const size = readAll(fs, path).length;
@@ -98,7 +98,7 @@ describe('a damaged byte', () => {
 });
 
 describe('a torn tail', () => {
-  test('of any length is cut back to whole groups or records, and the log goes on', async () => {
+  test('of any length is truncated to whole records, and the log stays writable', async () => {
     const { fs, expected, lastGroup } = await written(false);
     const path = (await segmentFiles(fs)).at(-1)!;
     const size = readAll(fs, path).length;
@@ -113,7 +113,7 @@ describe('a torn tail', () => {
     }
   });
 
-  test('of noise, or of bytes of another segment, is cut and reported up to its last byte that is not zero', async () => {
+  test('of noise or foreign records is truncated and reported up to its last non-zero byte', async () => {
     const { fs, expected } = await written(false);
     const files = await segmentFiles(fs);
     const path = files.at(-1)!;
@@ -131,7 +131,7 @@ describe('a torn tail', () => {
     }
   });
 
-  test('of zeros is room for more: it is cut and not reported', async () => {
+  test('of zeros counts as preallocation and is not reported', async () => {
     const { fs, expected } = await written(false);
     const path = (await segmentFiles(fs)).at(-1)!;
     for (const zeros of [1, 29, 5000, 2 ** 21]) {
@@ -156,7 +156,7 @@ describe('a torn tail', () => {
     }
   });
 
-  test('that ends between two records of a batch keeps nothing before the batch from being handed over', async () => {
+  test('between two records of a batch still delivers all records before the batch', async () => {
     const fs = new MemoryFileSystem();
     const wal = await openMemory(fs, { preallocateBytes: 0 });
     await wal.append(bytes('one'));
@@ -177,7 +177,7 @@ describe('a torn tail', () => {
     }
   });
 
-  test('that holds a marker without proof of the loss is cut, one with proof is refused', async () => {
+  test('with a later marker is truncated, unless the marker proves data loss', async () => {
     const fs = new MemoryFileSystem();
     const wal = await openMemory(fs);
     await wal.append(bytes('durable'));
@@ -196,7 +196,7 @@ describe('a torn tail', () => {
     expect(proven.error).toMatchObject({ code: 'WAL_CORRUPT_RECORD', file: path });
   });
 
-  test('far before the proof is refused as well', async () => {
+  test('is rejected even if that marker is far behind it', async () => {
     const fs = new MemoryFileSystem();
     const wal = await openMemory(fs, { segmentBytesMax: 2 ** 24 });
     for (let index = 0; index < 6; index++) await wal.append(new Uint8Array(900_000).fill(index));
@@ -209,21 +209,21 @@ describe('a torn tail', () => {
 });
 
 describe('segment files', () => {
-  test('a missing one between others is refused by name', async () => {
+  test('are rejected by name if one is missing', async () => {
     const { fs } = await written(true);
     const missing = (await segmentFiles(fs))[1]!;
     await fs.unlink(missing);
     await expect(openMemory(fs)).rejects.toMatchObject({ code: 'WAL_MISSING_SEGMENT', file: missing });
   });
 
-  test('an older one that lost its end is refused', async () => {
+  test('are rejected if an older one is truncated', async () => {
     const { fs } = await written(true);
     const path = (await segmentFiles(fs))[0]!;
     const { error } = await openChanged(fs, path, (content) => content.subarray(0, content.length - 1));
     expect(error).toMatchObject({ code: 'WAL_MISSING_SEGMENT', file: path });
   });
 
-  test('swapped ones are refused', async () => {
+  test('are rejected if two are swapped', async () => {
     const { fs } = await written(true);
     const [first, second] = await segmentFiles(fs);
     await fs.rename(first!, '/aside');
@@ -232,7 +232,7 @@ describe('segment files', () => {
     await expect(openMemory(fs)).rejects.toMatchObject({ code: 'WAL_CORRUPT_HEADER' });
   });
 
-  test('one of another program, or of a newer format, is refused', async () => {
+  test('are rejected if foreign or of a newer format', async () => {
     const { fs } = await written(true);
     const path = (await segmentFiles(fs)).at(-1)!;
     const foreign = await openChanged(fs, path, () => bytes('#!/bin/sh\necho this is not a log\n'));
@@ -245,7 +245,7 @@ describe('segment files', () => {
     expect(newer.error).toMatchObject({ code: 'WAL_UNSUPPORTED_VERSION', file: path });
   });
 
-  test('a last one whose header never reached the disk is removed', async () => {
+  test('are repaired if the last one has no header', async () => {
     const { fs, expected } = await written(true);
     const path = `${DIR}/000000000004.wal`;
     const header = readAll(fs, (await segmentFiles(fs))[0]!).subarray(0, 64);
@@ -263,7 +263,7 @@ describe('segment files', () => {
     expect(used.error).toMatchObject({ code: 'WAL_CORRUPT_HEADER' });
   });
 
-  test('other files in the directory are left alone', async () => {
+  test('can share the directory with other files', async () => {
     const { fs, expected } = await written(true);
     await replaceAll(fs, `${DIR}/notes.txt`, bytes('mine'));
     await replaceAll(fs, `${DIR}/1.wal`, bytes('mine too'));
@@ -274,7 +274,7 @@ describe('segment files', () => {
   });
 });
 
-test('random changes of a segment never make a record that was not written', async () => {
+test('random corruption never yields a record that was not written', async () => {
   const { fs, expected } = await written(false);
   const files = await segmentFiles(fs);
   const known = new Set(expected);

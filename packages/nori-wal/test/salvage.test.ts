@@ -1,5 +1,5 @@
-// Reading what there is of a damaged log. Nothing that was not written is ever read, nothing is lost but what is
-// damaged (and what shares a group with it, if its own length is), and the disk is left as it was.
+// Salvage returns only records that were written and does not modify the log. It loses only corrupt records, or their
+// whole group if a length field is corrupt.
 import { IoError } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { Rng, seedFromEnv } from 'nori-testkit';
@@ -39,7 +39,7 @@ const salvage = async (fs: MemoryFileSystem) => {
 
 const all = Array.from({ length: GROUPS * 3 }, (_, i) => `${Math.floor(i / 3)}.${i % 3}`);
 
-test('a sound log is read whole, as by readLog, and not changed', async () => {
+test('reads an intact log like readLog, without modifying it', async () => {
   const fs = await filled();
   const before = fs.stats().mutations;
   const { names, problems, start, segments, records } = await salvage(fs);
@@ -53,12 +53,12 @@ test('a sound log is read whole, as by readLog, and not changed', async () => {
   await wal.close();
 });
 
-test('a log that is not there is an empty one', async () => {
+test('treats a missing log as empty', async () => {
   const fs = new MemoryFileSystem();
   expect(await salvageLog({ dir: DIR, fs })).toMatchObject({ records: 0, start: 0, problems: [] });
 });
 
-test('of a damaged log all is read but the group of the damage', async () => {
+test('loses at most the group that contains the corruption', async () => {
   const seed = seedFromEnv();
   const rng = new Rng(seed);
   const original = await filled();
@@ -88,11 +88,11 @@ test('of a damaged log all is read but the group of the damage', async () => {
     if (lost.length > 0) expect(problems.length).toBeGreaterThan(0);
     for (const { file, offset } of problems) expect([file, (offset ?? -1) >= 0 && offset! <= at]).toEqual([path, true]);
   }
-  // Mostly a record's own length is sound.
+  // Usually the record's length field is intact.
   expect(single).toBeGreaterThan(ROUNDS / 3);
 });
 
-test('a segment that is gone, or has lost its end, is told; the others are read', async () => {
+test('reports a missing or truncated segment and reads the others', async () => {
   const fs = await filled();
   const [first, second, third] = (await segmentFiles(fs)) as [string, string, string];
   const whole = (await salvage(fs)).names.length;
@@ -106,7 +106,7 @@ test('a segment that is gone, or has lost its end, is told; the others are read'
   expect(shorter.names.at(-1)).toBe(all.at(-1));
 });
 
-test('what a cut has dropped is not read', async () => {
+test('skips records dropped by truncateAfter', async () => {
   const fs = await filled();
   const wal = await Wal.open({ dir: DIR, fs, segmentBytesMax: 4096 });
   const { positions } = await salvage(fs);
@@ -116,7 +116,7 @@ test('what a cut has dropped is not read', async () => {
   expect((await salvage(fs)).names).toEqual([...all.slice(0, 50), 'new']);
 });
 
-test('of a disk that cannot read some pages all is read but what is in them', async () => {
+test('loses only the records in unreadable pages', async () => {
   const fs = new MemoryFileSystem();
   const wal = await openMemory(fs, { segmentBytesMax: 2 ** 24 });
   const count = 300;
@@ -135,13 +135,13 @@ test('of a disk that cannot read some pages all is read but what is in them', as
       return file;
     };
     const { names, problems } = await salvage(fs);
-    // A page has to do with six records at most.
+    // A page overlaps at most six records.
     expect([bad, names.length >= count - 6, names.length < count]).toEqual([bad, true, true]);
     expect(problems[0]).toMatchObject({ file: (await segmentFiles(fs))[0] });
   }
 });
 
-test('a disk that cannot read a place loses what was there', async () => {
+test('loses the records at an unreadable offset', async () => {
   const fs = await filled();
   const [first] = (await segmentFiles(fs)) as [string];
   fs.inject({ on: 'read', path: first, after: 1, times: Number.POSITIVE_INFINITY });

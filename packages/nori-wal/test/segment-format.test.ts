@@ -1,13 +1,13 @@
 import { describe, expect, test } from 'vitest';
 import { decodeHeader, encodeHeader, parseSegmentName, segmentName } from '../src/segment-format.js';
 
-describe('names of segments', () => {
-  test('sort as their ids do, and are read back', () => {
+describe('segment names', () => {
+  test('sort by ID and round-trip', () => {
     for (const id of [1, 9, 10, 999_999_999_999, 1_000_000_000_000]) expect(parseSegmentName(segmentName(id))).toBe(id);
     expect(segmentName(7)).toBe('000000000007.wal');
   });
 
-  test('are told from other names', () => {
+  test('are distinguished from other names', () => {
     for (const name of [
       'LOCK',
       '1.wal',
@@ -31,7 +31,7 @@ describe('headers', () => {
     recycled: false,
   };
 
-  test('come back as they were written, and are of version 2 only if the log was cut there', () => {
+  test('round-trip, and use version 2 only after a tail truncation', () => {
     const cut = [
       { ...header, previousId: 2 },
       { ...header, previousEnd: 2 ** 40 },
@@ -43,7 +43,7 @@ describe('headers', () => {
     }
   });
 
-  test('that contradict themselves are damaged', () => {
+  test('with inconsistent fields are corrupt', () => {
     for (const wrong of [{ previousEnd: header.base + 1 }, { previousId: 5, previousEnd: 0 }]) {
       expect(decodeHeader(encodeHeader({ ...header, ...wrong }), 'f')).toBe('damaged');
     }
@@ -57,7 +57,7 @@ describe('headers', () => {
     }
   });
 
-  test('that never reached the disk whole count as unwritten', () => {
+  test('that were only partly written count as unwritten', () => {
     for (let length = 0; length < 64; length++) {
       expect(decodeHeader(encodeHeader(header).subarray(0, length), 'f')).toBe('unwritten');
       expect(decodeHeader(new Uint8Array(length), 'f')).toBe('unwritten');

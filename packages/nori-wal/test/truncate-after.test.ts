@@ -16,7 +16,7 @@ async function filled(fs = new MemoryFileSystem(), count = 300): Promise<{ wal: 
 }
 
 describe('truncateAfter', () => {
-  test('drops every record from a position on, across segments, and the log goes on behind the cut', async () => {
+  test('drops every record from a position on, across segments, and allows further appends', async () => {
     const fs = new MemoryFileSystem();
     const { wal, positions } = await filled(fs);
     const endBefore = wal.end;
@@ -37,7 +37,7 @@ describe('truncateAfter', () => {
     await wal.close();
   });
 
-  test('takes the next of a record, the end, and the beginning', async () => {
+  test('accepts the next position of a record, the end and the start', async () => {
     const { wal } = await filled();
     const nexts: number[] = [];
     for await (const { next } of wal.readFrom(0)) nexts.push(next);
@@ -69,7 +69,7 @@ describe('truncateAfter', () => {
     await again.close();
   });
 
-  test('settles what was appended before the call, and lets what comes after go behind the cut', async () => {
+  test('settles earlier appends first, and places later ones after the truncation', async () => {
     const { wal, positions } = await filled();
     const before = wal.append(bytes('dropped'), { durability: 'os' });
     const cut = wal.truncateAfter(positions[10]!);
@@ -95,7 +95,7 @@ describe('truncateAfter', () => {
     await wal.close();
   });
 
-  test('refuses positions where no record begins, and those that were dropped', async () => {
+  test('rejects positions that are not record starts or were dropped', async () => {
     const { wal, positions } = await filled();
     for (const wrong of [positions[7]! + 1, wal.end + 1, -1, Number.NaN]) {
       await expect(wal.truncateAfter(wrong)).rejects.toMatchObject({ code: 'WAL_INVALID_POSITION' });
@@ -109,7 +109,7 @@ describe('truncateAfter', () => {
     await expect(wal.truncateAfter(0)).rejects.toMatchObject({ code: 'WAL_CLOSED' });
   });
 
-  test('works beside truncateBefore, and leaves no file of a dropped segment', async () => {
+  test('works concurrently with truncateBefore and removes the dropped files', async () => {
     const fs = new MemoryFileSystem();
     const meter = new RecordingMeter();
     const wal = await openMemory(fs, { meter });
@@ -134,7 +134,7 @@ describe('truncateAfter', () => {
     await again.close();
   });
 
-  test('without space for it changes nothing, and poisons if a sync fails', async () => {
+  test('changes nothing on a full disk, and poisons the log if a sync fails', async () => {
     for (const on of ['create', 'write'] as const) {
       const fs = new MemoryFileSystem();
       const { wal, positions } = await filled(fs);
@@ -159,7 +159,7 @@ describe('truncateAfter', () => {
     }
   });
 
-  test('is done although dropped files cannot be removed; they mean nothing and go later', async () => {
+  test('succeeds if dropped files cannot be removed, and removes them later', async () => {
     const fs = new MemoryFileSystem();
     const { wal, positions } = await filled(fs);
     const files = (await segmentFiles(fs)).length;
@@ -183,7 +183,7 @@ describe('truncateAfter', () => {
     await wal.close();
   });
 
-  test('a segment that continues another than the one before it is told from one that is missing', async () => {
+  test('leaves an ID gap that recovery distinguishes from a missing segment', async () => {
     const fs = new MemoryFileSystem();
     const { wal, positions } = await filled(fs);
     await wal.append(bytes('x'));

@@ -9,7 +9,7 @@ import { bytes, DIR, openMemory, readAll, segmentFiles, texts } from './helpers.
 const sequence = (count: number) => Array.from({ length: count }, (_, index) => `record ${index}`);
 
 describe('appending and reading', () => {
-  test('records come back in order, before and after reopening', async () => {
+  test('records are read in order, before and after reopening', async () => {
     const fs = new MemoryFileSystem();
     const wal = await openMemory(fs);
     expect(wal.recovery).toEqual({ segments: 0, records: 0, bytes: 0, start: 0, end: 0 });
@@ -26,7 +26,7 @@ describe('appending and reading', () => {
     await again.close();
   });
 
-  test('reading can begin at any record, and go on from where it stopped', async () => {
+  test('reading can start at any record and resume where it stopped', async () => {
     const wal = await openMemory();
     const positions: number[] = [];
     for (const text of sequence(300)) positions.push(await wal.append(bytes(text)));
@@ -49,7 +49,7 @@ describe('appending and reading', () => {
     await wal.close();
   });
 
-  test('a position where no record begins, or beyond the end, is refused', async () => {
+  test('a position that is not a record start, or is past the end, is rejected', async () => {
     const wal = await openMemory();
     const position = await wal.append(bytes('hello'));
     for (const wrong of [position + 1, wal.end + 1, -1, Number.NaN]) {
@@ -81,7 +81,7 @@ describe('appending and reading', () => {
     await again.close();
   });
 
-  test('what a reader was given stays as it was while the log is read and written on', async () => {
+  test('returned records stay unchanged during later reads and appends', async () => {
     const wal = await openMemory(undefined, { segmentBytesMax: 2 ** 21 });
     for (let index = 0; index < 900; index++) await wal.append(new Uint8Array(1000).fill(index), { durability: 'os' });
     await wal.sync();
@@ -95,7 +95,7 @@ describe('appending and reading', () => {
     await wal.close();
   });
 
-  test('the records of a batch stand together and each has its position', async () => {
+  test('the records of a batch are adjacent and each has a position', async () => {
     const wal = await openMemory();
     const [first, batch, last] = await Promise.all([
       wal.append(bytes('before')),
@@ -112,7 +112,7 @@ describe('appending and reading', () => {
     await wal.close();
   });
 
-  test('readers see only what is acknowledged', async () => {
+  test('readers see only acknowledged records', async () => {
     const fs = new MemoryFileSystem();
     const wal = await openMemory(fs);
     await wal.append(bytes('seen'));
@@ -129,7 +129,7 @@ describe('appending and reading', () => {
     await wal.close();
   });
 
-  test('the position of an append is good for reading at once, also while its group waits for a sync of others', async () => {
+  test('the position of an append is readable immediately, even while its group waits for a sync', async () => {
     const fs = new MemoryFileSystem();
     const wal = await openMemory(fs);
     await wal.append(bytes('before'));
@@ -162,7 +162,7 @@ describe('durability', () => {
     }
   });
 
-  test('appends of one turn share one write and one data sync', async () => {
+  test('appends in one event loop iteration share one write and one sync', async () => {
     for (const fsync of ['always', 'batch'] as const) {
       const fs = new MemoryFileSystem();
       const wal = await openMemory(fs, { fsync, segmentBytesMax: 2 ** 20 });
@@ -175,7 +175,7 @@ describe('durability', () => {
     }
   });
 
-  test('what was only written is synced when the interval is over', async () => {
+  test('os appends are synced after syncIntervalMs', async () => {
     const clock = new VirtualClock();
     const wal = await openMemory(undefined, { clock, fsync: 'os', syncIntervalMs: 50 });
     const appended = wal.append(bytes('later'));
@@ -189,7 +189,7 @@ describe('durability', () => {
     await wal.close();
   });
 
-  test('when it is much, it is synced at once, beside what is written next', async () => {
+  test('a background sync starts once syncBehindBytes are unsynced', async () => {
     const clock = new VirtualClock();
     const fs = new MemoryFileSystem();
     const wal = await openMemory(fs, { clock, fsync: 'os', syncBehindBytes: 1000 });
@@ -212,7 +212,7 @@ describe('durability', () => {
     await wal.close();
   });
 
-  test('closing makes everything durable, and the next opening writes nothing', async () => {
+  test('close makes everything durable, and the next open writes nothing', async () => {
     const fs = new MemoryFileSystem();
     const wal = await openMemory(fs, { fsync: 'os' });
     for (const text of sequence(10)) await wal.append(bytes(text));
@@ -227,7 +227,7 @@ describe('durability', () => {
 });
 
 describe('segments', () => {
-  test('records below the position are dropped by whole segments, the rest stays', async () => {
+  test('truncateBefore drops only whole segments below the position', async () => {
     const fs = new MemoryFileSystem();
     const meter = new RecordingMeter();
     const wal = await openMemory(fs, { meter });
@@ -252,7 +252,7 @@ describe('segments', () => {
     expect(meter.value('wal_segments')).toBe(1);
   });
 
-  test('a log that is begun anew gives back all that was in it, spare files included, and goes on', async () => {
+  test('beginSegment and truncateBefore release all space, including spare files', async () => {
     const fs = new MemoryFileSystem();
     const wal = await openMemory(fs);
     await Promise.all(sequence(500).map((text) => wal.append(bytes(text))));
@@ -267,7 +267,7 @@ describe('segments', () => {
     expect(wal.stats()).toMatchObject({ segments: 1, spareSegments: 0, start });
     expect(await texts(wal)).toEqual(['next']);
     expect(await wal.beginSegment()).toBeGreaterThan(start);
-    // Nothing is in the last one: there is no need for another.
+    // The last segment is empty, so no rotation is needed.
     expect(await wal.beginSegment()).toBe(await wal.beginSegment());
     await wal.close();
     const again = await openMemory(fs);
@@ -278,7 +278,7 @@ describe('segments', () => {
     await expect(again.beginSegment()).rejects.toMatchObject({ code: 'WAL_CLOSED' });
   });
 
-  test('a disk without space for another segment leaves the log as it was', async () => {
+  test('a rotation that fails on a full disk leaves the log unchanged', async () => {
     const fs = new MemoryFileSystem();
     const wal = await openMemory(fs);
     await wal.append(bytes('one'));
@@ -303,7 +303,7 @@ describe('segments', () => {
 });
 
 describe('limits and misuse', () => {
-  test('records and batches over the limit are refused', async () => {
+  test('records and batches over the limit are rejected', async () => {
     const wal = await openMemory(undefined, { recordBytesMax: 100 });
     await wal.append(new Uint8Array(100));
     await expect(wal.append(new Uint8Array(101))).rejects.toMatchObject({ code: 'WAL_RECORD_TOO_LARGE' });
@@ -313,7 +313,7 @@ describe('limits and misuse', () => {
     await wal.close();
   });
 
-  test('appends wait in line when too much is staged, and keep their order', async () => {
+  test('appends beyond stagingBytesMax wait in order', async () => {
     const fs = new MemoryFileSystem();
     const wal = await openMemory(fs, { stagingBytesMax: 2000, segmentBytesMax: 2 ** 20 });
     const appended = Promise.all(sequence(400).map((text) => wal.append(bytes(text.padEnd(100)))));
@@ -327,7 +327,7 @@ describe('limits and misuse', () => {
     await wal.close();
   });
 
-  test('a long line of appends that wait moves on as fast as a short one', { timeout: 10_000 }, async () => {
+  test('a long backpressure queue drains as fast per append as a short one', { timeout: 10_000 }, async () => {
     const wal = await openMemory(undefined, { segmentBytesMax: 2 ** 27, stagingBytesMax: 2 ** 20 });
     const record = new Uint8Array(100);
     const appended = Array.from({ length: 150_000 }, () => wal.append(record));
@@ -336,7 +336,7 @@ describe('limits and misuse', () => {
     await wal.close();
   });
 
-  test('what is no record is refused, and nothing is written of it', async () => {
+  test('a record of the wrong type is rejected and not written', async () => {
     const fs = new MemoryFileSystem();
     const wal = await openMemory(fs);
     await wal.append(bytes('before'));
@@ -350,7 +350,7 @@ describe('limits and misuse', () => {
     expect(await texts(await openMemory(fs))).toEqual(['before', 'after']);
   });
 
-  test('a closed log refuses everything, and closing waits for what was appended', async () => {
+  test('a closed log rejects all calls, and close waits for pending appends', async () => {
     const fs = new MemoryFileSystem();
     const wal = await openMemory(fs);
     const appended = wal.append(bytes('last'));
@@ -365,7 +365,7 @@ describe('limits and misuse', () => {
     expect(await texts(await openMemory(fs))).toEqual(['last']);
   });
 
-  test('a log that is open is locked for others', async () => {
+  test('an open log is locked against other openers', async () => {
     const fs = new MemoryFileSystem();
     const wal = await openMemory(fs);
     await expect(openMemory(fs)).rejects.toMatchObject({ code: 'WAL_LOCKED' });
@@ -376,7 +376,7 @@ describe('limits and misuse', () => {
     await unlocked.close();
   });
 
-  test('options out of range are refused', async () => {
+  test('options out of range are rejected', async () => {
     const wrong = [
       { segmentBytesMax: 10 },
       { stagingBytesMax: 1.5 },
@@ -389,7 +389,7 @@ describe('limits and misuse', () => {
     }
   });
 
-  test('a directory is created with its parents, and a file in its place is refused', async () => {
+  test('the directory is created with its parents, and a file in its place is rejected', async () => {
     const fs = new MemoryFileSystem();
     const wal = await Wal.open({ dir: '/a/b/c', fs });
     await wal.append(bytes('kept'));
@@ -401,7 +401,7 @@ describe('limits and misuse', () => {
   });
 });
 
-test('only data syncs that were made are measured', async () => {
+test('the fsync histogram counts only actual syncs', async () => {
   const meter = new RecordingMeter();
   const clock = new VirtualClock();
   const fs = new MemoryFileSystem();
@@ -430,10 +430,10 @@ test('records, bytes, syncs and segments are measured', async () => {
   await wal.close();
 });
 
-describe('wrong arguments', () => {
+describe('invalid arguments', () => {
   const WRONG = [undefined, null, '', '1', [], true, 1n, Symbol('1'), Number.NaN, -1, 0.5, Number.POSITIVE_INFINITY];
 
-  test('what is no position is refused, and drops nothing', async () => {
+  test('an invalid position is rejected and drops nothing', async () => {
     const fs = new MemoryFileSystem();
     const wal = await openMemory(fs);
     for (const text of sequence(300)) await wal.append(bytes(text));
@@ -453,7 +453,7 @@ describe('wrong arguments', () => {
     await wal.close();
   });
 
-  test('a durability that there is not is refused, and nothing is appended', async () => {
+  test('an unknown durability is rejected and appends nothing', async () => {
     const wal = await openMemory();
     for (const durability of ['always', 'none', 'Sync', 1] as never[]) {
       const refused = { code: 'WAL_INVALID_OPTION' };
@@ -464,7 +464,7 @@ describe('wrong arguments', () => {
     await wal.close();
   });
 
-  test('options that are none are refused', async () => {
+  test('options of the wrong type are rejected', async () => {
     for (const options of [undefined, null, {}, { dir: DIR, onRecords: 'all' }] as never[]) {
       await expect(Wal.open(options)).rejects.toMatchObject({ code: 'WAL_INVALID_OPTION' });
     }

@@ -16,7 +16,7 @@ afterEach(async () => {
   await fs.rm(dir, { recursive: true });
 });
 
-test('a heart beats until it is stopped', async () => {
+test('the heartbeat runs until it is stopped', async () => {
   await fs.utimes(file, 1000, 1000);
   const heart = new Heartbeat(await fs.open(file, 'r+'), 1);
   const hasBeaten = async () => expect((await fs.stat(file)).mtimeMs).toBeGreaterThan(1_000_000);
@@ -27,7 +27,7 @@ test('a heart beats until it is stopped', async () => {
   expect((await fs.stat(file)).mtimeMs).toBe(1_000_000);
 });
 
-/** Watches while `at` happens at the sleep of that number; tells the outcome and the milliseconds waited. */
+/** Watches the file and runs `at` during the numbered sleeps. Returns the outcome and the time waited. */
 async function watching(at: number, happens: () => Promise<unknown>): Promise<readonly [string, number]> {
   let sleeps = 0;
   let waitedMs = 0;
@@ -38,19 +38,19 @@ async function watching(at: number, happens: () => Promise<unknown>): Promise<re
   return [watched, waitedMs];
 }
 
-test('one beat is enough, and ends the watch', async () => {
+test('one heartbeat ends the watch', async () => {
   expect(await watching(3, () => fs.utimes(file, 5000, 5000))).toEqual(['beats', 3000]);
 });
 
-test('a beat backwards in time counts: clocks differ', async () => {
+test('an mtime that moves backwards counts as a heartbeat, because clocks differ', async () => {
   expect(await watching(2, () => fs.utimes(file, 5, 5))).toEqual(['beats', 2000]);
 });
 
-test('silence takes 15 beats', async () => {
+test('the watch times out after 15 missed heartbeats', async () => {
   expect(await watching(0, async () => undefined)).toEqual(['silent', 30_000]);
 });
 
-test('a lock that goes, or is replaced, ends the watch', async () => {
+test('a removed or replaced lock ends the watch', async () => {
   const replace = async () => {
     await fs.writeFile(`${file}.new`, '{}');
     await fs.rename(`${file}.new`, file);

@@ -15,7 +15,7 @@ interface World {
   readonly local?: boolean;
 }
 
-/** What the rules say of a lock by pid 1 in another namespace of this kernel, unless the world differs. */
+/** The liveness of a holder. By default it is pid 1 in another PID namespace of this kernel. */
 async function verdict(world: World): Promise<Liveness> {
   const record: LockRecord = {
     pid: 1,
@@ -59,7 +59,7 @@ async function verdict(world: World): Promise<Liveness> {
   return holderLiveness({ record, path: '/d/LOCK', device: '5', inode: '6', ...world.found }, around);
 }
 
-/** [name, world, verdict]: the cases of docs/decisions.md, and more. */
+/** [name, scenario, expected liveness]. Includes the cases in docs/operations/install.md. */
 const cases: readonly (readonly [string, World, Liveness])[] = [
   ['same namespace, process lives', { record: { pidNamespace: HERE }, socket: 'listening', process: 'lives' }, 'alive'],
   ['same namespace, process dead', { record: { pidNamespace: HERE }, socket: 'refused', process: 'dead' }, 'dead'],
@@ -123,7 +123,7 @@ const cases: readonly (readonly [string, World, Liveness])[] = [
   ],
 ];
 
-describe('a holder is judged', () => {
+describe('holder liveness', () => {
   test.each(cases)('%s', async (_name, world, expected) => {
     expect(await verdict(world)).toBe(expected);
   });

@@ -19,7 +19,7 @@ beforeEach(async () => {
 afterEach(() => fs.rm(dir, { recursive: true }));
 
 const linux = os.platform() === 'linux';
-/** The record of this process where there are no sockets and threads have no numbers, with some fields changed. */
+/** This process's record without a socket or thread ID, with some fields overridden. */
 async function record(changes: Record<string, unknown>): Promise<Record<string, unknown>> {
   const lock = await nodeFileSystem.lock(file);
   const own = JSON.parse(await fs.readFile(file, 'utf8'));
@@ -27,7 +27,7 @@ async function record(changes: Record<string, unknown>): Promise<Record<string, 
   return { ...own, thread: 0, socket: '', nonce: '00ff', ...changes };
 }
 
-/** Changes fields of the record in place, so that the file stays the one that was locked. */
+/** Edits the record in place, which keeps the lock file's inode. */
 async function rewrite(changes: Record<string, unknown>): Promise<void> {
   const handle = await fs.open(file, 'r+');
   const text = JSON.stringify({ ...JSON.parse(await handle.readFile('utf8')), ...changes });
@@ -36,7 +36,7 @@ async function rewrite(changes: Record<string, unknown>): Promise<void> {
   await handle.close();
 }
 
-/** Names in the directory; the nonces of sockets are left out. */
+/** Directory entries, with the nonces removed from socket names. */
 async function names(): Promise<string[]> {
   return (await fs.readdir(dir)).map((name) => name.replace(/\.[0-9a-f]{16}\.sock$/, '.sock')).sort();
 }
@@ -49,14 +49,14 @@ async function deadPid(): Promise<number> {
   return child.pid!;
 }
 
-describe('a lock that was left behind', () => {
+describe('a stale lock', () => {
   const dead: Record<string, () => Promise<Record<string, unknown>>> = {
     'by a process that is gone': async () => ({ pid: await deadPid() }),
     'before the last boot': async () => ({ bootId: 'another-boot' }),
     'by a process whose number was given to another': async () => ({ startTime: '1' }),
   };
   for (const [name, changes] of Object.entries(dead)) {
-    test.runIf(linux)(`${name} is taken over, by one of many`, async () => {
+    test.runIf(linux)(`${name} is taken over by exactly one contender`, async () => {
       await fs.writeFile(file, JSON.stringify(await record(await changes())));
       const takers = await Promise.allSettled(Array.from({ length: 20 }, () => nodeFileSystem.lock(file)));
       const won = takers.filter((taker) => taker.status === 'fulfilled');
@@ -70,7 +70,7 @@ describe('a lock that was left behind', () => {
     });
   }
 
-  test('by a taker that died half-way is taken over', async () => {
+  test('is taken over after a contender died during takeover', async () => {
     const pid = await deadPid();
     const dead = await record({ pid, nonce: 'aa' });
     await fs.writeFile(file, JSON.stringify(dead));
@@ -83,14 +83,14 @@ describe('a lock that was left behind', () => {
 });
 
 describe.runIf(linux)('a lock', () => {
-  test('is taken over at once when the machine was started anew since', async () => {
+  test('is taken over immediately after a reboot', async () => {
     await nodeFileSystem.lock(file);
     await rewrite({ bootId: 'another-boot', hostname: 'a-container-that-is-gone' });
     const lock = await nodeFileSystem.lock(file);
     await lock.release();
   });
 
-  test('of which nothing can be known is refused, saying what to do', async () => {
+  test('whose holder has unknown liveness is refused with instructions', async () => {
     await nodeFileSystem.lock(file);
     await rewrite({ pidNamespace: 'pid:[1]' });
     for (const name of await fs.readdir(dir)) if (name.endsWith('.sock')) await fs.unlink(path.join(dir, name));
@@ -101,7 +101,7 @@ describe.runIf(linux)('a lock', () => {
     });
   });
 
-  test('in another PID namespace lives as long as its socket', async () => {
+  test('from another PID namespace is held as long as its socket listens', async () => {
     const lock = await nodeFileSystem.lock(file);
     await rewrite({ pidNamespace: 'pid:[1]', pid: 1, startTime: '1' });
     await expect(nodeFileSystem.lock(file)).rejects.toMatchObject({ code: 'IO_LOCKED', holder: { pid: 1 } });
@@ -128,7 +128,7 @@ describe.runIf(linux)('a lock', () => {
     await lock.release();
   });
 
-  test('sweeps what dead takers left, and no socket that is listened at', async () => {
+  test('sweeps the files of dead contenders, but not listening sockets', async () => {
     await fs.writeFile(file, JSON.stringify(await record({ pid: await deadPid() })));
     await fs.writeFile(`${file}.0123456789abcdef.tmp`, '');
     await fs.writeFile(`${file}.after-0123456789abcdef`, '{"pid":');
@@ -143,7 +143,7 @@ describe.runIf(linux)('a lock', () => {
     expect(await names()).toEqual(['LOCK.notes']);
   });
 
-  test('is taken by one of many in the process, time and again', async () => {
+  test('has exactly one winner in each of many races within a process', async () => {
     for (let round = 0; round < 20; round++) {
       const takers = await Promise.allSettled(Array.from({ length: 8 }, () => nodeFileSystem.lock(file)));
       const won = takers.filter((taker) => taker.status === 'fulfilled');
@@ -155,7 +155,7 @@ describe.runIf(linux)('a lock', () => {
 });
 
 describe('a lock held by a live process', () => {
-  test('is refused with its name, and nothing on disk changes', async () => {
+  test('is refused, naming the holder and changing nothing on disk', async () => {
     const child = spawn(process.execPath, ['-e', 'process.stdin.resume()'], { stdio: ['pipe', 'ignore', 'ignore'] });
     try {
       await once(child, 'spawn');
@@ -184,7 +184,7 @@ describe('a lock held by a live process', () => {
     await other.release();
   });
 
-  test('names when and by whom it was taken', async () => {
+  test('reports its holder and acquisition time', async () => {
     const lock = await nodeFileSystem.lock(file);
     const held = JSON.parse(await fs.readFile(file, 'utf8'));
     expect(held).toMatchObject({ pid: process.pid, hostname: os.hostname() });
@@ -193,7 +193,7 @@ describe('a lock held by a live process', () => {
   });
 });
 
-test.runIf(linux)('a worker thread that ended without releasing it does not keep it', async () => {
+test.runIf(linux)('a worker thread that exits without releasing the lock loses it', async () => {
   const module = new URL('../../dist/index.js', import.meta.url).href;
   const program = `import(${JSON.stringify(module)}).then(async ({ nodeFileSystem }) => {
     await nodeFileSystem.lock(${JSON.stringify(file)});
@@ -208,7 +208,7 @@ test.runIf(linux)('a worker thread that ended without releasing it does not keep
   expect(await names()).toEqual([]);
 });
 
-test('who asks a second time in one process is told that it is this one', async () => {
+test('a second attempt in the same process reports this process as the holder', async () => {
   const lock = await nodeFileSystem.lock(file);
   await expect(nodeFileSystem.lock(file)).rejects.toMatchObject({
     holder: { pid: process.pid, isOwn: true },
@@ -217,13 +217,13 @@ test('who asks a second time in one process is told that it is this one', async 
   await lock.release();
 });
 
-test('an empty file, as LevelDB leaves it, is not said to name a process', async () => {
+test('an empty LevelDB-style lock file is reported as empty', async () => {
   await fs.writeFile(file, '');
   const taking = nodeFileSystem.lock(file);
   await expect(taking).rejects.toMatchObject({ code: 'IO_LOCKED', message: expect.stringContaining('LevelDB') });
 });
 
-test('a process that ends without releasing leaves files only, and its lock is free', async () => {
+test('a process that exits without releasing leaves no socket and a free lock', async () => {
   const module = new URL('../../dist/index.js', import.meta.url).href;
   const program = `import { nodeFileSystem } from ${JSON.stringify(module)};
     await nodeFileSystem.lock(${JSON.stringify(file)});
@@ -240,7 +240,7 @@ test('a process that ends without releasing leaves files only, and its lock is f
   }
 });
 
-test('a file that is no lock file of ours is left alone', async () => {
+test('a foreign lock file is not modified', async () => {
   for (const text of ['', 'something', '{}', 'null', '{"pid":1}']) {
     await fs.writeFile(file, text);
     await expect(nodeFileSystem.lock(file)).rejects.toMatchObject({ code: 'IO_LOCKED', path: file });

@@ -1,5 +1,5 @@
-// A process for tests of the lock: takes the lock at argv[2], prints one line of JSON, and stays until it is killed. With
-// "busy" as argv[3] it blocks its event loop from then on, with "die" it is killed. It ends by itself after a minute, should a test forget it.
+// A child process that acquires the lock at argv[2], prints one line of JSON and runs until it is killed. If argv[3] is
+// "busy" it then blocks its event loop, and if it is "die" it kills itself. It exits after a minute in any case.
 import { nodeFileSystem } from 'nori-io';
 
 const STAY_MS = 60_000;

@@ -19,7 +19,7 @@ interface Answer {
   readonly message?: string;
 }
 
-/** A process that was told to take the lock. */
+/** A child process that tries to acquire the lock. */
 interface Taker {
   readonly answer: Answer;
   readonly child: ChildProcess;
@@ -61,7 +61,7 @@ async function take(where: 'here' | 'container', lockPath = file, manner = 'stay
   const exited = once(child, 'exit');
   const [text] = (await once(createInterface(child.stdout!), 'line')) as [string];
   const kill = async (): Promise<void> => {
-    // unshare ends when its child has ended, so that all is over at its exit.
+    // unshare exits after its child, so the holder is gone by then.
     if (where === 'container' && child.exitCode === null) process.kill(await inner(child), 'SIGKILL');
     else child.kill('SIGKILL');
     await exited;
@@ -80,7 +80,7 @@ async function expectFree(lockPath = file): Promise<void> {
 }
 
 describe('between processes', () => {
-  test('a killed holder is succeeded at once, and leaves nothing behind', async () => {
+  test('the lock of a killed holder is taken over immediately and cleaned up', async () => {
     const holder = await take('here');
     await expect(nodeFileSystem.lock(file)).rejects.toMatchObject({
       code: 'IO_LOCKED',
@@ -98,7 +98,7 @@ describe('between processes', () => {
 });
 
 test.skipIf(os.platform() !== 'linux')('a holder that is dead but not yet reaped is dead', async () => {
-  // The shell becomes a sleep that does not ask after the holder.
+  // The shell execs sleep, which never reaps the holder.
   const script = `"${process.execPath}" "${HOLDER}" "${file}" busy & exec sleep 60`;
   const parent = spawn('sh', ['-c', script], { stdio: ['ignore', 'pipe', 'inherit'] });
   started.push(parent);
@@ -110,8 +110,8 @@ test.skipIf(os.platform() !== 'linux')('a holder that is dead but not yet reaped
   await expectFree();
 });
 
-describe.skipIf(!canUnshare())('between PID namespaces (skipped where unshare --pid is not permitted)', () => {
-  test('pid 1 meets pid 1: refused while it lives, taken over when it is killed', async () => {
+describe.skipIf(skipping(!canUnshare(), 'use Linux and permit unshare --pid'))('between PID namespaces', () => {
+  test('with pid 1 on both sides, the lock is refused until the holder is killed', async () => {
     const first = await take('container');
     expect(first.answer).toEqual({ held: true, pid: 1 });
     const second = await take('container');
@@ -138,7 +138,7 @@ describe.skipIf(!canUnshare())('between PID namespaces (skipped where unshare --
     await expectFree();
   });
 
-  test('of many that race to succeed a killed holder exactly one wins', async () => {
+  test('exactly one of many contenders succeeds a killed holder', async () => {
     const holder = await take('container');
     await holder.kill();
     const where = ['container', 'here', 'container', 'here', 'container'] as const;
@@ -149,7 +149,7 @@ describe.skipIf(!canUnshare())('between PID namespaces (skipped where unshare --
     await expectFree();
   });
 
-  test('a directory that is moved stays locked, and free when its holder dies', async () => {
+  test('a moved directory stays locked until its holder dies', async () => {
     const old = path.join(dir, 'old');
     await fs.mkdir(old);
     const holder = await take('container', path.join(old, 'LOCK'));
@@ -160,7 +160,7 @@ describe.skipIf(!canUnshare())('between PID namespaces (skipped where unshare --
     await expectFree(moved);
   });
 
-  test('paths may be longer than an address', async () => {
+  test('the path can be longer than a socket address', async () => {
     const deep = path.join(dir, 'x'.repeat(200), 'y'.repeat(200));
     await fs.mkdir(deep, { recursive: true });
     const long = path.join(deep, 'LOCK');
@@ -170,7 +170,7 @@ describe.skipIf(!canUnshare())('between PID namespaces (skipped where unshare --
     await expectFree(long);
   });
 
-  test('without a socket the heartbeat tells that a holder lives', async () => {
+  test('without a socket, the heartbeat shows that the holder is alive', async () => {
     // The name is too long for an address, and thus for a socket.
     const long = path.join(dir, `LOCK-${'x'.repeat(120)}`);
     const holder = await take('container', long);

@@ -46,13 +46,13 @@ describe.skipIf(os.platform() === 'win32')('the directory of a lock', () => {
     expect(await lock.watch!.lost).toBe(error);
   });
 
-  test('is looked at without being asked', async () => {
+  test('is checked periodically', async () => {
     await take();
     await fs.rm(dir, { recursive: true });
     expect(await lock.watch!.lost).toMatchObject({ path: dir });
   });
 
-  test('is lost when the symbolic link that leads to it is turned elsewhere', async () => {
+  test('is lost when a symbolic link on its path is retargeted', async () => {
     const link = path.join(base, 'link');
     await fs.symlink(dir, link);
     await take(link);
@@ -62,7 +62,7 @@ describe.skipIf(os.platform() === 'win32')('the directory of a lock', () => {
     expect(await lock.watch!.check()).toMatchObject({ path: link });
   });
 
-  test('is in place while what is in it changes, and when it was moved and a link stands for it', async () => {
+  test('is not lost when its content changes, or when it is moved and replaced by a link', async () => {
     await take();
     await fs.writeFile(path.join(dir, 'file'), 'text');
     await fs.rm(path.join(dir, 'file'));
@@ -73,14 +73,14 @@ describe.skipIf(os.platform() === 'win32')('the directory of a lock', () => {
   });
 });
 
-describe.skipIf(os.platform() === 'win32')('beside the directory', () => {
-  test('the lock file alone is watched: without it others could take the lock', async () => {
+describe.skipIf(os.platform() === 'win32')('other watched paths', () => {
+  test('include the lock file, whose removal would let others acquire the lock', async () => {
     await take();
     await fs.unlink(path.join(dir, 'LOCK'));
     expect(await lock.watch!.check()).toMatchObject({ path: path.join(dir, 'LOCK') });
   });
 
-  test('other paths are watched once they were added', async () => {
+  test('can be added', async () => {
     await take();
     const tables = path.join(dir, 'tables');
     await fs.mkdir(tables);
@@ -90,7 +90,7 @@ describe.skipIf(os.platform() === 'win32')('beside the directory', () => {
     expect(await lock.watch!.check()).toMatchObject({ path: tables });
   });
 
-  test('what is not there when it is added is not watched', async () => {
+  test('are ignored if they do not exist when added', async () => {
     await take();
     await lock.watch!.add(path.join(dir, 'nothing'));
     expect(await lock.watch!.check()).toBeUndefined();

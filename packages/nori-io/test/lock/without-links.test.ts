@@ -36,7 +36,7 @@ async function dead(nonce: string): Promise<string> {
 }
 
 test.each(['EPERM', 'ENOTSUP', 'ENOSYS', 'EINVAL'])(
-  'it is taken, refused to others and given back; %s',
+  'the lock is acquired, refused to others and released; %s',
   async (code) => {
     refuseLinks(code);
     const lock = await nodeFileSystem.lock(file);
@@ -47,7 +47,7 @@ test.each(['EPERM', 'ENOTSUP', 'ENOSYS', 'EINVAL'])(
   },
 );
 
-test('one of many gets it, time and again', async () => {
+test('exactly one contender wins each of many races', async () => {
   for (let round = 0; round < 8; round++) {
     if (round % 2 === 1) fs.writeFileSync(file, await dead('aa'));
     const takers = await Promise.allSettled(Array.from({ length: 8 }, () => nodeFileSystem.lock(file)));
@@ -60,7 +60,7 @@ test('one of many gets it, time and again', async () => {
   }
 });
 
-test.each([false, true])('takers that died half-way are succeeded; there was a lock: %s', async (wasLocked) => {
+test.each([false, true])('contenders that died during takeover are succeeded; existing lock: %s', async (wasLocked) => {
   if (wasLocked) fs.writeFileSync(file, await dead('aa'));
   const first = wasLocked ? 'aa' : '0';
   fs.mkdirSync(`${file}.after-${first}`);
@@ -73,12 +73,12 @@ test.each([false, true])('takers that died half-way are succeeded; there was a l
   expect(fs.readdirSync(dir)).toEqual([]);
 });
 
-test('a claim that goes while it is read holds nobody up', async () => {
+test('a claim that is removed while it is read does not block acquisition', async () => {
   const claim = `${file}.after-0`;
   fs.mkdirSync(claim);
   fs.writeFileSync(`${claim}/record`, await dead('bb'));
   const { open } = fs.promises;
-  // Its maker removes it between the moments at which it is opened and read.
+  // The claimant removes it between the open and the read.
   vi.spyOn(fs.promises, 'open').mockImplementation(async (target, ...how) => {
     const opened = await open(target, ...how);
     if (target === claim) fs.rmSync(claim, { recursive: true });

@@ -32,7 +32,7 @@ async function durableFile(fs: MemoryFileSystem, path: string, data: Uint8Array)
 }
 
 describe('a crash', () => {
-  test('loses what was not synced, and keeps it at best', async () => {
+  test('may lose or keep unsynced data', async () => {
     const fs = new MemoryFileSystem();
     const file = await durableFile(fs, '/a', bytes('durable'));
     await file.write([bytes('DURABLE and more')], 0);
@@ -43,7 +43,7 @@ describe('a crash', () => {
     expect(content(fs.crash(nothingSurvives), '/a')).toBe('DURABLE and more');
   });
 
-  test('keeps what was written through, and nothing else that was not synced', async () => {
+  test('keeps write-through data, but not other unsynced data', async () => {
     const fs = new MemoryFileSystem();
     const file = await durableFile(fs, '/a', new Uint8Array(3 * MEMORY_PAGE_BYTES).fill(1));
     await file.write([new Uint8Array(MEMORY_PAGE_BYTES).fill(2)], 0);
@@ -71,7 +71,7 @@ describe('a crash', () => {
     expect(await fs.crash(nothingSurvives).stat('/x/y')).toBeUndefined();
   });
 
-  test('keeps a name without the content that was never synced', async () => {
+  test('can keep a name without its unsynced content', async () => {
     const fs = new MemoryFileSystem();
     const file = await fs.open('/a', 'create');
     await file.write([bytes('content')], 0);
@@ -79,7 +79,7 @@ describe('a crash', () => {
     expect(content(fs.crash(nothingSurvives), '/a')).toBe('');
   });
 
-  test('leaves a rename done or not done, and a removed file back or gone', async () => {
+  test('keeps or undoes a rename or unlink atomically', async () => {
     const fs = new MemoryFileSystem();
     await durableFile(fs, '/current', bytes('old'));
     await durableFile(fs, '/gone', bytes('gone'));
@@ -151,7 +151,7 @@ describe('a crash', () => {
     }
   });
 
-  test('leaves one file under its two names', async () => {
+  test('preserves hard links', async () => {
     const fs = new MemoryFileSystem();
     const file = await durableFile(fs, '/a', new Uint8Array(20_000));
     await fs.link('/a', '/b');
@@ -166,7 +166,7 @@ describe('a crash', () => {
 });
 
 describe('the fingerprint of a crash', () => {
-  /** All there is to see of a file system, as text. */
+  /** The complete visible state of a file system, as text. */
   async function everything(fs: MemoryFileSystem): Promise<string> {
     const names = await fs.readdir('/');
     const seen: string[] = [];
@@ -177,7 +177,7 @@ describe('the fingerprint of a crash', () => {
     return seen.join('|');
   }
 
-  test(`is the same for the same outcome and another for another (seed ${SEED})`, async () => {
+  test(`is equal exactly for equal outcomes (seed ${SEED})`, async () => {
     const fs = new MemoryFileSystem();
     await durableFile(fs, '/current', bytes('old'));
     await durableFile(fs, '/gone', bytes('gone'));
@@ -215,7 +215,7 @@ describe('the fingerprint of a crash', () => {
   });
 });
 
-test('a kill keeps everything, but what was not durable still is not', async () => {
+test('a kill keeps all data but does not make it durable', async () => {
   const fs = new MemoryFileSystem();
   const file = await durableFile(fs, '/a', bytes('durable'));
   await file.write([bytes('DURABLE')], 0);
@@ -235,7 +235,7 @@ test('a kill keeps everything, but what was not durable still is not', async () 
 });
 
 describe('the hook', () => {
-  test('is called before each change, and sees the moment before it', async () => {
+  test('is called before each mutation takes effect', async () => {
     const fs = new MemoryFileSystem();
     const seen: MemoryOperation[] = [];
     const sizes: number[] = [];
@@ -273,7 +273,7 @@ describe('the hook', () => {
     expect(fs.stats()).toMatchObject({ mutations: 12, bytesWritten: 5, operations: { write: 2, read: 0 } });
   });
 
-  test('can refuse an operation, and hold one back', async () => {
+  test('can fail or delay an operation', async () => {
     const fs = new MemoryFileSystem();
     const file = await fs.open('/a', 'create');
     fs.onOperation = () => {
@@ -292,7 +292,7 @@ describe('the hook', () => {
 });
 
 describe('injected errors', () => {
-  test('strike by kind, path, and count', async () => {
+  test('match by kind, path and count', async () => {
     const fs = new MemoryFileSystem();
     const [a, b] = [await fs.open('/a', 'create'), await fs.open('/b', 'create')];
     const fault = fs.inject({ on: ['write', 'read'], path: /b$/, after: 1, times: 2, code: 'IO_PERMISSION' });
@@ -308,7 +308,7 @@ describe('injected errors', () => {
     await fs.unlink('/a');
   });
 
-  test('may do a part of a write', async () => {
+  test('can cause a partial write', async () => {
     const fs = new MemoryFileSystem();
     const file = await fs.open('/a', 'create');
     fs.inject({ on: 'write', code: 'IO_NO_SPACE', writtenFraction: 0.5 });
@@ -316,7 +316,7 @@ describe('injected errors', () => {
     expect(content(fs, '/a')).toBe('abcd');
   });
 
-  test('in a sync lose the bytes, although later syncs succeed, until they are written again', async () => {
+  test('in a sync lose the data until it is rewritten, although later syncs succeed', async () => {
     const fs = new MemoryFileSystem();
     const file = await durableFile(fs, '/a', bytes('old'));
     await file.write([bytes('new')], 0);
@@ -331,7 +331,7 @@ describe('injected errors', () => {
   });
 });
 
-test('a full disk takes what fits, refuses the rest, and gives space back', async () => {
+test('a full disk writes what fits, fails the rest, and reclaims freed space', async () => {
   const fs = new MemoryFileSystem({ capacityBytes: 3 * MEMORY_PAGE_BYTES });
   const file = await fs.open('/a', 'create');
   await file.write([new Uint8Array(100)], 0);

@@ -1,4 +1,4 @@
-// The simulated disk against the real one: the same random operations have the same results, as long as nothing crashes.
+// Differential test: without crashes, random operations have the same results in memory and on the real disk.
 import fs from 'node:fs/promises';
 import os from 'node:os';
 import path from 'node:path';
@@ -23,7 +23,7 @@ const OPERATIONS = [
   'look',
 ] as const;
 
-/** One of the two, with the files that are open on it. */
+/** One of the two file systems, with its open files. */
 class Side {
   readonly #fs: FileSystem;
   readonly #dir: string;
@@ -38,7 +38,7 @@ class Side {
     return this.#files.length;
   }
 
-  /** What the operation yields, or the code of its error, as text. */
+  /** The operation's result or error code, as text. */
   async perform(operation: (typeof OPERATIONS)[number], numbers: readonly number[]): Promise<string> {
     try {
       return await this.#attempt(operation, numbers);
@@ -100,7 +100,8 @@ test(`random operations have the same results on both (seed ${seed})`, async () 
         let operation = rng.pick(OPERATIONS);
         if (operation === 'rename' && real.openFiles > 20) operation = 'close';
         const numbers = [rng.int(100_000), rng.int(100_000), rng.int(100_000)];
-        // Directories are only looked at: Linux opens them for reading, and has errors of its own for renaming onto them.
+        // Directories are only listed, because Linux can open them for reading and has its own errors for renames onto
+        // them.
         const isDirectory = (number: number) => NAMES[number % NAMES.length] === 'sub';
         if (operation !== 'look' && (isDirectory(numbers[0]!) || isDirectory(numbers[1]!))) continue;
         const expected = await real.perform(operation, numbers);

@@ -18,7 +18,7 @@ async function tables(cache: BlockCache, count: number): Promise<SSTableReader[]
   return readers;
 }
 
-test('a second look-up of a key is a hit and reads nothing', async () => {
+test('a second lookup of a key hits the cache and reads nothing', async () => {
   const cache = new BlockCache({ bytesMax: 1 << 20 });
   const [table] = await tables(cache, 1);
   table!.get(entries[7]!.key);
@@ -28,7 +28,7 @@ test('a second look-up of a key is a hit and reads nothing', async () => {
   expect(table!.stats().reads).toBe(1);
 });
 
-test('tables share the bound, and values stay good when their blocks are evicted', async () => {
+test('tables share the memory limit, and values stay valid after eviction', async () => {
   const seed = seedFromEnv();
   const rng = new Rng(seed);
   const cache = new BlockCache({ bytesMax: 5000 });
@@ -62,7 +62,7 @@ test('closing a table drops its blocks and no others', async () => {
   expect(cache.stats()).toMatchObject({ blocks: 0, bytes: 0 });
 });
 
-test('a block in use survives a scan of blocks that are not', async () => {
+test('a hot block survives a scan of cold blocks', async () => {
   const cache = new BlockCache({ bytesMax: 8000 });
   const [table] = await tables(cache, 1);
   const hot = utf8('key:000003');
@@ -76,7 +76,7 @@ test('a block in use survives a scan of blocks that are not', async () => {
   expect(table!.stats().reads).toBe(before);
 });
 
-test('a cursor that does not fill the cache leaves it as it was', async () => {
+test('a cursor without fillCache does not change the cache', async () => {
   const cache = new BlockCache({ bytesMax: 1 << 20 });
   const [table] = await tables(cache, 1);
   table!.get(entries[200]!.key);
@@ -87,7 +87,7 @@ test('a cursor that does not fill the cache leaves it as it was', async () => {
   expect(cache.stats().blocks).toBe(1);
 });
 
-test('a cache without room, and one larger block than it, keep nothing', async () => {
+test('nothing is cached if the cache is empty or smaller than the block', async () => {
   for (const bytesMax of [0, 100]) {
     const cache = new BlockCache({ bytesMax });
     const [table] = await tables(cache, 1);
@@ -97,7 +97,7 @@ test('a cache without room, and one larger block than it, keep nothing', async (
   expect(() => new BlockCache({ bytesMax: -1 })).toThrow(expect.objectContaining({ code: 'SSTABLE_INVALID_OPTION' }));
 });
 
-test('a full cache takes a block at its second miss, so that what is read once drives out nothing', async () => {
+test('a full cache admits a block on its second miss, so single reads evict nothing', async () => {
   const cache = new BlockCache({ bytesMax: 12_000 });
   const [table, other] = await tables(cache, 2);
   for (const { key } of entries) table!.get(key);
@@ -108,7 +108,7 @@ test('a full cache takes a block at its second miss, so that what is read once d
   expect(cache.stats().evictions).toBeGreaterThan(full.evictions);
 });
 
-test('the bound holds whatever comes, and what is in use stays', async () => {
+test('the memory limit holds under any workload, and hot blocks stay', async () => {
   const seed = seedFromEnv();
   const rng = new Rng(seed);
   const fs = await memoryFileSystem();
@@ -139,7 +139,7 @@ test('the bound holds whatever comes, and what is in use stays', async () => {
   }
 });
 
-test('the blocks of a large table are dropped a part at a time, and all in the end', async () => {
+test('the blocks of a large closed table are dropped incrementally', async () => {
   const cache = new BlockCache({ bytesMax: 1 << 24 });
   const fs = await memoryFileSystem();
   const many = Array.from({ length: 24_000 }, (_, i) => put(`key:${String(i).padStart(6, '0')}`, 'value'));

@@ -18,7 +18,7 @@ describe.each([
   ['padded keys', (i: number) => `user:${String(i).padStart(11, '0')}`],
   ['binary keys', (i: number) => String.fromCharCode(i & 127, (i >> 7) & 127, (i >> 14) & 127)],
 ])('with %s', (_, keyOf) => {
-  test('every key is found, and about 1 % of the others', () => {
+  test('finds every key, with about 1% false positives', () => {
     const filter = filterOf(Array.from({ length: KEYS }, (_, i) => keyOf(i)));
     let found = 0;
     for (let i = 0; i < KEYS; i++) if (filter.mayContain(hashKey(utf8(keyOf(i)), hash))) found++;
@@ -34,7 +34,7 @@ test('a filter without keys finds nothing', () => {
   expect(filterOf([]).mayContain(hashKey(utf8('a'), hash))).toBe(false);
 });
 
-test('contents that are no filter are told from those of a later version', () => {
+test('distinguishes a corrupt filter from an unknown filter type', () => {
   const contents = new BloomFilterBuilder(10).build();
   expect(BloomFilter.decode(contents.subarray(0, 7))).toBe('corrupt');
   expect(BloomFilter.decode(contents.subarray(1))).toBe('corrupt');

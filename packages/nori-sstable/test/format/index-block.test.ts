@@ -1,4 +1,4 @@
-// The search in an index block, held to a plain one.
+// Compares the index search with a linear search.
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { compareKeys } from '../../src/compare.js';
@@ -13,7 +13,7 @@ interface Separator {
   readonly seq: number;
 }
 
-/** Bytes that often are alike, at the beginning and further on. */
+/** Random bytes that often share a prefix or a later run. */
 const part = (lengthMax: number) =>
   fc.array(fc.oneof(fc.constantFrom(0, 1, 0xff), fc.integer({ min: 0, max: 255 })), { maxLength: lengthMax });
 const keys = fc
@@ -30,7 +30,7 @@ const keys = fc
 
 const order = (a: Separator, b: Separator): number => compareKeys(a.key, b.key) || b.seq - a.seq;
 
-test('a search finds what a look at every separator finds', () => {
+test('find agrees with a linear search of the separators', () => {
   fc.assert(
     fc.property(keys, fc.integer({ min: 1, max: 3 }), (sought, versions) => {
       const separators = sought

@@ -7,7 +7,7 @@ const hashOf = (key: string) => {
   return [h1 >>> 0, h2 >>> 0];
 };
 
-test('the second hash is MurmurHash3_x86_32 with seed 0x9747b28c, as other implementations have it', () => {
+test('h2 matches reference MurmurHash3_x86_32 with seed 0x9747b28c', () => {
   expect(hashOf('')[1]).toBe(0xebb6c228);
   expect(hashOf('a')[1]).toBe(0x7fa09ea6);
   expect(hashOf('abc')[1]).toBe(0xc84a62dd);
@@ -16,7 +16,7 @@ test('the second hash is MurmurHash3_x86_32 with seed 0x9747b28c, as other imple
   expect(hashOf('The quick brown fox jumps over the lazy dog')[1]).toBe(0x2fa826cd);
 });
 
-test('the first hash is MurmurHash3_x86_32 with seed 0, as other implementations have it', () => {
+test('h1 matches reference MurmurHash3_x86_32 with seed 0', () => {
   expect(hashOf('')[0]).toBe(0);
   expect(hashOf('hello')[0]).toBe(0x248bfa47);
   expect(hashOf('hello, world')[0]).toBe(0x149bbb7f);

@@ -1,5 +1,4 @@
-// What the golden files of features added to version 1 hold: a two-level index, and each compression. They were written once and must
-// not change.
+// Contents of the golden files for the two-level index and each codec. These must not change.
 import type { SSTableWriterOptions, TableEntry } from '../../src/index.js';
 import { put } from '../support.js';
 

@@ -1,5 +1,5 @@
-// What the golden file v1.sst holds: entries of every kind, several blocks, versions of one key across blocks. The file was written once by
-// format version 1 and must not change; a later version gets a file of its own.
+// Contents of v1.sst: every entry kind, several blocks, and versions of one key across blocks. It must not change. A
+// later format version gets its own file.
 import type { SSTableWriterOptions, TableEntry } from '../../src/index.js';
 import { put, utf8 } from '../support.js';
 

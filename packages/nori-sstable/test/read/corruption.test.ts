@@ -1,4 +1,4 @@
-// Damage anywhere: it is found and named, or it changes nothing. Never a wrong value, an endless loop or an error of another kind.
+// Corruption anywhere is either reported or harmless. It never causes a wrong value, a hang or an untyped error.
 import { crc32c, readU32LE, readU64LE, writeU32LE, writeU64LE, writeVarint } from 'nori-io';
 import type { MemoryFileSystem } from 'nori-io/memory';
 import { Rng, seedFromEnv } from 'nori-testkit';
@@ -34,7 +34,7 @@ for (let i = 0; i < 24; i++) {
 
 type Options = Parameters<typeof writeTable>[3];
 
-/** What the parts of a table can look like. `indexPartitionBytes` is below the usual, for the entries are few. */
+/** Table variants. `indexPartitionBytes` is small because there are few entries. */
 const VARIANTS: readonly (readonly [name: string, options: NonNullable<Options>])[] = [
   ['plain', { blockBytes: 150, restartInterval: 4 }],
   ['with a two-level index', { blockBytes: 64, restartInterval: 4, indexPartitionBytes: 64 }],
@@ -42,7 +42,7 @@ const VARIANTS: readonly (readonly [name: string, options: NonNullable<Options>]
   ['with deflate', { blockBytes: 400, compression: 'deflate' }],
 ];
 
-// An index has two levels from 32 partitions on: with long keys it gets there with few entries.
+// Long keys reach the 32 partitions of a two-level index with few entries.
 const longKey = (key: Uint8Array): Uint8Array => Uint8Array.of(...new Array<number>(90).fill(0x2e), ...key);
 
 /** The entries of a variant. */
@@ -68,7 +68,7 @@ async function codeOf(read: () => Promise<unknown>): Promise<string | undefined>
   }
 }
 
-/** Reads all it can from the table in every way; what it gets must be right. Returns the code of the first error. */
+/** Reads the table in every way and checks all results. Returns the code of the first error. */
 async function readEverything(
   fs: MemoryFileSystem,
   isRightAlways = true,
@@ -114,13 +114,13 @@ async function readEverything(
 }
 
 test.each(VARIANTS)(
-  'a change of any byte is found, and no wrong entry is read: %s',
+  'any changed byte is detected, and no wrong entry is returned: %s',
   async (_, options) => {
     const { fs, bytes } = await original(options);
     const all = entriesOf(options);
     expect(await readEverything(fs, true, all)).toBeUndefined();
     const rng = new Rng(seed);
-    // Some of them, others each time; of the largest table fewer.
+    // Test a random sample of offsets, and fewer in the largest table.
     const stepMax = options.indexPartitionBytes ? 160 : 5;
     for (let at = 0; at < bytes.length; at += 1 + rng.int(stepMax)) {
       const damaged = bytes.slice();
@@ -132,7 +132,7 @@ test.each(VARIANTS)(
   120_000,
 );
 
-test.each(VARIANTS)('look-ups, cursors and verify name the damaged block: %s', async (_, options) => {
+test.each(VARIANTS)('lookups, cursors and verify name the corrupt block: %s', async (_, options) => {
   const { fs, bytes } = await original(options);
   const table = await SSTableReader.open({ fs, path: PATH });
   expect(table.properties.compression).toBe(options.compression ?? 'none');
@@ -163,7 +163,7 @@ test.each(VARIANTS)('look-ups, cursors and verify name the damaged block: %s', a
   }
 });
 
-test('a claimed size beyond any block takes no memory', async () => {
+test('an oversized declared block size allocates nothing', async () => {
   const { fs, bytes } = await original(VARIANTS[2]![1]);
   const block = blocksOf(bytes).find(({ offset, size }) => bytes[offset + size] === 1)!;
   writeVarint(bytes, block.offset, 68_000_000);
@@ -178,7 +178,7 @@ test('a claimed size beyond any block takes no memory', async () => {
   });
 });
 
-test('the error says which part is damaged, and where it begins', async () => {
+test('the error names the corrupt part and its offset', async () => {
   const { fs, bytes } = await original();
   const footer = bytes.length - FOOTER_BYTES;
   const indexOffset = readU64LE(bytes, footer);
@@ -209,7 +209,7 @@ test('the error says which part is damaged, and where it begins', async () => {
   expect(message).toContain('offset 0');
 });
 
-test('a table cut short anywhere is not taken for one', async () => {
+test('a table truncated anywhere is rejected', async () => {
   const { fs, bytes } = await original();
   for (let length = 0; length < bytes.length; length++) {
     await writeBytes(fs, PATH, bytes.slice(0, length));
@@ -217,7 +217,7 @@ test('a table cut short anywhere is not taken for one', async () => {
   }
 });
 
-test('a table of which a part was lost after it was opened gives typed errors', async () => {
+test('a table truncated after opening gives typed errors', async () => {
   const { fs, bytes } = await original();
   const table = await SSTableReader.open({ fs, path: PATH });
   const file = await fs.open(PATH, 'write');
@@ -226,7 +226,7 @@ test('a table of which a part was lost after it was opened gives typed errors', 
   await file.close();
 });
 
-test('required features and compression types of later versions are refused by name', async () => {
+test('unknown required features and compression types are rejected by name', async () => {
   const { fs, bytes } = await original();
   const footer = bytes.length - FOOTER_BYTES;
   const later = bytes.slice();
@@ -256,7 +256,7 @@ test('required features and compression types of later versions are refused by n
 });
 
 describe('arbitrary bytes', () => {
-  test('are refused with a typed error', async () => {
+  test('are rejected with a typed error', async () => {
     const rng = new Rng(seed);
     const fs = await memoryFileSystem();
     for (let i = 0; i < 600; i++) {
@@ -279,7 +279,7 @@ describe('arbitrary bytes', () => {
     }
   });
 
-  test('under valid checksums end in typed errors or in nonsense, but do end', async () => {
+  test('with valid checksums give typed errors or garbage, but terminate', async () => {
     const rng = new Rng(seed);
     const fs = await memoryFileSystem();
     for (let i = 0; i < 700; i++) {

@@ -1,5 +1,5 @@
-// Values are views into memory that others share. A stream of bytes takes the memory of what it is given away from all of them: on
-// Node 20 and 22 whatever that is, later only what is not marked. Tables then read again.
+// Values are views into shared buffers. Enqueuing one in a byte stream detaches the whole buffer: always on Node 20 and
+// 22, and later only if it is not marked untransferable. The table must then read the block again.
 import { expect, test } from 'vitest';
 import { copyOut } from '../../src/copy.js';
 import { BlockCache, type SSTableReader, SSTableWriter, type TableCursor } from '../../src/index.js';
@@ -10,12 +10,12 @@ const keyAt = (i: number): string => `key:${String(i).padStart(4, '0')}`;
 const entriesOf = (valueBytes: number, length = 120) =>
   Array.from({ length }, (_, i) => put(keyAt(i), `${i}`.padEnd(valueBytes, '.')));
 
-/** As a web server does with the body of an answer. */
+/** Enqueues the bytes in a byte stream, as a web server does with a response body. */
 function hand(bytes: Uint8Array): void {
   try {
     new ReadableStream({ type: 'bytes', start: (controller) => controller.enqueue(bytes) });
   } catch (error) {
-    // Later versions of Node refuse to take what is marked.
+    // Later Node versions throw for an untransferable buffer.
     expect(error).toBeInstanceOf(TypeError);
   }
 }
@@ -30,7 +30,7 @@ const VALUE_BYTES = [10, 300, 3000, 70_000];
 const CACHES = { 'a large cache': 1 << 26, 'a full cache': 200_000, 'no cache': 0 };
 
 test.each(Object.entries(CACHES))(
-  'look-ups are right after a value was handed to a stream; %s',
+  'lookups are correct after a value is enqueued in a stream; %s',
   async (_, bytesMax) => {
     for (const valueBytes of VALUE_BYTES) {
       const entries = entriesOf(valueBytes);
@@ -50,13 +50,13 @@ test.each(Object.entries(CACHES))(
   },
 );
 
-test('blocks that are gone leave the cache when it needs room, and are not kept as they are', async () => {
+test('eviction drops detached blocks instead of copying them forward', async () => {
   const entries = entriesOf(100);
   const cache = new BlockCache({ bytesMax: 12_000 });
   const table = await tableOf(entries, { blockBytes: 256 }, { cache });
   for (let round = 0; round < 20; round++) {
     for (let i = 0; i < entries.length; i++) {
-      // Twice, so that the full cache takes it and means to keep it.
+      // Read twice, so that the full cache admits the block and would keep it.
       const values = [0, 1, 2].map(() => table.get(entries[i]!.key)!.value);
       expect(text(values[2]!)).toBe(text(entries[i]!.value));
       if ((i + round) % 7 === 0) hand(values[2]!);
@@ -72,7 +72,7 @@ const CURSORS = {
   'block by block': { fillCache: false, readAheadBytes: 0 },
 };
 
-test.each(Object.entries(CURSORS))('a cursor goes on when values are taken from it; %s', async (_, options) => {
+test.each(Object.entries(CURSORS))('a cursor continues after its values are detached; %s', async (_, options) => {
   for (const compression of COMPRESSIONS) {
     const entries = entriesOf(300, 30);
     const table = await tableOf(entries, { compression }, { cache: new BlockCache({ bytesMax: 1 << 20 }) });
@@ -85,7 +85,7 @@ test.each(Object.entries(CURSORS))('a cursor goes on when values are taken from 
     for (const entry of entries) {
       expect(shown(cursor)).toBe(shown(entry));
       take(cursor);
-      // Where it stands, all can be asked for once more, in any order.
+      // The current entry's fields can be read again in any order.
       const { valueStart, valueMemory, valueLength } = cursor;
       expect(text(new Uint8Array(valueMemory.buffer, valueMemory.byteOffset + valueStart, valueLength))).toBe(
         text(entry.value),
@@ -113,7 +113,7 @@ test.each(Object.entries(CURSORS))('a cursor goes on when values are taken from 
   }
 });
 
-test('a scan that hands each value on reads little more than the table', async () => {
+test('a scan that detaches every value reads little more than the table', async () => {
   const entries = entriesOf(300);
   const table = await tableOf(entries, { blockBytes: 1024 });
   const cursor = table.cursor({ fillCache: false });
@@ -125,7 +125,7 @@ test('a scan that hands each value on reads little more than the table', async (
   await table.close();
 });
 
-test('copies that were taken away do not keep others from being made', () => {
+test('copyOut works after an earlier copy is detached', () => {
   const source = utf8('some bytes');
   for (const length of [0, 1, 5]) {
     const copy = copyOut(source, 0, length);
@@ -136,7 +136,7 @@ test('copies that were taken away do not keep others from being made', () => {
   }
 });
 
-test('keys and values that were taken are refused by a writer, and empty ones are not', async () => {
+test('a writer rejects detached keys and values, but accepts empty ones', async () => {
   const writer = await SSTableWriter.create({ fs: await memoryFileSystem(), path: PATH });
   const taken = utf8('taken');
   structuredClone(null, { transfer: [taken.buffer as ArrayBuffer] });
@@ -148,7 +148,7 @@ test('keys and values that were taken are refused by a writer, and empty ones ar
   await writer.abandon();
 });
 
-test('who takes the keys among the properties takes nothing from the table', async () => {
+test('detaching the keys in the properties does not affect the table', async () => {
   const table = await tableOf(entriesOf(10), { properties: [['user', utf8('mine')]] });
   for (const item of table.dump()) {
     if (item.type !== 'properties') continue;
@@ -161,7 +161,7 @@ test('who takes the keys among the properties takes nothing from the table', asy
   await table.close();
 });
 
-/** Also of what has no bytes, which streams do not take. */
+/** Also detaches empty arrays, which streams do not accept. */
 function takeWholly(bytes: Uint8Array): void {
   const whole = new Uint8Array(bytes.buffer);
   if (whole.length > 0) hand(whole);

@@ -1,4 +1,4 @@
-// Cursors that read everything into the same memory: nothing that they know of one block may be taken for another's.
+// A cursor with `reuseMemory` must not apply the state of one block to the next.
 import { expect, test } from 'vitest';
 import { SSTableReader, type TableEntry } from '../../src/index.js';
 import { entryAt, memoryFileSystem, PATH, put, readBytes, tableOf, writeBytes, writeTable } from '../support.js';
@@ -12,7 +12,7 @@ const BLOCKS = { blockBytes: 240 };
 /** One block at a time. */
 const REUSING = { fillCache: false, readAheadBytes: 1, reuseMemory: true };
 
-test('a step backward finds the entry before, not where one was in the block before', async () => {
+test('prev does not use entry offsets from the previous block', async () => {
   const table = await tableOf(entries, BLOCKS);
   expect(table.properties.dataBlocks).toBe(2);
   const cursor = table.cursor(REUSING);
@@ -27,7 +27,7 @@ test('a step backward finds the entry before, not where one was in the block bef
   await table.close();
 });
 
-test('after a damaged block the one before is read again', async () => {
+test('the previous block is reread after a corrupt block', async () => {
   const fs = await memoryFileSystem();
   const { dataBytes } = await writeTable(fs, PATH, entries, BLOCKS);
   const bytes = await readBytes(fs, PATH);

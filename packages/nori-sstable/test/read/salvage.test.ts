@@ -1,5 +1,5 @@
-// What a salvage gives of a damaged table: entries of the original only, all that lie outside of what it says is lost, and
-// nothing lost that is not damaged.
+// Salvage returns only original entries, returns all entries outside the reported lost ranges, and reports only corrupt
+// ranges as lost.
 import { crc32c, writeU32LE } from 'nori-io';
 import type { MemoryFileSystem } from 'nori-io/memory';
 import { Rng, seedFromEnv } from 'nori-testkit';
@@ -54,13 +54,13 @@ const isIn = (key: Uint8Array, { from, to }: Lost): boolean =>
   (from === undefined || compareKeys(key, from) >= 0) && compareKeys(key, to) <= 0;
 
 describe.each(VARIANTS)('a table %s', (_, options) => {
-  test('gives all its entries when it is sound', async () => {
+  test('yields all entries when intact', async () => {
     const { found, lost, damaged } = await salvage(await original(options));
     expect(found.map(nameOf)).toEqual(entries.map(nameOf));
     expect([lost, damaged]).toEqual([[], []]);
   });
 
-  test('with any byte changed gives what is outside of the damage, and says what is lost', async () => {
+  test('with any byte changed yields the intact entries and reports the lost range', async () => {
     const seed = seedFromEnv();
     const rng = new Rng(seed);
     const bytes = await original(options);
@@ -87,7 +87,7 @@ describe.each(VARIANTS)('a table %s', (_, options) => {
   });
 });
 
-test('a block that was written to the place of another is lost, not taken for it', async () => {
+test('a misdirected block is reported as lost', async () => {
   // Entries of one size, so that blocks are of one size.
   const same = Array.from({ length: 60 }, (_, i) => put(`key${String(i).padStart(3, '0')}`, 'x'.repeat(20)));
   const fs = await memoryFileSystem();
@@ -111,7 +111,7 @@ test('a block that was written to the place of another is lost, not taken for it
   expect(new Set(found.map(nameOf)).size).toBe(found.length);
 });
 
-test('a disk that cannot read a part of the file loses that part', async () => {
+test('an unreadable range of the file loses only that range', async () => {
   const bytes = await original(VARIANTS[0]![1]);
   const fs = await memoryFileSystem();
   await writeBytes(fs, PATH, bytes);
@@ -122,7 +122,7 @@ test('a disk that cannot read a part of the file loses that part', async () => {
   expect(found.length).toBeLessThan(entries.length);
 });
 
-test('a table of a later version is refused', async () => {
+test('a table of a later version is rejected', async () => {
   const bytes = await original(VARIANTS[0]![1]);
   const footer = bytes.length - 96;
   writeU32LE(bytes, footer + 80, 2);

@@ -29,8 +29,8 @@ test('the package exports what it promises', () => {
   ]);
 });
 
-describe('look-ups', () => {
-  test('give the newest version that may be seen, tombstones included', async () => {
+describe('lookups', () => {
+  test('return the newest visible version, including tombstones', async () => {
     const table = await tableOf([put('a', 'new', 9), { ...put('a', '', 5), kind: 2 }, put('a', 'old', 2, 77)]);
     const key = utf8('a');
     expect(table.get(key)).toEqual(put('a', 'new', 9));
@@ -40,7 +40,7 @@ describe('look-ups', () => {
     expect(table.get(utf8('b'))).toBeUndefined();
   });
 
-  test('give the key that was asked for, and a value that may be kept', async () => {
+  test('return the requested key and a value that stays valid', async () => {
     const table = await tableOf(users, { blockBytes: 200 }, { cache: new BlockCache({ bytesMax: 1000 }) });
     const key = utf8('user:0007');
     const found = table.get(key)!;
@@ -51,14 +51,14 @@ describe('look-ups', () => {
     expect(text(found.value)).toBe('name 7');
   });
 
-  test('take a hash that was computed before', async () => {
+  test('accept a precomputed hash', async () => {
     const table = await tableOf(users);
     const hash = hashKey(utf8('user:0100'), new KeyHash());
     expect(table.mayContain(hash)).toBe(true);
     expect(table.get(utf8('user:0100'), 1000, hash)?.seq).toBe(100);
   });
 
-  test('of absent keys are answered by the filter, without a read', async () => {
+  test('of absent keys are stopped by the filter without a read', async () => {
     const table = await tableOf(users);
     for (let i = 0; i < 1000; i++) expect(table.get(utf8(`user:0000:${i}`))).toBeUndefined();
     const { filterNegatives, reads, pinnedBytes } = table.stats();
@@ -67,7 +67,7 @@ describe('look-ups', () => {
     expect(pinnedBytes).toBeGreaterThan((300 * 10) / 8);
   });
 
-  test('of keys expected here ask the filter only before a read', async () => {
+  test('with getExpected check the filter only before a read', async () => {
     const absent = Array.from({ length: 1000 }, (_, i) => utf8(`user:0000:${i}`));
     const uncached = await tableOf(users);
     for (const key of absent) expect(uncached.getExpected(key)).toBeUndefined();
@@ -86,7 +86,7 @@ describe('look-ups', () => {
     await table.close();
   });
 
-  test('find keys in one block by the thousand, with long common prefixes and many versions', async () => {
+  test('find thousands of keys in one block, with long common prefixes and many versions', async () => {
     const entries = Array.from({ length: 400 }, (_, i) =>
       put(`${'p'.repeat(300)}${String(i).padStart(9, '0')}`, `${i}`, i),
     );
@@ -101,7 +101,7 @@ describe('look-ups', () => {
 });
 
 describe('cursors', () => {
-  test('may be given their own key', async () => {
+  test('can seek to their own key buffer', async () => {
     const table = await tableOf(users, { blockBytes: 200 });
     const cursor = table.cursor();
     cursor.seek(utf8('user:0123'));
@@ -113,7 +113,7 @@ describe('cursors', () => {
     expect(text(cursor.key)).toBe('user:0122');
   });
 
-  test('hide what is newer than maxSeq', async () => {
+  test('hide entries newer than maxSeq', async () => {
     const table = await tableOf(users, { blockBytes: 200 });
     const cursor = table.cursor({ maxSeq: 3 });
     cursor.last();
@@ -153,7 +153,7 @@ test('reads are metered', async () => {
 });
 
 describe('closing', () => {
-  test('is idempotent, and ends look-ups, cursors and checks with a typed error', async () => {
+  test('is idempotent, and later lookups, cursors and verify throw a typed error', async () => {
     const table = await tableOf(users, { blockBytes: 200 });
     const cursor = table.cursor();
     cursor.first();
@@ -196,8 +196,8 @@ describe('closing', () => {
   });
 });
 
-describe('failures of the file system', () => {
-  test('pass through a look-up, which works again afterwards', async () => {
+describe('file system errors', () => {
+  test('propagate from a lookup, which succeeds on retry', async () => {
     const fs = await memoryFileSystem();
     await writeTable(fs, PATH, users);
     const table = await SSTableReader.open({ fs, path: PATH });
@@ -211,12 +211,12 @@ describe('failures of the file system', () => {
     expect(table.get(utf8('user:0001'))?.seq).toBe(1);
   });
 
-  test('of a missing table are told as such', async () => {
+  test('report a missing table as such', async () => {
     const fs = await memoryFileSystem();
     await expect(SSTableReader.open({ fs, path: PATH })).rejects.toMatchObject({ code: 'IO_NOT_FOUND' });
   });
 
-  test('while writing end in finish or in a later add, and the table can be abandoned', async () => {
+  test('during writing surface in finish or a later add, and the table can be abandoned', async () => {
     for (const on of ['write', 'datasync'] as const) {
       const fs = await memoryFileSystem();
       const writer = await SSTableWriter.create({ fs, path: PATH });
@@ -239,7 +239,7 @@ describe('failures of the file system', () => {
   });
 });
 
-test('a check can be stopped', async () => {
+test('verify can be aborted', async () => {
   const table = await tableOf(users);
   await expect(table.verify({ signal: AbortSignal.abort(new Error('enough')) })).rejects.toThrow('enough');
 });

@@ -1,4 +1,4 @@
-// Indexes in two levels: when a table gets one, what stays in memory, what goes through the cache.
+// Two-level indexes: when a table gets one, what is pinned, and what is cached.
 import { expect, test } from 'vitest';
 import { BlockCache, SSTableReader, type TableEntry } from '../../src/index.js';
 import { memoryFileSystem, PATH, put, tableOf, utf8, writeTable } from '../support.js';
@@ -19,7 +19,7 @@ test('an index gets two levels when it is larger than 32 partitions, not before'
   expect(await many.verify()).toMatchObject({ entries: KEYS, blocks: many.properties.dataBlocks });
 });
 
-test('only the upper level stays in memory', async () => {
+test('only the top level is pinned', async () => {
   const options = { blockBytes: 64, bloomBitsPerKey: 0 };
   const whole = await tableOf(entries, options);
   const parted = await tableOf(entries, { ...options, indexPartitionBytes: 512 });
@@ -27,7 +27,7 @@ test('only the upper level stays in memory', async () => {
   expect(parted.stats().pinnedBytes).toBeLessThan(whole.stats().pinnedBytes / 8);
 });
 
-test('partitions go through the cache, and are counted apart from data blocks', async () => {
+test('partitions are cached, and counted separately from data blocks', async () => {
   const cache = new BlockCache({ bytesMax: 1 << 20 });
   const table = await tableOf(entries, small, { cache });
   expect(cache.stats().pinnedBytes).toBe(table.stats().pinnedBytes);
@@ -44,7 +44,7 @@ test('partitions go through the cache, and are counted apart from data blocks', 
   expect(cache.stats()).toMatchObject({ blocks: 0, bytes: 0, pinnedBytes: 0 });
 });
 
-test('what is read under a cache too small for a partition is right', async () => {
+test('reads are correct with a cache smaller than a partition', async () => {
   for (const bytesMax of [0, 2000, 6000]) {
     const cache = new BlockCache({ bytesMax });
     const table = await tableOf(entries, small, { cache });
@@ -73,7 +73,7 @@ test('approximate offsets grow with the key, from nothing to all of the data', a
   }
 });
 
-test('opening reads once what stays in memory, and no partition', async () => {
+test('opening reads the pinned metadata once, and no partition', async () => {
   const fs = await memoryFileSystem();
   const { fileBytes } = await writeTable(fs, PATH, entries, small);
   const reads: number[] = [];

@@ -33,7 +33,7 @@ describe('the order of entries', () => {
   });
 });
 
-test('a value can be taken from where it lies in larger memory, shared or not', async () => {
+test('addFrom reads a value from a larger buffer, shared or not', async () => {
   const entries = Array.from({ length: 400 }, (_, i) =>
     put(String(i).padStart(4, '0'), new Uint8Array(i).fill(i), 1, i % 7 === 0 ? 99 : 0),
   );
@@ -70,7 +70,7 @@ test('a value can be taken from where it lies in larger memory, shared or not', 
 });
 
 describe('limits', () => {
-  test('of an entry are checked, and a refused entry leaves no trace', async () => {
+  test('are checked for each entry, and a rejected entry leaves no trace', async () => {
     const { fs, writer } = await newWriter();
     const add = (key: Uint8Array, seq: number, kind: number, expiresAtMs: number, value = EMPTY) =>
       writer.add(key, seq, kind as 1, expiresAtMs, value);
@@ -85,7 +85,7 @@ describe('limits', () => {
     expect(table.properties.entries).toBe(0);
   });
 
-  test('text in place of bytes is refused, by the writer and by readers', async () => {
+  test('reject strings in place of bytes, in the writer and the reader', async () => {
     const { fs, writer } = await newWriter();
     const text = 'user:1' as unknown as Uint8Array;
     const refused = code('SSTABLE_INVALID_OPTION');
@@ -103,7 +103,7 @@ describe('limits', () => {
     expect(() => table.cursor().seekForPrev(text)).toThrow(refused);
   });
 
-  test('are reached by the longest key, the largest numbers and a large value', async () => {
+  test('allow the longest key, the largest numbers and a large value', async () => {
     const key = new Uint8Array(KEY_BYTES_MAX).fill(0xff);
     const value = new Uint8Array(3_000_000).fill(7);
     const entry = { key, seq: Number.MAX_SAFE_INTEGER, kind: 1, expiresAtMs: Number.MAX_SAFE_INTEGER, value } as const;
@@ -116,7 +116,7 @@ describe('limits', () => {
     await table.verify();
   });
 
-  test('of options are checked by name', async () => {
+  test('on options are reported by name', async () => {
     const fs = await memoryFileSystem();
     const refusedOptions = [
       { blockBytes: 63 },
@@ -186,7 +186,7 @@ test('properties describe the table, and are the same when it is opened', async 
   expect(table.properties.extra).toEqual(new Map([['owner', utf8('me')]]));
 });
 
-test('a table without entries is one, and finds nothing', async () => {
+test('an empty table is valid and finds nothing', async () => {
   const table = await tableOf([]);
   expect(table.properties).toMatchObject({ entries: 0, smallestKey: EMPTY, largestKey: EMPTY, smallestSeq: 0 });
   expect(table.get(EMPTY)).toBeUndefined();
@@ -212,7 +212,7 @@ test('blocks stay within their size unless one entry is larger', async () => {
   expect(blocks.filter(({ size }) => size > 1000)).toHaveLength(1);
 });
 
-test('both variants write the same bytes, and the estimate of the size is close', async () => {
+test('sync and async writers produce the same bytes, and the size estimate is close', async () => {
   const fs = await memoryFileSystem();
   const entries = randomEntries(new Rng(seedFromEnv()), 3000);
   await writeTable(fs, '/async.sst', entries);
@@ -229,7 +229,7 @@ test('both variants write the same bytes, and the estimate of the size is close'
   table.closeSync();
 });
 
-test('a table of several chunks is written completely, without waiting and with', async () => {
+test('a table of several chunks is written completely, with and without drain', async () => {
   for (const isDraining of [false, true]) {
     const { fs, writer } = await newWriter();
     const value = new Uint8Array(1000);
@@ -244,7 +244,7 @@ test('a table of several chunks is written completely, without waiting and with'
   }
 });
 
-describe('the end of a writer', () => {
+describe('finishing and abandoning', () => {
   test('finishing makes the data durable', async () => {
     const fs = await memoryFileSystem();
     await writeTable(fs, PATH, [put('a', 'b')]);
@@ -253,7 +253,7 @@ describe('the end of a writer', () => {
     expect(table.get(utf8('a'))?.value).toEqual(utf8('b'));
   });
 
-  test('abandoning removes the file; so does leaving the scope', async () => {
+  test('abandoning or disposing the writer removes the file', async () => {
     const fs = await memoryFileSystem();
     const writer = await SSTableWriter.create({ fs, path: PATH });
     for (let i = 0; i < 3; i++) writer.add(Uint8Array.of(i), 1, 1, 0, new Uint8Array(400_000));
@@ -265,7 +265,7 @@ describe('the end of a writer', () => {
     expect(await fs.readdir('/')).toEqual([]);
   });
 
-  test('a finished table is not removed, and takes no more entries', async () => {
+  test('a finished table is not removed, and rejects further entries', async () => {
     const { fs, writer } = await newWriter();
     await writer.finish();
     await writer.abandon();
@@ -274,7 +274,7 @@ describe('the end of a writer', () => {
     await expect(writer.finish()).rejects.toMatchObject({ code: 'SSTABLE_CLOSED' });
   });
 
-  test('finishSync is refused by a writer that was made by create', async () => {
+  test('finishSync is rejected on an asynchronous writer', async () => {
     const { writer } = await newWriter();
     expect(() => writer.finishSync()).toThrow(code('SSTABLE_INVALID_OPTION'));
     await writer.finish();

@@ -11,25 +11,22 @@ const dead = (id: string, from: string, incarnation = 1) =>
   ({ type: 'dead', id, incarnation, from, suspectedBy: [from] }) as const;
 const left = (id: string, incarnation = 1) => ({ type: 'left', id, incarnation }) as const;
 
-describe('of one incarnation', () => {
+describe('within one incarnation', () => {
   const steps = [alive('b', 1), suspect('b', 'c'), dead('b', 'c'), left('b')];
   const states = ['alive', 'suspect', 'dead', 'left'];
-  test.each([0, 1, 2, 3])(
-    'what was said comes to the same in any order, beginning with the message number %i',
-    (first) => {
-      const node = new Harness(['b', 'c', 'd']);
-      let furthest = 0;
-      for (let i = 0; i < 4; i++) {
-        const at = (first + i * 3) % 4;
-        node.packet('c', steps[at]!);
-        furthest = Math.max(furthest, at);
-        expect(node.state('b')).toBe(states[furthest]);
-      }
-    },
-  );
+  test.each([0, 1, 2, 3])('messages give the same state in any order, starting with message %i', (first) => {
+    const node = new Harness(['b', 'c', 'd']);
+    let furthest = 0;
+    for (let i = 0; i < 4; i++) {
+      const at = (first + i * 3) % 4;
+      node.packet('c', steps[at]!);
+      furthest = Math.max(furthest, at);
+      expect(node.state('b')).toBe(states[furthest]);
+    }
+  });
 });
 
-test('only a higher incarnation brings a dead member back', () => {
+test('only a higher incarnation revives a dead member', () => {
   const node = new Harness(['b', 'c', 'd']);
   node.packet('c', dead('b', 'c', 3));
   node.packet('c', alive('b', 3));
@@ -39,7 +36,7 @@ test('only a higher incarnation brings a dead member back', () => {
   ]);
 });
 
-test('a dead member that is accused anew needs to rise above that as well', () => {
+test('a dead member must also exceed a later accusation', () => {
   const node = new Harness(['b', 'c', 'd']);
   node.packet('c', dead('b', 'c', 3));
   node.packet('c', dead('b', 'd', 5));
@@ -47,10 +44,10 @@ test('a dead member that is accused anew needs to rise above that as well', () =
   expect(node.state('b')).toBe('dead');
 });
 
-describe('an incarnation that nobody can have come to', () => {
+describe('an implausibly high incarnation', () => {
   const last = Number.MAX_SAFE_INTEGER;
 
-  test('is not risen above: there would be no number left', () => {
+  test('is not refuted, which would exhaust the incarnation numbers', () => {
     const node = new Harness(['b', 'c']);
     const ping = { type: 'ping', seq: 1, target: 'a', boot: 7, incarnation: last, from: 'c' } as const;
     const about = [alive('a', last), suspect('a', 'c', last), dead('a', 'c', last), left('a', last), ping];
@@ -65,7 +62,7 @@ describe('an incarnation that nobody can have come to', () => {
     expect(node.core.incarnation).toBe(1);
   });
 
-  test('is not believed of others, who could never refute it', () => {
+  test('is ignored for other members, which could never refute it', () => {
     const node = new Harness(['b', 'c']);
     for (const message of [alive('b', last), suspect('b', 'c', last), dead('b', 'c', last), left('b', last)]) {
       expect(node.packet('c', message)).toContainEqual({ type: 'ignored', reason: 'far-future' });
@@ -77,11 +74,11 @@ describe('an incarnation that nobody can have come to', () => {
 });
 
 describe('a suspicion', () => {
-  test('of three members lasts longest unless the third confirms it', () => {
+  test('among three members has the maximum timeout unless the third confirms it', () => {
     const unconfirmed = new Harness(['b', 'c']);
     unconfirmed.packet('c', suspect('b', 'c'));
     unconfirmed.runAnswering(11_990, ['b']);
-    // This node has probed it meanwhile without an answer, which is a confirmation.
+    // This node's own failed probe counts as a confirmation.
     expect(unconfirmed.state('b')).toBe('dead');
     const alone = new Harness(['b', 'c']);
     alone.packet('c', suspect('b', 'c'));
@@ -93,13 +90,13 @@ describe('a suspicion', () => {
     expect(alone.core.entry('b')?.suspicion?.deadlineMs).toBe(2_000);
   });
 
-  test('of two members does not wait for anybody', () => {
+  test('among two members needs no confirmation', () => {
     const node = new Harness(['b']);
     node.packet('b', suspect('b', 'z'));
     expect(node.core.entry('b')?.suspicion?.deadlineMs).toBe(2_000);
   });
 
-  test('is passed on for each accuser that is wanted, and not for more', () => {
+  test('is gossiped only for the wanted number of confirmations', () => {
     const node = new Harness(['b', 'c', 'd', 'e', 'f', 'g']);
     for (const from of ['c', 'd', 'e', 'f']) node.packet(from, suspect('b', from));
     const passedOn = new Set(ofType(node.runAnswering(3_000, ['b']), 'suspect').map(({ from }) => from));
@@ -107,7 +104,7 @@ describe('a suspicion', () => {
     expect(passedOn).not.toContain('f');
   });
 
-  test('ends with a refutation, which is not dated back', () => {
+  test('ends with a refutation, which an older message cannot undo', () => {
     const node = new Harness(['b', 'c', 'd']);
     node.packet('c', suspect('b', 'c'));
     expect(events(node.packet('d', alive('b', 1)))).toEqual([]);
@@ -117,7 +114,7 @@ describe('a suspicion', () => {
     expect(node.state('b')).toBe('alive');
   });
 
-  test('becomes a death that names the accusers', () => {
+  test('times out into a death that names the accusers', () => {
     const node = new Harness(['b', 'c', 'd', 'e']);
     for (const from of ['c', 'd', 'e']) node.packet(from, suspect('b', from));
     const confirmed = events(node.runAnswering(2_001, ['b'])).find(({ type }) => type === 'confirm');
@@ -131,10 +128,10 @@ describe('a suspicion', () => {
     });
   });
 
-  test('is told the suspect itself with the ping that it is to answer', () => {
+  test('is sent to the suspect with its ping', () => {
     const node = new Harness(['b', 'c', 'd'], { suspicionMult: 40 });
     node.packet('c', suspect('b', 'c'));
-    // All rumours are spent first.
+    // Exhaust the gossip queue first.
     node.runAnswering(1_400, ['b']);
     const told = sends(node.runAnswering(3_000, ['b'])).find((action) =>
       action.messages.some((m) => m.type === 'ping' && m.target === 'b'),
@@ -143,12 +140,12 @@ describe('a suspicion', () => {
   });
 });
 
-describe('whoever is suspected', () => {
+describe('a suspect', () => {
   const ids = ['b', 'c', 'd', 'e', 'f', 'g', 'h', 'i', 'j'];
   const ack = (seq: number, incarnation: number, via = '') =>
     ({ type: 'ack', seq, from: 'b', boot: 100, incarnation, via }) as const;
 
-  test('is asked once more out of turn, soon and then again, but not in every probe', () => {
+  test('is rechecked soon and repeatedly, but not in every probe', () => {
     const node = new Harness(ids);
     node.packet('c', suspect('b', 'c'));
     const targets = ofType(node.runAnswering(5_000, ['b']), 'ping').map(({ target }) => target);
@@ -159,7 +156,7 @@ describe('whoever is suspected', () => {
   });
 
   test.each(['direct', 'helper', 'tcp'] as const)(
-    'and has refuted it is believed by its answer, though the refutation was lost (%s)',
+    'is cleared by an ack with a higher incarnation if its refutation was lost (%s)',
     (way) => {
       const node = new Harness(ids);
       node.packet('c', suspect('b', 'c'));
@@ -173,7 +170,7 @@ describe('whoever is suspected', () => {
       }
       expect(node.core.entry('b')).toMatchObject({ state: 'alive', incarnation: 2 });
       expect(events(node.actions).at(-1)).toMatchObject({ type: 'alive', reason: 'refuted' });
-      // An accusation of before is over; what it says of itself at that incarnation is still to come, and is taken.
+      // The earlier accusation is obsolete. Its alive message for that incarnation is still accepted.
       node.packet('d', suspect('b', 'd', 1));
       expect(node.state('b')).toBe('alive');
       expect(events(node.packet('b', alive('b', 2, { metadata: Uint8Array.of(9) })))).toMatchObject([
@@ -183,18 +180,18 @@ describe('whoever is suspected', () => {
     },
   );
 
-  test('and believed by its answer is asked to say again who it is, and a later run of it rises above that', () => {
+  test('cleared by an ack is asked to resend its alive message, which a later run exceeds', () => {
     const node = new Harness(['b', 'c', 'd']);
     node.packet('c', suspect('b', 'c', 3));
     const { seq } = node.untilPing('b');
     node.packet('b', ack(seq, 4));
     expect(node.untilPing('b')).toMatchObject({ boot: 0, incarnation: 4 });
-    // What a restarted member does with such a ping is held by `a member that was restarted`.
+    // The tests of `a restarted member` cover how it handles such a ping.
     node.packet('b', alive('b', 5, { boot: 101 }));
     expect(node.untilPing('b')).toMatchObject({ boot: 101, incarnation: 5 });
   });
 
-  test('and does not know it yet has all of its time once more with each answer', () => {
+  test('that has not heard of the suspicion gets its timeout restarted by each ack', () => {
     const node = new Harness(['b', 'c']);
     node.packet('c', suspect('b', 'c'));
     node.runAnswering(60_000);
@@ -203,7 +200,7 @@ describe('whoever is suspected', () => {
     expect(node.state('b')).toBe('dead');
   });
 
-  test('is not believed by the answer of another run of it', () => {
+  test('is not cleared by an ack from another run', () => {
     const node = new Harness(ids);
     node.packet('c', suspect('b', 'c'));
     const { seq } = node.untilPing('b');
@@ -211,7 +208,7 @@ describe('whoever is suspected', () => {
     expect(node.core.entry('b')).toMatchObject({ state: 'suspect', incarnation: 1 });
   });
 
-  test('keeps what it said itself, whatever incarnation it is accused of', () => {
+  test('keeps its announced record, whatever incarnation is accused', () => {
     const node = new Harness(ids);
     node.packet('c', suspect('b', 'c', 5));
     expect(events(node.packet('b', alive('b', 5, { metadata: Uint8Array.of(1) })))).toMatchObject([
@@ -221,12 +218,12 @@ describe('whoever is suspected', () => {
   });
 });
 
-describe('a node that is accused', () => {
+describe('an accused node', () => {
   test.each([
     ['suspected', suspect('a', 'b', 7)],
     ['called dead', dead('a', 'b', 7)],
     ['said to have left', left('a', 7)],
-  ])('of being %s rises above the accusation, says so, and doubts itself', (_what, accusation) => {
+  ])('refutes being %s with a higher incarnation and lowers its local health', (_what, accusation) => {
     const node = new Harness(['b', 'c']);
     const said = ofType(node.packet('b', accusation), 'alive');
     expect(said[0]).toMatchObject({ id: 'a', incarnation: 8 });
@@ -237,13 +234,13 @@ describe('a node that is accused', () => {
     expect(node.core.incarnation).toBe(8);
   });
 
-  test('by what is over already stays as it is', () => {
+  test('ignores an accusation of an earlier incarnation', () => {
     const node = new Harness(['b'], {}, { incarnation: 9 });
     node.packet('b', suspect('a', 'b', 8));
     expect(node.core.incarnation).toBe(9);
   });
 
-  test('has its next incarnations kept durably', () => {
+  test('persists its next incarnations', () => {
     const node = new Harness(['b']);
     const persists = node.packet('b', suspect('a', 'b', 1)).filter(({ type }) => type === 'persist');
     expect(persists).toEqual([{ type: 'persist', incarnation: 66 }]);
@@ -254,15 +251,15 @@ describe('a node that is accused', () => {
   });
 });
 
-describe('a member that was restarted', () => {
-  test('is seen by those that take it for its former self, and rises above it', () => {
+describe('a restarted member', () => {
+  test('exceeds the incarnation of its earlier run when pinged as that run', () => {
     const node = new Harness(['b']);
     const actions = node.packet('b', { type: 'ping', seq: 3, target: 'a', boot: 400, incarnation: 6, from: 'b' });
     expect(ofType(actions, 'ack')).toMatchObject([{ boot: 500, incarnation: 7 }]);
     expect(ofType(actions, 'alive')).toContainEqual(expect.objectContaining({ id: 'a', boot: 500, incarnation: 7 }));
   });
 
-  test('is told apart from one that refuted', () => {
+  test('is distinguished from one that refuted', () => {
     const node = new Harness(['b', 'c']);
     expect(events(node.packet('b', alive('b', 2, { boot: 101 })))).toMatchObject([
       { type: 'alive', reason: 'restarted', member: { boot: 101 } },
@@ -279,10 +276,10 @@ describe('a member that was restarted', () => {
   });
 });
 
-describe('an id that is taken', () => {
+describe('a duplicate ID', () => {
   const twin = alive('a', 1, { boot: 900, address: '10.9.9.9:1' });
 
-  test('is claimed by the earlier node, which rises above the later one and tells it', () => {
+  test('is defended by the earlier node, which raises its incarnation and notifies the later one', () => {
     const node = new Harness(['b', 'c']);
     const actions = node.packet('b', twin);
     expect(ofType(actions, 'conflict')).toEqual([{ type: 'conflict', id: 'a', boot: 500, address: addressOf('a') }]);
@@ -292,7 +289,7 @@ describe('an id that is taken', () => {
     expect(ofType(node.packet('b', { ...twin, incarnation: 5 }), 'conflict')).toEqual([]);
   });
 
-  test('is given up by the later node, which stops, once the earlier one has answered', () => {
+  test('is given up by the later node once the earlier one has responded', () => {
     const node = new Harness(['b', 'c']);
     const asked = node.packet('b', { type: 'conflict', id: 'a', boot: 400, address: '10.9.9.9:1' });
     expect(receivers(asked, 'ping')).toEqual(['10.9.9.9:1']);
@@ -310,14 +307,14 @@ describe('an id that is taken', () => {
   test.each([
     [900, addressOf('b'), '10.9.9.9:1'],
     [50, '10.9.9.9:1', addressOf('b')],
-  ])('is seen to be taken by those that hear of both: the earlier is told (boot %i)', (boot, earlier, later) => {
+  ])('is detected by a third node, which notifies the earlier one (boot %i)', (boot, earlier, later) => {
     const node = new Harness(['b', 'c']);
     const told = node.packet('c', alive('b', 1, { boot, address: '10.9.9.9:1' }));
     expect(sends(told)).toMatchObject([{ to: earlier, messages: [{ type: 'alive', id: 'b', address: later }] }]);
     expect(node.packet('c', alive('b', 1, { boot, address: '10.9.9.9:1' }))).toEqual([]);
   });
 
-  test('is not given up to a later node, or to what an earlier run has left behind', () => {
+  test('is not given up to a later node, or to stale records of an earlier run', () => {
     const node = new Harness(['b', 'c']);
     node.packet('b', { type: 'conflict', id: 'a', boot: 600, address: '10.9.9.9:1' });
     node.packet('b', alive('a', 9, { boot: 300, address: '10.9.9.9:1' }));
@@ -326,7 +323,7 @@ describe('an id that is taken', () => {
     expect(ofType(node.actions, 'conflict')).toEqual([]);
   });
 
-  test('is refused to one that joins while the member answers, and given to it when it does not', () => {
+  test('is refused to a joining node while the holder responds, and granted otherwise', () => {
     const request = (stream: number) => {
       const node = new Harness(['b', 'c']);
       const joining = { ...record('b', { boot: 900 }), alive: alive('b', 1, { boot: 900, address: '10.9.9.9:1' }) };
@@ -361,7 +358,7 @@ describe('an id that is taken', () => {
     );
   });
 
-  test('is refused by the very node that has it', () => {
+  test('is refused by its holder', () => {
     const node = new Harness(['b']);
     const message = { type: 'push-pull', join: true, records: [{ ...record('a'), alive: twin }] } as const;
     const [reply] = node.step({ type: 'request', stream: 4, from: '10.9.9.9:1', message });
@@ -373,7 +370,7 @@ describe('an id that is taken', () => {
   });
 });
 
-describe('exchanged views', () => {
+describe('push-pull', () => {
   const merge = (node: Harness, ...records: object[]) =>
     node.step({
       type: 'request',
@@ -382,21 +379,21 @@ describe('exchanged views', () => {
       message: { type: 'push-pull', join: false, records: [record('c'), ...records] as never },
     });
 
-  test('make a death that is news a suspicion, which the member can refute', () => {
+  test('turns a newly learned death into a refutable suspicion', () => {
     const node = new Harness(['b', 'c', 'd']);
     merge(node, { ...record('b'), state: 'dead' });
     expect(node.state('b')).toBe('suspect');
     expect(node.core.entry('b')?.suspicion?.accusers).toEqual(['c']);
   });
 
-  test('do not count a suspicion twice', () => {
+  test('does not count a suspicion twice', () => {
     const node = new Harness(['b', 'c', 'd', 'e']);
     node.packet('d', suspect('b', 'd'));
     merge(node, { ...record('b'), state: 'suspect' });
     expect(node.core.entry('b')?.suspicion?.accusers).toEqual(['d']);
   });
 
-  test('teach who is dead or has left, with their age, without events', () => {
+  test('adds dead and left members with their age, without events', () => {
     const node = new Harness(['c']);
     node.nowMs = 100;
     const actions = merge(node, { ...record('x'), state: 'dead', ageMs: 5_000 }, { ...record('y'), state: 'left' });
@@ -405,13 +402,13 @@ describe('exchanged views', () => {
     expect(node.core.view(200).others.find(({ id }) => id === 'x')?.stateAgeMs).toBe(5_100);
   });
 
-  test('do not teach what is to be forgotten', () => {
+  test('skips members past their retention time', () => {
     const node = new Harness(['c'], { forgetDeadMs: 4_000 });
     merge(node, { ...record('x'), state: 'dead', ageMs: 5_000 });
     expect(node.state('x')).toBeUndefined();
   });
 
-  test('happen at intervals, and dead members are forgotten', () => {
+  test('runs periodically and prunes dead members', () => {
     const node = new Harness(['b', 'c'], { pushPullIntervalMs: 1_000, forgetDeadMs: 10_000 });
     node.packet('c', dead('b', 'c'));
     const asked = node
@@ -423,10 +420,10 @@ describe('exchanged views', () => {
     expect(node.state('b')).toBeUndefined();
   });
 
-  test('are offered to dead members that answer after all', () => {
+  test('is started with a dead member that responds', () => {
     const node = new Harness(['b', 'c'], { healIntervalMs: 1_000 });
     node.packet('c', dead('b', 'c'));
-    // Rumours go to the dead for a while; this is what comes beyond.
+    // Wait until gossip to the dead member has ended.
     const tries = sends(node.runAnswering(20_000, ['b'])).filter((action) =>
       action.messages.some((m) => m.type === 'ping' && m.target === 'b'),
     );
@@ -439,7 +436,7 @@ describe('exchanged views', () => {
   });
 });
 
-test('rumours go to the dead for half a minute', () => {
+test('dead members receive gossip for 30 seconds', () => {
   const node = new Harness(['b', 'c', 'd']);
   node.packet('c', dead('b', 'c'));
   node.step({ type: 'metadata', metadata: Uint8Array.of(1) });
@@ -449,7 +446,7 @@ test('rumours go to the dead for half a minute', () => {
   expect(receivers(node.runAnswering(2_000), 'alive')).not.toContain(addressOf('b'));
 });
 
-test('a node that leaves says so to the others, does not refute it, and is done', () => {
+test('a leaving node gossips its departure, does not refute it, and finishes', () => {
   const node = new Harness(['b', 'c', 'd']);
   const actions = [...node.step({ type: 'leave' }), ...node.packet('b', left('a')), ...node.run(2_000)];
   expect(new Set(receivers(actions, 'left'))).toEqual(new Set(['b', 'c', 'd'].map(addressOf)));
@@ -458,7 +455,7 @@ test('a node that leaves says so to the others, does not refute it, and is done'
   expect(node.core.phase).toBe('left');
 });
 
-test('a node that is leaving does not come back with new metadata', () => {
+test('a metadata change does not revive a leaving node', () => {
   const node = new Harness(['b', 'c']);
   const actions = [...node.step({ type: 'leave' }), ...node.step({ type: 'metadata', metadata: Uint8Array.of(1) })];
   actions.push(...node.run(2_000));
@@ -466,7 +463,7 @@ test('a node that is leaving does not come back with new metadata', () => {
   expect(ofType(actions, 'left').length).toBeGreaterThan(0);
 });
 
-test('changed metadata are an update for the others', () => {
+test('a metadata change emits an update on other nodes', () => {
   const node = new Harness(['b']);
   expect(ofType(node.step({ type: 'metadata', metadata: Uint8Array.of(4) }), 'alive')).toMatchObject([
     { incarnation: 2, metadata: Uint8Array.of(4) },
@@ -475,7 +472,7 @@ test('changed metadata are an update for the others', () => {
   expect(seen).toMatchObject([{ type: 'update', member: { id: 'b', metadata: Uint8Array.of(5) } }]);
 });
 
-test('members that speak only other versions of the protocol are left out', () => {
+test('members with incompatible protocol versions are ignored', () => {
   const node = new Harness(['b']);
   expect(node.packet('b', alive('z', 1, { versionMin: 2, versionMax: 3 }))).toEqual([
     { type: 'ignored', reason: 'version' },
@@ -483,7 +480,7 @@ test('members that speak only other versions of the protocol are left out', () =
   expect(node.state('z')).toBeUndefined();
 });
 
-test('beyond membersMax the longest dead make place, and then nobody is taken in', () => {
+test('at membersMax the longest-dead member is evicted, and then new members are dropped', () => {
   const node = new Harness(['b', 'c'], { membersMax: 4 });
   node.packet('c', alive('d', 1));
   expect(node.packet('c', alive('e', 1)).at(0)).toEqual({ type: 'ignored', reason: 'members-full' });
@@ -496,7 +493,7 @@ describe('user messages', () => {
   const user = (seq: number, from = 'b', boot = 100) =>
     ({ type: 'user', from, boot, seq, data: Uint8Array.of(seq & 255) }) as const;
 
-  test('are handed over once and passed on', () => {
+  test('are delivered once and gossiped', () => {
     const node = new Harness(['b', 'c', 'd']);
     expect(events(node.packet('b', user(1)))).toEqual([{ type: 'message', from: 'b', data: Uint8Array.of(1) }]);
     expect(events(node.packet('c', user(1)))).toEqual([]);
@@ -505,18 +502,18 @@ describe('user messages', () => {
     expect(ofType(node.runAnswering(3_000), 'user').map(({ seq }) => seq)).toEqual(expect.arrayContaining([1, 2, 3]));
   });
 
-  test('of an earlier run are not taken for those of a later one', () => {
+  test('from an earlier run are distinguished from those of a later one', () => {
     const node = new Harness(['b', 'c']);
     expect(events(node.packet('b', user(1, 'b', 101)))).toHaveLength(1);
     expect(events(node.packet('b', user(2, 'b', 100)))).toEqual([]);
   });
 
-  test('of nobody that is known are not passed on', () => {
+  test('from an unknown sender are dropped', () => {
     const node = new Harness(['b']);
     expect(node.packet('b', user(1, 'z'))).toEqual([{ type: 'ignored', reason: 'unknown-origin' }]);
   });
 
-  test('have half of each packet, however much there is to say about members', () => {
+  test('get half of each packet, however many rumours are queued', () => {
     const node = new Harness(['b', 'c', 'd', 'e']);
     for (let i = 0; i < 200; i++) {
       const id = `member-number-${i}`;
@@ -529,14 +526,14 @@ describe('user messages', () => {
     expect(full[0]!.messages.some(({ type }) => type === 'alive')).toBe(true);
   });
 
-  test('leave the rest of the packet to what there is to say about members', () => {
+  test('leave the rest of the packet to membership rumours', () => {
     const node = new Harness(['b', 'c', 'd', 'e']);
     for (let i = 0; i < 50; i++) node.step({ type: 'broadcast', data: new Uint8Array(200).fill(i) });
     node.packet('c', dead('b', 'c'));
     expect(receivers(node.run(250), 'dead').length).toBeGreaterThan(2);
   });
 
-  test('that are too many are refused', () => {
+  test('are dropped when the queue is full', () => {
     const node = new Harness(['b'], { messagesMax: 5 });
     for (let i = 1; i <= 5; i++) node.step({ type: 'broadcast', data: new Uint8Array(1) });
     const before = node.core.pendingMessages;
@@ -546,7 +543,7 @@ describe('user messages', () => {
   });
 });
 
-test('a rumour is passed on as often as the limit says, then forgotten', () => {
+test('a rumour is transmitted up to the retransmit limit, then dropped', () => {
   const node = new Harness(['b', 'c', 'd', 'e', 'f', 'g', 'h', 'i', 'j', 'k']);
   node.step({ type: 'metadata', metadata: Uint8Array.of(1) });
   node.runAnswering(10_000);

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { addressOf, events, Harness, messages, ofType, receivers, record, sends } from '../helpers/core-harness.js';
 
 describe('a probe', () => {
-  test('ends with the direct answer, whose round trip is noted', () => {
+  test('ends with a direct ack and records the round-trip time', () => {
     const node = new Harness(['b']);
     const ping = node.untilPing('b');
     node.nowMs += 7;
@@ -21,7 +21,7 @@ describe('a probe', () => {
     expect(actions.filter(({ type }) => type === 'probed')).toEqual([]);
   });
 
-  test('asks three helpers and TCP after the timeout, and suspects at the end of the interval', () => {
+  test('tries three indirect probers and TCP after the timeout, then suspects at the end of the interval', () => {
     const node = new Harness(['b', 'c', 'd', 'e', 'f']);
     const { seq } = node.untilPing('b');
     const asked = node.run(250);
@@ -49,11 +49,11 @@ describe('a probe', () => {
     expect(evidence?.helpers).toHaveLength(3);
     expect(evidence?.helpers).toContainEqual({ id: first, answer: 'nack' });
     expect(evidence?.helpers.filter(({ answer }) => answer === 'silent')).toHaveLength(1);
-    // One helper was silent as well.
+    // One indirect prober did not respond either.
     expect(node.core.localHealth).toBe(1);
   });
 
-  test('is answered through a helper: the member lives, but not directly', () => {
+  test('succeeds indirectly and counts a missed direct ack', () => {
     const node = new Harness(['b', 'c']);
     for (let misses = 0; misses < 3; misses++) {
       const { seq } = node.untilPing('b');
@@ -69,7 +69,7 @@ describe('a probe', () => {
     expect(events(node.actions).at(-1)).toMatchObject({ type: 'reachability', path: 'udp', now: 'reachable' });
   });
 
-  test('is answered over TCP alone: the member lives', () => {
+  test('succeeds over TCP alone', () => {
     const node = new Harness(['b', 'c']);
     const { seq } = node.untilPing('b');
     const request = node.run(250).find(({ type }) => type === 'request');
@@ -83,7 +83,7 @@ describe('a probe', () => {
     expect(node.core.entry('b')).toMatchObject({ state: 'alive', tcp: 'reachable' });
   });
 
-  test('notes that TCP fails', () => {
+  test('records a TCP failure', () => {
     const node = new Harness(['b', 'c']);
     node.untilPing('b');
     const request = node.run(250).find(({ type }) => type === 'request');
@@ -92,7 +92,7 @@ describe('a probe', () => {
     expect(events(noticed)).toMatchObject([{ type: 'reachability', path: 'tcp', now: 'unreachable' }]);
   });
 
-  test('is not ended by the answer of another, or to another probe', () => {
+  test('ignores an ack from another member or for another probe', () => {
     const node = new Harness(['b', 'c']);
     const { seq } = node.untilPing('b');
     node.packet('c', { type: 'ack', seq, from: 'c', boot: 100, incarnation: 1, via: '' });
@@ -101,7 +101,7 @@ describe('a probe', () => {
     expect(node.state('b')).toBe('suspect');
   });
 
-  test('asks helpers of different zones first', () => {
+  test('prefers indirect probers in different zones', () => {
     const others = [
       record('b'),
       ...['c', 'd', 'e', 'f'].map((id) => record(id, { zone: 'x' })),
@@ -131,10 +131,10 @@ test('every member is probed within 2(n - 1) - 1 periods, and each once a round'
   }
 });
 
-test('local health stretches interval and timeout, up to eight times, and gets better with each answer', () => {
+test('local health stretches interval and timeout up to eightfold, and recovers with each ack', () => {
   const node = new Harness(['b']);
   node.run(40_000);
-  // Without helpers, each failed probe counts against this node itself.
+  // Without indirect probers, each failed probe lowers the local health.
   expect(node.core.localHealth).toBeGreaterThan(0);
   const slow = new Harness(['b', 'c'], { suspicionMult: 100 });
   slow.run(16_000);
@@ -145,7 +145,7 @@ test('local health stretches interval and timeout, up to eight times, and gets b
   expect(slow.core.localHealth).toBe(0);
 });
 
-test('the delay of the event loop counts against this node', () => {
+test('event loop lag lowers the local health', () => {
   const node = new Harness(['b']);
   node.step({ type: 'loop-delay', delayMs: 100 });
   expect(node.core.localHealth).toBe(0);
@@ -155,8 +155,8 @@ test('the delay of the event loop counts against this node', () => {
   expect(node.core.localHealth).toBe(3);
 });
 
-describe('a node that stood still', () => {
-  test('drops its probe without a verdict, and asks the same member again at once', () => {
+describe('a paused node', () => {
+  test('discards its probe and immediately repeats it', () => {
     const node = new Harness(['b', 'c', 'd']);
     const { target } = node.untilPing('c');
     node.nowMs += 3_000;
@@ -167,7 +167,7 @@ describe('a node that stood still', () => {
     expect(node.core.localHealth).toBe(1);
   });
 
-  test('gives whoever is suspected all of the time once more', () => {
+  test('restarts all suspicion timeouts', () => {
     const node = new Harness(['b', 'c']);
     node.packet('c', { type: 'suspect', id: 'b', incarnation: 1, from: 'c', helpers: 0, nacks: 0 });
     node.nowMs += 30_000;
@@ -176,7 +176,7 @@ describe('a node that stood still', () => {
     expect(node.core.entry('b')?.suspicion?.deadlineMs).toBe(42_000);
   });
 
-  test('would convict without the detection', () => {
+  test('would declare a member dead without pause detection', () => {
     const node = new Harness(['b', 'c'], { pauseDetection: false });
     node.packet('c', { type: 'suspect', id: 'b', incarnation: 1, from: 'c', helpers: 0, nacks: 0 });
     node.nowMs += 30_000;
@@ -184,7 +184,7 @@ describe('a node that stood still', () => {
     expect(node.state('b')).toBe('dead');
   });
 
-  test('a suspicion that becomes shorter is no pause', () => {
+  test('a shortened suspicion is not mistaken for a pause', () => {
     const node = new Harness(['b', 'c', 'd', 'e']);
     const accuse = (from: string) =>
       node.packet(from, { type: 'suspect', id: 'b', incarnation: 1, from, helpers: 0, nacks: 0 });
@@ -198,7 +198,7 @@ describe('a node that stood still', () => {
   });
 });
 
-describe('a helper', () => {
+describe('an indirect prober', () => {
   const request = {
     type: 'ping-request',
     seq: 77,
@@ -210,7 +210,7 @@ describe('a helper', () => {
     from: 'c',
   } as const;
 
-  test('pings under a number of its own, and hands on the answer in its name', () => {
+  test('pings with its own sequence number and relays the ack', () => {
     const node = new Harness([]);
     const [ping] = sends(node.packet('c', request));
     expect(ping).toMatchObject({ to: addressOf('b'), messages: [{ type: 'ping', target: 'b', from: 'a' }] });
@@ -222,7 +222,7 @@ describe('a helper', () => {
     expect(ofType(node.run(1_000), 'nack')).toEqual([]);
   });
 
-  test('sends a nack in time, and hands on an answer that comes later', () => {
+  test('sends a nack in time, and still relays a late ack', () => {
     const node = new Harness([]);
     const [ping] = ofType(node.packet('c', request), 'ping');
     expect(ofType(node.run(199), 'nack')).toEqual([]);
@@ -235,7 +235,7 @@ describe('a helper', () => {
     ).toHaveLength(1);
   });
 
-  test('pings for no more than 512 others at a time', () => {
+  test('runs at most 512 probes at a time', () => {
     const node = new Harness([]);
     for (let i = 0; i < 600; i++) node.packet('c', { ...request, seq: i });
     expect(node.actions.filter(({ type }) => type === 'ignored')).toHaveLength(88);
@@ -244,13 +244,13 @@ describe('a helper', () => {
   });
 });
 
-test('a ping that is meant for another is not answered', () => {
+test('a ping for another ID is ignored', () => {
   const node = new Harness(['b']);
   const ping = { type: 'ping', seq: 1, target: 'z', boot: 1, incarnation: 1, from: 'b' } as const;
   expect(node.packet('b', ping)).toEqual([{ type: 'ignored', reason: 'misdirected' }]);
 });
 
-test('a ping of a stranger is answered, and views are exchanged with it', () => {
+test('a ping from an unknown node is acked and triggers a push-pull', () => {
   const node = new Harness(['b']);
   const actions = node.packet('z', { type: 'ping', seq: 9, target: 'a', boot: 500, incarnation: 1, from: 'z' });
   expect(ofType(actions, 'ack')).toMatchObject([{ seq: 9, from: 'a', boot: 500, incarnation: 1 }]);

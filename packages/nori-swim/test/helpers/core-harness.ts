@@ -1,4 +1,4 @@
-// One core under a test's hand: time is moved, messages are given to it, and what it wants done is looked at.
+// Drives one core by hand: advances time, delivers messages and collects its actions.
 import {
   type CoreAction,
   type CoreInput,
@@ -54,7 +54,7 @@ export class Harness {
     this.core = new SwimCore(me, this.protocol, 0, () => this.#rng.next(), known);
   }
 
-  /** Steps it and returns what it wants done. */
+  /** Steps the core and returns its actions. */
   step(input: CoreInput): CoreAction[] {
     const actions = this.core.step(input, this.nowMs, () => this.#rng.next());
     this.actions.push(...actions);
@@ -65,7 +65,7 @@ export class Harness {
     return this.step({ type: 'packet', from: addressOf(from), messages });
   }
 
-  /** Lets time pass, with every wake in time; returns what it wanted done. */
+  /** Advances time with punctual ticks and returns the actions. */
   run(forMs: number): CoreAction[] {
     const endMs = this.nowMs + forMs;
     const actions: CoreAction[] = [];
@@ -77,7 +77,7 @@ export class Harness {
     return actions;
   }
 
-  /** Runs until it has just pinged `id` for a probe of its own, answering those of others; returns the ping. */
+  /** Runs until the core pings `id` in its own probe, acking the other probes. Returns the ping. */
   untilPing(id: string): Extract<Message, { type: 'ping' }> {
     for (let i = 0; i < 1_000; i++) {
       const pings = ofType(this.#answering([id]), 'ping');
@@ -87,7 +87,7 @@ export class Harness {
     throw new Error(`${id} is not probed.`);
   }
 
-  /** Runs on, answering all probes but those of `silent`. */
+  /** Runs on, acking all probes except those of `silent`. */
   runAnswering(forMs: number, silent: readonly string[] = []): CoreAction[] {
     const endMs = this.nowMs + forMs;
     const actions: CoreAction[] = [];
@@ -96,7 +96,7 @@ export class Harness {
     return actions;
   }
 
-  /** One wake, and the answers to the probes that it made. */
+  /** One tick, and the acks to the probes that it sent. */
   #answering(silent: readonly string[]): CoreAction[] {
     this.nowMs = Math.max(this.nowMs, this.core.nextWakeMs);
     const actions = this.step({ type: 'tick' });

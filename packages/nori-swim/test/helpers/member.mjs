@@ -1,5 +1,5 @@
-// A member in a process of its own. Its options come as JSON on the command line; the parent calls its methods over IPC and is sent its
-// events. Runs from dist.
+// A member in a child process, run from dist. Options are JSON on the command line. The parent calls its methods and
+// receives its events over IPC.
 import { Swim } from '../../dist/index.js';
 
 const bytes = (text) => new TextEncoder().encode(text);
@@ -17,7 +17,7 @@ const calls = {
   broadcast: (text) => swim.broadcast(bytes(text)),
   setMetadata: (text) => swim.setMetadata(bytes(text)),
   rotateKey: (step, hex) => swim.rotateKey(step, key(hex)),
-  /** Holds up the event loop. */
+  /** Blocks the event loop. */
   block: (forMs) => {
     const end = performance.now() + forMs;
     while (performance.now() < end);

@@ -5,7 +5,7 @@ import type { MembershipEvent, SwimOptions } from 'nori-swim';
 
 const SCRIPT = fileURLToPath(new URL('./member.mjs', import.meta.url));
 
-/** Options that can be handed over as JSON; keys in hexadecimal. */
+/** JSON-serializable options, with keys in hexadecimal. */
 export type ProcessOptions = Omit<SwimOptions, 'keys' | 'meter' | 'metadata'> & { readonly keys?: readonly string[] };
 
 export interface SeenEvent {
@@ -72,7 +72,7 @@ export class MemberProcess {
     await this.#exited;
   }
 
-  /** When it noticed something, by the wall clock. */
+  /** Wall-clock time at which it observed an event. */
   when(type: MembershipEvent['type'], about: string): number | undefined {
     return this.events.find(({ event }) => event.type === type && 'member' in event && event.member.id === about)?.atMs;
   }
@@ -109,7 +109,7 @@ export class ProcessCluster {
     return member;
   }
 
-  /** Waits until all of `members` hold each other for alive. */
+  /** Waits until all `members` see each other as alive. */
   async agree(members: readonly MemberProcess[] = this.members): Promise<void> {
     await until(async () => {
       for (const member of members) {

@@ -1,7 +1,7 @@
-// Random bad days: faults of all kinds for half a minute, then none, and the views must become the same and true.
+// Injects random faults for 30 seconds, then heals everything and checks that all views converge to the truth.
 import { InvariantChecker, Simulation } from 'nori-swim/sim';
 
-/** Runs one of them. @throws Error with the seed in its message */
+/** Runs one seed. @throws Error with the seed in its message */
 export function runRandomFaults(seed: number): { readonly convergedMs: number; readonly events: number } {
   try {
     return run(seed);
@@ -36,7 +36,7 @@ function run(seed: number) {
   // Until the last pause is over.
   while (sim.numbers.some((node) => sim.isPaused(node))) sim.run(500);
   const healedMs = sim.nowMs;
-  // Looked at once a second: the check is not free.
+  // The check is expensive, so run it once per second.
   while (checker.disagreement() !== undefined) {
     if (sim.nowMs - healedMs > 300_000) throw new Error(`no agreement: ${checker.disagreement()}`);
     sim.run(1_000);

@@ -15,7 +15,7 @@ const codeOf = (action: () => unknown): string => {
   return 'none';
 };
 
-test('what one seals another opens, and nobody else', () => {
+test('only a keyring with the same key can decrypt', () => {
   const key = randomBytes(32);
   const sealed = ring(key).seal(bytes('hello'));
   expect(Buffer.from(sealed).includes('hello')).toBe(false);
@@ -23,14 +23,14 @@ test('what one seals another opens, and nobody else', () => {
   expect(codeOf(() => ring(randomBytes(32)).open(sealed))).toBe('SWIM_UNKNOWN_KEY');
 });
 
-test('who gave a key may wipe it', () => {
+test('the caller can wipe a key after installing it', () => {
   const key = randomBytes(32);
   const [own, other] = [ring(key), ring(new Uint8Array(key))];
   key.fill(0);
   expect(other.open(own.seal(bytes('hello')))).toEqual(Buffer.from('hello'));
 });
 
-test('each change of a byte is noticed', () => {
+test('any changed byte fails authentication', () => {
   const key = randomBytes(32);
   const sealed = ring(key).seal(bytes('hello'));
   for (let i = 0; i < sealed.length; i++) {
@@ -43,7 +43,7 @@ test('each change of a byte is noticed', () => {
   }
 });
 
-test('no nonce comes twice', () => {
+test('nonces never repeat', () => {
   const [a, b] = [randomBytes(32), randomBytes(32)];
   const [one, other] = [ring(a, b), ring(a)];
   const nonces = new Set<string>();
@@ -53,7 +53,7 @@ test('no nonce comes twice', () => {
   expect(nonces.size).toBe(1_000);
 });
 
-test('keys go from one to the next: install, use, remove', () => {
+test('keys rotate with install, use and remove', () => {
   const [old, next] = [randomBytes(32), randomBytes(32)];
   const keys = ring(old);
   const [oldId] = keys.ids;
@@ -72,14 +72,14 @@ test('keys go from one to the next: install, use, remove', () => {
   expect(codeOf(() => keys.remove(old))).toBe('SWIM_UNKNOWN_KEY');
 });
 
-test('keys of a wrong size, and too many of them, are refused', () => {
+test('keys of the wrong size, or too many keys, are rejected', () => {
   expect(codeOf(() => ring(randomBytes(16)))).toBe('SWIM_BAD_KEY');
   expect(codeOf(() => ring())).toBe('SWIM_BAD_KEY');
   expect(codeOf(() => ring('a'.repeat(32) as unknown as Uint8Array))).toBe('SWIM_BAD_KEY');
   expect(codeOf(() => ring(...Array.from({ length: 17 }, () => randomBytes(32))))).toBe('SWIM_BAD_KEY');
 });
 
-test('plain packets are refused where encryption is required, and taken while it is being turned on', () => {
+test('plaintext is rejected when encryption is required, and accepted during rollout', () => {
   const key = randomBytes(32);
   const nack = { type: 'nack', seq: 1, from: 'a' } as const;
   const plain = new PacketCodec('');

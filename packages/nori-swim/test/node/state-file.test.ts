@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { StateFile } from '../../src/node/state-file.js';
 
-test('a relative path stays the one it was when the process goes elsewhere', async () => {
+test('a relative path is unaffected by a later chdir', async () => {
   const [home, away] = [mkdtempSync(join(tmpdir(), 'nori-swim-')), mkdtempSync(join(tmpdir(), 'nori-swim-'))];
   const before = process.cwd();
   const state = { id: 'a', boot: 1, incarnation: 2 };

@@ -1,11 +1,11 @@
-// The other half of them, see bad-days.test.ts.
+// The second half of the seeds of random-faults.test.ts.
 import { seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { runRandomFaults } from '../helpers/random-faults.js';
 
 const rounds = process.env.NORI_SEED === undefined ? Number(process.env.NORI_ROUNDS ?? 300) / 2 : 1;
 
-test('under faults of all kinds the invariants hold, and afterwards all views are the same', {
+test('the invariants hold under random faults, and views converge afterwards', {
   timeout: 3_600_000,
 }, () => {
   const first = seedFromEnv();

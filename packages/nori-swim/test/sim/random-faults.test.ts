@@ -1,11 +1,11 @@
-// Random bad days in two files, so that two cores share them. NORI_SEED=n repeats one, NORI_ROUNDS=n tries more.
+// Split across two files to use two cores. NORI_SEED=n repeats a run, and NORI_ROUNDS=n runs more.
 import { seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { runRandomFaults } from '../helpers/random-faults.js';
 
 const rounds = process.env.NORI_SEED === undefined ? Number(process.env.NORI_ROUNDS ?? 300) / 2 : 1;
 
-test('under faults of all kinds the invariants hold, and afterwards all views are the same', {
+test('the invariants hold under random faults, and views converge afterwards', {
   timeout: 3_600_000,
 }, () => {
   const first = seedFromEnv();
@@ -14,7 +14,7 @@ test('under faults of all kinds the invariants hold, and afterwards all views ar
   expect(events).toBeGreaterThan(rounds);
 });
 
-// An answer had told others of an incarnation that the member, restarted without a state file, then began below.
-test.each([2_473_473_390])('what was found on a bad day stays mended (seed %i)', (seed) => {
+// An ack had revealed an incarnation above the one that the member started with after a restart without a state file.
+test.each([2_473_473_390])('regression seed %i passes', (seed) => {
   expect(runRandomFaults(seed).events).toBeGreaterThan(0);
 });

@@ -1,5 +1,5 @@
-// The simulator, and what the README claims of the protocol, measured with it. `NORI_HOURS=24` lets the run without false deaths take a
-// virtual day, with 10 and with 100 members.
+// Checks the README's claims in the simulator. `NORI_HOURS=24` extends the false positive test to a virtual day, with
+// 10 and 100 members.
 import {
   InvariantChecker,
   measureDetection,
@@ -35,7 +35,7 @@ test('the same seed and the same calls give the same run', () => {
   expect(log(9)).not.toEqual(log(10));
 });
 
-describe('without false deaths at 10 % loss', () => {
+describe('no false deaths at 10% loss', () => {
   const hours = Number(process.env.NORI_HOURS ?? 1);
   const sizes = LONG ? [10, 100] : [10];
   test.each(sizes)('%i members', { timeout: 3 * HOUR_MS }, (nodes) => {
@@ -57,16 +57,16 @@ describe('without false deaths at 10 % loss', () => {
   });
 });
 
-describe('where it should stand', () => {
-  // From the formulas: a probe, the suspicion, and the way of the news, on average.
+describe('performance', () => {
+  // Expected mean from the formulas: one probe, the suspicion timeout, and dissemination.
   test.each([
     [3, 3_200, 200],
     [10, 3_300, 100],
     [100, 5_300, 10],
-  ])('of %i members, a crash is known everywhere after %i ms', (nodes, knownMs, runs) => {
+  ])('with %i members, a crash is detected everywhere after %i ms', (nodes, knownMs, runs) => {
     const seed = seedFromEnv();
     const { everywhere } = measureDetection({ nodes, runs, seed });
-    // The mean of few runs wavers by a tenth.
+    // The mean of a few runs varies by 10%.
     expect(everywhere.mean, `NORI_SEED=${seed}`).toBeLessThan(1.1 * knownMs);
     if (nodes === 3) expect(everywhere.max, `NORI_SEED=${seed}`).toBeLessThan(5_000);
   });
@@ -76,7 +76,7 @@ describe('where it should stand', () => {
     [10, 500, 8],
     [100, 1_000, 12],
   ])(
-    'of %i members, all have heard of something after %i ms, from at most %i transmissions each',
+    'with %i members, an update reaches all after %i ms, with at most %i transmissions each',
     (nodes, ms, transmissions) => {
       const seed = seedFromEnv();
       const spread = measureSpread({ nodes, seed, runs: 10 });
@@ -85,12 +85,12 @@ describe('where it should stand', () => {
     },
   );
 
-  test('an answer to a member that missed the news does not count as a transmission of it', () => {
-    // In one of these runs gossip misses a member, and its ping is answered with the news two seconds later.
+  test('a direct correction to a member that missed an update is not a retransmission', () => {
+    // In one of these runs gossip misses a member, which gets the update with an ack two seconds later.
     expect(measureSpread({ nodes: 10, seed: 2026397796, runs: 10 }).retransmissionsMax).toBe(8);
   });
 
-  test.each([3, 10, 100])('of %i members, each sends four datagrams a second when nothing happens', (nodes) => {
+  test.each([3, 10, 100])('with %i members, each sends four datagrams per second when idle', (nodes) => {
     const { datagrams } = measureLoad({ nodes, seed: seedFromEnv(), seconds: 30 });
     expect(datagrams).toBeGreaterThan(3.9);
     expect(datagrams).toBeLessThan(4.2);
@@ -106,7 +106,7 @@ test('a thousand members detect a crash, and send no more than ten do', { timeou
   sim.run(1_000);
   expect((sim.stats.datagrams - before) / 1_000, `NORI_SEED=${seed}`).toBeCloseTo(4, 0);
   sim.kill(500);
-  // Gossip reaches nearly all; the others find out by themselves, or when views are exchanged.
+  // Gossip reaches nearly all. The rest find out by probing or push-pull.
   expect(
     sim.runUntil(() => known >= 995, 20_000),
     `NORI_SEED=${seed}: ${known}`,
@@ -125,9 +125,9 @@ test('with Lifeguard there are over fifty times fewer false positives', { timeou
   expect(withAll, `NORI_SEED=${seed}`).toBeLessThan(without / 50);
 });
 
-describe('a member that stands still', () => {
+describe('a paused member', () => {
   test.each(['timers', 'packets'] as const)(
-    'for however long convicts nobody when it wakes (%s first)',
+    'declares no member dead when it resumes, however long the pause (%s first)',
     (wakeOrder) => {
       const seed = seedFromEnv();
       for (let run = 0; run < 20; run++) {
@@ -144,7 +144,7 @@ describe('a member that stands still', () => {
     },
   );
 
-  test('for less than the shortest suspicion is not convicted', () => {
+  test('is not declared dead if the pause is below the minimum suspicion timeout', () => {
     const seed = seedFromEnv();
     for (let run = 0; run < 30; run++) {
       const { sim, checker } = checked({ seed: seed + run, nodes: 3 + (run % 5) });
@@ -162,25 +162,22 @@ describe('a partition', () => {
     [9, 'all'],
     [30, 'all'],
     [6, 'datagrams'],
-  ] as const)(
-    'of %i members heals by itself, long after both sides have buried each other (cut: %s)',
-    (nodes, kind) => {
-      const seed = seedFromEnv();
-      const { sim, checker } = checked({ seed, nodes, protocol: { tcpFallback: kind === 'all' } });
-      sim.run(2_000);
-      const half = sim.numbers.slice(0, nodes / 2);
-      const heal = sim.partition([half, sim.numbers.slice(nodes / 2)], kind);
-      sim.run(10 * 60_000);
-      expect(checker.convictions.length).toBeGreaterThan(nodes);
-      heal();
-      expect(
-        sim.runUntil(() => checker.disagreement() === undefined, 240_000),
-        `NORI_SEED=${seed}`,
-      ).toBe(true);
-    },
-  );
+  ] as const)('of %i members heals long after both sides declared each other dead (cut: %s)', (nodes, kind) => {
+    const seed = seedFromEnv();
+    const { sim, checker } = checked({ seed, nodes, protocol: { tcpFallback: kind === 'all' } });
+    sim.run(2_000);
+    const half = sim.numbers.slice(0, nodes / 2);
+    const heal = sim.partition([half, sim.numbers.slice(nodes / 2)], kind);
+    sim.run(10 * 60_000);
+    expect(checker.convictions.length).toBeGreaterThan(nodes);
+    heal();
+    expect(
+      sim.runUntil(() => checker.disagreement() === undefined, 240_000),
+      `NORI_SEED=${seed}`,
+    ).toBe(true);
+  });
 
-  test('of UDP alone is bridged by TCP, and noticed', () => {
+  test('of UDP alone is bridged by TCP and reported', () => {
     const seed = seedFromEnv();
     const { sim, checker } = checked({ seed, nodes: 5 });
     sim.run(2_000);
@@ -195,7 +192,7 @@ describe('a partition', () => {
     expect(view).toMatchObject({ state: 'alive', udp: 'unreachable', tcp: 'reachable' });
   });
 
-  test('of TCP alone kills nobody, and is noticed', () => {
+  test('of TCP alone causes no deaths and is reported', () => {
     const seed = seedFromEnv();
     const { sim, checker } = checked({ seed, nodes: 3, protocol: { pushPullIntervalMs: 5_000 } });
     sim.network.cut([0], [1, 2], 'streams');

@@ -1,4 +1,4 @@
-// Any msgpack library can read what is sent; sizes are known before; whatever arrives is judged.
+// The output is standard MessagePack of a predictable size, and malformed input is rejected.
 import { decode } from '@msgpack/msgpack';
 import { type Message, PacketCodec, SwimError } from 'nori-swim';
 import { Rng, seedFromEnv } from 'nori-testkit';
@@ -11,7 +11,7 @@ import { utf8Bytes } from '../../src/wire/msgpack-writer.js';
 const TYPES = ['ping', 'ack', 'nack', 'ping-request', 'alive', 'suspect', 'dead', 'left', 'user', 'conflict'] as const;
 const PLAIN_HEAD_BYTES = 6;
 
-/** A random message; numbers and texts of all lengths that the format tells apart. */
+/** A random message, with numbers and strings of every size class. */
 function randomMessage(rng: Rng, type: (typeof TYPES)[number] = rng.pick(TYPES)): Message {
   const n = () => Math.floor(2 ** (53 * rng.next()));
   const id = () =>
@@ -69,7 +69,7 @@ function randomRecord(rng: Rng): MemberRecord {
   return { alive, state: rng.pick(['alive', 'suspect', 'dead', 'left']), ageMs: rng.int(1e9) };
 }
 
-test('what is written is read again, takes as many bytes as was said, and is MessagePack', () => {
+test('messages round-trip, have the predicted size, and are valid MessagePack', () => {
   const seed = seedFromEnv();
   const rng = new Rng(seed);
   for (let i = 0; i < 150; i++) {
@@ -87,7 +87,7 @@ test('what is written is read again, takes as many bytes as was said, and is Mes
   }
 });
 
-test('requests and replies are read again', () => {
+test('requests and replies round-trip', () => {
   const seed = seedFromEnv();
   const rng = new Rng(seed);
   const codec = new PacketCodec('');
@@ -113,7 +113,7 @@ test('the bytes of a packet are those of docs/formats/swim-packet.md', () => {
   expect(hex).toBe('01006bae8fd493a1789600cd012ca1620701a1619605a163ccc8a1610302');
 });
 
-test('the length of a text in UTF-8 is counted without writing it', () => {
+test('utf8Bytes matches the encoded length', () => {
   const rng = new Rng(seedFromEnv());
   const pieces = ['a', 'é', '€', '🦑', '\ud800', '\udc00', 'z'];
   for (let i = 0; i < 2_000; i++) {
@@ -122,7 +122,7 @@ test('the length of a text in UTF-8 is counted without writing it', () => {
   }
 });
 
-describe('refused is', () => {
+describe('the decoder rejects', () => {
   const codec = new PacketCodec('');
   const codeOf = (read: () => unknown): string => {
     try {
@@ -133,7 +133,7 @@ describe('refused is', () => {
     }
     return 'none';
   };
-  /** A packet with a right checksum around `payload`. */
+  /** A packet with a valid checksum around `payload`. */
   const around = (payload: readonly number[]) =>
     codec.encode([{ type: 'nack', seq: 1, from: 'a' }]) && withSum(payload);
 
@@ -168,7 +168,7 @@ describe('refused is', () => {
     expect(codeOf(() => new PacketCodec('green').decodePacket(packet))).toBe('SWIM_OTHER_CLUSTER');
   });
 
-  test('a frame with more than one message, or another kind of one', () => {
+  test('a frame with several messages or the wrong message type', () => {
     const nack: AnyMessage = { type: 'nack', seq: 1, from: 'a' };
     expect(codeOf(() => codec.decodeRequest(codec.encode([nack])))).toBe('SWIM_BAD_PACKET');
     expect(codeOf(() => codec.decodeReply(codec.encode([nack])))).toBe('SWIM_BAD_PACKET');

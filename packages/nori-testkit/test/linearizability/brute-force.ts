@@ -1,4 +1,4 @@
-// A checker that is too simple to be wrong: it tries all orders of all choices of operations, for histories of a few.
+// A reference checker for tiny histories. It tries every order of every subset of the pending operations.
 import { FAILED, type RegisterState, registerMap, UNKNOWN } from '../../src/index.js';
 import type { History } from './histories.js';
 

@@ -96,7 +96,7 @@ describe('not linearizable', () => {
   }
 });
 
-test('a violation names the operation, what came before, and tells both in words', () => {
+test('a violation has the blocked operation, its prefix and an explanation', () => {
   const history = [
     put(1, true, 'a')(0, 0, 1),
     put(1)(0, 2, 3),
@@ -120,7 +120,7 @@ test('a violation names the operation, what came before, and tells both in words
   ]);
 });
 
-test('an explanation leaves out what happened long before', () => {
+test('an explanation omits much earlier operations', () => {
   const history = Array.from({ length: 100 }, (_, i) => put(i)(0, 2 * i, 2 * i + 1));
   const verdict = checkLinearizability(registerMap, [...history, get(5)(1, 300, 301)]);
   if (verdict.result !== 'not-linearizable') throw new Error(verdict.result);
@@ -129,7 +129,7 @@ test('an explanation leaves out what happened long before', () => {
   expect(verdict.violation.prefix).toHaveLength(100);
 });
 
-test('a limit of steps makes it undecided, never a pass, and a bad partition decides all the same', () => {
+test('the step limit gives undecided, unless another partition has a violation', () => {
   const hard = [...Array.from({ length: 12 }, (_, i) => put(i)(i, 0, 100)), get(99)(50, 200, 201)];
   const verdict = checkLinearizability(registerMap, hard, { stepsMax: 1000 });
   expect(verdict).toEqual({ result: 'undecided', steps: 1001, partition: 'x' });
@@ -138,7 +138,7 @@ test('a limit of steps makes it undecided, never a pass, and a bad partition dec
   expect(checkLinearizability(registerMap, hard).result).toBe('not-linearizable');
 });
 
-test('times that make no sense are refused', () => {
+test('invalid times are rejected', () => {
   expect(() => verdictOf([put(1)(0, 5, 4)])).toThrow(RangeError);
   expect(() => verdictOf([put(1)(0, 5)])).toThrow(RangeError);
   expect(() => verdictOf([put(1)(0, Number.NaN, 4)])).toThrow(RangeError);
@@ -154,7 +154,7 @@ const queue: SequentialModel<readonly number[], { readonly push?: number }, numb
   key: (state) => state.join(),
 };
 
-test('any model will do: a queue', () => {
+test('checks a custom model: a queue', () => {
   const push = (value: number, process: number, callAt: number, returnAt: number) => ({
     process,
     input: { push: value },

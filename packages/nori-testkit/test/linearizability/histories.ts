@@ -1,4 +1,4 @@
-// Histories of a map of registers, made by hand or by chance.
+// Handwritten and random histories of a register map.
 import {
   type Operation,
   type RegisterInput,
@@ -30,7 +30,7 @@ export const cas = (expected: number | undefined, value: number, output: Output,
   operation({ f: 'cas', key, expected, value }, output);
 export const increment = (by: number, output: Output, key = 'x') => operation({ f: 'increment', key, by }, output);
 
-/** What a random history is to be like. */
+/** Parameters of a random history. */
 export interface HistoryShape {
   readonly operations: number;
   readonly processes: number;
@@ -53,7 +53,7 @@ const randomInput = (rng: Rng, shape: HistoryShape, at: number, known: number): 
   return f === 'increment' ? { f, key, by: 1 } : { f, key };
 };
 
-/** The answer of a real store in state `state`. */
+/** The output of a correct store in `state`. */
 const answer = (state: RegisterState, input: RegisterInput): RegisterOutput => {
   switch (input.f) {
     case 'get':

@@ -30,6 +30,6 @@ test('a history becomes the lines that Jepsen and Knossos write', () => {
   ]);
 });
 
-test('a process that calls before its last call returned is refused', () => {
+test('overlapping calls of one process are rejected', () => {
   expect(() => historyLines([put(1)(0, 0, 5), get(1)(0, 5, 6)], registerEvent)).toThrow(RangeError);
 });

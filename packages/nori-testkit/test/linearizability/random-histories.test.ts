@@ -6,7 +6,7 @@ import { type History, type HistoryShape, randomHistory } from './histories.js';
 const seed = seedFromEnv();
 const at = `NORI_SEED=${seed}`;
 
-/** Puts something else for the output of one operation. */
+/** Replaces the output of one operation. */
 const withOutput = (
   history: History,
   position: number,
@@ -32,7 +32,7 @@ test('histories of a sequential execution, however their operations overlap, are
   }
 });
 
-test('the same with one answer changed to an impossible one are not, and that answer is named', () => {
+test('a history with one impossible output is not linearizable, and that operation is named', () => {
   const rng = new Rng(seed);
   for (let round = 0; round < 25; round++) {
     for (const shape of shapes) {
@@ -60,7 +60,7 @@ const tinyHistory = (rng: Rng): History => {
   return input.f === 'put' ? history : withOutput(history, position, rng.chance(0.5));
 };
 
-test('the verdict is that of trying all orders', () => {
+test('the verdict matches the brute-force checker', () => {
   const rng = new Rng(seed);
   const counts = { linearizable: 0, 'not-linearizable': 0, undecided: 0 };
   for (let round = 0; round < 4000; round++) {
@@ -74,7 +74,7 @@ test('the verdict is that of trying all orders', () => {
   expect(counts['not-linearizable'], at).toBeGreaterThan(800);
 });
 
-test('an order that is found is one: prefixes keep to times and answers', () => {
+test('a reported prefix respects the times and outputs', () => {
   const rng = new Rng(seed);
   for (let round = 0; round < 500; round++) {
     const history = tinyHistory(rng);

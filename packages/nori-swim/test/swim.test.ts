@@ -211,7 +211,7 @@ describe('bad options', () => {
     [{ id: 'a', bind: `${UNRESOLVABLE}:0` }, 'SWIM_INVALID_OPTION', /cannot be resolved/],
     [{ id: 'a', zone: 'z'.repeat(65) }, 'SWIM_INVALID_OPTION', /zone must be/],
     [{ id: 'a', cluster: 'z'.repeat(65) }, 'SWIM_INVALID_OPTION', /cluster must be/],
-    [{ id: 'a', metadata: new Uint8Array(513) }, 'SWIM_METADATA_TOO_LARGE', /513 bytes: 512 are allowed/],
+    [{ id: 'a', metadata: new Uint8Array(513) }, 'SWIM_METADATA_TOO_LARGE', /513 bytes; the limit is 512/],
     [{ id: 'a', keys: [new Uint8Array(16)] }, 'SWIM_BAD_KEY', /32 bytes/],
     [{ id: 'a', requireEncrypted: true }, 'SWIM_INVALID_OPTION', /need keys/],
     [
@@ -221,7 +221,7 @@ describe('bad options', () => {
     ],
     [{ id: 'a', protocol: { probeTimeoutMs: 500 } }, 'SWIM_INVALID_OPTION', /must be below probeIntervalMs/],
     [{ id: 'a', protocol: { messageBytesMax: 1_400 } }, 'SWIM_INVALID_OPTION', /messageBytesMax/],
-    [{ id: 'a', advertise: '0.0.0.0:7449' }, 'SWIM_INVALID_OPTION', /advertise: nobody can be reached at 0\.0\.0\.0/],
+    [{ id: 'a', advertise: '0.0.0.0:7449' }, 'SWIM_INVALID_OPTION', /advertise: 0\.0\.0\.0 is a wildcard/],
     [{ id: 'a', bind: '192.0.2.1:0' }, 'SWIM_LISTEN_FAILED', /Cannot listen on 192\.0\.2\.1/],
   ])('%o: %s', async (options, code, message) => {
     const failed = await Swim.start({ bind: '127.0.0.1:0', ...options }).catch((error: unknown) => error);

@@ -1,6 +1,5 @@
 // Applications use `Swim`. `SwimCore` and `PacketCodec` are for running the protocol over another transport.
 
-// For those who drive the protocol themselves, over a network of their own.
 export type { SelfOptions } from './core/context.js';
 export type * from './core/messages.js';
 export type { AdmissionPolicy, Announcement } from './core/realms.js';

@@ -74,7 +74,7 @@ const run = async (seed: number): Promise<void> => {
     if (turns > 20_000) throw new Error(`${pending.size} calls are never answered (poisoned: ${wal.stats().poisoned})`);
     await turn();
   }
-  if (found.overlapped) throw new Error('two data syncs of one file were under way');
+  if (found.overlapped) throw new Error('two syncs of one file were in flight');
   const again = await openMemory(fs.crash(rng));
   const recovered = new Map<number, number | undefined>();
   for await (const { position, data } of again.readFrom(again.start)) recovered.set(position, data[0]);

@@ -246,14 +246,14 @@ async function exists(path: string): Promise<boolean> {
 
 function lockedBy(path: string, record: LockRecord, alive: boolean, own: OwnProcess): IoError {
   const { pid, hostname, command, sinceMs } = record;
-  const who = `process ${pid} on ${hostname}`;
+  const holder = `process ${pid} on ${hostname}`;
   const since = new Date(sinceMs).toISOString();
   const isOwn = alive && isSameProcess(record, own);
   const message = isOwn
     ? `Cannot lock ${path}: this very process (${pid}) has held it since ${since}. Close or reuse that instance`
     : alive
-      ? `Cannot lock ${path}: ${who} has held it since ${since} (${command})`
-      : `Cannot lock ${path}: ${who} took it at ${since} (${command}) and may still be running. ` +
+      ? `Cannot lock ${path}: ${holder} has held it since ${since} (${command})`
+      : `Cannot lock ${path}: ${holder} took it at ${since} (${command}) and may still be running. ` +
         'If you are sure that it is not, remove this file and try again';
   return new IoError('IO_LOCKED', message, { path, holder: { pid, hostname, command, sinceMs, isOwn } });
 }

@@ -237,11 +237,11 @@ class NodeLifecycle {
     this.#dataDir = await openDataDir({ fs: this.#fs, dir, nodeId, nowMs: clock.now() });
     this.#undo.push(() => this.#dataDir.lock.release());
     await this.#listen();
-    void this.#dataDir.lost.then((error) => this.#lose(error));
+    void this.#dataDir.lost.then((error) => this.#onDataDirLost(error));
     // A fatal error must also end any wait for other nodes.
-    const giveUp = new AbortController();
-    void this.#failed.then((error) => giveUp.abort(error));
-    const signal = AbortSignal.any([this.#signal, giveUp.signal]);
+    const abortOnFailure = new AbortController();
+    void this.#failed.then((error) => abortOnFailure.abort(error));
+    const signal = AbortSignal.any([this.#signal, abortOnFailure.signal]);
     const cluster = await this.#openCluster(signal);
     this.#cluster = cluster;
     this.#undo.push(() => cluster.close());
@@ -279,7 +279,7 @@ class NodeLifecycle {
   }
 
   /** Writes to a lost directory cannot be recovered, so stop accepting and acknowledging requests at once. */
-  #lose(error: StartupError): void {
+  #onDataDirLost(error: StartupError): void {
     this.#fail(error);
     void this.#listeners.drain(0);
   }
@@ -299,8 +299,8 @@ class NodeLifecycle {
     const { drainTimeoutMs } = this.#config;
     const untilMs = this.#clock.monotonic() + Math.max(STOP_MS, drainTimeoutMs + FLUSH_MS);
     // Before the drain, so that the listeners can still redirect clients to the new leaders.
-    const led = await opened.log.transferLeaderships();
-    if (led.handedOver > 0) this.#logger.info({ ...led }, 'Transferred leadership to other nodes');
+    const transfers = await opened.log.transferLeaderships();
+    if (transfers.handedOver > 0) this.#logger.info({ ...transfers }, 'Transferred leadership to other nodes');
     await this.#listeners.drain(drainTimeoutMs);
     await cluster.leave();
     const timeoutMs = Math.max(0, untilMs - this.#clock.monotonic());
@@ -312,7 +312,7 @@ class NodeLifecycle {
     await cluster.close();
     await this.#telemetry.stop(LAST_TELEMETRY_MS);
     try {
-      await this.#dataDir.assertThere();
+      await this.#dataDir.assertNotLost();
     } finally {
       await this.#dataDir.lock.release();
     }

@@ -30,7 +30,7 @@ import type { ClusterSnapshot, Departure } from '../ports/kv.js';
 import type { Membership } from '../ports/membership.js';
 import { PEER_METHOD, type PeerCalls } from '../ports/peer-calls.js';
 import type { ClusterOptions } from './cluster-options.js';
-import { addresses, checkRoom, initialDescriptor, reachable } from './local-descriptor.js';
+import { advertisedAddresses, checkDescriptorSize, initialDescriptor, resolveWildcard } from './local-descriptor.js';
 import { makeTransport, validAddresses } from './peer-links.js';
 import { pause, requestJoin } from './request-join.js';
 import type { StoreCluster } from './store.js';
@@ -67,10 +67,10 @@ export class ClusterRuntime {
   readonly #client: MetaClient;
   readonly #view: ClusterViewBuilder;
   readonly #loggedRefusals = new Set<string>();
-  #handleScan: (body: Uint8Array) => Promise<Uint8Array> = notYet;
-  #handleForwarded: (body: Uint8Array) => Promise<Uint8Array> = notYet;
-  #report: (body: Uint8Array) => Promise<Uint8Array> = notYet;
-  #readClock: () => Promise<Uint8Array> = notYet;
+  #handleScan: (body: Uint8Array) => Promise<Uint8Array> = stillStarting;
+  #handleForwarded: (body: Uint8Array) => Promise<Uint8Array> = stillStarting;
+  #handleReport: (body: Uint8Array) => Promise<Uint8Array> = stillStarting;
+  #handleReadClock: () => Promise<Uint8Array> = stillStarting;
   #onConnected: () => void = () => {};
   #onViewChange: () => void = () => {};
   #incarnation = '';
@@ -116,14 +116,14 @@ export class ClusterRuntime {
       });
     }
     this.#placement = new MetaPlacement(state, directory, result.initialMembers);
-    const deps = this;
+    const runtime = this;
     this.#client = new MetaClient({
       clock,
       meta,
       control: () => this.#log?.control(META_GROUP),
       log: () => this.#log,
       get calls() {
-        return deps.#transport;
+        return runtime.#transport;
       },
     });
     this.#view = new ClusterViewBuilder({
@@ -146,7 +146,7 @@ export class ClusterRuntime {
     const others = [...(meta?.state.nodes.values() ?? [])].filter(({ id }) => id !== config.nodeId);
     const isAlone = config.join.length === 0 && others.length === 0 && !hasUnknownPeers(dataDir, meta);
     const descriptor = initialDescriptor(options);
-    if (!isAlone) checkRoom(descriptor, config);
+    if (!isAlone) checkDescriptorSize(descriptor, config);
     const guard = new IdentityGuard({ nodeId: config.nodeId, clock, state: () => meta?.state });
     const membership = isAlone
       ? undefined
@@ -160,7 +160,7 @@ export class ClusterRuntime {
         });
     if (membership !== undefined) guard.listensAt(membership.address);
     const directory = new ClusterDirectory({ nodeId: config.nodeId, descriptor, membership });
-    if (membership !== undefined) directory.announce({ ...addresses(options, membership.address) });
+    if (membership !== undefined) directory.announce({ ...advertisedAddresses(options, membership.address) });
     try {
       const { isMoved, ignored } = await relocate(options, meta?.state, membership);
       directory.ignoreStored(ignored);
@@ -187,7 +187,7 @@ export class ClusterRuntime {
       if (result.isJoining && dataDir.identity === undefined) await requestJoin(options, directory, result.clusterId);
       meta ??= await openMeta(options);
       const known = meta.state.nodes.get(config.nodeId)?.incarnation;
-      await dataDir.countStart(nextStart(dataDir.identity!.start, known, options.newStartId));
+      await dataDir.recordStart(nextStart(dataDir.identity!.start, known, options.newStartId));
       if (ignored.join() !== (dataDir.identity!.ignoredAddresses ?? []).join()) await dataDir.ignoreAddresses(ignored);
       return new ClusterRuntime(options, meta, directory, membership, result, guard);
     } catch (error) {
@@ -239,12 +239,12 @@ export class ClusterRuntime {
 
   /** Installs the handler of `report` calls. */
   serveReports(handler: (body: Uint8Array) => Promise<Uint8Array>): void {
-    this.#report = handler;
+    this.#handleReport = handler;
   }
 
   /** Installs the handler of `readClock` calls, and a callback for each new control connection. */
   serveClock(read: () => Promise<Uint8Array>, onConnected: () => void): void {
-    this.#readClock = read;
+    this.#handleReadClock = read;
     this.#onConnected = onConnected;
   }
 
@@ -270,9 +270,10 @@ export class ClusterRuntime {
 
   #handle(method: number, body: Uint8Array): Promise<Uint8Array> {
     if (method === PEER_METHOD.scanPart) return this.#handleScan(body);
-    if (method === PEER_METHOD.readClock) return this.#readClock();
-    if (method === PEER_METHOD.report) return this.#report(body);
-    if (method === PEER_METHOD.reportSlowNode) return this.#placementReconciler?.handleSlowNodeReport(body) ?? notYet();
+    if (method === PEER_METHOD.readClock) return this.#handleReadClock();
+    if (method === PEER_METHOD.report) return this.#handleReport(body);
+    if (method === PEER_METHOD.reportSlowNode)
+      return this.#placementReconciler?.handleSlowNodeReport(body) ?? stillStarting();
     return method === PEER_METHOD.forward ? this.#handleForwarded(body) : this.#client.handle(method, body);
   }
 
@@ -290,7 +291,7 @@ export class ClusterRuntime {
           handler: (_from, method, body) => this.#handle(method, body),
           onEvent: (event) => this.#onPeerEvent(event),
         });
-        this.#directory.follow(() => this.#meta.state);
+        this.#directory.useMetaState(() => this.#meta.state);
         this.#transport.setPeers(validAddresses(this.#directory));
         return this.#quarantine?.wrap(this.#transport) ?? this.#transport;
       },
@@ -369,7 +370,7 @@ export class ClusterRuntime {
       replaceAfterMs: config.replaceAfterMs,
       mayRegister: () => !this.#isQuarantined(),
       onRegistered: () => this.#guard.confirm(),
-      onRefused: (refusal) => this.#fail(notTaken(refusal)),
+      onRefused: (refusal) => this.#fail(asStartupError(refusal)),
     });
     this.#metaReconciler.wake();
     if (this.#membership === undefined) return;
@@ -431,8 +432,8 @@ export class ClusterRuntime {
       try {
         const node = this.#directory.describe(this.#incarnation);
         const { result, state } = await this.#client.propose({ type: 'join', node }, JOIN_TIMEOUT_MS);
-        if (!result.ok) throw notTaken(result);
-        this.#meta.lend(state);
+        if (!result.ok) throw asStartupError(result);
+        this.#meta.borrow(state);
         await dataDir.saveIdentity({ clusterId: this.clusterId, phase: 'formed' });
         this.#directory.announce({ phase: 'formed' });
         return;
@@ -445,7 +446,7 @@ export class ClusterRuntime {
 
   #announcePeerAddress(bound: string): void {
     const { client } = this.#directory.descriptor.stores[0]!;
-    const peer = this.#options.config.peerAdvertise || reachable(bound, this.#directory.membership!.address);
+    const peer = this.#options.config.peerAdvertise || resolveWildcard(bound, this.#directory.membership!.address);
     this.#directory.announce({ stores: [{ client, peer }] });
   }
 
@@ -496,7 +497,7 @@ const shardsOn = (state: MetaState, nodeId: string): number =>
     state.descriptorOf(asGroupId(group))!.replicas.some((replica) => replica.nodeId === nodeId),
   ).length;
 
-const notTaken = ({ code, why }: MetaResult & { readonly ok: false }): StartupError =>
+const asStartupError = ({ code, why }: MetaResult & { readonly ok: false }): StartupError =>
   new StartupError(code === 'NODE_REMOVED' ? code : code === 'TOO_OLD' ? 'PROTOCOL_MISMATCH' : 'NODE_ID_KNOWN', why);
 
 /** Whether the node has moved, and which stored addresses it does not contact. */
@@ -540,4 +541,4 @@ const hasUnknownPeers = ({ identity }: DataDir, meta: MetaGroup | undefined): bo
   identity?.phase === 'joining' ||
   (identity?.phase === 'formed' && identity.members?.length !== 1 && meta?.state.settings === undefined);
 
-const notYet = (): Promise<never> => Promise.reject(new NodeError('UNAVAILABLE', 'The node is starting.'));
+const stillStarting = (): Promise<never> => Promise.reject(new NodeError('UNAVAILABLE', 'The node is starting.'));

@@ -37,7 +37,7 @@ export const initialDescriptor = (options: ClusterOptions): NodeDescriptor => ({
  * Checks now that the descriptor will still fit once it names a cluster, when it is too late to refuse the start.
  * @throws StartupError
  */
-export const checkRoom = (descriptor: NodeDescriptor, { peerAddr, peerAdvertise }: NodeConfig): void => {
+export const checkDescriptorSize = (descriptor: NodeDescriptor, { peerAddr, peerAdvertise }: NodeConfig): void => {
   const stores = descriptor.stores.map(({ client }) => ({ client, peer: peerAdvertise || formatAddress(peerAddr) }));
   const fullest = encodeDescriptor({
     ...descriptor,
@@ -49,20 +49,20 @@ export const checkRoom = (descriptor: NodeDescriptor, { peerAddr, peerAdvertise 
 };
 
 /** The addresses to advertise: the configured ones, or else the listen addresses. */
-export const addresses = (
+export const advertisedAddresses = (
   { rpcAddress, httpAddress, config }: ClusterOptions,
   gossip: string,
 ): Pick<NodeDescriptor, 'http' | 'stores'> => {
-  const bound = config.peerAddr.port === 0 ? '' : reachable(formatAddress(config.peerAddr), gossip);
-  const client = config.rpcAdvertise || reachable(rpcAddress, gossip);
+  const bound = config.peerAddr.port === 0 ? '' : resolveWildcard(formatAddress(config.peerAddr), gossip);
+  const client = config.rpcAdvertise || resolveWildcard(rpcAddress, gossip);
   return {
-    http: config.httpAdvertise || reachable(httpAddress, gossip),
+    http: config.httpAdvertise || resolveWildcard(httpAddress, gossip),
     stores: [{ client, peer: config.peerAdvertise || bound }],
   };
 };
 
 /** Replaces a wildcard host with the host of the gossip address. */
-export const reachable = (text: string, gossip: string): string => {
+export const resolveWildcard = (text: string, gossip: string): string => {
   const address = parseAddress(text);
   const host = parseAddress(gossip)?.host;
   if (address === undefined || host === undefined) return text;

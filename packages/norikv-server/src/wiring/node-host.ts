@@ -37,8 +37,8 @@ export interface NodeHost {
   peers(options: TcpTransportOptions): PeerConnections;
   /**
    * Adds metrics of the process and of the disk that holds `dir`.
-   * @param look called every two seconds
+   * @param onSample called every two seconds
    * @returns a function that stops the sampling
    */
-  watchProcess(registry: MetricRegistry, dir: string, look: (process: ProcessLook) => void): () => void;
+  watchProcess(registry: MetricRegistry, dir: string, onSample: (process: ProcessLook) => void): () => void;
 }

@@ -7,7 +7,7 @@ import { SHARD_COUNT } from '../domain/cluster/groups.js';
 import type { MetaState } from '../domain/cluster/meta-state.js';
 import { StartupError } from '../domain/startup-error.js';
 import type { ClusterOptions } from './cluster-options.js';
-import { reachable } from './local-descriptor.js';
+import { resolveWildcard } from './local-descriptor.js';
 import { makeTransport, validAddresses } from './peer-links.js';
 
 const POLL_INTERVAL_MS = 50;
@@ -26,7 +26,7 @@ export const requestJoin = async (
   clusterId: string,
 ): Promise<void> => {
   const { clock, config, dataDir, logger, signal } = options;
-  let toldMs = clock.monotonic();
+  let loggedMs = clock.monotonic();
   let isRefused = false;
   let groups = SHARD_COUNT;
   const transport = makeTransport(options, clusterId, NO_LOG, {
@@ -48,7 +48,7 @@ export const requestJoin = async (
     log: noLog,
     calls: transport,
   });
-  const known = (): StartupError =>
+  const idKnown = (): StartupError =>
     new StartupError(
       'NODE_ID_KNOWN',
       `Cluster ${clusterId} already has a node ${config.nodeId}, but ${config.dataDir} is blank. ` +
@@ -56,17 +56,17 @@ export const requestJoin = async (
     );
   try {
     await transport.start({ onFrame: () => {}, onUnreachable: () => {} });
-    const peer = config.peerAdvertise || reachable(transport.address, directory.membership!.address);
+    const peer = config.peerAdvertise || resolveWildcard(transport.address, directory.membership!.address);
     directory.announce({ stores: [{ client: directory.descriptor.stores[0]!.client, peer }] });
     for (;;) {
       const members = [...directory.seen.values()].filter(({ descriptor }) => descriptor?.clusterId === clusterId);
       checkOthersReachable(directory.membership!.address, members);
       transport.setPeers(validAddresses(directory));
-      if (isRefused) throw known();
+      if (isRefused) throw idKnown();
       let state: MetaState | undefined;
       // Try each peer, because some may be joining too and have no meta state.
       for (const nodeId of transport.reachable()) state ??= await client.fetch(nodeId).catch(() => undefined);
-      if (state?.nodes.has(config.nodeId)) throw known();
+      if (state?.nodes.has(config.nodeId)) throw idKnown();
       if (state?.removedNodes.has(config.nodeId)) {
         const why =
           `Node ${config.nodeId} was removed from cluster ${clusterId}, and its id cannot be reused. ` +
@@ -75,8 +75,8 @@ export const requestJoin = async (
       }
       if (state?.settings !== undefined) groups = state.settings.groupCount;
       if (state !== undefined) break;
-      if (clock.monotonic() - toldMs >= LOG_INTERVAL_MS) {
-        toldMs = clock.monotonic();
+      if (clock.monotonic() - loggedMs >= LOG_INTERVAL_MS) {
+        loggedMs = clock.monotonic();
         const peers = Object.fromEntries(validAddresses(directory));
         logger.info({ peers }, 'Waiting to join the cluster: no member responds at its peer address');
       }

@@ -14,16 +14,16 @@ export const systemHost: NodeHost = {
   ports: (deps) => new Listeners(deps),
   membership: (options) => SwimMembership.start(options),
   peers: (options) => new TcpTransport(options),
-  watchProcess: (registry, dir, look) => {
+  watchProcess: (registry, dir, onSample) => {
     const endMetrics = collectProcessMetrics(registry);
-    const lookAtDisk = diskSpace(registry, dir);
+    const sampleDisk = diskSpace(registry, dir);
     let dueMs = monotonic();
     let timer: ReturnType<typeof setTimeout>;
     const tick = () => {
       const nowMs = monotonic();
-      lookAtDisk();
+      sampleDisk();
       const { user, system } = process.cpuUsage();
-      look({
+      onSample({
         lateMs: Math.max(0, nowMs - dueMs),
         cpuSeconds: (user + system) / 1e6,
         memoryBytes: process.memoryUsage.rss(),

@@ -162,7 +162,7 @@ test.skipIf(lacking(python !== undefined, 'install Python with grpcio (Debian: p
   },
 );
 
-test('norikv-client reaches every key although the advertised addresses are unreachable and a node is killed', async () => {
+test('norikv-client works with unreachable advertised addresses, also while a node is killed', async () => {
   targets = nodes.map(({ rpc }) => rpc);
   const client = await NoriClient.connect({ endpoints: advertised[0]!.address, timeoutMs: 30_000 });
   try {

@@ -1,6 +1,9 @@
-"""Unary calls of norikv.v1.Kv by gRPC's C library, which Python, Ruby, PHP and others share: call_kv.py TARGET SERVICE-CONFIG
+"""Unary calls of norikv.v1.Kv through gRPC's C library, which Python, Ruby, PHP and others share.
 
-Reads `METHOD REQUEST` from each line of stdin, the request in hex, and writes a line with the response in hex, or with the error.
+Usage: call_kv.py TARGET SERVICE-CONFIG
+
+Reads `METHOD REQUEST` from each line of stdin, with the request in hex. Writes one line per call: the response in
+hex, or the error.
 """
 
 import sys

@@ -186,9 +186,8 @@ describe('a running cluster', { timeout: 90_000 }, () => {
     const other = await start({ id: 'n2', gossip: elsewhere, join: [elsewhere], expect: 1 });
     await other.stop();
     const line = await refusal({ id: 'n2', gossip: elsewhere, join: [gossip] });
-    expect(line).toMatch(
-      /^norikv: CLUSTER_MISMATCH: .*n2 belongs to cluster [0-9a-f]{32}, but node n1 .*--join.* started alone .* empty it/,
-    );
+    expect(line).toMatch(/^norikv: CLUSTER_MISMATCH: .*n2 belongs to cluster [0-9a-f]{32}, but node n1 .*--join/);
+    expect(line).toMatch(/ started alone .* empty its directory/);
   });
 });
 

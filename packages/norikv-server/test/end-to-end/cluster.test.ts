@@ -143,9 +143,9 @@ test('the cluster keeps serving when a node is killed, and the node rejoins afte
 test('a node transfers its leaderships before it stops', { timeout: 120_000 }, async () => {
   const stopped = nodes.get(1)!;
   expect(await stopped.stop()).toBe(0);
-  const told = stopped.log().match(/\{[^\n]*Transferred leadership to other nodes[^\n]*\}/)?.[0];
-  expect(told, stopped.log()).toBeDefined();
-  expect((JSON.parse(told!) as { handedOver: number }).handedOver).toBeGreaterThan(0);
+  const reported = stopped.log().match(/\{[^\n]*Transferred leadership to other nodes[^\n]*\}/)?.[0];
+  expect(reported, stopped.log()).toBeDefined();
+  expect((JSON.parse(reported!) as { handedOver: number }).handedOver).toBeGreaterThan(0);
   await put(3, 3000, 'fourth');
   await launch(1);
   expect(await missing(1, 3000, 'fourth')).toEqual([]);
@@ -228,10 +228,10 @@ test('a debug bundle has the reports of live nodes, names the missing ones, and 
   expect(await read('README.txt')).toContain('missing from n2: everything');
   expect(JSON.parse(await read('machine.json'))).toMatchObject({ node: process.versions.node });
   expect(JSON.parse(await read('config.json'))).toMatchObject({ 'memtable-mb': { value: 128, source: 'default' } });
-  const { nodes: told } = JSON.parse(await read('last-hour.json')) as {
+  const { nodes: reported } = JSON.parse(await read('last-hour.json')) as {
     nodes: { nodeId: string; report?: { incidents: unknown[] } }[];
   };
-  expect(told.filter(({ report }) => report?.incidents.length).map(({ nodeId }) => nodeId)).toEqual(['n1', 'n3']);
+  expect(reported.filter(({ report }) => report?.incidents.length).map(({ nodeId }) => nodeId)).toEqual(['n1', 'n3']);
   for (const name of ['n1', 'n3']) {
     expect(JSON.parse(await read(`nodes/${name}/health.json`))).toMatchObject({ nodeId: name });
     expect(JSON.parse(await read(`nodes/${name}/status.json`))).toMatchObject({ nodeId: name });

@@ -189,9 +189,9 @@ test('exports logs, including the time breakdown of a slow operation', {
 
 test('duration buckets carry trace exemplars', async () => {
   const response = await fetch(`${nodes[0]!.http}/metrics`, { headers: { accept: 'application/openmetrics-text' } });
-  expect(await response.text()).toMatch(
-    /^norikv_request_duration_seconds_bucket\{.*operation="put".*\} \d+ # \{trace_id="[0-9a-f]{32}",span_id="[0-9a-f]{16}"\} [\d.e-]+ \d+\.\d{3}$/m,
-  );
+  const bucket = /norikv_request_duration_seconds_bucket\{.*operation="put".*\} \d+/;
+  const exemplar = /\{trace_id="[0-9a-f]{32}",span_id="[0-9a-f]{16}"\} [\d.e-]+ \d+\.\d{3}/;
+  expect(await response.text()).toMatch(new RegExp(`^${bucket.source} # ${exemplar.source}$`, 'm'));
 });
 
 interface Panel {

@@ -7,7 +7,7 @@ import { StartupError } from '../../domain/startup-error.js';
 import type { Membership } from '../../ports/membership.js';
 
 /** Maps a seed that resolved to loopback on this node's gossip port to the address that other nodes use, `own`. */
-export const asOthersKnowIt = (address: string, own: string): string => {
+export const asAdvertised = (address: string, own: string): string => {
   const [found, known] = [parseAddress(address), parseAddress(own)];
   if (found === undefined || known === undefined || found.port !== known.port) return address;
   return isLoopback(found.host) && !isLoopback(known.host) ? own : address;
@@ -62,11 +62,11 @@ export const checkOthersReachable = (own: string, others: Iterable<SeenNode>): v
     if (presence !== 'alive' || host === parseAddress(own)?.host || isLoopback(host)) continue;
     const wrong = (descriptor?.stores ?? [])
       .flatMap(({ client, peer }) => [
-        { flag: '--rpc-addr', told: client },
-        { flag: '--peer-addr', told: peer },
+        { flag: '--rpc-addr', advertised: client },
+        { flag: '--peer-addr', advertised: peer },
       ])
-      .filter(({ told }) => isLoopback(parseAddress(told)?.host ?? ''))
-      .map(({ flag, told }) => `${flag} ${told}`);
+      .filter(({ advertised }) => isLoopback(parseAddress(advertised)?.host ?? ''))
+      .map(({ flag, advertised }) => `${flag} ${advertised}`);
     if (wrong.length === 0) continue;
     throw new StartupError(
       'ADDRESS_UNUSABLE',

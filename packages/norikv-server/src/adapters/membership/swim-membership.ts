@@ -7,7 +7,7 @@ import { StartupError } from '../../domain/startup-error.js';
 import type { Logger } from '../../ports/logger.js';
 import type { Membership, MembershipPolicy, Peer } from '../../ports/membership.js';
 import type { MembershipOptions } from '../../wiring/node-host.js';
-import { asOthersKnowIt } from './own-addresses.js';
+import { asAdvertised } from './own-addresses.js';
 
 /** All clusters share this name, as older releases require. The cluster id in a descriptor is the node's realm. */
 const GOSSIP_NAME = 'norikv';
@@ -63,7 +63,7 @@ export class SwimMembership implements Membership {
     this.failed = new Promise((resolve) => {
       fail = resolve;
     });
-    this.#ended = this.#follow(fail);
+    this.#ended = this.#consumeEvents(fail);
   }
 
   /** @throws StartupError if the address cannot be used or the descriptor is too large */
@@ -78,17 +78,17 @@ export class SwimMembership implements Membership {
     }
   }
 
-  async #follow(fail: (error: Error) => void): Promise<void> {
-    let isTold = true;
-    const tell = () => {
-      isTold = true;
+  async #consumeEvents(fail: (error: Error) => void): Promise<void> {
+    let isNotified = true;
+    const notify = () => {
+      isNotified = true;
       for (const listener of [...this.#listeners]) listener();
     };
     for await (const event of this.#swim.events()) {
       if (event.type === 'conflict') fail(idInUse(event.id, event.otherAddress));
       // One exchange can bring thousands of events, and each listener rereads all members, so notify once.
-      if (isTold) setImmediate(tell);
-      isTold = false;
+      if (isNotified) setImmediate(notify);
+      isNotified = false;
     }
   }
 
@@ -131,7 +131,7 @@ export class SwimMembership implements Membership {
         if (address === undefined) return;
         const hosts = await lookup(address.host, { all: true }).catch(() => []);
         for (const { address: host } of hosts) {
-          found.add(asOthersKnowIt(formatAddress({ host, port: address.port }), this.address));
+          found.add(asAdvertised(formatAddress({ host, port: address.port }), this.address));
         }
       }),
     );

@@ -45,7 +45,7 @@ export interface DataDir extends IdentityStore {
   /** Makes a new identity durable. */
   saveIdentity(change: IdentityChange): Promise<DataIdentity>;
   /** Makes this start durable. On a full disk the node keeps the previous start instead. */
-  countStart(start: NodeStart): Promise<void>;
+  recordStart(start: NodeStart): Promise<void>;
   /** Makes {@link DataIdentity.ignoredAddresses} durable, unless the disk is full. */
   ignoreAddresses(addresses: readonly string[]): Promise<void>;
   readonly lock: DirectoryLock;
@@ -55,7 +55,7 @@ export interface DataDir extends IdentityStore {
    */
   readonly lost: Promise<StartupError>;
   /** Checks now whether the directory is {@link DataDir.lost}, and throws if so. */
-  assertThere(): Promise<void>;
+  assertNotLost(): Promise<void>;
   /** Durably creates the directories of a store. */
   store(number: number): Promise<StoreDirs>;
 }
@@ -83,14 +83,14 @@ export interface DataDirOptions {
  * would seem lost once that file is fixed.
  */
 export const findDataDir = async (fs: FileSystem, dir: string): Promise<string> => {
-  const isOurs = async (path: string): Promise<boolean> =>
+  const hasIdentity = async (path: string): Promise<boolean> =>
     (await fs.stat(`${path}/${IDENTITY_FILE}`).catch(() => undefined)) !== undefined;
-  if (await isOurs(dir)) return dir;
+  if (await hasIdentity(dir)) return dir;
   const parent = parentOf(dir);
   const own = dir.replace(/\/+$/, '').split('/').at(-1)!;
   for (const name of await fs.readdir(parent).catch(() => [])) {
     const path = `${parent === '/' ? '' : parent}/${name}`;
-    if (name !== own && trimmed(name) === own && (await isOurs(path))) return path;
+    if (name !== own && trimmed(name) === own && (await hasIdentity(path))) return path;
   }
   return dir;
 };
@@ -99,17 +99,17 @@ export const findDataDir = async (fs: FileSystem, dir: string): Promise<string> 
 export const openDataDir = async (options: DataDirOptions): Promise<DataDir> => {
   const { fs, dir } = options;
   try {
-    await look(options);
+    await inspect(options);
     await fs.mkdir(dir, OWNER_ONLY);
     const lock = await fs.lock(`${dir}/${LOCK_FILE}`);
     try {
-      let identity = await look(options);
+      let identity = await inspect(options);
       await syncParents(fs, dir);
       const update = async (change: Pick<DataIdentity, 'start' | 'ignoredAddresses'>): Promise<void> => {
         try {
           identity = await write(options, { ...identity!, ...change });
         } catch (error) {
-          if (!(error instanceof IoError && error.code === 'IO_NO_SPACE')) throw explain(dir, error);
+          if (!(error instanceof IoError && error.code === 'IO_NO_SPACE')) throw asStartupError(dir, error);
         }
       };
       return {
@@ -120,15 +120,15 @@ export const openDataDir = async (options: DataDirOptions): Promise<DataDir> => 
           try {
             identity = await write(options, { createdAtMs: options.nowMs, ...identity, ...change });
           } catch (error) {
-            throw explain(dir, error);
+            throw asStartupError(dir, error);
           }
           return identity;
         },
-        countStart: (start) => update({ start }),
+        recordStart: (start) => update({ start }),
         ignoreAddresses: (ignoredAddresses) => update({ ignoredAddresses }),
         lock,
         lost: new Promise((resolve) => lock.watch?.lost.then((error) => resolve(lostError(dir, error)))),
-        assertThere: async () => {
+        assertNotLost: async () => {
           const error = await lock.watch?.check();
           if (error !== undefined) throw lostError(dir, error);
         },
@@ -144,12 +144,12 @@ export const openDataDir = async (options: DataDirOptions): Promise<DataDir> => 
       throw error;
     }
   } catch (error) {
-    throw explain(dir, error);
+    throw asStartupError(dir, error);
   }
 };
 
 /** The directory's identity, or undefined if it is blank. Throws if this node must not use it. */
-const look = async (options: DataDirOptions): Promise<DataIdentity | undefined> => {
+const inspect = async (options: DataDirOptions): Promise<DataIdentity | undefined> => {
   const { fs, dir, nodeId } = options;
   const stat = await fs.stat(dir);
   if (stat === undefined) return undefined;
@@ -293,7 +293,7 @@ const lostError = (dir: string, cause: IoError): StartupError => {
 };
 
 /** Converts a file system error into a {@link StartupError}. */
-const explain = (dir: string, error: unknown): unknown => {
+const asStartupError = (dir: string, error: unknown): unknown => {
   if (!(error instanceof IoError)) return error;
   if (error.code === 'IO_LOCKED') {
     const message = `${error.message}. Stop that process, or use another --data-dir.`;

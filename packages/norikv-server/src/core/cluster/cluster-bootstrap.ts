@@ -11,8 +11,8 @@ const POLL_INTERVAL_MS = 200;
 const JOIN_INTERVAL_MS = 1_000;
 const LOG_INTERVAL_MS = 5_000;
 /** How long a restarting member waits for a response from its seeds before it continues without one. */
-const GREETING_MS = 1_500;
-const MEETING_MS = 20;
+const SEED_TIMEOUT_MS = 1_500;
+const DIRECTORY_DELAY_MS = 20;
 
 export interface BootstrapDependencies {
   readonly clock: Clock;
@@ -58,30 +58,30 @@ export interface BootstrapResult {
 export class ClusterBootstrap {
   readonly #deps: BootstrapDependencies;
   #lastJoinMs = Number.NEGATIVE_INFINITY;
-  #lastTellMs: number;
+  #lastLoggedMs: number;
   #joining: Promise<unknown> | undefined;
   #joinFailure: unknown;
 
   constructor(deps: BootstrapDependencies) {
     this.#deps = deps;
-    this.#lastTellMs = deps.clock.monotonic();
+    this.#lastLoggedMs = deps.clock.monotonic();
   }
 
   /** Resolves when the node's cluster is known. @throws StartupError if it can neither bootstrap nor join one */
   async run(): Promise<BootstrapResult> {
     const { identityStore, directory } = this.#deps;
-    if (directory.membership === undefined) return this.#alone();
+    if (directory.membership === undefined) return this.#bootstrapAlone();
     const { identity } = identityStore;
-    if (identity !== undefined && identity.phase !== 'accepted') return this.#return(identity);
-    if (identity?.phase === 'accepted') this.#tellAccepted(identity);
+    if (identity !== undefined && identity.phase !== 'accepted') return this.#rejoin(identity);
+    if (identity?.phase === 'accepted') this.#announceAccepted(identity);
     for (;;) {
       const result = await this.#step();
       if (result !== undefined) return result;
-      await this.#pause();
+      await this.#sleep();
     }
   }
 
-  async #alone(): Promise<BootstrapResult> {
+  async #bootstrapAlone(): Promise<BootstrapResult> {
     const { identityStore, directory, newClusterId } = this.#deps;
     const members = [directory.nodeId];
     const { identity } = identityStore;
@@ -95,11 +95,11 @@ export class ClusterBootstrap {
       }
       await identityStore.saveIdentity({ clusterId, phase: 'formed', members, ...this.#groups });
     }
-    return this.#belong(identityStore.identity!);
+    return this.#announceMembership(identityStore.identity!);
   }
 
   /** Checks that the seeds of a restarting node belong to its cluster. */
-  async #return(identity: Identity): Promise<BootstrapResult> {
+  async #rejoin(identity: Identity): Promise<BootstrapResult> {
     const { directory, isSettledMember, storedAddresses } = this.#deps;
     const { clusterId } = identity;
     directory.announce({
@@ -107,22 +107,25 @@ export class ClusterBootstrap {
       phase: identity.phase === 'joining' ? 'joining' : 'formed',
       members: identity.members === undefined ? '' : membersKey(identity.members),
     });
-    await this.#greet(this.#deps.join);
-    const addresses = await this.#addresses();
-    const named = [...this.#at(addresses), ...directory.foreigners.filter(({ address }) => addresses.has(address))];
+    await this.#contactSeeds(this.#deps.join);
+    const addresses = await this.#resolveSeeds();
+    const named = [
+      ...this.#aliveAt(addresses),
+      ...directory.foreigners.filter(({ address }) => addresses.has(address)),
+    ];
     const foundOwn = (): boolean =>
       [...directory.seen.values()].some(
         ({ descriptor, presence }) => presence === 'alive' && descriptor?.clusterId === clusterId,
       );
-    if (foundOwn()) return this.#belong(identity);
-    this.#checkAlike(named);
+    if (foundOwn()) return this.#announceMembership(identity);
+    this.#checkCompatible(named);
     const other = named.find(
       ({ descriptor }) => descriptor !== undefined && descriptor.clusterId !== '' && descriptor.clusterId !== clusterId,
     );
     // A member that has stayed at its address waits for its own cluster, whichever cluster its seeds belong to.
-    if (other === undefined || isSettledMember) return this.#belong(identity);
-    await this.#greet(storedAddresses);
-    if (foundOwn()) return this.#belong(identity);
+    if (other === undefined || isSettledMember) return this.#announceMembership(identity);
+    await this.#contactSeeds(storedAddresses);
+    if (foundOwn()) return this.#announceMembership(identity);
     const wasAlone = identity.members?.length === 1;
     const hint = wasAlone
       ? ' This node was started alone before and is a cluster of one. If it holds no data, empty its directory.'
@@ -136,20 +139,20 @@ export class ClusterBootstrap {
   }
 
   /** Joins these seeds and waits briefly for a response. @throws StartupError `NODE_ID_IN_USE` */
-  async #greet(seeds: readonly string[]): Promise<void> {
+  async #contactSeeds(seeds: readonly string[]): Promise<void> {
     const { clock, isSettledMember } = this.#deps;
-    const deadlineMs = clock.monotonic() + GREETING_MS;
+    const deadlineMs = clock.monotonic() + SEED_TIMEOUT_MS;
     this.#joinSeeds(seeds);
     while (this.#joining !== undefined && clock.monotonic() < deadlineMs) {
-      await Promise.race([this.#joining, this.#pause()]);
+      await Promise.race([this.#joining, this.#sleep()]);
     }
     // The directory learns of the members a moment later.
-    await this.#pause(MEETING_MS);
+    await this.#sleep(DIRECTORY_DELAY_MS);
     // A settled member waits for a copy that holds its id to go away (IdentityGuard).
     if (!isSettledMember) this.#checkJoin();
   }
 
-  #belong({ clusterId, phase, members }: Identity): BootstrapResult {
+  #announceMembership({ clusterId, phase, members }: Identity): BootstrapResult {
     const { directory } = this.#deps;
     const initialMembers = phase === undefined ? [directory.nodeId] : members;
     directory.announce({
@@ -167,7 +170,7 @@ export class ClusterBootstrap {
     return groups === undefined ? {} : { groups };
   }
 
-  #tellAccepted({ clusterId, members }: Identity): void {
+  #announceAccepted({ clusterId, members }: Identity): void {
     this.#deps.directory.announce({ clusterId, phase: 'accepted', members: membersKey(members ?? []) });
   }
 
@@ -176,9 +179,9 @@ export class ClusterBootstrap {
     const { clock, directory, expect, join, identityStore, newClusterId } = this.#deps;
     this.#checkJoin();
     if (clock.monotonic() - this.#lastJoinMs >= JOIN_INTERVAL_MS) this.#joinSeeds(join);
-    const addresses = await this.#addresses();
-    const named = this.#at(addresses);
-    this.#checkAlike(named);
+    const addresses = await this.#resolveSeeds();
+    const named = this.#aliveAt(addresses);
+    this.#checkCompatible(named);
     this.#checkGroups(named);
     const isNamed = addresses.has(directory.membership!.address);
     const order = { expect, isNamed };
@@ -198,17 +201,17 @@ export class ClusterBootstrap {
     const step = nextStep(directory.nodeId, state, notices, order, newClusterId);
     switch (step.type) {
       case 'wait':
-        this.#tell(step.why);
+        this.#logWait(step.why);
         return undefined;
       case 'refuse':
         throw new StartupError('BOOTSTRAP_REFUSED', `${step.why}.`);
       case 'accept':
         await identityStore.saveIdentity({ ...step.proposal, phase: 'accepted', ...this.#groups });
-        this.#tellAccepted(step.proposal);
+        this.#announceAccepted(step.proposal);
         return undefined;
       case 'form':
         await identityStore.saveIdentity({ ...step.proposal, phase: 'formed' });
-        return this.#belong({ ...step.proposal, phase: 'formed' });
+        return this.#announceMembership({ ...step.proposal, phase: 'formed' });
       case 'join':
         directory.announce({ clusterId: step.clusterId, phase: 'joining' });
         return { clusterId: step.clusterId, initialMembers: undefined, isJoining: true };
@@ -216,7 +219,7 @@ export class ClusterBootstrap {
   }
 
   /** Resolves the seeds to IP addresses. @throws StartupError if they could not reach this node */
-  async #addresses(): Promise<ReadonlySet<string>> {
+  async #resolveSeeds(): Promise<ReadonlySet<string>> {
     const { checkReachable, directory, join } = this.#deps;
     const addresses = await directory.membership!.resolve(join);
     await checkReachable(addresses);
@@ -224,7 +227,7 @@ export class ClusterBootstrap {
   }
 
   /** The live nodes at these addresses. */
-  #at(addresses: ReadonlySet<string>): SeenNode[] {
+  #aliveAt(addresses: ReadonlySet<string>): SeenNode[] {
     return [...this.#deps.directory.seen.values()].filter(
       ({ address, presence }) => presence === 'alive' && addresses.has(address),
     );
@@ -250,7 +253,7 @@ export class ClusterBootstrap {
   }
 
   /** Checks the protocol version and the shard count. */
-  #checkAlike(nodes: readonly SeenNode[]): void {
+  #checkCompatible(nodes: readonly SeenNode[]): void {
     for (const { nodeId, address, descriptor } of nodes) {
       if (descriptor === undefined) continue;
       if (descriptor.protocolVersion !== PROTOCOL_VERSION) {
@@ -273,9 +276,9 @@ export class ClusterBootstrap {
   /** All bootstrapping nodes must be configured with the same group count. */
   #checkGroups(nodes: readonly SeenNode[]): void {
     const groups = this.#groups.groups ?? SHARD_COUNT;
-    const isFounding = (phase: string) => phase === 'blank' || phase === 'accepted';
+    const isBootstrapping = (phase: string) => phase === 'blank' || phase === 'accepted';
     const other = nodes.find(
-      ({ descriptor }) => descriptor !== undefined && isFounding(descriptor.phase) && descriptor.groups !== groups,
+      ({ descriptor }) => descriptor !== undefined && isBootstrapping(descriptor.phase) && descriptor.groups !== groups,
     );
     if (other === undefined) return;
     const { nodeId, address, descriptor } = other;
@@ -286,14 +289,14 @@ export class ClusterBootstrap {
     );
   }
 
-  #tell(why: string): void {
+  #logWait(why: string): void {
     const { clock, logger } = this.#deps;
-    if (clock.monotonic() - this.#lastTellMs < LOG_INTERVAL_MS) return;
-    this.#lastTellMs = clock.monotonic();
+    if (clock.monotonic() - this.#lastLoggedMs < LOG_INTERVAL_MS) return;
+    this.#lastLoggedMs = clock.monotonic();
     logger.info({ join: this.#deps.join }, `Waiting to bootstrap the cluster: ${why}`);
   }
 
-  async #pause(ms = POLL_INTERVAL_MS): Promise<void> {
+  async #sleep(ms = POLL_INTERVAL_MS): Promise<void> {
     const { clock, signal } = this.#deps;
     signal.throwIfAborted();
     await new Promise<void>((resolve) => clock.setTimer(ms, resolve));

@@ -42,7 +42,7 @@ export class ClusterDirectory {
   readonly nodeId: string;
   readonly membership: Membership | undefined;
   readonly #listeners = new Set<() => void>();
-  readonly #stop: (() => void) | undefined;
+  readonly #unsubscribe: (() => void) | undefined;
   #descriptor: NodeDescriptor;
   #seen: ReadonlyMap<string, SeenNode> = new Map();
   /**
@@ -50,29 +50,29 @@ export class ClusterDirectory {
    * for a long time, and that of a blank server which took a member's id and then chose another cluster.
    */
   readonly #dropped = new Map<string, 'dead' | 'left'>();
-  /** Undefined until {@link ClusterDirectory.follow}. */
+  /** Undefined until {@link ClusterDirectory.useMetaState}. */
   #state: (() => MetaState) | undefined;
 
   #ignored: readonly string[] = [];
 
   /** Whether a node has been disconnected for too long to wait for, although gossip may report it alive. */
-  #isMissed: (nodeId: string) => boolean = () => false;
+  #isUnresponsive: (nodeId: string) => boolean = () => false;
 
   constructor({ nodeId, descriptor, membership }: DirectoryDependencies) {
     this.nodeId = nodeId;
     this.membership = membership;
     this.#descriptor = descriptor;
-    this.#look();
-    this.#stop = membership?.onChange(() => {
-      this.#look();
-      this.#tell();
+    this.#refresh();
+    this.#unsubscribe = membership?.onChange(() => {
+      this.#refresh();
+      this.#notify();
     });
   }
 
   /** Starts using the meta state as the fallback source. */
-  follow(state: () => MetaState): void {
+  useMetaState(state: () => MetaState): void {
     this.#state = state;
-    this.#tell();
+    this.#notify();
   }
 
   /** This node's own descriptor. */
@@ -84,8 +84,8 @@ export class ClusterDirectory {
   announce(change: Partial<NodeDescriptor>): void {
     this.#descriptor = { ...this.#descriptor, ...change };
     this.membership?.announce(encodeDescriptor(this.#descriptor));
-    if (change.phase !== undefined) this.#look();
-    this.#tell();
+    if (change.phase !== undefined) this.#refresh();
+    this.#notify();
   }
 
   /** This node's record for a `register` or `join` command. */
@@ -100,7 +100,7 @@ export class ClusterDirectory {
     return this.#seen;
   }
 
-  #look(): void {
+  #refresh(): void {
     const seen = new Map<string, SeenNode>();
     const own = clusterOf(this.#descriptor);
     for (const node of (this.membership?.peers() ?? []).map(seenNode)) {
@@ -143,14 +143,14 @@ export class ClusterDirectory {
     return isBlank ? 'dead' : seen.presence;
   }
 
-  /** Sets the test for nodes that are {@link isMissed} without being gone. */
-  miss(isMissed: (nodeId: string) => boolean): void {
-    this.#isMissed = isMissed;
+  /** Sets the test for nodes that are {@link isUnresponsive} without being gone. */
+  setUnresponsiveTest(isUnresponsive: (nodeId: string) => boolean): void {
+    this.#isUnresponsive = isUnresponsive;
   }
 
   /** Whether this node should stop expecting another one to start a group. Other nodes may still reach it. */
-  isMissed(nodeId: string): boolean {
-    return this.isGone(nodeId) || this.#isMissed(nodeId);
+  isUnresponsive(nodeId: string): boolean {
+    return this.isGone(nodeId) || this.#isUnresponsive(nodeId);
   }
 
   /** Whether a node is dead or has left. */
@@ -201,12 +201,12 @@ export class ClusterDirectory {
     return () => this.#listeners.delete(listener);
   }
 
-  #tell(): void {
+  #notify(): void {
     for (const listener of [...this.#listeners]) listener();
   }
 
   close(): void {
-    this.#stop?.();
+    this.#unsubscribe?.();
     this.#listeners.clear();
   }
 }

@@ -7,7 +7,7 @@ import type { MetaPlacement } from '../placement/meta-placement.js';
 import type { ClusterDirectory, Presence } from './cluster-directory.js';
 
 /** Changes within this time produce one new revision. */
-const GATHER_MS = 50;
+const DEBOUNCE_MS = 50;
 
 const STATES = { alive: 'alive', suspect: 'suspect', unknown: 'suspect', dead: 'dead', left: 'left' } as const;
 
@@ -41,7 +41,7 @@ export class ClusterViewBuilder {
   changed(): void {
     if (this.#timer !== undefined || this.#closed) return;
     this.#timer = this.#deps.clock.setTimer(
-      GATHER_MS,
+      DEBOUNCE_MS,
       () => {
         this.#timer = undefined;
         this.#revision++;

@@ -31,11 +31,11 @@ export class GossipRejoin extends PeriodicTask {
   protected async runOnce(): Promise<void> {
     const { clock, directory, guard, state, seeds } = this.#deps;
     const ids = [...state().nodes.keys()];
-    const unheard = ids.filter((id) => id !== directory.nodeId && !directory.seen.has(id));
+    const unseen = ids.filter((id) => id !== directory.nodeId && !directory.seen.has(id));
     const isRetryDue = clock.monotonic() - this.#lastJoinMs >= RETRY_GONE_MS && ids.some((id) => directory.isGone(id));
-    if (unheard.length === 0 && ids.length > 0 && guard.isConfirmed && !isRetryDue) return;
+    if (unseen.length === 0 && ids.length > 0 && guard.isConfirmed && !isRetryDue) return;
     this.#lastJoinMs = clock.monotonic();
-    const wanted = seeds.length === 0 ? ids.filter((id) => id !== directory.nodeId) : unheard;
+    const wanted = seeds.length === 0 ? ids.filter((id) => id !== directory.nodeId) : unseen;
     const stored = wanted.flatMap((id) => directory.storedGossipOf(id) || []);
     await directory.membership?.join([...new Set([...stored, ...seeds])]).catch((error: unknown) => {
       if (error instanceof StartupError) guard.onIdConflict(error);

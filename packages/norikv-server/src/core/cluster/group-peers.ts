@@ -40,8 +40,8 @@ export class ClusterGroupPeers implements GroupPeers {
   initialHostsOf(group: GroupId): readonly string[] {
     const descriptor = this.#deps.state().descriptorOf(group);
     if (descriptor === undefined) return [];
-    const { initialReplicas: initialMembers, replicas } = descriptor;
-    return initialMembers.map((id) => replicas.find(({ replicaId }) => replicaId === id)?.nodeId ?? '');
+    const { initialReplicas, replicas } = descriptor;
+    return initialReplicas.map((id) => replicas.find(({ replicaId }) => replicaId === id)?.nodeId ?? '');
   }
 
   scanPart(nodeId: string, request: Uint8Array, timeoutMs: number): Promise<Uint8Array> {

@@ -3,7 +3,7 @@ import { asNodeError } from '../../domain/node-error.js';
 import type { Logger } from '../../ports/logger.js';
 
 /** The delay before a rerun that was requested during a run. Changes come in bursts, which the delay batches. */
-const SOON_MS = 50;
+const RERUN_DELAY_MS = 50;
 
 export interface PeriodicTaskDependencies {
   readonly clock: Clock;
@@ -13,19 +13,19 @@ export interface PeriodicTaskDependencies {
 /** A task that runs at an interval and on each {@link PeriodicTask.wake}. Runs never overlap. Failures are retried. */
 export abstract class PeriodicTask {
   readonly #deps: PeriodicTaskDependencies;
-  readonly #what: string;
+  readonly #name: string;
   readonly #intervalMs: number;
   #timer: TimerHandle | undefined;
   #running = false;
   /** `wake` was called during the current run. */
-  #again = false;
+  #isRerunRequested = false;
   #closed = false;
   #lastLogged = '';
 
-  /** @param what names the task in the log */
-  constructor(deps: PeriodicTaskDependencies, what: string, intervalMs: number) {
+  /** @param name names the task in the log */
+  constructor(deps: PeriodicTaskDependencies, name: string, intervalMs: number) {
     this.#deps = deps;
-    this.#what = what;
+    this.#name = name;
     this.#intervalMs = intervalMs;
   }
 
@@ -39,7 +39,7 @@ export abstract class PeriodicTask {
   wake(): void {
     if (this.#closed) return;
     if (this.#running) {
-      this.#again = true;
+      this.#isRerunRequested = true;
       return;
     }
     this.#timer?.cancel();
@@ -49,8 +49,8 @@ export abstract class PeriodicTask {
       .finally(() => {
         this.#running = false;
         if (this.#closed) return;
-        const delayMs = this.#again ? SOON_MS : this.#intervalMs;
-        this.#again = false;
+        const delayMs = this.#isRerunRequested ? RERUN_DELAY_MS : this.#intervalMs;
+        this.#isRerunRequested = false;
         this.#timer = this.#deps.clock.setTimer(delayMs, () => this.wake(), { unref: true });
       });
   }
@@ -59,7 +59,7 @@ export abstract class PeriodicTask {
     const err = asNodeError(cause);
     if (this.#closed || this.#lastLogged === err.message) return;
     this.#lastLogged = err.message;
-    this.#deps.logger.debug({ err }, `${this.#what} failed and will be retried`);
+    this.#deps.logger.debug({ err }, `${this.#name} failed and will be retried`);
   }
 
   close(): void {

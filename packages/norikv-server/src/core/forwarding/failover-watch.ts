@@ -80,12 +80,12 @@ export class FailoverWatch {
   }
 
   async #probe(route: Route, key: Uint8Array): Promise<void> {
-    const finding = (await this.#probeLocally(key)) ?? (await this.#probeReplica(route, key));
-    if (finding === undefined || finding.leader.id === route.target) return;
+    const result = (await this.#probeLocally(key)) ?? (await this.#probeReplica(route, key));
+    if (result === undefined || result.leader.id === route.target) return;
     for (const request of [...route.requests.keys()]) {
-      if (!finding.isCertain && finding.leader.term! <= request.term) continue;
+      if (!result.isCertain && result.leader.term! <= request.term) continue;
       route.requests.delete(request);
-      request.onFailover(finding.leader);
+      request.onFailover(result.leader);
     }
   }
 

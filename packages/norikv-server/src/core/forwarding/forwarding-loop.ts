@@ -56,7 +56,7 @@ interface FailedAttempt {
 }
 
 /** Whether a request was refused because another node leads, or none at the moment. */
-export const isElsewhere = (error: NodeError): boolean =>
+export const isRetryableRefusal = (error: NodeError): boolean =>
   error.code === 'NOT_LEADER' || (error.code === 'UNAVAILABLE' && error.retryAfterMs !== undefined);
 
 const notForwarded = (leader: LeaderHint, why: string): NodeError =>

@@ -18,7 +18,7 @@ import type {
 } from '../../ports/kv.js';
 import type { Trace } from '../../ports/trace.js';
 import { requestBytes } from '../store/entry-packer.js';
-import { type ForwardedRequest, ForwardingLoop, isElsewhere } from './forwarding-loop.js';
+import { type ForwardedRequest, ForwardingLoop, isRetryableRefusal } from './forwarding-loop.js';
 import { IdempotencyKeys } from './idempotency-keys.js';
 import { WriteAttempts } from './write-attempts.js';
 
@@ -67,7 +67,7 @@ class LocalAttemptSink implements ResultSink {
   }
 
   failed(tag: number, error: NodeError): void {
-    if (!isElsewhere(error)) {
+    if (!isRetryableRefusal(error)) {
       this.#onResponse();
       this.#sink.failed(tag, error);
     } else if (--this.#missing === 0) this.#refused(error);
@@ -86,7 +86,7 @@ const deliver = (sink: ResultSink, tag: number, result: ForwardedResult | undefi
 
 const inTrace = (trace: Trace | undefined) => trace && { traceparent: trace.traceparent };
 
-const nothing = (): undefined => {};
+const noop = (): undefined => {};
 
 /**
  * The {@link KvNode} for callers that do not route requests to leaders themselves.
@@ -136,15 +136,15 @@ export class RequestForwarder implements KvNode {
     maxStalenessMs = 0,
     trace?: Trace,
   ): void {
-    const ask = (to: ResultSink): void => this.#node.get(key, consistency, deadlineMs, to, tag, maxStalenessMs);
+    const getLocally = (to: ResultSink): void => this.#node.get(key, consistency, deadlineMs, to, tag, maxStalenessMs);
     const forwarding = this.#forwarding;
     if (forwarding === undefined) {
-      ask(sink);
+      getLocally(sink);
       return;
     }
     // A stale read is forwarded as a lease read. Another follower could return older data than an earlier response.
-    const there = consistency === 'stale_ok' ? 'lease' : consistency;
-    const operation = { kind: 'get', key, consistency: there, maxStalenessMs: 0 } as const;
+    const remoteConsistency = consistency === 'stale_ok' ? 'lease' : consistency;
+    const operation = { kind: 'get', key, consistency: remoteConsistency, maxStalenessMs: 0 } as const;
     const refused = (error: NodeError): void => {
       const request: ForwardedRequest = {
         group: forwarding.groupOf(key),
@@ -153,14 +153,14 @@ export class RequestForwarder implements KvNode {
         deadlineMs,
         isCancelled: () => false,
         tryLocally: () =>
-          new Promise((resolve) => ask(new LocalAttemptSink(sink, 1, () => resolve(undefined), resolve))),
+          new Promise((resolve) => getLocally(new LocalAttemptSink(sink, 1, () => resolve(undefined), resolve))),
         encode: (timeoutMs) => encodeForwarded({ timeoutMs, operation, ...inTrace(trace) }),
         settle: ([result]) => deliver(sink, tag, result),
         fail: (failure) => sink.failed(tag, failure),
       };
       forwarding.loop.forward(request, error);
     };
-    ask(new LocalAttemptSink(sink, 1, nothing, refused));
+    getLocally(new LocalAttemptSink(sink, 1, noop, refused));
   }
 
   write(request: WriteRequest): void {
@@ -172,7 +172,7 @@ export class RequestForwarder implements KvNode {
     const arrivedMs = this.#clock.monotonic();
     const refused = (error: NodeError): void =>
       forwarding.loop.forward(this.#forwardedWrite(request, arrivedMs, forwarding), error);
-    const sink = new LocalAttemptSink(request.sink, request.operations.length, nothing, refused);
+    const sink = new LocalAttemptSink(request.sink, request.operations.length, noop, refused);
     this.#writeLocally(request, request.identity, sink);
   }
 
@@ -256,7 +256,7 @@ export class RequestForwarder implements KvNode {
           resolve(await this.#node.scan(query));
         } catch (error) {
           const refusal = asNodeError(error);
-          if (isElsewhere(refusal)) return refusal;
+          if (isRetryableRefusal(refusal)) return refusal;
           fail(refusal);
         }
         return undefined;

@@ -63,7 +63,7 @@ export class MetaClient {
 
   async #attempt(command: MetaCommand, attempt: number): Promise<MetaResponse> {
     const control = this.#deps.control();
-    if (control?.leads === true) return { result: await this.#proposeHere(command), state: this.#deps.meta.state };
+    if (control?.leads === true) return { result: await this.#proposeLocally(command), state: this.#deps.meta.state };
     const { calls } = this.#deps;
     const reachable = calls?.reachable() ?? [];
     if (calls === undefined || reachable.length === 0) {
@@ -81,10 +81,10 @@ export class MetaClient {
     }
   }
 
-  #proposeHere(command: MetaCommand): Promise<MetaResult> {
+  #proposeLocally(command: MetaCommand): Promise<MetaResult> {
     const log = this.#deps.log();
     if (log === undefined) return Promise.reject(new NodeError('UNAVAILABLE', 'The node is starting.'));
-    const refusal = notUnderstood(command, this.#deps.meta.state);
+    const refusal = checkFeatureLevel(command, this.#deps.meta.state);
     if (refusal !== undefined) return Promise.reject(refusal);
     return new Promise((resolve, reject) => {
       log.propose([MetaGroup.proposal(command, new MetaProposal(resolve, reject))]);
@@ -112,12 +112,12 @@ export class MetaClient {
       const leader = id === undefined ? {} : { leader: { id, address: '' } };
       throw new NodeError('NOT_LEADER', 'This node does not lead the meta group.', leader);
     }
-    return encodeResponse({ result: await this.#proposeHere(decodeMetaCommand(body)), state: meta.state });
+    return encodeResponse({ result: await this.#proposeLocally(decodeMetaCommand(body)), state: meta.state });
   }
 }
 
 /** Refuses a command above the cluster's feature level: an older node would exit when it read the entry. */
-const notUnderstood = ({ type }: MetaCommand, { level, nodes }: MetaState): NodeError | undefined => {
+const checkFeatureLevel = ({ type }: MetaCommand, { level, nodes }: MetaState): NodeError | undefined => {
   const needed = COMMAND_LEVELS[type];
   if (needed <= level) return undefined;
   const old = [...nodes.values()].find(({ version }) => levelOf(version) < needed);

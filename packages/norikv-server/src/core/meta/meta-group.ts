@@ -21,7 +21,7 @@ const FORMAT = 1;
 const SPACE_INTERVAL_MS = 500;
 const STATE_BYTES_MAX = 64 * 1024 * 1024;
 
-type Place = GroupPosition & { readonly config: GroupConfig };
+type AppliedPosition = GroupPosition & { readonly config: GroupConfig };
 
 /** The context of a local proposal, which receives its result. */
 export class MetaProposal {
@@ -41,7 +41,7 @@ export class MetaProposal {
  * Invariants:
  * - The file and the log together hold every applied command, so a failed save loses nothing.
  * - A received snapshot is durable before it replaces the state.
- * - A borrowed state ({@link MetaGroup.lend}) is never saved, and commands are never applied to it.
+ * - A borrowed state ({@link MetaGroup.borrow}) is never saved, and commands are never applied to it.
  */
 export class MetaGroup implements ReplicatedStateMachine {
   readonly #file: MetaFile;
@@ -49,8 +49,8 @@ export class MetaGroup implements ReplicatedStateMachine {
   readonly #listeners = new Set<() => void>();
   #state = new MetaState();
   /** A newer state from another node, used until the local replica reaches its epoch. */
-  #lent: MetaState | undefined;
-  #position: Place | undefined;
+  #borrowed: MetaState | undefined;
+  #position: AppliedPosition | undefined;
   #savedIndex = 0;
   #dirty = false;
   #saving: Promise<void> | undefined;
@@ -65,13 +65,13 @@ export class MetaGroup implements ReplicatedStateMachine {
   static async open(file: MetaFile, clock: Clock): Promise<MetaGroup> {
     const group = new MetaGroup(file, clock);
     const bytes = await file.load();
-    if (bytes !== undefined) group.#take(bytes);
+    if (bytes !== undefined) group.#restore(bytes);
     return group;
   }
 
   /** The applied state, or a newer borrowed one. Callers must not change it. */
   get state(): MetaState {
-    return this.#lent ?? this.#state;
+    return this.#borrowed ?? this.#state;
   }
 
   /** Calls `listener` after each change of the state. Returns a function that unsubscribes. */
@@ -81,9 +81,9 @@ export class MetaGroup implements ReplicatedStateMachine {
   }
 
   /** Uses another node's state until the local replica has caught up with it, so that a joining node can start. */
-  lend(state: MetaState): void {
+  borrow(state: MetaState): void {
     if (state.epoch <= this.state.epoch) return;
-    this.#lent = state;
+    this.#borrowed = state;
     this.#notify();
   }
 
@@ -109,11 +109,11 @@ export class MetaGroup implements ReplicatedStateMachine {
   }
 
   #changed(): void {
-    if (this.#lent !== undefined && this.#lent.epoch <= this.#state.epoch) this.#lent = undefined;
+    if (this.#borrowed !== undefined && this.#borrowed.epoch <= this.#state.epoch) this.#borrowed = undefined;
     this.#notify();
   }
 
-  advance(_group: GroupId, position: Place): void {
+  advance(_group: GroupId, position: AppliedPosition): void {
     this.#position = { term: position.term, index: position.index, config: position.config };
     this.#save();
   }
@@ -134,7 +134,7 @@ export class MetaGroup implements ReplicatedStateMachine {
     return this.#savedIndex;
   }
 
-  snapshot(_group: GroupId, position: Place): GroupSnapshot {
+  snapshot(_group: GroupId, position: AppliedPosition): GroupSnapshot {
     const { term, index, config } = position;
     const bytes = this.#encode(position);
     return {
@@ -149,16 +149,16 @@ export class MetaGroup implements ReplicatedStateMachine {
   }
 
   async stage(_group: GroupId, chunks: AsyncIterable<Uint8Array>): Promise<StagedGroup> {
-    const deps: Uint8Array[] = [];
+    const received: Uint8Array[] = [];
     let length = 0;
     for await (const chunk of chunks) {
       length += chunk.length;
       if (length > STATE_BYTES_MAX) throw new NodeError('CORRUPTION', 'A snapshot of the meta group is too large.');
-      deps.push(chunk.slice());
+      received.push(chunk.slice());
     }
     const bytes = new Uint8Array(length);
     let at = 0;
-    for (const part of deps) {
+    for (const part of received) {
       bytes.set(part, at);
       at += part.length;
     }
@@ -166,8 +166,8 @@ export class MetaGroup implements ReplicatedStateMachine {
     return {
       install: async () => {
         while (this.#saving !== undefined) await this.#saving;
-        await this.#saveOnceThereIsSpace(bytes);
-        this.#take(bytes);
+        await this.#saveWhenSpaceIsFree(bytes);
+        this.#restore(bytes);
         this.#changed();
       },
       discard: async () => {},
@@ -176,7 +176,7 @@ export class MetaGroup implements ReplicatedStateMachine {
 
   // --- the file
 
-  #encode({ term, index, config }: Place): Uint8Array {
+  #encode({ term, index, config }: AppliedPosition): Uint8Array {
     const to = new ByteWriter(32 * 1024);
     to.u8(FORMAT);
     to.varint(term);
@@ -186,7 +186,7 @@ export class MetaGroup implements ReplicatedStateMachine {
     return to.view().slice();
   }
 
-  #take(bytes: Uint8Array): void {
+  #restore(bytes: Uint8Array): void {
     const { position, state } = decode(bytes);
     this.#position = position;
     this.#state = state;
@@ -194,7 +194,7 @@ export class MetaGroup implements ReplicatedStateMachine {
   }
 
   /** A received snapshot must be durable before the log restarts after it. */
-  async #saveOnceThereIsSpace(bytes: Uint8Array): Promise<void> {
+  async #saveWhenSpaceIsFree(bytes: Uint8Array): Promise<void> {
     for (;;) {
       try {
         return await this.#file.save(bytes);
@@ -238,7 +238,7 @@ export class MetaGroup implements ReplicatedStateMachine {
   }
 }
 
-const decode = (bytes: Uint8Array): { readonly position: Place; readonly state: MetaState } => {
+const decode = (bytes: Uint8Array): { readonly position: AppliedPosition; readonly state: MetaState } => {
   const from = new ByteReader(bytes);
   const format = from.u8();
   if (format !== FORMAT) throw new RangeError(`unknown meta group format ${format}`);

@@ -4,14 +4,14 @@ import type { MetaResult, MetaState } from '../../domain/cluster/meta-state.js';
 import { PROTOCOL_VERSION } from '../../domain/cluster/node-descriptor.js';
 import type { GroupControl } from '../../ports/group-control.js';
 import { PeriodicTask, type PeriodicTaskDependencies } from '../cluster/periodic-task.js';
-import { Absences, type AbsencesDependencies } from '../placement/absences.js';
+import { type DowntimeDependencies, DowntimeTracker } from '../placement/downtime-tracker.js';
 import { metaVoters } from '../placement/meta-placement.js';
 import type { MetaClient } from './meta-client.js';
 
 const INTERVAL_MS = 500;
 const PROPOSE_TIMEOUT_MS = 5_000;
 
-export interface MetaReconcilerDependencies extends PeriodicTaskDependencies, AbsencesDependencies {
+export interface MetaReconcilerDependencies extends PeriodicTaskDependencies, DowntimeDependencies {
   readonly client: MetaClient;
   readonly state: () => MetaState;
   readonly control: () => GroupControl | undefined;
@@ -39,29 +39,29 @@ export class MetaReconciler extends PeriodicTask {
   readonly #deps: MetaReconcilerDependencies;
   /** The meta group has accepted this start. The local state cannot prove that: it may predate the node's removal. */
   #isConfirmed = false;
-  readonly #absences: Absences;
+  readonly #downtime: DowntimeTracker;
 
   constructor(deps: MetaReconcilerDependencies) {
     super(deps, 'Meta group reconciliation', INTERVAL_MS);
     this.#deps = deps;
-    this.#absences = new Absences(deps);
+    this.#downtime = new DowntimeTracker(deps);
   }
 
   protected async runOnce(): Promise<void> {
     const { state, control } = this.#deps;
     const group = control();
     if (state().settings === undefined) {
-      if (group?.leads === true) await this.#form();
+      if (group?.leads === true) await this.#bootstrap();
       return;
     }
     // Track downtime as a follower too, so that a new leader does not miss that a node was back in between.
-    this.#absences.update(state().nodes.keys());
+    this.#downtime.update(state().nodes.keys());
     const lost = new Set([...state().nodes.keys()].filter(this.#isLost));
     await this.#register();
     if (group?.leads === true) await this.#reconcile(group, lost);
   }
 
-  async #form(): Promise<void> {
+  async #bootstrap(): Promise<void> {
     const { initialMembers, client, groupCount } = this.#deps;
     if (initialMembers === undefined) return;
     const settings = {
@@ -87,7 +87,7 @@ export class MetaReconciler extends PeriodicTask {
   }
 
   /** Whether a node has been down for `replaceAfterMs`. */
-  readonly #isLost = (id: string): boolean => (this.#absences.awayMs(id) ?? 0) >= this.#deps.replaceAfterMs;
+  readonly #isLost = (id: string): boolean => (this.#downtime.downtimeMs(id) ?? 0) >= this.#deps.replaceAfterMs;
 
   /**
    * Makes one configuration change: first a replica for every member, then enough voters, then removals. Voters that
@@ -105,9 +105,9 @@ export class MetaReconciler extends PeriodicTask {
     const staying = [...nodes.values()].filter(({ id }) => !leavingNodes.has(id));
     const present = staying.filter(({ id }) => directory.presence(id) === 'alive');
     const voting = staying.filter(({ id, number }) => voters.includes(number) && !lost.has(id));
-    const listening = present.filter(({ number }) => learners.includes(number));
-    if (listening.length > 0 && voting.length < metaVoters(staying.length)) {
-      const next = listening.find(({ number }) => group.isCaughtUp(number));
+    const candidates = present.filter(({ number }) => learners.includes(number));
+    if (candidates.length > 0 && voting.length < metaVoters(staying.length)) {
+      const next = candidates.find(({ number }) => group.isCaughtUp(number));
       return next === undefined ? undefined : group.add([next.number], 'voter');
     }
     const isReplaced = (id: string) => lost.has(id) && voting.length >= metaVoters(staying.length);

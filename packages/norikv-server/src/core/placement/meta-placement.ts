@@ -72,17 +72,17 @@ export class MetaPlacement implements Placement {
   }
 
   /**
-   * The default leader of a group: its first replica that is not missed. A node with a replica of its own prefers an
+   * The default leader of a group: its first replica on a responsive node. A node with a replica of its own prefers an
    * initial replica, because the group may not have started yet and only those can start it.
    */
   expectedLeaderOf(descriptor: GroupDescriptor | undefined): string | undefined {
     if (descriptor === undefined) return undefined;
-    const present = descriptor.replicas.filter(({ nodeId }) => !this.#directory.isMissed(nodeId));
+    const present = descriptor.replicas.filter(({ nodeId }) => !this.#directory.isUnresponsive(nodeId));
     const isHere = descriptor.replicas.some(({ nodeId }) => nodeId === this.#nodeId);
-    const founder = isHere
+    const initial = isHere
       ? present.find(({ replicaId }) => descriptor.initialReplicas.includes(replicaId))
       : undefined;
-    return (founder ?? present[0])?.nodeId;
+    return (initial ?? present[0])?.nodeId;
   }
 
   clientAddressOf(nodeId: string): string | undefined {

@@ -1,13 +1,13 @@
 import type { GroupConfig } from '../../domain/cluster/group-config.js';
 import { type GroupId, groupIndexOf, META_GROUP, REPLICATION_FACTOR } from '../../domain/cluster/groups.js';
 import type { GroupDescriptor, GroupReplica, MetaState } from '../../domain/cluster/meta-state.js';
-import { type NodeStanding, planChanges, replicaLoads, surplusOf } from '../../domain/cluster/placement-plan.js';
+import { type NodeAvailability, planChanges, replicaLoads, surplusOf } from '../../domain/cluster/placement-plan.js';
 import { asNodeError } from '../../domain/node-error.js';
 import type { GroupControl } from '../../ports/group-control.js';
 import type { PeerLag, ReplicatedLog } from '../../ports/replicated-log.js';
 import { PeriodicTask, type PeriodicTaskDependencies } from '../cluster/periodic-task.js';
 import type { MetaClient } from '../meta/meta-client.js';
-import { Absences, type AbsencesDependencies } from './absences.js';
+import { type DowntimeDependencies, DowntimeTracker } from './downtime-tracker.js';
 import type { MetaPlacement } from './meta-placement.js';
 import { SlowNodes, type SlowNodesOptions } from './slow-nodes.js';
 
@@ -18,26 +18,26 @@ const CONCURRENT_MOVES_MAX = 64;
 /** The delay between two steps of a move. */
 const STEP_DELAY_MS = 20;
 /** A node that has been down this long is no longer expected to lead a group without a leader. */
-const MISSED_AFTER_MS = 3_000;
+const UNRESPONSIVE_AFTER_MS = 3_000;
 /** A slow node may lose its connections briefly. After this long it counts as down instead of slow. */
 const DOWN_AFTER_MS = 10_000;
 /** After this many steps a move waits for the next run. */
 const STEPS_MAX = 100;
 
 /** The replicated log, with control over its groups. */
-export interface PlacedLog extends ReplicatedLog {
+export interface ControllableLog extends ReplicatedLog {
   control(group: GroupId): GroupControl | undefined;
   peerLag?(): readonly PeerLag[];
 }
 
 export interface PlacementReconcilerDependencies
   extends PeriodicTaskDependencies,
-    AbsencesDependencies,
+    DowntimeDependencies,
     SlowNodesOptions {
   readonly placement: MetaPlacement;
   readonly client: MetaClient;
   readonly state: () => MetaState;
-  readonly log: PlacedLog;
+  readonly log: ControllableLog;
   /** How long a node may be down before its groups are re-replicated. */
   readonly replaceAfterMs: number;
 }
@@ -59,41 +59,41 @@ export interface PlacementReconcilerDependencies
  */
 export class PlacementReconciler extends PeriodicTask {
   readonly #deps: PlacementReconcilerDependencies;
-  readonly #absences: Absences;
+  readonly #downtime: DowntimeTracker;
   readonly #slowNodes: SlowNodes;
   /** By group id: the descriptor that the local replica was last configured with. */
   readonly #configured: (GroupDescriptor | undefined)[] = [];
   /** By group id: the last descriptor whose replicas were all voters. It needs no further check. */
-  readonly #whole: (GroupDescriptor | undefined)[] = [];
+  readonly #complete: (GroupDescriptor | undefined)[] = [];
   /** The groups with a move in progress on this node. */
-  readonly #changing = new Set<GroupId>();
+  readonly #moving = new Set<GroupId>();
   /** The replica count of each node, cached per epoch because every step of every move needs it. */
   #loads: { readonly epoch: number; readonly byNode: ReadonlyMap<string, number> } | undefined;
   /** The fingerprint of the inputs of the last run, if that run found nothing to do. */
-  #quiet = '';
+  #idleFingerprint = '';
 
   constructor(deps: PlacementReconcilerDependencies) {
     super(deps, 'Placement reconciliation', INTERVAL_MS);
     this.#deps = deps;
-    this.#absences = new Absences(deps);
+    this.#downtime = new DowntimeTracker(deps);
     this.#slowNodes = new SlowNodes(deps);
-    deps.directory.miss((id) => (this.#absences.awayMs(id) ?? 0) >= MISSED_AFTER_MS);
+    deps.directory.setUnresponsiveTest((id) => (this.#downtime.downtimeMs(id) ?? 0) >= UNRESPONSIVE_AFTER_MS);
   }
 
   protected async runOnce(): Promise<void> {
     const state = this.#deps.state();
     if (state.settings === undefined) return;
-    this.#absences.update(state.nodes.keys());
-    const isPresent = (id: string): boolean => (this.#absences.awayMs(id) ?? 0) < DOWN_AFTER_MS;
+    this.#downtime.update(state.nodes.keys());
+    const isPresent = (id: string): boolean => (this.#downtime.downtimeMs(id) ?? 0) < DOWN_AFTER_MS;
     this.#slowNodes.update(this.#deps.log.peerLag?.() ?? [], isPresent);
     // Skip the pass over all groups while the inputs are unchanged, which they nearly always are.
-    const things = this.#describe(state);
-    if (things === this.#quiet) return;
+    const fingerprint = this.#fingerprint(state);
+    if (fingerprint === this.#idleFingerprint) return;
     this.#configureGroups(state);
     await this.#retire(state);
-    const isSettled = this.#change(state);
-    const isDecided = await this.#decide(state);
-    this.#quiet = isSettled && isDecided ? things : '';
+    const isSettled = this.#startMoves(state);
+    const isPlanned = await this.#planMoves(state);
+    this.#idleFingerprint = isSettled && isPlanned ? fingerprint : '';
   }
 
   /** Serves `PEER_METHOD.reportSlowNode`. */
@@ -104,17 +104,17 @@ export class PlacementReconciler extends PeriodicTask {
   }
 
   /** A fingerprint of everything that a run depends on. */
-  #describe({ epoch, nodes }: MetaState): string {
+  #fingerprint({ epoch, nodes }: MetaState): string {
     const decides = this.#deps.log.control(META_GROUP)?.leads === true;
-    return `${epoch} ${decides} ${[...nodes.keys()].map(this.#standingOf).join()}`;
+    return `${epoch} ${decides} ${[...nodes.keys()].map(this.#availabilityOf).join()}`;
   }
 
-  readonly #standingOf = (nodeId: string): NodeStanding => {
-    const awayMs = this.#absences.awayMs(nodeId);
+  readonly #availabilityOf = (nodeId: string): NodeAvailability => {
+    const downtimeMs = this.#downtime.downtimeMs(nodeId);
     const isLeaving = this.#deps.state().leavingNodes.has(nodeId);
-    if (awayMs === undefined) return isLeaving || this.#isDrainedAsSlow(nodeId) ? 'leaving' : 'here';
+    if (downtimeMs === undefined) return isLeaving || this.#isDrainedAsSlow(nodeId) ? 'leaving' : 'up';
     // A decommissioned node that is down is replaced without waiting.
-    return isLeaving || awayMs >= this.#deps.replaceAfterMs ? 'gone' : 'away';
+    return isLeaving || downtimeMs >= this.#deps.replaceAfterMs ? 'gone' : 'down';
   };
 
   /** A slow node gives up its replicas but stays a member. It is used again as soon as too few other nodes are left. */
@@ -122,7 +122,7 @@ export class PlacementReconciler extends PeriodicTask {
     if (!this.#slowNodes.has(nodeId)) return false;
     const { nodes, leavingNodes, settings } = this.#deps.state();
     const isUsable = (id: string): boolean =>
-      !this.#slowNodes.has(id) && !leavingNodes.has(id) && this.#absences.awayMs(id) === undefined;
+      !this.#slowNodes.has(id) && !leavingNodes.has(id) && this.#downtime.downtimeMs(id) === undefined;
     return [...nodes.keys()].filter(isUsable).length >= Math.max(REPLICATION_FACTOR, settings!.replicationFactor);
   }
 
@@ -155,19 +155,19 @@ export class PlacementReconciler extends PeriodicTask {
   }
 
   /** Starts a move for each group that differs from its placement. @returns whether no group differs */
-  #change(state: MetaState): boolean {
+  #startMoves(state: MetaState): boolean {
     let isSettled = true;
     for (const group of state.groupIds()) {
       if (this.#surplus(group) === undefined && !this.#isIncomplete(group)) continue;
       isSettled = false;
-      if (this.#changing.has(group) || this.#changing.size >= CONCURRENT_MOVES_MAX) continue;
-      this.#changing.add(group);
-      void this.#carryOut(group)
+      if (this.#moving.has(group) || this.#moving.size >= CONCURRENT_MOVES_MAX) continue;
+      this.#moving.add(group);
+      void this.#runMove(group)
         .catch((error: unknown) => {
           const err = asNodeError(error);
           this.#deps.logger.debug({ err, group }, 'A replica move failed and will be retried');
         })
-        .finally(() => this.#changing.delete(group));
+        .finally(() => this.#moving.delete(group));
     }
     return isSettled;
   }
@@ -178,25 +178,25 @@ export class PlacementReconciler extends PeriodicTask {
     const descriptor = state.descriptorOf(group)!;
     if (descriptor.replicas.length <= state.settings!.replicationFactor) return undefined;
     if (this.#loads?.epoch !== state.epoch) this.#loads = { epoch: state.epoch, byNode: replicaLoads(state) };
-    return surplusOf(descriptor, this.#standingOf, this.#loads.byNode);
+    return surplusOf(descriptor, this.#availabilityOf, this.#loads.byNode);
   }
 
   /** For a group with a local replica: whether a planned replica is not a voter yet, or a removed one is a member. */
   #isIncomplete(group: GroupId): boolean {
     const descriptor = this.#deps.state().descriptorOf(group)!;
-    if (this.#whole[group] === descriptor) return false;
-    const { replicas, initialReplicas: founders } = descriptor;
+    if (this.#complete[group] === descriptor) return false;
+    const { replicas, initialReplicas } = descriptor;
     if (!replicas.some(({ nodeId }) => nodeId === this.#deps.directory.nodeId)) return false;
     const config = this.#deps.log.control(group)?.config;
-    const voters = config?.voters ?? founders;
+    const voters = config?.voters ?? initialReplicas;
     if (replicas.some(({ replicaId }) => !voters.includes(replicaId))) return true;
     if (config !== undefined && strayOf(descriptor, config) !== undefined) return true;
-    this.#whole[group] = descriptor;
+    this.#complete[group] = descriptor;
     return false;
   }
 
   /** Takes steps until the group matches its placement or this node no longer leads it. */
-  async #carryOut(group: GroupId): Promise<void> {
+  async #runMove(group: GroupId): Promise<void> {
     const { log, placement, directory, clock, state } = this.#deps;
     // A group that was never written to has no leader yet, so its expected leader starts it.
     if (
@@ -238,10 +238,10 @@ export class PlacementReconciler extends PeriodicTask {
       for (const { replicaId, nodeId } of outside) control.setPeer(replicaId, nodeId);
       return control.add(idsOf(outside), 'learner');
     }
-    const listening = replicas.filter((replica) => learners.includes(replica.replicaId) && !isSurplus(replica));
-    if (!listening.every(({ replicaId }) => control.isCaughtUp(replicaId))) return;
-    if (surplus === undefined) return control.add(idsOf(listening), 'voter');
-    const [next] = listening;
+    const newLearners = replicas.filter((replica) => learners.includes(replica.replicaId) && !isSurplus(replica));
+    if (!newLearners.every(({ replicaId }) => control.isCaughtUp(replicaId))) return;
+    if (surplus === undefined) return control.add(idsOf(newLearners), 'voter');
+    const [next] = newLearners;
     if (surplus.nodeId !== this.#deps.directory.nodeId) {
       return next === undefined
         ? control.remove(surplus.replicaId)
@@ -253,8 +253,8 @@ export class PlacementReconciler extends PeriodicTask {
       (replica) => voters.includes(replica.replicaId) && !isSurplus(replica) && control.isCaughtUp(replica.replicaId),
     );
     // If no voter accepts, promote the learners so that one of them can.
-    if (!control.transferLeadership(idsOf(successors)) && listening.length > 0)
-      await control.add(idsOf(listening), 'voter');
+    if (!control.transferLeadership(idsOf(successors)) && newLearners.length > 0)
+      await control.add(idsOf(newLearners), 'voter');
   }
 
   /** Records that a replica has left the Raft configuration, which allows its node to delete it. */
@@ -270,11 +270,11 @@ export class PlacementReconciler extends PeriodicTask {
   }
 
   /** On the meta leader, plans and proposes the next changes. @returns whether none are needed */
-  async #decide(state: MetaState): Promise<boolean> {
+  async #planMoves(state: MetaState): Promise<boolean> {
     const { log, client, logger } = this.#deps;
     const control = log.control(META_GROUP);
     if (control?.leads !== true) return true;
-    const commands = planChanges(state, this.#standingOf, CONCURRENT_MOVES_MAX);
+    const commands = planChanges(state, this.#availabilityOf, CONCURRENT_MOVES_MAX);
     if (commands.length === 0) return true;
     // MetaReconciler must replace a node as a meta voter before the node is removed.
     const votes = (id: string) => control.config.voters.includes(state.nodes.get(id)!.number);

@@ -25,7 +25,7 @@ export interface BootstrapNotice {
 }
 
 /** The bootstrap settings of a node. */
-export interface BootstrapOrder {
+export interface BootstrapSettings {
   /** `--expect`: the number of initial members. */
   readonly expect: number;
   /** Whether `--join` names this node. If not, it can join a cluster but not bootstrap one. */
@@ -83,7 +83,7 @@ export const nextStep = (
   nodeId: string,
   state: BootstrapState,
   seen: readonly BootstrapNotice[],
-  order: BootstrapOrder,
+  order: BootstrapSettings,
   newClusterId: () => string,
 ): BootstrapStep => {
   const { accepted } = state;
@@ -101,14 +101,14 @@ export const nextStep = (
   if (!order.isNamed)
     return wait('no cluster was found, and this node cannot bootstrap one because --join does not list it');
   return seen.length + 1 === order.expect
-    ? whenAllAreThere(nodeId, seen, newClusterId)
+    ? proposeOrAccept(nodeId, seen, newClusterId)
     : wait(
         `${seen.length + 1} of ${order.expect} nodes are up: ` +
           `${[nodeId, ...seen.map((each) => each.nodeId)].sort().join(', ')}`,
       );
 };
 
-const whenAllAreThere = (
+const proposeOrAccept = (
   nodeId: string,
   seen: readonly BootstrapNotice[],
   newClusterId: () => string,

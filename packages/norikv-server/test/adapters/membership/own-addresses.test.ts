@@ -1,10 +1,6 @@
 // A node that would advertise a loopback address to other machines fails at once instead of waiting for them.
 import { expect, test } from 'vitest';
-import {
-  asOthersKnowIt,
-  checkOthersReachable,
-  checkReachable,
-} from '../../../src/adapters/membership/own-addresses.js';
+import { asAdvertised, checkOthersReachable, checkReachable } from '../../../src/adapters/membership/own-addresses.js';
 import { loadConfig } from '../../../src/config/index.js';
 import type { NodeDescriptor } from '../../../src/domain/cluster/node-descriptor.js';
 
@@ -35,8 +31,9 @@ test('refuses loopback addresses when a seed is on another machine', async () =>
   const refused = check(named('db1.internal'), '127.0.1.1:7449');
   await expect(refused).rejects.toMatchObject({ code: 'ADDRESS_UNUSABLE' });
   await expect(refused).rejects.toThrow(
-    /10\.0\.0\.2:7449 cannot .* --gossip-addr db1\.internal:7449 \(127\.0\.1\.1\), --peer-addr .*, --rpc-addr .*\/etc\/hosts/,
+    /10\.0\.0\.2:7449 cannot .* --gossip-addr db1\.internal:7449 \(127\.0\.1\.1\), --peer-addr /,
   );
+  await expect(refused).rejects.toThrow(/--peer-addr .*, --rpc-addr .*\/etc\/hosts/);
   await expect(check({}, '127.0.0.1:7449')).rejects.toThrow(/--gossip-addr 127\.0\.0\.1:7449, --peer-addr/);
   await expect(check({ 'gossip-addr': '10.0.0.1:7449' }, '10.0.0.1:7449')).rejects.toThrow(/: --peer-addr/);
 });
@@ -81,8 +78,8 @@ test('refuses to join a remote member that advertises a loopback address', () =>
 });
 
 test("maps this machine's name to the node's gossip address, even if it resolves to loopback", () => {
-  expect(asOthersKnowIt('127.0.1.1:7449', '10.0.0.1:7449')).toBe('10.0.0.1:7449');
-  expect(asOthersKnowIt('127.0.1.1:7459', '10.0.0.1:7449')).toBe('127.0.1.1:7459');
-  expect(asOthersKnowIt('10.0.0.2:7449', '10.0.0.1:7449')).toBe('10.0.0.2:7449');
-  expect(asOthersKnowIt('127.0.0.1:7449', '127.0.1.1:7449')).toBe('127.0.0.1:7449');
+  expect(asAdvertised('127.0.1.1:7449', '10.0.0.1:7449')).toBe('10.0.0.1:7449');
+  expect(asAdvertised('127.0.1.1:7459', '10.0.0.1:7449')).toBe('127.0.1.1:7459');
+  expect(asAdvertised('10.0.0.2:7449', '10.0.0.1:7449')).toBe('10.0.0.2:7449');
+  expect(asAdvertised('127.0.0.1:7449', '127.0.1.1:7449')).toBe('127.0.0.1:7449');
 });

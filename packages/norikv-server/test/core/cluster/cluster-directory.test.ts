@@ -47,7 +47,7 @@ test('a member stays dead after a blank server on its address bootstraps another
     await n1.membership.join([address]);
     return n1.directory.seen.get('n3')?.descriptor?.clusterId;
   };
-  n1.directory.follow(() => STATE);
+  n1.directory.useMetaState(() => STATE);
   await expect.poll(rejoin, POLL).toBe(OWN_CLUSTER);
   await n3.membership.close();
 

@@ -19,10 +19,10 @@ const asked = async (nodes: readonly string[], heard: readonly string[]): Promis
   } as unknown as ClusterDirectory;
   const state = { nodes: new Map(nodes.map((id) => [id, { id, gossip: `${id}:7946` }])) } as unknown as MetaState;
   const guard = { isConfirmed: true, onIdConflict: () => {} };
-  const keeper = new GossipRejoin({ clock, logger: silentLogger, directory, guard, state: () => state, seeds: SEEDS });
-  keeper.wake();
+  const task = new GossipRejoin({ clock, logger: silentLogger, directory, guard, state: () => state, seeds: SEEDS });
+  task.wake();
   await clock.advanceAsync(2_900);
-  keeper.close();
+  task.close();
   return calls;
 };
 

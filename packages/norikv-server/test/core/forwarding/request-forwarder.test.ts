@@ -45,14 +45,18 @@ class FakeNode {
   }
 }
 
-interface World {
+interface Simulation {
   readonly clock: VirtualClock;
   readonly node: RequestForwarder;
   readonly asked: string[];
 }
 
 /** @param lost the errors of the first calls, which are delivered but get no response */
-const makeWorld = (own: FakeNode, others: Record<string, FakeNode>, lost: (NodeError | undefined)[] = []): World => {
+const makeSimulation = (
+  own: FakeNode,
+  others: Record<string, FakeNode>,
+  lost: (NodeError | undefined)[] = [],
+): Simulation => {
   const clock = new VirtualClock();
   const asked: string[] = [];
   const peers = {
@@ -74,7 +78,7 @@ const makeWorld = (own: FakeNode, others: Record<string, FakeNode>, lost: (NodeE
 };
 
 /** Runs an operation to completion in virtual time. */
-const settle = async ({ clock }: World, start: (sink: ResultSink) => void): Promise<string> => {
+const settle = async ({ clock }: Simulation, start: (sink: ResultSink) => void): Promise<string> => {
   let told: string | undefined;
   const say = (text: string): void => {
     told = told === undefined ? text : `${told}, ${text}`;
@@ -92,43 +96,43 @@ const settle = async ({ clock }: World, start: (sink: ResultSink) => void): Prom
   return told ?? 'nothing';
 };
 
-const read = (world: World): Promise<string> =>
-  settle(world, (sink) => world.node.get(utf8('k'), 'lease', Number.POSITIVE_INFINITY, sink, 7));
+const read = (sim: Simulation): Promise<string> =>
+  settle(sim, (sink) => sim.node.get(utf8('k'), 'lease', Number.POSITIVE_INFINITY, sink, 7));
 
-const write = (world: World, who?: WriteIdentity): Promise<string> =>
-  settle(world, (sink) => {
+const write = (sim: Simulation, who?: WriteIdentity): Promise<string> =>
+  settle(sim, (sink) => {
     const put = { kind: 'put', value: utf8('v'), ttlMs: 0, ifAbsent: false, ifVersion: undefined } as const;
     const operations = [4, 5].map((tag) => ({ ...put, key: utf8(`k${tag}`), tag }));
-    world.node.write({ operations, identity: who, deadlineMs: Number.POSITIVE_INFINITY, sink, cancelled: false });
+    sim.node.write({ operations, identity: who, deadlineMs: Number.POSITIVE_INFINITY, sink, cancelled: false });
   });
 
 const lostAnswer = (): NodeError => new NodeError('UNAVAILABLE', 'no answer', { isLost: true });
 
 test('serves a request locally when this node leads', async () => {
-  const world = makeWorld(new FakeNode(['done']), { n2: new FakeNode(['done']) });
-  expect([await read(world), await write(world)]).toEqual(['v', 'written 4, written 5']);
-  expect(world.asked).toEqual([]);
+  const sim = makeSimulation(new FakeNode(['done']), { n2: new FakeNode(['done']) });
+  expect([await read(sim), await write(sim)]).toEqual(['v', 'written 4, written 5']);
+  expect(sim.asked).toEqual([]);
 });
 
 test('forwards a request once when another node leads', async () => {
   const leader = new FakeNode(['done']);
-  const world = makeWorld(new FakeNode([notLeader('n2')]), { n2: leader, n3: new FakeNode(['done']) });
-  expect([await read(world), await write(world, identity)]).toEqual(['v', 'written 4, written 5']);
-  expect(world.asked).toEqual(['n2', 'n2']);
+  const sim = makeSimulation(new FakeNode([notLeader('n2')]), { n2: leader, n3: new FakeNode(['done']) });
+  expect([await read(sim), await write(sim, identity)]).toEqual(['v', 'written 4, written 5']);
+  expect(sim.asked).toEqual(['n2', 'n2']);
   expect(leader.writes[0]!.identity).toMatchObject({ clientId: identity.clientId, sequence: 1 });
 });
 
 test('waits for an election and forwards to the new leader', async () => {
   const own = new FakeNode([notLeader('n2'), changing, notLeader('n3')]);
-  const world = makeWorld(own, { n2: new FakeNode([changing]), n3: new FakeNode(['done']) });
-  expect(await write(world)).toBe('written 4, written 5');
-  expect(world.asked).toEqual(['n2', 'n3']);
+  const sim = makeSimulation(own, { n2: new FakeNode([changing]), n3: new FakeNode(['done']) });
+  expect(await write(sim)).toBe('written 4, written 5');
+  expect(sim.asked).toEqual(['n2', 'n3']);
 });
 
 test('a write without an identity is retried with the key that the forwarding node assigned', async () => {
   const leader = new FakeNode(['done']);
-  const world = makeWorld(new FakeNode([notLeader('n2')]), { n2: leader }, [lostAnswer()]);
-  expect([await write(world), await write(world)]).toEqual(['written 4, written 5', 'written 4, written 5']);
+  const sim = makeSimulation(new FakeNode([notLeader('n2')]), { n2: leader }, [lostAnswer()]);
+  expect([await write(sim), await write(sim)]).toEqual(['written 4, written 5', 'written 4, written 5']);
   const [first, retry, next] = leader.writes.map((request) => request.identity!);
   expect(first).toMatchObject({ sequence: 1, floor: 1, ageMs: 0 });
   expect({ ...retry, ageMs: 0 }).toEqual(first);
@@ -138,21 +142,21 @@ test('a write without an identity is retried with the key that the forwarding no
 
 test('a write without an identity ends as OUTCOME_UNKNOWN if its retry is refused', async () => {
   const own = new FakeNode([notLeader('n2'), new NodeError('QUORUM_UNAVAILABLE', 'no quorum')]);
-  const world = makeWorld(own, { n2: new FakeNode(['done']) }, [lostAnswer()]);
-  expect(await write(world)).toBe('OUTCOME_UNKNOWN, OUTCOME_UNKNOWN');
+  const sim = makeSimulation(own, { n2: new FakeNode(['done']) }, [lostAnswer()]);
+  expect(await write(sim)).toBe('OUTCOME_UNKNOWN, OUTCOME_UNKNOWN');
 });
 
 test('retries a write with an identity after its response is lost', async () => {
   const leader = new FakeNode(['done']);
-  const world = makeWorld(new FakeNode([notLeader('n2')]), { n2: leader }, [lostAnswer()]);
-  expect(await write(world, identity)).toBe('written 4, written 5');
+  const sim = makeSimulation(new FakeNode([notLeader('n2')]), { n2: leader }, [lostAnswer()]);
+  expect(await write(sim, identity)).toBe('written 4, written 5');
   expect(leader.writes.map((request) => request.identity!.ageMs > 0)).toEqual([false, true]);
 });
 
 test("after a lost response, reports only the write's own result and no refusal of a later attempt", async () => {
   const afterLoss = (...answers: NodeError[]): Promise<string> =>
     write(
-      makeWorld(new FakeNode([notLeader('n2'), ...answers]), { n2: new FakeNode(['done']) }, [lostAnswer()]),
+      makeSimulation(new FakeNode([notLeader('n2'), ...answers]), { n2: new FakeNode(['done']) }, [lostAnswer()]),
       identity,
     );
   for (const code of ['RESOURCE_EXHAUSTED', 'CORRUPTION', 'STALE_SEQUENCE'] as const) {
@@ -164,25 +168,27 @@ test("after a lost response, reports only the write's own result and no refusal 
 
 test('retries a write that certainly did not reach the leader', async () => {
   const leader = new FakeNode(['done']);
-  const world = makeWorld(new FakeNode([notLeader('n2')]), { n2: leader }, [new NodeError('UNAVAILABLE', 'not sent')]);
-  expect(await write(world)).toBe('written 4, written 5');
+  const sim = makeSimulation(new FakeNode([notLeader('n2')]), { n2: leader }, [
+    new NodeError('UNAVAILABLE', 'not sent'),
+  ]);
+  expect(await write(sim)).toBe('written 4, written 5');
 });
 
 test('returns final errors, and a leader hint if the leader is too old for forwarding', async () => {
   const refused = new FakeNode([new NodeError('VERSION_MISMATCH', 'no')]);
-  expect(await write(makeWorld(new FakeNode([notLeader('n2')]), { n2: refused }))).toBe(
+  expect(await write(makeSimulation(new FakeNode([notLeader('n2')]), { n2: refused }))).toBe(
     'VERSION_MISMATCH, VERSION_MISMATCH',
   );
-  const old = makeWorld(new FakeNode([notLeader('n2')]), { n2: new FakeNode(['done']) }, [
+  const old = makeSimulation(new FakeNode([notLeader('n2')]), { n2: new FakeNode(['done']) }, [
     new NodeError('UNIMPLEMENTED', 'Peer call 4 is not known.'),
   ]);
   expect(await read(old)).toBe('NOT_LEADER');
 });
 
 test('fails with the local refusal if no leader appears in time', async () => {
-  const world = makeWorld(new FakeNode([notLeader()]), { n2: new FakeNode(['done']) });
-  expect(await read(world)).toBe('NOT_LEADER');
-  expect(world.asked).toEqual([]);
+  const sim = makeSimulation(new FakeNode([notLeader()]), { n2: new FakeNode(['done']) });
+  expect(await read(sim)).toBe('NOT_LEADER');
+  expect(sim.asked).toEqual([]);
 });
 
 const frozen = (): FakeNode => Object.assign(new FakeNode(['done']), { isFrozen: true });
@@ -193,12 +199,12 @@ test.each([
 ] as const)('requests that wait for a frozen leader are retried when %s takes over', async (_, afterwards) => {
   const own = new FakeNode([notLeader('n2', 1)]);
   const [n2, n3] = [frozen(), new FakeNode(['done'])];
-  const world = makeWorld(own, { n2, n3 });
-  world.clock.setTimer(1_000, () => {
+  const sim = makeSimulation(own, { n2, n3 });
+  sim.clock.setTimer(1_000, () => {
     own.answers = [afterwards];
   });
-  expect(await Promise.all([read(world), write(world)])).toEqual(['v', 'written 4, written 5']);
-  expect(world.clock.monotonic()).toBeLessThan(1_500);
+  expect(await Promise.all([read(sim), write(sim)])).toEqual(['v', 'written 4, written 5']);
+  expect(sim.clock.monotonic()).toBeLessThan(1_500);
   const retry = (afterwards === 'done' ? own : n3).writes.at(-1)!.identity!;
   expect({ ...retry, ageMs: 0 }).toEqual(n2.writes[0]!.identity);
   expect(retry.ageMs).toBeGreaterThanOrEqual(1_000);
@@ -207,32 +213,32 @@ test.each([
 test('a node without a replica learns of a failover from another replica', async () => {
   const n3 = new FakeNode([notLeader('n2', 1)]);
   const n4 = new FakeNode([notLeader('n2', 1)]);
-  const world = makeWorld(new FakeNode([notLeader('n2')]), { n2: frozen(), n3, n4 });
-  world.clock.setTimer(1_000, () => {
+  const sim = makeSimulation(new FakeNode([notLeader('n2')]), { n2: frozen(), n3, n4 });
+  sim.clock.setTimer(1_000, () => {
     n3.answers = [notLeader('n4', 2)];
     n4.answers = ['done'];
   });
-  expect(await write(world, identity)).toBe('written 4, written 5');
-  expect(world.clock.monotonic()).toBeLessThan(1_500);
+  expect(await write(sim, identity)).toBe('written 4, written 5');
+  expect(sim.clock.monotonic()).toBeLessThan(1_500);
   expect(n4.writes).toHaveLength(1);
 });
 
 test("follows the target's hint when the placement names the wrong leader", async () => {
   const others = { n2: new FakeNode([notLeader('n3', 2)]), n3: new FakeNode(['done']) };
-  const world = makeWorld(new FakeNode([notLeader('n2')]), others);
-  expect(await write(world)).toBe('written 4, written 5');
-  expect(world.asked).toEqual(['n2', 'n3']);
+  const sim = makeSimulation(new FakeNode([notLeader('n2')]), others);
+  expect(await write(sim)).toBe('written 4, written 5');
+  expect(sim.asked).toEqual(['n2', 'n3']);
 });
 
 test('does not take a hint from an earlier term for a failover', async () => {
   const n3 = frozen();
-  const world = makeWorld(new FakeNode([notLeader('n2', 1)]), { n2: new FakeNode([notLeader('n3', 2)]), n3 });
-  expect(await write(world)).toBe('nothing');
+  const sim = makeSimulation(new FakeNode([notLeader('n2', 1)]), { n2: new FakeNode([notLeader('n3', 2)]), n3 });
+  expect(await write(sim)).toBe('nothing');
   expect(n3.writes).toHaveLength(1);
 });
 
 test('retries a write that a leader refuses because it is shutting down', async () => {
   const own = new FakeNode([notLeader('n2', 1), notLeader('n3', 2)]);
   const n2 = new FakeNode([new NodeError('UNAVAILABLE', 'shutting down')]);
-  expect(await write(makeWorld(own, { n2, n3: new FakeNode(['done']) }))).toBe('written 4, written 5');
+  expect(await write(makeSimulation(own, { n2, n3: new FakeNode(['done']) }))).toBe('written 4, written 5');
 });

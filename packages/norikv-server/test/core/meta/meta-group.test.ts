@@ -33,7 +33,7 @@ test('a node that borrowed the state and then replays the log ends with the same
   const group = await MetaGroup.open(memoryFile(), systemClock);
   const told: number[] = [];
   group.onChange(() => told.push(group.state.epoch));
-  group.lend(MetaState.decode(agreed.encode()));
+  group.borrow(MetaState.decode(agreed.encode()));
   expect(group.position()).toBeUndefined();
   for (const [i, command] of COMMANDS.entries()) {
     const place = { group: META_GROUP, term: 1, index: i + 2 };
@@ -59,7 +59,7 @@ test('ignores a borrowed state that is older than its own', async () => {
   for (const [i, command] of COMMANDS.entries()) {
     group.apply({ group: META_GROUP, term: 1, index: i + 2 }, encodeMetaCommand(command));
   }
-  group.lend(old);
+  group.borrow(old);
   expect(group.state.epoch).toBe(COMMANDS.length + 1);
   await group.close();
 });

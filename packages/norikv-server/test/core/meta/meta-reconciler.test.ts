@@ -53,7 +53,7 @@ const start = () => {
     },
   };
   const clock = new VirtualClock();
-  const keeper = new MetaReconciler({
+  const reconciler = new MetaReconciler({
     clock,
     logger: silentLogger,
     directory: new ClusterDirectory({ nodeId: 'n1', descriptor: { version: '1.0.0' } as NodeDescriptor, membership }),
@@ -69,7 +69,7 @@ const start = () => {
   });
   const look = async (): Promise<void> => {
     for (let i = 0; i < 4; i++) {
-      keeper.wake();
+      reconciler.wake();
       await new Promise((resolve) => setImmediate(resolve));
     }
   };
@@ -78,21 +78,21 @@ const start = () => {
     isConnected = connected;
     changed();
   };
-  return { keeper, clock, control, look, setState };
+  return { reconciler, clock, control, look, setState };
 };
 
 test('replaces a voter that has been down for replaceAfterMs, and not earlier', async () => {
-  const { keeper, clock, control, look } = start();
+  const { reconciler, clock, control, look } = start();
   await look();
   expect(control.config).toMatchObject({ voters: [1, 2, 3], learners: [4] });
   clock.advance(REPLACE_AFTER_MS);
   await look();
   expect(control.config).toMatchObject({ voters: [1, 3, 4], learners: [2] });
-  keeper.close();
+  reconciler.close();
 });
 
 test('resets the downtime of a node that was back while another node led', async () => {
-  const { keeper, clock, control, look, setState } = start();
+  const { reconciler, clock, control, look, setState } = start();
   await look();
   control.leads = false;
   setState('alive');
@@ -102,11 +102,11 @@ test('resets the downtime of a node that was back while another node led', async
   control.leads = true;
   await look();
   expect(control.config).toMatchObject({ voters: [1, 2, 3], learners: [4] });
-  keeper.close();
+  reconciler.close();
 });
 
 test('replaces a node in a crash loop as soon as a dead one', async () => {
-  const { keeper, clock, control, look, setState } = start();
+  const { reconciler, clock, control, look, setState } = start();
   for (const state of ['alive', 'left'] as const) {
     setState(state, false);
     await look();
@@ -114,5 +114,5 @@ test('replaces a node in a crash loop as soon as a dead one', async () => {
   }
   await look();
   expect(control.config).toMatchObject({ voters: [1, 3, 4], learners: [2] });
-  keeper.close();
+  reconciler.close();
 });

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { ClusterDirectory } from '../../../src/core/cluster/cluster-directory.js';
 import type { MetaClient } from '../../../src/core/meta/meta-client.js';
 import { MetaPlacement } from '../../../src/core/placement/meta-placement.js';
-import { type PlacedLog, PlacementReconciler } from '../../../src/core/placement/placement-reconciler.js';
+import { type ControllableLog, PlacementReconciler } from '../../../src/core/placement/placement-reconciler.js';
 import { votersOnly } from '../../../src/domain/cluster/group-config.js';
 import { asGroupId, type GroupId, META_GROUP } from '../../../src/domain/cluster/groups.js';
 import type { MetaCommand } from '../../../src/domain/cluster/meta-command.js';
@@ -34,12 +34,17 @@ const logOf = (control: GroupControl | undefined) =>
   ({
     control: (group: GroupId) => (group === META_GROUP ? undefined : control),
     localReplicas: () => [],
-  }) as unknown as PlacedLog;
+  }) as unknown as ControllableLog;
 
-const keeperOf = (state: MetaState, directory: ClusterDirectory, connected: readonly string[], log: PlacedLog) => {
+const keeperOf = (
+  state: MetaState,
+  directory: ClusterDirectory,
+  connected: readonly string[],
+  log: ControllableLog,
+) => {
   const clock = new VirtualClock();
   const placement = new MetaPlacement(() => state, directory, undefined);
-  const keeper = new PlacementReconciler({
+  const reconciler = new PlacementReconciler({
     clock,
     logger: silentLogger,
     directory,
@@ -50,7 +55,7 @@ const keeperOf = (state: MetaState, directory: ClusterDirectory, connected: read
     log,
     replaceAfterMs: 300_000,
   });
-  return { keeper, placement, clock };
+  return { reconciler, placement, clock };
 };
 
 test('does not transfer leadership to a replica that has not caught up', async () => {
@@ -75,10 +80,10 @@ test('does not transfer leadership to a replica that has not caught up', async (
     setPeer: () => {},
     prefer: () => {},
   } as unknown as GroupControl;
-  const { keeper } = keeperOf(state, directory, [alive!.nodeId, 'n4'], logOf(control));
-  keeper.wake();
+  const { reconciler } = keeperOf(state, directory, [alive!.nodeId, 'n4'], logOf(control));
+  reconciler.wake();
   await new Promise((resolve) => setImmediate(resolve));
-  keeper.close();
+  reconciler.close();
   expect([...heirs]).toEqual([alive!.replicaId, 4]);
 });
 
@@ -92,13 +97,13 @@ test('soon stops expecting a node to lead that gossips but is not connected', as
   );
   const membership = { peers: () => peers, onChange: () => () => {} } as unknown as Membership;
   const directory = new ClusterDirectory({ nodeId: own!, descriptor: {} as NodeDescriptor, membership });
-  const { keeper, placement, clock } = keeperOf(state, directory, [next!], logOf(undefined));
-  keeper.wake();
+  const { reconciler, placement, clock } = keeperOf(state, directory, [next!], logOf(undefined));
+  reconciler.wake();
   await new Promise((resolve) => setImmediate(resolve));
   expect(placement.expectedLeader(asGroupId(1))).toBe(broken);
   clock.advance(3_000);
   expect(placement.expectedLeader(asGroupId(1))).toBe(next);
-  keeper.close();
+  reconciler.close();
 });
 
 test('removes a replica from the configuration that the meta state has already removed', async () => {
@@ -129,18 +134,18 @@ test('removes a replica from the configuration that the meta state has already r
       config = { ...config, learners: config.learners.filter((each) => each !== id) };
     },
   } as unknown as GroupControl;
-  const { keeper, clock } = keeperOf(state, directory, others, logOf(control));
+  const { reconciler, clock } = keeperOf(state, directory, others, logOf(control));
   const pass = async () => {
     for (let steps = 0; steps < 50; steps++) {
       clock.advance(20);
       await new Promise((resolve) => setImmediate(resolve));
     }
   };
-  keeper.wake();
+  reconciler.wake();
   await pass();
   expect(config.learners).toEqual([4]);
   state.apply({ type: 'remove-replica', groupIndex: 0, replicaId: 4 }, 4);
   await pass();
-  keeper.close();
+  reconciler.close();
   expect(config).toEqual(votersOnly([1, 2, 3]));
 });

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { ClusterDirectory } from '../../../src/core/cluster/cluster-directory.js';
 import type { MetaClient } from '../../../src/core/meta/meta-client.js';
 import { MetaPlacement } from '../../../src/core/placement/meta-placement.js';
-import { type PlacedLog, PlacementReconciler } from '../../../src/core/placement/placement-reconciler.js';
+import { type ControllableLog, PlacementReconciler } from '../../../src/core/placement/placement-reconciler.js';
 import { type GroupConfig, votersOnly } from '../../../src/domain/cluster/group-config.js';
 import { META_GROUP } from '../../../src/domain/cluster/groups.js';
 import type { MetaCommand } from '../../../src/domain/cluster/meta-command.js';
@@ -67,8 +67,8 @@ const startCluster = (count: number) => {
       localReplicas: () => [],
       readBarrier: async () => {},
       peerLag: (): PeerLag[] => (nodeId === leader && hosts().includes(slow) ? [lag] : []),
-    } as unknown as PlacedLog;
-    const keeper = new PlacementReconciler({
+    } as unknown as ControllableLog;
+    const reconciler = new PlacementReconciler({
       clock,
       logger: silentLogger,
       directory,
@@ -80,8 +80,8 @@ const startCluster = (count: number) => {
       log,
       replaceAfterMs: REPLACE_AFTER_MS,
     });
-    keepers.set(nodeId, keeper);
-    keeper.wake();
+    keepers.set(nodeId, reconciler);
+    reconciler.wake();
   }
   const pass = async (ms: number): Promise<void> => {
     for (let passedMs = 0; passedMs < ms; passedMs += 250) {

@@ -28,7 +28,7 @@ const noticeOf = ({ id, state }: SimNode): BootstrapNotice => ({
   isFormed: state.isFormed,
 });
 
-class World {
+class Simulation {
   readonly nodes: SimNode[];
   /** A node that `--join` does not list, which can only join. */
   readonly stranger: SimNode | undefined;
@@ -138,13 +138,13 @@ class World {
   }
 }
 
-const run = (seed: number): World => {
+const run = (seed: number): Simulation => {
   const rng = new Rng(seed);
-  const world = new World(rng, rng.range(1, 5));
+  const sim = new Simulation(rng, rng.range(1, 5));
   const storm = rng.int(300);
-  for (let i = 0; i < storm; i++) world.step(false);
-  for (let i = 0; i < CALM_STEPS_MAX && !world.isFormed; i++) world.step(true);
-  return world;
+  for (let i = 0; i < storm; i++) sim.step(false);
+  for (let i = 0; i < CALM_STEPS_MAX && !sim.isFormed; i++) sim.step(true);
+  return sim;
 };
 
 test(`nodes bootstrap one cluster under random faults (${RUNS} runs)`, () => {
@@ -152,11 +152,11 @@ test(`nodes bootstrap one cluster under random faults (${RUNS} runs)`, () => {
   let formed = 0;
   for (let seed = first; seed < first + RUNS; seed++) {
     try {
-      const world = run(seed);
-      if (world.isFormed) formed++;
+      const sim = run(seed);
+      if (sim.isFormed) formed++;
       // After a disk was lost there may be no cluster, but never two.
-      else if (!world.lostDisk) throw new Error('not all are formed');
-      if (world.refusals > 0 && !world.lostDisk) throw new Error('a node was refused');
+      else if (!sim.lostDisk) throw new Error('not all are formed');
+      if (sim.refusals > 0 && !sim.lostDisk) throw new Error('a node was refused');
     } catch (error) {
       throw new Error(`NORI_SEED=${seed} shows it: ${(error as Error).message}`, { cause: error });
     }

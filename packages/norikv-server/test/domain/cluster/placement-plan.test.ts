@@ -3,7 +3,12 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { MetaCommand, NodeDescription } from '../../../src/domain/cluster/meta-command.js';
 import { MetaState } from '../../../src/domain/cluster/meta-state.js';
-import { type NodeStanding, planChanges, replicaLoads, surplusOf } from '../../../src/domain/cluster/placement-plan.js';
+import {
+  type NodeAvailability,
+  planChanges,
+  replicaLoads,
+  surplusOf,
+} from '../../../src/domain/cluster/placement-plan.js';
 
 const SHARDS = 64;
 const UNDER_WAY_MAX = 5;
@@ -14,9 +19,9 @@ const describeNode = (id: string): NodeDescription => ({
   ...{ id, incarnation: `log of ${id}`, version: '1', gossip: '', http: '', stores: [] },
 });
 
-class World {
+class Simulation {
   readonly state = new MetaState();
-  readonly standing = new Map<string, NodeStanding>();
+  readonly availability = new Map<string, NodeAvailability>();
   #index = 0;
   added = 0;
 
@@ -30,17 +35,17 @@ class World {
     if (command.type === 'add-replica') this.added++;
   }
 
-  readonly standingOf = (id: string): NodeStanding => this.standing.get(id) ?? 'here';
+  readonly availabilityOf = (id: string): NodeAvailability => this.availability.get(id) ?? 'up';
 
   plan(): MetaCommand[] {
-    return planChanges(this.state, this.standingOf, UNDER_WAY_MAX);
+    return planChanges(this.state, this.availabilityOf, UNDER_WAY_MAX);
   }
 
   /**
    * Plans changes and completes some of the moves in progress, until nothing is left to do.
-   * @param standingOf the view of the groups' leaders
+   * @param availabilityOf the view of the groups' leaders
    */
-  settle(choose: (count: number) => number, standingOf = this.standingOf): void {
+  settle(choose: (count: number) => number, availabilityOf = this.availabilityOf): void {
     const { groups } = this.state;
     for (let round = 0; round < ROUNDS_MAX; round++) {
       const commands = this.plan();
@@ -52,7 +57,7 @@ class World {
       if (commands.length === 0 && changing.length === 0) return;
       if (changing.length === 0) continue;
       const shard = changing[choose(changing.length)]!;
-      const { replicaId } = surplusOf(groups[shard]!, standingOf, replicaLoads(this.state));
+      const { replicaId } = surplusOf(groups[shard]!, availabilityOf, replicaLoads(this.state));
       this.do({ type: 'remove-replica', groupIndex: shard, replicaId });
     }
     throw new Error('It never ends');
@@ -60,7 +65,7 @@ class World {
 
   /** The spread of replica counts and of preferred leader counts across the nodes. */
   unevenness(): readonly [number, number] {
-    const ids = [...this.state.nodes.keys()].filter((id) => this.standingOf(id) === 'here');
+    const ids = [...this.state.nodes.keys()].filter((id) => this.availabilityOf(id) === 'up');
     const loads = replicaLoads(this.state);
     const leads = ids.map((id) => this.state.groups.filter(({ replicas }) => replicas[0]!.nodeId === id).length);
     const spread = (counts: number[]) => Math.max(...counts) - Math.min(...counts);
@@ -68,8 +73,8 @@ class World {
   }
 }
 
-const expectEven = (world: World): void => {
-  const [replicas, leads] = world.unevenness();
+const expectEven = (sim: Simulation): void => {
+  const [replicas, leads] = sim.unevenness();
   expect(replicas).toBeLessThanOrEqual(1);
   // With so few groups, the nodes that lead most may share none with the node that leads least. In 18,000 runs the
   // spread was two in 4 % and three in 0.3 %. It is four in one of several ten thousand.
@@ -80,53 +85,53 @@ const anyChoice = fc.infiniteStream(fc.nat()).map((stream) => (count: number) =>
 
 describe('the placement plan', () => {
   test('leaves a balanced cluster unchanged', () => {
-    for (let nodes = 1; nodes <= 9; nodes++) expect(new World(nodes, Math.min(3, nodes)).plan()).toEqual([]);
+    for (let nodes = 1; nodes <= 9; nodes++) expect(new Simulation(nodes, Math.min(3, nodes)).plan()).toEqual([]);
   });
 
   test('re-replicates the groups of a node that is gone, and balances the leaders', () => {
     fc.assert(
       fc.property(fc.integer({ min: 4, max: 9 }), fc.nat(), anyChoice, (nodes, which, choose) => {
-        const world = new World(nodes);
+        const sim = new Simulation(nodes);
         const lost = `n${(which % nodes) + 1}`;
-        const had = replicaLoads(world.state).get(lost)!;
-        world.standing.set(lost, 'gone');
-        world.settle(choose);
-        expect(replicaLoads(world.state).get(lost)).toBe(0);
+        const had = replicaLoads(sim.state).get(lost)!;
+        sim.availability.set(lost, 'gone');
+        sim.settle(choose);
+        expect(replicaLoads(sim.state).get(lost)).toBe(0);
         // A group that the emptiest nodes already host goes to another node, which needs a further move later.
-        expect(world.added).toBeGreaterThanOrEqual(had);
-        expect(world.added).toBeLessThanOrEqual(had + nodes);
-        for (const { replicas } of world.state.groups) expect(new Set(replicas.map((r) => r.nodeId)).size).toBe(3);
-        expectEven(world);
+        expect(sim.added).toBeGreaterThanOrEqual(had);
+        expect(sim.added).toBeLessThanOrEqual(had + nodes);
+        for (const { replicas } of sim.state.groups) expect(new Set(replicas.map((r) => r.nodeId)).size).toBe(3);
+        expectEven(sim);
         // A node that has been replaced does not block the replacement of the next one.
-        world.standing.set(names(nodes).find((id) => id !== lost)!, 'gone');
-        if (nodes > 4) expect(world.plan()).not.toEqual([]);
+        sim.availability.set(names(nodes).find((id) => id !== lost)!, 'gone');
+        if (nodes > 4) expect(sim.plan()).not.toEqual([]);
       }),
     );
   });
 
-  test("replaces a node that is gone even if the groups' leaders see it as only away", () => {
+  test("replaces a node that is gone even if the groups' leaders see it as only down", () => {
     for (let nodes = 4; nodes <= 9; nodes++) {
-      const world = new World(nodes);
-      const had = replicaLoads(world.state).get('n1')!;
-      world.standing.set('n1', 'gone');
-      world.settle(
+      const sim = new Simulation(nodes);
+      const had = replicaLoads(sim.state).get('n1')!;
+      sim.availability.set('n1', 'gone');
+      sim.settle(
         () => 0,
-        (id) => (id === 'n1' ? 'away' : 'here'),
+        (id) => (id === 'n1' ? 'down' : 'up'),
       );
-      expect(replicaLoads(world.state).get('n1')).toBe(0);
-      expect(world.added).toBeLessThanOrEqual(had + nodes);
+      expect(replicaLoads(sim.state).get('n1')).toBe(0);
+      expect(sim.added).toBeLessThanOrEqual(had + nodes);
     }
   });
 
   test('gives new nodes their share with few extra moves', () => {
     fc.assert(
       fc.property(fc.integer({ min: 3, max: 7 }), fc.integer({ min: 1, max: 3 }), anyChoice, (nodes, more, choose) => {
-        const world = new World(nodes);
-        for (const id of names(more, nodes + 1)) world.do({ type: 'join', node: describeNode(id) });
-        world.settle(choose);
-        expectEven(world);
+        const sim = new Simulation(nodes);
+        for (const id of names(more, nodes + 1)) sim.do({ type: 'join', node: describeNode(id) });
+        sim.settle(choose);
+        expectEven(sim);
         // In one of several ten thousand runs the extra moves exceed the number of nodes.
-        expect(world.added).toBeLessThanOrEqual(Math.ceil((3 * SHARDS) / (nodes + more)) * more + 2 * nodes);
+        expect(sim.added).toBeLessThanOrEqual(Math.ceil((3 * SHARDS) / (nodes + more)) * more + 2 * nodes);
       }),
     );
   });
@@ -134,55 +139,55 @@ describe('the placement plan', () => {
   test('drains a decommissioned node and then removes it', () => {
     fc.assert(
       fc.property(fc.integer({ min: 4, max: 9 }), fc.nat(), anyChoice, (nodes, which, choose) => {
-        const world = new World(nodes);
+        const sim = new Simulation(nodes);
         const id = `n${(which % nodes) + 1}`;
-        world.do({ type: 'decommission', id, isLeaving: true });
-        world.standing.set(id, 'leaving');
-        world.settle(choose);
-        expect(world.state.nodes.has(id)).toBe(false);
-        for (const { replicas } of world.state.groups) expect(new Set(replicas.map((r) => r.nodeId)).size).toBe(3);
-        expectEven(world);
+        sim.do({ type: 'decommission', id, isLeaving: true });
+        sim.availability.set(id, 'leaving');
+        sim.settle(choose);
+        expect(sim.state.nodes.has(id)).toBe(false);
+        for (const { replicas } of sim.state.groups) expect(new Set(replicas.map((r) => r.nodeId)).size).toBe(3);
+        expectEven(sim);
       }),
     );
   });
 
   test('moves unreplicated groups only off a decommissioned node', () => {
-    const world = new World(1, 1);
-    world.do({ type: 'join', node: describeNode('n2') });
-    expect(world.plan()).toEqual([]);
-    world.do({ type: 'decommission', id: 'n1', isLeaving: true });
-    world.standing.set('n1', 'leaving');
-    world.settle(() => 0);
-    const isMoved = ({ replicas }: (typeof world.state.groups)[number]) =>
+    const sim = new Simulation(1, 1);
+    sim.do({ type: 'join', node: describeNode('n2') });
+    expect(sim.plan()).toEqual([]);
+    sim.do({ type: 'decommission', id: 'n1', isLeaving: true });
+    sim.availability.set('n1', 'leaving');
+    sim.settle(() => 0);
+    const isMoved = ({ replicas }: (typeof sim.state.groups)[number]) =>
       replicas.length === 1 && replicas[0]!.nodeId === 'n2';
-    expect(world.state.groups.every(isMoved)).toBe(true);
+    expect(sim.state.groups.every(isMoved)).toBe(true);
   });
 
   test('raises the replication factor to three as soon as a smaller cluster has three nodes', () => {
     for (const founders of [1, 2]) {
-      const world = new World(founders, founders);
-      for (const id of names(3 - founders, founders + 1)) world.do({ type: 'join', node: describeNode(id) });
-      world.standing.set('n3', 'away');
-      expect(world.plan()).toEqual([]);
-      world.standing.delete('n3');
-      world.settle(() => 0);
-      for (const { replicas } of world.state.groups) expect(new Set(replicas.map((r) => r.nodeId)).size).toBe(3);
-      expectEven(world);
+      const sim = new Simulation(founders, founders);
+      for (const id of names(3 - founders, founders + 1)) sim.do({ type: 'join', node: describeNode(id) });
+      sim.availability.set('n3', 'down');
+      expect(sim.plan()).toEqual([]);
+      sim.availability.delete('n3');
+      sim.settle(() => 0);
+      for (const { replicas } of sim.state.groups) expect(new Set(replicas.map((r) => r.nodeId)).size).toBe(3);
+      expectEven(sim);
     }
   });
 
   test('waits while a node may return, two nodes are down, or too few are left', () => {
-    const away = new World(5);
-    away.standing.set('n1', 'away');
+    const away = new Simulation(5);
+    away.availability.set('n1', 'down');
     expect(away.plan()).toEqual([]);
-    away.standing.set('n1', 'gone');
+    away.availability.set('n1', 'gone');
     expect(away.plan()).toHaveLength(UNDER_WAY_MAX);
-    away.standing.set('n2', 'away');
+    away.availability.set('n2', 'down');
     expect(away.plan()).toEqual([]);
-    const three = new World(3);
-    three.standing.set('n3', 'gone');
+    const three = new Simulation(3);
+    three.availability.set('n3', 'gone');
     expect(three.plan()).toEqual([]);
-    const alone = new World(1, 1);
+    const alone = new Simulation(1, 1);
     alone.do({ type: 'join', node: describeNode('n2') });
     expect(alone.plan()).toEqual([]);
   });
@@ -190,33 +195,33 @@ describe('the placement plan', () => {
   test('replaces two nodes that are gone once both are decommissioned, in groups with a quorum', () => {
     fc.assert(
       fc.property(fc.integer({ min: 5, max: 9 }), anyChoice, (nodes, choose) => {
-        const world = new World(nodes);
+        const sim = new Simulation(nodes);
         const lost = ['n1', 'n2'];
-        for (const id of lost) world.standing.set(id, 'gone');
-        world.do({ type: 'decommission', id: 'n1', isLeaving: true });
-        expect(world.plan()).toEqual([]);
-        world.do({ type: 'decommission', id: 'n2', isLeaving: true });
-        world.settle(choose);
-        const lostOf = ({ replicas }: (typeof world.state.groups)[number]) =>
+        for (const id of lost) sim.availability.set(id, 'gone');
+        sim.do({ type: 'decommission', id: 'n1', isLeaving: true });
+        expect(sim.plan()).toEqual([]);
+        sim.do({ type: 'decommission', id: 'n2', isLeaving: true });
+        sim.settle(choose);
+        const lostOf = ({ replicas }: (typeof sim.state.groups)[number]) =>
           replicas.filter(({ nodeId }) => lost.includes(nodeId)).length;
-        expect(new Set(world.state.groups.map(lostOf))).toEqual(new Set([0, 2]));
-        for (const { replicas } of world.state.groups) expect(new Set(replicas.map((r) => r.nodeId)).size).toBe(3);
+        expect(new Set(sim.state.groups.map(lostOf))).toEqual(new Set([0, 2]));
+        for (const { replicas } of sim.state.groups) expect(new Set(replicas.map((r) => r.nodeId)).size).toBe(3);
       }),
     );
   });
 
   test('completes a move when the replaced node returns, unless the new node is gone', () => {
-    const world = new World(4);
-    world.standing.set('n1', 'gone');
-    const [command] = world.plan();
+    const sim = new Simulation(4);
+    sim.availability.set('n1', 'gone');
+    const [command] = sim.plan();
     if (command?.type !== 'add-replica') throw new Error('No replica is added');
-    world.do(command);
-    const shard = world.state.groups[command.groupIndex]!;
-    const surplus = () => surplusOf(shard, world.standingOf, replicaLoads(world.state)).nodeId;
+    sim.do(command);
+    const shard = sim.state.groups[command.groupIndex]!;
+    const surplus = () => surplusOf(shard, sim.availabilityOf, replicaLoads(sim.state)).nodeId;
     expect(surplus()).toBe('n1');
-    world.standing.delete('n1');
+    sim.availability.delete('n1');
     expect(surplus()).not.toBe(command.nodeId);
-    world.standing.set(command.nodeId, 'gone');
+    sim.availability.set(command.nodeId, 'gone');
     expect(surplus()).toBe(command.nodeId);
   });
 });

@@ -1,7 +1,7 @@
 import type { Clock } from 'nori-io';
 import type { ClusterDirectory } from '../cluster/cluster-directory.js';
 
-export interface AbsencesDependencies {
+export interface DowntimeDependencies {
   readonly clock: Clock;
   readonly directory: ClusterDirectory;
   /** Other nodes that this one is connected to. */
@@ -12,11 +12,11 @@ export interface AbsencesDependencies {
  * Tracks how long each node has been down. A node is up only if gossip reports it alive or suspect and it has a peer
  * connection. Gossip alone would miss a node in a crash loop, which announces itself at every start.
  */
-export class Absences {
-  readonly #deps: AbsencesDependencies;
+export class DowntimeTracker {
+  readonly #deps: DowntimeDependencies;
   readonly #sinceMs = new Map<string, number>();
 
-  constructor(deps: AbsencesDependencies) {
+  constructor(deps: DowntimeDependencies) {
     this.#deps = deps;
   }
 
@@ -32,7 +32,7 @@ export class Absences {
   }
 
   /** How long a node has been down. Undefined if it was up at the last sample. */
-  awayMs(nodeId: string): number | undefined {
+  downtimeMs(nodeId: string): number | undefined {
     const sinceMs = this.#sinceMs.get(nodeId);
     return sinceMs === undefined ? undefined : this.#deps.clock.monotonic() - sinceMs;
   }

@@ -9,8 +9,7 @@ import { version as VERSION } from '../package.json';
 import { EventHub } from './adapters/http/event-hub.js';
 import { usableMemoryBytes } from './adapters/process/usable-memory.js';
 import { type DataDir, findDataDir, openDataDir } from './adapters/storage/data-dir.js';
-import { measuresOf } from './adapters/telemetry/health-measures.js';
-import { countsOf, type ProcessLook } from './adapters/telemetry/insight-counts.js';
+import { type ProcessSample, readHealthCounters, readTotals } from './adapters/telemetry/monitoring-input.js';
 import { Telemetry, type TelemetryOptions } from './adapters/telemetry/telemetry.js';
 import type { NodeConfig } from './config/node-config.js';
 import { shown } from './config/text.js';
@@ -18,7 +17,7 @@ import { ForwardedRequestHandler } from './core/forwarding/forwarded-request-han
 import { RequestForwarder } from './core/forwarding/request-forwarder.js';
 import { ClusterWatcher, encodeReport } from './core/monitoring/cluster-watcher.js';
 import { healthGauges } from './core/monitoring/health-gauges.js';
-import { NodeInsight } from './core/monitoring/node-insight.js';
+import { NodeMonitor } from './core/monitoring/node-monitor.js';
 import { replicationHealth } from './core/monitoring/replication.js';
 import { SlowOperations } from './core/monitoring/slow-operations.js';
 import { ScanPartServer } from './core/scan/scan-part.js';
@@ -31,9 +30,9 @@ import { asGroupId, SHARD_COUNT } from './domain/cluster/groups.js';
 import { hexToBytes, toHex } from './domain/codec/hex.js';
 import { encodeClockReading } from './domain/peer-calls/clock-reading.js';
 import { StartupError } from './domain/startup-error.js';
-import type { NodeReport } from './ports/insight.js';
 import type { ClusterSnapshot, NodeStatus } from './ports/kv.js';
 import type { Logger } from './ports/logger.js';
+import type { NodeReport } from './ports/monitoring.js';
 import { ClusterRuntime } from './wiring/cluster.js';
 import type { NodeHost } from './wiring/node-host.js';
 import { type OpenedStore, openStore } from './wiring/store.js';
@@ -149,8 +148,8 @@ class NodeLifecycle {
   readonly #randomBytes: (length: number) => Uint8Array;
   readonly #executor: TaskExecutor | undefined;
   readonly #signal: AbortSignal;
-  readonly #insight = new NodeInsight();
-  readonly #registry = new MetricRegistry({ onEvent: (event) => this.#insight.note(this.#restamp(event)) });
+  readonly #monitor = new NodeMonitor();
+  readonly #registry = new MetricRegistry({ onEvent: (event) => this.#monitor.record(this.#restamp(event)) });
   readonly #events = new EventHub();
   readonly #meter: Meter;
   readonly #telemetry: Telemetry;
@@ -323,7 +322,7 @@ class NodeLifecycle {
     this.#listeners = this.#host.ports({
       config: this.#config,
       node: this.#service,
-      anybody: this.#forwarder,
+      forwarder: this.#forwarder,
       clock: this.#clock,
       meter: this.#meter,
       registry: this.#registry,
@@ -438,12 +437,13 @@ class NodeLifecycle {
     return this.#time.status.state === 'agreed' ? event : { ...event, atMs: this.#nowMs() };
   }
 
-  #sample(process: ProcessLook): void {
+  #sample(process: ProcessSample): void {
     const atMs = this.#nowMs();
-    const measures = measuresOf(this.#registry, this.#service.writes, process.lateMs);
+    const measures = readHealthCounters(this.#registry, this.#service.writes, process.lateMs);
     // Starting and catching up end on their own, so they are not reported as problems.
     const refusal = this.#opened?.store.refusal ?? this.#cluster?.refusal;
     const refusals = refusal === undefined ? [] : [refusal];
+    const storage = this.#opened?.store.storage;
     const view = this.#view();
     const facts = {
       atMs,
@@ -454,14 +454,15 @@ class NodeLifecycle {
       lags: this.#opened?.log.peerLag() ?? [],
       clock: this.#time.status,
       refusals,
+      isDiskFull: this.#opened?.log.refusal !== undefined || (storage?.refusal !== undefined && storage.isFull),
       measures,
     };
     this.#exportHealth(facts);
-    this.#insight.look(facts, countsOf(this.#registry, measures, process, atMs));
+    this.#monitor.sample(facts, readTotals(this.#registry, measures, process, atMs));
   }
 
   #report(sinceMs: number): NodeReport {
-    return this.#insight.report(this.#status(), this.#view(), this.#nowMs(), sinceMs);
+    return this.#monitor.report(this.#status(), this.#view(), this.#nowMs(), sinceMs);
   }
 
   #status(): NodeStatus {
@@ -472,7 +473,7 @@ class NodeLifecycle {
       uptimeMs: Math.floor(this.#clock.monotonic() - this.#startedMs),
       ready: refusal === undefined,
       reasons: refusal === undefined ? [] : [refusal],
-      problems: this.#insight.problems,
+      problems: this.#monitor.problems,
       clusterId: hexToBytes(this.#cluster?.clusterId ?? ''),
       shardCount: SHARD_COUNT,
       activeShards: this.#opened === undefined ? 0 : this.#activeShardsOf(this.#opened.store),

@@ -9,9 +9,9 @@ import { RequestMetrics } from '../adapters/telemetry/request-metrics.js';
 import { formatAddress, parseAddress } from '../config/address.js';
 import type { NodeConfig } from '../config/node-config.js';
 import type { SlowOperations } from '../core/monitoring/slow-operations.js';
-import type { ClusterWatch } from '../ports/insight.js';
 import type { KvNode } from '../ports/kv.js';
 import type { Logger } from '../ports/logger.js';
+import type { ClusterWatch } from '../ports/monitoring.js';
 import type { Tracing } from '../ports/trace.js';
 
 export interface ListenerDependencies {
@@ -19,7 +19,7 @@ export interface ListenerDependencies {
   /** Serves callers that route requests to leaders themselves. */
   readonly node: KvNode;
   /** Serves all other callers, by forwarding. */
-  readonly anybody: KvNode;
+  readonly forwarder: KvNode;
   readonly clock: Clock;
   readonly meter: Meter;
   readonly registry: MetricRegistry;
@@ -41,7 +41,8 @@ export class Listeners {
   httpAddress = '';
 
   constructor(deps: ListenerDependencies) {
-    const { config, node, anybody, clock, meter, registry, events, watch, dashboardFile, logger, tracing, slow } = deps;
+    const { config, node, forwarder, clock, meter, registry, events, watch, dashboardFile, logger, tracing, slow } =
+      deps;
     const advertised = [config.rpcAdvertise, config.httpAdvertise].flatMap(
       (text) => parseAddress(text)?.host.toLowerCase() ?? [],
     );
@@ -57,9 +58,9 @@ export class Listeners {
       allowedOrigins: config.allowedOrigins ?? [],
     };
     this.#readiness = common.readiness;
-    this.#clientPort = new ClientPort({ ...common, anybody, address: config.rpcAddr });
+    this.#clientPort = new ClientPort({ ...common, forwarder, address: config.rpcAddr });
     const shown = { events, watch, dashboardFile, metricsPage: metricsPage(registry, config.metricNames) };
-    this.#httpPort = new HttpPort({ ...common, ...shown, node: anybody, address: config.httpAddr });
+    this.#httpPort = new HttpPort({ ...common, ...shown, node: forwarder, address: config.httpAddr });
   }
 
   /** @throws ListenError */

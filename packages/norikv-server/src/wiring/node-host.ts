@@ -1,7 +1,7 @@
 import type { Meter, MetricRegistry } from 'nori-observe';
 import type { PeerTransport } from 'nori-raft';
 import type { TcpTransportOptions } from 'nori-raft/tcp-transport';
-import type { ProcessLook } from '../adapters/telemetry/insight-counts.js';
+import type { ProcessSample } from '../adapters/telemetry/monitoring-input.js';
 import type { Address } from '../config/address.js';
 import type { Logger } from '../ports/logger.js';
 import type { Membership, MembershipPolicy } from '../ports/membership.js';
@@ -40,5 +40,5 @@ export interface NodeHost {
    * @param onSample called every two seconds
    * @returns a function that stops the sampling
    */
-  watchProcess(registry: MetricRegistry, dir: string, onSample: (process: ProcessLook) => void): () => void;
+  watchProcess(registry: MetricRegistry, dir: string, onSample: (process: ProcessSample) => void): () => void;
 }

@@ -313,7 +313,7 @@ export class PlainRequester implements Requester {
       };
       wires.send(name, nodeId, 'rpc', () =>
         nodeOf(nodeId)?.run(() => {
-          const node = this.#usesForwarding ? nodeOf(nodeId)?.anybody : nodeOf(nodeId)?.service;
+          const node = this.#usesForwarding ? nodeOf(nodeId)?.forwarder : nodeOf(nodeId)?.service;
           if (node === undefined) return;
           // As on the wire, the request carries a timeout that starts when it arrives.
           const deadlineMs = clock.monotonic() + timeoutMs - DEADLINE_MARGIN_MS;

@@ -98,7 +98,7 @@ interface NodeProcess {
   port: ClientPort | undefined;
   /** The entry points without and with request forwarding. */
   node: KvNode | undefined;
-  anybody: KvNode | undefined;
+  forwarder: KvNode | undefined;
   running: RunningNode | undefined;
   registry?: MetricRegistry;
   transport?: TcpTransport;
@@ -137,8 +137,8 @@ export class SimulatedNode {
   }
 
   /** The entry point that forwards requests to the leader. */
-  get anybody(): KvNode | undefined {
-    return this.#current?.anybody;
+  get forwarder(): KvNode | undefined {
+    return this.#current?.forwarder;
   }
 
   /** Runs `fn` in the process, if there is one. */
@@ -200,7 +200,7 @@ export class SimulatedNode {
       end,
       port: undefined,
       node: undefined,
-      anybody: undefined,
+      forwarder: undefined,
       running: undefined,
     };
     this.#current = current;
@@ -216,15 +216,25 @@ export class SimulatedNode {
     const { clock, process } = current;
     const own = net.of(process);
     return {
-      ports: ({ config, node, anybody, meter, logger }) => {
+      ports: ({ config, node, forwarder, meter, logger }) => {
         const { rpcAddr: address, httpAddr } = config;
         const readiness = new Readiness(node, clock);
         const metrics = new RequestMetrics(meter);
         const { createServer } = own;
-        const port = new ClientPort({ node, anybody, clock, meter, logger, metrics, readiness, address, createServer });
+        const port = new ClientPort({
+          node,
+          forwarder,
+          clock,
+          meter,
+          logger,
+          metrics,
+          readiness,
+          address,
+          createServer,
+        });
         current.port = port;
         current.node = node;
-        current.anybody = anybody;
+        current.forwarder = forwarder;
         return {
           rpcAddress: formatAddress(address),
           httpAddress: formatAddress(httpAddr),

@@ -1,7 +1,7 @@
 import type { Clock } from 'nori-io';
 import { asNodeError } from '../../domain/node-error.js';
 import { type ClockReading, decodeClockReading } from '../../domain/peer-calls/clock-reading.js';
-import type { NodeReport } from '../../ports/insight.js';
+import type { NodeReport } from '../../ports/monitoring.js';
 import { PEER_METHOD, type PeerCalls, type PeerMethod } from '../../ports/peer-calls.js';
 import type { PeerClock } from './clock-vote.js';
 

@@ -4,7 +4,7 @@
 import type { WriteIdentity, WriteOperation } from '../domain/kv/operation.js';
 import type { Version } from '../domain/kv/version.js';
 import type { NodeError } from '../domain/node-error.js';
-import type { Problem } from './health.js';
+import type { Problem } from './monitoring.js';
 import type { StorageStats } from './storage.js';
 import type { Trace } from './trace.js';
 

@@ -22,7 +22,7 @@ const adjustable = (file: string): Patch[] =>
       `${exported}let ${name}; const ${name}_FULL = ${name} = `,
   }));
 
-/** Turns each limit into a variable that `divideSizes` in world.ts sets before a seed runs. */
+/** Turns each limit into a variable that `divideSizes` in simulation.ts sets before a seed runs. */
 export const sizePatches = (): Patch[] => [
   {
     file: 'src/multi/multi-options.ts',

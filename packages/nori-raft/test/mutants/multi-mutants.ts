@@ -126,7 +126,7 @@ const DISK_MUTANTS: readonly Mutant[] = [
     [19],
     'What is damaged in the last segment, and was synced, is dropped with all that follows it.',
     wal(
-      'segment-scan',
+      'segment-verifier',
       'if (isProven()) throw corruptRecord',
       'if (isProven() && rest.synced < 0) throw corruptRecord',
     ),
@@ -136,7 +136,7 @@ const DISK_MUTANTS: readonly Mutant[] = [
     [19],
     'A damaged record in the middle of the log is dropped with the rest of its segment.',
     wal(
-      'segment-scan',
+      'segment-verifier',
       'if (!(await this.#walk(endOffset, cutThere))) throw corruptRecord(path, this.#badOffset, this.#problem);',
       'await this.#walk(endOffset, cutThere);',
     ),

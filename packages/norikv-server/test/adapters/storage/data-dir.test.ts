@@ -83,7 +83,7 @@ describe('on a real disk', () => {
   test.skipIf(platform() === 'win32')('reports a dangling symbolic link', async () => {
     await symlink(join(base, 'nowhere'), join(base, 'link'));
     for (const dir of [join(base, 'link'), join(base, 'link', 'data')]) {
-      const message = expect.stringMatching(/link.* is a link to a place that is not there/);
+      const message = expect.stringMatching(/link.* is a broken symbolic link/);
       await expect(open(dir), dir).rejects.toMatchObject({ code: 'DATA_DIR_NOT_WRITABLE', message });
     }
   });

@@ -1,6 +1,6 @@
 import { type Lsm, LsmError } from 'nori-lsm';
 
-/** Adds to a counter that others change too: reads, and writes only if nobody has written since. */
+/** Increments a counter with optimistic concurrency: retries if another write came first. */
 export async function add(db: Lsm, name: string, amount: number): Promise<number> {
   for (;;) {
     const found = db.getEntry(name);

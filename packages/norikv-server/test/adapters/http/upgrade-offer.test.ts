@@ -47,7 +47,8 @@ class Connection {
 }
 
 const request = (method: string, path: string, offer: string, body = '') =>
-  `${method} ${path} HTTP/1.1\r\nHost: localhost\r\n${offer}${method === 'PUT' ? `Content-Length: ${body.length}\r\n` : ''}\r\n${body}`;
+  `${method} ${path} HTTP/1.1\r\nHost: localhost\r\n${offer}` +
+  `${method === 'PUT' ? `Content-Length: ${body.length}\r\n` : ''}\r\n${body}`;
 
 describe('an offer of another protocol', () => {
   test.each([
@@ -79,7 +80,9 @@ describe('an offer of another protocol', () => {
     await connection.ask(text.slice(0, 400), '');
     await connection.ask(text.slice(400, 200_000), '');
     expect(await connection.ask(text.slice(200_000), '}}\n')).toMatch(/^HTTP\/1\.1 200 /);
-    const chunked = `PUT /kv/b HTTP/1.1\r\nHost: localhost\r\n${H2C}Transfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n2\r\nde\r\n0\r\n\r\n`;
+    const chunked =
+      `PUT /kv/b HTTP/1.1\r\nHost: localhost\r\n${H2C}` +
+      'Transfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n2\r\nde\r\n0\r\n\r\n';
     expect(await connection.ask(chunked, '}}\n')).toMatch(/^HTTP\/1\.1 200 /);
     connection.destroy();
     const values = server.node.writes.map(({ operations }) => Buffer.from(operations[0]!.value).toString());
@@ -125,7 +128,8 @@ class Main {
     var client = HttpClient.newHttpClient();
     var key = HttpRequest.newBuilder(URI.create(arguments[0]));
     for (var request : new HttpRequest[] {
-        key.copy().PUT(BodyPublishers.ofString("from Java")).build(), key.copy().GET().build(), key.copy().DELETE().build() }) {
+        key.copy().PUT(BodyPublishers.ofString("from Java")).build(),
+        key.copy().GET().build(), key.copy().DELETE().build() }) {
       var answer = client.send(request, HttpResponse.BodyHandlers.ofString());
       System.out.println(request.method() + " " + answer.statusCode() + " " + answer.body().trim());
     }

@@ -43,7 +43,9 @@ test.each([
   const server = await startHttpPort();
   close = () => server.transport.close();
   server.node.holding = true;
-  const upgrade = `Connection: Upgrade\r\nUpgrade: ${protocol}\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: ${'A'.repeat(22)}==\r\n`;
+  const upgrade =
+    `Connection: Upgrade\r\nUpgrade: ${protocol}\r\nSec-WebSocket-Version: 13\r\n` +
+    `Sec-WebSocket-Key: ${'A'.repeat(22)}==\r\n`;
   const answers = send(server.port, `${put(1)}GET ${path} HTTP/1.1\r\nHost: localhost\r\n${upgrade}\r\n`);
   await eventually(() => server.node.heldWrites === 1);
   server.node.release();
@@ -86,7 +88,9 @@ test('on the client port', async () => {
   close = () => server.transport.close();
   server.node.holding = true;
   const body = JSON.stringify({ key: 'YQ==', value: 'YQ==' });
-  const request = `POST /norikv.v1.Kv/Put HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: ${body.length}\r\n\r\n${body}`;
+  const request =
+    `POST /norikv.v1.Kv/Put HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n` +
+    `Content-Length: ${body.length}\r\n\r\n${body}`;
   send(server.port, request.repeat(10));
   await eventually(() => server.node.heldWrites === 1);
   await new Promise((resolve) => setTimeout(resolve, 20));

@@ -156,7 +156,8 @@ describe('a connection to the client port', () => {
   test('rejects foreign origins', async () => {
     const call = (origin: string) =>
       exchange(
-        `POST /norikv.v1.Kv/Get HTTP/1.1\r\nHost: evil.test\r\nOrigin: ${origin}\r\nConnection: close\r\nContent-Type: application/json\r\nContent-Length: 2\r\n\r\n{}`,
+        `POST /norikv.v1.Kv/Get HTTP/1.1\r\nHost: evil.test\r\nOrigin: ${origin}\r\n` +
+          'Connection: close\r\nContent-Type: application/json\r\nContent-Length: 2\r\n\r\n{}',
       );
     expect(await call('http://evil.test')).toMatch(/^HTTP\/1\.1 403 /);
     const session = http2.connect(server.url);

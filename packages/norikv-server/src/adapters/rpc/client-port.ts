@@ -27,8 +27,6 @@ export interface ClientPortOptions extends ListenerOptions {
   readonly node: KvNode;
   /** The node with request forwarding, for callers that do not route to leaders. Default: `node`. */
   readonly forwarder?: KvNode;
-  /** The former name of `forwarder`. */
-  readonly anybody?: KvNode;
   readonly meter: Meter;
   readonly metrics: RequestMetrics;
   readonly tracing?: Tracing | undefined;
@@ -141,7 +139,7 @@ export class ClientPort implements Transport {
     const shutdownSignal = this.#shutdownController.signal;
     // Every call in flight adds a listener.
     setMaxListeners(0, drainSignal, shutdownSignal);
-    this.#forwarder = options.forwarder ?? options.anybody ?? node;
+    this.#forwarder = options.forwarder ?? node;
     this.#methods = unaryMethods({ ...options, node: this.#forwarder });
     this.#handler = createRpcHandler({
       node: this.#forwarder,

@@ -1,2 +1,0 @@
-// Temporary re-export.
-export { readHealthCounters as measuresOf } from './monitoring-input.js';

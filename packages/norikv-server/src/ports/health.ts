@@ -1,2 +1,0 @@
-// Temporary re-export.
-export type { Problem } from './monitoring.js';

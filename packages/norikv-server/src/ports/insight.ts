@@ -1,2 +1,0 @@
-// Temporary re-export.
-export type { ClusterWatch, NodeReport } from './monitoring.js';

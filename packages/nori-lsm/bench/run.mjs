@@ -1,5 +1,6 @@
-// Measures the embedded engine on this machine: `node bench/run.mjs [keys]` after a build. 16 B keys, 100 B values, random
-// order. Prints operations per second. Figures depend on the disk and on what else runs; compare runs of one machine only.
+// Benchmarks the embedded engine: run `node bench/run.mjs [keys]` after a build. Uses 16 B keys and 100 B values in
+// random order, and prints operations per second. Results depend on the disk and the load, so compare only runs on one
+// machine.
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -31,7 +32,7 @@ const measure = async (name, operations, work) => {
   );
 };
 
-/** Keeps `width` calls in flight until `count` were made. */
+/** Makes `count` calls, with `width` in flight. */
 const inFlight = async (count, width, call) => {
   let next = 0;
   const lane = async () => {

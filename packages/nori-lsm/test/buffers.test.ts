@@ -1,4 +1,4 @@
-// Callers give Buffers as well, and use them again once a call has returned. `slice` of a Buffer copies nothing.
+// Callers pass Buffers and reuse them after the call. `slice` does not copy a Buffer.
 import { Buffer } from 'node:buffer';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { expect, test } from 'vitest';
@@ -14,7 +14,7 @@ const open = async (options: Partial<LsmOptions> = {}): Promise<Lsm> => {
 const keysOf = (db: Lsm, options = {}): (string | undefined)[] =>
   Array.from(db.scanSync(options), ([key]) => text(key));
 
-test('a prefix is not changed: it stands for the same keys the next time', async () => {
+test('a scan does not modify its prefix Buffer', async () => {
   const db = await open();
   const prefix = Buffer.from('b');
   expect([keysOf(db, { prefix }), keysOf(db, { prefix })]).toEqual([['b'], ['b']]);
@@ -25,7 +25,7 @@ test('a prefix is not changed: it stands for the same keys the next time', async
   await db.close();
 });
 
-test('a condition is about the key that was given', async () => {
+test('a condition keeps its key when the Buffer is reused', async () => {
   const db = await open();
   const key = Buffer.from('new');
   const before = db.put('a', '');
@@ -41,7 +41,7 @@ test('a condition is about the key that was given', async () => {
   await db.close();
 });
 
-test('a range that was deleted, and marks, stay as they were applied', async () => {
+test('range deletes and marks keep their bytes when the Buffer is reused', async () => {
   const mark = Buffer.from('one');
   const db = await open({
     wal: false,

@@ -1,4 +1,4 @@
-// Tools to hurt a database with: bytes of its files, and syncs of directories that do nothing.
+// Fault injection helpers: corrupting files and skipping directory syncs.
 import type { FileSystem } from 'nori-io';
 import type { MemoryFileSystem } from 'nori-io/memory';
 import { Lsm, type LsmOptions } from '../src/index.js';
@@ -8,14 +8,14 @@ import { text } from './support.js';
 export const DIR = '/data/db';
 export const FOREVER = Number.POSITIVE_INFINITY;
 
-/** Opens with small memtables and log files; everything runs on this thread. */
+/** Opens with small memtables and WAL segments. Everything runs on this thread. */
 export const open = (fs: FileSystem, options: Partial<LsmOptions> = {}): Promise<Lsm> =>
   Lsm.open({ dir: DIR, fs, memtableBytes: 4096, walSegmentBytesMax: 4096, ...options });
 
-/** What is left when nothing survives that was not synced. */
+/** The state after a power failure that loses all unsynced data. */
 export const crashWithout = (fs: MemoryFileSystem): MemoryFileSystem => fs.crash({ next: () => 0 });
 
-/** Replaces what a file holds. */
+/** Replaces the contents of a file. */
 export const overwrite = async (fs: FileSystem, path: string, bytes: Uint8Array): Promise<void> => {
   const file = await fs.open(path, 'write');
   await file.truncate(0);
@@ -26,7 +26,7 @@ export const overwrite = async (fs: FileSystem, path: string, bytes: Uint8Array)
 /** Bytes of a file of the database. */
 export const bytesOf = (fs: FileSystem, name: string): Promise<Uint8Array> => readWhole(fs, `${DIR}/${name}`);
 
-/** Names in the directory, or in its log's, that match. */
+/** Matching names in the database directory or its WAL directory. */
 export const namesOf = async (fs: FileSystem, pattern: RegExp): Promise<string[]> => {
   const inLog = ((await fs.stat(`${DIR}/wal`)) !== undefined ? await fs.readdir(`${DIR}/wal`) : []).map(
     (name) => `wal/${name}`,
@@ -34,7 +34,7 @@ export const namesOf = async (fs: FileSystem, pattern: RegExp): Promise<string[]
   return [...(await fs.readdir(DIR)), ...inLog].filter((name) => pattern.test(name));
 };
 
-/** Where two contents of a file differ: first and behind the last byte. */
+/** The byte range in which two versions of a file differ. */
 export const difference = (before: Uint8Array, after: Uint8Array): { readonly from: number; readonly to: number } => {
   let from = 0;
   while (from < before.length && before[from] === after[from]) from++;
@@ -47,7 +47,7 @@ export const difference = (before: Uint8Array, after: Uint8Array): { readonly fr
 export const entriesOf = (db: Lsm): Record<string, string> =>
   Object.fromEntries(Array.from(db.scanSync(), ([key, value]) => [text(key)!, text(value)!]));
 
-/** Calls until it succeeds; gives others their turn between. */
+/** Retries a call until it succeeds, yielding in between. */
 export const untilDone = async (call: () => Promise<void>): Promise<void> => {
   for (;;) {
     const isDone = await call().then(
@@ -59,7 +59,7 @@ export const untilDone = async (call: () => Promise<void>): Promise<void> => {
   }
 };
 
-/** The same file system, where a sync of a directory does nothing while names in it that match are not durable. */
+/** Wraps a file system so that a directory sync does nothing while matching names in it are not durable. */
 export const withoutDirectorySync = (fs: MemoryFileSystem, lost: RegExp): FileSystem & { skipped: number } => {
   const isPending = async (dir: string): Promise<boolean> => {
     const durable = crashWithout(fs);

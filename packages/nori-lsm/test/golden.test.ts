@@ -1,4 +1,4 @@
-// Directories written by format version 1 must stay readable for ever.
+// Databases in format version 1 must stay readable.
 import { existsSync } from 'node:fs';
 import { cp, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -21,7 +21,7 @@ const GOLDEN = {
 let work: string;
 
 beforeAll(async () => {
-  // What is there was written by an earlier version, and is never written again.
+  // Existing golden data was written by an earlier version and is never overwritten.
   for (const [name, write] of Object.entries(GOLDEN)) {
     if (process.env.NORI_UPDATE_GOLDEN === name && !existsSync(golden(name))) await write(golden(name));
   }
@@ -31,7 +31,7 @@ beforeAll(async () => {
 
 afterAll(() => rm(work, { recursive: true }));
 
-test('a database with its own log, of version 1, reads as it was written', async () => {
+test('reads a version 1 database with a WAL', async () => {
   const db = await Lsm.open({ dir: join(work, 'v1-own-log'), createIfMissing: false });
   const keys = Array.from(db.scanSync(), ([key]) => text(key));
   expect(keys.length).toBe(101);
@@ -45,7 +45,7 @@ test('a database with its own log, of version 1, reads as it was written', async
   await db.close();
 });
 
-test('a database with marks, of version 1, reads as it was written', async () => {
+test('reads a version 1 database with marks', async () => {
   const db = await Lsm.open({ dir: join(work, 'v1-marks'), createIfMissing: false, wal: false });
   expect([...db.durableMarks()].map(([id, mark]) => [id, text(mark)])).toEqual([
     [1, 'one'],
@@ -55,7 +55,7 @@ test('a database with marks, of version 1, reads as it was written', async () =>
   await db.close();
 });
 
-test('a database with compressed tables, of version 1, reads as it was written', async () => {
+test('reads a version 1 database with compressed tables', async () => {
   const db = await Lsm.open({ dir: join(work, 'v1-compressed'), createIfMissing: false });
   const found = Array.from(db.scanSync(), ([key, value]) => [text(key), text(value)]);
   const expected = Array.from({ length: 100 }, (_, i) => [
@@ -70,7 +70,7 @@ test('a database with compressed tables, of version 1, reads as it was written',
   await db.close();
 });
 
-test('a database with keyspaces, deleted ranges and an ingested table, of version 1, reads as it was written', async () => {
+test('reads a version 1 database with keyspaces, range deletes and an ingested table', async () => {
   const db = await Lsm.open({ dir: join(work, 'v1-keyspaces'), createIfMissing: false, autoCompact: false });
   const key = (i: number): string => `key${String(i).padStart(3, '0')}`;
   expect(db.stats().rangeTombstones).toBe(4);

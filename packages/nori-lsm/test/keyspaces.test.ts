@@ -1,4 +1,4 @@
-// Keyspaces: keys and settings of their own, one log and one order of writes with all others.
+// Keyspaces: separate keys and settings, with a shared WAL and write order.
 import { MemoryFileSystem } from 'nori-io/memory';
 import { SSTableReader, SSTableWriter } from 'nori-sstable';
 import { expect, test } from 'vitest';
@@ -22,7 +22,7 @@ const codeOf = (work: () => unknown): Promise<string> =>
       (error: LsmError) => error.code,
     );
 
-test('keyspaces do not see each other, share snapshots, and are there after opening again', async () => {
+test('keyspaces are isolated, share snapshots and survive reopening', async () => {
   const fs = new MemoryFileSystem();
   const db = await open(fs);
   const users = await db.openKeyspace('users');
@@ -67,7 +67,7 @@ test('keyspaces do not see each other, share snapshots, and are there after open
   await again.close();
 });
 
-test('keys of the default keyspace may begin with anything, and keep their order', async () => {
+test('keys of the default keyspace may start with any byte and keep their order', async () => {
   const fs = new MemoryFileSystem();
   const db = await open(fs);
   const other = await db.openKeyspace('other');
@@ -111,7 +111,7 @@ test('keys of the default keyspace may begin with anything, and keep their order
   await bare.close();
 });
 
-test('a cursor seeks keys that are longer than any that is stored', async () => {
+test('a cursor can seek to keys that exceed the size limit', async () => {
   const db = await Lsm.open({ dir: '/db', fs: new MemoryFileSystem() });
   const longest = new Uint8Array(65_531).fill(255);
   const behind = new Uint8Array([...longest, 0, 0, 0, 0]);
@@ -132,7 +132,7 @@ test('a cursor seeks keys that are longer than any that is stored', async () => 
   await db.close();
 });
 
-test('settings are kept, and shape tables of their own; entries live as long as the keyspace says', async () => {
+test('settings persist, produce separate tables and set the default TTL', async () => {
   const fs = new MemoryFileSystem();
   const clock = new TestClock();
   let db = await open(fs, { clock, autoCompact: false });
@@ -145,7 +145,7 @@ test('settings are kept, and shape tables of their own; entries live as long as 
   }
   await db.flush();
   await db.compact();
-  // What was compacted is removed in the background.
+  // Compacted tables are deleted in the background.
   await db.close();
   const found = [];
   for (const name of (await fs.readdir(DIR)).filter((each) => each.endsWith('.sst'))) {
@@ -173,7 +173,7 @@ test('settings are kept, and shape tables of their own; entries live as long as 
   await again.close();
 });
 
-test('a dropped keyspace is gone with its space, and one of the same name is another', async () => {
+test('dropping a keyspace frees its space, and its name can be reused for a new one', async () => {
   const fs = new MemoryFileSystem();
   const db = await open(fs);
   const old = await db.openKeyspace('data');
@@ -205,7 +205,7 @@ test('a dropped keyspace is gone with its space, and one of the same name is ano
   }
 });
 
-test('a drop that fails can be tried again, and the keyspace is what it was until then', async () => {
+test('a failed drop leaves the keyspace unchanged and can be retried', async () => {
   const fs = new MemoryFileSystem();
   const db = await open(fs);
   const data = await db.openKeyspace('data');
@@ -224,7 +224,7 @@ test('a drop that fails can be tried again, and the keyspace is what it was unti
   await again.close();
 });
 
-test('what is written to a keyspace after a drop that failed is there when the database is opened again', async () => {
+test('writes after a failed drop survive reopening', async () => {
   const fs = new MemoryFileSystem();
   const db = await open(fs);
   const data = await db.openKeyspace('data');
@@ -234,7 +234,7 @@ test('what is written to a keyspace after a drop that failed is there when the d
   fs.inject({ on: 'datasync', path: 'MANIFEST' });
   expect(await codeOf(() => db.dropKeyspace('data'))).toBe('LSM_IO_FAILED');
   await data.put('b', '2');
-  // Now nothing can be written in its place either: then the keyspace is refused until it can.
+  // Now the manifest cannot be rewritten either, so the keyspace is rejected until it can.
   fs.inject({ on: 'datasync', path: 'MANIFEST' });
   const full = fs.inject({ on: 'create', path: 'MANIFEST', code: 'IO_NO_SPACE', times: Number.POSITIVE_INFINITY });
   expect(await codeOf(() => db.dropKeyspace('data'))).toBe('LSM_IO_FAILED');
@@ -253,7 +253,7 @@ test('what is written to a keyspace after a drop that failed is there when the d
   await db.close();
 });
 
-test('a crash leaves a keyspace whole or not at all', async () => {
+test('a drop is atomic across a crash', async () => {
   const fs = new MemoryFileSystem();
   const db = await open(fs);
   const crashes: MemoryFileSystem[] = [];
@@ -273,7 +273,7 @@ test('a crash leaves a keyspace whole or not at all', async () => {
   expect([...states]).toEqual(['[]', '[[{"ttlMs":1000},{}]]', '[[{"ttlMs":1000},{"a":"1"}]]']);
 });
 
-test('tables go in and out with the keys that callers have', async () => {
+test('exported and ingested tables hold unencoded keys', async () => {
   const fs = new MemoryFileSystem();
   const db = await open(fs);
   const users = await db.openKeyspace('users');
@@ -292,7 +292,7 @@ test('tables go in and out with the keys that callers have', async () => {
   await copy.ingest(paths.slice(0, 1), { replace: { gte: '' } });
   expect(Object.keys(entriesOf(users)).length).toBe(99);
 
-  // Of the default keyspace, keys that begin with 0xff are stored in another form too.
+  // In the default keyspace, keys that start with 0xff are encoded too.
   const path = '/data/ff.sst';
   const writer = SSTableWriter.createSync({ fs, path });
   writer.add(utf8('z'), 1, 1, 0, utf8('1'));
@@ -310,7 +310,7 @@ test('tables go in and out with the keys that callers have', async () => {
   expect((await fs.readdir(DIR)).filter((name) => name.endsWith('.sst')).length).toBe(listed);
 });
 
-test('a condition that fails names the key as the caller has it', async () => {
+test('a failed condition reports the unencoded key', async () => {
   const db = await open(new MemoryFileSystem());
   const users = await db.openKeyspace('users');
   await users.put('a', '1');
@@ -330,7 +330,7 @@ test('a condition that fails names the key as the caller has it', async () => {
   await db.close();
 });
 
-test('names that differ in a byte order mark are others, and halves of characters are no names', async () => {
+test('a byte order mark is part of a name, and lone surrogates are rejected', async () => {
   const fs = new MemoryFileSystem();
   const db = await open(fs);
   const names = ['k', '\u{1f511}', '\ufeff', '\ufeffk'];
@@ -345,7 +345,7 @@ test('names that differ in a byte order mark are others, and halves of character
   await again.close();
 });
 
-test('what cannot be is refused, and nothing changes', async () => {
+test('invalid arguments are rejected and change nothing', async () => {
   const fs = new MemoryFileSystem();
   const db = await open(fs);
   expect(await codeOf(() => db.keyspace('nope'))).toBe('LSM_UNKNOWN_KEYSPACE');
@@ -369,7 +369,7 @@ test('what cannot be is refused, and nothing changes', async () => {
   expect(await codeOf(() => reader.openKeyspace('a'))).toBe('LSM_READ_ONLY');
   await reader.close();
 
-  // A database of an earlier version has keys as they are.
+  // A database from before keyspaces stores its keys unchanged.
   const dir = '/data/earlier';
   await fs.mkdir(dir);
   await (await Manifest.create(fs, dir, { ownLog: true })).close();
@@ -382,7 +382,7 @@ test('what cannot be is refused, and nothing changes', async () => {
   await again.close();
 });
 
-test('many keyspaces cost no tables of their own, and dropped ones keep no compaction from its end', async () => {
+test('keyspaces share tables, and dropped ones do not keep compaction running', async () => {
   const fs = new MemoryFileSystem();
   const db = await open(fs, { autoCompact: false });
   const names = Array.from({ length: 60 }, (_, i) => `k${i}`);
@@ -393,7 +393,7 @@ test('many keyspaces cost no tables of their own, and dropped ones keep no compa
   await db.flush();
   for (const name of names) await db.keyspace(name).put('4', 'v', { durability: 'none' });
   await db.compact();
-  // One for each that has settings of its own, and what lies between them.
+  // One for each keyspace with its own settings, and one for each gap between them.
   expect(db.stats().levels.at(-1)!.tables).toBeLessThanOrEqual(60);
   const snapshot = db.snapshot();
   for (const name of names.slice(1)) await db.dropKeyspace(name);
@@ -406,7 +406,7 @@ test('many keyspaces cost no tables of their own, and dropped ones keep no compa
   await db.close();
 });
 
-test('what is written is more than its tables, when compression is turned off', async () => {
+test('a keyspace can turn compression off', async () => {
   const db = await open(new MemoryFileSystem(), { tableBytes: 4096, autoCompact: false, memtableBytes: 1 << 20 });
   const packed = await db.openKeyspace('k', { compression: 'lz4' });
   for (let i = 0; i < 300; i++) await packed.put(`key${i}`, ' '.repeat(2000), { durability: 'none' });
@@ -420,7 +420,7 @@ test('what is written is more than its tables, when compression is turned off', 
   await db.close();
 });
 
-test('the time to live of a batch goes before that of the keyspace', async () => {
+test('the TTL of a batch overrides that of the keyspace', async () => {
   const clock = new TestClock();
   const db = await open(new MemoryFileSystem(), { clock });
   const keyspace = await db.openKeyspace('k', { ttlMs: 1000 });
@@ -432,7 +432,7 @@ test('the time to live of a batch goes before that of the keyspace', async () =>
   await db.close();
 });
 
-test('a keyspace that was dropped, or is of another database, is no address for a batch or for tables', async () => {
+test('batches and ingestion reject a dropped keyspace, or one of another database', async () => {
   const fs = new MemoryFileSystem();
   const [db, other] = [await open(fs), await open(fs, { dir: '/data/other' })];
   const old = await db.openKeyspace('k');

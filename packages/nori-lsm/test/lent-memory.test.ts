@@ -1,4 +1,4 @@
-// Memory that callers are given, or give, and then take away: with a stream of bytes, which takes what it is given, or to another thread.
+// Callers detach buffers that they received or passed, by transferring them to a byte stream or another thread.
 import { Buffer } from 'node:buffer';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -12,7 +12,7 @@ import { TestClock, text, utf8 } from './support.js';
 const VALUE = 'x'.repeat(300);
 const names = Array.from({ length: 40 }, (_, i) => `icon:${i + 10}`);
 
-/** Gives bytes to a stream, as web servers do with a body. Runtimes that protect the store's memory refuse: then nothing is taken. */
+/** Passes bytes to a stream, as a web server does with a body. Runtimes that protect the store's memory reject this. */
 const takeAway = (bytes: Uint8Array): void => {
   try {
     new ReadableStream({ type: 'bytes', start: (controller) => controller.enqueue(bytes) });
@@ -21,11 +21,11 @@ const takeAway = (bytes: Uint8Array): void => {
   }
 };
 
-/** Memory that can grow and shrink, which the types of the language's version do not know. */
+/** A resizable buffer, which the configured TypeScript library does not declare. */
 const resizable = (bytes: number): ArrayBuffer & { resize(bytes: number): void } =>
   Reflect.construct(ArrayBuffer, [bytes, { maxByteLength: 64 }]);
 
-/** A clock by which every slice of long work is over at once. */
+/** A clock that ends every time slice immediately. */
 class HastyClock extends TestClock {
   #ms = 0;
   override monotonic = (): number => (this.#ms += 10);
@@ -43,8 +43,8 @@ const open = async (where: string, options: Partial<LsmOptions> = {}): Promise<L
   return db;
 };
 
-describe.each(['memtable', 'tables'])('values from %s that a caller takes away', (where) => {
-  test('are there again with the next read, and so are all others', async () => {
+describe.each(['memtable', 'tables'])('values from %s that a caller detaches', (where) => {
+  test('can be read again, as can all others', async () => {
     const db = await open(where);
     takeAway((await db.get('icon:20'))!);
     takeAway(db.getSync('icon:30')!);
@@ -54,7 +54,7 @@ describe.each(['memtable', 'tables'])('values from %s that a caller takes away',
     await db.close();
   });
 
-  test.each([false, true])('do not hold up a scan that has given them; reverse: %s', async (reverse) => {
+  test.each([false, true])('do not break the scan that returned them; reverse: %s', async (reverse) => {
     const db = await open(where);
     const found: (string | undefined)[] = [];
     for await (const [key, value] of db.scan({ prefix: 'icon:', reverse })) {
@@ -68,7 +68,7 @@ describe.each(['memtable', 'tables'])('values from %s that a caller takes away',
     await db.close();
   });
 
-  test.each([false, true])('are given anew by the cursor that stands there; reverse: %s', async (reverse) => {
+  test.each([false, true])('are returned again by the cursor positioned on them; reverse: %s', async (reverse) => {
     const db = await open(where);
     const cursor = db.cursor({ reverse });
     const order = reverse ? names.toReversed() : names;
@@ -89,7 +89,7 @@ describe.each(['memtable', 'tables'])('values from %s that a caller takes away',
     await db.close();
   });
 
-  test('are all in the answer to getMany, whatever others did while it gave them their turn', async () => {
+  test('are all intact in the result of getMany, even if detached while it yielded', async () => {
     const db = await open(where, { clock: new HastyClock() });
     const keys = names.map(utf8);
     const answer = db.getMany(keys);
@@ -109,7 +109,7 @@ describe.each(['memtable', 'tables'])('values from %s that a caller takes away',
   });
 });
 
-test('marks that a caller takes away stay in the database', async () => {
+test('detaching a returned mark does not affect the database', async () => {
   const db = await open('memtable', { wal: false, collectMarks: () => [[7, utf8('applied up to 12')]] });
   await db.flush();
   takeAway(db.durableMarks().get(7)!);
@@ -117,8 +117,8 @@ test('marks that a caller takes away stay in the database', async () => {
   await db.close();
 });
 
-describe('what a caller gives, and takes away or uses again', () => {
-  test('bounds of a scan are those of the call', async () => {
+describe('arguments that a caller detaches or reuses', () => {
+  test('a scan keeps the bounds that it was called with', async () => {
     const db = await open('memtable');
     const [gte, lt] = [Buffer.from('icon:20'), utf8('icon:22')];
     const [prefix, end] = [Buffer.from('icon:3'), utf8('icon:33')];
@@ -139,7 +139,7 @@ describe('what a caller gives, and takes away or uses again', () => {
     await db.close();
   });
 
-  test('what has lost its memory is refused, instead of standing for the empty key or value', async () => {
+  test('a detached key or value is rejected instead of being read as empty', async () => {
     const db = await open('memtable');
     const lost = utf8('lost');
     takeAway(lost);
@@ -170,7 +170,7 @@ describe('what a caller gives, and takes away or uses again', () => {
     await db.close();
   });
 
-  test('a batch for a state machine is not applied if its bytes have gone', async () => {
+  test('apply rejects a batch whose buffers were detached', async () => {
     const db = await open('memtable', { wal: false });
     const value = utf8('value');
     const batch = new WriteBatch().put(utf8('a'), utf8('1')).put(utf8('b'), value);
@@ -180,7 +180,7 @@ describe('what a caller gives, and takes away or uses again', () => {
     await db.close();
   });
 
-  test('shared and resizable memory is taken as any other', async () => {
+  test('shared and resizable buffers are accepted', async () => {
     const db = await open('memtable');
     const shared = new Uint8Array(new SharedArrayBuffer(6));
     for (const bytes of [shared, new Uint8Array(resizable(6))]) {
@@ -206,7 +206,7 @@ describe('NoriLevel', () => {
     return db;
   };
 
-  test.each(['buffer', 'view'])('values belong to the caller with their memory: %s', async (encoding) => {
+  test.each(['buffer', 'view'])('the caller owns returned values and their buffers: %s', async (encoding) => {
     const db = await openLevel<Uint8Array>(encoding);
     for (const name of names) await db.put(utf8(name), utf8(VALUE));
     for (const where of ['memtable', 'tables']) {
@@ -223,7 +223,7 @@ describe('NoriLevel', () => {
       for await (const [itsKey, value] of db.iterator({ lt: key })) values.push(itsKey, value);
       for (const value of values) {
         expect([300, 7]).toContain(value.length);
-        // Refused by no runtime, and takes nothing else along.
+        // Every runtime allows this, and it affects no other value.
         new ReadableStream({ type: 'bytes', start: (controller) => controller.enqueue(value) });
         expect(value.length).toBe(0);
       }
@@ -232,7 +232,7 @@ describe('NoriLevel', () => {
     await db.close();
   });
 
-  test('a chained batch has the bytes of each call, as that of classic-level', async () => {
+  test('a chained batch copies its arguments at each call, like classic-level', async () => {
     const db = await openLevel<Uint8Array>('buffer');
     const batch = db.batch();
     const bytes = Buffer.alloc(1);
@@ -248,7 +248,7 @@ describe('NoriLevel', () => {
     await db.close();
   });
 
-  test('writes and reads that wait for the database to open have the bytes of the call', async () => {
+  test('calls deferred until the database opens copy their arguments', async () => {
     const opened = await openLevel<Uint8Array>('view');
     const { location } = opened;
     await opened.put(utf8('there'), utf8('yes'));
@@ -268,7 +268,7 @@ describe('NoriLevel', () => {
   });
 });
 
-test('what NoriLevel is asked while it opens is answered for the bytes that it was given', async () => {
+test('reads issued while NoriLevel opens use the bytes of their call', async () => {
   const dir = await mkdtemp(join(tmpdir(), 'nori-opening-'));
   dirs.push(dir);
   const encodings = { keyEncoding: 'buffer', valueEncoding: 'utf8' } as const;
@@ -276,7 +276,7 @@ test('what NoriLevel is asked while it opens is answered for the bytes that it w
   for (const letter of 'abcdef') await first.put(Buffer.from(letter), letter);
   await first.close();
   const db = new NoriLevel<Buffer, string>(dir, encodings);
-  /** One Buffer for all calls, as programs have it that read many keys. */
+  /** One Buffer for all calls, as in programs that read many keys. */
   const key = Buffer.alloc(1);
   const of = (letter: string): Buffer => {
     key.write(letter);

@@ -1,4 +1,4 @@
-// The public surface: values, batches, expiry, snapshots, limits, closing.
+// The public API: values, batches, expiry, snapshots, limits and closing.
 import { systemClock } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { RecordingMeter } from 'nori-observe';
@@ -14,7 +14,7 @@ const open = (options: Partial<LsmOptions> = {}): Promise<Lsm> =>
 const keysOf = (db: Lsm, options = {}): (string | undefined)[] =>
   Array.from(db.scanSync(options), ([key]) => text(key));
 
-test('a key with half a character is refused: all halves would be one key; in a value it becomes U+FFFD', async () => {
+test('a lone surrogate is rejected in a key and becomes U+FFFD in a value', async () => {
   const db = await Lsm.open({ dir: '/db', fs: new MemoryFileSystem() });
   const refused = expect.objectContaining({ code: 'LSM_INVALID_ARGUMENT' });
   await expect(async () => db.put('a\ud800', '1')).rejects.toEqual(refused);
@@ -27,7 +27,7 @@ test('a key with half a character is refused: all halves would be one key; in a 
   await db.close();
 });
 
-test('empty keys and values come back as they went in', async () => {
+test('empty keys and values round-trip', async () => {
   const db = await open();
   await db.put('', 'nothing');
   await db.put('k', '');
@@ -39,7 +39,7 @@ test('empty keys and values come back as they went in', async () => {
   await db.close();
 });
 
-test('callers may change their bytes once put has returned', async () => {
+test('callers may modify their buffers once put has returned', async () => {
   const db = await open();
   const key = utf8('key');
   const value = utf8('value');
@@ -51,7 +51,7 @@ test('callers may change their bytes once put has returned', async () => {
   await db.close();
 });
 
-test('they may also while writes without a log wait for room', async () => {
+test('callers may modify their buffers while a write without a WAL is stalled', async () => {
   const db = await open({ wal: false, memtableBytes: 1024, memtablesMax: 2 });
   const key = new Uint8Array(1);
   const value = new Uint8Array(200);
@@ -71,7 +71,7 @@ test('they may also while writes without a log wait for room', async () => {
   await db.close();
 });
 
-test('a flush takes all that was written before, acknowledged or not, with a log and without', async () => {
+test('a flush includes all earlier writes, acknowledged or not, with and without a WAL', async () => {
   for (const wal of [true, false]) {
     const fs = new MemoryFileSystem();
     const db = await open({ fs, wal, memtableBytes: 1024, memtablesMax: 2 });
@@ -112,7 +112,7 @@ test('a batch larger than a memtable, and values of many sizes, go through flush
   await db.close();
 });
 
-test('keys and values beyond the limits are refused with the limit in the message', async () => {
+test('oversized keys and values are rejected with the limit in the message', async () => {
   const db = await open();
   await expect(db.put(new Uint8Array(65_536), 'v')).rejects.toMatchObject({ code: 'LSM_KEY_TOO_LARGE' });
   await expect(db.put('k', new Uint8Array(64 * 1024 * 1024 + 1))).rejects.toThrow(/67108864/);
@@ -129,10 +129,10 @@ test('keys and values beyond the limits are refused with the limit in the messag
   await db.close();
 });
 
-test('arguments of a wrong type are refused by name', async () => {
+test('arguments of the wrong type are rejected by name', async () => {
   const db = await open();
   const wrong: readonly (readonly [said: string, call: () => Promise<unknown>])[] = [
-    // Added to the time as text it would be centuries.
+    // String concatenation with the time would give centuries.
     ['ttlMs', () => db.put('a', '1', { ttlMs: '5' as never })],
     ['dir', () => db.checkpoint(undefined as never)],
     ['dir', () => db.exportTables('')],
@@ -164,7 +164,7 @@ test('arguments of a wrong type are refused by name', async () => {
   await db.close();
 });
 
-test('a batch to apply takes bytes alone: text would be stored as zeros', () => {
+test('a WriteBatch rejects strings, which would be stored as zeros', () => {
   const text = 'abc' as never;
   const batch = new WriteBatch();
   const calls = [
@@ -177,7 +177,7 @@ test('a batch to apply takes bytes alone: text would be stored as zeros', () => 
   expect(batch.count).toBe(0);
 });
 
-test('what the time of reading throws is told as the doing of the function given, whoever reads', async () => {
+test('every kind of read reports an exception from readNowMs as a callback error', async () => {
   const cause = new Error('no time');
   const readNowMs = (): number => {
     throw cause;
@@ -214,7 +214,7 @@ test('an expired entry does not bring back the older version it hid', async () =
   await db.close();
 });
 
-test('deleting over several levels hides the key until the bottom, then nothing is left of it', async () => {
+test('a tombstone hides a key across levels and is dropped at the bottom', async () => {
   const db = await open({ autoCompact: false, levelBytesBase: 1024 });
   for (let i = 0; i < 50; i++) await db.put(`k${i}`, 'value');
   await db.compact();
@@ -228,7 +228,7 @@ test('deleting over several levels hides the key until the bottom, then nothing 
   await db.close();
 });
 
-test('a snapshot keeps its view through flushes and compactions, and lets go when closed', async () => {
+test('a snapshot keeps its view through flushes and compactions until it is closed', async () => {
   const db = await open({ autoCompact: false });
   await db.put('a', '1');
   await db.put('b', '1');
@@ -246,7 +246,7 @@ test('a snapshot keeps its view through flushes and compactions, and lets go whe
   await db.close();
 });
 
-test('a cursor sees the database as it was opened, whatever is written, flushed and compacted meanwhile', async () => {
+test('a cursor keeps its view through writes, flushes and compactions', async () => {
   const db = await open({ memtableBytes: 2048, l0Trigger: 2 });
   for (let i = 100; i < 200; i++) await db.put(`k${i}`, 'before');
   const cursor = db.cursor();
@@ -259,7 +259,7 @@ test('a cursor sees the database as it was opened, whatever is written, flushed 
   await db.close();
 });
 
-test('a cursor moves both ways and turns round in its range', async () => {
+test('a cursor moves in both directions and reverses within its range', async () => {
   const db = await open();
   for (const key of ['a', 'b', 'c', 'd', 'e']) await db.put(key, key);
   const cursor = db.cursor({ gt: 'a', lte: 'd', reverse: true });
@@ -281,7 +281,7 @@ test('a cursor moves both ways and turns round in its range', async () => {
   await db.close();
 });
 
-test('a cursor asked to show expired entries shows the version of its moment, whose expiry the caller judges', async () => {
+test('showExpired returns the visible version with its expiry', async () => {
   const clock = new TestClock();
   const db = await open({ clock, autoCompact: false });
   await db.put('deleted', 'v', { ttlMs: 100 });
@@ -317,7 +317,7 @@ test('a cursor asked to show expired entries shows the version of its moment, wh
   await db.close();
 });
 
-test('a seek may name an end, which holds until the cursor is next positioned', async () => {
+test('the end of a seek applies until the next positioning', async () => {
   const db = await open();
   for (const key of ['a', 'b', 'c']) await db.put(key, key);
   await db.flush();
@@ -346,7 +346,7 @@ test('a seek may name an end, which holds until the cursor is next positioned', 
   await db.close();
 });
 
-test('a cursor opened unpositioned stands nowhere until it is moved', async () => {
+test('an unpositioned cursor is invalid until it moves', async () => {
   const db = await open({ blockCacheBytes: 0 });
   for (const key of ['a', 'b', 'c']) await db.put(key, key);
   await db.flush();
@@ -365,7 +365,7 @@ test('a cursor opened unpositioned stands nowhere until it is moved', async () =
   await db.close();
 });
 
-test('a bounded cursor looks only into the tables that may hold its range', async () => {
+test('a bounded cursor reads only the tables that overlap its range', async () => {
   const fs = new MemoryFileSystem();
   const db = await open({ fs, blockCacheBytes: 0, autoCompact: false, tableBytes: 1024, levelBytesBase: 1024 });
   const key = (i: number): string => `k${String(i).padStart(3, '0')}`;
@@ -401,7 +401,7 @@ test('a bounded cursor looks only into the tables that may hold its range', asyn
   await db.close();
 });
 
-test('marks are kept with the flush, the newest of each id wins, and flushing without entries keeps them too', async () => {
+test('marks are stored with each flush, even an empty one, and the newest per ID wins', async () => {
   const fs = new MemoryFileSystem();
   const marks = new Map([[1, '']]);
   const durable: number[] = [];
@@ -433,7 +433,7 @@ test('marks are kept with the flush, the newest of each id wins, and flushing wi
   await db.close();
 });
 
-test('expiry follows the injected clocks: reading by key, dropping by prefix', async () => {
+test('expiry uses the injected clocks: per key for reads, per prefix for compaction', async () => {
   const nowMs = new Float64Array([0, 500]);
   const expiry = {
     readNowMs: (key: Uint8Array) => nowMs[key[1]!]!,
@@ -482,7 +482,7 @@ test('a flush does not wait for a long compaction', async () => {
   await db.close();
 });
 
-test('closing settles writes in flight, is idempotent, and everything after it is refused', async () => {
+test('close settles writes in flight, is idempotent and rejects later calls', async () => {
   const fs = new MemoryFileSystem();
   const db = await Lsm.open({ dir: '/db', fs });
   const writes = Array.from({ length: 100 }, (_, i) => db.put(`k${i}`, 'v'));
@@ -497,10 +497,10 @@ test('closing settles writes in flight, is idempotent, and everything after it i
   expect(keysOf(again).length).toBe(100);
 });
 
-test('closing ends a verification under way: it leaves what then comes into the directory alone', async () => {
+test('close aborts a running verify, which does not touch a database that replaces it', async () => {
   const fs = new MemoryFileSystem();
   let gate: Promise<void> | undefined;
-  /** Reads of tables wait while there is a gate. */
+  /** Table reads wait while this gate is set. */
   const gated = new Proxy(fs, {
     get: (_, name: keyof MemoryFileSystem) => {
       if (name !== 'open') return (fs[name] as () => void).bind(fs);
@@ -543,7 +543,7 @@ test('closing ends a verification under way: it leaves what then comes into the 
   await again.close();
 });
 
-test('metrics and events tell of flushes, compactions and stalls', async () => {
+test('metrics and events report flushes, compactions and stalls', async () => {
   const meter = new RecordingMeter();
   const db = await open({ meter, memtableBytes: 2048, memtablesMax: 2, l0Trigger: 2, l0Stop: 2 });
   for (let i = 0; i < 300; i++) await db.put(`k${i}`, 'v'.repeat(50));
@@ -564,7 +564,7 @@ test('metrics and events tell of flushes, compactions and stalls', async () => {
 });
 
 test.each([10, 3000, 20_000, 100_000])(
-  'a value of %i bytes whose memory is to be transferred takes no others with it',
+  'transferring a value of %i bytes does not detach other values',
   async (size) => {
     const db = await open();
     const values = ['a', 'b'].map((letter) => letter.repeat(size));
@@ -584,7 +584,7 @@ test.each([10, 3000, 20_000, 100_000])(
   },
 );
 
-test('a snapshot that is closed, or of another database, is refused', async () => {
+test('a closed snapshot, or one of another database, is rejected', async () => {
   const fs = new MemoryFileSystem();
   const [db, other] = [await Lsm.open({ dir: '/one', fs }), await Lsm.open({ dir: '/two', fs })];
   await db.put('a', '1');
@@ -600,7 +600,7 @@ test('a snapshot that is closed, or of another database, is refused', async () =
   await Promise.all([db.close(), other.close()]);
 });
 
-/** Every look at the clock takes a millisecond, so that long reads pause soon; counts the turns they give to others. */
+/** Each clock read advances a millisecond, so that long reads yield early. Counts the yields. */
 class BusyClock extends TestClock {
   turns = 0;
   #ms = 0;
@@ -613,7 +613,7 @@ class BusyClock extends TestClock {
 
 const numbered = (count: number): string[] => Array.from({ length: count }, (_, i) => `k${String(i).padStart(6, '0')}`);
 
-test('what reads as of a snapshot goes on to do so if that is closed meanwhile', async () => {
+test('a read continues at its snapshot if that is closed meanwhile', async () => {
   const fs = new MemoryFileSystem();
   const db = await Lsm.open({ dir: '/db', fs, clock: new BusyClock(), wal: false });
   const keys = numbered(200);
@@ -640,7 +640,7 @@ test('what reads as of a snapshot goes on to do so if that is closed meanwhile',
   await Promise.all([db.close(), copy.close()]);
 });
 
-test('a scan that the end of the database cuts short fails, and does not look complete', async () => {
+test('a scan interrupted by close fails instead of ending early', async () => {
   for (const way of ['scan', 'scanSync'] as const) {
     const db = await open();
     for (const key of numbered(20)) await db.put(key, 'v');
@@ -656,25 +656,22 @@ test('a scan that the end of the database cuts short fails, and does not look co
   }
 });
 
-test.each([false, true])(
-  'a scan gives others their turn while it passes what is deleted; reverse: %s',
-  async (reverse) => {
-    const clock = new BusyClock();
-    const db = await open({ clock });
-    const keys = numbered(20_000);
-    await db.batch(keys.map((key) => ({ type: 'put', key, value: 'v' })));
-    await db.batch(keys.slice(1, -1).map((key) => ({ type: 'delete', key })));
-    clock.turns = 0;
-    const found: (string | undefined)[] = [];
-    for await (const [key] of db.scan({ reverse })) found.push(text(key));
-    expect(clock.turns).toBeGreaterThan(5);
-    const ends = [keys[0], keys.at(-1)];
-    expect(found).toEqual(reverse ? ends.reverse() : ends);
-    await db.close();
-  },
-);
+test.each([false, true])('a scan yields while it skips deleted entries; reverse: %s', async (reverse) => {
+  const clock = new BusyClock();
+  const db = await open({ clock });
+  const keys = numbered(20_000);
+  await db.batch(keys.map((key) => ({ type: 'put', key, value: 'v' })));
+  await db.batch(keys.slice(1, -1).map((key) => ({ type: 'delete', key })));
+  clock.turns = 0;
+  const found: (string | undefined)[] = [];
+  for await (const [key] of db.scan({ reverse })) found.push(text(key));
+  expect(clock.turns).toBeGreaterThan(5);
+  const ends = [keys[0], keys.at(-1)];
+  expect(found).toEqual(reverse ? ends.reverse() : ends);
+  await db.close();
+});
 
-test('a cursor seeks strings as their UTF-8, and refuses what is no key', async () => {
+test('seek encodes strings as UTF-8 and rejects invalid keys', async () => {
   const db = await open();
   for (const key of ['a', 'b', 'ç', 'd']) await db.put(key, 'v');
   const cursor = db.cursor();
@@ -690,7 +687,7 @@ test('a cursor seeks strings as their UTF-8, and refuses what is no key', async 
   await db.close();
 });
 
-test('a cursor that stops on its way arrives where one does that does not, however it is moved', async () => {
+test('a cursor with stepsMax reaches the same entries as one without', async () => {
   const rng = new Rng(11);
   const keyOf = (i: number): string => String(i).padStart(3, '0');
   for (let round = 0; round < 10; round++) {

@@ -1,13 +1,13 @@
-// What the golden directories hold. The test writes one that is missing when NORI_UPDATE_GOLDEN is its name; `scripts/golden.sh` does so with
-// the formats of an earlier version. What is there is never written again.
+// Creates the golden databases. The test writes a missing one when NORI_UPDATE_GOLDEN names it, and `scripts/golden.sh`
+// does so with an earlier version. Existing ones are never overwritten.
 import { cp, rm } from 'node:fs/promises';
 import { Lsm, WriteBatch } from '../src/index.js';
 import { TestClock, utf8 } from './support.js';
 
-/** Expires long after everybody reading this. */
+/** An expiry in the far future. */
 export const FAR_MS = 4_102_444_800_000;
 
-/** A database with its own log: tables in two levels, one snapshot-shadowed version, and a tail in the log. */
+/** A database with a WAL: tables in two levels, one version kept for a snapshot, and unflushed records. */
 export const writeOwnLog = async (dir: string): Promise<void> => {
   const clock = new TestClock();
   const db = await Lsm.open({ dir, clock, autoCompact: false, blockBytes: 256 });
@@ -23,7 +23,7 @@ export const writeOwnLog = async (dir: string): Promise<void> => {
   await db.close();
 };
 
-/** A database without log: tables and marks. */
+/** A database without a WAL: tables and marks. */
 export const writeMarks = async (dir: string): Promise<void> => {
   const collectMarks = () => [[1, utf8('one')] as const, [70_000, new Uint8Array(0)] as const];
   const db = await Lsm.open({ dir, wal: false, collectMarks });
@@ -51,7 +51,7 @@ export const writeCompressed = async (dir: string): Promise<void> => {
   await db.close();
 };
 
-/** A database with keyspaces, ranges deleted in the manifest and in the log, and a table that was ingested. */
+/** A database with keyspaces, range deletes in the manifest and the WAL, and an ingested table. */
 export const writeKeyspaces = async (dir: string): Promise<void> => {
   const clock = new TestClock();
   const db = await Lsm.open({ dir, clock, autoCompact: false, blockBytes: 256 });
@@ -81,8 +81,8 @@ export const writeKeyspaces = async (dir: string): Promise<void> => {
 };
 
 /**
- * A database as a power loss leaves it: nothing is closed, and manifest and log have something of every kind. Where `compact` has the log begin
- * anew, the manifest names the beginning of a segment.
+ * A database after a power failure, with every kind of record in its manifest and WAL. If `compact` trims the WAL, the
+ * manifest's position is the start of a segment.
  */
 export const writeInUse = async (dir: string): Promise<void> => {
   const clock = new TestClock();

@@ -1,9 +1,9 @@
-// Random operations under random options, compared with a sorted map: with restarts under other options, killed processes
-// and power failures, after which the model is cut back to what was recovered.
+// Compares random operations under random options with a sorted map. Runs include restarts with new options, kills and
+// power failures, after which the model is truncated to what was recovered.
 //
-// Many short runs in `npm test`; the soak is
+// `npm test` does many short runs. For a soak test:
 //   NORI_ROUNDS=300 NORI_STEPS=3000 npx vitest run packages/nori-lsm/test/metamorphic.test.ts
-// A failing run is shortened, and printed with the seed that repeats it alone (NORI_SEED).
+// A failing run is shrunk and printed with the NORI_SEED that reproduces it.
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { type PlannedStep, plan } from './metamorphic/plan.js';
@@ -15,7 +15,7 @@ const STEPS_MAX = Number(process.env.NORI_STEPS ?? 60);
 const TRIES_TO_SHORTEN = 300;
 const TRACE_LINES_MAX = 60;
 
-/** How a run went: what it did, and why it failed if it did. */
+/** The trace of a run, and its error if it failed. */
 interface Outcome {
   readonly notes: readonly string[];
   readonly error: unknown;
@@ -38,7 +38,7 @@ const perform = async (seed: number, steps: readonly PlannedStep[]): Promise<Out
   }
 };
 
-/** Leaves out steps for as long as the run still fails; the shortest failing run found. */
+/** Shrinks a failing run by removing steps. */
 const shorten = async (seed: number, steps: readonly PlannedStep[], failed: Outcome): Promise<Outcome> => {
   let shortest = steps;
   let outcome = failed;
@@ -74,6 +74,6 @@ test(`${RUNS} runs of random operations under random options agree with a sorted
     if (outcome.error !== undefined) throw new Error(report(seed, await shorten(seed, steps, outcome)));
     deaths += outcome.notes.filter((note) => note.startsWith('  recovered')).length;
   }
-  // A proof that tries nothing proves nothing.
+  // Check that the runs exercised the interesting cases.
   if (RUNS >= 100) expect(deaths).toBeGreaterThan(RUNS / 4);
 });

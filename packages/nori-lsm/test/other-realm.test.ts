@@ -1,4 +1,4 @@
-// Arguments of another realm, as tests in Jest, preload scripts of Electron and `node:vm` hand them over: their classes are not those of this one.
+// Arguments from another realm, as in Jest, Electron preload scripts and `node:vm`, where `instanceof` fails.
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -13,7 +13,7 @@ const realm = createContext({});
 const evaluate = <T>(code: string): T => runInContext(`(${code})`, realm) as T;
 const bytes = (content: string): Uint8Array => evaluate(`new Uint8Array([${[...Buffer.from(content)]}])`);
 
-test('bytes, arrays and options are taken from anywhere', async () => {
+test('accepts bytes, arrays and options from another realm', async () => {
   const marks = evaluate<[number, Uint8Array][]>('[[1, new Uint8Array([49])]]');
   const options = { fs: new MemoryFileSystem(), ...evaluate<object>('{ dir: "/db" }') } as never;
   expect(bytes('a')).not.toBeInstanceOf(Uint8Array);
@@ -44,7 +44,7 @@ test('bytes, arrays and options are taken from anywhere', async () => {
   await machine.close();
 });
 
-test('so they are by NoriLevel, with signals that are none of the runtime', async () => {
+test('NoriLevel accepts them too, and non-native abort signals', async () => {
   const dir = await mkdtemp(join(tmpdir(), 'nori-realm-'));
   const db = new NoriLevel<Uint8Array, Uint8Array>(join(dir, 'db'), { keyEncoding: 'view', valueEncoding: 'view' });
   await Promise.all([db.put(bytes('a'), bytes('1')), db.batch([{ type: 'put', key: bytes('b'), value: bytes('2') }])]);

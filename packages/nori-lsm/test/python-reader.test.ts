@@ -1,4 +1,4 @@
-// A reader in another language, written from docs/formats alone, sees in golden databases what this version sees.
+// A Python reader written only from docs/formats must read the golden databases as this version does.
 import { execFile } from 'node:child_process';
 import { cp, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

@@ -8,13 +8,13 @@ import { rangesExample } from './readme-ranges-example.js';
 
 const read = (name: string): Promise<string> => readFile(new URL(name, import.meta.url), 'utf8');
 
-test('the examples in the README are those that run here', async () => {
+test('the README contains the tested examples', async () => {
   for (const name of ['conditional-example', 'ranges-example']) {
     expect(await read('../README.md')).toContain(`\`\`\`ts\n${await read(`./readme-${name}.ts`)}\`\`\``);
   }
 });
 
-test('the examples do what they say', async () => {
+test('the README examples work', async () => {
   const dir = await mkdtemp(join(tmpdir(), 'nori-lsm-readme-'));
   try {
     const db = await Lsm.open({ dir: join(dir, 'counter') });

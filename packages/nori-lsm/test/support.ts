@@ -1,10 +1,10 @@
-// What the tests share: a clock whose wall time is set by hand, random options, a model of the database.
+// Shared test helpers: a manual wall clock, random options and a model of the database.
 import { systemClock, type TimerHandle } from 'nori-io';
 import type { Rng } from 'nori-testkit';
 import { compareKeys } from '../src/base/bytes.js';
 import type { Cursor, LsmOptions } from '../src/index.js';
 
-/** Real timers and turns, wall time by hand. */
+/** Real timers, with a manually set wall time. */
 export class TestClock {
   nowMs = 1_700_000_000_000;
   now = (): number => this.nowMs;
@@ -26,12 +26,12 @@ export class JumpingClock extends TestClock {
     return { cancel: () => this.#timers.delete(timer) };
   };
 
-  /** Long timers that wait. */
+  /** The pending long timers. */
   get timers(): number {
     return this.#timers.size;
   }
 
-  /** Moves wall and monotonic time on, and calls what has become due. */
+  /** Advances wall and monotonic time, and fires the timers that are due. */
   jump(ms: number): void {
     this.nowMs += ms;
     this.#jumpedMs += ms;
@@ -46,7 +46,7 @@ export const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text)
 export const text = (bytes: Uint8Array | undefined): string | undefined =>
   bytes === undefined ? undefined : new TextDecoder().decode(bytes);
 
-/** Options that make everything happen early. */
+/** Small sizes, so that flushes and compactions happen early. */
 export const smallOptions = (rng: Rng): Omit<LsmOptions, 'dir'> => {
   const l0Trigger = rng.range(1, 4);
   return {
@@ -64,7 +64,7 @@ export const smallOptions = (rng: Rng): Omit<LsmOptions, 'dir'> => {
   };
 };
 
-/** Keys that are hard to order: prefixes of each other, zeros, 0xff, long common beginnings. */
+/** Keys that are hard to order: prefixes of each other, zeros, 0xff and long common prefixes. */
 export const hardKeys = (rng: Rng, count: number): Uint8Array[] => {
   const stems = [utf8(''), utf8('user:0000000'), new Uint8Array([0, 0]), new Uint8Array([255, 255]), rng.bytes(70)];
   const found = new Map<string, Uint8Array>();
@@ -81,7 +81,7 @@ export const hardKeys = (rng: Rng, count: number): Uint8Array[] => {
 
 export const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex');
 
-/** What a database should hold. */
+/** The expected contents of a database. */
 export class Model {
   readonly entries: Map<string, { readonly value: string; readonly expiresAtMs: number }>;
 
@@ -115,7 +115,7 @@ export class Model {
   }
 }
 
-/** All a cursor shows, as hex. */
+/** All entries of a cursor, as hex. */
 export const listCursor = (cursor: Cursor): [string, string][] => {
   const found: [string, string][] = [];
   for (; cursor.valid; cursor.next()) found.push([hex(cursor.key), hex(cursor.value)]);
@@ -123,7 +123,7 @@ export const listCursor = (cursor: Cursor): [string, string][] => {
   return found;
 };
 
-/** Runs `body`; if it fails, the error tells the seed to run it again with. */
+/** Runs `body` and adds the seed to any error. */
 export const withSeed = async (seed: number, body: () => Promise<void> | void): Promise<void> => {
   try {
     await body();

@@ -9,7 +9,7 @@ const having =
   (file: string): boolean =>
     urls.map(path).includes(file);
 
-test('the entry of the threads lies beside the module, built or bundled; from the sources, in the folder of the build', () => {
+test('finds the worker script next to the module, or in dist when running from source', () => {
   expect(workerEntry('file:///app/main.js', having('file:///app/lsm-worker.js'))).toBe(
     path('file:///app/lsm-worker.js'),
   );
@@ -17,7 +17,7 @@ test('the entry of the threads lies beside the module, built or bundled; from th
   expect(workerEntry('file:///nori-lsm/src/worker-executor.ts', having(built))).toBe(path(built));
 });
 
-test('what an archive of Electron leaves out is taken from beside the archive, all else from inside', () => {
+test('prefers the unpacked copy next to an Electron archive', () => {
   const inside = 'file:///resources/app.asar/lsm-worker.js';
   const outside = 'file:///resources/app.asar.unpacked/lsm-worker.js';
   const module = 'file:///resources/app.asar/main.js';
@@ -26,7 +26,7 @@ test('what an archive of Electron leaves out is taken from beside the archive, a
 });
 
 test.each([undefined, 'file:///app/main.js', 'https://example.org/main.js'])(
-  'a bundle without the entry is refused with what to do: %s',
+  'a bundle without the worker script fails with instructions: %s',
   (moduleUrl) => {
     const find = () => workerEntry(moduleUrl, () => false);
     expect(find).toThrow(LsmError);

@@ -1,4 +1,4 @@
-// The real file system and real worker threads. Needs the build: `dist/lsm-worker.js` is what the threads run.
+// The real file system with real worker threads. Requires the build (`dist/lsm-worker.js`).
 import { execFile } from 'node:child_process';
 import { mkdirSync, readdirSync, readFileSync, unlinkSync } from 'node:fs';
 import { mkdtemp, readdir, rm } from 'node:fs/promises';
@@ -42,7 +42,7 @@ test('flushes and compacts in worker threads, and finds everything after reopeni
   await again.close();
 });
 
-test('several databases share the threads, and a task that fails tells why', async () => {
+test('databases share the threads, and a failed task reports its cause', async () => {
   const [one, other] = [await open(), await open()];
   await Promise.all([one.put('a', '1'), other.put('a', '2')]);
   await Promise.all([one.flush(), other.flush()]);
@@ -88,7 +88,7 @@ test('closing in the middle of a flush leaves a database that opens', async () =
   await again.close();
 });
 
-test('a relative directory stays the one it was when the process goes elsewhere', async () => {
+test('a relative database path is not affected by a later chdir', async () => {
   const [home, away] = [await mkdtemp(join(tmpdir(), 'nori-lsm-')), await mkdtemp(join(tmpdir(), 'nori-lsm-'))];
   dirs.push(home, away);
   const before = process.cwd();
@@ -116,7 +116,7 @@ test('a relative directory stays the one it was when the process goes elsewhere'
   }
 });
 
-test('so do the directories of copies and exports, and the paths of tables to take', async () => {
+test('relative paths of checkpoints, exports and ingestions are not affected by a later chdir', async () => {
   const [home, away] = [await mkdtemp(join(tmpdir(), 'nori-lsm-')), await mkdtemp(join(tmpdir(), 'nori-lsm-'))];
   dirs.push(home, away);
   const before = process.cwd();
@@ -140,7 +140,7 @@ test('so do the directories of copies and exports, and the paths of tables to ta
   }
 });
 
-test('works in a program that is given as text', async () => {
+test('works in a program passed with --eval', async () => {
   const dir = await mkdtemp(join(tmpdir(), 'nori-lsm-'));
   dirs.push(dir);
   const module = new URL('../dist/index.js', import.meta.url).href;
@@ -154,7 +154,7 @@ test('works in a program that is given as text', async () => {
   expect((await run).stdout).toBe('1\n');
 });
 
-test('a compaction that waits for its budget holds up no other database, and is gone at once when its own closes', async () => {
+test('a rate-limited compaction does not block other databases, and stops promptly on close', async () => {
   const slow = await open({ autoCompact: false, compactionBytesPerSecond: 100_000 });
   const other = await open({ autoCompact: false });
   for (const db of [slow, other]) {
@@ -164,7 +164,7 @@ test('a compaction that waits for its budget holds up no other database, and is 
     }
   }
   const compacting = slow.compact().catch((error: { readonly code: string }) => error.code);
-  // About ten seconds of waiting for the one, a moment for the other.
+  // One compaction waits for about ten seconds. The other should finish at once.
   await new Promise((resolve) => setTimeout(resolve, 300));
   await other.compact();
   await other.close();
@@ -172,17 +172,17 @@ test('a compaction that waits for its budget holds up no other database, and is 
   expect(await compacting).toBe('LSM_CANCELLED');
 });
 
-test('a thread on its way out takes no task of its successor with it', async () => {
+test('an exiting thread does not fail the tasks of its replacement', async () => {
   for (let round = 0; round < 10; round++) {
     const db = await open();
     await db.put('a', '1');
     await db.flush();
-    // Ends the thread; the next round starts another before that one is gone.
+    // Stops the thread. The next round starts another before it has exited.
     await db.close();
   }
 });
 
-/** How many threads of this process leave the processor to others (field 19 of their stat; what stands before the last parenthesis is a name). */
+/** Counts the threads of this process with raised niceness: field 19 of their stat, counted after the name. */
 const yielding = (): number =>
   readdirSync('/proc/self/task').filter((thread) => {
     const stat = readFileSync(`/proc/self/task/${thread}/stat`, 'utf8');
@@ -190,9 +190,9 @@ const yielding = (): number =>
   }).length;
 
 test.runIf(process.platform === 'linux')(
-  'its threads leave the processor to the event loop, end when memory is given back, and come again',
+  'worker threads have a lower priority, stop on releaseMemory and restart on demand',
   async () => {
-    // Threads of the tests before may still be on their way out.
+    // Threads of earlier tests may still be exiting.
     await expect.poll(yielding).toBe(0);
     const db = await open();
     for (const key of ['a', 'b']) {

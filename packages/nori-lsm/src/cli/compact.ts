@@ -27,7 +27,8 @@ export const compact: Command = {
       const { tableBytes, compactionWrittenBytes } = db.stats();
       const seconds = progress.seconds.toFixed(1);
       await writeOut(
-        `tables ${mib(before)} before, ${mib(tableBytes)} after; ${mib(compactionWrittenBytes)} written in ${seconds} s\n`,
+        `tables ${mib(before)} before, ${mib(tableBytes)} after; ` +
+          `${mib(compactionWrittenBytes)} written in ${seconds} s\n`,
       );
     } finally {
       clearInterval(poll);

@@ -72,7 +72,10 @@ const importInto = async (source: Source, dir: string, mustVerify: boolean): Pro
       if (mustVerify) await compare(source, db, copied);
       const rate = mib(copied.bytes / Math.max(seconds, 0.001));
       const verified = mustVerify ? ', all compared' : '';
-      return `imported ${copied.entries} entries, ${mib(copied.bytes)} in ${seconds.toFixed(1)} s (${rate}/s)${verified}\n`;
+      return (
+        `imported ${copied.entries} entries, ${mib(copied.bytes)} ` +
+        `in ${seconds.toFixed(1)} s (${rate}/s)${verified}\n`
+      );
     } finally {
       await db.close();
     }

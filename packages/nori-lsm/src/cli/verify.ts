@@ -18,9 +18,8 @@ export const verify: Command = {
     const found = await examineLocked(dir);
     const { problems } = found;
     if (args.has('json')) {
-      await writeReport(
-        `${JSON.stringify({ dir, sound: problems.length === 0, ...countsOf(found), problems: problems.map(asJson) })}\n`,
-      );
+      const report = { dir, sound: problems.length === 0, ...countsOf(found), problems: problems.map(asJson) };
+      await writeReport(`${JSON.stringify(report)}\n`);
     } else await writeReport(asText(found));
     return problems.length === 0 ? EXIT.done : EXIT.failed;
   },

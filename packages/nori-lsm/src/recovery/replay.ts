@@ -84,8 +84,8 @@ export class LogReplay {
       const header = readLogHeader(data);
       if (header.lastSeq <= this.#flushedSeq) continue;
       if (header.firstSeq <= engine.lastSeq) {
-        const message = `The WAL record at position ${position} is out of sequence. Restore the database from a backup.`;
-        throw new LsmError('LSM_CORRUPT_LOG', message);
+        const message = `The WAL record at position ${position} is out of sequence.`;
+        throw new LsmError('LSM_CORRUPT_LOG', `${message} Restore the database from a backup.`);
       }
       const isGap = header.firstSeq > engine.lastSeq + 1 && header.firstSeq > this.#usedSeq + 1;
       if (isGap) this.firstMissing ??= engine.lastSeq + 1;

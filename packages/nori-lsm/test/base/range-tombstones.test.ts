@@ -1,4 +1,4 @@
-// The set of range tombstones against a list that is searched from one end to the other.
+// Compares the fragmented range tombstones with a linear search of a list.
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { compareKeys } from '../../src/base/bytes.js';
@@ -29,7 +29,7 @@ const randomList = (rng: Rng, keys: readonly Uint8Array[]): RangeTombstone[] => 
 const hides = (list: readonly RangeTombstone[], key: Uint8Array, entrySeq: number, readSeq: number): boolean =>
   list.some((tombstone) => isIn(tombstone, key) && tombstone.seq > entrySeq && tombstone.seq <= readSeq);
 
-/** Everything that is asked of a set. */
+/** Checks every query of a set. */
 interface Case {
   readonly list: readonly RangeTombstone[];
   readonly snapshots: readonly number[];
@@ -55,7 +55,7 @@ const check = (
     if (probe.hides(key, 0, key.length, entrySeq, readSeq) !== expected) {
       wrong.push([name, 'probe', key, entrySeq, readSeq, expected]);
     }
-    // What a compaction leaves out: what no reader sees.
+    // A compaction drops what no reader sees.
     const hiddenFrom = set.oldestAbove(set.intervalOf(key, 0, key.length), entrySeq);
     const readers = [...snapshots.filter((at) => at >= entrySeq), newest + 1];
     const isSeen = readers.some((at) => !hides(list, key, entrySeq, at));
@@ -65,7 +65,7 @@ const check = (
   expect(wrong).toEqual([]);
 };
 
-test(`${ROUNDS} random sets answer as a plain list does, to all readers there can be`, async () => {
+test(`${ROUNDS} random sets agree with a plain list for every reader`, async () => {
   const first = seedFromEnv();
   const root = new Rng(first);
   for (let round = 0; round < ROUNDS; round++) {
@@ -80,7 +80,7 @@ test(`${ROUNDS} random sets answer as a plain list does, to all readers there ca
       const whole = FragmentedRangeTombstones.of(list, snapshots);
       check('made at once', whole, known, rng);
       check('without what is needless', FragmentedRangeTombstones.of(whole.prunedList, snapshots), known, rng);
-      // One after the other, while snapshots are opened.
+      // Add them one by one while opening snapshots.
       const then = (seq: number): number[] => snapshots.filter((at) => at < seq);
       const grown = list.reduce((set, one) => set.with(one, then(one.seq)), FragmentedRangeTombstones.EMPTY);
       check('grown', grown, known, rng);
@@ -93,8 +93,8 @@ test(`${ROUNDS} random sets answer as a plain list does, to all readers there ca
   }
 });
 
-// Minutes rather than seconds: a machine with other work takes three times as long as an idle one.
-test('ranges that overlap in every way take linear room', { timeout: 180_000 }, () => {
+// A generous timeout, because a busy machine takes three times as long.
+test('heavily overlapping ranges take linear space', { timeout: 180_000 }, () => {
   const key = (n: number): Uint8Array => Uint8Array.of(n >> 8, n & 255);
   const nested = Array.from({ length: 5_000 }, (_, i) => ({ seq: i + 1, start: key(0), end: key(i + 1) }));
   const grown = nested.slice(0, 1000).reduce((set, one) => set.with(one, []), FragmentedRangeTombstones.EMPTY);

@@ -1,4 +1,4 @@
-// The nori-lsm command as a process of its own, on the real file system. Needs the build: it runs dist/cli.js.
+// Runs the nori-lsm command as a process on the real file system. Requires the build (dist/cli.js).
 import { spawn } from 'node:child_process';
 import {
   copyFile,
@@ -28,7 +28,7 @@ const CLI = fileURLToPath(new URL('../../dist/cli.js', import.meta.url));
 const PACKAGE = fileURLToPath(new URL('../..', import.meta.url));
 
 let root: string;
-/** A database of some tables and a log; commands that only look share it. */
+/** A database with some tables and a WAL, shared by the read-only commands. */
 let sample: string;
 
 interface Ended {
@@ -39,7 +39,7 @@ interface Ended {
 
 const run = (args: readonly string[], cwd = root, cli = CLI): Promise<Ended> =>
   new Promise((resolve, reject) => {
-    // Whoever runs the tests may have packages elsewhere that are not to be found.
+    // Hide packages that the developer has installed elsewhere.
     const { NODE_PATH: _, ...env } = process.env;
     const child = spawn(process.execPath, [cli, ...args], { cwd, env, stdio: ['ignore', 'pipe', 'pipe'] });
     let [out, err] = ['', ''];
@@ -88,14 +88,14 @@ beforeAll(async () => {
 });
 afterAll(() => rm(root, { recursive: true }));
 
-/** A copy of the sample, to be hurt. */
+/** A copy of the sample that a test may corrupt. */
 const copyOfSample = async (name: string): Promise<string> => {
   const dir = join(root, name);
   await cp(sample, dir, { recursive: true });
   return dir;
 };
 
-test('help, version and wrong usage', async () => {
+test('help, version and invalid usage', async () => {
   const [help, commandHelp, version, nothing, unknown, option, missing] = await Promise.all(
     [['--help'], ['dump', '--help'], ['--version'], [], ['frob'], ['stats', '--frob', 'x'], ['dump']].map((args) =>
       run(args),
@@ -122,7 +122,7 @@ test('every option of every command is in the README', async () => {
   }
 });
 
-test('no database is made where there is none', async () => {
+test('commands do not create a missing database', async () => {
   const nowhere = join(root, 'nowhere');
   for (const name of ['dump', 'stats', 'verify', 'compact', 'repair']) {
     const { code, out, err } = await run([name, nowhere]);
@@ -156,11 +156,11 @@ test('dump prints ranges, in both directions, in three encodings and as JSON', a
   const { key, value, expiresAtMs } = JSON.parse(json[0]!);
   expect([key, value, expiresAtMs > Date.now()]).toEqual([btoa('expiring'), btoa('soon'), true]);
   expect(none).toEqual([]);
-  // What is printed can be given back.
+  // Printed keys are valid arguments.
   expect(await dump('--keys', '--prefix', 's\\xffä')).toEqual(['s\\xffä']);
 });
 
-/** Runs a command whose output nobody reads. */
+/** Runs a command with its stdout closed. */
 const runUnread = (args: readonly string[]): Promise<Omit<Ended, 'out'>> =>
   new Promise((resolve) => {
     const child = spawn(process.execPath, [CLI, ...args], { cwd: PACKAGE, stdio: ['ignore', 'pipe', 'pipe'] });
@@ -172,11 +172,11 @@ const runUnread = (args: readonly string[]): Promise<Omit<Ended, 'out'>> =>
     child.once('close', (code) => resolve({ code, err }));
   });
 
-test('a reader that has seen enough ends dump quietly', async () => {
+test('dump exits quietly when its stdout is closed', async () => {
   expect(await runUnread(['dump', sample])).toEqual({ code: 0, err: '' });
 });
 
-test('verify and repair tell of damage by their exit codes, whether their reports are read or not', async () => {
+test('verify and repair report corruption in the exit code, even if stdout is closed', async () => {
   const dir = await copyOfSample('unread-damage');
   await damage((await tablesOf(dir))[0]!, 100);
   expect(await runUnread(['verify', dir])).toEqual({ code: 1, err: '' });
@@ -184,7 +184,7 @@ test('verify and repair tell of damage by their exit codes, whether their report
   expect(await runUnread(['verify', dir])).toEqual({ code: 0, err: '' });
 });
 
-test('stats tells levels, sizes and the sequence number', async () => {
+test('stats prints levels, sizes and the sequence number', async () => {
   const [plain, json] = await Promise.all([
     run(['stats', await copyOfSample('stats')]),
     run(['stats', sample, '--json']),
@@ -198,7 +198,7 @@ test('stats tells levels, sizes and the sequence number', async () => {
   expect(found.logBytes).toBeGreaterThan(0);
 });
 
-test('a database without own log is read with its marks', async () => {
+test('reads a database without a WAL, including its marks', async () => {
   const dir = join(root, 'no-log');
   const db = await Lsm.open({ dir, wal: false, collectMarks: () => [[7, utf8('mark')]] });
   await db.put('a', '1');
@@ -209,7 +209,7 @@ test('a database without own log is read with its marks', async () => {
   expect((await run(['verify', dir])).out).toContain('no WAL');
 });
 
-test('a database that is open can be read, and is left alone', async () => {
+test('an open database can be read but not modified', async () => {
   const dir = await copyOfSample('open');
   const db = await Lsm.open({ dir });
   await db.put('written while open', 'x');
@@ -223,7 +223,7 @@ test('a database that is open can be read, and is left alone', async () => {
   await db.close();
 });
 
-test('keyspaces are listed, and dumped by their names', async () => {
+test('keyspaces are listed and dumped by name', async () => {
   const dir = join(root, 'keyspaces');
   const db = await Lsm.open({ dir });
   const users = await db.openKeyspace('users', { ttlMs: 3_600_000 });
@@ -255,7 +255,7 @@ test('compact merges everything', async () => {
   expect((await run(['dump', dir])).out).toBe((await run(['dump', sample])).out);
 });
 
-test('compact writes tables as they were written before', async () => {
+test('compact keeps the existing table settings', async () => {
   const dir = join(root, 'compressed');
   const db = await Lsm.open({ dir, compression: 'deflate', autoCompact: false });
   for (const value of ['old', 'new']) {
@@ -270,7 +270,7 @@ test('compact writes tables as they were written before', async () => {
   expect(JSON.parse((await run(['stats', dir, '--json'])).out).tableBytes).toBeLessThan(before);
 });
 
-test('verify finds nothing in a sound database, and every damage in another', async () => {
+test('verify passes an intact database and reports every corruption', async () => {
   const dir = await copyOfSample('damaged');
   const sound = await run(['verify', dir]);
   expect([sound.code, sound.out.endsWith('sound\n')]).toEqual([0, true]);
@@ -291,7 +291,7 @@ test('verify finds nothing in a sound database, and every damage in another', as
   expect(problems).toContainEqual(expect.objectContaining({ code: 'LSM_CORRUPT_TABLE', file: first, offset: 0 }));
 });
 
-test('repair salvages, tells what was lost, and leaves a sound database', async () => {
+test('repair salvages data, reports losses and leaves an intact database', async () => {
   const dir = await copyOfSample('repaired');
   expect((await run(['repair', dir])).out).toMatch(/^sound: 3 tables; nothing was changed\n/);
   const [first] = (await tablesOf(dir)) as [string];
@@ -304,7 +304,7 @@ test('repair salvages, tells what was lost, and leaves a sound database', async 
   expect(out).toContain(join(dir, 'lost', '001'));
   expect((await run(['verify', dir])).code).toBe(0);
   expect((await run(['repair', dir])).code).toBe(0);
-  // The log still held what the table lost.
+  // The WAL still held the entries that the table lost.
   expect((await run(['dump', dir])).out).toBe((await run(['dump', sample])).out);
   await copyFile(join(sample, 'CURRENT'), join(dir, 'CURRENT'));
   const json = JSON.parse((await run(['repair', dir, '--json'])).out);
@@ -328,11 +328,11 @@ const classicDatabase = async (dir: string, entries: number): Promise<void> => {
   await source.close();
 };
 
-test('import copies a database of classic-level', async () => {
+test('import copies a classic-level database', async () => {
   const [source, dir] = [join(root, 'classic'), join(root, 'imported')];
   await classicDatabase(source, 15_000);
   const { code, out, err } = await run(['import', '--from', 'classic-level', source, dir], PACKAGE);
-  // What takes longer than a second says how far it is.
+  // An import that takes more than a second prints progress.
   expect([code, err.replace(/^.*\d+ entries.*\n/gm, '')]).toEqual([0, '']);
   expect(out).toMatch(/^imported 15001 entries, [\d.]+ MiB in [\d.]+ s \([\d.]+ MiB\/s\), all compared\n$/);
   const db = await Lsm.open({ dir });
@@ -340,21 +340,21 @@ test('import copies a database of classic-level', async () => {
   expect(Array.from(db.scanSync(), ([key]) => text(key)).length).toBe(15_001);
   expect([...db.getSync('key00014299')!].slice(0, 4)).toEqual([14_000 & 255, 299 & 255, 299 & 255, 299 & 255]);
   await db.close();
-  // A second time it is refused, and the source is still one of classic-level.
+  // A second import is rejected, and classic-level can still open the source.
   const again = await run(['import', '--from', 'classic-level', '--no-verify', source, dir], PACKAGE);
   expect([again.code, again.err.startsWith('error LSM_EXISTS: ')]).toEqual([1, true]);
   const quick = await run(['import', '--from', 'classic-level', '--no-verify', source, join(root, 'quick')], PACKAGE);
   expect([quick.code, quick.out.includes('compared')]).toEqual([0, false]);
 });
 
-test('an import whose report nobody reads is complete', async () => {
+test('import completes even if stdout is closed', async () => {
   const [source, dir] = [join(root, 'unread'), join(root, 'unread-imported')];
   await classicDatabase(source, 100);
   const { code, err } = await runUnread(['import', '--from', 'classic-level', source, dir]);
   expect([code, err.replace(/^.*\d+ entries.*\n/gm, '')]).toEqual([0, '']);
 });
 
-/** The command as it is installed by somebody who has neither classic-level nor level: with its dependencies alone. */
+/** Installs the command with only its own dependencies, without classic-level or level. */
 const installedAlone = async (): Promise<string> => {
   const modules = join(root, 'alone', 'node_modules');
   const own = join(modules, 'nori-lsm');
@@ -368,7 +368,7 @@ const installedAlone = async (): Promise<string> => {
   return join(own, 'dist', 'cli.js');
 };
 
-test('import says what is missing, and what it leaves when it fails', async () => {
+test('import reports a missing package or source, and partial output after a failure', async () => {
   const [source, foreign] = [join(root, 'to-fail'), join(root, 'foreign')];
   await classicDatabase(source, 5000);
   const alone = await installedAlone();

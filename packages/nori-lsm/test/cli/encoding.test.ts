@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { read, show } from '../../src/cli/encoding.js';
 import { utf8, withSeed } from '../support.js';
 
-test('any bytes are shown on one line, and read back as they were', async () => {
+test('any bytes print on one line and parse back unchanged', async () => {
   const seed = seedFromEnv();
   await withSeed(seed, () => {
     const rng = new Rng(seed);
@@ -21,12 +21,12 @@ test('any bytes are shown on one line, and read back as they were', async () => 
   });
 });
 
-test('what is shown is what one would write', () => {
+test('prints the expected escapes', () => {
   expect(show(utf8('a\tb\\c\nä€\u0000'), 'utf8')).toBe('a\\tb\\\\c\\nä€\\x00');
   expect(show(new Uint8Array([0xe2, 0x82, 0x41]), 'utf8')).toBe('\\xe2\\x82A');
 });
 
-test('what is no such text is refused', () => {
+test('rejects invalid encoded text', () => {
   for (const [text, encoding] of [
     ['\\q', 'utf8'],
     ['end\\', 'utf8'],

@@ -1,4 +1,4 @@
-// Compaction filters: what they decide about, in a thread and without, and what their failures do.
+// Compaction filters, in worker threads and inline, and their failures.
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -16,7 +16,7 @@ const fill = async (db: Lsm): Promise<void> => {
   for (let i = 0; i < 10; i++) await db.put(`k${i}`, `${i}`, { durability: 'none' });
 };
 
-test('entries are dropped, kept or replaced as the filter says', async () => {
+test('the filter drops, keeps and replaces entries', async () => {
   const db = await open({ ...ODD_EVEN, data: { rename: 'k4' } });
   await fill(db);
   await db.flush();
@@ -24,7 +24,7 @@ test('entries are dropped, kept or replaced as the filter says', async () => {
   await db.compact();
   const left = { k0: '0', k2: '2', k4: 'renamed', k6: '6', k8: '8' };
   expect(entriesOf(db)).toEqual(left);
-  // What is in the last level is asked about again when everything is compacted.
+  // A full compaction filters the last level again.
   await db.put('k2', '3');
   await db.compact();
   const { k2: _, ...rest } = left;
@@ -33,7 +33,7 @@ test('entries are dropped, kept or replaced as the filter says', async () => {
   await db.close();
 });
 
-test('what an open snapshot sees is not asked about, and what is dropped does not show what was below it', async () => {
+test('skips entries that a snapshot sees, and a drop does not expose older versions', async () => {
   const db = await open(ODD_EVEN);
   await db.put('a', '2');
   const snapshot = db.snapshot();
@@ -58,7 +58,7 @@ test('what an open snapshot sees is not asked about, and what is dropped does no
   await other.close();
 });
 
-test('it works in the thread of compactions', { timeout: 30_000 }, async () => {
+test('runs in the compaction worker thread', { timeout: 30_000 }, async () => {
   const root = await mkdtemp(join(tmpdir(), 'nori-filter-'));
   try {
     const db = await Lsm.open({ dir: join(root, 'db'), compactionFilter: ODD_EVEN });
@@ -71,7 +71,7 @@ test('it works in the thread of compactions', { timeout: 30_000 }, async () => {
   }
 });
 
-test('the default export is taken if none is named', async () => {
+test('uses the default export if none is named', async () => {
   const db = await open({ module: 'data:text/javascript,export default () => () => "drop"' });
   await fill(db);
   await db.compact();
@@ -79,7 +79,7 @@ test('the default export is taken if none is named', async () => {
   await db.close();
 });
 
-test('a filter that fails fails the compaction and changes nothing', async () => {
+test('a failing filter fails the compaction and changes nothing', async () => {
   for (const filter of [
     { ...ODD_EVEN, data: { fail: 'k5' } },
     { ...ODD_EVEN, exportName: 'nothing' },

@@ -1,5 +1,5 @@
-// What compaction costs: small databases in memory, without threads and clocks, so that every figure is a count that a seed
-// repeats. The bounds are generous; what is measured stands beside them. `NORI_ROUNDS=n` makes the loads n times as long.
+// Measures compaction cost on small in-memory databases without threads or clocks, so a seed reproduces every figure.
+// The bounds are generous, with the measured values next to them. `NORI_ROUNDS=n` makes the workloads n times as long.
 import { MemoryFileSystem } from 'nori-io/memory';
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
@@ -18,11 +18,11 @@ const key = (i: number): Uint8Array => utf8(String(i).padStart(16, '0'));
 
 interface Outcome {
   readonly stats: LsmStats;
-  /** Bytes of all tables over those that the same entries need when they are settled. */
+  /** Size of all tables divided by the size of the same entries when fully compacted. */
   readonly space: number;
 }
 
-/** Writes, waits for compaction to rest, and measures. */
+/** Writes, waits for compaction to finish, and measures. */
 const simulate = async (next: (i: number) => number, options: Partial<LsmOptions> = {}): Promise<Outcome> => {
   const fs = new MemoryFileSystem();
   const db = await Lsm.open({ dir: DIR, fs, wal: false, executor: inlineExecutor(fs), ...SMALL, ...options });
@@ -65,7 +65,7 @@ test('write amplification and space stay low for uniform, skewed and sequential 
     expect(two.stats.writeAmplification).toBeLessThan(7);
     expect(two.space).toBeLessThan(1.25);
     const three = await simulate((i) => i);
-    // Tables that meet nothing only move.
+    // Tables without overlap are only moved.
     expect(three.stats.compactionWrittenBytes).toBe(0);
     expect(three.space).toBeLessThan(1.05);
     for (const { stats } of [one, two, three]) {
@@ -76,7 +76,7 @@ test('write amplification and space stay low for uniform, skewed and sequential 
   });
 }, 60_000);
 
-test('deep trees have targets from the bottom up, and converge to them', async () => {
+test('levels converge to targets computed from the bottom up', async () => {
   const seed = seedFromEnv();
   await withSeed(seed, async () => {
     const rng = new Rng(seed);
@@ -89,7 +89,7 @@ test('deep trees have targets from the bottom up, and converge to them', async (
   });
 }, 60_000);
 
-test('many small flushes are merged among themselves before they are merged into much more', async () => {
+test('small flushes are compacted within L0 before they go into a much larger level', async () => {
   const seed = seedFromEnv();
   await withSeed(seed, async () => {
     const rng = new Rng(seed);

@@ -1,4 +1,4 @@
-// Deletes of ranges: what they cost, that their space and they themselves go, and what they refuse.
+// Range deletes: cost, space reclamation, removal of their tombstones, and invalid arguments.
 import { type Fault, MemoryFileSystem } from 'nori-io/memory';
 import { expect, test } from 'vitest';
 import { type KeyBounds, Lsm, type LsmOptions } from '../../src/index.js';
@@ -24,7 +24,7 @@ const filled = async (fs: MemoryFileSystem, keys: number, options: Partial<LsmOp
 
 const count = (db: Lsm, range: KeyBounds = {}): number => Array.from(db.scanSync(range)).length;
 
-test('all keys of the range go, those written later stay, in every kind of read', async () => {
+test('every kind of read hides the range but sees later writes to it', async () => {
   const fs = new MemoryFileSystem();
   const db = await filled(fs, 3000);
   const before = db.snapshot();
@@ -61,7 +61,7 @@ test('all keys of the range go, those written later stay, in every kind of read'
   await again.close();
 });
 
-test('tables that lie wholly in the range go without being read, by themselves', async () => {
+test('fully covered tables are dropped automatically without being read', async () => {
   const fs = new MemoryFileSystem();
   const db = await filled(fs, 20_000);
   const tables = db.stats().levels.reduce((sum, level) => sum + level.tables, 0);
@@ -77,7 +77,7 @@ test('tables that lie wholly in the range go without being read, by themselves',
   expect((await fs.readdir('/db')).filter((name) => name.endsWith('.sst'))).toEqual([]);
 });
 
-test('of a thousand ranges the space comes back with a compaction, and they go themselves', async () => {
+test('compaction frees the space of a thousand ranges and removes their tombstones', async () => {
   const fs = new MemoryFileSystem();
   const db = await filled(fs, 30_000, { autoCompact: false });
   const { tableBytes } = db.stats();
@@ -93,7 +93,7 @@ test('of a thousand ranges the space comes back with a compaction, and they go t
   await db.close();
 });
 
-test('an open snapshot keeps what it sees, and the rest follows when it is closed', async () => {
+test('an open snapshot delays reclamation until it is closed', async () => {
   const fs = new MemoryFileSystem();
   const db = await filled(fs, 5000);
   const snapshot = db.snapshot();
@@ -108,7 +108,7 @@ test('an open snapshot keeps what it sees, and the rest follows when it is close
   await db.close();
 });
 
-test('a scan does not walk through what a range has deleted', async () => {
+test('a scan seeks past a deleted range', async () => {
   const fs = new MemoryFileSystem();
   // One large table, of which the first nine tenths are deleted.
   const db = await filled(fs, 20_000, { autoCompact: false, tableBytes: 64 * 1024 * 1024, blockCacheBytes: 1 << 20 });
@@ -121,7 +121,7 @@ test('a scan does not walk through what a range has deleted', async () => {
   await db.close();
 });
 
-test('the same range deleted again and again leaves a bounded list', async () => {
+test('deleting the same range repeatedly keeps the tombstone list bounded', async () => {
   const fs = new MemoryFileSystem();
   const db = await open(fs);
   for (let i = 0; i < 4000; i++) await db.deleteRange({ gte: 'a', lt: 'b' }, { durability: 'none' });
@@ -133,7 +133,7 @@ test('the same range deleted again and again leaves a bounded list', async () =>
   await db.close();
 });
 
-test('empty ranges write nothing, and no range at all is refused', async () => {
+test('an empty range writes nothing, and a range without bounds is rejected', async () => {
   const fs = new MemoryFileSystem();
   const db = await open(fs);
   await db.put('a', '1');
@@ -144,11 +144,11 @@ test('empty ranges write nothing, and no range at all is refused', async () => {
   expect(db.stats().lastSequence).toBe(lastSequence);
   await expect(db.deleteRange({})).rejects.toMatchObject({ code: 'LSM_INVALID_ARGUMENT' });
   await expect(db.deleteRange({ gte: 5 as unknown as string })).rejects.toMatchObject({ code: 'LSM_INVALID_ARGUMENT' });
-  // No key is so long.
+  // These bounds exceed the key size limit.
   await db.deleteRange({ prefix: 'x'.repeat(70_000) });
   expect(db.stats().lastSequence).toBe(lastSequence);
   expect(text(db.getSync('a'))).toBe('1');
-  // Up to the largest key there can be, and from there.
+  // Ranges that end and start at the largest possible key.
   const long = 'y'.repeat(65_535);
   await db.put(long, '1');
   await db.put('z', '1');
@@ -166,7 +166,7 @@ test('empty ranges write nothing, and no range at all is refused', async () => {
   await again.close();
 });
 
-test('thousands of ranges go with one compaction, and with nothing to hide they do not come', async () => {
+test('one compaction removes thousands of tombstones, and those that cover nothing are not stored', async () => {
   const fs = new MemoryFileSystem();
   const db = await filled(fs, 6000, { autoCompact: false });
   for (let i = 0; i < 3000; i++) await db.deleteRange({ gte: key(2 * i), lt: key(2 * i + 1) }, { durability: 'none' });
@@ -180,7 +180,7 @@ test('thousands of ranges go with one compaction, and with nothing to hide they 
   await db.close();
 });
 
-test('a queue that trims its front keeps one range, and memtables of ranges alone fill up', async () => {
+test('trimming a queue keeps one tombstone, and tombstones alone fill a memtable', async () => {
   const fs = new MemoryFileSystem();
   const db = await open(fs, { wal: false, durability: 'none', memtableBytes: 16 * 1024 });
   for (let i = 0; i < 3000; i++) {
@@ -195,14 +195,14 @@ test('a queue that trims its front keeps one range, and memtables of ranges alon
   await db.close();
 });
 
-test('what is done is not undone, nor kept waiting, because ranges cannot be taken out of the manifest', async () => {
+test('a failure to remove obsolete tombstones neither fails nor delays the compaction', async () => {
   const fs = new MemoryFileSystem();
   const db = await filled(fs, 2000, { autoCompact: false });
   await db.deleteRange({ gte: key(500), lt: key(600) });
   await db.flush();
   let edits = 0;
   let fault: Fault | undefined;
-  // The edit of the compaction goes well, the one that takes the range out does not.
+  // The compaction's edit succeeds, and the edit that removes the tombstone fails.
   fs.onOperation = ({ kind, path }) => {
     if (kind !== 'write' || !path.includes('MANIFEST') || ++edits !== 3) return;
     fault = fs.inject({

@@ -1,4 +1,4 @@
-// Tables of L0 that cursors have to look into again and again are merged, though there are too few for their number to ask for it.
+// Read-triggered compaction of L0, below `l0Trigger`.
 import { MemoryFileSystem } from 'nori-io/memory';
 import { expect, test } from 'vitest';
 import { LOOKUPS_MIN } from '../../src/compaction/size-picker.js';
@@ -17,7 +17,7 @@ const threeTables = async (): Promise<Lsm> => {
   return db;
 };
 
-/** Seeks, by which two tables are looked into that need not be there, and time for what follows. */
+/** Runs seeks that each check two redundant tables, then waits for any compaction. */
 const look = async (db: Lsm, seeks: number): Promise<void> => {
   const cursor = db.cursor({ unpositioned: true });
   for (let i = 0; i < seeks; i++) {
@@ -28,7 +28,7 @@ const look = async (db: Lsm, seeks: number): Promise<void> => {
   for (let i = 0; i < 200; i++) await new Promise((resolve) => setImmediate(resolve));
 };
 
-test('they are merged once cursors have looked into them often enough', async () => {
+test('L0 is compacted after enough cursor seeks', async () => {
   const db = await threeTables();
   await look(db, LOOKUPS_MIN / 2 - 1);
   expect(db.stats().levels[0]!.tables).toBe(3);
@@ -38,7 +38,7 @@ test('they are merged once cursors have looked into them often enough', async ()
   await db.close();
 });
 
-test('tables that a cursor need not look into do not count', async () => {
+test('tables outside the range of a cursor do not count', async () => {
   const fs = new MemoryFileSystem();
   const db = await Lsm.open({ dir: '/db', fs, clock: new JumpingClock(), executor: inlineExecutor(fs), wal: false });
   for (const prefix of ['a', 'b', 'c']) {
@@ -55,7 +55,7 @@ test('tables that a cursor need not look into do not count', async () => {
   await db.close();
 });
 
-test('gets do not ask for it: filters spare them the other tables', async () => {
+test('point reads do not count, because bloom filters skip the tables', async () => {
   const db = await threeTables();
   for (let i = 0; i < 2 * LOOKUPS_MIN; i++) db.getSync(utf8(`key${i % 100}`));
   await look(db, 1);

@@ -1,5 +1,4 @@
-// Space comes back by itself: tables of tombstones and of expired entries are compacted without a write arriving, and it
-// comes to rest.
+// Tombstones and expired entries are compacted away without further writes, and compaction then stops.
 import { MemoryFileSystem } from 'nori-io/memory';
 import { expect, test } from 'vitest';
 import { inlineExecutor, Lsm, type LsmOptions, WriteBatch } from '../../src/index.js';
@@ -13,7 +12,7 @@ const turns = async (): Promise<void> => {
   for (let i = 0; i < 200; i++) await new Promise((resolve) => setImmediate(resolve));
 };
 
-/** Lets compaction go on until it rests. */
+/** Waits until compaction is idle. */
 const atRest = async (db: Lsm): Promise<void> => {
   for (let before = -1; before !== db.stats().compactions; ) {
     before = db.stats().compactions;
@@ -31,7 +30,7 @@ const open = (options: Partial<LsmOptions> = {}): { clock: JumpingClock; fs: Mem
 
 const key = (i: number): Uint8Array => utf8(`key${String(i).padStart(6, '0')}`);
 
-/** Puts `count` keys, waiting where it must. */
+/** Puts `count` keys, waiting out stalls. */
 const fill = async (db: Lsm, expiresAtMs: (i: number) => number = () => 0, count = COUNT): Promise<void> => {
   for (let i = 0; i < count; i++) {
     while (db.stalled) await db.whenWritable();
@@ -50,7 +49,7 @@ const deleteAll = async (db: Lsm): Promise<void> => {
   await atRest(db);
 };
 
-test('when everything is deleted the space comes back without a write arriving', async () => {
+test('reclaims deleted data without further writes', async () => {
   const { db: opening } = open({ l0Trigger: 100, l0Stop: 200 });
   const db = await opening;
   await fill(db);
@@ -60,7 +59,7 @@ test('when everything is deleted the space comes back without a write arriving',
   await db.close();
 });
 
-test('an open snapshot keeps what it sees, nothing is rewritten in vain, and closing it is enough', async () => {
+test('waits for an open snapshot without futile rewrites, and resumes when it closes', async () => {
   const { db: opening } = open();
   const db = await opening;
   await fill(db);
@@ -77,7 +76,7 @@ test('an open snapshot keeps what it sees, nothing is rewritten in vain, and clo
   await db.close();
 });
 
-test('tables in which all has expired go by an edit of the manifest, when the clock says so', async () => {
+test('a timer drops fully expired tables with a manifest edit', async () => {
   const { clock, db: opening } = open();
   const db = await opening;
   await fill(db, () => clock.nowMs + DAY_MS);
@@ -99,11 +98,11 @@ test('tables in which all has expired go by an edit of the manifest, when the cl
   await db.close();
 });
 
-test('tables of which much has expired are rewritten, a bounded number of times', async () => {
+test('mostly expired tables are rewritten a bounded number of times', async () => {
   const { clock, db: opening } = open();
   const db = await opening;
   const startMs = clock.nowMs;
-  // Neighbours expire at any time of the day: no table expires as a whole before the end of it.
+  // Adjacent keys expire throughout the day, so no table expires completely before its end.
   await fill(db, (i) => startMs + 1 + ((i * 7919) % 1000) * (DAY_MS / 1000));
   await db.compact();
   const { compactions, tableBytes } = db.stats();
@@ -112,7 +111,7 @@ test('tables of which much has expired are rewritten, a bounded number of times'
     clock.jump(3_600_000);
     await atRest(db);
     const live = Array.from(db.scanSync()).length;
-    // About a quarter of what is there may be dead, and a little more between two looks; small tables have their overhead.
+    // About a quarter may be garbage, slightly more between two checks. Small tables add overhead.
     expect(db.stats().tableBytes).toBeLessThan((tableBytes * live) / COUNT / 0.5 + 30_000);
   }
   clock.jump(3_600_000);
@@ -123,7 +122,7 @@ test('tables of which much has expired are rewritten, a bounded number of times'
   await db.close();
 });
 
-test('entries that a lagging horizon keeps are left alone, until it catches up', async () => {
+test('keeps expired entries until the horizon catches up', async () => {
   const clock = new JumpingClock();
   const fs = new MemoryFileSystem();
   let durableMs = 0;
@@ -145,7 +144,7 @@ test('entries that a lagging horizon keeps are left alone, until it catches up',
   await db.close();
 });
 
-test('horizons by prefix drop what each prefix allows, and come to rest', async () => {
+test('per-prefix horizons drop only what each prefix allows, and compaction stops', async () => {
   const clock = new JumpingClock();
   const fs = new MemoryFileSystem();
   const nowMs = new Float64Array(4);
@@ -167,7 +166,7 @@ test('horizons by prefix drop what each prefix allows, and come to rest', async 
   await db.compact();
   const { entries } = await db.verify();
   expect(entries).toBe(COUNT);
-  // One prefix has no time yet: nothing of it may go, and the rewriting that this makes futile must end.
+  // One prefix has no horizon yet. None of its entries may be dropped, and the futile rewrites must stop.
   clock.jump(10_000);
   nowMs.fill(clock.nowMs, 0, 3);
   for (let i = 0; i < 10; i++) {
@@ -182,7 +181,7 @@ test('horizons by prefix drop what each prefix allows, and come to rest', async 
   await db.close();
 });
 
-test('a timer for the next expiry does not outlive the database', async () => {
+test('closing the database cancels the expiry timer', async () => {
   const { clock, db: opening } = open();
   const db = await opening;
   await fill(db, () => clock.nowMs + DAY_MS, 10);
@@ -191,7 +190,7 @@ test('a timer for the next expiry does not outlive the database', async () => {
   expect(clock.timers).toBe(0);
 });
 
-test('a sample shows that most of a table has expired though its last expiry is far off', async () => {
+test('sampling finds a mostly expired table whose last expiry is far off', async () => {
   const { clock, db: opening } = open({ memtableBytes: 1 << 20, tableBytes: 1 << 20 });
   const db = await opening;
   const soonMs = clock.now() + DAY_MS;

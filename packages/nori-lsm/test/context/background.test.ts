@@ -1,4 +1,4 @@
-// Trouble in the background: full disks, failing writes, damaged tables.
+// Background errors: full disks, failing writes and corrupt tables.
 import { MemoryFileSystem } from 'nori-io/memory';
 import { RecordingMeter } from 'nori-observe';
 import { expect, test } from 'vitest';
@@ -12,7 +12,7 @@ const until = async (condition: () => boolean): Promise<void> => {
   while (!condition()) await wait();
 };
 
-/** Calls until the call succeeds. */
+/** Retries a call until it succeeds. */
 const untilDone = async (call: () => Promise<void>): Promise<void> => {
   let isDone = false;
   while (!isDone) {
@@ -24,7 +24,7 @@ const untilDone = async (call: () => Promise<void>): Promise<void> => {
   }
 };
 
-test('with a full disk writes fail, reads go on, and writes resume when there is space again', async () => {
+test('on a full disk writes fail and reads work, and writes resume once there is space', async () => {
   const fs = new MemoryFileSystem({ capacityBytes: 400_000 });
   const db = await Lsm.open({ dir: DIR, fs, memtableBytes: 16_384, walSegmentBytesMax: 16_384 });
   let written = 0;
@@ -57,7 +57,7 @@ test('with a full disk writes fail, reads go on, and writes resume when there is
   await again.close();
 });
 
-test('without a log, a full disk stalls writers with LSM_NO_SPACE and lets them on again', async () => {
+test('without a WAL, a full disk rejects stalled writers with LSM_NO_SPACE until there is space', async () => {
   const fs = new MemoryFileSystem({ capacityBytes: 20_000 });
   const db = await Lsm.open({ dir: DIR, fs, memtableBytes: 4096, wal: false });
   const batch = new WriteBatch();
@@ -76,7 +76,7 @@ test('without a log, a full disk stalls writers with LSM_NO_SPACE and lets them 
   await db.close();
 });
 
-test('passing I/O errors of flushes and compactions are retried until they pass', async () => {
+test('flushes and compactions retry transient I/O errors', async () => {
   for (const on of ['create', 'write', 'datasync', 'sync-dir', 'rename'] as const) {
     const fs = new MemoryFileSystem();
     const db = await Lsm.open({ dir: DIR, fs, memtableBytes: 2048, l0Trigger: 2, l0Stop: 4, wal: false });
@@ -100,7 +100,7 @@ test('passing I/O errors of flushes and compactions are retried until they pass'
 });
 
 for (const path of ['.sst', 'MANIFEST']) {
-  test(`with a full disk (${path}) flush and compact fail at once, and succeed when there is space again`, async () => {
+  test(`on a full disk (${path}) flush and compact fail immediately, and succeed once there is space`, async () => {
     const fs = new MemoryFileSystem();
     const marks: number[] = [];
     const collectMarks = () => [[1, Uint8Array.of(marks.length)] as const];
@@ -110,7 +110,7 @@ for (const path of ['.sst', 'MANIFEST']) {
     const db = await Lsm.open({ dir: DIR, fs, wal: false, collectMarks, onDurable });
     await db.put('a', 'v');
     const fault = fs.inject({ on: 'write', path, code: 'IO_NO_SPACE', times: Number.POSITIVE_INFINITY });
-    // Each waits for one try, which is made at once whatever the delay until the next would be.
+    // Each call triggers an immediate attempt, whatever the current backoff.
     for (let i = 0; i < 20; i++) {
       await expect(db.flush()).rejects.toMatchObject({ code: 'LSM_NO_SPACE' });
       await expect(db.compact()).rejects.toMatchObject({ code: 'LSM_NO_SPACE' });
@@ -132,7 +132,7 @@ for (const path of ['.sst', 'MANIFEST']) {
   });
 }
 
-test('writers who wait for a compaction are not told of a flush that failed meanwhile', async () => {
+test('a failed flush does not reject writers that are stalled on L0', async () => {
   const fs = new MemoryFileSystem();
   const inline = inlineExecutor(fs);
   let goOn = (): void => {};
@@ -162,7 +162,7 @@ test('writers who wait for a compaction are not told of a flush that failed mean
   await db.close();
 });
 
-test('an executor that cannot prepare keeps no write from being done', async () => {
+test('a failing executor.prepare does not fail writes', async () => {
   const fs = new MemoryFileSystem();
   let prepared = 0;
   const executor: TaskExecutor = {
@@ -180,7 +180,7 @@ test('an executor that cannot prepare keeps no write from being done', async () 
   await db.close();
 });
 
-test('with a full disk a database closes', async () => {
+test('a database closes on a full disk', async () => {
   for (const wal of [true, false]) {
     const fs = new MemoryFileSystem();
     const db = await Lsm.open({ dir: DIR, fs, wal });
@@ -192,7 +192,7 @@ test('with a full disk a database closes', async () => {
   }
 });
 
-test('closing leaves no file open, whatever the manifest did not take', async () => {
+test('closing leaves no file open after failed manifest edits', async () => {
   const fs = new MemoryFileSystem({ capacityBytes: 1_000_000 });
   const db = await Lsm.open({ dir: DIR, fs, wal: false, autoCompact: false });
   for (const value of ['1', '2']) {
@@ -205,11 +205,11 @@ test('closing leaves no file open, whatever the manifest did not take', async ()
   await expect(db.flush()).rejects.toMatchObject({ code: 'LSM_NO_SPACE' });
   await db.close();
   for (const name of await fs.readdir(DIR)) await fs.unlink(`${DIR}/${name}`);
-  // What is open keeps its space.
+  // An open file would keep its disk space.
   expect(await fs.freeBytes(DIR)).toBe(1_000_000);
 });
 
-test('a compaction that a full disk held up goes on by itself when its caller was told', async () => {
+test('a compaction that failed on a full disk continues after its caller was rejected', async () => {
   const fs = new MemoryFileSystem();
   const db = await Lsm.open({ dir: DIR, fs, autoCompact: false });
   for (const value of ['1', '2']) {
@@ -232,7 +232,7 @@ test('a compaction that a full disk held up goes on by itself when its caller wa
   await again.close();
 });
 
-test('an onDurable that throws is reported, and flushing goes on', async () => {
+test('an exception from onDurable is reported and flushing continues', async () => {
   const meter = new RecordingMeter();
   const durable: number[] = [];
   const onDurable = (number: number): void => {
@@ -251,7 +251,7 @@ test('an onDurable that throws is reported, and flushing goes on', async () => {
   await db.close();
 });
 
-test('a collectMarks that throws fails the apply that needed a new memtable, and nothing of it is done', async () => {
+test('an exception from collectMarks fails the apply that sealed the memtable, atomically', async () => {
   const fs = new MemoryFileSystem();
   let trouble: (() => Iterable<readonly [number, Uint8Array]>) | undefined;
   let applied = 0;
@@ -296,7 +296,7 @@ test('a collectMarks that throws fails the apply that needed a new memtable, and
   await db.close();
 });
 
-/** A database with one table per ten keys or so, closed; damaged in the table that holds `key-050`. */
+/** A closed database with about one table per ten keys. The table with `key-050` is corrupt. */
 const damaged = async (): Promise<MemoryFileSystem> => {
   const fs = new MemoryFileSystem();
   const db = await Lsm.open({ dir: DIR, fs, tableBytes: 1024, blockBytes: 64, levelBytesBase: 1024 });
@@ -327,7 +327,7 @@ const offsetOfKey = async (fs: MemoryFileSystem, path: string): Promise<number> 
   return Buffer.from(bytes).indexOf('key-050');
 };
 
-/** Flips a bit in a value of the block that holds `key-050`: once damages it, twice mends it. */
+/** Flips a bit in the block that holds `key-050`. A second call undoes it. */
 const flipBack = async (fs: MemoryFileSystem, path: string): Promise<void> => {
   const at = (await offsetOfKey(fs, path)) + 20;
   const file = await fs.open(path, 'write');
@@ -337,7 +337,7 @@ const flipBack = async (fs: MemoryFileSystem, path: string): Promise<void> => {
   await file.close();
 };
 
-test('a damaged block fails the reads that touch it, with file and offset, and no others', async () => {
+test('a corrupt block fails only the reads that need it, with file and offset', async () => {
   const fs = await damaged();
   const db = await Lsm.open({ dir: DIR, fs });
   expect(text(db.getSync('key-000'))).toBe('v'.repeat(100));
@@ -383,7 +383,7 @@ test('no flipped bit in a table gives a wrong value', async () => {
   await file.close();
 });
 
-test('a damaged table is left alone and reported, the others are compacted, and once mended so is it', async () => {
+test('a corrupt table is reported and skipped by compaction until it is restored', async () => {
   const fs = await damaged();
   const path = await damagedPath(fs);
   const clock = new JumpingClock();
@@ -407,7 +407,7 @@ test('a damaged table is left alone and reported, the others are compacted, and 
   expect(db.stats().compactions).toBeGreaterThan(compactions);
   expect(text(db.getSync('key-000'))).toBe('w'.repeat(100));
   await flipBack(fs, path);
-  // The next try comes by itself, at the latest after the longest delay.
+  // The retry is automatic, after the maximum backoff at the latest.
   for (let i = 0; i < 20 && db.backgroundError !== undefined; i++) {
     clock.jump(60_000);
     for (let turn = 0; turn < 200; turn++) await wait();
@@ -419,7 +419,7 @@ test('a damaged table is left alone and reported, the others are compacted, and 
   await db.close();
 });
 
-test('a durableNowMs that throws is reported, and flushing and compacting go on without dropping', async () => {
+test('an exception from durableNowMs is reported, and background work continues without dropping entries', async () => {
   const fs = new MemoryFileSystem();
   const meter = new RecordingMeter();
   let trouble = true;
@@ -446,7 +446,7 @@ test('a durableNowMs that throws is reported, and flushing and compacting go on 
   await db.close();
 });
 
-test('a flush that fails for a reason that no retry helps against is tried again, later each time', async () => {
+test('a flush with a non-retryable error is retried with growing delays', async () => {
   const fs = new MemoryFileSystem();
   const clock = new JumpingClock();
   const inline = inlineExecutor(fs);
@@ -470,7 +470,7 @@ test('a flush that fails for a reason that no retry helps against is tried again
     clock.jump(1_000);
     await turns();
   }
-  // At once, after 1, 3, 7 and 15 seconds, each wait a little longer than a whole number of them.
+  // Immediately, then slightly after 1, 3, 7 and 15 seconds.
   expect(tries).toBeGreaterThan(3);
   expect(tries).toBeLessThan(7);
   trouble = false;
@@ -481,7 +481,7 @@ test('a flush that fails for a reason that no retry helps against is tried again
   await db.close();
 });
 
-test('a table that was damaged while it was written does not replace what it was made of', async () => {
+test('a corrupt output table does not replace its inputs', async () => {
   const fs = new MemoryFileSystem();
   const inline = inlineExecutor(fs);
   const executor: TaskExecutor = {

@@ -1,4 +1,4 @@
-// Checkpoints: what is in them, when they are refused, and what a failure leaves.
+// Checkpoints: contents, rejected targets and cleanup after failures.
 import { MemoryFileSystem } from 'nori-io/memory';
 import { Rng } from 'nori-testkit';
 import { expect, test } from 'vitest';
@@ -14,7 +14,7 @@ const open = (fs: MemoryFileSystem, options: Partial<LsmOptions> = {}): Promise<
 const contents = (db: Lsm): Record<string, string> =>
   Object.fromEntries(Array.from(db.scanSync(), ([key, value]) => [text(key), text(value)]));
 
-test('a checkpoint made under load holds the state of one moment, and everything acknowledged before', async () => {
+test('a checkpoint under load is consistent and holds all acknowledged writes', async () => {
   const fs = new MemoryFileSystem();
   const db = await open(fs);
   let written = 0;
@@ -23,7 +23,7 @@ test('a checkpoint made under load holds the state of one moment, and everything
   const writer = (async () => {
     while (isWriting) {
       const round = ++written;
-      // A batch writes all keys: a state in which they differ never was.
+      // Each batch writes all keys, so their values must be equal.
       await db.batch(Array.from({ length: 50 }, (_, i) => ({ type: 'put', key: `key${i}`, value: `${round}` })));
       acknowledged = round;
     }
@@ -46,7 +46,7 @@ test('a checkpoint made under load holds the state of one moment, and everything
   await db.close();
 });
 
-test('original and copy go separate ways, and either may be removed', async () => {
+test('the original and the checkpoint are independent', async () => {
   const fs = new MemoryFileSystem();
   const db = await open(fs);
   for (let i = 0; i < 500; i++) await db.put(`key${i}`, `value${i}`);
@@ -66,7 +66,7 @@ test('original and copy go separate ways, and either may be removed', async () =
   await again.close();
 });
 
-test('it survives a power failure right after', async () => {
+test('a checkpoint survives an immediate power failure', async () => {
   const fs = new MemoryFileSystem();
   const db = await open(fs);
   for (let i = 0; i < 300; i++) await db.put(`key${i}`, `value${i}`);
@@ -81,7 +81,7 @@ test('it survives a power failure right after', async () => {
   await db.close();
 });
 
-test('of a database without own log, it has the marks that describe it', async () => {
+test('a checkpoint of a database without a WAL has matching marks', async () => {
   const fs = new MemoryFileSystem();
   let mark = 0;
   const collectMarks = () => [[7, Uint8Array.of(mark)]] as const;
@@ -104,7 +104,7 @@ test('of a database without own log, it has the marks that describe it', async (
   await db.close();
 });
 
-test('a directory with anything in it is refused, and stays as it is', async () => {
+test('a non-empty directory is rejected and left unchanged', async () => {
   const fs = new MemoryFileSystem();
   const db = await open(fs);
   await db.put('a', '1');
@@ -117,7 +117,7 @@ test('a directory with anything in it is refused, and stays as it is', async () 
   await expect(db.checkpoint('/elsewhere')).rejects.toMatchObject({ code: 'LSM_CLOSED' });
 });
 
-test('of two that are made in one directory at once the one that succeeds is whole', async () => {
+test('of two concurrent checkpoints in one directory, the successful one is complete', async () => {
   for (const tables of [0, 3, 20]) {
     const fs = new MemoryFileSystem();
     const db = await open(fs, { autoCompact: false });
@@ -134,7 +134,7 @@ test('of two that are made in one directory at once the one that succeeds is who
   }
 });
 
-test('where files cannot be linked they are copied; what fails half-way leaves no tables behind', async () => {
+test('copies files that cannot be linked, and removes them after a failure', async () => {
   const fs = new MemoryFileSystem();
   const db = await open(fs, { autoCompact: false });
   for (let i = 0; i < 500; i++) await db.put(`key${i}`, `value${i}`);
@@ -153,7 +153,7 @@ test('where files cannot be linked they are copied; what fails half-way leaves n
   await db.close();
 });
 
-test('what fails while other tables are being linked leaves none of those either', async () => {
+test('a failure also removes tables whose links were still in flight', async () => {
   const fs = new MemoryFileSystem();
   const db = await open(fs, { autoCompact: false });
   for (let i = 0; i < 500; i++) await db.put(`key${i}`, `value${i}`);

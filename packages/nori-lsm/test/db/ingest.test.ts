@@ -1,4 +1,4 @@
-// Taking in prebuilt tables, and exporting a range as such: what is visible when, what is refused, what a failure leaves.
+// Ingestion and export: visibility, invalid input and cleanup after failures.
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -44,7 +44,7 @@ const refusal = (promise: Promise<unknown>): Promise<LsmError> =>
     (error: LsmError) => error,
   );
 
-test('entries of an ingested table are newer than all before and older than all after', async () => {
+test('ingested entries are newer than earlier writes and older than later ones', async () => {
   const fs = await prepared();
   const db = await open(fs);
   await db.put('a', 'old');
@@ -76,7 +76,7 @@ test('entries of an ingested table are newer than all before and older than all 
   await again.close();
 });
 
-test('each table goes to the lowest level it can be in, or to the one asked for', async () => {
+test('each table goes to the deepest possible level, or to the requested one', async () => {
   const fs = await prepared();
   const db = await open(fs, { autoCompact: false });
   const first = await db.ingest([table(fs, { a: '1', c: '1' }), table(fs, { m: '1', o: '1' })]);
@@ -89,7 +89,7 @@ test('each table goes to the lowest level it can be in, or to the one asked for'
   expect(error.code).toBe('LSM_TABLES_OVERLAP');
   await db.ingest([table(fs, { a: '3' })], { level: 3 });
   expect(levelsOf(db)).toEqual([0, 0, 0, 1, 0, 1, 3]);
-  // Where a memtable is in the way it comes first.
+  // An overlapping memtable is flushed first.
   await db.put('m', '4');
   await db.ingest([table(fs, { m: '5' })]);
   expect(levelsOf(db)).toEqual([2, 0, 0, 1, 0, 1, 3]);
@@ -99,7 +99,7 @@ test('each table goes to the lowest level it can be in, or to the one asked for'
   await db.close();
 });
 
-test('a range is replaced, with its marks, in one moment that a crash does not split', async () => {
+test('replacing a range with marks is atomic across a crash', async () => {
   const fs = await prepared();
   const options = { wal: false, collectMarks: () => [[1, utf8('old')]] as [number, Uint8Array][] };
   const db = await open(fs, options);
@@ -129,12 +129,12 @@ test('a range is replaced, with its marks, in one moment that a crash does not s
   await db.close();
 });
 
-test('writes go on meanwhile and come behind; without a log, apply waits for the moment', async () => {
+test('concurrent writes are ordered after the ingestion, and apply must wait for it', async () => {
   const fs = await prepared();
   const db = await open(fs);
   await db.put('k', '0');
   const done = db.ingest([table(fs, { k: 'ingested' })]);
-  // Called later, so it counts, whenever it is written.
+  // This call came later, so it wins.
   await new Promise((resolve) => setImmediate(resolve));
   await Promise.all([done, ...Array.from({ length: 20 }, (_, i) => db.put(`n${i}`, '1', { durability: 'none' }))]);
   expect(text(db.getSync('k'))).toBe('ingested');
@@ -160,7 +160,7 @@ test('writes go on meanwhile and come behind; without a log, apply waits for the
   await other.close();
 });
 
-test('what cannot be taken is refused with its name, and nothing changes', async () => {
+test('invalid tables are rejected by name and change nothing', async () => {
   const fs = await prepared();
   const db = await open(fs);
   await db.put('a', '1');
@@ -201,7 +201,7 @@ test('what cannot be taken is refused with its name, and nothing changes', async
   ]);
   expect(await names()).toEqual(before);
   expect(entriesOf(db)).toEqual({ a: '1' });
-  // An empty table is nothing.
+  // An empty table is skipped.
   expect(await db.ingest([table(fs, {})])).toMatchObject({ tables: 0, entries: 0 });
   await db.ingest([good]);
   expect(entriesOf(db)).toEqual({ a: '1', g: '1', i: '1' });
@@ -209,7 +209,7 @@ test('what cannot be taken is refused with its name, and nothing changes', async
   expect((await refusal(db.ingest([good]))).code).toBe('LSM_CLOSED');
 });
 
-test('whichever operation fails, the tables are in or they are not, and go on later', async () => {
+test('ingestion is atomic and can be retried, whichever file operation fails', async () => {
   for (let after = 0; ; after++) {
     const fs = await prepared();
     const db = await open(fs);
@@ -237,7 +237,7 @@ test('whichever operation fails, the tables are in or they are not, and go on la
   }
 });
 
-test('a range is exported as of a snapshot, by a thread, and comes back somewhere else', {
+test('a worker exports a range at a snapshot, and another database ingests it', {
   timeout: 30_000,
 }, async () => {
   const root = await mkdtemp(join(tmpdir(), 'nori-export-'));
@@ -274,7 +274,7 @@ test('a range is exported as of a snapshot, by a thread, and comes back somewher
   }
 });
 
-test('a range is exported in parts that are each as of one snapshot, without writing memory to tables each time', async () => {
+test('an export in parts uses one snapshot and does not flush for each part', async () => {
   const db = await open(await prepared(), { memtableBytes: 2 ** 20 });
   const key = (i: number): string => `key${String(i).padStart(4, '0')}`;
   for (let i = 0; i < 1000; i++) await db.put(key(i), `${i}`.repeat(10), { durability: 'none' });
@@ -297,7 +297,7 @@ test('a range is exported in parts that are each as of one snapshot, without wri
   await db.close();
 });
 
-test('how large a range is on disk can be told, about', async () => {
+test('approximateSize estimates the size of a range on disk', async () => {
   const db = await open(await prepared(), { memtableBytes: 2 ** 20 });
   const rng = new Rng(1);
   for (const prefix of ['a', 'b', 'c']) {
@@ -318,7 +318,7 @@ const settled = async (): Promise<void> => {
   for (let i = 0; i < 300; i++) await new Promise((resolve) => setImmediate(resolve));
 };
 
-test('what was deleted after an ingestion stays deleted', async () => {
+test('keys deleted after an ingestion stay deleted', async () => {
   const fs = await prepared();
   const db = await open(fs);
   await db.put('x', '1');
@@ -335,7 +335,7 @@ test('what was deleted after an ingestion stays deleted', async () => {
   await db.close();
 });
 
-test('a range without keys replaces nothing, and no range at all is refused', async () => {
+test('an empty range replaces nothing, and a range without bounds is rejected', async () => {
   const fs = await prepared();
   const db = await open(fs);
   await db.put('a', '1');
@@ -346,7 +346,7 @@ test('a range without keys replaces nothing, and no range at all is refused', as
   await db.close();
 });
 
-test('marks that come with tables tell the truth about all that was applied before', async () => {
+test('ingesting with marks first flushes all applied writes', async () => {
   const fs = await prepared();
   const options = { wal: false };
   const db = await open(fs, options);
@@ -360,7 +360,7 @@ test('marks that come with tables tell the truth about all that was applied befo
   await Promise.all([db.close(), left.close()]);
 });
 
-test('marks that the manifest could not hold are refused, and the database can be opened again', async () => {
+test('invalid marks are rejected, and the database can be reopened', async () => {
   const fs = await prepared();
   const db = await open(fs, { wal: false });
   const mark = utf8('mark');
@@ -394,7 +394,7 @@ test('a snapshot that is opened while a range is being replaced keeps its view',
   await db.close();
 });
 
-test('a disk that stays full is told, and the tables can be taken later', async () => {
+test('ingestion fails on a full disk and succeeds later', async () => {
   const fs = await prepared();
   const db = await open(fs);
   const full = fs.inject({
@@ -429,10 +429,10 @@ test('an export that fails at its last step leaves nothing', async () => {
   await db.close();
 });
 
-test('what waits to be flushed stays above the tables before it when ingested ones are merged with them', async () => {
+test('unflushed writes stay above older tables that are merged with ingested ones', async () => {
   const fs = await prepared();
   const db = await open(fs, { l0Trigger: 4 });
-  // Large enough that L0 is merged by itself first.
+  // Large enough to trigger an intra-L0 compaction first.
   await db.batch(['a', 'z'].map((key) => ({ type: 'put', key, value: 'x'.repeat(10_000) })));
   await db.compact();
   await db.batch(['a', 'k', 'z'].map((key) => ({ type: 'put', key, value: 'old' })));
@@ -450,7 +450,7 @@ test('what waits to be flushed stays above the tables before it when ingested on
   await db.close();
 });
 
-test('in L0 a table of an ingestion lies above one that others of it were merged into', () => {
+test('in L0, an ingested table sorts above a merge of its sibling tables', () => {
   const [merged, untouched, newer] = [
     [14, 25],
     [25, 25],
@@ -461,13 +461,13 @@ test('in L0 a table of an ingestion lies above one that others of it were merged
   expect(tables).toEqual([newer, untouched, merged]);
 });
 
-test('tables may come while a log that holds nothing new begins anew', async () => {
+test('ingestion works while a fully flushed WAL is being trimmed', async () => {
   const fs = await prepared();
   const first = await open(fs);
   for (let i = 0; i < 20; i++) await first.put('a', 'x'.repeat(300));
   await first.flush();
   const meter = new RecordingMeter();
-  // For so small a memtable the log holds much.
+  // The WAL is large relative to such a small memtable.
   const after = fs.kill();
   const db = await open(after, { memtableBytes: 1024, meter });
   const flushed = db.flush();

@@ -1,4 +1,4 @@
-// The directory goes while the database is open: open files would take writes that nobody finds again.
+// The directory disappears while the database is open. Its open files would accept writes that are then lost.
 import { mkdtemp, realpath, rename, rm } from 'node:fs/promises';
 import { platform, tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -11,7 +11,7 @@ let dir: string;
 let db: Lsm;
 let look: () => Promise<IoError | undefined>;
 
-/** The real one; {@link look} makes its lock look at once. */
+/** The real file system. {@link look} triggers the lock's check immediately. */
 const fs: FileSystem = {
   ...nodeFileSystem,
   lock: async (path) => {
@@ -30,12 +30,12 @@ afterEach(async () => {
   await rm(base, { recursive: true, force: true, maxRetries: 5 });
 });
 
-describe.skipIf(platform() === 'win32')('writes are refused once', () => {
+describe.skipIf(platform() === 'win32')('rejects writes when', () => {
   const losses: Record<string, () => Promise<unknown>> = {
     'the directory was moved': () => rename(dir, join(base, 'moved')),
     'the folder of the log was deleted': () => rm(join(dir, 'wal'), { recursive: true }),
   };
-  test.each(Object.entries(losses))('%s; reads go on', async (_, lose) => {
+  test.each(Object.entries(losses))('%s; reads still work', async (_, lose) => {
     db = await Lsm.open({ dir, fs });
     await db.put('before', 'value');
     expect(await look()).toBeUndefined();

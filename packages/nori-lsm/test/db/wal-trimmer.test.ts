@@ -1,17 +1,17 @@
-// A log whose contents are in tables gives its space back: when compacted, flushed, closed and opened, and without losing anything.
+// A flushed WAL is trimmed on compact, flush, close and open, without losing writes.
 import { MemoryFileSystem } from 'nori-io/memory';
 import { expect, test } from 'vitest';
 import { Lsm, type LsmOptions } from '../../src/index.js';
 
 const DIR = '/db';
 const KIB = 1024;
-/** The log is left alone up to an eighth of this. */
+/** The WAL is not trimmed up to an eighth of this. */
 const MEMTABLE_BYTES = 256 * KIB;
 
 const open = (fs: MemoryFileSystem, options: Partial<LsmOptions> = {}): Promise<Lsm> =>
   Lsm.open({ dir: DIR, fs, memtableBytes: MEMTABLE_BYTES, ...options });
 
-/** Bytes of all files of the log, and of the whole database. */
+/** Size of the WAL files, and of the whole database. */
 const sizes = async (fs: MemoryFileSystem): Promise<{ log: number; all: number }> => {
   const sizeOf = async (dir: string): Promise<number> => {
     let sum = 0;
@@ -47,7 +47,7 @@ test('a database that is emptied, compacted and closed takes a few KiB', async (
   expect(keysOf(await open(fs))).toBe(1);
 });
 
-test('closing leaves a small log, and what was written is there', async () => {
+test('closing leaves a small WAL and keeps all writes', async () => {
   const fs = new MemoryFileSystem();
   const db = await open(fs);
   await fill(db, 100);
@@ -55,7 +55,7 @@ test('closing leaves a small log, and what was written is there', async () => {
   expect((await sizes(fs)).log).toBeLessThan(KIB);
   const again = await open(fs);
   expect(keysOf(again)).toBe(100);
-  // Little is left where it is: no table is written for it.
+  // A small WAL is kept, and no table is written for it.
   await fill(again, 10);
   await again.close();
   expect(again.stats().flushes).toBe(0);
@@ -65,7 +65,7 @@ test('closing leaves a small log, and what was written is there', async () => {
   await last.close();
 });
 
-test('a flush lets a large log begin anew, while writes go on', async () => {
+test('a flush trims a large WAL while writes continue', async () => {
   const fs = new MemoryFileSystem();
   const db = await open(fs);
   await fill(db, 200);
@@ -80,7 +80,7 @@ test('a flush lets a large log begin anew, while writes go on', async () => {
   await db.close();
 });
 
-test('a large log that a crash has left is given back after opening', async () => {
+test('opening trims a large WAL left by a crash', async () => {
   const fs = new MemoryFileSystem();
   const db = await open(fs);
   await fill(db, 200);
@@ -93,7 +93,7 @@ test('a large log that a crash has left is given back after opening', async () =
   await again.close();
 });
 
-test('what is written in the turn in which the database is closed is kept, also while the log begins anew', async () => {
+test('writes issued in the same tick as close are kept, also during a trim', async () => {
   const fs = new MemoryFileSystem();
   const db = await open(fs);
   await fill(db, 200);
@@ -108,7 +108,7 @@ test('what is written in the turn in which the database is closed is kept, also 
   await again.close();
 });
 
-test('a disk without space keeps the log, and the database closes all the same', async () => {
+test('on a full disk the WAL is kept and the database still closes', async () => {
   const fs = new MemoryFileSystem();
   const db = await open(fs);
   await fill(db, 200);
@@ -119,11 +119,11 @@ test('a disk without space keeps the log, and the database closes all the same',
   await again.close();
 });
 
-test('a view for reading alone misses nothing that left the log while it was opened', async () => {
+test('a read-only view misses no writes that were trimmed while it opened', async () => {
   const fs = new MemoryFileSystem();
   const db = await open(fs);
   await fill(db, 200);
-  // The log is emptied between the moments at which the view reads the manifest and the log.
+  // The WAL is trimmed between the view's reads of the manifest and the WAL.
   let compacted: Promise<void> | undefined;
   const { readdir } = fs;
   fs.readdir = async (path) => {

@@ -1,4 +1,4 @@
-// Deletions that hide much of what is in tables give its space back soon and by themselves: nobody has to flush, and nothing else has to be written.
+// Deletes that cover much table data trigger a flush, so their space is reclaimed without further writes.
 import { Buffer } from 'node:buffer';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { expect, test } from 'vitest';
@@ -22,7 +22,7 @@ const fill = async (db: Lsm, count: number): Promise<void> => {
 
 const tableBytes = (db: Lsm) => expect.poll(() => db.stats().tableBytes, { timeout: 20_000 });
 
-test('a deleted range gives its space back without another write', async () => {
+test('reclaims a deleted range without another write', async () => {
   const db = await open();
   await fill(db, 300);
   await db.deleteRange({ prefix: 'key' });
@@ -30,7 +30,7 @@ test('a deleted range gives its space back without another write', async () => {
   await db.close();
 });
 
-test('so do entries that are deleted one by one, few or many', async () => {
+test('reclaims point deletes, few or many', async () => {
   const db = await open();
   await fill(db, 400);
   for (let i = 0; i < 200; i++) await db.delete(key(i), { durability: 'os' });
@@ -41,7 +41,7 @@ test('so do entries that are deleted one by one, few or many', async () => {
   await db.close();
 });
 
-test('the keys may have been given in one Buffer, which is used again', async () => {
+test('works when the caller reuses one Buffer for the keys', async () => {
   const db = await open(undefined, { wal: false });
   for (let i = 0; i < 300; i++) await db.put(key(i), new Uint8Array(KIB));
   await db.compact();
@@ -55,7 +55,7 @@ test('the keys may have been given in one Buffer, which is used again', async ()
   await db.close();
 });
 
-test('what an open snapshot sees stays, and goes once it is closed', async () => {
+test('waits for an open snapshot to close', async () => {
   const db = await open();
   await fill(db, 300);
   const snapshot = db.snapshot();
@@ -67,7 +67,7 @@ test('what an open snapshot sees stays, and goes once it is closed', async () =>
   await db.close();
 });
 
-test('closing right after the deletion is enough, and so is opening after a crash', async () => {
+test('reclaims on close right after the delete, and on open after a crash', async () => {
   const fs = new MemoryFileSystem();
   const db = await open(fs);
   await fill(db, 300);
@@ -80,7 +80,7 @@ test('closing right after the deletion is enough, and so is opening after a cras
   await again.close();
 });
 
-test('thousands of small ranges, and keys that no table has, begin few flushes', async () => {
+test('thousands of small ranges, and deletes of absent keys, trigger few flushes', async () => {
   const db = await open(undefined, { memtableBytes: 1024 * KIB });
   await fill(db, 1000);
   const { flushes } = db.stats();
@@ -97,7 +97,7 @@ test('thousands of small ranges, and keys that no table has, begin few flushes',
   await db.close();
 });
 
-test('a log full of what was deleted before it came into tables is given back, too', async () => {
+test('reclaims WAL space of entries that were deleted before being flushed', async () => {
   const fs = new MemoryFileSystem();
   const db = await open(fs, { memtableBytes: 1024 * KIB });
   for (let i = 0; i < 500; i++) await db.put(key(i), new Uint8Array(KIB), { durability: 'os' });

@@ -1,4 +1,5 @@
-// A process with a database of many small tables, on real files and threads: `node file-cache-load.mjs DIR write|read`. Prints what it found.
+// Writes or reads a database of many small tables with real files and threads, and prints the result. Usage: `node
+// file-cache-load.mjs DIR write|read`.
 import { Lsm } from '../../dist/index.js';
 
 const [dir, way] = process.argv.slice(2);

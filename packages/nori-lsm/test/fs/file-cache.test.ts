@@ -1,5 +1,5 @@
-// Databases of many more tables than files may be open: `maxOpenFiles`, the share of the process's limit that is the default, and a system
-// that has no descriptor left. The last needs the build: the process runs dist/.
+// Databases with more tables than may be open: `maxOpenFiles`, its default, and running out of descriptors. The test
+// that starts a process requires the build.
 import { execFile } from 'node:child_process';
 import { cp, mkdtemp, readdir, rename, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -19,15 +19,15 @@ import { hex, listCursor, Model, text, utf8, withSeed } from '../support.js';
 
 const SEED = seedFromEnv();
 const LOAD = fileURLToPath(new URL('./file-cache-load.mjs', import.meta.url));
-/** While a database is opened, so many tables are read at the same time. */
+/** Tables that are opened concurrently when a database opens. */
 const OPENED_AT_ONCE = 16;
-/** The same of tables that a compaction has written. */
+/** The same for the outputs of a compaction. */
 const INSTALLED_AT_ONCE = 2;
 const TABLE = /\.sst$/;
 /** Tables of some hundred bytes, so that there are many. */
 const SMALL: Partial<LsmOptions> = { memtableBytes: 4096, tableBytes: 1024, levelBytesBase: 8192, l0Trigger: 2 };
 
-/** Counts the files that are open; as a system does, it refuses to open more than `max`. */
+/** Counts open files and, like the operating system, rejects more than `max`. */
 class CountedFiles {
   open = 0;
   most = 0;
@@ -78,7 +78,7 @@ const fill = async (db: Lsm, count: number, value = 'x'.repeat(100)): Promise<vo
 
 const keyAt = (i: number): string => `key ${String(i).padStart(6, '0')}`;
 
-test('what is read and written at random is right with few files open, and never more tables than allowed', {
+test('a random workload is correct with few open files and stays within the limit', {
   timeout: 60_000,
 }, async () => {
   await withSeed(SEED, async () => {
@@ -114,7 +114,7 @@ test('what is read and written at random is right with few files open, and never
         } else if (held.length < 3) {
           held.push({ snapshot: db.snapshot(), cursor: db.openCursor({}), was: model.copy() });
         } else {
-          // Their tables have long been merged into others.
+          // Their tables were compacted away long ago.
           const { snapshot, cursor, was } = held.shift()!;
           expect(listCursor(cursor)).toEqual(was.list(0));
           const some = utf8(keyAt(rng.int(1000)));
@@ -143,7 +143,7 @@ test('what is read and written at random is right with few files open, and never
   });
 });
 
-test('where the system has no descriptor left, tables make room for the log, for compactions and for each other', async () => {
+test('evicts tables when the WAL, a compaction or another table needs a descriptor', async () => {
   const memory = new MemoryFileSystem();
   const files = new CountedFiles(memory, 64);
   const options: LsmOptions = { ...SMALL, dir: DIR, fs: files.fs, walSegmentBytesMax: 4096, blockCacheBytes: 0 };
@@ -159,7 +159,7 @@ test('where the system has no descriptor left, tables make room for the log, for
   expect(files.open).toBe(0);
 });
 
-test('a table that cannot be opened again fails the read that needs it, and no later one', async () => {
+test('a failure to reopen a table fails only that read', async () => {
   const memory = new MemoryFileSystem();
   const db = await Lsm.open({ ...SMALL, dir: DIR, fs: memory, maxOpenFiles: 2, blockCacheBytes: 0 });
   await fill(db, 300);
@@ -173,7 +173,7 @@ test('a table that cannot be opened again fails the read that needs it, and no l
   await db.close();
 });
 
-test('a view for reading alone says so when its writer has removed a table that it could not keep open', async () => {
+test('a read-only view reports LSM_CHANGED when the writer deleted an evicted table', async () => {
   const fs = new MemoryFileSystem();
   const writer = await Lsm.open({ ...SMALL, dir: DIR, fs });
   await fill(writer, 300, 'old'.repeat(30));
@@ -189,7 +189,7 @@ test('a view for reading alone says so when its writer has removed a table that 
   for (const db of [whole, small, writer]) await db.close();
 });
 
-test('a table of another database that took the place of this one is not read', {
+test('does not read a table of another database that replaced this one', {
   skip: process.platform === 'win32',
 }, async () => {
   const parent = await mkdtemp(join(tmpdir(), 'nori-lsm-open-files-'));
@@ -213,7 +213,7 @@ test('a table of another database that took the place of this one is not read', 
   await rm(parent, { recursive: true });
 });
 
-test('a process that may open few files has a database of many tables, without any option', {
+test('the defaults work for many tables under a low descriptor limit', {
   skip: process.platform === 'win32',
   timeout: 60_000,
 }, async () => {
@@ -227,9 +227,11 @@ test('a process that may open few files has a database of many tables, without a
   await rm(dir, { recursive: true });
 });
 
-test('by default tables have half of what the process may open beside its own files', () => {
+test('the default is half of the descriptor limit after a reserve', () => {
   const limits = (soft: string): string =>
-    `Limit                     Soft Limit           Hard Limit           Units     \nMax processes             7823                 7823                 processes \nMax open files            ${soft.padEnd(20)} 1048576              files     \n`;
+    'Limit                     Soft Limit           Hard Limit           Units     \n' +
+    'Max processes             7823                 7823                 processes \n' +
+    `Max open files            ${soft.padEnd(20)} 1048576              files     \n`;
   expect(tableFileLimit(limits('1024'))).toBe(480);
   expect(tableFileLimit(limits('1048576'))).toBeGreaterThan(500_000);
   expect(tableFileLimit(limits('unlimited'))).toBe(Number.POSITIVE_INFINITY);
@@ -237,7 +239,7 @@ test('by default tables have half of what the process may open beside its own fi
   expect(tableFileLimit(undefined)).toBeGreaterThan(1024);
 });
 
-test('a bound that is no number of files is refused; with the interface of classic-level it is taken as there', async () => {
+test('an invalid maxOpenFiles is rejected, but NoriLevel clamps it like classic-level', async () => {
   const fs = new MemoryFileSystem();
   for (const maxOpenFiles of [0, -1, 1.5, Number.NaN, '100' as never]) {
     await expect(Lsm.open({ dir: DIR, fs, maxOpenFiles })).rejects.toMatchObject({ code: 'LSM_INVALID_OPTIONS' });

@@ -1,4 +1,4 @@
-// What stands in a directory beside a database, or in its place: files that systems leave, and databases of others.
+// Foreign files in the database directory: system files, and databases of other stores.
 import { execFile } from 'node:child_process';
 import { cp, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -28,7 +28,7 @@ afterEach(async () => {
   for (const dir of dirs.splice(0)) await rm(dir, { recursive: true, force: true });
 });
 
-test('a folder that holds only what systems and tools leave is as good as an empty one', async () => {
+test('a directory with only system files counts as empty', async () => {
   const files = { '.gitkeep': '', '.DS_Store': 'x', '.nfs000000000012d687': '', 'Thumbs.db': 'x', 'Desktop.ini': 'x' };
   const [dir, copy, tables] = [await directory(files), await directory(files), await directory(files)];
   await mkdir(join(dir, 'lost+found'));
@@ -46,7 +46,7 @@ test('a folder that holds only what systems and tools leave is as good as an emp
     expect(await readdir(each)).toEqual(expect.arrayContaining(Object.keys(files)));
 });
 
-test('a folder with content of its own is refused, and left as it was', async () => {
+test('a directory with other content is rejected and left unchanged', async () => {
   const dir = await directory({ '.gitkeep': '', 'notes.txt': 'mine' });
   const refused = { code: 'LSM_NOT_A_DATABASE', message: expect.stringContaining('(notes.txt)') };
   await expect(Lsm.open({ dir })).rejects.toMatchObject(refused);
@@ -56,7 +56,7 @@ test('a folder with content of its own is refused, and left as it was', async ()
   expect(await readdir(dir)).toEqual(['.gitkeep', 'notes.txt']);
 });
 
-describe('a sound database of another store is called what it is', () => {
+describe('identifies the database of another store', () => {
   const levelDb = async (): Promise<string> => {
     const dir = await directory();
     const level = new ClassicLevel(dir);
@@ -71,7 +71,7 @@ describe('a sound database of another store is called what it is', () => {
     ['LevelDB', levelDb, /LevelDB.*nori-lsm import --from classic-level/],
     ['RocksDB', rocksDb, /RocksDB/],
     ['LMDB', () => directory({ 'data.mdb': 'x', 'lock.mdb': '' }), /LMDB/],
-    ['a node of norikv-server', () => directory({ NORIKV: '{}', LOCK: '' }), /norikv-server/],
+    ['a norikv-server node', () => directory({ NORIKV: '{}', LOCK: '' }), /norikv-server/],
   ])('%s', async (_, make, message) => {
     const dir = await make();
     const before = await contentOf(dir);
@@ -82,7 +82,7 @@ describe('a sound database of another store is called what it is', () => {
     expect(await contentOf(dir)).toEqual(before);
   });
 
-  test('also without its CURRENT, and by the commands', async () => {
+  test('also without its CURRENT, and in the CLI', async () => {
     const dir = await levelDb();
     for (const command of ['verify', 'compact', 'dump']) {
       const stderr = await new Promise<string>((done) =>
@@ -98,7 +98,7 @@ describe('a sound database of another store is called what it is', () => {
   });
 });
 
-test('a database of ours whose CURRENT is damaged is still repaired', async () => {
+test('a nori-lsm database with a corrupt CURRENT is still repaired', async () => {
   const dir = join(await directory(), 'db');
   const db = await Lsm.open({ dir });
   await db.put('a', '1');

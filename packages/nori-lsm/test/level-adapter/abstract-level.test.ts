@@ -1,4 +1,4 @@
-// NoriLevel: abstract-level's own suite in a process of its own, and what that does not look at.
+// NoriLevel: the abstract-level test suite in a separate process, and behaviour that it does not cover.
 import { execFile } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -32,7 +32,7 @@ afterEach(async () => {
   for (const dir of dirs.splice(0)) await rm(dir, { recursive: true, force: true });
 });
 
-test('the suite of abstract-level passes whole', { timeout: 120_000 }, async () => {
+test('passes the whole abstract-level test suite', { timeout: 120_000 }, async () => {
   const { stdout } = await run(process.execPath, [fileURLToPath(new URL('./level-suite.mjs', import.meta.url))], {
     maxBuffer: 64 * 1024 * 1024,
   });
@@ -44,7 +44,7 @@ test('the suite of abstract-level passes whole', { timeout: 120_000 }, async () 
 });
 
 describe('values and keys', () => {
-  test('belong to the caller: changing them changes nothing in the store', async () => {
+  test('are copies that the caller may modify', async () => {
     const db = await open<Buffer, Buffer>({ keyEncoding: 'buffer', valueEncoding: 'buffer' });
     const key = Buffer.from('key');
     await db.put(key, Buffer.from('value'));
@@ -66,7 +66,7 @@ describe('values and keys', () => {
     await db.close();
   });
 
-  test('come in the encodings asked for, whatever they were written in', async () => {
+  test('are returned in the requested encoding', async () => {
     const db = await open();
     await db.put('ключ', 'значение');
     expect(await db.get(Buffer.from('ключ'), { keyEncoding: 'buffer' })).toBe('значение');
@@ -78,7 +78,7 @@ describe('values and keys', () => {
     await db.close();
   });
 
-  test('that were cut in the middle of a character are stored and found as in classic-level', async () => {
+  test('with lone surrogates behave as in classic-level', async () => {
     const dir = await directory();
     const cut = 'Trip to the coast 🌊'.slice(0, 19);
     const results = [];
@@ -104,7 +104,7 @@ describe('values and keys', () => {
     expect(results[1]).toEqual(results[0]);
   });
 
-  test('may live for a time only', async () => {
+  test('can have a TTL', async () => {
     let aheadMs = 0;
     const clock = { ...systemClock, now: () => systemClock.now() + aheadMs };
     const db = await open({ clock });
@@ -126,7 +126,7 @@ describe('iterators', () => {
     return db;
   };
 
-  test('see the database as it was when they were made, or as a snapshot has it', async () => {
+  test('see the database as of their creation or snapshot', async () => {
     const db = await filled();
     const snapshot = db.snapshot();
     const iterator = db.keys({ gte: 'f' });
@@ -143,7 +143,7 @@ describe('iterators', () => {
     await db.close();
   });
 
-  test('take bounds, a direction and a limit, and no other way to choose: what nori-lsm knows beyond that is no option of theirs', async () => {
+  test('accept bounds, direction and limit, and ignore the other options of nori-lsm', async () => {
     const db = await filled();
     const sublevel = db.sublevel('x');
     await sublevel.batch([...'abc'].map((key) => ({ type: 'put' as const, key, value: key })));
@@ -154,7 +154,7 @@ describe('iterators', () => {
     await db.close();
   });
 
-  test('of which the making fails keep no database from being closed', async () => {
+  test('that fail to open do not prevent closing the database', async () => {
     const db = await filled();
     await db.lsm.close();
     expect(() => db.iterator()).toThrow(expect.objectContaining({ code: 'LEVEL_DATABASE_NOT_OPEN' }));
@@ -164,7 +164,7 @@ describe('iterators', () => {
     await db.close();
   });
 
-  test('and hasMany keep a snapshot until they are done, though it is closed meanwhile', async () => {
+  test('and hasMany keep using a snapshot that is closed meanwhile', async () => {
     const db = await open({ durability: 'os', memtableBytes: 65_536, tableBytes: 65_536 });
     const keys = Array.from({ length: 60_000 }, (_, i) => `key${i}`);
     for (let from = 0; from < keys.length; from += 5000) {
@@ -175,7 +175,7 @@ describe('iterators', () => {
       await db.batch(keys.slice(from, from + 5000).map((key) => ({ type: 'del' as const, key })));
     }
     await db.lsm.flush();
-    // Asked over and over, so that some of it is under way while the compaction, which begins after the close, takes what was deleted.
+    // Repeat the reads, so that some are in flight while the compaction after the close drops the deleted entries.
     const found = db.hasMany([...keys, ...keys, ...keys, ...keys], { snapshot });
     const closed = snapshot.close();
     await db.compactRange('', '');
@@ -184,7 +184,7 @@ describe('iterators', () => {
     await db.close();
   });
 
-  test('seek within their range, and end outside of it', async () => {
+  test('seek within their range, and end after a seek outside it', async () => {
     const db = await filled();
     const up = db.keys({ gt: 'b', lte: 'g' });
     up.seek('e');
@@ -203,7 +203,7 @@ describe('iterators', () => {
     await db.close();
   });
 
-  test('stop in the middle of a long read when they are aborted', async () => {
+  test('stop during a long read when aborted', async () => {
     const db = await open({ durability: 'os' });
     for (let from = 0; from < 60_000; from += 1000) {
       await db.batch(
@@ -219,7 +219,7 @@ describe('iterators', () => {
 });
 
 describe('errors', () => {
-  test('have the codes of the family, and the error of the store as cause', async () => {
+  test('have Level codes, with the LsmError as cause', async () => {
     const db = await open();
     await expect(new NoriLevel(db.location).open()).rejects.toMatchObject({
       code: 'LEVEL_DATABASE_NOT_OPEN',
@@ -237,7 +237,7 @@ describe('errors', () => {
     expect(() => new NoriLevel('')).toThrow(TypeError);
   });
 
-  test('refuse keys and values that are too large, and nothing is written', async () => {
+  test('reject oversized keys and values without writing anything', async () => {
     const db = await open();
     await expect(db.put('k'.repeat(70_000), '')).rejects.toMatchObject({ code: 'LSM_KEY_TOO_LARGE' });
     await expect(db.put('k', null as never)).rejects.toMatchObject({ code: 'LEVEL_INVALID_VALUE' });
@@ -247,7 +247,7 @@ describe('errors', () => {
   });
 });
 
-test('everything is there after closing and opening again; compaction goes through the same door', async () => {
+test('data survives reopening and compactRange', async () => {
   const db = await open();
   await db.put('a', '1', { sync: true });
   await db.sublevel('users').put('b', '2');
@@ -260,7 +260,7 @@ test('everything is there after closing and opening again; compaction goes throu
   await db.close();
 });
 
-test('options of classic-level are taken, by the types too, and change nothing', async () => {
+test('classic-level options are accepted, also by the types, and ignored', async () => {
   const db = await open({ cacheSize: 8_388_608, writeBufferSize: 4_194_304, maxOpenFiles: 100, multithreading: true });
   await db.batch().put('a', '1').put('b', '2', { ttlMs: 60_000 }).write();
   const read = { fillCache: false } as const;
@@ -278,7 +278,7 @@ test('options of classic-level are taken, by the types too, and change nothing',
   await db.close();
 });
 
-test('compression may be told as classic-level is told: whether, not how', async () => {
+test('compression accepts a boolean, as in classic-level', async () => {
   for (const [compression, smaller] of [
     [false, false],
     [true, true],
@@ -295,7 +295,7 @@ test('compression may be told as classic-level is told: whether, not how', async
   }
 });
 
-test('a database of which the closing fails tells so once, and is closed', async () => {
+test('a failed close is reported once and leaves the database closed', async () => {
   const fs = new MemoryFileSystem();
   const db = new NoriLevel('/level', { fs });
   await db.put('a', '1');
@@ -312,7 +312,7 @@ test('a database of which the closing fails tells so once, and is closed', async
   await db.close();
 });
 
-test('level-read-stream, which knows abstract-level only, reads it', async () => {
+test('works with level-read-stream', async () => {
   const db = await open({ durability: 'os' });
   await db.batch(
     Array.from({ length: 2500 }, (_, i) => ({ type: 'put' as const, key: `${i + 10_000}`, value: `v${i}` })),
@@ -329,7 +329,7 @@ test('level-read-stream, which knows abstract-level only, reads it', async () =>
   await db.close();
 });
 
-test('multithreading is said to be none where a second opener is refused', async () => {
+test('the lock error explains that multithreading is unsupported', async () => {
   const first = await open();
   const second = new NoriLevel(first.location, { multithreading: true });
   const error = await second.open().catch((thrown: Error) => thrown);

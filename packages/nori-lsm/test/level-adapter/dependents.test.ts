@@ -1,4 +1,4 @@
-// NoriLevel beneath packages of others, which know abstract-level only. See also level-read-stream in abstract-level.test.ts.
+// Runs third-party abstract-level packages on NoriLevel. level-read-stream is in abstract-level.test.ts.
 import { mkdtemp, rm } from 'node:fs/promises';
 import { register } from 'node:module';
 import { tmpdir } from 'node:os';
@@ -27,17 +27,17 @@ afterAll(async () => {
   for (const dir of dirs.splice(0)) await rm(dir, { recursive: true, force: true });
 });
 
-/** Everything happens in tables and compactions, too. */
+/** Small sizes, so that flushes and compactions happen too. */
 const SMALL = { durability: 'os', memtableBytes: 64 * 1024, l0Trigger: 2, tableBytes: 16 * 1024 } as const;
 
 const datastore = (dir: string, options: NoriLevelOptions<string, Uint8Array> = {}): LevelDatastore => {
   const db = new NoriLevel<string, Uint8Array>(dir, { keyEncoding: 'utf8', valueEncoding: 'view', ...options });
-  // It is typed for `level`, and takes what has the methods.
+  // It is typed for `level`, but accepts any object with those methods.
   return new LevelDatastore(db as never);
 };
 
-// The suite of interface-datastore is written for mocha's globals, and for an assertion library that brings a whole tool chain and lets
-// assertions be called: `expect(x).to.be.true()`.
+// The interface-datastore suite expects mocha's globals and a heavyweight assertion library with callable assertions,
+// such as `expect(x).to.be.true()`.
 const mochaIt = (name: string, body: () => Promise<void>) => it(name, () => body.call({ timeout: () => {} }));
 const mocha = { describe, it: mochaIt, before: beforeAll, after: afterAll, beforeEach, afterEach };
 for (const name of ['true', 'false'] as const) {
@@ -96,7 +96,7 @@ test('datastore-level: batches, queries and streams over tables, and after openi
 const factory = new DataFactory();
 const TERMS: readonly TermName[] = ['subject', 'predicate', 'object', 'graph'];
 
-/** Few names, so that patterns find some. */
+/** Few names, so that patterns have matches. */
 const randomQuad = (rng: Rng) =>
   factory.quad(
     factory.namedNode(`http://example.org/s${rng.int(8)}`),
@@ -107,7 +107,7 @@ const randomQuad = (rng: Rng) =>
     rng.chance(0.3) ? factory.defaultGraph() : factory.namedNode(`http://example.org/g${rng.int(3)}`),
   );
 
-/** The types of abstract-level tell its classes apart by their additional methods, classic-level's too. */
+/** The types of abstract-level distinguish subclasses by their extra methods, as with classic-level. */
 const openQuads = async (backend: NoriLevel | MemoryLevel): Promise<Quadstore> => {
   const store = new Quadstore({ backend: backend as never, dataFactory: factory });
   await store.open();
@@ -133,7 +133,7 @@ const randomPattern = (rng: Rng): Pattern => {
   return pattern as Pattern;
 };
 
-/** One change, the same to each store. */
+/** Applies one change to each store. */
 const randomChange = (rng: Rng): ((store: Quadstore) => Promise<unknown>) => {
   const quads = Array.from({ length: 1 + rng.int(30) }, () => randomQuad(rng));
   const others = Array.from({ length: 1 + rng.int(10) }, () => randomQuad(rng));
@@ -150,7 +150,7 @@ const randomChange = (rng: Rng): ((store: Quadstore) => Promise<unknown>) => {
     });
 };
 
-test('quadstore (RDF) answers as it does over memory-level, under random changes, queries and restarts', async () => {
+test('quadstore (RDF) behaves as on memory-level under random changes, queries and restarts', async () => {
   const seed = seedFromEnv();
   await withSeed(seed, async () => {
     const rng = new Rng(seed);
@@ -171,7 +171,7 @@ test('quadstore (RDF) answers as it does over memory-level, under random changes
         ...(rng.chance(0.3) ? { reverse: true } : {}),
         ...(rng.chance(0.2) ? { order: [TERMS[rng.int(4)]!] } : {}),
       };
-      // There are combinations that it refuses.
+      // It rejects some combinations.
       const ask = (of: Quadstore) => of.get(pattern, options).catch((error: Error) => error.message);
       expect(await ask(store)).toEqual(await ask(expected));
     }

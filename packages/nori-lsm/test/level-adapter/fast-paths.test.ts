@@ -1,4 +1,4 @@
-// The short ways of NoriLevel past abstract-level: who takes them can tell from nothing but the time.
+// The fast paths of NoriLevel must differ from abstract-level only in speed.
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -21,7 +21,7 @@ const filled = async (entries: number): Promise<NoriLevel> => {
   return db;
 };
 
-/** How often others get their turn while `work` is done. */
+/** Counts the event loop iterations during `work`. */
 const turnsIn = async (work: () => Promise<unknown>): Promise<number> => {
   let turns = 0;
   const count = (): void => {
@@ -41,7 +41,7 @@ afterEach(async () => {
 });
 
 describe('clear', () => {
-  test('gives others their turn while it passes what is deleted', async () => {
+  test('yields while it skips deleted entries', async () => {
     const db = await filled(100_000);
     const keys = await db.keys().all();
     const last = keys.at(-1)!;
@@ -55,7 +55,7 @@ describe('clear', () => {
 });
 
 describe('for await over an iterator', () => {
-  test('counts, goes where it is sent, and shares its place with other calls', async () => {
+  test('counts entries, follows seeks and shares its position with other calls', async () => {
     const db = await filled(9);
     const iterator = db.iterator();
     const seen: string[] = [];
@@ -72,7 +72,7 @@ describe('for await over an iterator', () => {
     await db.close();
   });
 
-  test('is told when the iterator, or the database, is closed or busy meanwhile', async () => {
+  test('fails if the iterator or database is closed or busy meanwhile', async () => {
     const db = await filled(3000);
     const read = async (iterator: ReturnType<typeof db.iterator>, meanwhile: () => void): Promise<void> => {
       for await (const _ of iterator) meanwhile();
@@ -81,7 +81,7 @@ describe('for await over an iterator', () => {
     await expect(read(closed, () => void closed.close())).rejects.toEqual(coded('LEVEL_ITERATOR_NOT_OPEN'));
     const busy = db.iterator();
     let reading: Promise<unknown> = Promise.resolve();
-    // So many that it takes several turns.
+    // Enough to take several event loop iterations.
     const busied = read(busy, () => (reading = busy.nextv(3000)));
     await expect(Promise.all([busied, reading])).rejects.toEqual(coded('LEVEL_ITERATOR_BUSY'));
     await reading;
@@ -90,7 +90,7 @@ describe('for await over an iterator', () => {
     await closing;
   });
 
-  test('gives what can be decoded, then fails', async () => {
+  test('returns entries until one fails to decode', async () => {
     const db = await filled(2);
     await db.put('k102', 'no JSON');
     const seen: unknown[] = [];
@@ -102,7 +102,7 @@ describe('for await over an iterator', () => {
     await db.close();
   });
 
-  test('gives others their turn', async () => {
+  test('yields to the event loop', async () => {
     const db = await filled(20_000);
     expect(
       await turnsIn(async () => {
@@ -113,7 +113,7 @@ describe('for await over an iterator', () => {
   });
 });
 
-test('however an iterator is read, it gives others their turn while it passes what is deleted', async () => {
+test('every way of reading an iterator yields while it skips deleted entries', async () => {
   const db = await filled(50_000);
   const keys = await db.keys().all();
   const last = [keys.at(-1)!, await db.get(keys.at(-1)!)];
@@ -133,7 +133,7 @@ test('however an iterator is read, it gives others their turn while it passes wh
 });
 
 describe('writes', () => {
-  test('tell listeners and hooks, from the moment on in which there are some', async () => {
+  test('notify listeners and hooks as soon as there are any', async () => {
     const db = await open();
     await db.put('before', '1');
     const told: string[] = [];
@@ -154,7 +154,7 @@ describe('writes', () => {
     await db.close();
   });
 
-  test('are refused as abstract-level refuses them, whole', async () => {
+  test('are rejected atomically, as by abstract-level', async () => {
     const db = await open();
     const none = undefined as unknown as string;
     await expect(db.put(none, 'value')).rejects.toEqual(coded('LEVEL_INVALID_KEY'));
@@ -171,7 +171,7 @@ describe('writes', () => {
     await expect(db.get('key')).rejects.toEqual(coded('LEVEL_DATABASE_NOT_OPEN'));
   });
 
-  test('keep to encodings, sublevels and times to live, given for all or for one', async () => {
+  test('honour encodings, sublevels and TTLs per batch or per operation', async () => {
     const db = await open<string, unknown>({ valueEncoding: 'json' });
     const sublevel = db.sublevel<string, string>('sub', {});
     await db.batch([
@@ -191,7 +191,7 @@ describe('writes', () => {
     await db.close();
   });
 
-  test('take nothing from operations that nori-lsm alone knows, whichever way they go', async () => {
+  test("ignore nori-lsm's own operation fields on every path", async () => {
     const db = await open();
     const sublevel = db.sublevel('sub');
     await db.lsm.openKeyspace('users');

@@ -1,4 +1,4 @@
-// Runs abstract-level's own test suite on NoriLevel, as built. Prints TAP; exit code 0 if all of it passes.
+// Runs the abstract-level test suite on the built NoriLevel. Prints TAP, and exits with 0 if it passes.
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -82,7 +82,7 @@ test('an edit decodes to what was encoded', () => {
   expect(decodeEdit(encodeEdit(edit(5)))).toEqual(edit(5));
 });
 
-test('an unknown field with an even id is skipped, one with an odd id refused', () => {
+test('skips an unknown field with an even ID and rejects one with an odd ID', () => {
   const field = (id: number): Uint8Array => {
     const bytes = new Uint8Array(4);
     writeVarint(bytes, 0, id);
@@ -90,12 +90,12 @@ test('an unknown field with an even id is skipped, one with an odd id refused', 
     return new Uint8Array([...encodeEdit({ nextNumber: 7 }), ...bytes]);
   };
   expect(decodeEdit(field(40)).nextNumber).toBe(7);
-  // The field that version 1 wrote at first and never needed.
+  // An obsolete field that early builds of version 1 wrote.
   expect(decodeEdit(field(15)).nextNumber).toBe(7);
   expect(() => decodeEdit(field(41))).toThrow(expect.objectContaining({ code: 'LSM_UNSUPPORTED_VERSION' }));
 });
 
-test('what was appended is there after closing, and after a crash', async () => {
+test('appended edits survive a close and a crash', async () => {
   const { fs, manifest } = await build(20);
   const expected = summary(manifest.state);
   const crashed = fs.crash(new Rng(1));
@@ -104,7 +104,7 @@ test('what was appended is there after closing, and after a crash', async () => 
   expect(summary((await reopen(crashed)).state)).toEqual(expected);
 });
 
-test('a database that was closed in order goes on in its file; after a crash a new file is begun', async () => {
+test('reuses the file after a clean close and starts a new one after a crash', async () => {
   const { fs, manifest } = await build(3);
   const killed = fs.kill();
   await manifest.close();
@@ -113,7 +113,7 @@ test('a database that was closed in order goes on in its file; after a crash a n
   expect(await killed.readdir(DIR)).toEqual(['CURRENT', manifestName(2)]);
 });
 
-test('a large manifest is rewritten as its state', async () => {
+test('a large manifest is rewritten as a snapshot', async () => {
   const { fs, manifest } = await build(0);
   const big = new Uint8Array(300_000);
   for (let i = 0; i < 20; i++) await manifest.append({ marks: [[1, big.fill(i)]] });
@@ -123,7 +123,7 @@ test('a large manifest is rewritten as its state', async () => {
   expect(Buffer.compare((await reopen(fs)).state.marks.get(1)!, big)).toBe(0);
 });
 
-test('a record that was never acknowledged is cut off', async () => {
+test('a torn record is discarded', async () => {
   const { fs, manifest } = await build(5);
   const expected = summary(manifest.state);
   const name = manifestName(1);
@@ -136,7 +136,7 @@ test('a record that was never acknowledged is cut off', async () => {
   }
 });
 
-test('an acknowledgement of which a crash kept only the part in the page of the next record is no damage', async () => {
+test('a torn acknowledgement before a valid record is not corruption', async () => {
   const { fs, manifest } = await build(5);
   const name = manifestName(1);
   const before = await readWhole(fs, `${DIR}/${name}`);
@@ -151,7 +151,7 @@ test('an acknowledgement of which a crash kept only the part in the page of the 
   }
 });
 
-test('no flipped bit goes unnoticed: the state is the same, or opening fails with file and offset', async () => {
+test('any flipped bit either leaves the state unchanged or fails with file and offset', async () => {
   const seed = seedFromEnv();
   await withSeed(seed, async () => {
     const rng = new Rng(seed);
@@ -207,7 +207,7 @@ test('random payloads decode or fail with a typed error', async () => {
   });
 });
 
-test('after a failed sync the change goes to a new file, however often that fails, and nothing is lost', async () => {
+test('after repeated failed syncs the edit goes to a new file and nothing is lost', async () => {
   for (const on of ['create', 'write', 'datasync', 'rename', 'sync-dir'] as const) {
     for (const after of [0, 1, 2]) {
       const { fs, manifest } = await build(3);

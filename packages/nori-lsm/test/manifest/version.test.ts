@@ -1,4 +1,4 @@
-// A version refuses tables that reads would not find their way in.
+// The invariant checks of a version.
 import { expect, test } from 'vitest';
 import { Version } from '../../src/manifest/version.js';
 import type { Table } from '../../src/table/table.js';
@@ -13,7 +13,7 @@ const table = (number: number, smallest: string, largest: string): Table => {
   } as unknown as Table;
 };
 
-test('tables of a level below the first do not overlap', () => {
+test('tables in a level below L0 must not overlap', () => {
   const version = Version.empty().edited(new Set(), [{ level: 1, table: table(1, 'a', 'c') }]);
   expect(version.edited(new Set(), [{ level: 1, table: table(2, 'd', 'e') }]).tablesIn(1)).toHaveLength(2);
   expect(version.edited(new Set(), [{ level: 0, table: table(3, 'b', 'e') }]).tablesIn(0)).toHaveLength(1);

@@ -7,7 +7,7 @@ import { utf8 } from '../support.js';
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
-test('memory grows in two steps, of which none copies more than a mebibyte', () => {
+test('an arena grows in two steps, neither of which copies more than 1 MiB', () => {
   const pool = new ArenaPool(32 * MIB, 2);
   expect(pool.take(100).byteLength).toBe(64 * KIB);
   expect(pool.grow(64 * KIB, 65 * KIB).byteLength).toBe(MIB);
@@ -16,13 +16,13 @@ test('memory grows in two steps, of which none copies more than a mebibyte', () 
   expect(pool.grow(64 * KIB, 2 * MIB).byteLength).toBe(32 * MIB);
 });
 
-test('what is needed beyond the full size is given, and nothing is larger without need', () => {
+test('an arena exceeds the full size only when needed', () => {
   const pool = new ArenaPool(2048, 2);
   expect(pool.take(100).byteLength).toBe(2048);
   expect(pool.grow(2048, 5000).byteLength).toBe(8192);
 });
 
-test('memory of full size is used again, other memory is not kept', () => {
+test('only full-size arenas are reused', () => {
   const pool = new ArenaPool(2 * MIB, 1);
   const full = new SharedArrayBuffer(2 * MIB);
   pool.give(full);
@@ -33,7 +33,7 @@ test('memory of full size is used again, other memory is not kept', () => {
   expect(pool.take(100).byteLength).toBe(64 * KIB);
 });
 
-test('the executor is told once of a flush to come, when the memtable has grown, and not within the write', async () => {
+test('executor.prepare is called once when the memtable grows, outside the write', async () => {
   const fs = new MemoryFileSystem();
   let prepared = 0;
   const executor = { ...inlineExecutor(fs), prepare: () => void prepared++ };
@@ -52,19 +52,19 @@ test('the executor is told once of a flush to come, when the memtable has grown,
   await db.close();
 });
 
-test('an idle database gives back what only the next load needs', async () => {
+test('releaseMemory frees the memory of an idle database', async () => {
   const fs = new MemoryFileSystem();
   let released = 0;
   const executor = { ...inlineExecutor(fs), releaseMemory: () => void released++ };
   const db = await Lsm.open({ dir: '/db', fs, wal: false, executor, memtableBytes: 4 * MIB });
   db.apply(new WriteBatch().put(utf8('small'), new Uint8Array(100)));
   await db.releaseMemory();
-  // Not worth a table.
+  // Too little to be worth a flush.
   expect([db.stats().flushes, released]).toEqual([0, 1]);
   db.apply(new WriteBatch().put(utf8('large'), new Uint8Array(2 * MIB)));
   await db.releaseMemory();
   expect([db.stats().flushes, db.stats().memtableBytes, released]).toEqual([1, 0, 2]);
-  // Else the next write would find memory of full size, used or not.
+  // Otherwise the next write would get a full-size arena.
   db.apply(new WriteBatch().put(utf8('next'), new Uint8Array(100)));
   await db.releaseMemory();
   expect(db.stats().flushes).toBe(1);

@@ -1,4 +1,4 @@
-// What the tests of the memtable's tree share: entries as plain objects, and what a tree holds as such.
+// Helpers for the B+ tree tests: entries as plain objects.
 import { compareKeys } from '../../src/base/bytes.js';
 import { BTree, BTreePosition, EMPTY_BYTES } from '../../src/memtable/btree.js';
 import { hex } from '../support.js';

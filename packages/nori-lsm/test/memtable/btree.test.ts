@@ -21,7 +21,7 @@ const downwards = (tree: BTree): unknown[] => {
   return found;
 };
 
-/** Checks a tree against the entries it should have: both walks, and seeks of some keys at some sequence numbers. */
+/** Checks a tree against the expected entries: iteration in both directions, and some seeks. */
 const check = (tree: BTree, entries: Entry[], rng: Rng, keys: readonly Uint8Array[], seeks: number): void => {
   entries.sort(order);
   const expected = entries.map(describeEntry);
@@ -48,7 +48,7 @@ const check = (tree: BTree, entries: Entry[], rng: Rng, keys: readonly Uint8Arra
   }
 };
 
-/** Ways to make keys that are hard in different places: the words, their skips, versions, lengths. */
+/** Key generators that stress prefix words, skips, versions and lengths. */
 const KEYS: Record<string, (rng: Rng) => Uint8Array[]> = {
   'keys that are prefixes of each other': (rng) => hardKeys(rng, 300),
   'few keys with many versions': (rng) => hardKeys(rng, 4),
@@ -77,7 +77,7 @@ const KEYS: Record<string, (rng: Rng) => Uint8Array[]> = {
 };
 
 for (const [name, makeKeys] of Object.entries(KEYS)) {
-  test(`keeps entries in order, finds versions, takes entries back: ${name}`, async () => {
+  test(`orders, finds and removes entries: ${name}`, async () => {
     const seed = seedFromEnv();
     await withSeed(seed, () => {
       const rng = new Rng(seed);
@@ -112,7 +112,7 @@ for (const [name, makeKeys] of Object.entries(KEYS)) {
   });
 }
 
-test('a search compares few entries where the keys of many groups begin alike', () => {
+test('a search compares few entries when many groups of keys share prefixes', () => {
   const rng = new Rng(2);
   const keyOf = (group: number, i: number): Uint8Array =>
     Uint8Array.of(group >> 8, group & 0xff, ...utf8(`user:${String(i).padStart(12, '0')}`));
@@ -125,7 +125,7 @@ test('a search compares few entries where the keys of many groups begin alike', 
     for (let i = 0; i < 5000; i++) tree.find(choose(), NEWEST);
     return compared.mock.calls.length / 5000;
   };
-  // 4.7 and 4.2 with leaves split in the middle and parted by whole keys.
+  // Splitting leaves in the middle, with whole keys as separators, gives 4.7 and 4.2.
   const present = comparisons(() => rng.pick(keys));
   const absent = comparisons(() => keyOf(rng.int(1024), rng.int(100_000)));
   compared.mockRestore();
@@ -155,14 +155,14 @@ test('ascending and descending inserts, and runs in the middle, end up in order'
     );
     bytes[name] = tree.usedBytes / numbers.length;
   }
-  // Full leaves: 12 bytes a slot beside the entry's 20 and its data's 20.
+  // Full leaves: 12 bytes per slot, 20 per entry and 20 of data.
   expect(bytes.up).toBeLessThan(54);
 });
 
-test('a key is not taken for its neighbours: two groups whose inner nodes each skip a beginning of their own', () => {
+test('finds keys in two groups whose inner nodes skip different prefixes', () => {
   const tree = growingTree();
   const name = (stem: string, i: number): Uint8Array => utf8(stem + String(i).padStart(12, '0'));
-  // Ascending inserts fill nodes: the first 65 leaves of 64 are the first inner node, which is wholly of the first group.
+  // Ascending inserts fill nodes. The first inner node has 65 leaves of 64 entries, all from the first group.
   const numbers: [string, number][] = [];
   for (let i = 0; i < 64 * 65; i++) numbers.push(['group-aaaaaaaa/', i]);
   for (let i = 0; i < 64 * 65 * 6; i++) numbers.push(['group-bbbbbbbb/', 1000 + i]);
@@ -190,7 +190,7 @@ test('a key is not taken for its neighbours: two groups whose inner nodes each s
   );
 });
 
-test('takes keys of 64 KiB that differ in their last byte', () => {
+test('supports 64 KiB keys that differ in their last byte', () => {
   const tree = growingTree();
   const entries = Array.from({ length: 100 }, (_, i) => {
     const key = new Uint8Array(65_535).fill(7);
@@ -207,7 +207,7 @@ test('takes keys of 64 KiB that differ in their last byte', () => {
   );
 });
 
-test('another thread finds the same: all there is lies in the memory', () => {
+test('a tree attached to the same buffer has the same entries', () => {
   const rng = new Rng(3);
   const tree = growingTree();
   const entries = Array.from({ length: 3000 }, (_, i) => put(rng.bytes(9), i + 1));
@@ -231,13 +231,13 @@ test('the same inserts build the same bytes', () => {
   expect(Buffer.compare(build(), build())).toBe(0);
 });
 
-test('values come out of shared memory', () => {
+test('values are copied out of shared memory', () => {
   const tree = growingTree();
   insert(tree, put(utf8('k'), 1, new Uint8Array(100)));
   expect(tree.copyValue(tree.find(utf8('k'), 1)).buffer).toBeInstanceOf(ArrayBuffer);
 });
 
-test('a source keeps its place while entries come and go around it', async () => {
+test('an iterator keeps its position while entries are inserted and removed', async () => {
   const seed = seedFromEnv();
   await withSeed(seed, () => {
     const rng = new Rng(seed);
@@ -258,7 +258,7 @@ test('a source keeps its place while entries come and go around it', async () =>
         entries.push(entry);
       }
       if (rng.chance(0.2)) {
-        // Sometimes the very entry it stands on.
+        // Sometimes remove the iterator's current entry.
         const gone =
           rng.chance(0.3) && at !== undefined ? at : rng.pick(entries.length > 0 ? entries : [put(utf8('x'), 0)]);
         tree.remove(gone.key, 0, gone.key.length, gone.seq);

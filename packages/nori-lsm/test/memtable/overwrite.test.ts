@@ -1,4 +1,4 @@
-// Writes without an own log: the new version of a key takes the place of the one before it, unless somebody may still ask for that.
+// Without a WAL, a new version of a key overwrites the old one in the memtable unless a reader needs it.
 import { MemoryFileSystem } from 'nori-io/memory';
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
@@ -15,7 +15,7 @@ interface Version extends Entry {
   readonly hasRoom: boolean;
 }
 
-test('a tree keeps the versions that may be asked for, and one newer one of each key', async () => {
+test('keeps the pinned versions of each key and one newer version', async () => {
   const seed = seedFromEnv();
   await withSeed(seed, () => {
     const rng = new Rng(seed);
@@ -43,7 +43,7 @@ test('a tree keeps the versions that may be asked for, and one newer one of each
   });
 });
 
-test('a source that stands on a version finds its place again when that is replaced', () => {
+test('an iterator finds its position after its entry is overwritten', () => {
   const tree = growingTree();
   const put = (key: string, seq: number): void => tree.put(utf8(key), seq, 1, 0, utf8('v'), 0);
   for (const [at, key] of ['a', 'b', 'c'].entries()) put(key, at + 1);
@@ -54,7 +54,7 @@ test('a source that stands on a version finds its place again when that is repla
     const source = new MemtableIterator(tree);
     source.seek(utf8('b'), NEWEST);
     put('b', tree.seqOf(tree.find(utf8('b'), NEWEST)) + 10);
-    // Void positions: they are looked for again.
+    // Invalidate positions, so that the iterator has to seek again.
     put(`${expected}0`, 100);
     source[move]();
     const key = source.keyBytes.slice(source.keyStart, source.keyStart + source.keyLength);
@@ -62,7 +62,7 @@ test('a source that stands on a version finds its place again when that is repla
   }
 });
 
-test('snapshots and cursors show their moment, whatever is applied after it', async () => {
+test('snapshots and cursors keep their view through later overwrites', async () => {
   const seed = seedFromEnv();
   await withSeed(seed, async () => {
     const rng = new Rng(seed);
@@ -113,7 +113,7 @@ test('snapshots and cursors show their moment, whatever is applied after it', as
   });
 });
 
-test('keys that are written again and again do not fill a memtable, but what is written to one has a bound', async () => {
+test('overwrites do not fill a memtable, but its total written bytes are limited', async () => {
   const memtableBytes = 64 * 1024;
   const db = await Lsm.open({ dir: '/db', fs: new MemoryFileSystem(), wal: false, memtableBytes });
   const batch = new WriteBatch();
@@ -133,7 +133,7 @@ test('keys that are written again and again do not fill a memtable, but what is 
 test.each([
   ['a shorter value', (batch: WriteBatch, key: Uint8Array) => batch.put(key, new Uint8Array(999))],
   ['a delete', (batch: WriteBatch, key: Uint8Array) => batch.delete(key)],
-])('a value that comes after %s takes the place that its key has', async (_, between) => {
+])('a value written after %s reuses the space of its key', async (_, between) => {
   const db = await Lsm.open({ dir: '/db', fs: new MemoryFileSystem(), wal: false, memtableBytes: 64 * 1024 });
   const key = utf8('key');
   for (let i = 0; i < 50; i++) {
@@ -146,14 +146,14 @@ test.each([
   await db.close();
 });
 
-test('a batch that fails for want of memory leaves what was there, and nothing of itself', async () => {
+test('a batch that fails to allocate memory changes nothing', async () => {
   const db = await Lsm.open({ dir: '/db', fs: new MemoryFileSystem(), wal: false, memtableBytes: 8 * 1024 * 1024 });
   const Real = globalThis.SharedArrayBuffer;
   let failure: unknown;
   let acknowledged = 'v0';
   db.apply(new WriteBatch().put(utf8('kept'), utf8(acknowledged)));
   try {
-    // No more memory from here on, as in a process that has reached its limit.
+    // Allocations fail from here on, as in a process at its memory limit.
     globalThis.SharedArrayBuffer = class extends Real {
       constructor(length: number) {
         super(0);
@@ -174,7 +174,7 @@ test('a batch that fails for want of memory leaves what was there, and nothing o
   }
   expect(failure).toBeInstanceOf(RangeError);
   expect(text(db.getSync('kept'))).toBe(acknowledged);
-  // Sequence numbers of the batch that failed are taken again: nothing of it may come to light with the next one.
+  // The next batch reuses the failed batch's sequence numbers, which must not expose its entries.
   db.apply(new WriteBatch().put(utf8('a'), utf8('')).put(utf8('b'), utf8('')));
   expect(text(db.getSync('kept'))).toBe(acknowledged);
   await db.close();

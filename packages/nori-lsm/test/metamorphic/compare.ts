@@ -1,10 +1,10 @@
-// Comparing a database with its model. All of these throw an error that tells the difference.
+// Compares a database with its model. Each function throws an error that describes the difference.
 import { compareKeys } from '../../src/base/bytes.js';
 import type { Cursor, KeyedStore, Lsm } from '../../src/index.js';
 import { hex, text } from '../support.js';
 import type { HistoryView, KeyModel } from './model.js';
 
-/** What a power failure must leave. */
+/** What must survive a power failure. */
 export interface RecoveryPromise {
   /** Operations that must be there. */
   readonly durable: number;
@@ -14,8 +14,8 @@ export interface RecoveryPromise {
 }
 
 /**
- * Throws unless the database holds a prefix of the writes issued, with all that was promised.
- * @returns what it holds
+ * Throws unless the database holds a prefix of the issued writes that includes all durable ones.
+ * @returns its contents
  */
 export const checkRecovered = (
   db: Lsm,
@@ -48,15 +48,15 @@ export const checkRecovered = (
   return state;
 };
 
-/** A keyspace that batches write to beside the one of the run, and the key there. */
+/** A second keyspace that batches also write to, and the key in it. */
 export const OTHER = 'other';
 export const COUNTER = 'counter';
 
-/** A keyspace of the database; undefined: it is not there. */
+/** A keyspace of the database, if it exists. */
 export const storeIn = (db: Lsm, keyspace: string): KeyedStore | undefined =>
   keyspace === '' ? db : db.keyspaces().includes(keyspace) ? db.keyspace(keyspace) : undefined;
 
-/** The id of the mark that tells how many operations the tables hold. */
+/** The ID of the mark that counts the operations in the tables. */
 export const MARK_ID = 7;
 
 /** Throws unless the cursor shows exactly the entries in these slots; closes it. */
@@ -71,7 +71,7 @@ export const compareList = (cursor: Cursor, expected: readonly number[], model: 
   if (count < expected.length) throw new Error(`shows ${count} entries of ${expected.length}`);
 };
 
-/** Throws unless the cursor stands on the entry in this slot. */
+/** Throws unless the cursor is positioned on the entry in this slot. */
 export const compareEntry = (cursor: Cursor, slot: number, model: KeyModel): void => {
   if (compareKeys(cursor.key, model.keys[slot]!) !== 0) {
     throw new Error(`stands on ${hex(cursor.key)} instead of ${hex(model.keys[slot]!)}`);

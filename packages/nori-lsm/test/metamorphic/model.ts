@@ -1,5 +1,5 @@
-// What a database should hold, over a fixed set of keys: one slot for each, in key order, so that copies, ranges and
-// comparisons cost next to nothing. And the history of all writes, which a crash cuts back.
+// The expected contents of a database. Keys come from a fixed set with one slot each, in key order, which makes copies,
+// ranges and comparisons cheap. The write history is truncated after a crash.
 
 import { compareKeys } from '../../src/base/bytes.js';
 import type { RangeOptions } from '../../src/index.js';
@@ -16,11 +16,11 @@ export interface ModelWrite {
   readonly entry: ModelEntry | undefined;
 }
 
-/** True if `entry` shows at `nowMs`. */
+/** True if `entry` is visible at `nowMs`. */
 export const isLive = (entry: ModelEntry | undefined, nowMs: number): entry is ModelEntry =>
   entry !== undefined && (entry.expiresAtMs === 0 || entry.expiresAtMs > nowMs);
 
-/** See the top of the file. */
+/** The expected entry for each key. */
 export class KeyModel {
   /** In order. */
   readonly keys: readonly Uint8Array[];
@@ -70,7 +70,7 @@ interface WriteGroup {
   readonly count: number | undefined;
 }
 
-/** The history as it was at some moment, whatever becomes of it. */
+/** An immutable view of the history. */
 export class HistoryView {
   readonly #groups: readonly WriteGroup[];
 
@@ -78,7 +78,7 @@ export class HistoryView {
     this.#groups = groups;
   }
 
-  /** What operations up to `sequence` leave; undefined if that splits a group. */
+  /** The state after operation `sequence`; undefined if that splits a group. */
   stateAt(sequence: number, keys: readonly Uint8Array[]): KeyModel | undefined {
     const model = new KeyModel(keys);
     let end = 0;
@@ -96,9 +96,9 @@ export class HistoryView {
   }
 }
 
-/** All writes ever issued, in order; each group of them happens whole or not at all. */
+/** All issued writes, in order, as atomic groups. */
 export class History {
-  /** Grows in place, is cut into a new array: views stay good. */
+  /** Appended in place but truncated by copying, so that views stay valid. */
   #groups: WriteGroup[] = [];
 
   /** Operations so far: the sequence number of the last one. */
@@ -110,7 +110,7 @@ export class History {
     return new HistoryView(this.#groups);
   }
 
-  /** Adds a group, of so many operations for the database, and tells the sequence number of its last operation. */
+  /** Adds a group and returns the sequence number of its last operation. */
   add(writes: readonly ModelWrite[], operations = writes.length, count?: number): number {
     const end = this.sequence + operations;
     this.#groups.push({ end, writes, count });

@@ -1,16 +1,16 @@
-// Random options for a database: everything that changes how it works, and nothing that changes what it promises.
+// Random options that change how a database works, but not what it guarantees.
 
 import type { Clock, Compression } from 'nori-io';
 import type { Rng } from 'nori-testkit';
 import type { Durability, ExpirySource, KeyspaceSettings, LsmOptions } from '../../src/index.js';
 
-/** What a run keeps from one opening to the next. */
+/** The options that stay fixed across restarts. */
 export interface FixedOptions {
   readonly wal: boolean;
   readonly clock: Clock;
 }
 
-/** Options that make everything happen early. */
+/** Small sizes, so that flushes and compactions happen early. */
 export const randomOptions = (rng: Rng, { wal, clock }: FixedOptions): Omit<LsmOptions, 'dir' | 'fs'> => {
   const l0Trigger = rng.range(1, 5);
   const durabilities: readonly Durability[] = wal ? ['sync', 'batch', 'os', 'none'] : ['none'];
@@ -42,7 +42,7 @@ export const randomOptions = (rng: Rng, { wal, clock }: FixedOptions): Omit<LsmO
   };
 };
 
-/** Everything expires by the clock for readers, and for compactions up to a prefix. */
+/** Expiry by the clock for reads, and per prefix for compactions. */
 const expiryByPrefix = (clock: Clock, prefixes: number): ExpirySource => ({
   readNowMs: () => clock.now(),
   durableNowMs: () => ({ prefixBytes: 2, nowMs: new Float64Array(prefixes).fill(clock.now()) }),

@@ -1,8 +1,8 @@
-// Which steps a run takes. Runs that never do some things find what runs that do everything do not.
+// Chooses the steps of a run. Runs that omit some kinds of step find bugs that runs with all of them miss.
 import { Rng } from 'nori-testkit';
 import { STEPS } from './steps.js';
 
-/** A step of a run: its name, and the seed of all it draws. */
+/** A step's name and random seed. */
 export interface PlannedStep {
   readonly name: string;
   readonly seed: number;

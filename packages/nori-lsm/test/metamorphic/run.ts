@@ -1,7 +1,3 @@
-// One run: a database on a simulated disk beside its model. Knows how to write to both, how to compare them, and what
-// must be left after a restart, a killed process and a power failure.
-//
-//   write ─ history (in the order of the calls) ─ acknowledged: must survive   crash ─ history is cut to what was recovered
 import { MemoryFileSystem, type MemoryOperation } from 'nori-io/memory';
 import { SSTableWriter } from 'nori-sstable';
 import { Rng } from 'nori-testkit';
@@ -24,18 +20,18 @@ import { randomOptions, randomSettings } from './options.js';
 
 export const DIR = '/data/db';
 
-/** A cursor that stays open while the database goes on. */
+/** A cursor that stays open across steps. */
 export interface StandingCursor {
   readonly cursor: Cursor;
   readonly model: KeyModel;
   readonly options: RangeOptions;
-  /** Slot of the key it stands on; -1: on none. */
+  /** Slot of its current key; -1 if it is invalid. */
   at: number;
-  /** Where its last seek has said that the range ends. */
+  /** The `end` of its last seek. */
   end?: Uint8Array | undefined;
 }
 
-/** What a power failure or a kill has left, and what was promised in that moment. */
+/** The disk state after a power failure or kill, and the guarantees at that moment. */
 interface Aftermath {
   readonly fs: MemoryFileSystem;
   /** Operations that must be there, and those that must be there even if power fails next. */
@@ -45,7 +41,10 @@ interface Aftermath {
   readonly issued: number;
 }
 
-/** See the top of the file. Made by {@link Run.start}. */
+/**
+ * One run: a database on a simulated disk, and its model. Writes go to both. After a crash, acknowledged writes must
+ * have survived, and the history is truncated to what was recovered. Created by {@link Run.start}.
+ */
 export class Run {
   readonly keys: readonly Uint8Array[];
   readonly clock = new TestClock();
@@ -60,11 +59,11 @@ export class Run {
   store!: KeyedStore;
   /** Name of the keyspace; empty: the default one. */
   readonly keyspace: string;
-  /** There are keyspaces at all. */
+  /** Whether the run uses keyspaces. */
   readonly hasKeyspaces: boolean;
   #count = 0;
   fs = new MemoryFileSystem();
-  /** Called before each operation that changes the file system, in every life. */
+  /** Called before each mutating file operation, across restarts. */
   watch: ((operation: MemoryOperation) => void) | undefined;
   /** How often the database was opened. */
   lives = 0;
@@ -77,7 +76,7 @@ export class Run {
   /** Operations in the memtables up to each seal. */
   readonly #seals = new Map<number, number>();
   #aftermath: Aftermath | undefined;
-  /** Lets death strike when its operation comes. */
+  /** Triggers the scheduled crash when its file operation is reached. */
   #strike: (() => void) | undefined;
 
   private constructor(rng: Rng, wal = rng.chance(0.75)) {
@@ -109,7 +108,7 @@ export class Run {
     return this.wal ? ['sync', 'batch', 'os', 'none'] : ['none'];
   }
 
-  /** Issues one write, of so many operations for the database; `call` makes it happen. */
+  /** Issues one write through `call` and records its operations. */
   write(
     writes: readonly ModelWrite[],
     durability: Durability,
@@ -158,7 +157,7 @@ export class Run {
     for (const folder of wal ? [`${dir}/wal`, dir] : [dir]) await removeFiles(fs, folder);
   }
 
-  /** Takes prebuilt tables, written beside the database, which hold `entries` (ascending slots; cut into `parts` tables). */
+  /** Ingests `entries` (in ascending slots) as `parts` prebuilt tables. */
   async ingest(
     entries: readonly ModelWrite[],
     parts: number,
@@ -181,7 +180,7 @@ export class Run {
     for (const path of paths) await this.fs.unlink(path);
   }
 
-  /** Exports a range, takes the tables into another database, compares it with the model, and removes both. */
+  /** Exports a range, ingests it into another database, compares that with the model, and removes both. */
   async exportTables(
     range: KeyBounds,
     held: { readonly snapshot: Snapshot; readonly model: KeyModel } | undefined,
@@ -226,7 +225,7 @@ export class Run {
     if (this.#aftermath === undefined) this.#compareAll(this.#history.sequence, this.#history.sequence);
   }
 
-  /** Lets the machine, or only the process, die after `operations` more operations of the file system (0: now). */
+  /** Schedules a power failure or a kill after `operations` more file operations (0: now). */
   plantDeath(rng: Rng, isPowerFailure: boolean, operations: number): void {
     const { fs } = this;
     let left = operations;
@@ -244,12 +243,12 @@ export class Run {
     else this.#strike = strike;
   }
 
-  /** What a power failure in this moment must leave. */
+  /** What must survive a power failure now. */
   get promise(): { readonly durable: number; readonly issued: number; readonly history: HistoryView } {
     return { durable: this.#durable, issued: this.#history.sequence, history: this.#history.view() };
   }
 
-  /** If death struck: goes on with what it left. It may strike again before the database is open. */
+  /** Recovers from a crash, if one happened. Another may happen during recovery. */
   async recoverIfDead(rng: Rng): Promise<void> {
     for (let aftermath = this.#aftermath; aftermath !== undefined; aftermath = this.#aftermath) {
       this.#forget();
@@ -307,7 +306,7 @@ export class Run {
     };
   }
 
-  /** Cuts the history to what is there, and compares all of it. */
+  /** Truncates the history to the recovered state and compares everything. */
   #compareAll(promised: number, issued: number): void {
     const recovered = this.db.stats().lastSequence;
     const state = checkRecovered(this.db, { durable: promised, issued, history: this.#history.view() }, this);
@@ -317,14 +316,14 @@ export class Run {
     this.note(`  recovered ${recovered} of ${issued} operations, ${promised} promised`);
   }
 
-  /** Before the database closes: its cursors and snapshots end with it. */
+  /** Called before the database closes, which ends its cursors and snapshots. */
   #forget(): void {
     this.snapshots.length = 0;
     this.cursors.length = 0;
   }
 }
 
-/** Writes entries as tables of a folder, and tells their paths. */
+/** Writes entries as tables and returns their paths. */
 const writeTables = async (
   fs: MemoryFileSystem,
   dir: string,
@@ -339,7 +338,7 @@ const writeTables = async (
     const path = `${dir}/${i}.sst`;
     const writer = SSTableWriter.createSync({ fs, path, blockBytes: 256 });
     for (const { key, entry } of entries.slice(i, i + each)) {
-      // Whatever sequence number it has: the database gives its own.
+      // The database overrides the sequence number.
       writer.add(
         keys[key]!,
         7,

@@ -1,5 +1,4 @@
-// What a run may do. A step draws everything from its own source of randomness, so that a step can be left out of a
-// failing run without changing the others.
+// The steps of a run. Each has its own random source, so removing one from a failing run does not change the others.
 import type { Rng } from 'nori-testkit';
 import { compareKeys } from '../../src/base/bytes.js';
 import { rangeOf } from '../../src/base/key-range.js';
@@ -13,7 +12,7 @@ type Step = (run: Run, rng: Rng) => Promise<void> | void;
 
 const STANDING_MAX = 4;
 
-/** Each step, and how often it comes. */
+/** Each step and its weight. */
 export const STEPS: Readonly<Record<string, { readonly weight: number; readonly run: Step }>> = {
   put: {
     weight: 6,
@@ -74,7 +73,7 @@ export const STEPS: Readonly<Record<string, { readonly weight: number; readonly 
         { type: 'deleteRange', ...range },
         ...after.map(({ key, entry }) => operationOf(run, key, entry)),
       ];
-      // A range without keys of the run may still be one for the database.
+      // A range without any of the run's keys may still be non-empty for the database.
       const count = operations.length - (isEmptyRange(range) ? 1 : 0);
       const call = (): Promise<void> => run.store.batch(operations, { durability });
       if (count === 0) await call();
@@ -212,7 +211,7 @@ export const STEPS: Readonly<Record<string, { readonly weight: number; readonly 
     run: (run, rng) => {
       const expiries = run.model.entries.flatMap((entry) => (isLive(entry, run.nowMs) ? [entry.expiresAtMs] : []));
       const soon = Math.max(run.nowMs, rng.pick([0, ...expiries]));
-      // The very moment at which something expires is the one to get wrong.
+      // Test the exact moment of expiry, where off-by-one errors hide.
       run.clock.nowMs = rng.chance(0.3) ? soon : run.nowMs + rng.int(1500);
       run.note(`now ${run.clock.nowMs}`);
     },
@@ -249,7 +248,8 @@ export const STEPS: Readonly<Record<string, { readonly weight: number; readonly 
       const level = rng.chance(0.2) ? 0 : undefined;
       const parts = rng.range(1, 4);
       run.note(
-        `ingest ${slots} in ${parts} tables${replace ? ` in place of ${describe(replace)}` : ''}${level === 0 ? ' to L0' : ''}`,
+        `ingest ${slots} in ${parts} tables${replace ? ` in place of ${describe(replace)}` : ''}` +
+          (level === 0 ? ' to L0' : ''),
       );
       await run.ingest(entries, parts, replace, level);
     },
@@ -353,7 +353,7 @@ const compareEntries = (
   for (const [i, slot] of slots.entries()) compareValue(found[i]![1], run.model.get(slot, run.nowMs), slot, run.model);
 };
 
-/** Moves a cursor and where it should be. */
+/** Moves a cursor and its expected position. */
 const moveStanding = (run: Run, standing: StandingCursor, rng: Rng): string => {
   const { cursor, model, options } = standing;
   const { reverse = false } = options;

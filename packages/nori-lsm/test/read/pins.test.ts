@@ -1,4 +1,4 @@
-// Snapshots and cursors that were dropped without having been closed are reported, and what they held is let go.
+// Snapshots and cursors that are garbage-collected while open are reported and released.
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { MemoryFileSystem } from 'nori-io/memory';
@@ -10,7 +10,7 @@ import { TestClock, text } from '../support.js';
 setFlagsFromString('--expose_gc');
 const collect = runInNewContext('gc') as () => void;
 
-/** Monotonic time and short timers by hand. */
+/** A clock with manual monotonic time and short timers. */
 class HandClock extends TestClock {
   #elapsedMs = 0;
   readonly #timers = new Map<() => void, number>();
@@ -33,7 +33,7 @@ class HandClock extends TestClock {
 
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
-/** Collects until `isDone`; what is collected is told some turns later. */
+/** Runs the garbage collector until `isDone`. Finalizers run a few event loop iterations later. */
 const collectUntil = async (isDone: () => boolean): Promise<void> => {
   for (let i = 0; i < 200 && !isDone(); i++) {
     collect();
@@ -53,9 +53,9 @@ const setup = async (options: Partial<LsmOptions> = {}) => {
   return { db, clock, meter, leaks, tables };
 };
 
-test('a snapshot that is dropped is reported and let go', async () => {
+test('a leaked snapshot is reported and released', async () => {
   const { db, clock, meter, leaks } = await setup();
-  // In a function of its own, so that nothing of this one holds it.
+  // A separate function, so that no local variable keeps it alive.
   (() => void db.snapshot())();
   const kept = db.snapshot();
   await db.put('a', '2');
@@ -77,12 +77,12 @@ test('a snapshot that is dropped is reported and let go', async () => {
   await db.close();
 });
 
-test('a cursor and a scan that are dropped are reported, and the tables they held are let go', async () => {
+test('a leaked cursor and scan are reported, and their tables released', async () => {
   const { db, clock, meter, leaks, tables } = await setup();
   await db.put('b', '2');
   (() => void db.cursor())();
   await (async () => {
-    // Not to its end, and without `return`, as a loop would have called it.
+    // Abandon the scan without calling `return`, which a loop would do.
     await db.scan().next();
   })();
   await db.flush();
@@ -99,7 +99,7 @@ test('a cursor and a scan that are dropped are reported, and the tables they hel
   await db.close();
 });
 
-test('a leaked snapshot holds up compaction no longer than until it is collected', async () => {
+test('a leaked snapshot delays compaction only until it is collected', async () => {
   const { db, clock, leaks } = await setup({ autoCompact: true });
   (() => void db.snapshot())();
   await db.put('a', '2');
@@ -113,7 +113,7 @@ test('a leaked snapshot holds up compaction no longer than until it is collected
   await db.close();
 });
 
-test('what is closed in time is not reported, young or old, and is not watched', async () => {
+test('closed handles are neither reported nor left registered', async () => {
   const { db, clock, leaks } = await setup();
   const watched: object[] = [];
   const { register } = FinalizationRegistry.prototype;
@@ -146,7 +146,7 @@ test('what is closed in time is not reported, young or old, and is not watched',
   await db.close();
 });
 
-test('closing the database tells how many snapshots were open, closes cursors, and ends the watching', async () => {
+test('close reports open snapshots, closes cursors and stops leak detection', async () => {
   const { db, clock, meter, leaks } = await setup();
   const snapshots = [db.snapshot(), db.snapshot()];
   (() => void db.snapshot())();

@@ -1,11 +1,11 @@
-// Power failures at every operation of the file system, under loads with flushes, compactions and rotations of the log,
-// restarts and earlier deaths. Before each operation several crashes are taken, and each outcome that is new for that
-// operation is opened. With its own log: what is recovered is a prefix of the writes issued, and holds every one
-// acknowledged as durable. Without: it is exactly what the durable marks describe.
+// Power failures at every file operation, under workloads with flushes, compactions, WAL rotation, restarts and earlier
+// crashes. Several crashes are sampled before each operation, and each distinct outcome is opened. With a WAL, the
+// recovered state must be a prefix of the writes that includes every durable one. Without a WAL, it must match the
+// durable marks.
 //
-// The long form is
+// For a long run:
 //   NORI_CRASHES=1000000 npx vitest run packages/nori-lsm/test/recovery/crash.test.ts
-// A failure prints the seed (NORI_SEED) that repeats its run alone.
+// A failure prints the NORI_SEED that reproduces it.
 import { MemoryFileSystem, type MemoryOperation } from 'nori-io/memory';
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
@@ -37,14 +37,14 @@ const WRITING = [
   'compact',
 ].concat(['restart', 'powerFailure', 'kill']);
 
-/** What one crash left, and what was promised then. */
+/** The disk state after one crash, and the guarantees at that moment. */
 interface Crash {
   readonly fs: MemoryFileSystem;
   readonly operation: MemoryOperation;
   readonly promise: RecoveryPromise;
 }
 
-/** Counts what the loads did, to show that they did all that matters. */
+/** Coverage counters for the workloads. */
 class Tally {
   readonly pairs = new Set<string>();
   readonly operations = new Map<string, number>();
@@ -65,7 +65,7 @@ class Tally {
   }
 }
 
-/** Takes crashes before an operation; keeps the outcomes that were not seen at it before. */
+/** Samples crashes before an operation and keeps the distinct outcomes. */
 const takeCrashes = (run: Run, operation: MemoryOperation, rng: Rng, tally: Tally, taken: Crash[]): void => {
   const { promise, fs } = run;
   tally.count(operation);
@@ -92,13 +92,13 @@ const checkCrash = async ({ fs, operation, promise }: Crash, run: Run, rng: Rng)
   }
 };
 
-/** One load, all crashes of it. */
+/** Runs one workload and checks all its crashes. */
 const crashEverywhere = async (seed: number, wal: boolean, tally: Tally): Promise<void> => {
   const rng = new Rng(seed).fork();
   const taken: Crash[] = [];
   const lives = new Map<Lsm, LsmStats>();
   let run: Run | undefined;
-  // Nothing is promised before the database was opened for the first time.
+  // There are no guarantees before the first open.
   const watch = (operation: MemoryOperation): void => {
     if (run !== undefined) takeCrashes(run, operation, rng, tally, taken);
   };
@@ -160,14 +160,14 @@ for (const wal of [true, false]) {
     expect(tally.pairs.size).toBeGreaterThanOrEqual(pairs);
     expect(tally.flushes).toBeGreaterThan(tally.runs);
     expect(tally.compactions).toBeGreaterThan(tally.runs);
-    // Crashes came before each of these.
+    // Each of these operations was preceded by a crash.
     for (const name of wal ? [...EVERYWHERE, ...IN_THE_LOG] : EVERYWHERE) {
       expect([name, (tally.operations.get(name) ?? 0) > 0]).toEqual([name, true]);
     }
   });
 }
 
-test('a killed process loses nothing that was acknowledged, not even what was never synced', async () => {
+test('a killed process loses no acknowledged write, even if it was never synced', async () => {
   const fs = new MemoryFileSystem();
   const db = await Lsm.open({ dir: '/db', fs, durability: 'os', memtableBytes: 2048 });
   for (let i = 0; i < 200; i++) await db.put(`k${i}`, `v${i}`);

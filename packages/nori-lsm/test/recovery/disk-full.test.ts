@@ -1,5 +1,5 @@
-// A real file system that is really full: a small tmpfs, with worker threads. Where mounting is not allowed, the tests
-// are shown as skipped; with NORI_MUST_MOUNT=1 they fail there instead.
+// A full disk on a small tmpfs, with worker threads. The tests are skipped if mounting is not allowed, or fail with
+// NORI_MUST_MOUNT=1.
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { rm, writeFile } from 'node:fs/promises';
@@ -35,7 +35,7 @@ const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve)
 
 for (const wal of [true, false]) {
   test.skipIf(skipping(!canMount, 'run as root on Linux, to mount a tmpfs'))(
-    `a full disk refuses writes, reads go on, writes resume by themselves (wal: ${wal})`,
+    `on a full disk writes fail, reads work and writes resume automatically (wal: ${wal})`,
     {
       timeout: 120_000,
     },
@@ -57,7 +57,7 @@ for (const wal of [true, false]) {
         db.put(keyOf(written), VALUE).then(() => {
           written++;
         });
-      // One refusal may pass: a flush that ends gives up segments of the log. The disk is full when refusals go on.
+      // A single failure may be transient, because a flush frees WAL segments. The disk is full once failures persist.
       for (let refusals = 0; refusals < REFUSALS_IN_A_ROW && written < 10_000; ) {
         try {
           await put();

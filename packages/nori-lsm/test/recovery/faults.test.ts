@@ -1,16 +1,14 @@
-// Every fault a disk can show, injected, and the right answer to it: one block for each.
+// Injects each kind of disk fault and checks the response, in one block per fault.
 //
-// | fault | answer |
-// |---|---|
-// | torn tail of the log | cut at the first bad record |
-// | corruption below what was synced | refused, with file and offset |
-// | lost directory entry | every create and rename is followed by a sync of its directory |
-// | torn CURRENT | cannot happen; refused if it does |
-// | bit flip | noticed wherever it is, with the file; never a wrong value |
-// | no space | writes fail, reads go on, writes resume by themselves |
-// | failed fsync | never tried again on the same file; a failed log takes no writes until it is opened again |
-// | slow disk | an event and a metric |
-// | two processes on one directory | the second is refused and told who the first is; a dead one's lock is taken over |
+//   torn WAL tail              truncated at the first invalid record
+//   corruption of synced data  open fails with file and offset
+//   lost directory entry       every create and rename is followed by a directory sync
+//   torn CURRENT               cannot happen; open fails if it does
+//   bit flip                   detected and attributed to its file; never a wrong value
+//   no space                   writes fail, reads work, writes resume automatically
+//   failed fsync               never retried on the same file; a failed WAL rejects writes until reopened
+//   slow disk                  an event and a metric
+//   two processes              the second is rejected with the first one's identity; a dead one's lock is taken over
 import { spawn } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -46,8 +44,8 @@ const putAll = async (db: Lsm, entries: Record<string, string>): Promise<void> =
 
 const lastLogFile = async (fs: MemoryFileSystem): Promise<string> => (await namesOf(fs, /\.wal$/)).sort().at(-1)!;
 
-describe('torn tail of the log', () => {
-  test('is cut off, wherever in the last record it tore', async () => {
+describe('torn WAL tail', () => {
+  test('is truncated wherever the last record is torn', async () => {
     const fs = new MemoryFileSystem();
     const db = await open(fs);
     await putAll(db, numbered(5));
@@ -71,9 +69,9 @@ describe('torn tail of the log', () => {
   });
 });
 
-describe('corruption below what was synced', () => {
+describe('corruption of synced data', () => {
   for (const where of ['the same file', 'an older file'] as const) {
-    test(`of the log, in ${where}, refuses to open, with file and offset`, async () => {
+    test(`in ${where} of the WAL fails the open with file and offset`, async () => {
       const fs = new MemoryFileSystem();
       const db = await open(fs, { memtableBytes: 1 << 20 });
       await putAll(db, numbered(3));
@@ -96,7 +94,7 @@ describe('corruption below what was synced', () => {
         expect(error).toBeInstanceOf(LsmError);
         expect(error).toMatchObject({ code: 'LSM_CORRUPT_LOG', file: `${DIR}/${name}` });
         expect((error as LsmError).offset).toBeGreaterThan(0);
-        // Nothing was changed by the refusal.
+        // The failed open changed nothing.
         expect(Buffer.compare(await bytesOf(killed, name), damaged)).toBe(0);
       }
       await db.close();
@@ -105,7 +103,7 @@ describe('corruption below what was synced', () => {
 });
 
 describe('lost directory entry', () => {
-  /** Writes, flushes, rotates; everything in it is acknowledged as durable. */
+  /** Writes, flushes and rotates the WAL. Every write is acknowledged as durable. */
   const load = async (fs: Parameters<typeof open>[0], flushes = true): Promise<void> => {
     const db = await open(fs, { autoCompact: false, ...(flushes ? {} : { memtableBytes: 1 << 20 }) });
     await putAll(db, numbered(60));
@@ -125,7 +123,7 @@ describe('lost directory entry', () => {
     }
   };
 
-  test('with every sync of a directory, nothing is lost', async () => {
+  test('nothing is lost with all directory syncs in place', async () => {
     const fs = new MemoryFileSystem();
     await load(fs);
     expect(await holdsAll(crashWithout(fs))).toBe(true);
@@ -141,10 +139,10 @@ describe('lost directory entry', () => {
     ['a later file of the log', /000000[2-9]\.wal$/],
     ['a table', /\.sst$/],
   ] as const) {
-    test(`without the sync behind ${what}, a crash would lose it: the sync is needed, and made`, async () => {
+    test(`the directory sync after ${what} is necessary, and is made`, async () => {
       const fs = new MemoryFileSystem();
       const lossy = withoutDirectorySync(fs, name);
-      // What is in tables does not need the log any more.
+      // Flushed data no longer needs the WAL.
       await load(lossy, !/wal/.test(String(name)));
       expect(lossy.skipped).toBeGreaterThan(0);
       expect(await holdsAll(crashWithout(fs))).toBe(false);
@@ -159,7 +157,7 @@ describe('lost file', () => {
     ['CURRENT', /^CURRENT$/, 'LSM_CORRUPT_MANIFEST'],
     ['a file in the middle of the log', /000000[34]\.wal$/, 'LSM_CORRUPT_LOG'],
   ] as const) {
-    test(`${what}: refused, by name`, async () => {
+    test(`${what}: open fails and names the file`, async () => {
       const fs = new MemoryFileSystem();
       const db = await open(fs, { memtableBytes: 1 << 20 });
       await putAll(db, numbered(20));
@@ -177,7 +175,7 @@ describe('lost file', () => {
 });
 
 describe('torn CURRENT', () => {
-  test('is refused, and left as it is, at whatever byte it tore', async () => {
+  test('is rejected and left unchanged, wherever it is torn', async () => {
     const fs = new MemoryFileSystem();
     const db = await open(fs);
     await putAll(db, numbered(3));
@@ -192,7 +190,7 @@ describe('torn CURRENT', () => {
     }
   });
 
-  test('does not happen: before every operation that replaces it, a crash leaves the one or the other', async () => {
+  test('cannot happen: a crash at any step leaves the old or the new file', async () => {
     const fs = new MemoryFileSystem();
     const db = await open(fs);
     await putAll(db, numbered(3));
@@ -202,7 +200,7 @@ describe('torn CURRENT', () => {
     killed.onOperation = () => {
       for (let i = 0; i < 8; i++) crashes.push(killed.crash({ next: () => ((i * 0.37) % 1) * 0.99 }));
     };
-    // After a kill the manifest is begun anew, and CURRENT is replaced.
+    // After a kill the manifest is rewritten and CURRENT is replaced.
     await (await open(killed)).close();
     expect(killed.stats().operations.rename).toBeGreaterThan(0);
     for (const crashed of crashes) {
@@ -212,7 +210,7 @@ describe('torn CURRENT', () => {
     }
   });
 
-  test('a half-written CURRENT.tmp is of no account', async () => {
+  test('a half-written CURRENT.tmp is ignored', async () => {
     const fs = new MemoryFileSystem();
     const db = await open(fs);
     await putAll(db, numbered(3));
@@ -254,7 +252,7 @@ describe('bit flip', () => {
           try {
             if ((await again.verify()).problems.length > 0) noticed++;
             const found = entriesOf(again);
-            // Nothing behind the last record proves that it was synced: damaged, it counts as torn.
+            // No later record proves that the last one was synced, so corruption in it counts as a torn write.
             if (what === 'the log') delete found.key59;
             expect({ ...found, key59: all.key59 }).toEqual(all);
           } finally {
@@ -290,7 +288,7 @@ describe('no space', () => {
     ['a change of the manifest, half-way', /MANIFEST|CURRENT/, 0.5],
     ['anything', /./, 0.3],
   ] as const) {
-    test(`during ${during}: what is not acknowledged fails, reads go on, writes resume by themselves`, async () => {
+    test(`during ${during}: unacknowledged writes fail, reads work, writes resume automatically`, async () => {
       const fs = new MemoryFileSystem();
       const db = await open(fs, { l0Trigger: 2, l0Stop: 4 });
       await putAll(db, numbered(100));
@@ -311,7 +309,7 @@ describe('no space', () => {
       expect(refusals).toBe(5);
       expect(entriesOf(db)).toEqual(expected);
       expect(text(db.getSync('key7'))).toBe('value 7');
-      // What dies now finds all that was acknowledged, once there is space.
+      // After a crash now, all acknowledged writes are recovered once there is space.
       for (const left of [fs.kill(), crashWithout(fs)]) {
         const found = await open(left);
         expect(entriesOf(found)).toEqual(expected);
@@ -331,7 +329,7 @@ describe('no space', () => {
     });
   }
 
-  test('during a compaction: writes go on until they must wait, and resume by themselves', async () => {
+  test('during a compaction: writes continue until they stall, and resume automatically', async () => {
     const fs = new MemoryFileSystem();
     const db = await open(fs, { autoCompact: false });
     for (let round = 0; round < 4; round++) {
@@ -387,7 +385,7 @@ describe('failed fsync', () => {
     return { again };
   };
 
-  test('of the log: nothing more is promised until it is opened again, reads go on, nothing acknowledged is lost', async () => {
+  test('of the WAL: writes fail until reopened, reads work, no acknowledged write is lost', async () => {
     const fs = new MemoryFileSystem();
     const meter = new RecordingMeter();
     const db = await open(fs, { meter });
@@ -408,7 +406,7 @@ describe('failed fsync', () => {
       const again = await open(found);
       expect(entriesOf(again)).toMatchObject(numbered(20));
       await again.put('works', 'again');
-      // What it found is durable now, though the pages of the old file were lost.
+      // The recovered data is durable now, although the old file's pages were lost.
       const after = await open(crashWithout(found));
       expect(entriesOf(after)).toEqual({ ...entriesOf(again) });
       await after.close();
@@ -416,7 +414,7 @@ describe('failed fsync', () => {
     }
   });
 
-  test('of the log: flushes that are tried again leave no tables', async () => {
+  test('of the WAL: retried flushes leave no orphan tables', async () => {
     const fs = new MemoryFileSystem();
     const clock = new JumpingClock();
     const db = await open(fs, { clock });
@@ -436,11 +434,11 @@ describe('failed fsync', () => {
     ['the manifest', /MANIFEST/],
     ['CURRENT', /CURRENT\.tmp$/],
   ] as const) {
-    test(`of ${what}: the work is done again in a new file, and nothing acknowledged is lost`, async () => {
+    test(`of ${what}: the work is redone in a new file, and no acknowledged write is lost`, async () => {
       const fs = new MemoryFileSystem();
       const db = await open(fs, { autoCompact: false });
       await putAll(db, numbered(20));
-      // CURRENT is only written when the manifest moves.
+      // CURRENT is written only when the manifest is rewritten.
       if (what === 'CURRENT') fs.inject({ on: 'datasync', path: /MANIFEST/ });
       const fault = fs.inject({ on: 'datasync', path: pattern, times: 2 });
       const synced: string[] = [];
@@ -449,7 +447,7 @@ describe('failed fsync', () => {
       };
       await untilDone(() => db.flush());
       expect(fault.hits).toBe(2);
-      // The two that failed, and others: never the same again (of CURRENT.tmp there is a new file under the old name).
+      // The two that failed, plus others. No file is synced again; CURRENT.tmp is a new file with the old name.
       if (what !== 'CURRENT') expect(new Set(synced).size).toBe(synced.length);
       await putAll(db, numbered(20, 20));
       const left = crashWithout(fs);
@@ -460,7 +458,7 @@ describe('failed fsync', () => {
     });
   }
 
-  test('of the directory: the work is done again, and nothing acknowledged is lost', async () => {
+  test('of the directory: the work is redone, and no acknowledged write is lost', async () => {
     const fs = new MemoryFileSystem();
     const db = await open(fs, { autoCompact: false });
     await putAll(db, numbered(20));
@@ -476,7 +474,7 @@ describe('failed fsync', () => {
 });
 
 describe('slow disk', () => {
-  test('is told by an event and a metric', async () => {
+  test('is reported by an event and a metric', async () => {
     const fs = new MemoryFileSystem();
     const meter = new RecordingMeter();
     const clock = new TestClock();
@@ -495,7 +493,7 @@ describe('slow disk', () => {
 });
 
 describe('two processes on one directory', () => {
-  test('the second is refused and told who the first is; when that is killed, its lock is taken over', async () => {
+  test('the lock error names the first, and its lock is taken over once it is killed', async () => {
     const dir = await mkdtemp(join(tmpdir(), 'nori-lsm-lock-'));
     const load = fileURLToPath(new URL('./sigkill-load.mjs', import.meta.url));
     const child = spawn(process.execPath, [load, dir, '0', '1'], { stdio: ['ignore', 'pipe', 'inherit'] });
@@ -522,7 +520,7 @@ describe('two processes on one directory', () => {
   });
 });
 
-test('a change of the manifest that failed is tried again behind others without being made twice', async () => {
+test('a failed manifest edit that is retried after other edits is applied only once', async () => {
   const fs = new MemoryFileSystem();
   const db = await open(fs);
   await db.put('a', '1');

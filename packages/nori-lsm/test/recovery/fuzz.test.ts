@@ -1,6 +1,6 @@
-// Bytes that nobody wrote, behind checksums that are right: the decoders of log records, of the manifest and of CURRENT
-// see random bytes and mutations of valid ones. Whatever they see, opening gives a database that works or a typed error; it
-// never hangs, never throws anything else, and never takes memory that a length in the bytes asks for.
+// Fuzzes the decoders of WAL records, the manifest and CURRENT with random and mutated bytes under valid checksums.
+// Opening must yield a working database or a typed error. It must not hang, throw anything else, or allocate memory
+// based on an unchecked length.
 //
 //   NORI_ROUNDS=200000 npx vitest run packages/nori-lsm/test/recovery/fuzz.test.ts
 import { crc32c, writeVarint } from 'nori-io';
@@ -22,10 +22,10 @@ import { utf8, withSeed } from '../support.js';
 const ROUNDS = Number(process.env.NORI_ROUNDS ?? 800);
 const MEMORY_MAX = 256 * 1024 * 1024;
 const TIMEOUT = { timeout: 120_000 + ROUNDS * 20 };
-/** Numbers that decoders get wrong. */
+/** Boundary values for decoders. */
 const HARD_NUMBERS = [0, 1, 127, 128, 65_535, 65_536, 2 ** 31 - 1, 2 ** 31, 2 ** 32 - 1, 2 ** 32, 2 ** 50, 2 ** 53 - 1];
 
-/** A database with all that a manifest and a log can hold; closed. */
+/** A closed database with every kind of manifest and WAL record. */
 let sample: MemoryFileSystem;
 let manifest: { readonly name: string; readonly bytes: Uint8Array };
 
@@ -56,7 +56,7 @@ const varint = (value: number): Uint8Array => {
   return bytes.subarray(0, writeVarint(bytes, 0, value));
 };
 
-/** The bytes with a few of them changed, cut out, doubled, or replaced by a hard number. */
+/** Changes, removes or duplicates a few bytes, or replaces them with a boundary value. */
 const mutate = (rng: Rng, bytes: Uint8Array): Uint8Array => {
   let mutated = bytes.slice();
   for (let i = rng.range(1, 4); i > 0; i--) {
@@ -97,7 +97,7 @@ const tryOut = async (fs: MemoryFileSystem): Promise<string> => {
   }
 };
 
-/** Runs many rounds; each gives the files of a database to try out. */
+/** Runs many rounds, each on a different set of database files. */
 const fuzz = async (make: (rng: Rng) => Promise<MemoryFileSystem>): Promise<Map<string, number>> => {
   const seed = seedFromEnv();
   const codes = new Map<string, number>();
@@ -116,7 +116,7 @@ const fuzz = async (make: (rng: Rng) => Promise<MemoryFileSystem>): Promise<Map<
 
 const LOG = { dir: `${DIR}/wal`, lock: false };
 
-/** A record as nori-lsm writes it: one put, one delete, of a key or a range, one put that expires. */
+/** A valid record with a put, a point or range delete, and an expiring put. */
 const validRecord = (firstSeq: number, hasRange = firstSeq % 2 === 1): Uint8Array => {
   const header = new Uint8Array(16);
   const view = new DataView(header.buffer);
@@ -132,7 +132,7 @@ const validRecord = (firstSeq: number, hasRange = firstSeq % 2 === 1): Uint8Arra
   return new Uint8Array([...header, ...put, ...remove, ...expiring]);
 };
 
-test('records of the log: any bytes are understood or refused', TIMEOUT, async () => {
+test('WAL records: any bytes are decoded or rejected', TIMEOUT, async () => {
   const { lastSequence } = await (async () => {
     const db = await open(sample.kill());
     const stats = db.stats();
@@ -149,12 +149,12 @@ test('records of the log: any bytes are understood or refused', TIMEOUT, async (
     await wal.close();
     return fs;
   });
-  // Both sides of the decoder were reached.
+  // Both the success and the failure path were reached.
   expect(codes.get('LSM_CORRUPT_LOG')).toBeGreaterThan(ROUNDS / 10);
   expect(codes.get('')).toBeGreaterThan(0);
 });
 
-test('the manifest: any payloads behind sound checksums are understood or refused', TIMEOUT, async () => {
+test('the manifest: any payload with a valid checksum is decoded or rejected', TIMEOUT, async () => {
   const number = 1;
   const scan = scanManifest(manifest.bytes, number, manifest.name);
   const codes = await fuzz(async (rng) => {
@@ -175,7 +175,7 @@ test('the manifest: any payloads behind sound checksums are understood or refuse
   expect(codes.get('')).toBeGreaterThan(0);
 });
 
-test('the manifest: raw bytes, and mutations without their checksums mended', TIMEOUT, async () => {
+test('the manifest: raw bytes, and mutations with stale checksums', TIMEOUT, async () => {
   await fuzz(async (rng) => {
     const fs = sample.kill();
     const bytes = rng.chance(0.3) ? rng.bytes(rng.int(400)) : mutate(rng, manifest.bytes);
@@ -184,7 +184,7 @@ test('the manifest: raw bytes, and mutations without their checksums mended', TI
   });
 });
 
-test('CURRENT: any bytes are understood or refused, with sound checksums too', TIMEOUT, async () => {
+test('CURRENT: any bytes are decoded or rejected, also with a valid checksum', TIMEOUT, async () => {
   const current = await bytesOf(sample, 'CURRENT');
   const codes = await fuzz(async (rng) => {
     const fs = sample.kill();

@@ -1,4 +1,4 @@
-// What opening accepts, refuses, repairs, and leaves alone.
+// What opening accepts, rejects and cleans up.
 import { IoError } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { Rng } from 'nori-testkit';
@@ -42,7 +42,7 @@ const filled = async (): Promise<MemoryFileSystem> => {
   return fs;
 };
 
-test('a missing directory is created, with createIfMissing: false it is refused', async () => {
+test('a missing directory is created unless createIfMissing is false', async () => {
   const fs = new MemoryFileSystem();
   await expect(open(fs, { createIfMissing: false })).rejects.toEqual(refusal('LSM_NOT_FOUND'));
   expect(await fs.stat(DIR)).toBeUndefined();
@@ -51,7 +51,7 @@ test('a missing directory is created, with createIfMissing: false it is refused'
   await (await open(fs, { createIfMissing: false })).close();
 });
 
-test('a database that another process creates before the lock is taken is opened, or refused if it must not be there', async () => {
+test('a database created concurrently by another process is opened, unless errorIfExists is set', async () => {
   for (const errorIfExists of [false, true]) {
     const fs = new MemoryFileSystem();
     const lock = fs.lock.bind(fs);
@@ -70,7 +70,7 @@ test('a database that another process creates before the lock is taken is opened
   }
 });
 
-test('a directory with other files is refused and nothing in it is touched', async () => {
+test('a directory with other files is rejected and left unchanged', async () => {
   const fs = new MemoryFileSystem();
   await fs.mkdir(DIR);
   await writeFile(fs, `${DIR}/holiday.jpg`, new Uint8Array([1, 2, 3]));
@@ -79,14 +79,14 @@ test('a directory with other files is refused and nothing in it is touched', asy
   expect(await contents(fs)).toEqual(before);
 });
 
-test('a file where the directory should be is refused', async () => {
+test('a file in place of the directory is rejected', async () => {
   const fs = new MemoryFileSystem();
   await fs.mkdir('/data');
   await writeFile(fs, DIR, new Uint8Array(3));
   await expect(open(fs)).rejects.toEqual(refusal('LSM_NOT_A_DATABASE'));
 });
 
-test('a newer format is refused and nothing in it is touched', async () => {
+test('a newer format is rejected and left unchanged', async () => {
   const fs = await filled();
   const { crc32c } = await import('nori-io');
   const lines = new TextEncoder().encode('nori-lsm 9\nMANIFEST-000001\n');
@@ -97,7 +97,7 @@ test('a newer format is refused and nothing in it is touched', async () => {
   expect(await contents(fs)).toEqual(before);
 });
 
-test('a damaged or missing CURRENT is corruption that names the file', async () => {
+test('a corrupt or missing CURRENT is reported as corruption of that file', async () => {
   const fs = await filled();
   await writeFile(fs, `${DIR}/CURRENT`, new TextEncoder().encode('nori-lsm 1\nMANIFEST-000001\n00000000\n'));
   await expect(open(fs)).rejects.toEqual(
@@ -117,7 +117,7 @@ test('a missing table is named', async () => {
   );
 });
 
-test('a database that may be read but not written to is said to open with readOnly', async () => {
+test('a permission error suggests readOnly if the database is readable', async () => {
   const fs = new MemoryFileSystem();
   await (await open(fs)).close();
   fs.lock = () => Promise.reject(new IoError('IO_PERMISSION', 'Cannot lock: it is not permitted', { path: DIR }));
@@ -125,7 +125,7 @@ test('a database that may be read but not written to is said to open with readOn
   await expect(open(fs, { dir: '/data/new' })).rejects.toThrow(/not permitted\.?$/);
 });
 
-test('a second opener is refused while the first has the lock, and by its release let in', async () => {
+test('a second open fails until the first releases the lock', async () => {
   const fs = new MemoryFileSystem();
   const first = await open(fs);
   await expect(open(fs)).rejects.toEqual(refusal('LSM_LOCKED'));
@@ -134,7 +134,7 @@ test('a second opener is refused while the first has the lock, and by its releas
   await (await open(fs)).close();
 });
 
-test('orphans of a crash are removed, and other numbers are used', async () => {
+test('orphan tables are deleted, and new tables get other numbers', async () => {
   const fs = await filled();
   await writeFile(fs, `${DIR}/999999.sst`, new Uint8Array(10));
   await writeFile(fs, `${DIR}/MANIFEST-000777`, new Uint8Array(10));
@@ -145,22 +145,22 @@ test('orphans of a crash are removed, and other numbers are used', async () => {
   await db.close();
 });
 
-test('the mode of the log cannot change', async () => {
+test('the WAL mode cannot change', async () => {
   const fs = await filled();
   await expect(open(fs, { wal: false })).rejects.toEqual(refusal('LSM_INVALID_OPTIONS'));
   expect(text((await open(fs)).getSync('last'))).toBe('one');
 });
 
-test('a lost log is noticed', async () => {
+test('a lost WAL is detected', async () => {
   const fs = await filled();
   for (const name of await fs.readdir(`${DIR}/wal`)) await fs.unlink(`${DIR}/wal/${name}`);
-  // A table that no version lists may hold what is missing: it is there for whoever looks into it.
+  // An unlisted table may hold the missing data, so it is kept.
   await writeFile(fs, `${DIR}/999999.sst`, new Uint8Array(10));
   await expect(open(fs)).rejects.toEqual(refusal('LSM_CORRUPT_LOG'));
   expect(await fs.readdir(DIR)).toContain('999999.sst');
 });
 
-test('a log that is refused after many of its records were read stays as it is, and nothing of it is in tables', async () => {
+test('a WAL that is rejected late in replay is left unchanged, and nothing is flushed', async () => {
   const fs = new MemoryFileSystem();
   const db = await open(fs, { memtableBytes: 1 << 20 });
   for (let i = 0; i < 2000; i++) await db.put(`key${i}`, `value${i}`, { durability: i % 500 === 499 ? 'sync' : 'os' });
@@ -169,14 +169,14 @@ test('a log that is refused after many of its records were read stays as it is, 
   const bytes = await readWhole(killed, `${DIR}/wal/${name}`);
   bytes[Buffer.from(bytes).indexOf('value1200')]! ^= 1;
   await writeFile(killed, `${DIR}/wal/${name}`, bytes);
-  // Memtables this small are full, and could be flushed, long before the damage is found.
+  // Such small memtables fill up, and could be flushed, long before replay reaches the corruption.
   await expect(open(killed)).rejects.toEqual(refusal('LSM_CORRUPT_LOG'));
   expect((await killed.readdir(DIR)).filter((file) => file.endsWith('.sst'))).toEqual([]);
   expect(Buffer.compare(await readWhole(killed, `${DIR}/wal/${name}`), bytes)).toBe(0);
   await db.close();
 });
 
-test('options out of range are refused by name', async () => {
+test('options out of range are rejected by name', async () => {
   const fs = new MemoryFileSystem();
   await expect(open(fs, { memtablesMax: 1 })).rejects.toThrow(/memtablesMax must be an integer from 2 to 64, not 1/);
   await expect(open(fs, { durability: 'never' as never })).rejects.toThrow(/durability must be one of/);
@@ -184,7 +184,7 @@ test('options out of range are refused by name', async () => {
   await expect(Lsm.open({ dir: '' })).rejects.toEqual(refusal('LSM_INVALID_OPTIONS'));
 });
 
-test('options of a wrong type, or none at all, are refused as such', async () => {
+test('missing options, and options of the wrong type, are rejected', async () => {
   for (const options of [undefined, null, 'dir']) {
     await expect(Lsm.open(options as never)).rejects.toEqual(refusal('LSM_INVALID_OPTIONS'));
   }
@@ -196,7 +196,7 @@ test('options of a wrong type, or none at all, are refused as such', async () =>
   expect(await fs.stat(DIR)).toBeUndefined();
 });
 
-test('creation may be interrupted at any moment and is then done again', async () => {
+test('creation can be interrupted at any step and repeated', async () => {
   for (let at = 0; at < 60; at++) {
     const fs = new MemoryFileSystem();
     let left = at;
@@ -213,7 +213,7 @@ test('creation may be interrupted at any moment and is then done again', async (
   }
 });
 
-test('after an unclean stop on a full disk it opens and reads, and writes come back with the space', async () => {
+test('opens and reads on a full disk after a crash, and writes resume once there is space', async () => {
   for (const wal of [true, false]) {
     const fs = new MemoryFileSystem();
     const options = { dir: DIR, wal, memtableBytes: 8192, l0Trigger: 2 };
@@ -223,7 +223,7 @@ test('after an unclean stop on a full disk it opens and reads, and writes come b
     await db.put('last', 'v');
     const killed = fs.kill();
     await db.close();
-    // A table that a task had begun, and that no manifest lists.
+    // The unlisted output of an interrupted task.
     await (await killed.open(`${DIR}/099999.sst`, 'create')).close();
     killed.capacityBytes = 0;
     for (let i = 0; i < 2; i++) {
@@ -252,14 +252,14 @@ test('after an unclean stop on a full disk it opens and reads, and writes come b
   }
 });
 
-test('a table whose removal may not be durable yet stays until it is', async () => {
+test('a table is kept until its removal from the manifest is durable', async () => {
   const fs = new MemoryFileSystem();
   const db = await Lsm.open({ dir: DIR, fs, wal: false, autoCompact: false });
   for (const value of ['1', '2']) {
     await db.put('a', value);
     await db.flush();
   }
-  // The unclean stop comes when the manifest has dropped the tables of L0, and before they are removed.
+  // Crash after the manifest has removed the L0 tables, but before their files are deleted.
   const removed = fs.inject({ on: 'unlink', path: '.sst', times: Number.POSITIVE_INFINITY });
   await db.compact();
   const killed = fs.kill();
@@ -291,7 +291,7 @@ const relist = async (fs: MemoryFileSystem, from: number, to: number): Promise<v
   await manifest.close();
 };
 
-test('a tree that an earlier version filled from the top opens as it is and sinks to the last levels', async () => {
+test('a database that an earlier version filled from the top opens and drains to the last levels', async () => {
   const fs = new MemoryFileSystem();
   const options = { tableBytes: 4096, levelBytesBase: 16_384, wal: false };
   const write = async (value: string, step: number): Promise<void> => {

@@ -1,5 +1,5 @@
-// Opening for reading alone: nothing on disk changes, everything that changes something is refused, and beside a process that
-// writes constantly each view is one moment of it. The last needs the build: the process runs dist/.
+// Read-only views change nothing on disk, reject writes, and are consistent next to a concurrent writer. The test that
+// starts a writer process requires the build.
 import { spawn } from 'node:child_process';
 import { appendFile, mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -32,7 +32,7 @@ const openReadOnlyView = (fs: FileSystem, options: Partial<LsmOptions> = {}): Pr
 const entriesOf = (db: Lsm): Record<string, string> =>
   Object.fromEntries(Array.from(db.scanSync(), ([key, value]) => [text(key)!, text(value)!]));
 
-/** Does everything that reading can do. */
+/** Exercises every kind of read. */
 const readAll = async (db: Lsm): Promise<Record<string, string>> => {
   const found = entriesOf(db);
   const keys = Object.keys(found);
@@ -54,7 +54,7 @@ const readAll = async (db: Lsm): Promise<Record<string, string>> => {
 
 const small: Partial<LsmOptions> = { memtableBytes: 4096, walSegmentBytesMax: 4096, l0Trigger: 2, tableBytes: 4096 };
 
-test('after a crash at any moment a view changes nothing and sees what opening finds', {
+test('after a crash at any point, a view changes nothing and matches recovery', {
   timeout: 60_000,
 }, async () => {
   await withSeed(SEED, async () => {
@@ -101,7 +101,7 @@ test('after a crash at any moment a view changes nothing and sees what opening f
   });
 });
 
-/** Every name below a folder with all that could change of it. */
+/** The metadata and contents of every file under a directory. */
 const stateOf = async (dir: string): Promise<Record<string, string>> => {
   const state: Record<string, string> = {};
   for (const name of ['.', ...(await readdir(dir, { recursive: true }))].sort()) {
@@ -112,7 +112,7 @@ const stateOf = async (dir: string): Promise<Record<string, string>> => {
   return state;
 };
 
-/** Writes what is in memory below `from` into a folder of the real file system. */
+/** Copies the in-memory files under `from` to the real file system. */
 const copyOut = async (fs: MemoryFileSystem, from: string, to: string): Promise<void> => {
   await mkdir(to);
   for (const name of await fs.readdir(from)) {
@@ -122,7 +122,7 @@ const copyOut = async (fs: MemoryFileSystem, from: string, to: string): Promise<
   }
 };
 
-test('on a real file system not a byte, a name or a time changes, with torn tails too', async () => {
+test('changes no byte, name or timestamp on a real file system, even with torn tails', async () => {
   const fs = new MemoryFileSystem();
   const db = await Lsm.open({ ...small, dir: DIR, fs });
   for (let i = 0; i < 500; i++) await db.put(`key ${i % 100}`, `${i} `.repeat(20), { durability: 'os' });
@@ -148,7 +148,7 @@ test('on a real file system not a byte, a name or a time changes, with torn tail
   }
 });
 
-test('every method that writes is refused, and so are options that need writing', async () => {
+test('rejects every write method, and options that require writing', async () => {
   const fs = new MemoryFileSystem();
   for (const wal of [true, false]) {
     const dir = `/data/${wal}`;
@@ -181,7 +181,7 @@ test('every method that writes is refused, and so are options that need writing'
   }
 });
 
-test('what is not there, is no database, or is damaged, is refused as ever', async () => {
+test('rejects a missing, foreign or corrupt database', async () => {
   const fs = new MemoryFileSystem();
   await expect(openReadOnlyView(fs)).rejects.toMatchObject({ code: 'LSM_NOT_FOUND' });
   await fs.mkdir(DIR);
@@ -207,7 +207,7 @@ test('what is not there, is no database, or is damaged, is refused as ever', asy
   await expect(openReadOnlyView(foreign)).rejects.toMatchObject({ code: 'LSM_NOT_A_DATABASE' });
 });
 
-test('nothing goes on in the background, however full memtables and L0 are and whatever expires', async () => {
+test('runs no background work, even with full memtables, a full L0 or expired entries', async () => {
   const fs = new MemoryFileSystem();
   const clock = new TestClock();
   const db = await Lsm.open({ dir: DIR, fs, clock, autoCompact: false, memtableBytes: 1 << 20 });
@@ -235,7 +235,7 @@ test('nothing goes on in the background, however full memtables and L0 are and w
   await view.close();
 });
 
-/** A file system on which `interfere` is called, and waited for, before files of some kind are opened. */
+/** A file system that awaits `interfere` before opening certain files. */
 const disturbed = (fs: MemoryFileSystem, kind: string, interfere: (path: string) => Promise<unknown>): FileSystem => ({
   open: async (path, mode) => {
     const file = path.includes(kind) ? await interfere(path) : undefined;
@@ -253,7 +253,7 @@ const disturbed = (fs: MemoryFileSystem, kind: string, interfere: (path: string)
   lock: (path) => fs.lock(path),
 });
 
-test('tables, manifests and segments that vanish while it opens make it begin anew', async () => {
+test('retries if tables, manifests or segments disappear while it opens', async () => {
   for (const kind of ['.sst', 'MANIFEST', '.wal']) {
     const fs = new MemoryFileSystem();
     const db = await Lsm.open({ ...small, dir: DIR, fs });
@@ -269,7 +269,7 @@ test('tables, manifests and segments that vanish while it opens make it begin an
     const view = await openReadOnlyView(disturbed(fs, kind, async () => void (times-- > 0 && (await write()))));
     expect([times, states.includes(JSON.stringify(entriesOf(view)))], kind).toEqual([times, true]);
     expect(times).toBeLessThan(3);
-    // What has vanished since stays readable.
+    // Files that are deleted afterwards stay readable.
     await write();
     await db.put('later', 'v');
     expect(Object.keys(await readAll(view)), kind).not.toContain('later');
@@ -278,7 +278,7 @@ test('tables, manifests and segments that vanish while it opens make it begin an
   }
 });
 
-test('a database that never stands still for long enough is told, after a bounded number of tries', async () => {
+test('gives up after a bounded number of attempts if the writer keeps interfering', async () => {
   const fs = new MemoryFileSystem();
   const db = await Lsm.open({ ...small, dir: DIR, fs });
   const write = async (): Promise<void> => {
@@ -296,12 +296,12 @@ test('a database that never stands still for long enough is told, after a bounde
   await db.close();
 });
 
-test('what reached tables without the log is not left out of a view of a later log', async () => {
+test('a view includes writes that reached tables without the WAL', async () => {
   const fs = new MemoryFileSystem();
   const db = await Lsm.open({ dir: DIR, fs });
   await db.put('a', '1');
   const before = fs.kill();
-  // The log refuses a write that is visible already: it is flushed, and only then anything else is logged.
+  // The WAL rejects a write that is already visible. It is flushed before anything else is logged.
   const full = fs.inject({ on: 'write', path: '.wal', code: 'IO_NO_SPACE', times: 4 });
   await db.put('b', '2', { durability: 'none' });
   while (
@@ -313,13 +313,13 @@ test('what reached tables without the log is not left out of a view of a later l
   full.remove();
   expect(db.stats().flushes).toBeGreaterThan(0);
   let times = 0;
-  // The manifest that is read first is that of the moment before.
+  // The first manifest read predates that flush.
   const stale = disturbed(fs, 'MANIFEST', (path) => (times++ === 0 ? before.open(path, 'read') : Promise.resolve()));
   const view = await openReadOnlyView(stale);
   expect(times).toBeGreaterThan(2);
   expect(entriesOf(view)).toEqual({ a: '1', b: '2', c: '3' });
   await view.close();
-  // A write that failed leaves a gap too, and nothing is missing there.
+  // A failed write also leaves a gap, but no data is missing.
   fs.inject({ on: 'write', path: '.wal', code: 'IO_NO_SPACE' });
   await expect(db.put('d', '4')).rejects.toMatchObject({ code: 'LSM_NO_SPACE' });
   await db.put('e', '5');
@@ -329,7 +329,7 @@ test('what reached tables without the log is not left out of a view of a later l
   await db.close();
 });
 
-test('an abstract-level database can be open for reading alone', async () => {
+test('NoriLevel can open a database read-only', async () => {
   const fs = new MemoryFileSystem();
   const writer = new NoriLevel(DIR, { fs });
   await writer.put('a', '1');
@@ -342,7 +342,7 @@ test('an abstract-level database can be open for reading alone', async () => {
   await writer.close();
 });
 
-test('beside a process that writes all the time, every view is a prefix of its writes, and none is older than one before', {
+test('next to a busy writer process, each view is a prefix of the writes and no older than the previous view', {
   timeout: 60_000 + BESIDE_MS,
 }, async () => {
   const dir = await mkdtemp(join(tmpdir(), 'nori-lsm-beside-'));
@@ -361,10 +361,10 @@ test('beside a process that writes all the time, every view is a prefix of its w
     let seen = 0;
     let views = 0;
     const endMs = performance.now() + BESIDE_MS;
-    // A machine with much else to do gets more time.
+    // Allow more time on a busy machine.
     while (performance.now() < endMs || (views <= 3 && performance.now() < endMs + 60_000)) {
       const atLeast = promised;
-      // On a machine with much else to do, all tries may be too slow: that is told, and no wrong view.
+      // On a busy machine every attempt may be too slow. That must be an error, never a wrong view.
       const view = await Lsm.open({ dir, readOnly: true, memtableBytes: 64 * 1024 }).catch((error: LsmError) => error);
       if (view instanceof LsmError) {
         expect(view.code).toBe('LSM_CHANGED');
@@ -395,7 +395,7 @@ test('beside a process that writes all the time, every view is a prefix of its w
   }
 });
 
-/** A file system that lets others act before it opens or looks at anything. */
+/** A file system that lets the writer act before each open or stat. */
 const withInterruptions = (fs: MemoryFileSystem, interrupt: () => Promise<void>): FileSystem =>
   new Proxy(fs, {
     get: (target, name) => {
@@ -410,7 +410,7 @@ const withInterruptions = (fs: MemoryFileSystem, interrupt: () => Promise<void>)
     },
   });
 
-test('a view has all of a batch over keyspaces or nothing of it, whatever the writer does while it opens', {
+test('a batch across keyspaces is atomic in a view, whatever the writer does while it opens', {
   timeout: 120_000,
 }, async () => {
   const seed = seedFromEnv();

@@ -1,9 +1,9 @@
-// What the process of sigkill.test.ts writes, a program and a library in one:
+// The workload of sigkill.test.ts, as both a program and a library.
 //
-//   node sigkill-load.mjs <directory> <operations already there> <seed>
+//   node sigkill-load.mjs <directory> <existing operations> <seed>
 //
-// opens a database of the built package, writes batch after batch with mixed durability and prints a line for each that was
-// acknowledged: its number and the letter of its durability. It ends when it is killed.
+// The program opens a database with the built package and writes batches with mixed durability until it is killed. For
+// each acknowledged batch it prints the batch number and the letter of its durability.
 import { writeSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
 
@@ -33,7 +33,7 @@ export const batchAt = (number) => {
   return operations;
 };
 
-/** Writes all of a short line to a pipe, which may be full for a while. */
+/** Writes a whole line to a pipe that may be temporarily full. */
 const print = (line) => {
   for (;;) {
     try {
@@ -62,7 +62,7 @@ const writeUntilKilled = async (dir, first, seed) => {
     inFlight++;
     const done = db.batch(batchAt(number), { durability }).then(() => {
       inFlight--;
-      // In one piece and at once: an acknowledgement that is on its way when the process dies counts as none.
+      // Write synchronously and in one piece. An acknowledgement that is still buffered at the kill does not count.
       print(`${number} ${durability[0]}\n`);
     });
     if (inFlight >= IN_FLIGHT_MAX || mix(seed, number + 1) % 16 === 0) await done;

@@ -1,6 +1,6 @@
-// A real process on the real file system, with worker threads, killed with SIGKILL while it writes with mixed durability,
-// again and again on the same data. After each death the database holds a prefix of the batches, and every batch that was
-// acknowledged with sync, batch or os. Needs the build: the process runs dist/.
+// Repeatedly kills a real process with SIGKILL while it writes with mixed durability, using the real file system and
+// worker threads. After each kill the database must hold a prefix of the batches that includes every one acknowledged
+// with sync, batch or os. Requires the build.
 //
 //   NORI_KILL_ROUNDS=200 npx vitest run packages/nori-lsm/test/recovery/sigkill.test.ts
 import { spawn } from 'node:child_process';
@@ -25,7 +25,7 @@ beforeAll(async () => {
 });
 afterAll(() => rm(dir, { recursive: true }));
 
-/** Lets a process write after batch `first` until it was told of enough; tells what it acknowledged last. */
+/** Runs a writer from batch `first` until it has acknowledged enough. Returns its last acknowledgement. */
 const writeAndKill = async (first: number, rng: Rng): Promise<number> => {
   let enough = rng.range(1, ACKNOWLEDGEMENTS_MAX);
   let promised = 0;
@@ -43,7 +43,7 @@ const writeAndKill = async (first: number, rng: Rng): Promise<number> => {
   return promised;
 };
 
-/** Throws unless the database holds a prefix of all batches that goes at least to `promised`; tells how far it goes. */
+/** Throws unless the database holds a prefix of the batches that reaches `promised`. Returns its length. */
 const checkPrefix = async (promised: number): Promise<number> => {
   const db = await Lsm.open({ dir });
   const count = Number(text(db.getSync(COUNTER)) ?? 0);
@@ -64,7 +64,7 @@ const checkPrefix = async (promised: number): Promise<number> => {
   return count;
 };
 
-test(`a process killed while writing keeps what it acknowledged, ${ROUNDS} times over`, {
+test(`a process killed while writing keeps its acknowledged writes (${ROUNDS} rounds)`, {
   timeout: 60_000 + ROUNDS * 20_000,
 }, async () => {
   const seed = seedFromEnv();

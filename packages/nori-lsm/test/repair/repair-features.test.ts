@@ -1,4 +1,4 @@
-// Repair of databases with ranges that were deleted, tables that were ingested, keyspaces: what it keeps of them, and what it says is lost.
+// Repair of databases with range deletes, ingested tables and keyspaces: what it keeps and what it reports as lost.
 import { MemoryFileSystem } from 'nori-io/memory';
 import { SSTableWriter } from 'nori-sstable';
 import { expect, test } from 'vitest';
@@ -36,7 +36,7 @@ const removeManifest = async (fs: MemoryFileSystem): Promise<void> => {
   for (const name of await namesOf(fs, /^MANIFEST/)) await fs.unlink(`${DIR}/${name}`);
 };
 
-/** What the manifest is now: to be put back later, as if its last records were lost. */
+/** Saves the manifest. Restoring it later simulates the loss of its last records. */
 const savedManifest = async (fs: MemoryFileSystem): Promise<() => Promise<void>> => {
   const [name] = (await namesOf(fs, /^MANIFEST/)) as [string];
   const bytes = (await bytesOf(fs, name)).slice();
@@ -49,7 +49,7 @@ const damageTable = async (fs: MemoryFileSystem, name: string): Promise<void> =>
   await overwrite(fs, `${DIR}/${name}`, bytes);
 };
 
-test('a damaged table that was ingested stays newer than what it had replaced', async () => {
+test('a corrupt ingested table stays newer than the data it replaced', async () => {
   const fs = new MemoryFileSystem();
   const db = await open(fs);
   await putAll(db, 10, 29, 'old');
@@ -70,7 +70,7 @@ test('a damaged table that was ingested stays newer than what it had replaced', 
   await again.close();
 });
 
-test('the log is not taken again where that would bring back a keyspace that was dropped', async () => {
+test('the WAL is not replayed where that would restore a dropped keyspace', async () => {
   const fs = new MemoryFileSystem();
   const db = await open(fs);
   const gone = await db.openKeyspace('gone');
@@ -90,12 +90,12 @@ test('the log is not taken again where that would bring back a keyspace that was
   await again.close();
 });
 
-test('the log is not taken again where that would hide what was ingested', async () => {
+test('the WAL is not replayed where that would hide ingested entries', async () => {
   for (const isLast of [true, false]) {
     const fs = new MemoryFileSystem();
     const db = await open(fs);
     await putAll(db, 10, 29, 'old');
-    // Below L0: else all would be flushed before the table is taken.
+    // Below L0, or the ingestion would flush everything first.
     await db.compact();
     await db.put('a', 'in the log alone');
     await db.ingest([await foreignTable(fs, 1, 10, 29)]);
@@ -115,7 +115,7 @@ test('the log is not taken again where that would hide what was ingested', async
   }
 });
 
-test('the log is taken again from behind an ingestion on, with the ranges deleted in it', async () => {
+test('the WAL is replayed from the last ingestion, including its range deletes', async () => {
   const fs = new MemoryFileSystem();
   const db = await open(fs);
   await putAll(db, 10, 19, 'before');
@@ -138,7 +138,7 @@ test('the log is taken again from behind an ingestion on, with the ranges delete
   await again.close();
 });
 
-test('without a manifest keyspaces are found by their keys, and deleted ranges in the log', async () => {
+test('without a manifest, keyspaces are recovered from their keys and range deletes from the WAL', async () => {
   const fs = new MemoryFileSystem();
   const db = await open(fs);
   await db.openKeyspace('empty');
@@ -171,7 +171,7 @@ test('without a manifest keyspaces are found by their keys, and deleted ranges i
   await again.close();
 });
 
-test('without a manifest what was deleted may be back from tables that had been merged, and the report says so', async () => {
+test('without a manifest, deleted entries may reappear from compacted tables, and the report notes it', async () => {
   const fs = new MemoryFileSystem();
   const db = await open(fs, { wal: false });
   await putAll(db, 10, 12, 'value');
@@ -190,7 +190,7 @@ test('without a manifest what was deleted may be back from tables that had been 
   await again.close();
 });
 
-test('what was ingested with large sequence numbers does not make the log seem old', async () => {
+test('ingested tables with large sequence numbers do not make the WAL look old', async () => {
   const fs = new MemoryFileSystem();
   const db = await open(fs);
   await putAll(db, 10, 19, 'in the log alone');
@@ -207,7 +207,7 @@ test('what was ingested with large sequence numbers does not make the log seem o
   await again.close();
 });
 
-test('an older manifest gives what it has: keyspaces, ranges, the place of ingested tables, dropped keyspaces', async () => {
+test('a stale manifest supplies keyspaces, range deletes, ingestion order and keyspace drops', async () => {
   const fs = new MemoryFileSystem();
   const db = await open(fs, { wal: false });
   await db.openKeyspace('dropped');
@@ -226,7 +226,7 @@ test('an older manifest gives what it has: keyspaces, ranges, the place of inges
   await db.flush();
   await db.close();
   before.close();
-  // Something that it lists is not there: the files are newer than it.
+  // A table that it lists is missing, so the files are newer than the manifest.
   await putBack();
   const [first] = (await namesOf(fs, /^\d+\.sst$/)) as [string];
   await fs.unlink(`${DIR}/${first}`);
@@ -243,7 +243,7 @@ test('an older manifest gives what it has: keyspaces, ranges, the place of inges
   await again.close();
 });
 
-test('a log that speaks of keyspaces which the manifest does not know shows that it is older', async () => {
+test('unknown keyspaces in the WAL reveal a stale manifest', async () => {
   const fs = new MemoryFileSystem();
   const db = await open(fs);
   await db.put('a', '1');
@@ -259,7 +259,7 @@ test('a log that speaks of keyspaces which the manifest does not know shows that
   await again.close();
 });
 
-test('a database of an earlier version keeps its keys as they are, if they show that it is one', async () => {
+test('a database from before keyspaces keeps its keys if they prove that they are not encoded', async () => {
   for (const [key, isKept] of [
     [Uint8Array.of(0xff, 7, 1), true],
     [Uint8Array.of(0xff), true],
@@ -285,7 +285,7 @@ test('a database of an earlier version keeps its keys as they are, if they show 
   }
 });
 
-test('a range deleted in a damaged log hides what the tables have', async () => {
+test('a range delete in a corrupt WAL still hides entries in tables', async () => {
   const fs = new MemoryFileSystem();
   const db = await open(fs);
   await putAll(db, 10, 19, 'flushed');
@@ -304,7 +304,7 @@ test('a range deleted in a damaged log hides what the tables have', async () => 
   await again.close();
 });
 
-test('a crash in the middle of a flush is no damage, though writes that failed or an ingestion have left a gap in the log', async () => {
+test('an interrupted flush is not corruption, even with WAL gaps from failed writes or an ingestion', async () => {
   for (const isIngestion of [true, false]) {
     const fs = new MemoryFileSystem();
     const db = await open(fs);

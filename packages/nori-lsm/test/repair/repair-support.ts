@@ -1,4 +1,4 @@
-// What the tests of repair share: a database with a known history, damage of all kinds, and what a repair must have kept.
+// Helpers for the repair tests: a database with a known history, random corruption, and an oracle.
 import type { FileSystem } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { SSTableReader, SSTableWriter } from 'nori-sstable';
@@ -15,7 +15,7 @@ import type { RepairReport } from '../../src/repair.js';
 import { DIR, overwrite } from '../faults-support.js';
 import { hex, smallOptions, text, utf8 } from '../support.js';
 
-/** One change; its place in the history is when it happened. Values are told apart by it. */
+/** One change. Its index in the history is its time, and identifies its value. */
 export type Change =
   | {
       readonly type: 'write';
@@ -39,7 +39,7 @@ export type Change =
 /** Every change of a database. */
 export type History = readonly Change[];
 
-/** Everything as it is now is durable. */
+/** Records that the current state is durable. */
 export const settled = (fs: MemoryFileSystem): MemoryFileSystem => fs.crash({ next: () => 0.999_999 });
 
 const LAST_KEY = 'z';
@@ -136,7 +136,7 @@ class RandomLoad {
     if (this.#rng.chance(0.5)) await this.openKeyspace();
   }
 
-  /** Says where it is in the history. */
+  /** A value that encodes its index in the history. */
   #value(): string {
     return `${this.history.length}.${'v'.repeat(this.#rng.int(120))}`;
   }
@@ -171,7 +171,7 @@ export const filesBelow = async (fs: FileSystem, dir: string, prefix = ''): Prom
   return found;
 };
 
-/** Damages one random file in a random way; returns its name and what was done. */
+/** Corrupts a random file in a random way. Returns its name and the kind of corruption. */
 export const damage = async (fs: FileSystem, rng: Rng): Promise<readonly [file: string, what: string]> => {
   const file = rng.pick(await filesBelow(fs, DIR));
   const path = `${DIR}/${file}`;
@@ -194,15 +194,13 @@ export const damage = async (fs: FileSystem, rng: Rng): Promise<readonly [file: 
 
 const nameOf = (space: number, key: string): string => `${space}/${key}`;
 
-/** The key of a stored one, and the number of its keyspace. */
+/** Decodes a stored key into its key and keyspace ID. */
 const keyOf = (stored: Uint8Array): string => {
   const space = keyspaceOf(stored, 0, stored.length);
   return nameOf(space, text(keyCodecOf(space).toKey(stored, stored.length))!);
 };
 
-/**
- * The newest write of each key that files hold which were not damaged, as its place in the history: what a repair must not lose.
- */
+/** The history index of the newest write of each key in the intact files. A repair must not lose these. */
 export const mustBeKept = async (
   before: MemoryFileSystem,
   damaged: ReadonlySet<string>,
@@ -233,13 +231,13 @@ export const mustBeKept = async (
   return kept;
 };
 
-/** What the oracle has to know of the damage, and of what a repair said. */
+/** What the oracle needs to know about the corruption and the repair's report. */
 export interface Damage {
   readonly files: ReadonlySet<string>;
   readonly report: RepairReport;
 }
 
-/** Everything that a database shows, by keyspace number and key. */
+/** All visible entries, by keyspace ID and key. */
 const shownBy = async (fs: FileSystem, db: Lsm): Promise<Map<string, string>> => {
   const shown = new Map<string, string>();
   const { keyspaces } = (await findManifest(fs, DIR)).found!.state;
@@ -253,9 +251,9 @@ const shownBy = async (fs: FileSystem, db: Lsm): Promise<Map<string, string>> =>
 };
 
 /**
- * Fails unless the database shows of each key what was written, at or after the write that had to be kept, and nothing that a range
- * delete had hidden. When tables were ingested, and what they and range deletes hid, only the manifest knows: where that was damaged, such
- * keys may show anything that was written, and if the list of tables was made anew, the report says so.
+ * Checks that each key has a value that was written at or after its required write, and that no range-deleted entry is
+ * visible. Only the manifest records the order of ingestions and what they and range deletes hid. If it was corrupted,
+ * those keys may have any value ever written, and the report of a rebuild must note that.
  */
 export const checkKept = async (
   fs: FileSystem,
@@ -310,7 +308,7 @@ const isOf = ({ space, key }: { readonly space: number; readonly key: string }, 
 const covers = ({ space, from, to }: Extract<Change, { type: 'range' }>, name: string): boolean =>
   name >= nameOf(space, from) && name < nameOf(space, to);
 
-/** Every file of before is still somewhere, byte for byte. */
+/** Checks that every original file still exists somewhere, byte for byte. */
 export const checkNothingDeleted = async (before: FileSystem, after: FileSystem): Promise<void> => {
   const contents = new Set<string>();
   for (const file of await filesBelow(after, DIR)) contents.add(hex(await readWhole(after, `${DIR}/${file}`)));
@@ -321,7 +319,7 @@ export const checkNothingDeleted = async (before: FileSystem, after: FileSystem)
   expect(gone).toEqual([]);
 };
 
-/** Opens, checks everything, and writes; closes. Returns what was there. */
+/** Opens the database, checks it, writes and closes. Returns its contents. */
 export const openAndCheck = async (
   fs: FileSystem,
   check: (db: Lsm) => void | Promise<void> = () => {},

@@ -1,6 +1,6 @@
-// Repair: random damage of random files, and each kind of damage by itself. Whatever is damaged, the database opens afterwards and is
-// sound, shows nothing that was never written, and has lost nothing of the files that were not damaged; nothing is deleted;
-// a second repair finds nothing; a crash in the middle changes none of that.
+// Repair after random corruption of random files, and after each specific kind. The repaired database must open, be
+// intact, contain only values that were written, and keep everything from the intact files. No file may be deleted, and
+// a second repair must find nothing. All this must also hold after a crash during the repair.
 //
 //   NORI_ROUNDS=5000 npx vitest run packages/nori-lsm/test/repair/repair.test.ts
 import { crc32c } from 'nori-io';
@@ -26,7 +26,7 @@ import {
 const ROUNDS = Number(process.env.NORI_ROUNDS ?? 24);
 const CRASH_ROUNDS = Math.ceil(ROUNDS / 12);
 
-/** The report, or undefined if nothing was left that shows that it was a database. */
+/** Returns the report, or undefined if the directory is no longer recognizable as a database. */
 const repaired = async (fs: MemoryFileSystem): Promise<RepairReport | undefined> => {
   try {
     return await repair({ dir: DIR, fs });
@@ -61,7 +61,7 @@ const oneRound = async (seed: number): Promise<RepairReport | undefined> => {
   }
 };
 
-test(`whatever is damaged, what was not is there after a repair (${ROUNDS} rounds)`, {
+test(`repair keeps all intact data after random corruption (${ROUNDS} rounds)`, {
   timeout: 60_000 + ROUNDS * 500,
 }, async () => {
   const first = seedFromEnv();
@@ -84,7 +84,7 @@ test(`whatever is damaged, what was not is there after a repair (${ROUNDS} round
     });
     if (process.env.NORI_SEED !== undefined) return;
   }
-  // The long form did all that matters.
+  // Check the coverage of a long run.
   if (ROUNDS < 1000) return;
   const { refused, ...others } = count;
   expect(refused).toBeLessThan(ROUNDS / 10);
@@ -102,7 +102,7 @@ const tryToOpen = async (fs: MemoryFileSystem): Promise<boolean> => {
   }
 };
 
-/** A crash before every operation of a repair; each is repaired again, some after a try to open. */
+/** Crashes before every file operation of a repair and repairs again, sometimes after an attempt to open. */
 const crashEverywhere = async (seed: number): Promise<number> => {
   const rng = new Rng(seed);
   const { fs } = await randomDatabase(rng);
@@ -125,9 +125,9 @@ const crashEverywhere = async (seed: number): Promise<number> => {
       const wasTried = rng.chance(0.3);
       const wasOpened = wasTried && (await tryToOpen(crash.fs));
       await repair({ dir: DIR, fs: crash.fs });
-      // Opening, even if it is refused in the end, may settle the manifest and remove leftovers, as always.
+      // Even a failed open may rewrite the manifest and delete orphans.
       if (!wasTried) await checkNothingDeleted(damaged, crash.fs);
-      // A manifest that was cut behind one of its records may read as a sound one: what opens then is what that one lists.
+      // A manifest truncated at a record boundary looks valid, and the database opens in that older state.
       const entries = await openAndCheck(crash.fs);
       if (!wasOpened || !isManifestCut) expect(entries).toEqual(expected);
     } catch (error) {
@@ -137,7 +137,7 @@ const crashEverywhere = async (seed: number): Promise<number> => {
   return crashes.length;
 };
 
-test('a crash in the middle of a repair loses nothing more', { timeout: 120_000 + CRASH_ROUNDS * 20_000 }, async () => {
+test('a crash during a repair loses nothing more', { timeout: 120_000 + CRASH_ROUNDS * 20_000 }, async () => {
   const first = seedFromEnv();
   const root = new Rng(first);
   let crashes = 0;
@@ -151,7 +151,7 @@ test('a crash in the middle of a repair loses nothing more', { timeout: 120_000 
   expect(crashes).toBeGreaterThan(CRASH_ROUNDS * 5);
 });
 
-test('a sound database is not touched', async () => {
+test('an intact database is not changed', async () => {
   const { fs } = await randomDatabase(new Rng(1));
   const before = await filesBelow(fs, DIR);
   const report = await repair({ dir: DIR, fs });
@@ -186,10 +186,10 @@ const change = async (fs: MemoryFileSystem, file: string, edit: (bytes: Uint8Arr
   await overwrite(fs, `${DIR}/${file}`, bytes);
 };
 
-/** Without a log of its own nothing comes back from there. */
+/** Without a WAL, lost entries cannot be replayed. */
 const NO_LOG: Partial<LsmOptions> = { wal: false, collectMarks: () => [[1, utf8('mark')]] };
 
-test('a damaged block costs its entries alone, and the report names their keys', async () => {
+test('a corrupt block loses only its entries, and the report names their key range', async () => {
   const fs = await threeTables(NO_LOG);
   const [, table] = await namesOf(fs, /\.sst$/);
   await change(fs, table!, (bytes) => void (bytes[300]! ^= 1));
@@ -214,7 +214,7 @@ test('a damaged block costs its entries alone, and the report names their keys',
   await db.close();
 });
 
-test('damaged filters and properties cost nothing', async () => {
+test('corrupt filters and properties lose no entries', async () => {
   const fs = await threeTables(NO_LOG);
   const [first, second] = await namesOf(fs, /\.sst$/);
   // The footer says where they are: index, properties, filter.
@@ -230,7 +230,7 @@ test('damaged filters and properties cost nothing', async () => {
   expect((await keysIn(fs, { wal: false })).length).toBe(90);
 });
 
-test('tables that are missing or unreadable are given up, the others stay', async () => {
+test('missing and unreadable tables are dropped, and the others kept', async () => {
   const fs = await threeTables(NO_LOG);
   const [first, second] = (await namesOf(fs, /\.sst$/)) as [string, string];
   await fs.unlink(`${DIR}/${first}`);
@@ -245,7 +245,7 @@ test('tables that are missing or unreadable are given up, the others stay', asyn
   expect((await keysIn(fs, { wal: false })).length).toBe(30);
 });
 
-test('what tables have lost comes back from the log, if that still has it', async () => {
+test('entries lost from tables are replayed from the WAL if it still has them', async () => {
   const fs = await threeTables();
   for (const file of await namesOf(fs, /\.sst$/)) await overwrite(fs, `${DIR}/${file}`, utf8('nothing'));
   const report = await repair({ dir: DIR, fs });
@@ -253,7 +253,7 @@ test('what tables have lost comes back from the log, if that still has it', asyn
   expect((await keysIn(fs)).length).toBe(90);
 });
 
-test('a sound table in the place of another one is not taken for it', async () => {
+test('a valid table under the name of another one is detected', async () => {
   const fs = await threeTables(NO_LOG);
   const [first, second] = (await namesOf(fs, /\.sst$/)) as [string, string];
   const [one, other] = [(await bytesOf(fs, first)).slice(), (await bytesOf(fs, second)).slice()];
@@ -271,7 +271,7 @@ test('a sound table in the place of another one is not taken for it', async () =
   expect((await keysIn(fs, { wal: false })).length).toBe(60);
 });
 
-test('nothing is lost with CURRENT', async () => {
+test('a corrupt CURRENT loses no data', async () => {
   for (const what of ['remove', 'noise'] as const) {
     const fs = await threeTables(NO_LOG);
     if (what === 'remove') await fs.unlink(`${DIR}/CURRENT`);
@@ -281,7 +281,7 @@ test('nothing is lost with CURRENT', async () => {
   }
 });
 
-test('a file that the disk cannot read is damaged like any other', async () => {
+test('a file with read errors is treated as corrupt', async () => {
   for (const file of ['CURRENT', 'MANIFEST-000001']) {
     const fs = await threeTables();
     const fault = fs.inject({ on: 'read', path: `${DIR}/${file}`, code: 'IO_FAILED', times: Number.POSITIVE_INFINITY });
@@ -292,7 +292,7 @@ test('a file that the disk cannot read is damaged like any other', async () => {
   }
 });
 
-test('what a crash has left of a manifest that was never in force does not hide the one before it', async () => {
+test('a partial manifest from a crash does not hide its predecessor', async () => {
   const fs = new MemoryFileSystem();
   const db = await Lsm.open({ dir: DIR, fs });
   await (await db.openKeyspace('named')).put('key', 'value');
@@ -306,7 +306,7 @@ test('what a crash has left of a manifest that was never in force does not hide 
   await repaired.close();
 });
 
-test('a manifest that does not know a keyspace of the log is refused, and nothing is removed', async () => {
+test('a manifest that lacks a keyspace of the WAL is rejected, and nothing is deleted', async () => {
   const fs = new MemoryFileSystem();
   const db = await Lsm.open({ dir: DIR, fs });
   const first = (await bytesOf(fs, 'MANIFEST-000001')).slice();
@@ -357,7 +357,7 @@ test('without a manifest all tables are merged by their sequence numbers', async
   await again.close();
 });
 
-test('records behind the damage of a log are kept', async () => {
+test('WAL records after the corruption are kept', async () => {
   const fs = new MemoryFileSystem();
   const db = await Lsm.open({ dir: DIR, fs });
   for (let i = 0; i < 50; i++) await db.put(`k${String(i).padStart(2, '0')}`, `value ${i} ${'x'.repeat(100)}`);
@@ -373,7 +373,7 @@ test('records behind the damage of a log are kept', async () => {
   expect([keys.length, keys.includes('k20')]).toEqual([49, false]);
 });
 
-test('sequence numbers go on behind the largest one of a log that goes back', async () => {
+test('sequence numbers continue after the largest one in an out-of-order WAL', async () => {
   for (const hasManifest of [true, false]) {
     const fs = new MemoryFileSystem();
     const db = await Lsm.open({ dir: DIR, fs });
@@ -391,7 +391,7 @@ test('sequence numbers go on behind the largest one of a log that goes back', as
   }
 });
 
-test('each repair has a folder of its own', async () => {
+test('each repair gets its own lost folder', async () => {
   const fs = await threeTables(NO_LOG);
   for (const number of ['001', '002']) {
     const [table] = await namesOf(fs, /^\d+\.sst$/);
@@ -400,7 +400,7 @@ test('each repair has a folder of its own', async () => {
   }
 });
 
-test('what is no database, or of a later version, or in use, is refused and not changed', async () => {
+test('a foreign, newer or locked directory is rejected and left unchanged', async () => {
   const refuses = async (fs: MemoryFileSystem, code: string): Promise<void> => {
     const before = await filesBelow(fs, DIR).catch(() => []);
     await expect(repair({ dir: DIR, fs })).rejects.toMatchObject({ code });
@@ -431,7 +431,7 @@ test('what is no database, or of a later version, or in use, is refused and not 
   await db.close();
 });
 
-test('a full disk ends a repair, which goes on when there is space', async () => {
+test('a repair fails on a full disk and succeeds once there is space', async () => {
   for (let after = 0; after < 12; after++) {
     const fs = await threeTables(NO_LOG);
     const [table] = await namesOf(fs, /\.sst$/);
@@ -447,14 +447,14 @@ test('a full disk ends a repair, which goes on when there is space', async () =>
   }
 });
 
-test('a directory with nothing but what repairs have left is not taken for an empty one', async () => {
+test('a directory with only a lost folder does not count as empty', async () => {
   const fs = new MemoryFileSystem();
   await fs.mkdir(`${DIR}/lost/001`);
   await expect(Lsm.open({ dir: DIR, fs })).rejects.toMatchObject({ code: 'LSM_CORRUPT_MANIFEST' });
   await expect(repair({ dir: DIR, fs })).rejects.toMatchObject({ code: 'LSM_NOT_A_DATABASE' });
 });
 
-test('a manifest from before the first flush is not believed when the log begins later', async () => {
+test('a manifest from before the first flush is stale if the WAL starts later', async () => {
   const fs = new MemoryFileSystem();
   const db = await Lsm.open({ dir: DIR, fs, walSegmentBytesMax: 4096, autoCompact: false });
   const [name] = await namesOf(fs, /^MANIFEST/);
@@ -471,7 +471,7 @@ test('a manifest from before the first flush is not believed when the log begins
   await again.close();
 });
 
-test('a manifest that has lost its last records is made anew of the tables that are there', async () => {
+test('a manifest that has lost its last records is rebuilt from the tables', async () => {
   const fs = new MemoryFileSystem();
   const db = await Lsm.open({ dir: DIR, fs, ...NO_LOG, autoCompact: false });
   for (const value of ['one', 'two']) {
@@ -490,7 +490,7 @@ test('a manifest that has lost its last records is made anew of the tables that 
   expect(report.notes.some((note) => note.includes('lists missing tables'))).toBe(true);
   const again = await Lsm.open({ dir: DIR, fs, wal: false });
   expect(Array.from(again.scanSync(), ([, value]) => text(value))).toEqual(['two', 'two', 'two', 'three']);
-  // The marks are those that the older manifest had: its owner replays more than it must.
+  // The marks come from the stale manifest, so the caller replays more than necessary.
   expect(again.durableMarks().size).toBe(1);
   await again.close();
 });

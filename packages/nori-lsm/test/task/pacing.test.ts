@@ -1,4 +1,4 @@
-// Flushes and compactions that work for a share of the time.
+// Pacing of flushes and compactions.
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -15,7 +15,7 @@ const sharesAt = (pressure: Partial<Pressure>): { flush: number; compact: number
   return { flush: pace.shares[PACED.flush]!, compact: pace.shares[PACED.compact]! };
 };
 
-test('the share of flushes grows as the next memtable fills, and is all before writers would wait for them', () => {
+test('the flush duty cycle rises as the memtable fills and reaches 100% before a stall', () => {
   expect(sharesAt({}).flush).toBe(20);
   expect(sharesAt({ filled: 0.2 }).flush).toBe(20);
   expect(sharesAt({ filled: 0.6 }).flush).toBe(60);
@@ -26,7 +26,7 @@ test('the share of flushes grows as the next memtable fills, and is all before w
   expect(sharesAt({ isAwaited: true }).flush).toBe(100);
 });
 
-test('the share of compactions grows with the tables in L0, and is all before writers would wait for them', () => {
+test('the compaction duty cycle rises with the L0 tables and reaches 100% before a stall', () => {
   expect(sharesAt({}).compact).toBe(25);
   expect(sharesAt({ l0Tables: 8 }).compact).toBe(25);
   expect(sharesAt({ l0Tables: 10 }).compact).toBe(63);
@@ -35,7 +35,7 @@ test('the share of compactions grows with the tables in L0, and is all before wr
   expect(sharesAt({ l0Trigger: 12, l0Tables: 3 }).compact).toBe(100);
 });
 
-/** Works in steps of `stepMs` for `stepCount` steps; how much of the time was work. */
+/** Works for `stepCount` steps of `stepMs` and returns the fraction of time spent working. */
 const workedShare = (shares: Int32Array, stepMs: number, stepCount: number): number => {
   let nowMs = 0;
   const rests = new DutyCycle(shares, 0, { monotonic: () => nowMs, wait: () => undefined });
@@ -46,12 +46,15 @@ const workedShare = (shares: Int32Array, stepMs: number, stepCount: number): num
   return (stepMs * stepCount) / nowMs;
 };
 
-test.each([10, 25, 50, 80, 100])('a task with a share of %i percent works for so much of the time', (percent) => {
-  expect(workedShare(new Int32Array([percent]), 1, 10_000)).toBeCloseTo(percent / 100, 2);
-  expect(workedShare(new Int32Array([percent]), 10, 1000)).toBeCloseTo(percent / 100, 2);
-});
+test.each([10, 25, 50, 80, 100])(
+  'a task with a duty cycle of %i percent works for that share of the time',
+  (percent) => {
+    expect(workedShare(new Int32Array([percent]), 1, 10_000)).toBeCloseTo(percent / 100, 2);
+    expect(workedShare(new Int32Array([percent]), 10, 1000)).toBeCloseTo(percent / 100, 2);
+  },
+);
 
-test('a rest ends when the share grows, and a thread that was kept from working is not made to rest for it', () => {
+test('a pause ends when the duty cycle rises, and time spent descheduled causes no pause', () => {
   let nowMs = 0;
   const shares = new Int32Array([10]);
   const rests = new DutyCycle(shares, 0, { monotonic: () => nowMs, wait: () => undefined });
@@ -71,7 +74,7 @@ test('a rest ends when the share grows, and a thread that was kept from working 
   expect(restedMs).toBeLessThan(50);
 });
 
-test('tasks of a database that paces them carry its shares, manual compactions none', async () => {
+test('automatic tasks are paced, and manual compactions are not', async () => {
   const fs = new MemoryFileSystem();
   const tasks: Task[] = [];
   const inline = inlineExecutor(fs);
@@ -101,7 +104,7 @@ test('tasks of a database that paces them carry its shares, manual compactions n
   expect(tasks.some((task) => task.kind !== 'export' && task.shares !== undefined)).toBe(false);
 });
 
-test('who waits for a flush waits for no rests', async () => {
+test('an awaited flush is not paced', async () => {
   const fs = new MemoryFileSystem();
   let shares: Int32Array | undefined;
   let duringFlush = 0;
@@ -126,7 +129,7 @@ test('who waits for a flush waits for no rests', async () => {
   await db.close();
 });
 
-test('a worker thread rests and gets done', { timeout: 60_000 }, async () => {
+test('a paced worker thread finishes its tasks', { timeout: 60_000 }, async () => {
   const dir = await mkdtemp(join(tmpdir(), 'nori-pace-'));
   const options = { memtableBytes: 256 * 1024, l0Trigger: 2, l0Stop: 4, paceBackground: true };
   const db = await Lsm.open({ dir, ...options, executor: workerExecutor() });

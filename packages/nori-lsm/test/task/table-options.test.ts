@@ -1,4 +1,4 @@
-// Options that reach the tables through tasks: compression, budgets, syncing in steps.
+// Options that tasks apply to tables: compression, rate limits and incremental syncs.
 import zlib from 'node:zlib';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { SSTableReader } from 'nori-sstable';
@@ -10,7 +10,7 @@ import { JumpingClock, text } from '../support.js';
 
 const DIR = '/db';
 
-/** Every table's compression, by level as its properties tell. */
+/** The compression of every table, by the level in its properties. */
 const compressions = async (fs: MemoryFileSystem): Promise<string[]> => {
   const found: string[] = [];
   for (const name of await fs.readdir(DIR)) {
@@ -39,7 +39,7 @@ const fill = async (options: Partial<LsmOptions>): Promise<{ fs: MemoryFileSyste
   return { fs, bytes };
 };
 
-test('tables are compressed as chosen, by level if need be', async () => {
+test('tables use the configured compression, optionally per level', async () => {
   const plain = await fill({});
   expect(await compressions(plain.fs)).toEqual(['0 none', '6 none']);
   for (const compression of ['lz4', 'deflate'] as const) {
@@ -51,7 +51,7 @@ test('tables are compressed as chosen, by level if need be', async () => {
   expect(await compressions(fs)).toEqual(['0 none', '6 deflate']);
 });
 
-test('a compression that is unknown, or that the runtime has not, is refused at open', async () => {
+test('an unknown or unsupported compression is rejected at open', async () => {
   const fs = new MemoryFileSystem();
   const refused = expect.objectContaining({ code: 'LSM_INVALID_OPTIONS' });
   for (const compression of ['brotli', [], ['none', 'snappy'], new Array(8).fill('lz4')] as never[]) {
@@ -62,7 +62,7 @@ test('a compression that is unknown, or that the runtime has not, is refused at 
   else await expect(opened).rejects.toEqual(refused);
 });
 
-test('a budget spreads what is written over time, and does not hold while writers wait', () => {
+test('the rate limiter spreads writes over time and is lifted during a stall', () => {
   let nowMs = 0;
   const hurry = new Int32Array(new SharedArrayBuffer(4));
   const throttle = new RateLimiter(1_000_000, hurry, { monotonic: () => nowMs, wait: () => undefined });
@@ -78,11 +78,11 @@ test('a budget spreads what is written over time, and does not hold while writer
   Atomics.store(hurry, 0, 1);
   expect(throttle.dueMs(50_000_000)).toBe(0);
   Atomics.store(hurry, 0, 0);
-  // What was written in a hurry is not owed afterwards.
+  // Bytes written during the stall cause no debt.
   expect(throttle.dueMs(50_000_000)).toBe(0);
 });
 
-test('compactions keep to their budget, flushes have none', async () => {
+test('compactions obey the rate limit, and flushes do not', async () => {
   const fs = new MemoryFileSystem();
   const clock = new JumpingClock();
   const waits: number[] = [];
@@ -124,7 +124,7 @@ test('compactions keep to their budget, flushes have none', async () => {
   await db.close();
 });
 
-test('files are synced in steps, and a failed step fails the write', () => {
+test('files are synced incrementally, and a failed sync fails the write', () => {
   const fs = new MemoryFileSystem();
   const stepped = withIncrementalSync(fs, 1000);
   const file = stepped.openSync('/file', 'create');

@@ -1,4 +1,4 @@
-// Conditional writes: what holds is judged in the order of the calls, by what is there when a write happens, and all or nothing.
+// Conditional writes are evaluated in call order and applied atomically.
 import { MemoryFileSystem } from 'nori-io/memory';
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
@@ -40,7 +40,7 @@ const increment = async (db: Lsm, key: string, options: Partial<ConditionalWrite
   }
 };
 
-test('64 callers that increment a few counters lose nothing, with and without a log, whatever the durability', async () => {
+test('64 concurrent incrementers lose no update, with any durability and with or without a WAL', async () => {
   for (const [wal, durability] of [
     [true, 'batch'],
     [true, 'os'],
@@ -59,7 +59,7 @@ test('64 callers that increment a few counters lose nothing, with and without a 
   }
 });
 
-test('callers of one turn share a data sync', async () => {
+test('calls in the same tick share one sync', async () => {
   const fs = new MemoryFileSystem();
   const db = await open(fs);
   await db.put('warm', 'up');
@@ -69,7 +69,7 @@ test('callers of one turn share a data sync', async () => {
   await db.close();
 });
 
-test('of those who create a key one wins, whatever it is written beside', async () => {
+test('exactly one ifAbsent write wins, whatever else is in its group', async () => {
   for (const wal of [true, false]) {
     const db = await open(new MemoryFileSystem(), { wal });
     const outcomes = await Promise.all(
@@ -88,7 +88,7 @@ test('of those who create a key one wins, whatever it is written beside', async 
   }
 });
 
-test('earlier calls count, whether they were acknowledged or not, and later ones do not', async () => {
+test('a condition sees earlier calls, acknowledged or not, and no later ones', async () => {
   const db = await open(new MemoryFileSystem());
   await db.put('a', '1');
   const version = versionOf(db, 'a');
@@ -106,7 +106,7 @@ test('earlier calls count, whether they were acknowledged or not, and later ones
   await db.close();
 });
 
-test('a batch happens whole or not at all, judged by what was before it; a check alone writes nothing', async () => {
+test('a batch is atomic and checked against the state before it, and a check writes nothing', async () => {
   for (const wal of [true, false]) {
     const db = await open(new MemoryFileSystem(), { wal });
     await db.put('a', '1');
@@ -140,7 +140,7 @@ test('an expired entry is absent', async () => {
   clock.nowMs += 1000;
   expect(versionOf(db, 'a')).toBe(0);
   await expect(db.put('a', '2', { ifVersion: version })).rejects.toMatchObject(failed);
-  // Two of one turn: what the first writes is expired for the second already, by the time they are judged.
+  // Two calls in one tick: the first one's entry has already expired when the second is evaluated.
   const before = db.put('b', '1');
   const writes = [db.put('a', '2', { ifAbsent: true, ttlMs: 5 }), happened(db.put('a', '3', { ifAbsent: true }))];
   clock.nowMs += 5;
@@ -150,7 +150,7 @@ test('an expired entry is absent', async () => {
   await db.close();
 });
 
-test('errors name the key and what was found; conditions that make no sense are refused', async () => {
+test('errors name the key and its version, and invalid conditions are rejected', async () => {
   const db = await open(new MemoryFileSystem());
   await db.put('user:42', '1');
   const error = await db.put('user:42', '2', { ifAbsent: true }).catch((thrown: LsmError) => thrown);
@@ -170,7 +170,7 @@ test('errors name the key and what was found; conditions that make no sense are 
   await db.close();
 });
 
-test('versions stay the same through flush, compaction, restart and checkpoint, for look-ups and cursors', async () => {
+test('versions survive flush, compaction, restart and checkpoint, in point reads and cursors', async () => {
   const fs = new MemoryFileSystem();
   let db = await open(fs);
   for (const key of ['a', 'b', 'c', 'a']) await db.put(key, key);
@@ -202,7 +202,7 @@ test('versions stay the same through flush, compaction, restart and checkpoint, 
   await db.close();
 });
 
-test('while the log fails, what it refuses is not counted', async () => {
+test('writes that the WAL rejects do not affect conditions', async () => {
   const fs = new MemoryFileSystem();
   const db = await open(fs);
   await db.put('a', '1');
@@ -211,7 +211,7 @@ test('while the log fails, what it refuses is not counted', async () => {
   const unconditional = db.put('a', '2');
   const onOld = db.put('a', '3', { ifVersion: version });
   await expect(unconditional).rejects.toMatchObject({ code: 'LSM_NO_SPACE' });
-  // The one before failed, so that this one's condition holds; then the log refuses it too.
+  // The previous write failed, so this condition holds. The WAL then rejects this write too.
   await expect(onOld).rejects.toMatchObject({ code: 'LSM_NO_SPACE' });
   full.remove();
   expect(versionOf(db, 'a')).toBe(version);
@@ -227,7 +227,7 @@ interface Step {
 
 const KEYS = ['a', 'b', 'c', 'd'];
 
-/** What keys hold after each step, from none on: one step after the other, in the order of the calls. Values are unique. */
+/** The expected state after each step, applied in call order. Values are unique. */
 const statesAfter = (steps: readonly Step[], valueAt: ReadonlyMap<number, string>): Map<string, string>[] => {
   const states = [new Map<string, string>()];
   for (const [number, { operations, outcome }] of steps.entries()) {
@@ -251,7 +251,7 @@ const statesAfter = (steps: readonly Step[], valueAt: ReadonlyMap<number, string
 const contentOf = (db: Lsm): Map<string, string> =>
   new Map(Array.from(db.scanSync(), ([key, value]) => [text(key)!, text(value)!]));
 
-test(`agrees with a model that does one call after the other, with faults and a crash (${ROUNDS} rounds)`, {
+test(`agrees with a sequential model under faults and a crash (${ROUNDS} rounds)`, {
   timeout: 60_000 + ROUNDS * 1000,
 }, async () => {
   await withSeed(SEED, async () => {
@@ -300,7 +300,7 @@ test(`agrees with a model that does one call after the other, with faults and a 
       expect(contentOf(db)).toEqual(states.at(-1));
       await db.close();
       const again = await open(crash!.fs);
-      // A prefix, with all that was acknowledged. What had not been answered yet may be there though the answer was a failure later.
+      // A prefix with all acknowledged writes. A write that was in flight may survive even if it later failed.
       expect(states.slice(crash!.first, crash!.last + 1)).toContainEqual(contentOf(again));
       await again.close();
     }
@@ -327,7 +327,7 @@ test('calls with and without conditions share records, whatever their order', as
   await db.close();
 });
 
-test('what a range deletes is absent for later conditions of the same turn', async () => {
+test('a range delete is visible to later conditions in the same tick', async () => {
   const db = await Lsm.open({ dir: '/db', fs: new MemoryFileSystem() });
   await db.put('a', '1');
   await Promise.all([
@@ -343,7 +343,7 @@ test('what a range deletes is absent for later conditions of the same turn', asy
   await db.close();
 });
 
-test('closing comes to its end when the log refuses what a condition waits behind', async () => {
+test('close finishes when the WAL rejects a write that a condition waits for', async () => {
   const fs = new MemoryFileSystem();
   const db = await Lsm.open({ dir: '/db', fs });
   await db.put('a', '1');
@@ -357,7 +357,7 @@ test('closing comes to its end when the log refuses what a condition waits behin
   for (const fault of faults) fault.remove();
 });
 
-test('conditions that mean nothing are refused', async () => {
+test('conditions are rejected where they do not apply', async () => {
   const db = await Lsm.open({ dir: '/db', fs: new MemoryFileSystem() });
   const missing = db.getEntry('absent')?.version as unknown as number;
   const refused = { code: 'LSM_INVALID_ARGUMENT' };

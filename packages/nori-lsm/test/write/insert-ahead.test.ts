@@ -1,5 +1,5 @@
-// Writes are inserted into the memtable while the log writes them. What the log then refuses must never have been seen, by
-// any reader, nor come into a table; what it has not answered yet must not be seen either.
+// Writes are inserted into the memtable while the WAL writes them. They must be invisible until they are logged, and
+// must never reach a reader or a table if the WAL rejects them.
 import { type File, type FileSystem, IoError } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { Rng, seedFromEnv } from 'nori-testkit';
@@ -12,7 +12,7 @@ const turns = async (count: number): Promise<void> => {
   for (let i = 0; i < count; i++) await turn();
 };
 
-/** Puts each write of the log through `answer` first: it may take its time, and throw. It is given what is written. */
+/** Passes each WAL write to `answer` first, which may delay it or throw. */
 const withLogAnswers = (fs: MemoryFileSystem, answer: (written: string) => Promise<void>): FileSystem => {
   const open = async (path: string, mode: 'read' | 'write' | 'create'): Promise<File> => {
     const file = await fs.open(path, mode);
@@ -40,7 +40,7 @@ const withLogAnswers = (fs: MemoryFileSystem, answer: (written: string) => Promi
 
 const noSpace = (): IoError => new IoError('IO_NO_SPACE', 'No space left.', { path: '/db/wal' });
 
-/** A database whose log, while it is held, answers when told to for records with a key that contains `key-`. */
+/** A database whose WAL can hold back records with a key that contains `key-` until the test releases them. */
 const openHeld = async () => {
   const memory = new MemoryFileSystem();
   const held: { resolve: () => void; reject: (error: Error) => void }[] = [];
@@ -57,7 +57,7 @@ const openHeld = async () => {
   return { memory, db, held, hold };
 };
 
-test('what the log has not answered is seen by nobody, and by everybody at once when it has', async () => {
+test('a write is invisible until it is logged, and then visible to all readers', async () => {
   const { db, held, hold } = await openHeld();
   await db.put('key-a', 'old');
   hold(true);
@@ -84,7 +84,7 @@ test('what the log has not answered is seen by nobody, and by everybody at once 
   await db.close();
 });
 
-test('what the log refuses is gone, though a flush and other writes come in between', async () => {
+test('a rejected write is rolled back, even across a flush and other writes', async () => {
   const { memory, db, held, hold } = await openHeld();
   hold(true);
   const first = db.put('key-first', '1');
@@ -113,7 +113,7 @@ test('what the log refuses is gone, though a flush and other writes come in betw
   await again.close();
 });
 
-test('closing keeps what was applied before the log refused it', async () => {
+test('close keeps writes that were applied before the WAL rejected them', async () => {
   const { memory, db, held, hold } = await openHeld();
   hold(true);
   await db.put('key-a', 'not waited for', { durability: 'none' });
@@ -130,7 +130,7 @@ test('closing keeps what was applied before the log refused it', async () => {
   await again.close();
 });
 
-test('writes that are refused again and again do not use up memory', async () => {
+test('repeatedly rejected writes do not use up memory', async () => {
   const { db, held, hold } = await openHeld();
   hold(true);
   const value = new Uint8Array(900_000);
@@ -149,7 +149,7 @@ test('writes that are refused again and again do not use up memory', async () =>
   await db.close();
 });
 
-test('random writes, some refused, with flushes and readers: nobody ever sees a refused one', async () => {
+test('no reader sees a rejected write under a random workload with flushes', async () => {
   const seed = seedFromEnv();
   await withSeed(seed, async () => {
     const root = new Rng(seed);

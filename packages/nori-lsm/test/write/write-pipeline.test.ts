@@ -11,7 +11,7 @@ interface Call {
   readonly reject: (error: Error) => void;
 }
 
-/** A queue over a log that answers when told to. */
+/** A pipeline over a WAL that the test acknowledges manually. */
 const setup = () => {
   const calls: Call[] = [];
   const applied: number[] = [];
@@ -72,7 +72,7 @@ const setup = () => {
 
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
-test('calls of one turn share a record and a promise', async () => {
+test('calls in the same tick share a record and a promise', async () => {
   const { calls, put } = setup();
   expect(put('batch')).toBe(put('batch'));
   await turn();
@@ -80,7 +80,7 @@ test('calls of one turn share a record and a promise', async () => {
   expect(readLogHeader(calls[0]!.record)).toMatchObject({ firstSeq: 1, count: 2 });
 });
 
-test('a different durability begins another record, and the order is kept', async () => {
+test('a different durability starts a new record and keeps the order', async () => {
   const { calls, applied, put } = setup();
   const writes = [put('batch'), put('os'), put('batch')];
   await turn();
@@ -94,7 +94,7 @@ test('a different durability begins another record, and the order is kept', asyn
   expect(applied).toEqual([1, 2, 3]);
 });
 
-test('a group that the log refuses is not applied and does not hold up others', async () => {
+test('a group that the WAL rejects is not applied and does not block others', async () => {
   const { calls, applied, put } = setup();
   const writes = [put('batch'), put('os')];
   await turn();
@@ -105,7 +105,7 @@ test('a group that the log refuses is not applied and does not hold up others', 
   expect(applied).toEqual([2]);
 });
 
-test('while the log writes a group, it is inserted ahead; if the log refuses it, it is taken back', async () => {
+test('a group is inserted ahead during the WAL write, and rolled back if that fails', async () => {
   const { calls, ahead, applied, put } = setup();
   const writes = [put('batch'), put('os'), put('batch')];
   await turn();
@@ -140,7 +140,7 @@ test('a record of several operations joins the open group, or becomes one', asyn
   expect(calls.map((call) => readLogHeader(call.record).count)).toEqual([5, 2]);
 });
 
-test('none is applied without waiting for its record; if the log refuses it, writing waits for a flush', async () => {
+test('durability none is applied before it is logged, and a WAL failure then forces a flush', async () => {
   const { calls, applied, put, flushes } = setup();
   await put('none');
   expect(applied).toEqual([1]);
@@ -154,7 +154,7 @@ test('none is applied without waiting for its record; if the log refuses it, wri
   expect(applied).toEqual([1, 2]);
 });
 
-test('what the log refused must be flushed before anything is logged: while that fails, so do writes', async () => {
+test('unlogged writes are flushed before the next append, and writes fail while that fails', async () => {
   const { queue, calls, put, fill, flushes } = setup();
   await put('none');
   fill(true);
@@ -174,7 +174,7 @@ test('what the log refused must be flushed before anything is logged: while that
   await queue.close();
 });
 
-test('while writes stall, groups wait; they go on, or fail with the reason', async () => {
+test('groups wait during a stall, then continue or fail with its error', async () => {
   const { calls, put, stall } = setup();
   let releaseResources = (): void => {};
   stall(
@@ -194,7 +194,7 @@ test('while writes stall, groups wait; they go on, or fail with the reason', asy
   await expect(put('batch')).rejects.toMatchObject({ code: 'LSM_NO_SPACE' });
 });
 
-test('closing waits for the log and fails what waits for room', async () => {
+test('close waits for the WAL and rejects stalled writes', async () => {
   const { queue, calls, put, stall } = setup();
   const logged = put('batch');
   await turn();
@@ -209,11 +209,11 @@ test('closing waits for the log and fails what waits for room', async () => {
 
 const failed = { code: 'LSM_CONDITION_FAILED' };
 
-test('calls with conditions wait until nothing is in flight, share a record, and each is judged by those before it', async () => {
+test('conditional calls wait until nothing is in flight, share a record and see earlier calls', async () => {
   const { calls, applied, put, putIf } = setup();
   const before = put('batch');
   await turn();
-  // Whoever is second of the same turn asks for what the first will have written.
+  // The second call in the tick depends on the first one's write.
   const writes = [putIf('batch', 1), putIf('batch', 1), putIf('batch', 2), putIf('batch', 0)];
   for (const write of writes) write.catch(() => {});
   const after = put('batch');
@@ -225,18 +225,18 @@ test('calls with conditions wait until nothing is in flight, share a record, and
   await turn();
   expect(calls.map((call) => readLogHeader(call.record))).toMatchObject([
     { firstSeq: 1, count: 1 },
-    // The one without conditions, and the last one, which asks for what it will have written, are of the same group.
+    // The unconditional call and the last one, which depends on it, are in the same group.
     { firstSeq: 2, count: 4 },
   ]);
   calls[1]!.resolve(20);
   await Promise.all([writes[0], writes[2], after, writes[4]]);
-  // Judged by what the first wrote, and told so once it is known to have written it.
+  // It was evaluated against the first call's write, so it fails only once that write has succeeded.
   await expect(writes[1]).rejects.toMatchObject(failed);
   await expect(writes[3]).rejects.toMatchObject(failed);
   expect(applied).toEqual([1, 2]);
 });
 
-test('a write that the log refuses counts for no condition, and one that depends on another fails with it', async () => {
+test('a rejected write affects no condition, and a call that depended on it fails with it', async () => {
   const { queue, calls, put, putIf } = setup();
   const refused = put('batch');
   await turn();
@@ -250,13 +250,13 @@ test('a write that the log refuses counts for no condition, and one that depends
   await turn();
   calls[1]!.reject(Object.assign(new Error('full'), { code: 'WAL_NO_SPACE' }));
   await expect(onNothing).rejects.toMatchObject({ code: 'LSM_NO_SPACE' });
-  // It was not absent only because of a write that never happened.
+  // The condition failed only because of a write that never happened.
   await expect(onNothingToo).rejects.toMatchObject({ code: 'LSM_NO_SPACE' });
   await expect(onThat).rejects.toMatchObject({ code: 'LSM_NO_SPACE' });
   await queue.close();
 });
 
-test('a condition on what was applied before it was logged waits for the log, and for the flush if that refuses it', async () => {
+test('a condition on an unlogged write waits for the WAL, and for the flush if the WAL rejects it', async () => {
   const { calls, put, putIf, flushes } = setup();
   await put('none');
   const write = putIf('batch', 1);
@@ -269,7 +269,7 @@ test('a condition on what was applied before it was logged waits for the log, an
   await write;
 });
 
-test('closing lets calls with conditions come to their end, or fails them with all that waits', async () => {
+test('close completes conditional calls, or rejects them with the other stalled writes', async () => {
   const { queue, calls, put, putIf } = setup();
   const before = put('batch');
   await turn();

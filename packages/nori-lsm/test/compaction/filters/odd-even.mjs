@@ -1,4 +1,4 @@
-// A compaction filter for the tests: drops values of odd numbers, renames those of `data.rename`, throws at `data.fail`.
+// A compaction filter for tests. Drops odd values, replaces those in `data.rename`, and throws at `data.fail`.
 export const oddEven =
   ({ data }) =>
   ({ key, value }) => {

@@ -14,7 +14,7 @@ const NODE_STATES = {
 } as const;
 
 /** A snapshot of the cluster as the protocol's message. */
-export const clusterView = (cluster: ClusterSnapshot): ClusterView =>
+const clusterView = (cluster: ClusterSnapshot): ClusterView =>
   create(ClusterViewSchema, {
     clusterId: cluster.clusterId,
     epoch: BigInt(cluster.epoch),

@@ -4,7 +4,7 @@ import type { ClusterSnapshot } from '../../ports/kv.js';
 import type { ClusterGroup } from '../../ports/monitoring.js';
 
 /** @param replicas positions in `nodes` */
-export const liveReplicas = (nodes: readonly { readonly state: string }[], replicas: readonly number[]): number =>
+const liveReplicas = (nodes: readonly { readonly state: string }[], replicas: readonly number[]): number =>
   replicas.filter((position) => nodes[position]?.state === 'alive').length;
 
 /** @param groupOfShard the group ID of each shard */

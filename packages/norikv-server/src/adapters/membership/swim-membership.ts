@@ -1,18 +1,28 @@
 // The Membership port over nori-swim. It coalesces events into change notifications and resolves the names of seeds.
 import { lookup } from 'node:dns/promises';
+import type { Meter } from 'nori-observe';
 import { type AdmissionPolicy, type Announcement, Swim, SwimError, SwimJoinError } from 'nori-swim';
-import { formatAddress, parseAddress } from '../../config/address.js';
+import { type Address, formatAddress, parseAddress } from '../../config/address.js';
 import { clusterOf, decodeDescriptor } from '../../domain/cluster/node-descriptor.js';
 import { StartupError } from '../../domain/startup-error.js';
 import type { Logger } from '../../ports/logger.js';
 import type { Membership, MembershipPolicy, Peer } from '../../ports/membership.js';
-import type { MembershipOptions } from '../../wiring/node-host.js';
 import { asAdvertised } from './own-addresses.js';
 
 /** All clusters share this name, as older releases require. The cluster id in a descriptor is the node's realm. */
 const GOSSIP_NAME = 'norikv';
 /** Bounds the foreign clusters that are logged and the foreign addresses that are remembered. */
 const FOREIGN_MAX = 256;
+
+export interface MembershipOptions {
+  readonly nodeId: string;
+  readonly bind: Address;
+  readonly descriptor: Uint8Array;
+  readonly meter: Meter;
+  readonly logger?: Logger;
+  /** Default: the process that started later exits. */
+  readonly policy?: MembershipPolicy;
+}
 
 /** Contacts with nodes of other clusters. */
 class Foreigners {

@@ -1,6 +1,6 @@
 import type { Clock, TimerHandle } from 'nori-io';
 import { type Lane, type PeerReceiver, type PeerTransport, RaftError } from 'nori-raft';
-import type { ConnectionDirection, PeerEvent } from 'nori-raft/tcp-transport';
+import type { ConnectionDirection, PeerEvent, TcpTransportOptions } from 'nori-raft/tcp-transport';
 import { ERROR_TABLE, type ErrorCodeName, errorCodeName } from 'norikv-protocol';
 import { ByteReader } from '../../domain/codec/byte-reader.js';
 import { readText, writeText } from '../../domain/codec/byte-text.js';
@@ -9,8 +9,15 @@ import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { isForwardedRead } from '../../domain/peer-calls/forwarded-operation.js';
 import { StartupError } from '../../domain/startup-error.js';
 import { PEER_METHOD, type PeerCalls, type PeerHandler, type PeerMethod } from '../../ports/peer-calls.js';
-import type { NodeHost, PeerConnections } from '../../wiring/node-host.js';
 import { CallOutbox } from './call-outbox.js';
+
+/** Connections to other nodes. */
+export interface PeerConnections extends PeerTransport {
+  /** The bound listen address. Empty before `start`. */
+  readonly address: string;
+  /** Sets the peers and their addresses (host:port). */
+  setPeers(addresses: ReadonlyMap<string, string>): void;
+}
 
 export interface NodeTransportOptions {
   readonly nodeId: string;
@@ -19,7 +26,7 @@ export interface NodeTransportOptions {
   readonly incarnation: string;
   /** host:port. */
   readonly listen: string;
-  readonly connect: NodeHost['peers'];
+  readonly connect: (options: TcpTransportOptions) => PeerConnections;
   readonly clock: Clock;
   readonly random: () => number;
   /** Whether to accept a peer with this incarnation. `known` is the last one that this process accepted from it. */

@@ -113,7 +113,7 @@ test('a single node grows into a cluster and is decommissioned', { timeout: 4 * 
     await joins('n4');
   }
   const leaving = decommission('n1');
-  await until('n1 says that it is leaving', async () => (await statusOf('n1')).includes('ready, leaving'));
+  await until('n1 reports that it is leaving', async () => (await statusOf('n1')).includes('ready, leaving'));
   expect(await leaving).toMatchObject({ code: 0, text: 'OK n1 has left\n' });
   await expectRemoved('n1');
   await expectAll('first');
@@ -140,7 +140,7 @@ test('decommission --cancel keeps the node and ends the command that waits for i
   // Without n2 no replica can move.
   await kill('n2');
   const leaving = decommission('n1');
-  await until('n1 says that it is leaving', async () => (await statusOf('n1')).includes('ready, leaving'));
+  await until('n1 reports that it is leaving', async () => (await statusOf('n1')).includes('ready, leaving'));
   const cancelled = await norikv(['--endpoints', nodes.get('n1')!.rpc, 'decommission', 'n1', '--cancel']);
   expect(cancelled).toMatchObject({ code: 0, text: 'OK n1 stays\n' });
   expect(await leaving).toMatchObject({

@@ -192,7 +192,7 @@ describe('a running cluster', { timeout: 90_000 }, () => {
 });
 
 describe('a bootstrapping node refuses a peer with', { timeout: 30_000 }, () => {
-  const meet = async (card: Partial<NodeDescriptor>): Promise<string> => {
+  const meet = async (fields: Partial<NodeDescriptor>): Promise<string> => {
     const [theirs, ours] = await Promise.all([freeGossipAddress(), freeGossipAddress()]);
     const full: NodeDescriptor = {
       ...{
@@ -204,7 +204,7 @@ describe('a bootstrapping node refuses a peer with', { timeout: 30_000 }, () => 
         members: '',
       },
       ...{ version: '', http: '', stores: [] },
-      ...card,
+      ...fields,
     };
     const swim = await Swim.start({ id: 'z9', bind: theirs, cluster: 'norikv', metadata: encodeDescriptor(full) });
     try {

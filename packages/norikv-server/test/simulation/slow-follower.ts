@@ -32,7 +32,7 @@ const isOlder = (one: Version, other: Version): boolean => one.index < other.ind
 class Load {
   readonly keys = Array.from({ length: KEYS }, (_, i) => `{load ${i}}`);
   readonly acknowledged: { readonly key: string; readonly version: Version; readonly atMs: number }[] = [];
-  readonly #world: Simulation;
+  readonly #sim: Simulation;
   readonly #rng: Rng;
   /** Values are cut from it. It does not compress, so snapshots are as large as the data. */
   readonly #noise: string;
@@ -40,7 +40,7 @@ class Load {
   #isStopped = false;
 
   constructor(sim: Simulation, rng: Rng) {
-    this.#world = sim;
+    this.#sim = sim;
     this.#rng = rng;
     this.#noise = Buffer.from(rng.bytes(64 * KIB)).toString('base64');
   }
@@ -52,12 +52,12 @@ class Load {
 
   /** Writes each key once, and so to every group. */
   async fill(): Promise<void> {
-    const caller = this.#world.newCaller('forwarded');
+    const caller = this.#sim.newCaller('forwarded');
     for (const key of this.keys) await caller.sendUntilDone(this.#put(key));
   }
 
   start(bytesPerSecond: number): void {
-    const sim = this.#world;
+    const sim = this.#sim;
     const intervalMs = (1000 * WRITERS * VALUE_BYTES) / bytesPerSecond;
     const write = async (): Promise<void> => {
       const caller = sim.newCaller('plain');
@@ -80,7 +80,7 @@ class Load {
 
   bytesPerSecondSince(sinceMs: number): number {
     const writes = this.acknowledged.filter(({ atMs }) => atMs >= sinceMs).length;
-    return (1000 * writes * VALUE_BYTES) / (this.#world.clock.monotonic() - sinceMs);
+    return (1000 * writes * VALUE_BYTES) / (this.#sim.clock.monotonic() - sinceMs);
   }
 }
 

@@ -38,7 +38,7 @@ function publicPackages() {
 /** Invariant checks (nori-observe/src/invariants.ts) are for tests, and may be published only in source maps. */
 async function findInvariants(tarball) {
   const { code, output } = await run('tar', ['-xzOf', tarball, '--exclude=*.map']);
-  const found = /^.*(NORI_CHECKS|nori-observe\/invariants|must always hold, and does not).*$/m.exec(output);
+  const found = /^.*(NORI_CHECKS|nori-observe\/invariants|Invariant violated:).*$/m.exec(output);
   return found === null ? { code, output } : { code: 1, output: `Code that checks invariants is left: ${found[0]}\n` };
 }
 

@@ -3,7 +3,7 @@
 import { spawnSync } from 'node:child_process';
 import { parseArgs } from 'node:util';
 
-const TEST = 'packages/norikv-server/test/cluster/misfortunes.test.ts';
+const TEST = 'packages/norikv-server/test/cluster/nemesis.test.ts';
 const USAGE = 'usage: npm run soak -- --hours N [--nodes 3,5] [--seed S] [--faults identity]';
 
 const wrong = (text) => {

@@ -16,4 +16,4 @@ export PATH
 mkdir -p .reports
 vitest run --reporter=default --reporter=json --outputFile.json=.reports/vitest-next.json \
   test/surroundings test/traced /examples.test readme.test nori-io/test \
-  fake-timers other-realm taken-memory lent-memory idle-collector upgrade-offer testing-kill
+  fake-timers other-realm detached-buffers lent-memory idle-collector upgrade-offer testing-kill

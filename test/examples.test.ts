@@ -172,8 +172,8 @@ test('queue: a worker that dies in the middle of a job loses none, and the order
     'doing e (attempt 1)',
     'the worker is done',
     'f again (attempt 2)',
-    'the slow one may say that it is done: false',
-    'so may the other: true',
+    'ack by the slow worker: false',
+    'ack by the second worker: true',
     'left: undefined',
   ]);
 });

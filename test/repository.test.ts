@@ -3,7 +3,7 @@ import { filesBelow, readText, workspacePackages } from './workspace.js';
 
 const THIS_FILE = 'test/repository.test.ts';
 const TEXT = /\.(ts|mjs|js|json|yaml|yml|md|sh|grit|proto|toml)$|(^|\/)(run|Dockerfile)$/;
-// Other people's names and addresses, which are not ours to judge.
+// Generated files and local data.
 const SKIPPED = /^pnpm-lock\.yaml$|^data\/|\.tmp\//;
 
 const files = filesBelow('.').filter((path) => TEXT.test(path) && !SKIPPED.test(path) && path !== THIS_FILE);
@@ -17,12 +17,26 @@ function linesMatching(pattern: RegExp, paths: readonly string[]): string[] {
   );
 }
 
+/** Numbers of the comment and Markdown prose lines that exceed 120 columns and could be wrapped. */
+function longLines(path: string, text: string): number[] {
+  const isMarkdown = path.endsWith('.md');
+  if (!isMarkdown && !/\.(ts|mjs|js|sh|proto)$/.test(path)) return [];
+  let isCode = false;
+  return text.split('\n').flatMap((line, i) => {
+    if (/^\s*```/.test(line)) isCode = !isCode;
+    const isProse = isMarkdown ? !isCode && !/^\s*[|#<]/.test(line) : /^\s*(\/\/|\/?\*|# )/.test(line);
+    // Link targets and tool directives cannot be broken.
+    const wrappable = line.replace(/\]\(\S*\)|https?:\S+|biome-ignore.*/g, '');
+    return isProse && [...wrappable].length > 120 ? [i + 1] : [];
+  });
+}
+
 describe('the files of the repository', () => {
-  test('name no place on the machine of whoever wrote them', () => {
+  test('contain no paths of a developer machine', () => {
     expect(linesMatching(/(^|[\s'"`(=:])\/(work|root|home)\//, files)).toEqual([]);
   });
 
-  test('name no folder for temporary files in sources, which ask the system for it', () => {
+  test('hard-code no temporary directory in sources', () => {
     const sources = files.filter((path) => /^packages\/[^/]+\/src\//.test(path));
     expect(linesMatching(/['"`]\/tmp\b/, sources)).toEqual([]);
   });
@@ -34,12 +48,22 @@ describe('the files of the repository', () => {
     expect(filesBelow('.').filter((path) => path.endsWith('.npmrc'))).toEqual([]);
   });
 
-  test('look outside of the repository in one place only', () => {
-    const outside = linesMatching(/\.\.\/shared\b|\bshared\/(etcd|notes|design)/, files);
+  test('refer to data outside the repository only in .ci/run', () => {
+    const outside = linesMatching(/\.\.\/shared(?![\w-])|\bshared\/(etcd|notes|design)/, files);
     expect(outside.filter((line) => !line.startsWith('.ci/run:'))).toEqual([]);
   });
 
-  test('leave no test out by choosing another', () => {
+  test('keep comments and prose within 120 columns', () => {
+    const tooLong = files.flatMap((path) => longLines(path, readText(path)).map((line) => `${path}:${line}`));
+    expect(tooLong).toEqual([]);
+  });
+
+  test('link to no repository that the project is not known to own', () => {
+    // The Go module path is a released import name, not an address to install from.
+    expect(linesMatching(/github(\.com[/:]|:)norikv\/norikv(?!\/clients\/go)/, files)).toEqual([]);
+  });
+
+  test('contain no focused tests', () => {
     const tests = files.filter((path) => path.endsWith('.test.ts'));
     expect(tests.length).toBeGreaterThan(0);
     expect(linesMatching(/\b(test|it|describe|suite)(\.\w+)*\.only\b/, tests)).toEqual([]);
@@ -48,20 +72,20 @@ describe('the files of the repository', () => {
 
 const packages = workspacePackages();
 
-test.each(packages)('$folder is called like its folder and says under which license it comes', (each) => {
+test.each(packages)('$folder is named after its folder and declares its license', (each) => {
   expect(each.manifest.name).toBe(each.folder);
   expect(each.manifest.license).toBe('MIT');
 });
 
 const published = packages.filter(({ manifest }) => manifest.private !== true);
 
-test.each(published)('$folder has a manual, and exports that point to dist', ({ folder, manifest }) => {
+test.each(published)('$folder has a README, and exports that point to dist', ({ folder, manifest }) => {
   expect(readText(`packages/${folder}/README.md`)).toMatch(new RegExp(`^# ${folder}\\b`));
   expect(Object.keys(manifest.exports ?? {})).toContain('.');
   for (const [subpath, target] of Object.entries(manifest.exports ?? {})) {
     if (typeof target === 'string') continue;
     const built = `./dist/${subpath === '.' ? 'index' : subpath.slice(2)}`;
-    // Node takes the first of these that it knows, for `import` and `require` alike the same file; bundlers know `module`.
+    // Node uses the first condition it supports, so `import` and `require` load one file. Bundlers use `module`.
     expect(Object.entries(target as object), subpath).toEqual([
       ['import', { types: `${built}.d.ts`, default: `${built}.js` }],
       ['module-sync', `${built}.js`],

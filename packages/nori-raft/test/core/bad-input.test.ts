@@ -1,8 +1,8 @@
-// Messages that should not exist: malformed, misdirected, repeated, oversized, from strangers, from the far future, lies.
+// Invalid messages: malformed, misdirected, duplicated, oversized, from unknown senders, far in the future, forged.
 //
-// Each replica is a pair of cores that get the same input, except that a message which the first one drops is kept from the
-// second. As long as they behave alike, a dropped message has changed nothing, whatever is inside. The one exception is
-// documented: who is behind is answered, so that it hears of the new term.
+// Each replica is a pair of cores with the same input, except that the second does not receive messages that the first
+// drops. If they behave alike, dropping a message changed nothing. The one documented exception is the response that
+// tells a stale sender the new term.
 import { isDeepStrictEqual } from 'node:util';
 import {
   type ConfState,
@@ -60,20 +60,20 @@ const NO_MESSAGES: readonly unknown[] = [
   { type: 'toString' },
 ];
 
-/** A replica, twice. */
+/** A replica as a pair of cores. */
 class Twin {
   readonly id: number;
   readonly #a: RaftCore;
   readonly #b: RaftCore;
   readonly storage: MemoryStorage;
   readonly #storageB: MemoryStorage;
-  /** Answers to messages of earlier terms, which only the first core was asked for. */
+  /** Responses to messages of earlier terms, which only the first core received. */
   #answers: string[] = [];
   #writes: { readonly a: Ready; readonly b: Ready }[] = [];
   readonly #answersLeaders: boolean;
   #last: RaftStatus;
   #applied = 1;
-  /** A forged entry was committed that is no configuration change: the driver would stop here. */
+  /** A forged, undecodable configuration change was committed. A driver would stop here. */
   stopped = false;
 
   constructor(options: Omit<RaftOptions, 'storage' | 'random'>, seedOfCores: number) {
@@ -202,7 +202,7 @@ class Twin {
   }
 }
 
-/** Replicas on a bad network, with someone who sends what nobody should. */
+/** Replicas on a faulty network, with a source of invalid messages. */
 class World {
   readonly rng: Rng;
   readonly twins: readonly Twin[];
@@ -280,7 +280,7 @@ class World {
   }
 
   #send(message: Message): void {
-    // No log is ever compacted here, and where nobody lies nobody thinks so.
+    // No log is compacted here, and without forgeries no replica believes so.
     if (!this.#lies && message.type === 'snapshot') throw new Error(`Nobody needs a snapshot: ${show(message)}`);
     this.#queue.push(message);
     this.#sent.push(message);
@@ -335,7 +335,7 @@ class World {
   }
 
   /**
-   * Makes a message that is no lie: everything it says is true, or nobody can take it for a message.
+   * Makes a message that is either truthful or plainly invalid.
    * @returns whether it must be dropped
    */
   #spoil(m: Record<string, unknown>, twin: Twin): boolean {
@@ -402,7 +402,7 @@ class World {
     return rng.pick<unknown>([undefined, null, 'ab', { length: 2 }, [some], [...entries, some], new Array(3)]);
   }
 
-  /** Says what is well-formed and not true. */
+  /** Makes a well-formed but false message. */
   #lie(m: Record<string, unknown>, twin: Twin): void {
     const { rng } = this;
     const { term, lastIndex } = twin.status();
@@ -526,7 +526,7 @@ function without(messages: readonly Message[], others: readonly Message[]): read
   return left;
 }
 
-/** An answer to a message of an earlier term, as {@link Twin} notes what is owed. */
+/** A response to a message of an earlier term, in the form that {@link Twin} records. */
 function answerText(message: Message): string {
   const { type, to, term, reject, index } = message;
   const isAnswer = type === 'append-response' ? !reject && index === 0 : type === 'pre-vote-response' && reject;

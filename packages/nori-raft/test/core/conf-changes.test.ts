@@ -113,7 +113,7 @@ test('a joint configuration is left when a transfer that stood in the way is giv
   c.node(1).apply();
   c.settle();
   expect(core.config.votersOutgoing).toEqual([1, 2, 3]);
-  // An election timeout later the transfer is over, and nobody proposes anything.
+  // After an election timeout the transfer is aborted, and nothing is proposed.
   c.tick(15);
   expect(core.status().transferee).toBe(0);
   expect(core.config).toMatchObject({ voters: [1, 2, 3, 4, 5], votersOutgoing: [] });

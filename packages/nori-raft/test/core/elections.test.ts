@@ -42,7 +42,7 @@ test('a chain of five keeps one leader', () => {
   // Only neighbours hear each other.
   c.passes = ({ from, to }) => Math.abs(from - to) === 1;
   c.tick(60);
-  // Nobody has three; a bridge in the middle has.
+  // No replica reaches a majority until the middle one bridges both sides.
   c.passes = ({ from, to }) => from === 3 || to === 3;
   c.tick(60);
   const { term } = c.core(3);

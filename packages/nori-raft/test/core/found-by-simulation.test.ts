@@ -1,4 +1,4 @@
-// Bugs that the simulation has found in the core, each as the shortest course of events that shows it.
+// Minimal reproductions of bugs that the simulation found in the core.
 import { expect, test } from 'vitest';
 import { bytes, Cluster } from '../helpers/cluster.js';
 
@@ -35,7 +35,7 @@ test('what was to be applied before a received snapshot no longer counts as bein
   leader.storage.compact(appliedIndex);
   c.heal();
   c.tick(5);
-  // The state machine now is the snapshot's: the entries that were handed out before it are not applied any more.
+  // The snapshot has replaced the state, so the entries emitted before it are never applied.
   expect(follower.core.appliedIndex).toBe(appliedIndex);
   follower.forgetUnapplied();
   follower.slowApply = false;
@@ -94,7 +94,7 @@ test('a removed leader that alone knows of its removal being committed tells tho
 test('a leader that leads again does not take what was said to its former self for the answer to a probe', () => {
   const c = new Cluster({ core: { preVote: true } });
   const { core } = c.elect(1);
-  // The last appends of its first term are long on their way.
+  // The last appends of its first term are delayed.
   core.propose(bytes('late'));
   c.work();
   const late = c.queue.filter(({ type, to }) => type === 'append' && to === 3);
@@ -115,7 +115,7 @@ test('a leader that leads again does not take what was said to its former self f
   for (const message of late) expect(c.core(3).step(message, c.nowMs)).toBe('stale-term');
   const sent: string[] = [];
   c.passes = ({ type }) => sent.push(type) > 0;
-  // The answer to its former self is the first that the leader hears.
+  // The first message that the leader receives is a response from its earlier term.
   c.node(3).work((message) => c.queue.unshift(message));
   c.settle();
   expect(sent).not.toContain('snapshot');

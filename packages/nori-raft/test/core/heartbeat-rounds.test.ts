@@ -3,7 +3,7 @@ import { HeartbeatRounds } from '../../src/core/heartbeat-rounds.js';
 
 test('with more rounds under way than are remembered one by one, the lease still goes on', () => {
   const rounds = new HeartbeatRounds();
-  // A round each millisecond, as reads make them, and answers after half a second.
+  // One round per millisecond, as under a read load, acknowledged after half a second.
   for (let ms = 1; ms <= 5000; ms++) {
     expect(rounds.begin(ms)).toBe(ms);
     if (ms <= 500) continue;

@@ -1,4 +1,4 @@
-// What must always hold is checked in tests: a state that is broken on purpose is noticed by its owner.
+// The runtime invariant checks detect deliberately broken state.
 import { expect, test } from 'vitest';
 import { MemoryStorage } from '../../src/core/memory-storage.js';
 import { Progress } from '../../src/core/progress.js';

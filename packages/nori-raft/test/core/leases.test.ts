@@ -245,7 +245,7 @@ test('who restarts in a term in which it has not voted keeps the promises of bef
 test('who has just become the only voter keeps its promise to the leader of before after a restart', () => {
   const c = cluster({ voters: [1, 2] });
   c.elect(2);
-  // The leader is slow to learn that it was removed, and has its lease until then.
+  // The leader learns of its removal late, and has its lease until then.
   c.node(2).slowApply = true;
   c.core(2).proposeConfChange({ transition: 'auto', steps: [{ type: 'remove', id: 2 }] });
   c.settle();

@@ -1,4 +1,4 @@
-// The states of a follower as its leader sees them, and the window of appends.
+// The leader's progress states for a follower, and the window of appends.
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { describe, expect, test } from 'vitest';
 import { type InflightLimits, Progress } from '../../src/core/progress.js';

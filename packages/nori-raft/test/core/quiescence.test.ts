@@ -1,11 +1,11 @@
-// Replicas at rest: what they are told afterwards leaves them as if they had done it themselves. Ticks are 100 ms.
+// A resumed replica is as if it had exchanged its heartbeats itself. Ticks are 100 ms.
 import { expect, test } from 'vitest';
 import { blankMessage } from '../../src/core/message.js';
 import { bytes, Cluster } from '../helpers/cluster.js';
 
 const lease = { electionTimeoutMinMs: 900, electionTimeoutMaxMs: 2000, maxClockDrift: 0.1, nowMs: 0 };
 
-/** A leader and followers that hold all there is, with nothing to do. */
+/** An idle leader and followers that have its whole log. */
 function resting(): Cluster {
   const c = new Cluster({ core: { lease } });
   c.elect(1);
@@ -16,7 +16,7 @@ function resting(): Cluster {
   return c;
 }
 
-/** Lets `rounds` rounds happen without the cores, of which `answering` answer all, and tells them. Of the beginnings the last 4 are remembered. */
+/** Simulates `rounds` rounds that `answering` acknowledge, then resumes the cores with the last 4 start times. */
 function rest(c: Cluster, rounds: number, answering: readonly number[]): void {
   const { core } = c.node(1);
   const untilCheck = core.ticksUntilQuorumCheck;
@@ -37,7 +37,7 @@ function rest(c: Cluster, rounds: number, answering: readonly number[]): void {
 }
 
 test('a leader and followers that rested are as if they had exchanged the heartbeats', () => {
-  // The leader asks itself every 10 ticks whether it hears from a quorum.
+  // The leader checks its quorum every 10 ticks.
   for (const { away, rounds } of [
     { away: [], rounds: 5 },
     { away: [3], rounds: 5 },

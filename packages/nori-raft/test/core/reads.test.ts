@@ -39,7 +39,7 @@ test('a new leader answers no read before an entry of its own term is committed'
   c.elect(1);
   c.core(1).propose(bytes('a'));
   c.settle();
-  // Replica 2 leads, but nobody stores what it sends: it does not know yet whether `a` is committed.
+  // Replica 2 leads, but no follower stores its entries, so it does not know whether `a` is committed.
   c.core(1).transferLeader(2);
   c.passes = ({ from, type }) => !(from === 2 && type === 'append');
   c.settle();

@@ -283,21 +283,21 @@ test('what a follower lacks that was heard of a moment ago is kept for it, at th
   const c = new Cluster({ core: { electionTicks: 10, heartbeatTicks: 1, checkQuorum: true } });
   const { core } = c.elect(1);
   c.settle();
-  // Replica 3 answers heartbeats, but appends to it are on their way.
+  // Replica 3 responds to heartbeats, but its appends are still in flight.
   c.passes = ({ to, type }) => to !== 3 || type !== 'append';
   const held = core.lastIndex;
   core.propose(bytes('a'));
   c.settle();
   const lowest = new Set<number>();
   for (let i = 0; i < 25; i++) {
-    // Looked at right after the tick, before anybody has answered.
+    // Checked right after the tick, before any response.
     c.nowMs += 100;
     core.tick(c.nowMs);
     lowest.add(core.lowestMatch);
     c.settle();
   }
   expect([...lowest]).toEqual([held]);
-  // Who is silent for two checks is waited for no longer.
+  // A replica that is silent for two checks no longer counts.
   c.isolate(3);
   c.tick(25, [1]);
   expect(core.lowestMatch).toBe(core.lastIndex);

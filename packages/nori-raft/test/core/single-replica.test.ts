@@ -1,5 +1,4 @@
-// A leader that is the only replica proposes and commits without Readys: with the same outcome as with them, also while others come,
-// go, and disturb.
+// The single-replica fast path gives the same results as Readys, also while other replicas join, leave and interfere.
 
 import { type Entry, MemoryStorage, type Message, RaftCore, type Ready } from 'nori-raft';
 import { Rng, seedFromEnv } from 'nori-testkit';
@@ -111,7 +110,7 @@ test('it has nothing to do by itself, and holds its lease without a round of hea
   expect(r.core.leaseExpiresAtMs).toBe(Number.POSITIVE_INFINITY);
   r.core.proposeConfChange({ transition: 'auto', steps: [{ type: 'add-voter', id: 2 }] });
   r.settle();
-  // From here on there is somebody to be heard from: as soon as in any other group, and no sooner.
+  // From here on it has a follower, and the same timers as any other leader.
   expect(r.core.ticksUntilDue).toBeLessThanOrEqual(1);
   r.core.tick(100);
   expect(r.core.role).toBe('leader');

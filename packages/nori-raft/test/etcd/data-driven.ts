@@ -1,4 +1,4 @@
-// Reads the text format of etcd's recorded tests (Go package cockroachdb/datadriven):
+// Parses the text format of etcd's recorded tests (Go package cockroachdb/datadriven):
 //
 //   # a comment
 //   command key=value key=(a, b) flag
@@ -6,7 +6,7 @@
 //   ----
 //   expected output, up to an empty line
 //
-// Output that has empty lines stands between two pairs of `----`. A command line goes on after a backslash at its end.
+// Output with empty lines is enclosed in two pairs of `----`. A trailing backslash continues a command line.
 
 /** `flag` has no values, `key=` has one empty one. */
 interface Argument {

@@ -1,4 +1,4 @@
-// Messages, entries and states in the words of etcd's recorded tests.
+// Formats messages, entries and states as etcd's recorded tests do.
 import { decodeConfChange } from '../../src/core/conf-change-codec.js';
 import type {
   ConfChangeType,

@@ -1,9 +1,8 @@
-// One replica of a transcript: a core, its log, and what its two imagined threads, for appending and for applying, have
-// yet to do.
+// One replica of a transcript: a core, its log, and the queues of its emulated append and apply threads.
 //
-// In asynchronous mode etcd speaks to these threads in messages. The core has none of them; they are made up here from a
-// Ready, and their answers become calls of `appendDone` and `applyDone`. In synchronous mode each Ready is carried out at
-// once.
+// In asynchronous mode etcd sends messages to these threads. This core has no such messages, so they are synthesised
+// from each Ready, and their responses become calls of `appendDone` and `applyDone`. In synchronous mode each Ready is
+// processed at once.
 import { decodeConfChange } from '../../src/core/conf-change-codec.js';
 import type { RaftOptions } from '../../src/core/options.js';
 import { RaftCore } from '../../src/core/raft-core.js';
@@ -21,7 +20,7 @@ import {
 import type { HistoryStorage } from './history-storage.js';
 import type { InteractionOutput } from './interaction-output.js';
 
-/** Something on its way to a replica. */
+/** A message in flight to a replica. */
 export interface Mail {
   readonly shown: Shown;
   /** Never lost: from the replica itself or from one of its threads. */

@@ -47,8 +47,8 @@ export class InteractionOutput {
 }
 
 /**
- * What both sides are compared by: log lines are left out, because how a core words them is its own business, and an
- * entry type is a configuration change whichever of etcd's two encodings it has.
+ * Normalises output for comparison. It omits log lines, and treats etcd's two encodings of a configuration change as
+ * one.
  */
 export function normalized(output: string): string {
   const kept = output

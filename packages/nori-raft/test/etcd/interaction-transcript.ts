@@ -1,6 +1,6 @@
 // etcd's recorded interactions: commands that create replicas, let them propose, tick, handle their Readies and deliver
-// their messages, and print what happens. See the README of etcd's package rafttest for the commands; every argument that
-// its handlers take is taken here.
+// their messages, and print what happens. See the README of etcd's package rafttest for the commands; every argument
+// that its handlers take is taken here.
 import { Rng } from 'nori-testkit';
 import type { EtcdOptions } from '../../src/core/behaviour.js';
 import { EMPTY_CONFIG } from '../../src/core/membership.js';
@@ -196,7 +196,7 @@ export class InteractionTranscript {
     return undefined;
   }
 
-  /** Delivers or drops what is on its way to a replica; returns how many there were. */
+  /** Delivers or drops the messages in flight to a replica, and returns their number. */
   #deliver(id: number, drop: boolean, name: string | undefined): number {
     const taken = this.#mail.filter((one) => isFor(one, id, drop, name));
     this.#mail = this.#mail.filter((one) => !taken.includes(one));

@@ -1,6 +1,6 @@
-// etcd's recorded quorum tests: `committed` draws what each voter has acknowledged and prints the committed index, `vote`
-// prints the outcome. Arguments: cfg=(ids), cfgj=(ids)|zero for a joint configuration, idx=(…) or votes=(y|n|_), one for
-// each voter in the order of its first mention; _ means that nothing was heard.
+// etcd's recorded quorum tests: `committed` draws what each voter has acknowledged and prints the committed index,
+// `vote` prints the outcome. Arguments: cfg=(ids), cfgj=(ids)|zero for a joint configuration, idx=(…) or votes=(y|n|_),
+// one for each voter in the order of its first mention; _ means that nothing was heard.
 import {
   committedIndex,
   jointVote,

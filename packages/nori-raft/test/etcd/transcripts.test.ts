@@ -73,7 +73,7 @@ describe.runIf(root !== '')("etcd's recorded tests", () => {
   });
 });
 
-// Said in the report, since nothing else would show that they did not run.
+// Reported as skipped, because nothing else would show that they did not run.
 if (skipping(root === '', 'set NORI_ETCD_TESTDATA (see packages/nori-raft/TRANSCRIPTS.md)'))
   test.skip("etcd's recorded tests", () => {});
 

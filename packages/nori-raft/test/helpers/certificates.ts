@@ -1,4 +1,4 @@
-// Certificates for tests, made anew each time with the openssl that is installed.
+// Generates test certificates with the installed openssl.
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

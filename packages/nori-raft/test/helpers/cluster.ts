@@ -1,4 +1,4 @@
-// A few replicas in one process whose messages a test can look at, hold back, lose or repeat.
+// Replicas in one process whose messages a test can inspect, delay, drop or duplicate.
 import {
   type ConfState,
   type Entry,
@@ -141,7 +141,7 @@ export class Cluster {
     }
   }
 
-  /** Until nothing happens any more. */
+  /** Runs until nothing more happens. */
   settle(): void {
     for (let i = 0; i < 1000; i++) {
       this.work();

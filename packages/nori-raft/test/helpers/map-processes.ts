@@ -62,7 +62,7 @@ export class MapProcesses {
     await Promise.all([...this.#running.keys()].map((number) => this.kill(number)));
   }
 
-  /** Asks a node until it answers: there may be no leader for a moment. */
+  /** Retries until a node responds, because there may briefly be no leader. */
   async ask(number: number, key: string, value?: string): Promise<string> {
     for (let attempt = 0; ; attempt++) {
       try {
@@ -80,7 +80,10 @@ export class MapProcesses {
   }
 }
 
-/** A port p, among 5,000 from `first` on, such that p + 1 to p + 3 are free. Other tests choose below 20,000, or leave it to the system. */
+/**
+ * A port p, among 5,000 from `first` on, such that p + 1 to p + 3 are free. Other tests choose below 20,000, or leave
+ * it to the system.
+ */
 async function freePorts(first: number): Promise<number> {
   for (let attempt = 0; attempt < 50; attempt++) {
     const base = first + Math.floor(Math.random() * 5_000);

@@ -1,5 +1,5 @@
-// Transports on loopback, and bare sockets that speak their protocol well or badly. Nothing here waits for time to pass: all
-// waits are for something to happen.
+// Transports on loopback, and bare sockets that speak their protocol correctly or not. All waits are for events, never
+// for a fixed time.
 import { once } from 'node:events';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { afterEach } from 'vitest';
@@ -37,7 +37,7 @@ export class CountingClock implements DriverClock {
   }
 }
 
-/** What has happened, and a way to wait until something has. */
+/** A list of events that can be awaited. */
 export class Journal<T> {
   readonly items: T[] = [];
   readonly #waiters = new Set<() => void>();
@@ -162,7 +162,7 @@ export function introduce(...nodes: TestNode[]): void {
   for (const node of nodes) node.transport.setPeers(addresses);
 }
 
-/** An end of a connection that is no transport. */
+/** A raw end of a connection, without a transport. */
 export class BareSocket {
   readonly socket: Socket;
   readonly received = new Journal<Uint8Array>();

@@ -1,9 +1,9 @@
-// What comes after the faults: every group must get well again, also those that have something to do with what stays broken.
+// The liveness checks after the faults: every group must recover, even while one node stays broken.
 //
 //   faults end ─▶ trouble on one node ─▶ all healed, quiet ─▶ last operations ─▶ end
 //
-// In trouble, those groups must get on with their work that have a majority without that node. Quiet: no clients, so
-// replicas that lack something must get it by themselves.
+// During the trouble, groups with a majority on other nodes must make progress. The quiet phase has no clients, so
+// lagging replicas must catch up without new proposals.
 import { oneWayLinks, splitLinks } from 'nori-testkit';
 import { SimViolation } from '../sim/violation.js';
 import type { SimGroup } from './groups.js';
@@ -11,7 +11,7 @@ import type { SimMachine } from './machine.js';
 import type { Trouble } from './plan.js';
 import type { MultiSimulation } from './simulation.js';
 
-/** All must be well again within this time; and those who must bear a trouble, must answer within that. */
+/** The deadline for recovery, and for responses during the trouble. */
 const RECOVERY_MS_MAX = 60_000;
 const TROUBLE_MS_MAX = 30_000;
 const PROGRESS_EVERY_MS = 100;
@@ -40,7 +40,7 @@ export class MultiAftermath {
     await this.#until('last operations', () => this.#unanswered() ?? this.#unwell());
   }
 
-  /** Lets something be broken and asks for progress all the same; then heals it. */
+  /** Injects a lasting fault, requires progress, then heals it. */
   async #suffer(trouble: Trouble): Promise<void> {
     const sim = this.#sim;
     const machine = sim.rng.chance(0.7) ? sim.nemesis.busiest() : sim.rng.pick(sim.machines);
@@ -49,7 +49,7 @@ export class MultiAftermath {
     const groups = [...sim.groups.values()].filter((group) => isBearable(group, machine));
     sim.line(machine.number, `trouble: ${trouble}; groups ${groups.map(({ id }) => id).join(' ')} must bear it`);
     const end = this.#begin(trouble, machine);
-    // All clients ask for all groups: what waits for an answer that will not come must not keep the group from getting well.
+    // All clients use all groups, so that requests that never complete cannot hide a stuck group.
     for (const client of sim.clients) client.ask(groups);
     await this.#until(trouble, () => this.#unanswered(), TROUBLE_MS_MAX);
     end();
@@ -68,7 +68,7 @@ export class MultiAftermath {
     return () => undefined;
   }
 
-  /** Has each of these groups answer a client. */
+  /** Requires a response from each of these groups. */
   #ask(groups: readonly SimGroup[]): void {
     const { clients } = this.#sim;
     groups.forEach((group, i) => {
@@ -132,7 +132,9 @@ export class MultiAftermath {
   }
 }
 
-/** Whether a group must get on with its work without a machine: all know who votes, and the others are a majority. */
+/**
+ * Whether a group must make progress without a machine: all replicas agree on the voters, and the rest are a majority.
+ */
 function isBearable(group: SimGroup, machine: SimMachine): boolean {
   const { voters, votersOutgoing } = group.config;
   if (votersOutgoing.length > 0) return false;

@@ -1,5 +1,4 @@
-// Many seeds of many groups in a test, and what they must have covered together: a simulation in which nothing happens proves
-// nothing.
+// Runs batches of multi-group seeds, and checks that together they cover enough faults and activity.
 import { seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { MULTI_FAULT_TYPES } from './plan.js';
@@ -16,7 +15,7 @@ const SEEDS_EACH = 20;
 /** Far more than it takes; runs are not timed. */
 const TIMEOUT_MS = 600_000;
 
-/** Runs a seed; when it fails, says all there is to say, cut down, and fails the test. */
+/** Runs a seed. If it fails, throws with its trace and its shrunk plan. */
 async function mustPass(seed: number): Promise<MultiRunResult> {
   const result = await runMultiSeed(seed);
   if (result.violation === undefined) return result;
@@ -27,7 +26,7 @@ async function mustPass(seed: number): Promise<MultiRunResult> {
   );
 }
 
-/** At least so many a seed, on average of a batch. */
+/** Minimum averages per seed. */
 const LEAST: Readonly<Record<string, number>> = {
   elections: 5,
   crashes: 4,
@@ -64,7 +63,7 @@ function expectCoverage(results: readonly MultiRunResult[]): void {
   }
   for (const name of ['refusals', 'noSpace', 'damagesFound', 'resurrectionsTried'])
     expect(sum(name), name).toBeGreaterThan(0);
-  // Few outcomes may stay unknown: each lets the checker see less.
+  // Few outcomes may be unknown, because each weakens the linearizability check.
   expect(sum('unknown') / sum('write')).toBeLessThan(0.2);
   for (const type of MULTI_FAULT_TYPES) expect(sum(type), type).toBeGreaterThan(0);
 }
@@ -75,8 +74,8 @@ function integer(name: string, or: number): number {
 }
 
 /**
- * `NORI_SEED=n` runs that seed alone, `NORI_SEEDS` says how many there are and `NORI_SEED_FROM` with which they begin,
- * `NORI_SOAK_MS` runs fresh seeds for that long.
+ * `NORI_SEED=n` runs one seed. `NORI_SEEDS` and `NORI_SEED_FROM` select a range. `NORI_SOAK_MS` runs random seeds for
+ * that long.
  */
 export function testMultiSeeds(): void {
   if (process.env.NORI_SEED !== undefined) {

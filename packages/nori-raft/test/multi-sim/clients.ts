@@ -1,8 +1,6 @@
-// The clients: each does one thing at a time, in one group after the other, on keys that all of them use, and writes down what
-// it saw.
-//
-// A write that got no answer is sent again, as another attempt of the same request, to other nodes, and given up after a while: then its
-// outcome is unknown for ever, and the process that asked goes on under another name in the history.
+// The clients. Each runs one operation at a time, on keys that all share, and records the history. A write without a
+// response is retried at other nodes as the same request. If it is abandoned, its outcome stays unknown, and the client
+// continues as a new process in the history.
 
 import { type Operation, UNKNOWN } from 'nori-testkit';
 import { type OutcomeRequest, OutcomeSession, type RequestIdentity } from '../../src/index.js';
@@ -20,7 +18,7 @@ export interface ClientRequest {
   readonly write: { readonly identity: RequestIdentity; readonly padding: number } | undefined;
 }
 
-/** `retry`: nothing is known to have happened; ask again, maybe at `leader`. `unknown`: nobody knows any more. */
+/** `retry`: no known effect; retry, perhaps at `leader`. `unknown`: the outcome can no longer be determined. */
 export interface ClientReply {
   readonly result: 'ok' | 'retry' | 'unknown' | 'below-floor';
   readonly output: number;
@@ -43,12 +41,12 @@ const ANSWER_MS_MIN = 150;
 const ANSWER_MS_MAX = 1500;
 const GIVE_UP_MS_MIN = 1000;
 const GIVE_UP_MS_MAX = 6000;
-/** Sockets are patient: what they hold arrives when its sender has long asked elsewhere. */
+/** A socket may deliver a request long after its sender has retried elsewhere. */
 const HELD_MS_MAX = 8000;
 
 export class MultiClient {
   readonly completed: Record<MultiReadKind | 'write', number> = { lease: 0, index: 0, follower: 0, log: 0, write: 0 };
-  /** Groups that it has yet to get an answer from, after the faults. */
+  /** Groups from which it still needs a response after the faults. */
   readonly #asked: SimGroup[] = [];
   readonly #sim: MultiSimulation;
   readonly #operations: readonly MultiOperation[];
@@ -88,7 +86,7 @@ export class MultiClient {
     this.#think();
   }
 
-  /** After the faults: operations that must be answered. */
+  /** After the faults: starts operations that must complete. */
   ask(groups: readonly SimGroup[]): void {
     this.#asked.push(...groups);
     if (this.#current === undefined) this.#think();
@@ -226,7 +224,7 @@ export class MultiClient {
     this.#sim.line(1000 + this.id - 1, `group ${group.id}: ${f} key ${key}${args}: ${output}`);
   }
 
-  /** For people. */
+  /** For traces. */
   describe(): string {
     if (this.#current === undefined) return `client ${this.id}: idle, ${this.#asked.length} to do`;
     const { group, input } = this.#current;

@@ -1,5 +1,5 @@
-// Damages a log where it must be noticed: a byte of a whole segment, or of the last one below what a marker says was synced. What was written
-// last, and has no marker behind it, cannot be told from a torn tail.
+// Corrupts a log where this must be detected: in a sealed segment, or in the last one below a sync marker. The last
+// write has no marker after it, and cannot be distinguished from a torn tail.
 import type { MemoryFileSystem } from 'nori-io/memory';
 import { inspect } from '../../../nori-wal/src/recovery.js';
 

@@ -1,4 +1,4 @@
-// The nemesis: carries out the faults of a plan. What a fault hits is settled when it begins, from what there is then.
+// The nemesis: injects the faults of a plan. A fault's target is chosen when it starts.
 import { bridgeLinks, chainLinks, type LinkQuality, oneWayLinks, splitLinks } from 'nori-testkit';
 import type { SimMachine } from './machine.js';
 import type { MultiFault } from './plan.js';
@@ -9,7 +9,7 @@ const TRIGGERS = [undefined, undefined, 'create', 'rename', 'truncate', 'sync-di
 
 export class MultiNemesis {
   readonly #sim: MultiSimulation;
-  /** How the network is instead of its ordinary quality, by fault. */
+  /** Temporary overrides of the link quality, one per fault. */
   readonly #weather: LinkQuality[] = [];
   /** Ends of faults that have no end of their own. */
   readonly #ends: (() => void)[] = [];
@@ -45,7 +45,7 @@ export class MultiNemesis {
     }
   }
 
-  /** The node that leads the most groups; undefined if nobody leads. */
+  /** The node that leads the most groups, if any. */
   busiest(): SimMachine | undefined {
     const counts = new Map<SimMachine, number>();
     for (const group of this.#sim.groups.values()) {

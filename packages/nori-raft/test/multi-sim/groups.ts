@@ -1,4 +1,4 @@
-// A group as the world knows it: where its replicas are, what must hold among them, and what their disks hold for certain.
+// The simulation's view of a group: its placement, its invariants, and what its disks must hold.
 import type { ConfState, Entry, Mark } from '../../src/index.js';
 import { Invariants } from '../sim/invariants.js';
 import { LogImage } from '../sim/log-image.js';
@@ -13,7 +13,7 @@ export class SimGroup {
   readonly replicas = new Map<number, SimReplica>();
   readonly invariants: Invariants;
   readonly promises: Promises;
-  /** The latest configuration that anybody has applied, and where. */
+  /** The latest configuration that any replica has applied. */
   config: ConfState;
   configIndex = 1;
   /** Replica that shall lead; 0: none. */
@@ -21,7 +21,7 @@ export class SimGroup {
   /** Replicas that were ever in a configuration. */
   readonly #members: Set<number>;
   #nextReplicaId: number;
-  /** When anybody first took an index for committed. */
+  /** When each index was first seen as committed. */
   readonly #committedAtMs: number[] = [];
 
   constructor(
@@ -55,7 +55,7 @@ export class SimGroup {
     return undefined;
   }
 
-  /** Who leads in the highest term, as far as anybody knows. */
+  /** The leader of the highest known term. */
   leader(): SimReplica | undefined {
     let leader: SimReplica | undefined;
     for (const replica of this.replicas.values()) {
@@ -90,7 +90,7 @@ export class SimGroup {
     while (this.#committedAtMs.length <= this.invariants.committed) this.#committedAtMs.push(nowMs);
   }
 
-  /** Whether some log holds a configuration change that nobody is known to have applied. */
+  /** Whether a log holds a configuration change that no replica is known to have applied. */
   get isChanging(): boolean {
     return [...this.replicas.values()].some(({ durable, driver }) =>
       [...durable.entries, ...(driver?.log.entries ?? [])].some(
@@ -142,7 +142,7 @@ export class SimReplica implements ObservedNode {
     return this.machine.epoch;
   }
 
-  /** Its machine has lost its disk. What it has acknowledged still counts, since nobody will hear of it again. */
+  /** Its machine has lost its disk. Its acknowledgements still count, because it never returns. */
   lose(): void {
     this.isLost = true;
     this.lostAt = this.group.configIndex;
@@ -169,7 +169,7 @@ export class SimReplica implements ObservedNode {
     return clock.monotonicMs(sim.nowMs);
   }
 
-  /** Calls `look`, unless nothing counts here any more; what is wrong is kept for the loop. */
+  /** Runs a check unless this replica no longer counts, and reports a violation to the loop. */
   check(look: (invariants: Invariants) => void): void {
     const { group } = this;
     if (this.isLost) return;
@@ -188,7 +188,7 @@ export class SimReplica implements ObservedNode {
     if (driver !== undefined) this.check((invariants) => invariants.onApplied(this, driver, entry));
   }
 
-  /** The state machine stands there, and everything that it stands for. */
+  /** Records the state machine's position and contents. */
   onState({ term, index, config }: Mark): void {
     const { driver } = this;
     if (driver === undefined || index <= 1) return;

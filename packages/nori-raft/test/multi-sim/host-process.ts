@@ -1,5 +1,5 @@
-// A process on a machine: an application with MultiRaft, its log and its state machines. It opens what is on its disk, takes up the
-// replicas that are placed on its machine and removes those that are to go, and answers clients.
+// The application process on a machine: MultiRaft, its log and its state machines. It recovers from its disk, opens and
+// removes replicas to match the placement, and serves clients.
 import type { Clock } from 'nori-io';
 import {
   encodeRequest,
@@ -22,7 +22,7 @@ import { SimTransport } from './wires.js';
 /** Before something that found no space is tried again. */
 const RETRY_MS = 300;
 
-/** What a proposal or a read may end with though nothing is wrong: ask again, somewhere. */
+/** Transient errors, after which a client retries. */
 const PASSING: ReadonlySet<string> = new Set([
   'RAFT_NOT_LEADER',
   'RAFT_BUSY',
@@ -44,7 +44,7 @@ export class HostProcess {
   multi: MultiRaft | undefined;
   /** Milliseconds that every application takes in addition. */
   applyLagMs = 0;
-  /** Replicas that were begun anew on a blank disk, though they had been here before. */
+  /** Replicas that were recreated on an empty disk. */
   readonly lost = new Set<SimReplica>();
   readonly #hosted = new Map<number, HostedReplica>();
   #lease!: LeaseClock;
@@ -236,7 +236,7 @@ export class HostProcess {
     if (this.alive) machine.sim.stats.removed++;
   }
 
-  /** Somebody with an old plan asks for a replica that was removed: it must not come back. */
+  /** Tries to recreate a removed replica from an outdated placement, which must fail. */
   async #resurrect(replica: SimReplica): Promise<void> {
     const { machine, random } = this;
     const slot = machine.logs.slot(replica.group.id);

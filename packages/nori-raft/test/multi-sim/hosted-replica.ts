@@ -1,4 +1,4 @@
-// A replica that a process runs, as the invariants see it: its core is watched from within, call by call.
+// A running replica as the invariants see it. Each call of its core is observed.
 import type { Entry, RaftCore, RaftGroup, Ready } from '../../src/index.js';
 import type { GroupDriver } from '../../src/multi/group-driver.js';
 import type { LeaseClock } from '../../src/multi/lease/lease-clock.js';
@@ -57,7 +57,7 @@ export class HostedReplica implements ObservedReplica {
     this.#check((invariants) => invariants.observe(this.#replica, this));
   }
 
-  /** No replica is staler than it says. */
+  /** Checks that the replica is no staler than it reports. */
   checkStaleness(): void {
     const { group, machine } = this.#replica;
     const { sim } = machine;
@@ -71,7 +71,7 @@ export class HostedReplica implements ObservedReplica {
     sim.fail('staler', `Group ${group.id}: replica ${this.#replica.id} ${problem}.`, machine.number);
   }
 
-  /** A process that dies amid its work ends what it has begun: nobody sees that. */
+  /** A process that dies mid-call still finishes the call, but that has no visible effect. */
   #check(look: (invariants: Invariants) => void): void {
     if (this.#replica.driver === this) this.#replica.check(look);
   }
@@ -105,7 +105,7 @@ export class HostedReplica implements ObservedReplica {
       this.observe();
       return handedOut;
     };
-    // What a leader that is alone hands out without a Ready is looked at as if it came with one.
+    // Output of the single-replica fast path is checked as if it came in a Ready.
     const proposeAlone = core.proposeAlone.bind(core);
     core.proposeAlone = (data) => {
       const entries = proposeAlone(data);

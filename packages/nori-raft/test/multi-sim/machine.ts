@@ -1,4 +1,4 @@
-// A machine: its disk, its clocks, and the process that runs on it, which may stand still, die and be started again.
+// A machine: its disk, its clocks, and its process, which may pause, crash and restart.
 import type { Clock } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
 import type { NodeId } from '../../src/index.js';
@@ -37,9 +37,9 @@ export class SimMachine {
   readonly disks = new Map<string, MachineDisk>();
   /** The logs that other nodes are known to have, as the application remembers durably. */
   readonly incarnations = new Map<NodeId, string>();
-  /** The disk is gone, and nobody has replaced this node's replicas yet. */
+  /** The disk is lost, and this node's replicas have not been replaced yet. */
   wiped = false;
-  /** A byte of its log that was durable is another one now. */
+  /** A durable byte of its log was corrupted. */
   isDamaged = false;
   /** The others are to be told of its log. */
   isNew = true;
@@ -82,7 +82,7 @@ export class SimMachine {
     return this.#stalls > 0;
   }
 
-  /** Calls `fn` after so long, unless the process that runs now has died by then; while it stands still, later. */
+  /** Calls `fn` after a delay, unless the current process has died. A pause defers the call. */
   after(delayMs: number, fn: () => void): void {
     const { epoch } = this;
     this.sim.schedule(delayMs, this.number, () => {
@@ -138,7 +138,7 @@ export class SimMachine {
     };
   }
 
-  /** As {@link SimMachine.pause}, but the monotonic clock stands still. */
+  /** Like {@link SimMachine.pause}, but the monotonic clock stops. */
   suspend(): () => void {
     this.#held++;
     if (this.#suspended++ === 0) this.clock.suspend(this.sim.nowMs);
@@ -199,8 +199,8 @@ export class SimMachine {
     const downMs = 20 + sim.rng.next() * RESTART_MS_MAX;
     const isKill = sim.rng.chance(0.5);
     this.crash(isKill ? 'kill' : 'power', downMs);
-    // A machine with a bad disk loses power more often than others: what its last process could not sync is gone then, and
-    // the next one may have read it.
+    // A machine with a bad disk loses power more often. That loses unsynced data, which the next process may already
+    // have read.
     const atMs = downMs + sim.rng.next() * 300;
     if (!isKill || sim.nowMs + atMs > sim.config.faultMs) return;
     const { epoch } = this;
@@ -209,7 +209,10 @@ export class SimMachine {
     });
   }
 
-  /** Lets the process die at the (operations + 1)th operation on its disk, counted from the first of a kind or from now on. */
+  /**
+   * Lets the process die at the (operations + 1)th operation on its disk, counted from the first of a kind or from now
+   * on.
+   */
   arm(trigger: string | undefined, operations: number, kind: CrashKind, downMs: number): void {
     this.#armed = { trigger, operationsLeft: operations, kind, downMs };
   }
@@ -244,14 +247,17 @@ export class SimMachine {
     this.sim.line(this.number, 'has lost its disk');
   }
 
-  /** As a new machine, of which nobody remembers anything. */
+  /** Returns as a new machine that its peers do not know. */
   comeBack(): void {
     this.wipe(this.sim.rng.next() * 500);
     this.wiped = false;
     this.isNew = true;
   }
 
-  /** Nothing that is begun on the disk ends any more. @returns how to end it */
+  /**
+   * Stalls all disk operations.
+   * @returns a function that ends the stall
+   */
   stall(): () => void {
     this.#stalls++;
     let ended = false;

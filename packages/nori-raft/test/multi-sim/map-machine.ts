@@ -1,5 +1,5 @@
-// The state machine of the simulation of many groups: a few keys, behind what `exactlyOnce` makes. It applies at once or takes its
-// time, makes its state durable now and then, and tells the invariants all it does.
+// The simulation's state machine: a few keys, wrapped by `exactlyOnce`. It applies synchronously or slowly, flushes
+// occasionally, and reports everything to the invariants.
 
 import type { ConfState, Entry, Mark, Outcome, SnapshotSource, StagedSnapshot, StateMachine } from '../../src/index.js';
 import { ExactlyOnceMachine } from '../../src/multi/dedup/exactly-once.js';

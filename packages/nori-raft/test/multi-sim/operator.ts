@@ -1,5 +1,5 @@
-// The operator: places groups on machines, changes who is in them, has replicas that are no members any more removed, and replaces a
-// machine that has lost its disk: its replicas leave their groups, and it comes back as a new one with new replicas.
+// The operator: places groups on machines, changes their membership, and removes former members. It replaces a machine
+// that has lost its disk by removing its replicas and adding it back as a new node.
 import type { ConfChange, ConfChangeStep } from '../../src/index.js';
 import { SimGroup, type SimReplica } from './groups.js';
 import type { SimMachine } from './machine.js';
@@ -31,7 +31,7 @@ export class Operator {
   /** Asks a leader for a change; `pick` and `degree` say for which. */
   change(pick: number, degree: number): void {
     const group = this.#sim.groups.get(pick % this.#sim.groups.size)!;
-    // Who is to go first is the one that was lost, or is about to be found so.
+    // Remove a replica that is lost, or about to be, first.
     if (this.#sim.machines.some(({ isDamaged }) => isDamaged)) return;
     if ([...group.replicas.values()].some(({ isLost, retired }) => isLost && !retired)) return;
     const change = this.#compose(group, pick >>> 8, degree);
@@ -41,7 +41,7 @@ export class Operator {
   #ask(group: SimGroup, change: ConfChange): void {
     const leader = group.leader();
     if (leader?.driver === undefined || leader.machine.isHeld) return;
-    // Who knows of another configuration would be asked for something that was not meant.
+    // A leader with another configuration would apply the change to the wrong members.
     if (JSON.stringify(leader.driver.core.config) !== JSON.stringify(group.config)) return;
     const steps = change.steps.map(({ type, id }) => `${type} ${id}`).join(', ');
     this.#sim.line(leader.machine.number, `group ${group.id} is asked for ${change.transition} ${steps}`);
@@ -110,7 +110,7 @@ export class Operator {
     replica.machine.process?.settle();
   }
 
-  /** Whether all groups can do without a machine for good, and no change is under way that might change that. */
+  /** Whether all groups can permanently lose a machine, and no pending change could alter that. */
   canLose(machine: SimMachine): boolean {
     return [...this.#sim.groups.values()].every((group) => {
       const { voters, votersOutgoing } = group.config;
@@ -147,7 +147,7 @@ export class Operator {
     const { id, lostAt } = replica;
     const { voters, votersOutgoing } = group.config;
     const isMember = group.memberIds.includes(id);
-    // A change that lets it join may be under way, until a later one is through.
+    // A change that adds it may be pending until a later one is applied.
     if (!isMember && group.configIndex > lostAt) return !group.isMember(id) || group.removable.includes(replica);
     const step: ConfChangeStep = isMember ? { type: 'remove', id } : { type: 'update', id: voters[0]! };
     this.#ask(group, { transition: 'auto', steps: votersOutgoing.length > 0 ? [] : [step] });

@@ -1,6 +1,5 @@
-// What a run of many groups will do, drawn from its seed up front: nodes and groups, what goes wrong when, what clients ask for.
-//
-// There is one configuration for all seeds; only its weights differ, so that some seeds are calm and some wild.
+// The plan of a multi-group run, derived from its seed: nodes, groups, faults and client operations. Seeds differ in
+// their weights, so some runs are calm and some have many faults.
 import { type LinkQuality, Rng } from 'nori-testkit';
 import type { MapFunction } from '../sim/replicated-map.js';
 import { drawWeighted } from '../sim/weighted.js';
@@ -20,7 +19,7 @@ export interface MultiConfig {
   readonly disk: DiskSpeed;
   readonly segmentBytesMax: number;
   readonly pinnedBytesMax: number;
-  /** How long, and how much, the log is kept for nodes that are away. */
+  /** Log retention for absent nodes. */
   readonly keepLogMs: number;
   readonly keptBytesMax: number;
   readonly peerInflightBytesMax: number;
@@ -40,7 +39,7 @@ export interface MultiConfig {
   readonly paddingMax: number;
   /** How far the rates of two clocks may be apart, as a fraction. */
   readonly maxClockDrift: number;
-  /** Share of what clients send, from 0 to 1, that is held up in the network: it arrives after the client has given up its connection. */
+  /** Fraction of client requests that are delayed until after the client has dropped its connection. */
   readonly heldRate: number;
   /** Clients whose outcomes a group remembers. */
   readonly clientsMax: number;
@@ -56,7 +55,7 @@ export interface DiskSpeed {
   readonly syncMaxMs: number;
 }
 
-/** Something that stays broken on one node, while all groups that can do without it must get on with their work. */
+/** A lasting fault on one node, during which all groups that can do without it must make progress. */
 export type Trouble = 'none' | 'down' | 'isolated' | 'deaf' | 'mute' | 'disk-stall' | 'disk-full';
 
 export const MULTI_FAULT_TYPES = [
@@ -92,7 +91,7 @@ export const MULTI_FAULT_TYPES = [
 
 export type MultiFaultType = (typeof MULTI_FAULT_TYPES)[number];
 
-/** One thing that goes wrong. What it hits is settled when it happens, by `aim` and `pick`. */
+/** One fault. Its target is chosen by `aim` and `pick` when it starts. */
 export interface MultiFault {
   readonly atMs: number;
   readonly type: MultiFaultType;
@@ -122,7 +121,7 @@ export interface MultiOperation {
 }
 
 export interface MultiPlan {
-  /** Seed of all chance within the run. */
+  /** Seed of all randomness within the run. */
   readonly noise: number;
   readonly config: MultiConfig;
   readonly faults: readonly MultiFault[];
@@ -143,7 +142,7 @@ export function makeMultiPlan(seed: number): MultiPlan {
 
 type Keeping = 'keepLogMs' | 'keptBytesMax' | 'peerInflightBytesMax' | 'snapshotLagBytes';
 
-/** Drawn apart, so that seeds that are known for something go on showing it. */
+/** Drawn from a separate generator, so that recorded seeds keep their behaviour. */
 function makeKeeping(rng: Rng): Pick<MultiConfig, Keeping> {
   return {
     keepLogMs: rng.pick([0, 0, 1000, 60_000]),
@@ -195,7 +194,7 @@ function makeConfig(rng: Rng): Omit<MultiConfig, Keeping> {
   };
 }
 
-/** How often each fault comes up, compared with the others, before a seed's own taste. */
+/** Base frequency of each fault, before a seed varies it. */
 const WEIGHTS: Readonly<Record<MultiFaultType, number>> = {
   split: 2,
   isolate: 3,
@@ -244,7 +243,7 @@ function makeFaults(rng: Rng, { faultMs }: MultiConfig): MultiFault[] {
       degree: rng.next(),
     };
     faults.push(fault);
-    // Trouble seldom comes alone.
+    // Faults tend to come in bursts.
     for (let afterMs = 0; rng.chance(0.3); ) {
       afterMs += rng.next() * rng.pick([2, 20, 700]);
       faults.push({

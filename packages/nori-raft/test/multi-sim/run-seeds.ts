@@ -26,7 +26,7 @@ export async function runMultiSeed(seed: number, options: MultiRunOptions = {}):
   const simulation = new MultiSimulation(options.plan ?? makeMultiPlan(seed), options);
   let violation: FoundViolation | undefined;
   const { stackTraceLimit } = Error;
-  // Thousands of calls are refused: stacks would be what takes the longest.
+  // Thousands of requests are rejected, and capturing their stacks would dominate the run time.
   if (options.recording !== true) Error.stackTraceLimit = 0;
   try {
     await simulation.run();

@@ -1,6 +1,5 @@
-// Cuts a failing plan of many groups down: faults and clients are left out as long as the same invariant still breaks (delta
-// debugging, Zeller and Hildebrandt 2002). What is left out shifts all chance that comes after it, so each cut is tried with a few
-// seeds of noise.
+// Shrinks a failing multi-group plan: removes faults and clients while the same invariant still fails (delta debugging,
+// Zeller and Hildebrandt 2002). A removal shifts all later random choices, so each is tried with a few noise seeds.
 import { type TraceLine, traceText } from '../sim/trace.js';
 import { type MultiPlan, makeMultiPlan } from './plan.js';
 import { type MultiRunResult, runMultiSeed } from './run-seeds.js';
@@ -24,7 +23,7 @@ export async function shrinkMulti(seed: number): Promise<ShrunkMulti> {
   return { plan: shrinker.plan, result, runs: shrinker.runs };
 }
 
-/** What is left for people: the faults in a line each, then the trace. */
+/** Formats a shrunk failure: one line per fault, then the trace. */
 export function shrunkMultiText({ plan, result, runs }: ShrunkMulti, linesMax = 150): string {
   const { violation } = result;
   const groups = `${plan.config.nodes} nodes, ${plan.config.groups} groups, ${plan.operations.length} clients`;

@@ -1,7 +1,7 @@
-// The world of one run of many groups: virtual time, machines, wires, clients, and the loop over all events.
+// One multi-group run: virtual time, machines, network, clients and the event loop.
 //
-// MultiRaft works with promises. After each event the loop lets everything settle that can, before time goes on; nothing in
-// the process waits for real time or for real I/O, so what a seed does is always the same.
+// MultiRaft uses promises, so after each event the loop lets them settle before time advances. Nothing waits for real
+// time or I/O, which makes a seed deterministic.
 import { EventHeap, type Operation, Rng } from 'nori-testkit';
 import type { MapInput } from '../sim/replicated-map.js';
 import { Trace } from '../sim/trace.js';
@@ -16,7 +16,7 @@ import type { MultiConfig, MultiPlan } from './plan.js';
 import { emptyMultiStats } from './stats.js';
 import { Wires } from './wires.js';
 
-/** Many times what a run takes: something goes round in circles. */
+/** Far more events than a run needs. Reaching it means a livelock. */
 const EVENTS_MAX = 1_000_000;
 
 interface SimEvent {
@@ -26,7 +26,7 @@ interface SimEvent {
 }
 
 export interface MultiSimulationOptions {
-  /** Keep a trace for people. */
+  /** Records a readable trace. */
   readonly recording?: boolean;
 }
 
@@ -78,7 +78,7 @@ export class MultiSimulation {
     if (this.trace.recording) this.trace.line(this.nowMs, machine, text);
   }
 
-  /** Keeps the first thing that is wrong: who finds it may be within a promise of the code that is tested. */
+  /** Records the first violation instead of throwing, because the caller may be inside a promise of the tested code. */
   report(error: unknown): void {
     this.#violation ??= error;
   }
@@ -102,7 +102,7 @@ export class MultiSimulation {
     this.stats.recoveryMs = this.nowMs - this.config.faultMs;
   }
 
-  /** How things stand, for people. */
+  /** Writes the current state to the trace. */
   describe(): void {
     for (const { number, isUp, isHeld, isStalled, wiped } of this.machines) {
       this.line(number, JSON.stringify({ isUp, isHeld, isStalled, wiped }));

@@ -9,7 +9,7 @@ export interface MultiStats {
   crashesAtOperations: number;
   failStops: number;
   opens: number;
-  /** Opens that found writes which nobody had been told of. */
+  /** Opens that found unacknowledged writes. */
   opensWithMore: number;
   elections: number;
   configs: number;

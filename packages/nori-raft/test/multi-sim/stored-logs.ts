@@ -1,5 +1,5 @@
-// What one machine's disk must hold of its groups: everything that the storage has said to be durable, and perhaps more of what it was
-// asked to store. Whenever a log is opened, it is held against that.
+// Models what a machine's disk must hold: all acknowledged writes, and perhaps some of those in flight. Each reopened
+// log is checked against it.
 import type { GroupLog, GroupWrite, NewGroup, RaftError, RaftStorage, StoredGroup } from '../../src/index.js';
 import type { WalStorage } from '../../src/wal-storage.js';
 import { LogImage } from '../sim/log-image.js';
@@ -17,7 +17,7 @@ type Change = (slots: Slots) => void;
 
 export class StoredLogs {
   #slots: Slots = new Map();
-  /** What the storage was asked for and has not said to be durable, in order. */
+  /** Writes in flight, in order. */
   #pending: Change[] = [];
   readonly #machine: SimMachine;
 
@@ -41,7 +41,7 @@ export class StoredLogs {
     try {
       await done;
     } catch (error) {
-      // Of anything else nobody knows whether it is stored.
+      // After any other error, it is unknown whether the write was stored.
       const { code } = error as RaftError;
       if (code === 'RAFT_NO_SPACE') this.#machine.sim.stats.noSpace++;
       if (code !== 'RAFT_STORAGE_FAILED' && isCurrent()) this.#pending.splice(this.#pending.indexOf(change), 1);
@@ -98,7 +98,7 @@ export class StoredLogs {
   }
 }
 
-/** A storage that tells {@link StoredLogs} what it is asked for. */
+/** A storage that reports its writes to {@link StoredLogs}. */
 export class WatchedStorage implements RaftStorage {
   readonly storedGroups: readonly StoredGroup[];
   readonly #storage: WalStorage;

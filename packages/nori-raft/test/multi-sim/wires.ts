@@ -1,8 +1,8 @@
-// The wires between machines, and from clients to machines. As with TCP, what goes from one node to another on one lane arrives in order
-// or, when the connection breaks, not at all; the sender hears of it later, or never. Of a connection that broke, what was on
-// its way may still arrive, behind the first frames of the next one.
+// The network between machines, and from clients to machines.
 //
-// Who may talk to whom is decided as in the real transport, by the logs that nodes have shown each other.
+// As with TCP, frames on one lane arrive in order, or are lost when the connection breaks. The sender learns of that
+// late or never. Frames of a broken connection may still arrive after those of the next one. Connections are accepted
+// by incarnation, as in the real transport.
 import { CALM_LINK, type Link, type LinkQuality, SimulatedNetwork } from 'nori-testkit';
 import type { Lane, NodeId, PeerReceiver, PeerTransport } from '../../src/index.js';
 import { decodeFrame } from '../../src/multi/wire/frame-decoder.js';
@@ -64,7 +64,10 @@ export class Wires {
     this.network.heal(quality);
   }
 
-  /** @param heldMs what is held up for so long is overtaken by what the client sends over its next connection; 0: it is not */
+  /**
+   * @param heldMs what is held up for so long is overtaken by what the client sends over its next connection; 0: it is
+   * not
+   */
   toMachine(client: number, machine: number, arrive: () => void, heldMs = 0): void {
     if (heldMs > 0) {
       this.#sim.schedule(heldMs, machine, arrive);
@@ -192,7 +195,7 @@ export class SimTransport implements PeerTransport {
     this.receiver = undefined;
   }
 
-  /** Heartbeats of replicas at rest do not come to their cores. */
+  /** Heartbeats of quiesced replicas do not reach their cores. */
   #hear(frame: Uint8Array): void {
     const { machine } = this.process;
     decodeFrame(frame, {

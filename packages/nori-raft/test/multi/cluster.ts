@@ -1,4 +1,5 @@
-// Nodes of MultiRaft in one process: the real log on a file system in memory, frames over a network in memory, virtual time.
+// Nodes of MultiRaft in one process: the real log on a file system in memory, frames over a network in memory, virtual
+// time.
 import { MemoryFileSystem } from 'nori-io/memory';
 import {
   type Entry,
@@ -19,7 +20,7 @@ import { Rng, VirtualClock } from 'nori-testkit';
 export const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 const decode = (data: Uint8Array): string => new TextDecoder().decode(data);
 
-/** A list of what was applied. Its "disk" is {@link ListMachine.disk}, which outlives it. */
+/** A list of applied entries. Its durable state is {@link ListMachine.disk}, which outlives it. */
 export class ListMachine implements StateMachine<number> {
   list: string[];
   mark: Mark;
@@ -171,7 +172,7 @@ export class TestNode {
     return () => fault.remove();
   }
 
-  /** Ends without a word, as by SIGKILL; what was not synced is lost with `power`. */
+  /** Kills the node as SIGKILL would. With `power`, unsynced data is lost. */
   async kill({ power = false } = {}): Promise<void> {
     const fs = power ? this.fs.crash(this.cluster.rng) : this.fs.kill();
     this.cluster.network.transport(this.id);
@@ -188,7 +189,7 @@ export class MultiCluster {
   readonly network: MemoryNodeNetwork;
   readonly peers: Map<number, string>;
   readonly config;
-  /** For nodes that are opened from now on: how long logs may get for those that are away. */
+  /** The log retention limit of nodes opened from now on. */
   keptBytesMax: number | undefined;
 
   private constructor(
@@ -269,7 +270,7 @@ export class MultiCluster {
   }
 }
 
-/** What a promise comes to, without waiting for it. */
+/** Exposes a promise's outcome without awaiting it. */
 export function outcomeOf<T>(promise: Promise<T>): { value?: T; code?: string; error?: unknown; settled: boolean } {
   const outcome: { value?: T; code?: string; error?: unknown; settled: boolean } = { settled: false };
   promise.then(

@@ -1,4 +1,4 @@
-// Bugs that the simulation of many groups has found in MultiRaft, each as the shortest course of events that shows it.
+// Minimal reproductions of bugs that the multi-group simulation found in MultiRaft.
 
 import { VirtualClock } from 'nori-testkit';
 import { expect, test } from 'vitest';
@@ -70,7 +70,7 @@ test('a group is removed while its writes wait for the disk, and its node goes o
   const other = outcomeOf(c.leader(1)!.group(1).propose(bytes('other')));
   const proposals = [outcomeOf(node.group(0).propose(bytes('first')))];
   await c.run(1);
-  // Behind the write that is under way.
+  // Queued after the write in flight.
   proposals.push(outcomeOf(node.group(0).propose(bytes('second'))));
   await c.run(1);
   const removing = outcomeOf(node.multi.removeGroup(0));
@@ -148,7 +148,7 @@ test('who has what a snapshot stands for says so, and is not offered it again', 
   await c.until(() => follower.group(0).appliedIndex === leader.group(0).appliedIndex);
   const { term, index } = follower.machine(0).mark;
   await leader.kill();
-  // In its place, somebody who only listens.
+  // Replace it with a passive receiver.
   const frames: Uint8Array[] = [];
   const transport = c.network.transport(leader.id);
   const receiver: PeerReceiver = {

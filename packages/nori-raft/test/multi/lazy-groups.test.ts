@@ -1,4 +1,4 @@
-// Groups that are created when the first message for them comes: that message counts, so that a new group has a leader at once.
+// Groups created on their first message. That message is delivered, so a new group elects a leader at once.
 import { expect, test } from 'vitest';
 import { MultiCluster } from './cluster.js';
 

@@ -1,4 +1,4 @@
-// The end of nodes, and what comes over the network that must not end a replica.
+// Closing nodes, and network input that must not stop a replica.
 import { expect, test } from 'vitest';
 import { blankMessage } from '../../src/core/message.js';
 import type { Mark } from '../../src/multi/ports.js';
@@ -129,7 +129,7 @@ test('two calls that take up the same replica at once do not make it twice', asy
   await c.run(10);
   await opening;
   const { multi } = c.node(1);
-  // A snapshot was installed, and the log not begun anew behind it: that comes first, and takes a write.
+  // A snapshot was installed but the log was not reset. Opening does that first, which takes a write.
   const mark: Mark = { term: 3, index: 700, config: c.config };
   const take = () => {
     const stateMachine = new ListMachine({ list: [], mark });

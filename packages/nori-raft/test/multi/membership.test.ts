@@ -1,4 +1,4 @@
-// Members of a group that come, are promoted and go, while everything runs.
+// Adding, promoting and removing members of a running group.
 import { expect, test } from 'vitest';
 import { bytes, MultiCluster, outcomeOf, TestNode } from './cluster.js';
 

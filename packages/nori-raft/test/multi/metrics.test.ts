@@ -1,4 +1,4 @@
-// What a meter is told of the groups of three nodes; they share it here.
+// The metrics of three nodes that share one meter.
 import { RecordingMeter } from 'nori-observe';
 import { expect, test } from 'vitest';
 import { bytes, MultiCluster } from './cluster.js';

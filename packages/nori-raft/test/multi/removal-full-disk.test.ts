@@ -1,4 +1,4 @@
-// A group that is asked for again while its removal waits for space on the disk.
+// Recreating a group while its removal waits for disk space.
 import { expect, test } from 'vitest';
 import { bytes, MultiCluster, outcomeOf } from './cluster.js';
 

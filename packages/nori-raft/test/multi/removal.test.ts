@@ -1,4 +1,4 @@
-// Groups that are removed and made anew while everything runs.
+// Removing and recreating groups on a running node.
 import { expect, test } from 'vitest';
 import { bytes, MultiCluster, outcomeOf, type TestNode } from './cluster.js';
 
@@ -56,7 +56,7 @@ test('groups can be removed under load: the others do not notice', async () => {
   const c = await MultiCluster.start({ groups: 9 });
   await c.run(500);
   const node = c.node(1);
-  // The disk is slow: writes wait behind one that is under way.
+  // The disk is slow, so writes queue behind the one in flight.
   const release = node.stallDisk();
   const first = proposeEverywhere(node, 'a');
   await c.run(3);

@@ -17,7 +17,7 @@ test('nothing is kept of a removed group, also if it was alone and had nothing t
   for (let g = 0; g < 5; g++) {
     await c.settled(node.create(g));
     await c.until(() => node.group(g).role === 'leader');
-    // Something is always under way when a tick comes.
+    // A request is always pending at each tick.
     for (let i = 0; i < 40; i++) {
       const release = node.stallDisk();
       outcomeOf(node.group(g).propose(bytes('a')));

@@ -1,15 +1,14 @@
-// Builds the simulator with a bug put into the source text on the way, so that the code that is published holds no trace
-// of it. Without a mutant it builds the simulator as it is.
+// Bundles a simulator with patches applied to its source text, so that the published code contains no mutants.
 import { readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build, type Plugin } from 'esbuild';
 
-/** One place of the source text, and what stands there instead. */
+/** A text replacement in one source file. */
 export interface Patch {
   /** Relative to packages/nori-raft: in src/, test/sim/ or another package's src/. */
   readonly file: string;
-  /** Must stand in the file exactly once. */
+  /** Must occur in the file exactly once. */
   readonly find: string;
   readonly replace: string;
 }
@@ -51,9 +50,9 @@ const WORKERS: Readonly<Record<Simulator, string>> = {
   world: '../../../norikv-server/test/simulation/seeds-worker.ts',
 };
 
-/** By which the client of the world waits. */
+/** The timers of the cluster simulation's client. */
 const VIRTUAL_TIME = join(WORKSPACE, 'packages/norikv-server/test/simulation/virtual-time.ts');
-/** Some of what nodes are made of is CommonJS. */
+/** Some of the server's dependencies are CommonJS. */
 const REQUIRE =
   "import { createRequire as makeRequire } from 'node:module'; const require = makeRequire(import.meta.url);";
 

@@ -5,8 +5,8 @@ import { type Mutant, mutant } from './mutant.js';
 const patch = (file: string, find: string, replace: string): Patch => ({ file: `src/${file}.ts`, find, replace });
 
 /**
- * No bug: a leader that looks for the end of the common log less cleverly than ours, as others may. It sends what the follower has
- * already, while the follower's log goes on with entries that nobody else has.
+ * Not a bug: a leader that backtracks more coarsely than ours, as other implementations may. It resends entries that
+ * the follower has, while the follower's log continues with entries that no other replica has.
  */
 export const COARSE_PROBES = patch(
   'core/progress',

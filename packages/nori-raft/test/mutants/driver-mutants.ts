@@ -1,4 +1,4 @@
-// Bugs of those who drive the core: the simulator's own driver, log and state machine stand for them.
+// Driver bugs, injected into the simulator's own driver, log and state machine.
 import type { Patch } from './build.js';
 import { type Mutant, mutant } from './mutant.js';
 

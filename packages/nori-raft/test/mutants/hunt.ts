@@ -1,4 +1,4 @@
-// Hunts mutants, prints what noticed each of them, and keeps the seeds in seeds.json. Run by hunt.mjs.
+// Searches for the seed that catches each mutant, and records it in seeds.json. Run by hunt.mjs.
 import { writeFileSync } from 'node:fs';
 import { MULTI_MUTANTS } from './multi-mutants.js';
 import type { Mutant } from './mutant.js';

@@ -1,4 +1,4 @@
-// Bugs of MultiRaft, of its log and of what that is built on: put into the code itself, and found by the simulation of many groups.
+// Bugs injected into MultiRaft, its log and nori-wal, which the multi-group simulation must catch.
 import type { Patch } from './build.js';
 import { type Mutant, mutant } from './mutant.js';
 
@@ -13,7 +13,9 @@ const wal = (file: string, find: string, replace: string): Patch => ({
 
 const WRITE_THROUGH_FAILED = `await file.writeThrough(pieces, segment.endOffset, bytes);
     } catch (error) {`;
-/** Writing through fails for another reason than want of space, and `then` happens: what was written counts as durable. */
+/**
+ * Writing through fails for another reason than want of space, and `then` happens: what was written counts as durable.
+ */
 const writeThroughFailed = (then: string): Patch =>
   wal(
     'segment-store',
@@ -504,7 +506,7 @@ const NODE_MUTANTS: readonly Mutant[] = [
   ),
 ];
 
-/** Bugs of replicas at rest. */
+/** Bugs of quiescence. */
 const REST_MUTANTS: readonly Mutant[] = [
   mutant(
     'rest-round-as-of-the-last',
@@ -557,7 +559,7 @@ const REST_MUTANTS: readonly Mutant[] = [
   ),
 ];
 
-/** Bugs in what replicas say of how stale they are. */
+/** Bugs of staleness tracking. */
 const STALENESS_MUTANTS: readonly Mutant[] = [
   mutant(
     'staleness-without-a-lease',

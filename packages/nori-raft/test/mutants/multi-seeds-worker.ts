@@ -16,7 +16,7 @@ async function runSeeds(): Promise<void> {
   }
 }
 
-// A promise that nobody waits for has failed: that ends a process, and is a catch as any other.
+// An unhandled rejection would crash a process, so it counts as a catch.
 process.on('unhandledRejection', (reason) => {
   parentPort!.postMessage({
     seed: reported + 1,

@@ -8,7 +8,10 @@ import type { SeedReport } from './seeds-worker.js';
 
 /** How a hunt ended. */
 export interface Hunt {
-  /** `hung`: a seed took longer than `seedMsMax`. The simulator bounds its own steps, so that is a failure, never a catch. */
+  /**
+   * `hung`: a seed took longer than `seedMsMax`. The simulator bounds its own steps, so that is a failure, never a
+   * catch.
+   */
   readonly result: 'caught' | 'survived' | 'hung';
   /** Seeds run, the last one included. */
   readonly seeds: number;
@@ -21,7 +24,7 @@ export interface HuntLimits {
   /** The first seed. Default 1. */
   readonly from?: number;
   readonly seedsMax: number;
-  /** Wall-clock time of one seed. Default 5 minutes: busy machines need a minute for what goes round in circles. */
+  /** Wall-clock limit of one seed. Default 5 minutes, because a livelock takes minutes to reach the event limit. */
   readonly seedMsMax?: number;
   /** Default: of the core. */
   readonly simulator?: Simulator;

@@ -1,10 +1,9 @@
-// What happens to the cluster, drawn from a seed: to its processes and disks on the one hand, to its links on the other, both
-// at the same time.
+// Seeded faults for the process cluster. Process and disk faults run concurrently with link faults.
 import type { Rng } from 'nori-testkit';
 import { pause } from './map-client.js';
 import { NUMBERS, type ProcessCluster } from './process-cluster.js';
 
-/** Names what happens, and takes it back after a while. */
+/** Injects a fault, reports its name, and undoes it after a while. */
 type Misfortune = (cluster: ProcessCluster, rng: Rng, tell: (what: string) => void) => Promise<void>;
 
 const killed: Misfortune = async (cluster, rng, tell) => {
@@ -103,7 +102,7 @@ const OF_NODES: readonly Misfortune[] = [
 ];
 const OF_LINKS: readonly Misfortune[] = [nodeIsCutOff, nodeIsCutOff, oneWay, oneWay, reset, slow];
 
-/** Lets misfortunes happen until `untilMs`, by `performance.now()`, and each end as it does. */
+/** Injects faults until `untilMs` on `performance.now()`, and lets each run to its end. */
 export async function misfortunes(
   cluster: ProcessCluster,
   rng: Rng,

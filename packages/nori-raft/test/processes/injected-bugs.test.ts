@@ -1,5 +1,5 @@
-// The check of processes.test.ts finds mistakes: nodes that make them are found out by the histories of their clients, and
-// nodes that do not are not, though the same befalls them.
+// Tests the check of processes.test.ts: under the same faults, client histories expose nodes with an injected bug, and
+// pass for correct ones.
 import { checkLinearizability, Rng, registerMap } from 'nori-testkit';
 import { afterEach, expect, test } from 'vitest';
 import { historyOf } from './judge.js';
@@ -19,7 +19,7 @@ async function begin(
 ): Promise<{ readonly cluster: ProcessCluster; readonly client: MapClient }> {
   cluster = await ProcessCluster.start({ groups: 1, ...(bug === undefined ? {} : { bug }) });
   const client = new MapClient(cluster, new Rng(1), 0);
-  // Of what a node with a mistake says it took at first, all may be lost already: written until everybody has it.
+  // A buggy node may already have lost the first write, so repeat it until all nodes have it.
   const scout = new MapClient(cluster, new Rng(2), 1);
   const callAt = performance.now();
   const isOld = async (number: number) => (await scout.read(0, 'x', 'index', number)) === 'old';
@@ -32,7 +32,7 @@ async function begin(
 
 const verdictOn = (client: MapClient): string => checkLinearizability(registerMap, historyOf(client)).result;
 
-/** Who leads group 0. */
+/** The leader of group 0. */
 async function leaderOf(one: ProcessCluster): Promise<number> {
   for (;;) {
     for (const number of NUMBERS) if ((await one.state(number))!.leading.includes(0)) return number;

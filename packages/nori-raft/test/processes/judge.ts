@@ -1,4 +1,4 @@
-// What the checker says to a history of the replicated map.
+// Checks a history of the replicated map for linearizability.
 import { checkLinearizability, registerMap } from 'nori-testkit';
 import { expect } from 'vitest';
 import type { MapClient, MapOperation } from './map-client.js';

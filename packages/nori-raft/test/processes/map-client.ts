@@ -1,5 +1,5 @@
-// A client of the replicated map: one call at a time, tried until it is answered or hope is given up. What it saw goes to a
-// history that the checker of nori-testkit judges.
+// A client of the replicated map. It runs one call at a time, retries until it completes or times out, and records a
+// history for nori-testkit's checker.
 import { OutcomeSession } from 'nori-raft';
 import { FAILED, type Operation, type RegisterInput, type RegisterOutput, type Rng, UNKNOWN } from 'nori-testkit';
 import { NUMBERS, type ProcessCluster } from './process-cluster.js';
@@ -10,7 +10,7 @@ export type MapOperation = Operation<RegisterInput, RegisterOutput>;
 /** How long one attempt may take. */
 const ATTEMPT_MS = 500;
 
-/** Errors that say: it did not happen, and may work elsewhere or later. */
+/** Errors that guarantee no effect, so the call can be retried elsewhere or later. */
 const WORTH_ANOTHER_TRY: ReadonlySet<string> = new Set([
   'RAFT_NOT_LEADER',
   'RAFT_BUSY',
@@ -24,7 +24,7 @@ const WORTH_ANOTHER_TRY: ReadonlySet<string> = new Set([
 ]);
 
 let values = 0;
-/** A value that nobody has written. */
+/** A unique value. */
 export const freshValue = (): string => `v${++values}`;
 
 export class MapClient {
@@ -35,7 +35,7 @@ export class MapClient {
   readonly #rng: Rng;
   readonly #process: number;
   readonly #sessions = new Map<number, OutcomeSession>();
-  /** Who seems to lead, by group. */
+  /** The presumed leader of each group. */
   readonly #leaders = new Map<number, number>();
 
   constructor(cluster: ProcessCluster, rng: Rng, process: number) {
@@ -46,7 +46,7 @@ export class MapClient {
 
   /**
    * Resolves with whether it was written, or undefined if that is unknown.
-   * @param at whom to ask; default: who leads
+   * @param at the node to call; default: the leader
    */
   async write(group: number, command: MapCommand, at?: number): Promise<boolean | undefined> {
     const input: RegisterInput = command.f === 'put' ? command : { ...command, expected: command.expected };
@@ -74,7 +74,7 @@ export class MapClient {
     return output === UNKNOWN ? undefined : output;
   }
 
-  /** @param at whom to ask; default: who leads, or anybody */
+  /** @param at the node to call; default: the leader, or any node */
   async read(group: number, key: string, how: 'lease' | 'index', at?: number): Promise<string | null | undefined> {
     const callAt = performance.now();
     for (;;) {

@@ -93,7 +93,7 @@ export class NodeProcess {
     this.#child.kill(signal);
   }
 
-  /** Ends it without a word, whether it is stopped or not. */
+  /** Kills the process, whether it is paused or not. */
   async kill(): Promise<Exit> {
     this.#child.kill('SIGKILL');
     return this.exited;

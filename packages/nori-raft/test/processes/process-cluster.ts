@@ -91,7 +91,7 @@ export class ProcessCluster {
     return this.#way(from, to).link();
   }
 
-  /** What the others send to `number` arrives at `address` from now on; undefined: nobody is there. */
+  /** Routes traffic for `number` to `address` from now on; undefined: no node is there. */
   leadTo(number: number, address: string | undefined): void {
     for (const other of NUMBERS) if (other !== number) this.#way(other, number).target = address;
   }

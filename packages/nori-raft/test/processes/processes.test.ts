@@ -1,7 +1,9 @@
-// Three real processes over TCP, with real logs: killed, stopped, cut off from each other, with disks that stall, fail and
-// fill up. What clients saw must be linearizable, and what was acknowledged must be there in the end.
+// Three real processes over TCP with real logs, under kills, pauses, partitions, and disks that stall, fail and fill
+// up. Client histories must be linearizable, and all acknowledged writes must survive.
 //
-//   NORI_RAFT_PROCESS_ROUNDS=100 npx vitest run packages/nori-raft/test/processes/processes.test.ts    100 times 12 s of faults
+//   NORI_RAFT_PROCESS_ROUNDS=100 npx vitest run packages/nori-raft/test/processes/processes.test.ts
+//
+// This runs 100 rounds of 12 s of faults.
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { misfortunes } from './faults.js';
@@ -57,7 +59,7 @@ async function readEverything(cluster: ProcessCluster, client: MapClient, keys: 
   const leaseReads = async () =>
     (await Promise.all(NUMBERS.map((number) => cluster.state(number)))).map((s) => s!.leaseReads);
   const before = String(await leaseReads());
-  // Whoever does not lead answers, too, but by a round.
+  // Followers serve reads too, by ReadIndex.
   do for (const number of NUMBERS) await client.read(keys[0]!.group, keys[0]!.key, 'lease', number);
   while (String(await leaseReads()) === before);
   const states = await Promise.all(NUMBERS.map((number) => cluster.state(number)));
@@ -79,7 +81,7 @@ function count(history: readonly MapOperation[], keys: readonly Key[]) {
   return { answered, unanswered: history.length - answered, written, leastOfAKey };
 }
 
-/** Whether a history says something. */
+/** Whether a history has enough operations to be meaningful. */
 function isEnough({ answered, written, leastOfAKey }: ReturnType<typeof count>): boolean {
   return answered > 800 && written > 200 && leastOfAKey > 20;
 }

@@ -1,4 +1,4 @@
-// What the test and its node processes say to each other, as JSON over the channel between parent and child.
+// The JSON messages between the test and its node processes, over the IPC channel.
 import type { ConfState, Outcome } from 'nori-raft';
 
 /** What a node process is started with, as JSON in its first argument. */
@@ -15,7 +15,7 @@ export interface NodeOptions {
   readonly electionTimeoutMs: number;
   /** How fast its clock runs: 0.96 is 4 % too slow. */
   readonly clockRate: number;
-  /** A mistake that the test is to find. */
+  /** A bug that the test must detect. */
   readonly bug?: 'read-without-check' | 'acknowledge-before-write';
 }
 
@@ -25,7 +25,7 @@ export type MapCommand =
   /** Writes if the key holds `expected`; without it: if it is absent. */
   | { readonly f: 'cas'; readonly key: string; readonly expected?: string; readonly value: string };
 
-/** Who asks, so that a request that is tried again is applied once. */
+/** The idempotency key of a request. */
 export interface WireIdentity {
   /** Hexadecimal. */
   readonly clientId: string;
@@ -35,8 +35,8 @@ export interface WireIdentity {
 }
 
 /**
- * How the disk behaves. `stalled`: writes and syncs do not begin until it changes. `failing`: the next sync fails. `full`: no write finds
- * space.
+ * How the disk behaves. `stalled`: writes and syncs do not begin until it changes. `failing`: the next sync fails.
+ * `full`: no write finds space.
  */
 export type DiskMode = 'fine' | 'stalled' | 'failing' | 'full';
 
@@ -68,7 +68,7 @@ export interface NodeState {
   readonly unknownGroupMessages: number;
   readonly framesRefused: number;
   readonly refusals: number;
-  /** For people: how groups and the log stand. */
+  /** A readable summary of the groups and the log. */
   readonly summary: string;
   /** Maps by group, as JSON of their entries in order. */
   readonly maps: readonly string[];

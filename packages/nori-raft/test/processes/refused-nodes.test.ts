@@ -1,4 +1,4 @@
-// Processes that must not take part: they are refused by name, it is counted, and the others go on as before.
+// Processes that must not join are refused with a reason and counted, and the cluster is unaffected.
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Rng } from 'nori-testkit';

@@ -1,6 +1,6 @@
-// A leader that was stopped, as by a debugger or a virtual machine that is moved, wakes up and does not know that others have
-// led on: what it is asked then, and what it was asked before, it must not answer from its old state. Its clock is slow, and
-// that of the others fast, by as much as they may be.
+// A leader that was paused, as by a debugger or a VM migration, resumes without knowing that it was replaced. It must
+// not serve reads from its old state, whether they arrived before or after it resumed. Its clock is as slow, and the
+// others' as fast, as `maxClockDrift` allows.
 import { Rng } from 'nori-testkit';
 import { afterEach, expect, test } from 'vitest';
 import { expectLinearizable, historyOf } from './judge.js';

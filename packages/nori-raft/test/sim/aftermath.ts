@@ -1,18 +1,17 @@
-// What comes after the faults: the group must get well again, also where something stays broken, and also where nobody
-// asks it for anything.
+// The liveness checks after the faults: the group must recover, even with a lasting fault or without client requests.
 //
-//   faults end ─▶ first trouble ─▶ all healed, quiet ─▶ last trouble ─▶ all healed, quiet ─▶ last operations ─▶ end
+//   faults end ─▶ first trouble ─▶ healed, quiet ─▶ last trouble ─▶ healed, quiet ─▶ last operations ─▶ end
 //
-// First trouble meets the group as the faults have left it, and is of a kind in which Raft promises progress whatever the
-// logs hold: a majority sees each other. Last trouble meets a group at rest, and may be a network in which no majority
-// sees each other. Quiet: no clients, so replicas that lack something must get it by themselves.
+// The first trouble starts from the state that the faults left. It keeps a majority fully connected, so Raft guarantees
+// progress whatever the logs hold. The last trouble starts from an idle group, and may leave no fully connected
+// majority. Quiet phases have no clients, so lagging replicas must catch up without new proposals.
 import { bridgeLinks, chainLinks, type Link, oneWayLinks, ringLinks, splitLinks } from 'nori-testkit';
 import type { Trouble } from './plan.js';
 import type { Simulation } from './simulation.js';
 import { simEvent } from './simulation-event.js';
 import { SimViolation } from './violation.js';
 
-/** The group must be well again within this time. */
+/** The deadline for recovery. */
 const RECOVERY_MS_MAX = 60_000;
 const PROGRESS_EVERY_MS = 100;
 /** The same leader for so long counts as stable: when all is healed, and when something is broken. */
@@ -43,7 +42,7 @@ export class Aftermath {
     this.#recover(STABLE_MS, 'last operations');
   }
 
-  /** Lets something be broken and asks for progress all the same; then heals it. */
+  /** Injects a lasting fault, requires progress, then heals it. */
   #suffer(trouble: Trouble, stableMs: number): void {
     const voters = this.#settledVoters();
     if (trouble === 'none' || voters === undefined || !isBearable(trouble, voters.length, this.#sim.config.preVote))
@@ -111,8 +110,8 @@ export class Aftermath {
   }
 
   /**
-   * The voters, if all who are in the group agree on them: a majority of what only some know of could not help itself
-   * without the others.
+   * The voters, if all members agree on them. A majority of a configuration that only some know could not make progress
+   * alone.
    */
   #settledVoters(): readonly number[] | undefined {
     const { members, nodes } = this.#sim;
@@ -174,10 +173,10 @@ export class Aftermath {
   }
 }
 
-/** Whether a group of so many voters must get on with its work. */
+/** Whether a group of this many voters must make progress during the trouble. */
 const isBearable = (trouble: Trouble, voters: number, preVote: boolean): boolean => {
   if (voters < 3) return false;
-  // Without pre-vote whoever hears of no leader deposes it.
+  // Without pre-vote, a replica that cannot hear the leader deposes it.
   if (trouble === 'down' || trouble === 'isolated' || trouble === 'stalled') return true;
   // The end of a chain of four may have the longest log, and its neighbour the next.
   return preVote && !(trouble === 'chain' && voters === 4);

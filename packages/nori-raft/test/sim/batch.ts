@@ -1,4 +1,4 @@
-// Many seeds in a test, and what they must have covered together: a simulation in which nothing happens proves nothing.
+// Runs batches of seeds, and checks that together they cover enough faults and activity.
 import { seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { FAULT_TYPES } from './plan.js';
@@ -11,7 +11,7 @@ const SEEDS_EACH = 50;
 /** Far more than it takes; runs are not timed. */
 const TIMEOUT_MS = 600_000;
 
-/** Runs a seed; when it fails, says all there is to say, cut down, and fails the test. */
+/** Runs a seed. If it fails, throws with its trace and its shrunk plan. */
 function mustPass(seed: number): SimStats {
   const result = runSeed(seed);
   if (result.ok) return result.stats;
@@ -35,7 +35,7 @@ function add(totals: Totals, stats: SimStats): void {
   for (const [name, value] of Object.entries(all)) totals.sums.set(name, (totals.sums.get(name) ?? 0) + value);
 }
 
-/** At least so many a seed, on average of a batch. */
+/** Minimum averages per seed. */
 const LEAST: Readonly<Record<string, number>> = {
   elections: 2,
   crashes: 4,
@@ -59,7 +59,7 @@ function expectCoverage({ seeds, sums }: Totals): void {
   }
   expect(sum('tornTails')).toBeGreaterThan(0);
   expect(sum('removed')).toBeGreaterThan(0);
-  // Few outcomes may stay unknown: each lets the checker see less.
+  // Few outcomes may be unknown, because each weakens the linearizability check.
   expect(sum('unknown') / sum('write')).toBeLessThan(0.1);
   for (const type of FAULT_TYPES) expect(sum(type), type).toBeGreaterThan(0);
 }
@@ -70,10 +70,8 @@ function integer(name: string, or: number): number {
 }
 
 /**
- * One of `parts` files that share the seeds, so that they run side by side.
- *
- * `NORI_SEED=n` runs that seed alone, `NORI_SEEDS` says how many there are and `NORI_SEED_FROM` with which they begin,
- * `NORI_SOAK_MS` runs fresh seeds for that long.
+ * Defines the tests of one of `parts` files, which share the seeds to run in parallel. `NORI_SEED=n` runs one seed.
+ * `NORI_SEEDS` and `NORI_SEED_FROM` select a range. `NORI_SOAK_MS` runs random seeds for that long.
  */
 export function testSeeds(part: number, parts: number): void {
   if (process.env.NORI_SEED !== undefined) {

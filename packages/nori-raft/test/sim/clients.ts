@@ -1,8 +1,6 @@
-// The clients: each does one thing at a time, on keys that all of them use, and writes down what it saw.
-//
-// A write that got no answer is sent again, with the same sequence, to other nodes, and given up after a while: then its
-// outcome is unknown for ever, and the process that asked goes on under another name in the history. Its session with
-// the state machine goes on too, or a new one begins.
+// The clients. Each runs one operation at a time, on keys that all share, and records the history. A write without a
+// response is retried at other nodes with the same sequence. If it is abandoned, its outcome stays unknown, and the
+// client continues as a new process in the history, with the same session or a new one.
 import { type Operation, UNKNOWN } from 'nori-testkit';
 import type { ClientOperation, ReadKind } from './plan.js';
 import { type Command, type MapInput, REFUSED } from './replicated-map.js';
@@ -18,7 +16,7 @@ export interface Recorded extends Operation<MapInput, number> {
 
 /** What a client's timer was set for. */
 interface ClientTimer {
-  /** Changes with every attempt and every operation: a timer of an earlier one says nothing. */
+  /** Changes with each attempt and operation, so that stale timers are ignored. */
   readonly attempt: number;
   readonly wait: 'think' | 'answer' | 'retry';
 }
@@ -133,7 +131,7 @@ export class Client {
     let command: Command | undefined;
     if (isLogged) {
       this.#sequence++;
-      // All before this one is resolved, or given up. Telling so late keeps more outcomes.
+      // All earlier requests are resolved or abandoned. Raising the floor late keeps more outcomes stored.
       if ((pick & 3) !== 0) this.#floor = this.#sequence;
       command = { ...input, client: this.#session, sequence: this.#sequence, floor: this.#floor };
     }
@@ -150,7 +148,7 @@ export class Client {
     this.#tryAgain(this.#target);
   }
 
-  /** @param target whom to ask; 0: anyone */
+  /** @param target the node to call; 0: any */
   #tryAgain(target: number): void {
     const { rng, nowMs, members } = this.#sim;
     const current = this.#current!;
@@ -226,7 +224,7 @@ export class Client {
     trace.line(nowMs, this.id, `${f} key ${key}${args}${by}: ${output}`);
   }
 
-  /** For people. */
+  /** For traces. */
   describe(): string {
     const current = this.#current;
     return `client ${this.id - FIRST_CLIENT + 1}: ${current === undefined ? 'idle' : `${current.input.f} key ${current.input.key}`}`;

@@ -1,6 +1,6 @@
-// One incarnation of a replica's process: enough of a driver for one group. It owns the core, the log and the state
-// machine, and does with each Ready what types.ts asks for. What is in here dies with the process; what survives is on
-// the disk (node.ts).
+// One incarnation of a replica's process: a minimal driver for one group. It owns the core, the log and the state
+// machine, and processes each Ready as types.ts specifies. Its state dies with the process; only the disk (node.ts)
+// survives.
 import type { DiskCompletion } from 'nori-testkit';
 import {
   type ConfChange,
@@ -25,10 +25,10 @@ export const TICK_MS = 150;
 export const ELECTION_TICKS = 8;
 export const LEASE = { electionTimeoutMinMs: 1000, electionTimeoutMaxMs: 2400 };
 
-/** A core that always has more to do has run wild. */
+/** More Readys in a row than this mean a livelock. */
 const READIES_MAX = 1000;
 
-/** What a message claims about this node being alive: it is not sent while the disk is stalled. */
+/** Messages that make this node appear alive. They are not sent while the disk is stalled. */
 const SIGNS_OF_LIFE: ReadonlySet<string> = new Set([
   'append',
   'heartbeat',
@@ -44,11 +44,11 @@ interface PendingRead {
   readonly request: ClientRequest;
   /** What must be applied first. */
   index: number;
-  /** `clock`: has looked at the clock; `index`: knows what must be applied; `value`: has looked at the state machine. */
+  /** `clock`: has read the clock; `index`: has its read index; `value`: has read the state machine. */
   phase: 'clock' | 'index' | 'value';
   clockMs: number;
   value: number;
-  /** What was committed when it was asked for, as everyone together knows. */
+  /** The global commit index when the read started. */
   readonly floor: number;
   /** The event in which it was asked for. */
   readonly askedAt: number;
@@ -170,7 +170,7 @@ export class Driver implements LogOwner {
     this.#drain();
   }
 
-  /** Lets someone use the core, then does what it asks for. Refusals of the core are fine. */
+  /** Calls the core, then processes its Readys. Rejections by the core are ignored. */
   poke(use: (core: RaftCore, nowMs: number) => void): boolean {
     if (this.core === undefined) return false;
     const accepted = ifNotRefused(() => use(this.core!, this.#monotonicMs));
@@ -272,7 +272,7 @@ export class Driver implements LogOwner {
     this.#sim.invariants.onReady(this.#node, this, ready);
     this.#sim.promises.onReady(this.#node, this, ready, this.#monotonicMs);
     if (record !== undefined) this.log.apply(record);
-    // Before anyone hears of it, should the process die in between.
+    // Record it before any message is sent, in case the process dies in between.
     this.#sim.invariants.observe(this.#node, this);
     if (softState !== undefined) this.#noteRole(softState.leader, softState.role);
     for (let i = 0; i < messages.length; i++) this.#send(messages[i]!);
@@ -306,7 +306,7 @@ export class Driver implements LogOwner {
     const { trace, nowMs, rng } = this.#sim;
     if (trace.recording) trace.line(nowMs, this.#node.id, `is ${role} in term ${this.core!.term}, leader ${leader}`);
     if (role === 'leader' || this.#writes.size === 0) return;
-    // The outcome is open: the entry may be committed by the next leader. Some drivers say so, others wait.
+    // The next leader may still commit the entry. Some drivers report that, others wait.
     if (rng.chance(0.5)) return;
     for (const { request } of this.#writes.values()) this.#retry(request, leader);
     this.#writes.clear();
@@ -400,7 +400,9 @@ export class Driver implements LogOwner {
     });
   }
 
-  /** The own snapshot is durable: what lies before it may go, but for some entries for followers that are just behind. */
+  /**
+   * The own snapshot is durable: what lies before it may go, but for some entries for followers that are just behind.
+   */
   #compact(): void {
     this.#snapshotPending = false;
     const { image } = this.storage;
@@ -443,7 +445,7 @@ export class Driver implements LogOwner {
     };
     if (request.read === 'lease') {
       read.clockMs = this.#leaseClock.nowMs(this.#sim.nowMs);
-      // Between looking at the clock and at the lease anything may hold the process up.
+      // The process may be paused between reading the clock and checking the lease.
       if (this.#sim.rng.chance(0.3)) this.#scheduleRead(read);
       else this.#continueRead(core, read);
       return;
@@ -453,7 +455,7 @@ export class Driver implements LogOwner {
       return;
     }
     if (!ifNotRefused(() => this.#askedReads.set(core.readIndex(), read))) this.#retry(request, core.leader);
-    // Answers may be lost on the way: nobody waits for these any more.
+    // Responses can be lost, so drop reads that no client waits for any more.
     if (this.#askedReads.size > 100) this.#askedReads.delete(this.#askedReads.keys().next().value!);
   }
 
@@ -538,7 +540,7 @@ export class Driver implements LogOwner {
     }
   }
 
-  /** For people. */
+  /** For traces. */
   describe(event: SimEvent): string {
     if (event.kind !== 'delivery') return event.kind;
     const { from, message } = event.data as { from: number; message: Message | ClientRequest };
@@ -554,7 +556,7 @@ const REFUSALS: ReadonlySet<string> = new Set([
   'RAFT_CONF_CHANGE_INVALID',
 ]);
 
-/** Whether the core accepted it. What is no refusal is a bug, and thrown on. */
+/** Whether the core accepted the call. Errors other than rejections are bugs, and are rethrown. */
 function ifNotRefused(use: () => void, refused?: (error: RaftError) => void): boolean {
   try {
     use();

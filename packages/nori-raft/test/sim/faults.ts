@@ -1,4 +1,4 @@
-// The nemesis: carries out the faults of a plan. What a fault hits is settled when it begins, from what there is then.
+// The nemesis: injects the faults of a plan. A fault's target is chosen when it starts.
 import { bridgeLinks, chainLinks, type Link, type LinkQuality, oneWayLinks, ringLinks, splitLinks } from 'nori-testkit';
 import type { Driver } from './driver.js';
 import type { PersistPoint } from './log-storage.js';
@@ -18,7 +18,7 @@ const POINTS: readonly PersistPoint[] = [
 
 export class Nemesis {
   readonly #sim: Simulation;
-  /** How the network is instead of its ordinary quality, by fault. */
+  /** Temporary overrides of the link quality, one per fault. */
   readonly #weather: LinkQuality[] = [];
 
   constructor(sim: Simulation) {
@@ -165,7 +165,7 @@ export class Nemesis {
     driver.poke((core) => core.transferLeader(to));
   }
 
-  /** Many entries that mean nothing, for as long as it leads: a leader that is cut off gets a log that nobody else has. */
+  /** Proposes filler entries while it leads, so that a partitioned leader gets a log that no other replica has. */
   #flood(driver: Driver, degree: number, durationMs: number): void {
     const again = () => {
       if (!driver.propose(Array.from({ length: 1 + Math.floor(degree * 10) }, () => new Uint8Array(1)))) return;

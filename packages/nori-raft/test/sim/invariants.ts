@@ -1,13 +1,12 @@
-// What must hold after every event. Only the node that was touched is looked at, against what is known of all: which
-// entries exist, which are committed, what applying them led to, who voted for whom, who led when.
-//
-// What is durable is taken from the simulated disks, of crashed nodes too, not from what anybody says.
+// The safety invariants, checked after every event. Only the affected node is checked, against global knowledge: which
+// entries exist, which are committed, the resulting states, the votes, and the leaders. Durability is read from the
+// simulated disks, including those of crashed nodes, not from what the nodes report.
 import type { ConfState, Entry, Message, Ready, Snapshot } from '../../src/index.js';
 import { FOUNDATION } from './node.js';
 import type { ObservedReplica as Driver, ObservedNode as SimNode } from './observed.js';
 import { SimViolation } from './violation.js';
 
-/** An entry that somebody has had in its log. */
+/** An entry that has been in some log. */
 interface KnownEntry {
   readonly entry: Entry;
   readonly previousTerm: number;
@@ -25,7 +24,7 @@ interface Seen {
 const TERMS_MAX = 2 ** 20;
 
 export class Invariants {
-  /** The highest index that anybody has ever taken for committed. */
+  /** The highest commit index of any node so far. */
   committed = FOUNDATION.index;
   readonly leaderOfTerm = new Map<number, number>();
   #checks = 0;
@@ -35,7 +34,7 @@ export class Invariants {
   readonly #committedTerms: number[] = [0, FOUNDATION.term];
   /** The term in which an index was committed: leaders of later terms have it. */
   readonly #committedIn: number[] = [0, FOUNDATION.term];
-  /** The highest term that anybody has led. */
+  /** The highest term that has had a leader. */
   #highestTermLed = 0;
   /** Hash of the state machine after an index. */
   readonly #appliedHashes: number[] = [];
@@ -80,7 +79,7 @@ export class Invariants {
     });
   }
 
-  /** The core hands something out. */
+  /** Checks a Ready. */
   onReady(node: SimNode, driver: Driver, ready: Ready): void {
     const { entries, hardState, mustSync, snapshot, committed } = ready;
     for (let i = 0; i < committed.length; i++) {
@@ -107,7 +106,8 @@ export class Invariants {
     for (let i = 0; i < entries.length; i++) {
       const entry = entries[i]!;
       if (entry.index <= this.committed && this.#committedTerms[entry.index] !== entry.term) {
-        // It may hold another entry there as long as it does not know better; but not once it has taken it for committed.
+        // It may hold another entry there as long as it does not know better; but not once it has taken it for
+        // committed.
         const seen = this.#seen.get(node.id);
         if (seen !== undefined && entry.index <= seen.commit) {
           fail(
@@ -139,7 +139,7 @@ export class Invariants {
     }
   }
 
-  /** A message goes out: it must not promise more than the disk does. */
+  /** Checks that an outgoing message promises nothing that is not durable. */
   onSend(node: SimNode, message: Message): void {
     if (message.reject) return;
     const { hardState, lastIndex } = node.durable;
@@ -230,9 +230,9 @@ export class Invariants {
   }
 
   /**
-   * A read is answered from the state after `index`.
-   * @param floor what was committed when it was asked for
-   * @param withoutLease it was read by a lease that has ended
+   * Checks a read served from the state after `index`.
+   * @param floor the commit index when the read started
+   * @param withoutLease it relied on an expired lease
    */
   onRead(node: SimNode, floor: number, index: number, withoutLease: boolean): void {
     if (withoutLease) fail('lease', 'answers a read by a lease that has ended', node);
@@ -301,7 +301,7 @@ export class Invariants {
     }
   }
 
-  /** Everything up to `to` is committed, says the node. */
+  /** Checks a node's claim that all entries up to `to` are committed. */
   #checkCommitted(node: SimNode, driver: Driver, from: number, to: number): void {
     const { log } = driver;
     for (let index = Math.max(from + 1, log.baseIndex); index <= Math.min(to, this.committed); index++) {

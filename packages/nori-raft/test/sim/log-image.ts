@@ -1,5 +1,5 @@
-// What a log says after some of its records: hard state, snapshot, entries. The storage keeps one of what the core may
-// read and one of what is durable; recovery builds one from the disk.
+// The contents of a log after some of its records: hard state, snapshot and entries. The storage keeps one image for
+// the core to read and one of the durable state. Recovery builds one from the disk.
 import type { ConfState, Entry, HardState, Snapshot } from '../../src/index.js';
 
 /** One record of the log: what one Ready asks to be stored, as a whole or not at all. */
@@ -8,7 +8,7 @@ export interface LogRecord {
   /** Replace what is there from the first entry's index on. */
   readonly entries: readonly Entry[];
   readonly snapshot: Snapshot | undefined;
-  /** The log starts anew behind this entry, before `entries`. Else a snapshot leaves the entries alone. */
+  /** Resets the log to start after this entry, before `entries`. Without it, a snapshot leaves the entries alone. */
   readonly base: { readonly index: number; readonly term: number } | undefined;
 }
 

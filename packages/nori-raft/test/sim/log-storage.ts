@@ -1,12 +1,10 @@
-// The log of one replica on its simulated disk.
+// The log of one replica on its simulated disk. The file `log` is a sequence of records (record-codec.ts), one per
+// Ready. On compaction and at each start, the whole state is rewritten as one record:
 //
-// File `log` is a sequence of records (record-codec.ts), one for each Ready. To compact, and at every start, the whole
-// state goes as one record into `log.new`, which then takes the place of `log`:
+//   write log.new ──▶ sync ──▶ rename to log ──▶ sync the directory
 //
-//   write log.new ──▶ sync ──▶ rename ──▶ sync the directory
-//
-// Starting so makes durable whatever could be read, also what a dead process had written and not synced, or had failed
-// to sync. Any error of the disk ends the process: after a failed sync nobody knows what is on the disk.
+// So everything recovered becomes durable, including data that the previous process had not synced. Any disk error ends
+// the process, because the disk's contents are unknown after a failed sync.
 import type { DiskCompletion, DiskResult, SimulatedDisk } from 'nori-testkit';
 import type { AppendToken, Entry, LogReader, Message, Snapshot } from '../../src/index.js';
 import { entryBytes } from '../../src/index.js';
@@ -35,7 +33,7 @@ export type PersistPoint =
   | 'before-rename'
   | 'after-rename';
 
-/** Who uses the log. */
+/** The callbacks of the log. */
 export interface LogOwner {
   /** The log is ready to be read and appended to. */
   opened(): void;
@@ -106,7 +104,7 @@ export class LogStorage implements LogReader {
     return bytes === undefined ? undefined : recoverLog(bytes);
   }
 
-  /** Begins to store what was recovered anew; the owner hears of it by `opened`. */
+  /** Starts rewriting the recovered state, and calls `opened` when done. */
   open(nowMs: number): void {
     this.#rewrite(nowMs);
   }
@@ -169,7 +167,7 @@ export class LogStorage implements LogReader {
     this.#flush(nowMs);
   }
 
-  /** Since when the disk has owed an answer, or undefined. */
+  /** Since when a disk operation has been in flight, if one is. */
   get busySinceMs(): number | undefined {
     return this.#state === 'idle' || this.#state === 'closed' ? undefined : this.#busySinceMs;
   }
@@ -295,7 +293,7 @@ export class LogStorage implements LogReader {
     this.#flush(nowMs);
   }
 
-  /** The process died while it was being told. */
+  /** The process died during a callback. */
   get #isDead(): boolean {
     return this.#state === 'closed';
   }

@@ -1,7 +1,7 @@
-// The operator: changes who is in the group, starts machines for new replicas, and stops those that were removed.
+// The operator: changes the membership, starts machines for new replicas, and stops removed ones.
 //
-// A removed replica is stopped some time after its removal, and only once a quorum of the new configuration has its
-// commit on disk: before that the others may still need its vote to learn of it. Ids are never used again.
+// A removed replica is stopped only after a quorum of the new configuration has stored the commit of its removal. Until
+// then, the others may need its vote. IDs are never reused.
 import type { ConfChange, ConfChangeStep, ConfChangeTransition, ConfState } from '../../src/index.js';
 import type { SimNode } from './node.js';
 import type { Simulation } from './simulation.js';
@@ -14,16 +14,16 @@ const VOTERS_MAX = 5;
 const WATCH_EVERY_MS = 400;
 
 export class Members {
-  /** The latest configuration that anybody has applied, and where. */
+  /** The latest configuration that any replica has applied. */
   config: ConfState;
   configIndex: number;
-  /** All who are in the group, ascending. */
+  /** All members, ascending. */
   ids: readonly number[];
   readonly #sim: Simulation;
   /** Ids that were ever in a configuration. */
   readonly #everMembers: Set<number>;
   #nextId: number;
-  /** Changes that follow the one under way. */
+  /** Number of changes to make after the pending one. */
   #more = 0;
 
   constructor(sim: Simulation, config: ConfState, configIndex: number) {

@@ -1,5 +1,5 @@
-// The clocks of one machine: a monotonic one that runs at a rate of its own and stands still while the machine is
-// suspended, and wall time, which goes on in suspend and may be set forward.
+// The clocks of one machine. The monotonic clock has its own rate and stops while the machine is suspended. The wall
+// clock keeps running then, and may jump forward.
 
 /** The slowest clock, if any two are within `maxDrift` of each other; the fastest is as far on the other side of 1. */
 export const slowestRate = (maxDrift: number): number => Math.sqrt(1 - maxDrift) * 1.0001;
@@ -60,8 +60,8 @@ export class NodeClock {
 }
 
 /**
- * The clock of leases: monotonic time, and whatever wall time has gained on it, because the machine was suspended or the
- * wall clock set forward. It runs fast rather than slow: a lease must not outlive the promises it rests on.
+ * The lease clock: monotonic time plus whatever the wall clock has gained through suspends and jumps. It errs on the
+ * fast side, because a lease must not outlive the promises that it depends on.
  */
 export class SimLeaseClock {
   readonly #clock: NodeClock;
@@ -73,7 +73,7 @@ export class SimLeaseClock {
     this.#ahead = clock.wallAheadMs(nowMs);
   }
 
-  /** What `nowMs` would return, for those who only watch. */
+  /** What `nowMs` would return, without side effects. */
   peek(nowMs: number): number {
     const gainedMs = Math.max(0, this.#clock.wallAheadMs(nowMs) - this.#ahead);
     return this.#clock.monotonicMs(nowMs) + this.#gainedMs + gainedMs;

@@ -1,4 +1,5 @@
-// One machine: what survives a process (disk, clocks) and what happens to it as a whole (pauses, kills, power failures).
+// One machine: what survives a process (disk, clocks) and what happens to it as a whole (pauses, kills, power
+// failures).
 import { type DiskCompletion, type Rng, SimulatedDisk } from 'nori-testkit';
 import type { ConfState } from '../../src/index.js';
 import { Driver } from './driver.js';
@@ -12,7 +13,7 @@ import { SimViolation } from './violation.js';
 /** How a process ends: `kill` leaves what the system had cached, `power` does not. */
 export type CrashKind = 'kill' | 'power';
 
-/** The first entry of every log stands for the group's foundation: who joins later must get a snapshot. */
+/** The first entry of every log represents the bootstrap, so a replica that joins later needs a snapshot. */
 export const FOUNDATION = { index: 1, term: 1 };
 
 export class SimNode {
@@ -27,7 +28,7 @@ export class SimNode {
   durable = new LogImage();
   readonly #sim: Simulation;
   readonly #rng: Rng;
-  /** Of a founding member. */
+  /** The initial members, if this node is one. */
   readonly #founders: readonly number[];
   #durableSequence = 0;
   #held = 0;
@@ -50,7 +51,7 @@ export class SimNode {
   }
 
   drawRate(degree: number): number {
-    // The extremes are what leases must stand.
+    // Leases must withstand the extreme rates.
     const slowest = slowestRate(this.#sim.config.maxClockDrift);
     const fastest = 1 / slowest;
     if (degree < 0.35) return slowest;
@@ -103,7 +104,7 @@ export class SimNode {
   /** Handles an event, or keeps it for later while the process is paused. */
   handle(event: SimEvent): void {
     if (event.kind === 'disk' && event.result === undefined) {
-      // The disk works on while the process stands still.
+      // The disk keeps working while the process is paused.
       const result = this.disk.complete(this.#sim.nowMs, event.data as DiskCompletion);
       if (result === 'stale' || result === 'stalled') return;
       event.result = result;
@@ -125,7 +126,7 @@ export class SimNode {
     };
   }
 
-  /** As {@link SimNode.pause}, but the monotonic clock stands still. */
+  /** Like {@link SimNode.pause}, but the monotonic clock stops. */
   suspend(): () => void {
     this.#held++;
     if (this.#suspended++ === 0) this.clock.suspend(this.#sim.nowMs);
@@ -169,7 +170,7 @@ export class SimNode {
     this.#sim.schedule(downMs, simEvent('start', this.id, this.epoch, undefined));
   }
 
-  /** An error of the disk: the process ends, before it says anything that may not be true. */
+  /** Ends the process after a disk error, before it can send anything false. */
   failStop(): void {
     this.#sim.stats.failStops++;
     this.crash(this.#rng.chance(0.5) ? 'kill' : 'power', 20 + this.#rng.next() * 1500);
@@ -207,7 +208,7 @@ export class SimNode {
     this.#sim.invariants.onDurable(this);
   }
 
-  /** The process has stored all it could read anew. */
+  /** The process has rewritten all that it recovered. */
   becameDurableAll(image: LogImage, sequence: number): void {
     this.durable = LogImage.from(image.toRecord());
     this.#durableSequence = sequence;

@@ -1,5 +1,5 @@
-// What the invariants look at: a machine that has a replica of a group, and the replica itself while a process runs it.
-// The nodes of the simulation of the core are such, and the replicas of the simulation of MultiRaft.
+// What the invariants inspect: a machine with a replica of a group, and that replica while it runs. Both simulations
+// implement these interfaces.
 import type { RaftCore } from '../../src/index.js';
 import type { LogImage } from './log-image.js';
 

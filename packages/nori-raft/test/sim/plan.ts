@@ -1,7 +1,6 @@
-// What a run will do, drawn from its seed up front: how the cluster is built, what goes wrong when, and what the clients
-// ask for. The run itself takes it from there, so a failing plan can be cut down and run again.
-//
-// There is one configuration for all seeds; only its weights differ, so that some seeds are calm and some wild.
+// The plan of a run, derived from its seed: cluster configuration, faults and client operations. A run depends only on
+// its plan, so a failing plan can be shrunk and rerun. Seeds differ in their weights, so some runs are calm and some
+// have many faults.
 import { type DiskLatency, type LinkQuality, Rng } from 'nori-testkit';
 import type { MapFunction } from './replicated-map.js';
 import { drawWeighted } from './weighted.js';
@@ -44,8 +43,8 @@ export interface SeedConfig {
 }
 
 /**
- * Something that stays broken while the rest must get on with its work: a minority that is down or cut off, a replica
- * that cannot hear or cannot speak, disks that never answer, a network in which no majority sees each other.
+ * A lasting fault during which the rest must make progress: a minority that is down or partitioned, a one-way
+ * partition, stalled disks, or a network without a fully connected majority.
  */
 export type Trouble = 'none' | 'down' | 'isolated' | 'deaf' | 'mute' | 'stalled' | 'chain' | 'ring' | 'bridge';
 
@@ -85,7 +84,7 @@ export const FAULT_TYPES = [
 
 export type FaultType = (typeof FAULT_TYPES)[number];
 
-/** One thing that goes wrong. What it hits is settled when it happens, by `aim` and `pick`. */
+/** One fault. Its target is chosen by `aim` and `pick` when it starts. */
 export interface Fault {
   readonly atMs: number;
   readonly type: FaultType;
@@ -112,7 +111,7 @@ export interface ClientOperation {
 }
 
 export interface Plan {
-  /** Seed of all chance within the run: delays, latencies, losses. */
+  /** Seed of all randomness within the run: delays, latencies and losses. */
   readonly noise: number;
   readonly config: SeedConfig;
   readonly faults: readonly Fault[];
@@ -191,7 +190,7 @@ function makeConfig(rng: Rng): SeedConfig {
   };
 }
 
-/** How often each fault comes up, compared with the others, before a seed's own taste. */
+/** Base frequency of each fault, before a seed varies it. */
 const WEIGHTS: Readonly<Record<FaultType, number>> = {
   split: 3,
   isolate: 4,
@@ -243,7 +242,7 @@ function makeFaults(rng: Rng, { faultMs }: SeedConfig): Fault[] {
       degree: rng.next(),
     };
     faults.push(fault);
-    // Trouble seldom comes alone: what hits a replica that has just been hit finds what single faults do not.
+    // Faults come in bursts: hitting a replica again during its recovery finds bugs that single faults do not.
     for (let afterMs = 0; rng.chance(0.3); ) {
       afterMs += rng.next() * rng.pick([2, 20, 1000]);
       faults.push({

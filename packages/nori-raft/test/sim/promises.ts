@@ -1,10 +1,10 @@
-// What replicas have promised each other, and what they claim to know: each held against what all of them have really done.
-// A broken promise is noticed when it is broken, not only when harm comes of it, which takes more bad luck.
+// Checks the replicas' promises and claims against what they have really done. A broken promise is detected at once,
+// even in runs where it causes no harm.
 import type { ConfState, Message, RaftCore, Ready } from '../../src/index.js';
 import type { ObservedReplica as Driver, ObservedNode as SimNode } from './observed.js';
 import { SimViolation } from './violation.js';
 
-/** Somebody was told that this node grants no vote for a while. */
+/** A promise not to vote for a while. */
 interface Promised {
   readonly term: number;
   /** By the node's own clock. */
@@ -12,7 +12,7 @@ interface Promised {
 }
 
 const TERMS_MAX = 2 ** 20;
-/** Who sends one of these in a term that is over is told of the new one. */
+/** The sender of one of these in a stale term must learn the current term. */
 const TOLD_IF_BEHIND: ReadonlySet<string> = new Set(['append', 'heartbeat', 'pre-vote']);
 /** Heartbeats whose answers wait for the disk. */
 const HEARD_MAX = 256;
@@ -23,7 +23,7 @@ export class Promises {
   readonly #promiseMs: number;
   /** The event in which a node last took a message of the leader of a term. */
   readonly #heardAt = new Map<number, number>();
-  /** Heartbeats taken and not answered yet, by node, term and round: the node's clock then. */
+  /** Heartbeats received and not yet acknowledged, by node, term and round, with the node's clock at receipt. */
   readonly #unanswered = new Map<string, number>();
   readonly #promised = new Map<number, Promised>();
   /** The greatest index that a node has acknowledged in a term, and the last heartbeat round that it has answered. */
@@ -31,7 +31,7 @@ export class Promises {
   readonly #answered = new Map<number, number>();
   /** How the receiver of a message of an earlier term was before it took it. */
   #before: string | undefined;
-  /** Who may campaign for which term because the leader wanted it. */
+  /** Candidates and terms to which a leader has consented by a transfer. */
   readonly #consents = new Set<number>();
 
   constructor(nodes: ReadonlyMap<number, SimNode>, promiseMs: number) {
@@ -105,7 +105,7 @@ export class Promises {
     }
   }
 
-  /** Leases rest on it that who has acknowledged a leader votes for nobody else for a while, over restarts too. */
+  /** Leases require that a replica that acknowledged a leader does not vote for a while, even across restarts. */
   #checkVote(node: SimNode, vote: number, term: number, ownMs: number): void {
     const promised = this.#promised.get(node.id);
     if (promised === undefined || promised.term >= term || this.#consents.has(vote * TERMS_MAX + term)) return;
@@ -115,7 +115,7 @@ export class Promises {
     fail('broken-promise', text, node);
   }
 
-  /** Who does not know who votes does not ask for votes. */
+  /** A replica that does not know the voters must not campaign. */
   #checkCampaign(node: SimNode, driver: Driver): void {
     const { log, appliedIndex } = driver;
     if (log.baseIndex > appliedIndex) fail('campaign', 'campaigns before its snapshot is installed', node);
@@ -126,8 +126,8 @@ export class Promises {
   }
 
   /**
-   * What a leader takes for acknowledged has been acknowledged to it, and is on that replica's disk, unless a later leader
-   * has been there.
+   * A leader's match indexes were really acknowledged and are on those replicas' disks, unless a later leader overwrote
+   * them.
    */
   #checkProgress(node: SimNode, driver: Driver, from: number): void {
     const core = driver.core!;
@@ -146,7 +146,7 @@ export class Promises {
     fail('match', `takes ${term}/${match} for acknowledged by ${from}, which does not have it on its disk`, node);
   }
 
-  /** A read by index is answered: a quorum has taken the leader for the leader since it was asked for, in event `askedAt`. */
+  /** Checks that a quorum has confirmed the leader since the read started, in event `askedAt`. */
   onReadConfirmed(node: SimNode, core: RaftCore, askedAt: number): void {
     const isLeaderFor = (id: number) =>
       id === node.id || (this.#heardAt.get(id * TERMS_MAX + core.term) ?? 0) > askedAt;

@@ -1,11 +1,10 @@
-// Records of the simulated log as bytes, little endian:
+// The records of the simulated log, little endian:
 //
 //   length u32 | checksum u32 | previous checksum u32 | sequence u32 | durable up to u32 | payload
 //
-// `length` counts the payload; the checksum covers everything behind itself. Each record names the checksum of the one
-// before it, so that what is left of an older log behind a torn tail can never continue a newer one. `durable up to` is
-// the offset up to which the file was known to be synced when the record was written: a record that is damaged below the
-// offset that a later one names was not torn by a crash, but corrupted.
+// `length` counts the payload, and the checksum covers everything after itself. Chaining the checksums keeps the
+// remains of an older log from continuing a newer one. `durable up to` is the file's synced length when the record was
+// written: damage below the offset in a later record is corruption, not a torn tail.
 import type { ConfState, Entry, HardState, Snapshot } from '../../src/index.js';
 import { LogImage, type LogRecord } from './log-image.js';
 

@@ -1,9 +1,10 @@
-// The state machine of the simulation: a few keys, and for every client the outcomes of its writes, so that a write that
-// is retried takes effect once.
+// The simulation's state machine: a few keys, and each client's stored results for deduplication.
 //
-// A write carries (client, sequence, floor). Everything of that client below the floor is resolved: outcomes below it
-// are dropped, and a write below it is refused, since nobody could tell whether it has been done already. Values are
-// integers; 0 stands for "absent". Every operation answers with the value before it, which lets the checker see most.
+// A write carries (client, sequence, floor). The client's results below the floor are dropped, and a write below it is
+// rejected, because it may already have been applied.
+//
+// Values are integers, and 0 means absent. Each operation returns the previous value, which gives the checker the most
+// information.
 import { type SequentialModel, UNKNOWN } from 'nori-testkit';
 
 export type MapFunction = 'get' | 'put' | 'delete' | 'cas';
@@ -163,7 +164,7 @@ function mix(a: number, b: number, c: number): number {
   return h ^ (h >>> 15);
 }
 
-/** What the checker holds a history against: each key is a register, and every operation tells the value before it. */
+/** The linearizability model: each key is a register, and each operation returns its previous value. */
 export const mapModel: SequentialModel<number, MapInput, number> = {
   init: () => 0,
   step: (state, input, output) => (output === UNKNOWN || output === state ? nextValue(state, input) : undefined),

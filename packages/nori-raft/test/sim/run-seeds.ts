@@ -37,7 +37,7 @@ export function runSeed(seed: number, options: RunOptions = {}): RunResult {
   const simulation = new Simulation(options.plan ?? makePlan(seed), options);
   let violation: FoundViolation | undefined;
   const { stackTraceLimit } = Error;
-  // Cores refuse thousands of requests: stacks would be what takes the longest.
+  // Cores reject thousands of requests, and capturing their stacks would dominate the run time.
   if (options.recording !== true) Error.stackTraceLimit = 0;
   try {
     simulation.run();

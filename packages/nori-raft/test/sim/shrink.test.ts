@@ -11,7 +11,7 @@ class HastyCore extends RaftCore {
   }
 }
 
-/** Answers reads as long as it takes itself for the leader. */
+/** Serves reads as long as it believes that it is the leader. */
 class OverconfidentCore extends RaftCore {
   override get leaseExpiresAtMs(): number {
     return this.role === 'leader' ? Infinity : 0;

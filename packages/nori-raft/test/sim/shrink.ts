@@ -1,6 +1,5 @@
-// Cuts a failing plan down: faults, operations and whole clients are left out as long as the same invariant still
-// breaks (delta debugging, Zeller and Hildebrandt 2002). What is left out shifts all chance that comes after it, so each
-// cut is tried with a few seeds of noise.
+// Shrinks a failing plan: removes faults, operations and clients while the same invariant still fails (delta debugging,
+// Zeller and Hildebrandt 2002). A removal shifts all later random choices, so each is tried with a few noise seeds.
 import { type ClientOperation, type Fault, makePlan, type Plan } from './plan.js';
 import { type RunOptions, type RunResult, runSeed } from './run-seeds.js';
 import { type TraceLine, traceText } from './trace.js';
@@ -28,7 +27,7 @@ export function shrink(seed: number, options: ShrinkOptions = {}): Shrunk {
   return shrinker.finish();
 }
 
-/** What is left for people: the plan in a line each, then the trace without heartbeats and requests. */
+/** Formats a shrunk failure: the plan, then the trace without heartbeats and requests. */
 export function shrunkText({ plan, result, runs }: Shrunk, linesMax = 200): string {
   const { violation } = result;
   const operations = plan.operations.map(({ length }) => length).join(' + ');

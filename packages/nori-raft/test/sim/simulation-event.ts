@@ -90,7 +90,7 @@ export const TYPE_CODE = Object.fromEntries(TYPES.map((type, i) => [type, i + 1]
   Record<Payload['type'], number>
 >;
 
-/** A message for people. */
+/** Formats a message for the trace. */
 export function payloadText(m: Payload): string {
   if (m.type === 'client-request') {
     const { f, key, value, expected } = m.input;

@@ -1,4 +1,4 @@
-// The world of one run: virtual time, the network, the machines, the clients, and the loop over all events.
+// One run: virtual time, network, machines, clients and the event loop.
 import { type Delivery, EventHeap, type Rng, Rng as SeededRng, SimulatedNetwork } from 'nori-testkit';
 import { RaftCore } from '../../src/index.js';
 import { Aftermath } from './aftermath.js';
@@ -81,12 +81,12 @@ function emptyStats(): SimStats {
   };
 }
 
-/** Many times what a run takes: something goes round in circles. */
+/** Far more events than a run needs. Reaching it means a livelock. */
 const EVENTS_MAX = 300_000;
 
 /** Options of {@link Simulation}. */
 export interface SimulationOptions {
-  /** Keep a trace for people. */
+  /** Records a readable trace. */
   readonly recording?: boolean;
   /** What to test instead of the core: a broken one, to see whether that is found. */
   readonly coreClass?: typeof RaftCore;
@@ -162,7 +162,7 @@ export class Simulation {
     return FIRST_CLIENT + this.#nextClientId++;
   }
 
-  /** Who leads in the highest term, as far as anybody knows. */
+  /** The leader of the highest known term. */
   leader(): SimNode | undefined {
     let leader: SimNode | undefined;
     for (const node of this.nodes.values()) {
@@ -282,7 +282,7 @@ export class Simulation {
     this.schedule(1 + this.rng.int(50), simEvent('report', from, -1, report));
   }
 
-  /** How things stand, for people. */
+  /** Writes the current state to the trace. */
   describeNodes(): void {
     for (const node of this.nodes.values()) {
       const { driver } = node;

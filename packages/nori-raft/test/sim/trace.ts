@@ -1,4 +1,4 @@
-// What happened in a run: a hash over every event, by which two runs are compared, and, when asked for, lines for people.
+// The trace of a run: a hash of all events for comparing runs and, on request, readable lines.
 
 /** A line of a trace. Node 0: the world itself; clients have ids above all nodes. */
 export interface TraceLine {

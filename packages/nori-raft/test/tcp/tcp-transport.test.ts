@@ -288,7 +288,7 @@ describe('connections', () => {
     const [a, b] = [new TestNode('a', options), new TestNode('b', options)];
     await startNodes(a, b);
     b.transport.pauseReading('bulk');
-    // As many turns of both clocks as would end a silent connection several times.
+    // Enough keepalive intervals to close a silent connection several times.
     await new Promise((resolve) => setTimeout(resolve, 100));
     b.transport.resumeReading('bulk');
     a.transport.send('b', 'bulk', numbered(1));

@@ -1,9 +1,8 @@
-// The oracle: after a crash at any operation on the disk, the log holds what it was told up to some moment: every acknowledged
-// write is there whole, of the others the first ones whole and the rest not at all. So term and vote are never behind an
-// acknowledged one, and no entry is without the hard state it came with.
+// After a crash at any disk operation, the log must hold a prefix of its writes that includes all acknowledged ones,
+// each complete. So the term and vote are never older than acknowledged ones, and no entry lacks its hard state.
 //
-// A run keeps disks of many moments: (operation about to be done, what survives of everything unsynced). NORI_CRASHES=n makes n
-// runs instead of the short form's.
+// A run captures the disk at many moments, each with a random choice of the unsynced data that survives. NORI_CRASHES=n
+// sets the number of runs.
 import { MemoryFileSystem } from 'nori-io/memory';
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
@@ -30,7 +29,7 @@ const PAIRS_PER_RUN_MIN = 40;
 interface Moment {
   readonly fs: MemoryFileSystem;
   readonly what: string;
-  /** What the log was told: after nothing, after the first operation, ... */
+  /** The expected contents after 0, 1, 2, ... operations. */
   readonly models: readonly Model[];
   /** How many of the operations are acknowledged. */
   readonly acknowledged: number;

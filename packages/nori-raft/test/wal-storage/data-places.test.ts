@@ -1,4 +1,4 @@
-// Where entries lie on disk, held against a plain map.
+// DataPositions, checked against a plain map.
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { DataPositions } from '../../src/wal-storage/entries-on-disk.js';

@@ -10,9 +10,10 @@ const COLD_ENTRY_BYTES = 40;
 /** What the cold groups need, by `entryBytes`. */
 const COLD_BYTES = 1024 * 3 * (COLD_ENTRY_BYTES + 16);
 /**
- * What the log may have, from the rules of checkpoints.ts: the limit, of two segments; one segment, because segments are dropped whole; one
- * for what is written between two checkpoints; and what is written while all cold entries are carried. Of each interval half
- * its bytes are carried and a quarter is the checkpoint: 1 + 1/2 + 1/4 bytes for each 1/2 that is carried.
+ * What the log may have, from the rules of checkpoints.ts: the limit, of two segments; one segment, because segments
+ * are dropped whole; one for what is written between two checkpoints; and what is written while all cold entries are
+ * carried. Of each interval half its bytes are carried and a quarter is the checkpoint: 1 + 1/2 + 1/4 bytes for each
+ * 1/2 that is carried.
  */
 const LOG_BYTES_MAX = (2 + 1 + 1) * SEGMENT_BYTES + 3.5 * COLD_BYTES;
 

@@ -1,4 +1,4 @@
-// Disks that fill up, fail and lie, and files that are damaged.
+// Full and failing disks, and corrupt files.
 import { MemoryFileSystem } from 'nori-io/memory';
 import { RaftError } from 'nori-raft';
 import { Rng, seedFromEnv } from 'nori-testkit';
@@ -193,7 +193,7 @@ async function runOutOfSpace(seed: number): Promise<void> {
       const durable = [...model].filter(([groupId, group]) => !group.removed && !models.at(-1)!.get(groupId)!.removed);
       if (durable.length > 0 && rng.chance(0.5)) {
         const [groupId, { hardState }] = rng.pick(durable);
-        // A group that was removed and made anew meanwhile is another one.
+        // A group that was removed and recreated meanwhile is a different one.
         if (models.at(-1)!.get(groupId)!.replicaId !== model.get(groupId)!.replicaId) continue;
         storage.log(groupId).release!(hardState.commit);
         if (rng.chance(0.5)) continue;

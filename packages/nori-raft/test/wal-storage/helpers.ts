@@ -1,4 +1,5 @@
-// Shared by the tests of the log: small logs in memory, a model of what they should hold, and random writes that are allowed.
+// Shared by the tests of the log: small logs in memory, a model of what they should hold, and random writes that are
+// allowed.
 import type { FileSystem } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
 import type { Entry, EntryId, HardState } from 'nori-raft';
@@ -121,8 +122,8 @@ export function compacted(model: Model, groupId: number, index: number): Model {
 const sameBytes = (a: Uint8Array, b: Uint8Array): boolean => Buffer.compare(a, b) === 0;
 
 /**
- * How a log differs from a model; undefined if it does not. A log that was opened may begin earlier than it was compacted to, unless it
- * was closed.
+ * How a log differs from a model; undefined if it does not. A log that was opened may begin earlier than it was
+ * compacted to, unless it was closed.
  */
 export function difference(storage: WalStorage, model: Model, isExact = false): string | undefined {
   for (const [groupId, group] of model) {

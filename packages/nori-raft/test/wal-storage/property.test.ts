@@ -91,7 +91,7 @@ async function run(seed: number): Promise<void> {
     }
   }
   await Promise.all(pending);
-  // A checkpoint may be under way: what it carries is not let go of meanwhile.
+  // A checkpoint may be in flight, and the entries that it carries are not evicted meanwhile.
   await storage.write([]);
   let [entries, bytes] = [0, 0];
   for (const [groupId, group] of model) {

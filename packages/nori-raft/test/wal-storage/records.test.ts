@@ -1,4 +1,4 @@
-// Records that are not what they should be: any bytes are judged, and what contradicts itself is refused.
+// Invalid records: any bytes are decoded or rejected, and inconsistent records are rejected.
 import { MemoryFileSystem } from 'nori-io/memory';
 import { RaftError } from 'nori-raft';
 import { Rng, seedFromEnv } from 'nori-testkit';

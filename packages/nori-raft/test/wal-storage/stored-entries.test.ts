@@ -1,4 +1,4 @@
-// Rows of entries on disk, held against a plain list.
+// StoredEntries, checked against a plain list.
 import { crc32c } from 'nori-io';
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';

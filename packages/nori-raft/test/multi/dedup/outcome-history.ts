@@ -1,5 +1,5 @@
-// For tests of exactlyOnce: a state machine whose results show what was applied and when, a random history of what clients
-// propose, and a naive model of what must become of it.
+// Fixtures for exactlyOnce: a state machine whose results show what was applied, a random history of proposals, and a
+// naive model of their outcomes.
 import {
   type Entry,
   encodeRequest,
@@ -127,8 +127,8 @@ const TRANSIT_MAX_MS = 25_000;
 const CLOCK_ERROR_MAX_MS = 15_000;
 
 /**
- * What reaches the log when clients send, lose, repeat, overtake, give up and begin anew. From entry `upgradedAt` on requests have version 2, and
- * first attempts are held up on their way as all others.
+ * The log that results when clients send, lose, retry, reorder, abandon and restart. From entry `upgradedAt` on,
+ * requests have version 2, and first attempts can be delayed like any other.
  */
 export function randomHistory(rng: Rng, steps: number, upgradedAt = rng.pick([0, steps >>> 1, steps])): History {
   const entries: Entry[] = [];
@@ -221,7 +221,7 @@ interface KnownClient {
   evicted: number[];
 }
 
-/** Says what must become of each request. Everything is a list that is searched from end to end. */
+/** Computes the expected outcome of each request, with linear searches only. */
 export class NaiveOutcomes {
   readonly #limits: OutcomeLimits;
   /** Longest idle first. */
@@ -291,7 +291,7 @@ export class NaiveOutcomes {
     return { status: 'applied', result };
   }
 
-  /** Once a minute; what is of the third one back is let go of. */
+  /** Once a minute. Drops the third oldest generation. */
   #beginGeneration(): void {
     const { length } = this.#generations;
     if (length === 0 || this.#timeMs < this.#generations.at(-1)! + GENERATION_MS) return;

@@ -38,7 +38,7 @@ class Driver {
     return typeof admission === 'string' ? admission : 'known';
   }
 
-  /** Fills the table with other clients, so that all from before are forgotten. */
+  /** Fills the table with other clients, which evicts all earlier ones. */
   crowd(atMs: number): void {
     for (let i = 0; i < OUTCOME_LIMITS.clientsMax; i++) {
       expect(this.apply(request(1_000_000 + this.index, 1, { atMs }))).toBe('new');

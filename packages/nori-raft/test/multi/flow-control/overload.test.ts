@@ -1,5 +1,5 @@
-// Everything is bounded: what is too much is refused by name, before anything of it happens, and taken again when there is
-// room. Calls end at their deadline, or when they are aborted, and say what is known of them.
+// Backpressure: requests over a limit are rejected with a code and without effect, and accepted again when there is
+// room. Requests end at their deadline or when aborted, and report what is known of their outcome.
 import { expect, test } from 'vitest';
 import { bytes, MultiCluster, outcomeOf } from '../cluster.js';
 

@@ -1,4 +1,4 @@
-// A follower whose state machine stands still, with the limits as they are when nobody sets them.
+// A follower whose state machine is stalled, with the default limits.
 import { expect, test } from 'vitest';
 import { MultiCluster, outcomeOf } from '../cluster.js';
 

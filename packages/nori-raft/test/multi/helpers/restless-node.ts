@@ -1,5 +1,4 @@
-// The machine under a node of a MultiCluster: its clocks run at a rate of their own, its wall clock is set, it sleeps, and its
-// process is stopped and goes on.
+// The machine under a MultiCluster node: its clocks drift, its wall clock jumps, and it can be paused or suspended.
 import type { DriverClock, PeerTransport } from 'nori-raft';
 import type { VirtualClock } from 'nori-testkit';
 import { NodeClock } from '../../sim/node-clock.js';
@@ -43,7 +42,7 @@ export class RestlessNode {
     return this.#stopped;
   }
 
-  /** Stops the process; with `sleep` the whole machine: its monotonic clock stands still then. */
+  /** Pauses the process. With `sleep`, suspends the machine, which also stops its monotonic clock. */
   stop({ sleep }: { readonly sleep: boolean }): void {
     this.#stopped = true;
     if (sleep) this.#node.suspend(this.#base.monotonic());

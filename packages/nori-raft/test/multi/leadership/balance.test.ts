@@ -1,4 +1,4 @@
-// Leadership goes back to where it belongs, without a pause in service.
+// Leadership returns to the preferred replica without interrupting service.
 import { expect, test } from 'vitest';
 import { bytes, MultiCluster, outcomeOf } from '../cluster.js';
 

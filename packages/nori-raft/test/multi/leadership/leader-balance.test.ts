@@ -1,4 +1,4 @@
-// Which leaderships are handed on first, where not all can be.
+// Fairness between leadership transfers under the rate limit.
 import { expect, test } from 'vitest';
 import type { GroupDriver } from '../../../src/multi/group-driver.js';
 import { LeaderBalance } from '../../../src/multi/leadership/leader-balance.js';

@@ -1,4 +1,4 @@
-// Who leads: spread as preferred, moved back a few at a time, and elections that do not all come at once.
+// Leader placement: preferred replicas, rate-limited transfers, and staggered elections.
 import { expect, test } from 'vitest';
 import { MultiCluster, type TestNode } from '../cluster.js';
 
@@ -96,7 +96,7 @@ test('the preferred replica of a new group leads it at once, without waiting for
 
 test('a node that is closed on purpose hands its leaderships over first, groups at rest among them, evenly', async () => {
   const c = await MultiCluster.start({ groups: GROUPS, electionTimeoutMs: 1000 });
-  // They are at rest.
+  // They are quiesced.
   await c.run(3000);
   expect(leading(c)).toEqual([20, 20, 20]);
   const startMs = c.clock.monotonic();
@@ -132,7 +132,7 @@ test('a node that is closed just after another was started hands its leaderships
 test('a node that hands over takes no leadership, and does not wait for nodes that are gone', async () => {
   const c = await MultiCluster.start({ groups: 3, electionTimeoutMs: 1000 });
   await c.run(500);
-  // All at once, as when a whole cluster is stopped: nobody takes what is offered.
+  // All at once, as in a cluster shutdown: every node declines transfers.
   const handingOver = Promise.all(c.nodes.map(({ multi }) => multi.handOver(300)));
   expect(await c.settled(handingOver)).toEqual([1, 1, 1]);
   await c.node(2).kill();

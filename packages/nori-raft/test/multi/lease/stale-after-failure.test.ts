@@ -1,4 +1,4 @@
-// What a replica that has failed says of itself while other groups come and go on its node.
+// The staleness of a failed replica while other groups are created and removed on its node.
 import { expect, test } from 'vitest';
 import { bytes, MultiCluster } from '../cluster.js';
 

@@ -1,5 +1,5 @@
-// Reads by lease cost no messages and are never stale: whatever happens to clocks and processes within the bounds that they
-// were promised, what a node answers by itself holds all that anybody has acknowledged.
+// Lease reads cost no messages and are never stale. While clocks stay within `maxClockDrift`, a local read includes
+// every acknowledged write, whatever happens to clocks and processes.
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { slowestRate } from '../../sim/node-clock.js';
@@ -194,12 +194,12 @@ interface Run {
   readonly answered: number;
   /** Those of them that missed something that was acknowledged. */
   readonly stale: number;
-  /** Answers of `leases()`, asked at the look after, that said all was there; and those of them that were wrong. */
+  /** Positive results of `leases()`, evaluated one sample later, and how many of them were wrong. */
   readonly leased: number;
   readonly wronglyLeased: number;
   readonly acknowledged: number;
   readonly leaders: number;
-  /** Looks at followers that knew how stale they are, to a second; and of all replicas, those that were staler than they said. */
+  /** Samples of followers with a staleness below a second, and of replicas that understated theirs. */
   readonly fresh: number;
   readonly staler: number;
 }
@@ -227,7 +227,7 @@ async function runRestless(seed: number, drift: number, maxClockDrift: number): 
   let stale = 0;
   let leased = 0;
   let wronglyLeased = 0;
-  /** By node: what it said of its leases at the last look, and what was acknowledged until then. */
+  /** By node: its `leases()` from the last sample, and what was acknowledged by then. */
   const earlier = new Map<number, { readonly hadLease: (groupId: number) => boolean; readonly acknowledged: number }>();
   let fresh = 0;
   let staler = 0;

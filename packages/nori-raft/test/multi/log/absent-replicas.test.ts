@@ -1,4 +1,4 @@
-// What becomes of the log while a node is away and state machines go on making everything durable.
+// Log retention while a node is absent and the state machines keep flushing.
 import { afterEach, describe, expect, test } from 'vitest';
 import { bytes, MultiCluster } from '../cluster.js';
 

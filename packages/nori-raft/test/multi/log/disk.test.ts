@@ -1,4 +1,4 @@
-// What a node does whose disk stands still, fails or is full.
+// A node whose disk stalls, fails or is full.
 import { expect, test } from 'vitest';
 import { bytes, MultiCluster, outcomeOf, type TestNode } from '../cluster.js';
 
@@ -6,7 +6,7 @@ const others = (c: MultiCluster, node: TestNode): TestNode[] => c.nodes.filter((
 
 const GROUPS = Array.from({ length: 9 }, (_, g) => g);
 
-/** Who leads, of those nodes. */
+/** The leader among these nodes. */
 const leaderAmong = (nodes: readonly TestNode[], groupId = 0): TestNode | undefined =>
   nodes.find(({ multi }) => multi.group(groupId)?.role === 'leader');
 
@@ -26,7 +26,7 @@ test('a leader whose disk stands still is replaced, and comes back as a follower
   expect(stalled.machine(0).list).toEqual([]);
   release();
   await c.run(1000);
-  // It was sent before the disk stood still, so the others had it: the others may have committed it.
+  // It was sent before the disk stalled, so the others may have committed it.
   expect(lost.settled).toBe(true);
   const { list } = leader.machine(0);
   expect(list.at(-1)).toBe('b');
@@ -70,7 +70,7 @@ test('a follower whose disk stands still neither votes nor acknowledges, and a m
     expect(outcome.settled).toBe(true);
   }
   expect(c.node(3).machine(0).list).toEqual([]);
-  // Alone with it, nobody can be elected.
+  // With only this replica, no leader can be elected.
   await c.node(1).kill();
   await c.run(5000);
   expect(leaderAmong([c.node(2), c.node(3)])).toBeUndefined();
@@ -186,7 +186,8 @@ test('on a full disk leaderships go to others, writes are refused, and everythin
 });
 
 test('on a full disk a leader falls silent, also when none of its leaderships could be handed over', async () => {
-  // The attempt is over after an election timeout, and the others do not stand for election before they have missed one.
+  // The attempt is over after an election timeout, and the others do not stand for election before they have missed
+  // one.
   for (const cutMs of [950, 1000, 1050, 1100, 1150, 1200, 1250, 1300]) {
     const c = await MultiCluster.start({ groups: 3, preferred: false });
     await c.until(() => [0, 1, 2].every((g) => c.leader(g) !== undefined));
@@ -257,7 +258,7 @@ test('what waited to be written when logs were looked through is dropped later, 
   const other = node.group(1).propose(bytes('under way'));
   await c.run(10);
   const written = node.group(0).propose(bytes('b'));
-  // Logs are looked through twice a second.
+  // Compaction runs twice a second.
   await c.run(700);
   release();
   await c.settled(Promise.all([other, written]));

@@ -1,4 +1,4 @@
-// Groups at rest after proposals that nobody waits for any more.
+// Quiescence after proposals have timed out.
 import { expect, test, vi } from 'vitest';
 import { RaftCore } from '../../../src/core/raft-core.js';
 import { bytes, MultiCluster, outcomeOf } from '../cluster.js';

@@ -1,4 +1,4 @@
-// Since when a leader at rest is known to have led: by the rounds that a majority has answered.
+// The lease of a quiesced leader, from the rounds that a majority has acknowledged.
 import { expect, test } from 'vitest';
 import { QuiescenceTable } from '../../../src/multi/quiescence/quiescence-table.js';
 import type { HeartbeatNumbers } from '../../../src/multi/wire/frame-format.js';
@@ -11,7 +11,10 @@ const NO_LEASE = { leaseExpiresAtMs: 0, leaseMs: 0 };
 /** A lease lasts so long from the beginning of a round. */
 const LEASE_MS = 900;
 
-/** A leader (replica 1) at rest since round 10, with four that follow, some without a vote; `answer` lets one of them answer a round. */
+/**
+ * A leader (replica 1) quiesced since round 10, with four followers, some of them learners. `answer` acknowledges a
+ * round for one of them.
+ */
 function resting(voters: readonly number[] = [1, 2, 3, 4, 5]) {
   const outbox = { addHeartbeat: () => {} } as unknown as Outbox;
   const table = new QuiescenceTable(outbox, 3, 20);

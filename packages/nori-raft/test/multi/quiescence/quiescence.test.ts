@@ -1,4 +1,4 @@
-// Groups at rest, whose heartbeats MultiRaft exchanges without their cores. Virtual time; heartbeats every 150 ms.
+// Quiesced groups, whose heartbeats MultiRaft exchanges without their cores. Virtual time; heartbeats every 150 ms.
 
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { expect, test, vi } from 'vitest';
@@ -8,7 +8,7 @@ import { bytes, MultiCluster, outcomeOf } from '../cluster.js';
 
 const GROUPS = 12;
 
-/** So many groups, each led by whom it prefers, of which none has anything to do. */
+/** Idle groups, each led by its preferred replica. */
 async function resting(): Promise<MultiCluster> {
   const c = await MultiCluster.start({ groups: GROUPS });
   await c.run(500);
@@ -118,7 +118,7 @@ test('a group at rest takes proposals and reads at once, and so do its followers
 test('a node that is cut off for a moment has its leases again afterwards, or has lost its leaderships', async () => {
   const c = await resting();
   await c.run(3000);
-  // Answers are lost for less than an election takes: nobody notices, and the lease goes on with the next round.
+  // Responses are lost for less than an election timeout, and the lease continues with the next round.
   c.network.disconnect('n1', 'n2');
   c.network.disconnect('n1', 'n3');
   await c.run(600);
@@ -143,7 +143,7 @@ test('a replica that is removed at rest sends and answers nothing any more', asy
   await c.run(10);
   await removing;
   await c.run(5000);
-  // Its leader asks for it; nobody answers for it.
+  // Its leader keeps sending to it, and gets no response.
   expect(c.node(2).unknownGroups).toContain(0);
   const status = c.node(1).group(0).status();
   expect(status.role).toBe('leader');
@@ -188,7 +188,7 @@ test('the lease of a group at rest is known without waking it, and is never long
         if (group.role !== 'leader' || rng.int(3) > 0) continue;
         const asleep = group.quiescence.leaseExpiresAtMs;
         const awake = group.core.leaseExpiresAtMs;
-        // The answer to the last round before it began to rest is known to the table, its beginning to the core.
+        // For the last round before quiescing, the table has the acknowledgement and the core has the start time.
         expect(asleep, `seed ${seed}, step ${step}`).toBeLessThanOrEqual(awake);
         expect(asleep, `seed ${seed}, step ${step}`).toBeGreaterThanOrEqual(awake - 150);
         looks++;

@@ -20,7 +20,7 @@ test('everyone is called at the tick at which it is due, however often that chan
       if (item.gone) continue;
       expect(item.dueTick, `seed ${seed}`).toBeGreaterThan(tick);
       if (rng.chance(0.9)) continue;
-      // Later without a word; earlier with one.
+      // Postponing needs no call to the wheel; moving a tick forward does.
       const earlier = tick + 1 + rng.int(5);
       if (earlier >= item.dueTick) item.dueTick += rng.int(100);
       else {

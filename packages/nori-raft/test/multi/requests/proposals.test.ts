@@ -79,7 +79,7 @@ test('a proposal whose place another entry has taken here may still happen, and 
   await c.run(500);
   const old = c.leader(0)!;
   const [friend, ...others] = c.nodes.filter((node) => node !== old) as [TestNode, ...TestNode[]];
-  /** Only these nodes hear each other. */
+  /** Connects only these nodes. */
   const connect = (nodes: readonly TestNode[]) => {
     for (const a of c.nodes) {
       for (const b of c.nodes) {
@@ -89,7 +89,7 @@ test('a proposal whose place another entry has taken here may still happen, and 
       }
     }
   };
-  /** One of `nodes` is elected, and reaches nobody from then on but those that `reached` says. */
+  /** Elects one of `nodes`, which from then on reaches only the nodes in `reached`. */
   const elect = async (nodes: readonly TestNode[], reached: readonly TestNode[]): Promise<TestNode> => {
     let leader: TestNode | undefined;
     led = (number) => {
@@ -114,7 +114,7 @@ test('a proposal whose place another entry has taken here may still happen, and 
     .catch(() => {});
   await c.run(10);
   expect(proposals.map(({ code }) => code)).toEqual([undefined, undefined, undefined]);
-  // Who still has the proposals is elected by those that have nothing else.
+  // The replica that still has the proposals is elected by those without newer entries.
   const rest = [friend, ...others.filter((node) => node !== next)];
   expect(await elect(rest, rest)).toBe(friend);
   connect(c.nodes);

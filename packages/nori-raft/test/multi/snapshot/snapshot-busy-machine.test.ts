@@ -1,4 +1,4 @@
-// A follower that needs a snapshot of a state machine that is never at rest.
+// A follower that needs a snapshot of a state machine that is never idle.
 import type { Entry } from 'nori-raft';
 import { expect, test } from 'vitest';
 import { bytes, type ListMachine, MultiCluster, outcomeOf } from '../cluster.js';

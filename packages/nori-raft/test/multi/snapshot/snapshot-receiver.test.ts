@@ -63,6 +63,6 @@ test('a sender that does not wait for answers fills no memory', () => {
   for (let i = 0; i < 100; i++) {
     receiver.receiveChunk('n1', { ...chunkOf(0, 1), offset: i * bytes.length, bytes });
   }
-  // What is not kept is answered at once: go on where I am.
+  // A dropped chunk is acknowledged at once with the receiver's offset.
   expect(answers).toHaveLength(36);
 });

@@ -84,7 +84,7 @@ test('a receiver that has refused while others were under way keeps as many as i
   for (const place of places.slice(0, 5)) place.release('refused');
   expect(room.take('n4', group)).toBeUndefined();
   clock.advance(50);
-  // Three are under way, and there is no more room than that.
+  // Three are in flight, which is the limit.
   expect([room.take('n4', group), calls]).toEqual([undefined, 0]);
   places[7]!.release('arrived');
   clock.advance(1);

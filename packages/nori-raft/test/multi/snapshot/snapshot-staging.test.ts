@@ -1,4 +1,4 @@
-// Snapshots on bad days.
+// Slow and interrupted snapshot staging.
 import type { Mark, StagedSnapshot } from 'nori-raft';
 import { expect, test } from 'vitest';
 import { bytes, ListMachine, MultiCluster, type TestNode } from '../cluster.js';

@@ -1,4 +1,4 @@
-// A follower that needs a snapshot while the group goes on being written to, and its log on being cut short.
+// A follower that needs a snapshot while the group keeps writing and compacting.
 import { expect, test } from 'vitest';
 import { bytes, MultiCluster, outcomeOf } from '../cluster.js';
 

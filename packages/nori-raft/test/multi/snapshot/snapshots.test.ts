@@ -1,4 +1,4 @@
-// Snapshots on their way: resumed where they stood, a few at once, at a bounded rate.
+// Snapshot transfers: resumption, concurrency limits and rate limits.
 import type { PeerTransport } from 'nori-raft';
 import { expect, test } from 'vitest';
 import { decodeFrame } from '../../../src/multi/wire/frame-decoder.js';
@@ -47,8 +47,8 @@ function countOpened(machines: readonly ListMachine[]) {
 }
 
 /**
- * Node 3 was away while all groups, which node 1 leads, grew by `entries` of about 1,000 bytes, and their logs were cut short.
- * Now it comes back.
+ * Node 3 returns after an absence in which all groups, led by node 1, grew by `entries` of about 1,000 bytes and
+ * compacted their logs.
  */
 async function backAfterLong(options: {
   readonly groups: number;

@@ -26,7 +26,7 @@ test('a transport that throws loses answers to snapshots, and ends no process', 
     const { transport } = c.node(3).multi.options;
     const send = transport.send.bind(transport);
     transport.send = (to, lane, frame) => {
-      // Only answers to chunks fail: a snapshot is sent to whoever answers heartbeats.
+      // Only chunk acknowledgements fail, because a replica must respond to heartbeats to get a snapshot.
       decodeFrame(frame, {
         message: () => {},
         snapshotChunk: () => {},

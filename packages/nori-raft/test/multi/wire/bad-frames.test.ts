@@ -1,4 +1,4 @@
-// What peers send that they must not: refused, named, counted; and nothing changes.
+// Invalid frames and messages from peers are rejected, reported and counted, and change nothing.
 import type { Entry, Message, PeerReceiver, PeerTransport } from 'nori-raft';
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
@@ -100,7 +100,7 @@ test('messages to groups and replicas that are not here, and from replicas that 
   expect(node.unknownGroups.at(-1)).toBe(77);
   // The replica with that id has been removed from here, or was never here.
   send('n2', frameOf(0, { to: 9, term: 99 }));
-  // Nobody with that id is in the configuration; it claims to lead in a term far ahead.
+  // That ID is not in the configuration, and claims to lead in a term far ahead.
   send('n9', frameOf(0, { from: 9, type: 'vote', term: 2 ** 52 }));
   expect(node.multi.stats().messagesDropped).toBe(messagesDropped + 2);
   const reasons = node.events.filter(({ type }) => type === 'raft.message_dropped').slice(-2);
@@ -110,7 +110,7 @@ test('messages to groups and replicas that are not here, and from replicas that 
   ]);
   await c.run(1);
   expect(stateOf(node)).toEqual(before);
-  // A stranger does not become the address of a replica by claiming its id in a message that is refused.
+  // A dropped message does not change the address of the replica that it claims to be from.
   expect(node.group(0).leaderNode).toBe('n1');
   await c.close();
 });

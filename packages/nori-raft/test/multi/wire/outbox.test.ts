@@ -1,4 +1,4 @@
-// Messages on their way to other nodes, gathered until the end of a turn.
+// Batching of outgoing messages within a Ready cycle.
 import { expect, test } from 'vitest';
 import type { EchoClock } from '../../../src/multi/lease/echo-clock.js';
 import { emptyHeartbeat } from '../../../src/multi/wire/frame-format.js';

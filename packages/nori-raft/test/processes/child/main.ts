@@ -1,5 +1,5 @@
-// A node process of the tests: MultiRaft over TCP, its log on the real disk, a replicated map in each group. Ends with its
-// parent.
+// A node process of the tests: MultiRaft over TCP, its log on the real disk, a replicated map in each group. Ends with
+// its parent.
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { nodeFileSystem } from 'nori-io';
@@ -171,7 +171,7 @@ class Node {
 }
 
 const tell = (message: Response | { ready: string }): void => {
-  // Without a parent there is nobody to answer to.
+  // Exit with the parent process.
   process.send?.(message, () => {});
 };
 

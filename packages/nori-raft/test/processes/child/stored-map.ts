@@ -1,5 +1,5 @@
-// A map that is replicated, and now and then written to a file as a whole: so the log is cut short, and a node that was away
-// for long gets a snapshot.
+// A replicated map that is periodically written to a file. This lets the log be compacted, so that a long-absent node
+// needs a snapshot.
 import { closeSync, existsSync, fsyncSync, openSync, readFileSync, renameSync, writeSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { ConfState, Entry, Mark, SnapshotSource, StagedSnapshot, StateMachine } from 'nori-raft';

@@ -27,14 +27,14 @@ const SHORT_FORM = [
 
 const recorded = recordedSeeds();
 
-test('mutants of many groups have ids of their own, and are among the recorded ones', () => {
+test('mutant IDs are unique and match seeds.json', () => {
   const ids = [...MUTANTS, ...MULTI_MUTANTS].map(({ id }) => id);
   expect(new Set(ids).size).toBe(ids.length);
   expect([...recorded.keys()].sort()).toEqual([...ids].sort());
   expect(ids).toEqual(expect.arrayContaining(SHORT_FORM));
 });
 
-test('mutants fit the code, those too that are not hunted here', () => {
+test('every patch applies, including those of skipped mutants', () => {
   const problems: string[] = [];
   for (const { id, patches } of [...MUTANTS, ...MULTI_MUTANTS]) {
     for (const patch of patches) {
@@ -48,7 +48,7 @@ test('mutants fit the code, those too that are not hunted here', () => {
   expect(problems).toEqual([]);
 });
 
-test('the simulation of many groups finds nothing wrong with the code as it is', { timeout: TIMEOUT_MS }, async () => {
+test('the multi-group simulation passes without a mutant', { timeout: TIMEOUT_MS }, async () => {
   const { result, seeds, violation } = await hunt([], {
     seedsMax: SEEDS_MAX ?? (IS_LONG_FORM ? 5 : 1),
     simulator: 'multi',

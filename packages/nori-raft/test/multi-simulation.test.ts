@@ -4,7 +4,7 @@ import { testMultiSeeds } from './multi-sim/batch.js';
 import { makeMultiPlan } from './multi-sim/plan.js';
 import { shrinkMulti } from './multi-sim/shrink.js';
 
-test('a seed that does not fail cannot be cut down', async () => {
+test('shrinking a passing seed throws', async () => {
   await expect(shrinkMulti(13)).rejects.toThrow('does not fail');
   expect(makeMultiPlan(1)).toEqual(makeMultiPlan(1));
 });

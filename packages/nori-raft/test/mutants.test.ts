@@ -16,25 +16,25 @@ const SLOW = ['append-done-of-replaced-entries', 'probe-ignores-hint-and-repeats
 
 const recorded = recordedSeeds();
 
-test('the simulator finds nothing wrong with the code as it is', { timeout: TIMEOUT_MS }, async () => {
+test('the simulation passes without a mutant', { timeout: TIMEOUT_MS }, async () => {
   const { result, seeds, violation } = await hunt([], { seedsMax: SEEDS_MAX ?? (IS_LONG_FORM ? 20 : 3) });
   expect(result, `seed ${seeds}: ${violation}`).toBe('survived');
 });
 
-test('the simulator finds nothing wrong with coarse probes, which some mutants need', {
+test('the simulation passes with coarse probes, which some mutants need', {
   timeout: TIMEOUT_MS,
 }, async () => {
   const { result, seeds, violation } = await hunt([COARSE_PROBES], { seedsMax: SEEDS_MAX ?? (IS_LONG_FORM ? 20 : 8) });
   expect(result, `seed ${seeds}: ${violation}`).toBe('survived');
 });
 
-test('mutants have ids of their own, and a recorded seed', () => {
+test('mutant IDs are unique and have a recorded seed', () => {
   const ids = MUTANTS.map(({ id }) => id);
   expect(new Set(ids).size).toBe(ids.length);
   expect(ids.filter((id) => typeof recorded.get(id) !== 'number')).toEqual([]);
 });
 
-test('a patch that does not fit exactly once is refused', () => {
+test('a patch that does not match exactly once throws', () => {
   const patch = { file: 'src/x.ts', find: 'a', replace: 'b' };
   expect(patched('xax', [patch])).toBe('xbx');
   expect(() => patched('axa', [patch])).toThrow('2 times');

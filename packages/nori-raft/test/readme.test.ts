@@ -3,7 +3,7 @@ import { expect, test, vi } from 'vitest';
 
 const read = (path: string) => readFile(new URL(path, import.meta.url), 'utf8');
 
-test('the first example of the README prints what it says', async () => {
+test("the README's first example prints the documented output", async () => {
   const print = vi.spyOn(console, 'log').mockImplementation(() => {});
   // @ts-expect-error a script without declarations
   await import('./readme-example.mjs');

@@ -2,7 +2,7 @@ import { runInNewContext } from 'node:vm';
 import { expect, test } from 'vitest';
 import { isBytes, isPromise } from '../src/realms.js';
 
-test('bytes and promises of other realms are what they are, and nothing else is', () => {
+test('isBytes and isPromise recognise values of other realms, and nothing else', () => {
   expect([new Uint8Array(1), Buffer.from('a'), runInNewContext('new Uint8Array(1)')].map(isBytes)).toEqual([
     true,
     true,

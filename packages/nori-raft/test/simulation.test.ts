@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { testSeeds } from './sim/batch.js';
 import { runSeed } from './sim/run-seeds.js';
 
-test('a seed run twice does the same', () => {
+test('a seed gives the same trace twice', () => {
   for (let seed = 1; seed <= 4; seed++) {
     const first = runSeed(seed);
     const second = runSeed(seed, { recording: true });
@@ -12,7 +12,7 @@ test('a seed run twice does the same', () => {
   }
 });
 
-test('other seeds do other things', () => {
+test('different seeds give different traces', () => {
   const hashes = new Set(Array.from({ length: 5 }, (_, seed) => runSeed(seed).traceHash));
   expect(hashes.size).toBe(5);
 });

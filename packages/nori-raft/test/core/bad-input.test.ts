@@ -560,11 +560,11 @@ function runWorlds(lies: boolean, finish: (world: World) => void): number {
 }
 
 describe('Bad input', () => {
-  test('Malformed, misdirected and repeated messages change nothing, and nothing is committed without a quorum', () => {
+  test('Malformed, misdirected and duplicate messages change nothing, and nothing commits without a quorum', () => {
     expect(runWorlds(false, (world) => world.settle())).toBeGreaterThan(RUNS);
   });
 
-  test('Messages that lie never make the core throw or contradict itself', () => {
+  test('Forged messages never make the core throw or become inconsistent', () => {
     expect(runWorlds(true, () => {})).toBeGreaterThan(RUNS);
   });
 
@@ -619,7 +619,7 @@ describe('Bad input', () => {
     expect(core.hasReady()).toBe(false);
   });
 
-  test('A leader drops an acknowledgement of what it never sent, and of a heartbeat it never began', () => {
+  test('A leader drops acknowledgements of entries and rounds that it never sent', () => {
     const core = aFollower();
     core.campaign(0);
     for (let i = 0; i < 3; i++) {
@@ -634,7 +634,7 @@ describe('Bad input', () => {
     expect({ ...core.status(), dropped: {} }).toEqual({ ...before, dropped: {} });
   });
 
-  test('A follower commits no further than what a message brought, though its own log is longer', () => {
+  test("A follower commits no further than the append's last entry, even with a longer log", () => {
     const core = aFollower();
     // Entries 2 to 4 of a leader of term 2, of which the leader of term 3 has the first only.
     const first = { ...blank('append', 2, 1), term: 2, index: 1, logTerm: 1, commit: 1 };
@@ -647,7 +647,7 @@ describe('Bad input', () => {
     expect([core.commitIndex, core.lastIndex]).toEqual([3, 3]);
   });
 
-  test('A message that brings a new term is not called dropped', () => {
+  test('A message that raises the term does not count as dropped', () => {
     for (const type of ['read-index-response', 'transfer-leader'] as const) {
       const core = aFollower();
       expect(core.step({ ...blank(type, 2, 1), term: 7, context: 5 }, 0)).toBeUndefined();
@@ -655,7 +655,7 @@ describe('Bad input', () => {
     }
   });
 
-  test('Indexes that would use up the numbers are not believed', () => {
+  test('Implausibly large indexes are dropped', () => {
     const config = { voters: VOTERS, votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
     const at = (index: number) => ({ term: 1, index, config, data: new Uint8Array(0) });
     const core = aFollower();

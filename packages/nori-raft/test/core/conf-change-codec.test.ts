@@ -28,7 +28,7 @@ const changes: fc.Arbitrary<ConfChange> = fc
   );
 
 describe('The encoding of configuration changes', () => {
-  test('What is encoded decodes to the same', () => {
+  test('Round-trips', () => {
     fc.assert(
       fc.property(changes, (change) => {
         expect(decodeConfChange(encodeConfChange(change))).toEqual(change);
@@ -43,7 +43,7 @@ describe('The encoding of configuration changes', () => {
     expect(decodeConfChange(new Uint8Array(0))).toEqual({ transition: 'auto', steps: [] });
   });
 
-  test('Format 1 is what the documentation says', () => {
+  test('Format 1 matches the documentation', () => {
     const change: ConfChange = {
       transition: 'joint-explicit',
       steps: [
@@ -73,13 +73,13 @@ describe('The encoding of configuration changes', () => {
     ['an id above 2^53 - 1', '01000100ffffffffffffff1f', 4],
     ['an id of nine bytes', '01000100808080808080808001', 4],
     ['the empty change spelled out', '010000', 0],
-  ])('Refused with its offset: %s', (_, hex, offset) => {
+  ])('Rejected with its offset: %s', (_, hex, offset) => {
     expect(() => decodeConfChange(Buffer.from(hex, 'hex'))).toThrow(
       expect.objectContaining({ code: 'RAFT_CORRUPT_STATE', message: expect.stringContaining(`offset ${offset}:`) }),
     );
   });
 
-  test('Bytes that were changed, cut or made up decode to a change with those bytes, or to a typed error', () => {
+  test('Corrupt, truncated or random bytes decode to a change with that encoding, or throw a typed error', () => {
     const rng = new Rng(seed);
     const valid = fc.sample(changes, { seed, numRuns: 200 }).map(encodeConfChange);
     let refused = 0;
@@ -106,7 +106,7 @@ describe('The encoding of configuration changes', () => {
     ['negative id', { transition: 'auto', steps: [{ type: 'remove', id: -1 }] }],
     ['fraction', { transition: 'auto', steps: [{ type: 'remove', id: 1.5 }] }],
     ['id above 2^53 - 1', { transition: 'auto', steps: [{ type: 'remove', id: 2 ** 53 }] }],
-  ])('What could not be decoded is not encoded: %s', (_, change) => {
+  ])('An invalid change is not encoded: %s', (_, change) => {
     expect(() => encodeConfChange(change)).toThrow(expect.objectContaining({ code: 'RAFT_CONF_CHANGE_INVALID' }));
   });
 });

@@ -33,7 +33,7 @@ test('one configuration change at a time', () => {
   core.proposeConfChange(add(4));
 });
 
-test('a configuration without voters, or none to leave, is refused and nothing has happened', () => {
+test('removing all voters, or leaving a non-joint configuration, is rejected without effect', () => {
   const c = new Cluster({ voters: [1] });
   const { core } = c.elect(1);
   const before = core.status();
@@ -42,7 +42,7 @@ test('a configuration without voters, or none to leave, is refused and nothing h
   expect(core.status()).toEqual(before);
 });
 
-test('a change that is larger than followers take is refused, and the group goes on', () => {
+test('a change above entryBytesMax is rejected, and the group continues', () => {
   const c = new Cluster();
   const { core } = c.elect(1);
   const context = new Uint8Array(16 * 2 ** 20);
@@ -54,7 +54,7 @@ test('a change that is larger than followers take is refused, and the group goes
   expect(core.config.voters).toEqual([1, 2]);
 });
 
-test('several replicas are replaced at once by way of a joint configuration that is left by itself', () => {
+test('a joint configuration with autoLeave replaces several replicas at once', () => {
   const c = new Cluster({ spare: [4, 5] });
   const { core } = c.elect(1);
   core.propose(bytes('before'));
@@ -73,7 +73,7 @@ test('several replicas are replaced at once by way of a joint configuration that
   expect(c.node(4).applied).toEqual(['before']);
 });
 
-test('a joint configuration that its leader did not live to leave is left by the next one', () => {
+test('the next leader leaves a joint configuration whose leader failed', () => {
   const c = new Cluster({ spare: [4, 5] });
   const { core } = c.elect(1);
   const steps = [
@@ -100,7 +100,7 @@ test('a joint configuration that its leader did not live to leave is left by the
   expect(next.config).toMatchObject({ voters: [1, 2, 3, 4, 5], votersOutgoing: [] });
 });
 
-test('a joint configuration is left when a transfer that stood in the way is given up', () => {
+test('a joint configuration is left after a blocking transfer is aborted', () => {
   const c = new Cluster({ spare: [4, 5] });
   const { core } = c.elect(1);
   c.node(1).slowApply = true;
@@ -130,7 +130,7 @@ test('a leader that removes itself steps down once that is applied', () => {
   expect(c.leader?.core.id).not.toBe(1);
 });
 
-test('a change that a snapshot has overtaken is not applied a second time', () => {
+test('a change that a snapshot includes is not applied again', () => {
   const c = new Cluster();
   const { core, storage } = c.elect(1);
   c.node(3).slowApply = true;

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { bytes, Cluster } from '../helpers/cluster.js';
 
-test('with pre-vote, a replica that comes back does not unseat the leader', () => {
+test('with pre-vote, a rejoining replica does not depose the leader', () => {
   const c = new Cluster();
   const { core } = c.elect(1);
   c.isolate(3);
@@ -12,7 +12,7 @@ test('with pre-vote, a replica that comes back does not unseat the leader', () =
   expect(core.role).toBe('leader');
 });
 
-test('an older term with a longer log and a newer term with a shorter one elect a leader between them', () => {
+test('a leader is elected when one replica has the longer log and the other the later term', () => {
   // Raft, pre-vote: the candidate of the older term must learn of the newer one from the refusal.
   const c = new Cluster({ core: { checkQuorum: false } });
   c.elect(1);
@@ -88,7 +88,7 @@ test('nobody campaigns while a committed configuration change is not applied', (
   expect(c.core(2).role).toBe('pre-candidate');
 });
 
-test('who may not campaign because it does not know the voters does not keep others from being elected', () => {
+test('a replica with an unapplied configuration change does not block elections', () => {
   const c = new Cluster();
   c.elect(1);
   c.node(2).slowApply = true;
@@ -110,7 +110,7 @@ test('learners and removed replicas never campaign', () => {
   expect(c.core(3).term).toBe(1);
 });
 
-test('a vote is not sent, and the own is not counted, before it is durable', () => {
+test('a vote is neither sent nor counted before it is durable', () => {
   const c = new Cluster({ core: { preVote: false } });
   c.node(1).slowDisk = true;
   c.node(2).slowDisk = true;
@@ -125,7 +125,7 @@ test('a vote is not sent, and the own is not counted, before it is durable', () 
   expect(c.core(1).role).toBe('leader');
 });
 
-test('a candidate that cannot win does not put off the election of one that can', () => {
+test('a candidate that cannot win does not postpone the election of one that can', () => {
   const c = new Cluster({ core: { preVote: false, checkQuorum: false } });
   c.elect(1);
   c.isolate(3);
@@ -142,7 +142,7 @@ test('a candidate that cannot win does not put off the election of one that can'
   expect(c.core(2).role).toBe('leader');
 });
 
-test('of two that ask for votes at the same moment one is elected, without another timeout', () => {
+test('one of two simultaneous pre-candidates is elected without another timeout', () => {
   const c = new Cluster();
   // Replica 3 is dead.
   c.isolate(3);
@@ -154,7 +154,7 @@ test('of two that ask for votes at the same moment one is elected, without anoth
   expect(c.core(1).leader).toBe(2);
 });
 
-test('who asks for votes and does not get them stands in the way of others for a moment only', () => {
+test('a pre-candidate that cannot win blocks others only briefly', () => {
   const c = new Cluster();
   c.isolate(3);
   c.core(2).setRandomizedElectionTicks(10);

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { bytes, Cluster } from '../helpers/cluster.js';
 
-test('a candidate does not lead before its own vote is durable, whoever else has voted', () => {
+test('a candidate does not lead before its own vote is durable, even with a quorum of other votes', () => {
   const c = new Cluster();
   const node = c.node(1);
   node.slowDisk = true;
@@ -20,7 +20,7 @@ test('a candidate does not lead before its own vote is durable, whoever else has
   expect(c.core(1).role).toBe('leader');
 });
 
-test('what was to be applied before a received snapshot no longer counts as being applied', () => {
+test('entries superseded by a snapshot no longer count as being applied', () => {
   const c = new Cluster({ core: { applyingBytesMax: 100 } });
   const leader = c.elect(1);
   const follower = c.node(3);
@@ -44,7 +44,7 @@ test('what was to be applied before a received snapshot no longer counts as bein
   expect(follower.applied).toEqual(['last']);
 });
 
-test('entries handed out before a snapshot came are applied on their own configuration, not on the snapshot’s', () => {
+test('entries emitted before a snapshot are applied with their own configuration', () => {
   const c = new Cluster({ spare: [4] });
   const leader = c.elect(1);
   const follower = c.node(3);
@@ -71,7 +71,7 @@ test('entries handed out before a snapshot came are applied on their own configu
   expect(follower.core.config).toMatchObject({ voters: [1, 2, 3, 4], learners: [] });
 });
 
-test('a removed leader that alone knows of its removal being committed tells those who ask for its vote', () => {
+test('a removed leader reports the commit of its removal in rejected votes', () => {
   const c = new Cluster({ voters: [1, 2], core: { stepDownOnRemoval: true } });
   const leader = c.elect(1);
   // Replica 2 gets the entry; that it is committed, only the leader hears.
@@ -91,7 +91,7 @@ test('a removed leader that alone knows of its removal being committed tells tho
   expect(c.core(2).config.voters).toEqual([2]);
 });
 
-test('a leader that leads again does not take what was said to its former self for the answer to a probe', () => {
+test('a re-elected leader does not take a response from its earlier term for a probe response', () => {
   const c = new Cluster({ core: { preVote: true } });
   const { core } = c.elect(1);
   // The last appends of its first term are delayed.

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { HeartbeatRounds } from '../../src/core/heartbeat-rounds.js';
 
-test('with more rounds under way than are remembered one by one, the lease still goes on', () => {
+test('the lease advances with more rounds in flight than start times are kept', () => {
   const rounds = new HeartbeatRounds();
   // One round per millisecond, as under a read load, acknowledged after half a second.
   for (let ms = 1; ms <= 5000; ms++) {
@@ -16,7 +16,7 @@ test('with more rounds under way than are remembered one by one, the lease still
   }
 });
 
-test('once few are under way again, every one is remembered', () => {
+test('every start time is kept again once few rounds are in flight', () => {
   const rounds = new HeartbeatRounds();
   for (let ms = 1; ms <= 1000; ms++) rounds.begin(ms);
   for (let ms = 1001; ms <= 1100; ms++) {
@@ -29,7 +29,7 @@ test('once few are under way again, every one is remembered', () => {
   expect(rounds.confirmedStartMs).toBe(2000);
 });
 
-test('the beginning of a round is exact while few are under way', () => {
+test("a round's start time is exact while few rounds are in flight", () => {
   const rounds = new HeartbeatRounds();
   for (let ms = 10; ms <= 60; ms += 10) rounds.begin(ms);
   for (const round of [1, 2, 5, 6]) {

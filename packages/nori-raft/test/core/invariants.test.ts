@@ -12,25 +12,25 @@ const logOfThree = (): ReplicaLog => {
   return log;
 };
 
-test('nothing is applied that is not committed', () => {
+test('applying an uncommitted entry is detected', () => {
   const log = logOfThree();
   log.appliedTo(2, 0);
   expect(() => log.appliedTo(3, 0)).toThrow('applied <= committed <= last (3, 2, 4)');
 });
 
-test('what is applied stays so', () => {
+test('a decreasing applied index is detected', () => {
   const log = logOfThree();
   log.appliedTo(2, 0);
   expect(() => log.appliedTo(1, 0)).toThrow('the applied index never goes back (2, 1)');
 });
 
-test('entries are handed out without a gap', () => {
+test('a gap in the entries to apply is detected', () => {
   const log = logOfThree();
   log.commitTo(4);
   expect(() => log.acceptApplying(log.nextCommitted(true).slice(1), true)).toThrow('handed out without a gap');
 });
 
-test('a leader sends nothing that a follower has acknowledged', () => {
+test('resending acknowledged entries is detected', () => {
   const progress = new Progress(2, 5, 5, false, { appendsMax: 1, bytesMax: 1 });
   expect(() => progress.sentEntries(1, 1)).toThrow('match < next (6, 5)');
 });

@@ -11,7 +11,7 @@ const LEASE_MS = 900 * 0.9;
 const cluster = (options: ConstructorParameters<typeof Cluster>[0] = {}) =>
   new Cluster({ ...options, core: { lease } });
 
-test('the lease runs from the beginning of the round that a quorum answered, not from its end', () => {
+test('the lease runs from the start of the acknowledged round, not from its end', () => {
   const c = cluster();
   const { core } = c.elect(1);
   expect(core.leaseExpiresAtMs).toBe(0);
@@ -25,7 +25,7 @@ test('the lease runs from the beginning of the round that a quorum answered, not
   expect(core.leaseRead(begunMs + LEASE_MS)).toBeUndefined();
 });
 
-test('answers of a minority extend no lease', () => {
+test('acknowledgements of a minority do not extend the lease', () => {
   const c = cluster({ voters: [1, 2, 3, 4, 5] });
   const { core } = c.elect(1);
   c.tick(1, [1]);
@@ -36,7 +36,7 @@ test('answers of a minority extend no lease', () => {
   expect(core.leaseExpiresAtMs).toBe(before);
 });
 
-test('a joint configuration extends the lease only by both of its halves', () => {
+test('in a joint configuration, the lease needs a majority of both halves', () => {
   const c = cluster({ spare: [4, 5, 6] });
   const { core } = c.elect(1);
   const steps = [
@@ -76,7 +76,7 @@ test('a new leader has no lease before an entry of its own term is committed', (
   expect(core.leaseExpiresAtMs).toBeGreaterThan(0);
 });
 
-test('nobody votes within the election timeout of hearing from the leader, even who has forgotten it', () => {
+test('a replica does not vote within the election timeout of hearing from the leader, even after forgetLeader', () => {
   const c = cluster();
   c.elect(1);
   c.tick(1);
@@ -94,7 +94,7 @@ test('nobody votes within the election timeout of hearing from the leader, even 
   expect(c.core(2).role).toBe('leader');
 });
 
-test('a restarted replica votes for nobody for the longest election timeout; one that never voted does at once', () => {
+test('a restarted replica does not vote for the maximum election timeout, unless it has never voted', () => {
   const c = cluster();
   c.elect(1);
   c.tick(1);
@@ -112,7 +112,7 @@ test('a restarted replica votes for nobody for the longest election timeout; one
   expect(c.core(2).role).toBe('leader');
 });
 
-test('who crashes before it has stored the term of a leader has not answered its heartbeat', () => {
+test("a heartbeat is not acknowledged before the leader's term is durable", () => {
   const c = cluster();
   c.isolate(3);
   c.elect(1);
@@ -134,7 +134,7 @@ test('the only voter leads again at once after a restart', () => {
   c.elect(1);
 });
 
-test('a replica that was the only voter once keeps its promise after a restart from a state of then', () => {
+test('a replica that restarts from its former sole-voter state keeps its lease promise', () => {
   const c = cluster({ voters: [1], spare: [2, 3] });
   c.elect(1);
   for (const id of [2, 3]) {
@@ -158,7 +158,7 @@ test('a replica that was the only voter once keeps its promise after a restart f
   expect(node.core.step(vote, c.nowMs)).toBe('leader-alive');
 });
 
-test('a transfer drops the lease before the target is told, and elects within the election timeout', () => {
+test('a transfer drops the lease before timeout-now is sent, and elects within the election timeout', () => {
   const c = cluster();
   const { core } = c.elect(1);
   c.tick(1);
@@ -169,7 +169,7 @@ test('a transfer drops the lease before the target is told, and elects within th
   expect(c.core(2).role).toBe('leader');
 });
 
-test('a transfer that was given up gives the lease back only with a later round, and cannot win votes any more', () => {
+test('an aborted transfer wins no votes, and the lease returns only with a later round', () => {
   const c = cluster();
   const { core } = c.elect(1);
   c.tick(1);
@@ -207,7 +207,7 @@ test('without the option there is never a lease', () => {
   expect(core.leaseRead(c.nowMs)).toBeUndefined();
 });
 
-test('who has been moved to a later term without voting in it still keeps its promise there', () => {
+test('a replica that moved to a later term without voting keeps its lease promise', () => {
   const c = cluster();
   c.elect(1);
   c.tick(1);
@@ -229,7 +229,7 @@ test('who has been moved to a later term without voting in it still keeps its pr
   expect(ready.afterAppend).toMatchObject([{ type: 'vote-response', to: 3, reject: false }]);
 });
 
-test('who restarts in a term in which it has not voted keeps the promises of before there, too', () => {
+test('a replica that restarts in a term without a vote keeps its earlier lease promises', () => {
   const c = cluster();
   c.elect(1);
   c.tick(1);
@@ -242,7 +242,7 @@ test('who restarts in a term in which it has not voted keeps the promises of bef
   expect(c.core(2).ready().afterAppend).toMatchObject([{ type: 'vote-response', reject: true }]);
 });
 
-test('who has just become the only voter keeps its promise to the leader of before after a restart', () => {
+test('a replica that has just become the sole voter keeps its promise to the previous leader after a restart', () => {
   const c = cluster({ voters: [1, 2] });
   c.elect(2);
   // The leader learns of its removal late, and has its lease until then.

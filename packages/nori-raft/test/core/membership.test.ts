@@ -83,7 +83,7 @@ describe('Membership', () => {
     ]);
   });
 
-  test('What a leader knows of a replica survives changes', () => {
+  test('Progress survives configuration changes', () => {
     const before = members({ voters: [1, 2, 3] });
     before.progress[1]!.maybeUpdate(9);
     before.progress[1]!.becomeReplicate();
@@ -134,7 +134,7 @@ describe('Membership', () => {
       'removed all voters',
     ],
     ['leaving what is not joint', () => leaveJoint(members({ voters: [1] })), "can't leave a non-joint config"],
-  ])('Refused: %s', (_, run, why) => {
+  ])('Rejected: %s', (_, run, why) => {
     expect(refusal(run)).toBe(`Configuration change rejected: ${why}.`);
   });
 
@@ -177,12 +177,12 @@ describe('Membership', () => {
     ['a staged learner outside the old half', { voters: [1], votersOutgoing: [1], learnersNext: [2] }],
     ['a staged learner that stays a voter', { voters: [1, 2], votersOutgoing: [1, 2], learnersNext: [2] }],
     ['leaving by itself what is not joint', { voters: [1], autoLeave: true }],
-  ])('A stored configuration is not believed when it has %s', (_, parts) => {
+  ])('A stored configuration is rejected when it has %s', (_, parts) => {
     expect(configProblem(config(parts))).toBeTypeOf('string');
     expect(() => members(parts)).toThrow(expect.objectContaining({ code: 'RAFT_CORRUPT_STATE' }));
   });
 
-  test('Random changes keep the invariants, leave their arguments alone and can be restored', () => {
+  test('Random changes keep the invariants, do not modify their arguments, and can be restored', () => {
     const seed = seedFromEnv();
     const rng = new Rng(seed);
     for (let round = 0; round < 100; round++) {
@@ -216,7 +216,7 @@ describe('Membership', () => {
     }
   });
 
-  test('Entering and leaving a joint configuration comes to the same as its steps one by one', () => {
+  test('Entering and leaving a joint configuration equals applying its steps one by one', () => {
     const seed = seedFromEnv();
     const rng = new Rng(seed);
     let compared = 0;

@@ -12,7 +12,7 @@ function replicating(match: number, limits: InflightLimits = WIDE): Progress {
 }
 
 describe('Progress', () => {
-  test('A new one probes, is not known to be active and has nothing on the way', () => {
+  test('Starts in probe, inactive and with nothing in flight', () => {
     expect(new Progress(3, 4, 9, true, WIDE).status()).toEqual({
       id: 3,
       match: 4,
@@ -51,7 +51,7 @@ describe('Progress', () => {
     expect([progress.inflightCount, progress.inflightFull]).toEqual([1, false]);
   });
 
-  test('The window of bytes is soft: the append that reaches it is sent', () => {
+  test('The byte limit is soft: the append that crosses it is sent', () => {
     const progress = replicating(0, { appendsMax: 10, bytesMax: 100 });
     progress.sentEntries(1, 99);
     expect(progress.isPaused).toBe(false);
@@ -63,7 +63,7 @@ describe('Progress', () => {
     expect(progress.inflightFull).toBe(false);
   });
 
-  test('Awaiting a snapshot sends nothing, and probing afterwards begins behind it', () => {
+  test('Sends nothing during a snapshot, and then probes after it', () => {
     const progress = replicating(1);
     progress.sentEntries(1, 1);
     progress.becomeSnapshot(20);
@@ -80,7 +80,7 @@ describe('Progress', () => {
     expect(progress.status()).toMatchObject({ state: 'probe', match: 1, next: 21, pendingSnapshot: 0, paused: false });
   });
 
-  test('Probing after replicating begins behind what matches and forgets commit indexes that may be lost', () => {
+  test('Probes after match when leaving replicate, and lowers the sent commit index', () => {
     const progress = replicating(5);
     progress.sentEntries(4, 4);
     progress.sentCommit = 9;
@@ -125,7 +125,7 @@ describe('Progress', () => {
     },
   );
 
-  test('A commit index is worth telling until one was sent that reaches the last entry sent', () => {
+  test('A commit index is worth sending until one has reached the last entry sent', () => {
     const progress = replicating(5);
     progress.sentCommit = 3;
     expect([progress.canBumpCommit(3), progress.canBumpCommit(4), progress.canBumpCommit(9)]).toEqual([

@@ -6,7 +6,7 @@ import { bytes, Cluster } from '../helpers/cluster.js';
 const lease = { electionTimeoutMinMs: 900, electionTimeoutMaxMs: 2000, maxClockDrift: 0.1, nowMs: 0 };
 
 /** An idle leader and followers that have its whole log. */
-function resting(): Cluster {
+function quiesced(): Cluster {
   const c = new Cluster({ core: { lease } });
   c.elect(1);
   c.core(1).propose(bytes('a'));
@@ -36,7 +36,7 @@ function rest(c: Cluster, rounds: number, answering: readonly number[]): void {
   for (const id of answering) c.core(id).resumeFollower(c.nowMs);
 }
 
-test('a leader and followers that rested are as if they had exchanged the heartbeats', () => {
+test('a resumed leader and followers are as if they had exchanged the heartbeats', () => {
   // The leader checks its quorum every 10 ticks.
   for (const { away, rounds } of [
     { away: [], rounds: 5 },
@@ -44,7 +44,7 @@ test('a leader and followers that rested are as if they had exchanged the heartb
     { away: [], rounds: 13 },
     { away: [3], rounds: 13 },
   ]) {
-    const [told, awake] = [resting(), resting()];
+    const [told, awake] = [quiesced(), quiesced()];
     rest(
       told,
       rounds,
@@ -63,8 +63,8 @@ test('a leader and followers that rested are as if they had exchanged the heartb
   }
 });
 
-test('rounds that a minority answered at rest extend no lease, and the leader steps down in time', () => {
-  const c = resting();
+test('rounds acknowledged by a minority while quiesced extend no lease, and the leader steps down in time', () => {
+  const c = quiesced();
   const before = c.core(1).leaseExpiresAtMs;
   rest(c, 5, []);
   expect(c.core(1).leaseExpiresAtMs).toBe(before);
@@ -73,8 +73,8 @@ test('rounds that a minority answered at rest extend no lease, and the leader st
   expect(c.core(1).role).toBe('follower');
 });
 
-test('a follower keeps what it promised by the answers that were given while it rested', () => {
-  const c = resting();
+test('a follower keeps the lease promises made for it while it was quiesced', () => {
+  const c = quiesced();
   rest(c, 5, [2, 3]);
   const heardMs = c.nowMs;
   const ask = (nowMs: number) => {
@@ -89,7 +89,7 @@ test('a follower keeps what it promised by the answers that were given while it 
   expect(ask(heardMs + 900)).toBeUndefined();
 });
 
-test('nobody rests who has something to do, or waits for something', () => {
+test('a replica with pending work does not quiesce', () => {
   const busy: readonly ((c: Cluster) => void)[] = [
     (c) => c.core(1).propose(bytes('b')),
     (c) => c.core(1).readIndex(),
@@ -111,11 +111,11 @@ test('nobody rests who has something to do, or waits for something', () => {
     },
   ];
   for (const work of busy) {
-    const c = resting();
+    const c = quiesced();
     work(c);
     expect(c.core(1).mayRest).toBe(false);
   }
-  const c = resting();
+  const c = quiesced();
   c.core(2).readIndex();
   expect(c.core(2).mayRest).toBe(false);
   c.core(3).forgetLeader();

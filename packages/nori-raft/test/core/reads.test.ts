@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { bytes, Cluster } from '../helpers/cluster.js';
 
-test('all reads of a turn share one heartbeat round, and are answered when a quorum has answered it', () => {
+test('all reads of a Ready share one heartbeat round, and complete when a quorum acknowledges it', () => {
   const c = new Cluster();
   const { core, reads } = c.elect(1);
   const tokens = [core.readIndex(), core.readIndex(), core.readIndex()];
@@ -13,7 +13,7 @@ test('all reads of a turn share one heartbeat round, and are answered when a quo
   expect(reads).toEqual(tokens.map((token) => ({ token, index: core.commitIndex })));
 });
 
-test('a round that began before a read does not answer it', () => {
+test('a round that started before a read does not confirm it', () => {
   const c = new Cluster();
   const { core, reads } = c.elect(1);
   c.tick(1, [1], false);
@@ -26,7 +26,7 @@ test('a round that began before a read does not answer it', () => {
   expect(reads).toEqual([]);
 });
 
-test('the only voter answers by itself', () => {
+test('a sole voter serves reads without messages', () => {
   const c = new Cluster({ voters: [1] });
   const { core, reads } = c.elect(1);
   core.readIndex();
@@ -34,7 +34,7 @@ test('the only voter answers by itself', () => {
   expect(reads).toHaveLength(1);
 });
 
-test('a new leader answers no read before an entry of its own term is committed', () => {
+test('a new leader serves no read before an entry of its own term is committed', () => {
   const c = new Cluster();
   c.elect(1);
   c.core(1).propose(bytes('a'));
@@ -54,7 +54,7 @@ test('a new leader answers no read before an entry of its own term is committed'
   expect(reads[0]!.index).toBe(core.lastIndex);
 });
 
-test('a follower asks the leader; a repeated answer is dropped', () => {
+test('a follower requests a read index from the leader, and drops a duplicate response', () => {
   const c = new Cluster();
   c.elect(1);
   c.node(2).core.readIndex();
@@ -92,7 +92,7 @@ test('reads fail when leadership changes, at leader and follower', () => {
   expect(c.node(1).reads).toEqual([]);
 });
 
-test('tokens of a restarted replica differ from those it gave out before', () => {
+test('a restarted replica does not reuse read tokens', () => {
   const c = new Cluster();
   c.elect(1);
   const before = [c.core(2).readIndex(), c.core(2).readIndex()];
@@ -106,7 +106,7 @@ test('without a leader a read is refused', () => {
   expect(() => c.core(1).readIndex()).toThrow(expect.objectContaining({ code: 'RAFT_NOT_LEADER', leader: 0 }));
 });
 
-test('a follower that does not know yet who the leader is reads by it all the same', () => {
+test('a follower reads through a leader that is not in its configuration yet', () => {
   const c = new Cluster({ spare: [4] });
   c.elect(1);
   c.node(3).slowApply = true;
@@ -123,7 +123,7 @@ test('a follower that does not know yet who the leader is reads by it all the sa
   expect(c.node(3).reads).toEqual([{ token, index: c.core(4).commitIndex }]);
 });
 
-test('questions whose answers never come are bounded: the oldest fail', () => {
+test('unanswered read index requests are bounded: the oldest fail', () => {
   const c = new Cluster();
   c.elect(1);
   const { core, readsFailed, reads } = c.node(2);

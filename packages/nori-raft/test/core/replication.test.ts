@@ -44,7 +44,7 @@ test('nothing is acknowledged before it is durable', () => {
   expect(core.commitIndex).toBe(core.lastIndex);
 });
 
-test('at most inflightAppendsMax appends are on the way to a follower', () => {
+test('at most inflightAppendsMax appends are in flight to a follower', () => {
   const c = new Cluster({ core: { inflightAppendsMax: 3 } });
   const { core } = c.elect(1);
   for (let i = 0; i < 10; i++) core.propose(bytes(`${i}`));
@@ -55,7 +55,7 @@ test('at most inflightAppendsMax appends are on the way to a follower', () => {
   expect(c.node(2).applied).toHaveLength(10);
 });
 
-test('at most inflightBytesMax bytes, but for one append, are on the way to a follower', () => {
+test('at most inflightBytesMax bytes plus one append are in flight to a follower', () => {
   const c = new Cluster({ core: { inflightBytesMax: 2500 } });
   const { core } = c.elect(1);
   for (let i = 0; i < 10; i++) core.propose(new Uint8Array(1000));
@@ -66,7 +66,7 @@ test('at most inflightBytesMax bytes, but for one append, are on the way to a fo
   expect(c.core(2).commitIndex).toBe(core.lastIndex);
 });
 
-test('proposals beyond uncommittedBytesMax are refused, and welcome again once there is room', () => {
+test('proposals beyond uncommittedBytesMax are rejected until there is room', () => {
   const c = new Cluster({ core: { uncommittedBytesMax: 1500 } });
   const { core } = c.elect(1);
   core.propose(new Uint8Array(1000));
@@ -78,7 +78,7 @@ test('proposals beyond uncommittedBytesMax are refused, and welcome again once t
   expect(core.status().uncommittedBytes).toBe(0);
 });
 
-test('a late append neither cuts off what came after it nor commits more than it proves', () => {
+test('a delayed append neither truncates later entries nor commits beyond its own', () => {
   const c = new Cluster();
   const { core } = c.elect(1);
   core.propose(bytes('a'));
@@ -111,7 +111,7 @@ function appendTo2(c: Cluster): Message {
   };
 }
 
-test('a write that ends after its entries were replaced says nothing about those that replaced them', () => {
+test('a write of entries that were since replaced does not make their replacements durable', () => {
   // Asynchronous appends, ABA: (term 1, index 2) is written, replaced, and comes back.
   const c = new Cluster();
   c.elect(1);
@@ -138,7 +138,7 @@ test('a write that ends after its entries were replaced says nothing about those
   expect(old.core.hasReady() && old.core.ready().committed.length > 0).toBe(false);
 });
 
-test('a follower that needs what is compacted gets a snapshot, and goes on from there', () => {
+test('a follower that needs compacted entries gets a snapshot, then the log', () => {
   const c = new Cluster();
   const { core, storage } = c.elect(1);
   c.isolate(3);
@@ -155,7 +155,7 @@ test('a follower that needs what is compacted gets a snapshot, and goes on from 
   expect(c.core(3).appliedIndex).toBe(core.appliedIndex);
 });
 
-test('entries that no snapshot stands for are not compacted: a follower without them would never catch up', () => {
+test('entries that no snapshot covers cannot be compacted', () => {
   const c = new Cluster();
   const { core, storage } = c.elect(1);
   c.isolate(3);
@@ -171,7 +171,7 @@ test('entries that no snapshot stands for are not compacted: a follower without 
   expect(c.core(3).appliedIndex).toBe(core.appliedIndex);
 });
 
-test('a lost snapshot is sent again once that is reported', () => {
+test('a snapshot is resent after it is reported lost', () => {
   const c = new Cluster();
   const { core, storage } = c.elect(1);
   c.isolate(3);
@@ -200,7 +200,7 @@ test('a follower that missed everything in a quiet group catches up by heartbeat
   expect(c.node(3).applied).toEqual(['a']);
 });
 
-test('what is proposed at a follower is refused with the name of the leader, or forwarded', () => {
+test("a follower rejects a proposal with the leader's ID, or forwards it", () => {
   const c = new Cluster();
   c.elect(1);
   expect(() => c.core(2).propose(bytes('a'))).toThrow(expect.objectContaining({ code: 'RAFT_NOT_LEADER', leader: 1 }));
@@ -232,7 +232,7 @@ test('a transfer waits until the target has all entries; proposals are refused m
   expect(c.node(2).applied).toEqual(['a']);
 });
 
-test('what is committed and being applied is bounded by applyingBytesMax', () => {
+test('entries being applied are bounded by applyingBytesMax', () => {
   const c = new Cluster({ core: { applyingBytesMax: 3000 } });
   const { core } = c.elect(1);
   c.node(2).slowApply = true;
@@ -279,7 +279,7 @@ test('the contract is enforced', () => {
   );
 });
 
-test('what a follower lacks that was heard of a moment ago is kept for it, at the check of the quorum, too', () => {
+test('lowestMatch includes a recently active follower, also right after a quorum check', () => {
   const c = new Cluster({ core: { electionTicks: 10, heartbeatTicks: 1, checkQuorum: true } });
   const { core } = c.elect(1);
   c.settle();

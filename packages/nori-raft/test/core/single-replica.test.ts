@@ -90,7 +90,7 @@ function leader(send: (message: Message) => void, rng: Rng): SingleReplica {
   return replica;
 }
 
-test('what it proposes is committed when it is durable, several writes one after the other', () => {
+test('proposals commit when they are durable, with several writes in flight', () => {
   const r = leader(() => {}, new Rng(1));
   r.propose(['a']);
   r.propose(['b', 'c']);
@@ -103,7 +103,7 @@ test('what it proposes is committed when it is durable, several writes one after
   expect(r.core.status()).toMatchObject({ commit: 5, applied: 5, durableIndex: 5, uncommittedBytes: 0 });
 });
 
-test('it has nothing to do by itself, and holds its lease without a round of heartbeats', () => {
+test('it has no timers due, and holds its lease without heartbeat rounds', () => {
   const r = leader(() => {}, new Rng(1));
   expect(r.core.ticksUntilDue).toBeGreaterThan(1e9);
   r.core.skipTicks(1e6);
@@ -116,7 +116,7 @@ test('it has nothing to do by itself, and holds its lease without a round of hea
   expect(r.core.role).toBe('leader');
 });
 
-test('entries of a leader that was deposed while they were written are not committed by it', () => {
+test('a leader deposed during a write does not commit those entries', () => {
   const r = leader(() => {}, new Rng(1));
   r.propose(['a']);
   const m = blankMessage('append', 2, 1, r.core.term + 1);
@@ -129,7 +129,7 @@ test('entries of a leader that was deposed while they were written are not commi
   expect(r.core.commitIndex).toBe(r.core.lastIndex - 1);
 });
 
-test('whatever comes between, all it has proposed is applied once and in order', () => {
+test('under random interference, all proposals are applied once and in order', () => {
   const seed = seedFromEnv();
   let alone = 0;
   for (let run = 0; run < 200; run++) {

@@ -32,7 +32,7 @@ describe('The reader of recorded tests', () => {
     });
   });
 
-  test('Comments, input, blank lines and continued lines are told apart', () => {
+  test('Distinguishes comments, input, blank lines and continued lines', () => {
     const text =
       '# note\n\none \\\n  2\ninput\n\nmore\n----\na\nb\n\n# note\ntwo\n----\n----\nx\n\ny\n----\n----\n\nthree\n----\n';
     const found = parse(text).map(({ position, command, args, input, expected }) => ({
@@ -141,11 +141,11 @@ describe('The commands of interactions', () => {
     ['add-nodes 1 inflight=0', 'max inflight messages must be greater than 0'],
     ['add-nodes 1 read-only=lease-based', 'CheckQuorum must be enabled when ReadOnlyOption is ReadOnlyLeaseBased'],
     ['log-level loud', 'log levels must be either of [DEBUG INFO WARN ERROR FATAL NONE]'],
-  ])('What etcd refuses is refused in its words: %s', (command, text) => {
+  ])("Invalid commands fail with etcd's message: %s", (command, text) => {
     expect(interact(command)).toEqual([text]);
   });
 
-  test('What a replica refuses is printed in the words of etcd', () => {
+  test("A replica's rejections are printed with etcd's messages", () => {
     const out = interact(
       'add-nodes 2 voters=(1,2) index=3',
       'propose 1 x',
@@ -181,7 +181,7 @@ describe('The other recorded tests', () => {
     expect(runQuorumDirective(two!)).toBe('VoteLost\n');
   });
 
-  test('A refused configuration change is printed in the words of etcd', () => {
+  test("A rejected configuration change is printed with etcd's message", () => {
     const run = membershipTranscript();
     const out = parse('simple\nv1\n----\n\nsimple\nr1\n----\n\nenter-joint autoleave=true\nv2 l1\n----\n').map(run);
     expect(out).toEqual([

@@ -61,7 +61,7 @@ describe.runIf(root !== '')("etcd's recorded tests", () => {
     }
   }
 
-  test('are there: a folder that is named but holds none is an error', () => {
+  test('exist: a named folder without recordings is an error', () => {
     expect(SUITES.flatMap(({ folder }) => filesIn(join(root, folder))).length).toBeGreaterThan(0);
   });
 

@@ -23,7 +23,7 @@ import { SimTransport } from './wires.js';
 const RETRY_MS = 300;
 
 /** Transient errors, after which a client retries. */
-const PASSING: ReadonlySet<string> = new Set([
+const TRANSIENT_ERRORS: ReadonlySet<string> = new Set([
   'RAFT_NOT_LEADER',
   'RAFT_BUSY',
   'RAFT_PROPOSAL_DROPPED',
@@ -321,7 +321,7 @@ export class HostProcess {
   }
 
   #refusal({ code, message, stack }: RaftError, { group }: ClientRequest): ClientReply {
-    if (!PASSING.has(code))
+    if (!TRANSIENT_ERRORS.has(code))
       this.machine.sim.fail('call', `Group ${group.id}: ${message} ${stack ?? ''}`, this.machine.number);
     const hosted = this.#hosted.get(group.id);
     return { result: 'retry', output: 0, leader: hosted === undefined ? 0 : this.#leaderOf(hosted.group) };

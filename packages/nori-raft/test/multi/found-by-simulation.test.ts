@@ -38,7 +38,7 @@ async function restart(c: MultiCluster, number: number): Promise<void> {
   await settled(c, c.node(number).open());
 }
 
-test('a leader whose disk stands still is replaced, though clients go on to ask it', async () => {
+test('a leader with a stalled disk is replaced although clients keep proposing', async () => {
   const c = await MultiCluster.start({ preferred: false });
   await c.until(() => c.leader(0) !== undefined);
   const old = c.leader(0)!;
@@ -62,7 +62,7 @@ test('a leader whose disk stands still is replaced, though clients go on to ask 
   await c.close();
 });
 
-test('a group is removed while its writes wait for the disk, and its node goes on', async () => {
+test('removing a group whose writes are queued does not fail the node', async () => {
   const c = await MultiCluster.start({ groups: 2, preferred: true });
   await c.run(500);
   const node = c.node(1);
@@ -85,7 +85,7 @@ test('a group is removed while its writes wait for the disk, and its node goes o
   await c.close();
 });
 
-test('a group that was found at the start can be removed and created anew, under another replica id only', async () => {
+test('a recovered group can be removed, and recreated only with another replica ID', async () => {
   const c = await MultiCluster.start();
   await c.run(500);
   await restart(c, 3);
@@ -97,7 +97,7 @@ test('a group that was found at the start can be removed and created anew, under
   await c.close();
 });
 
-test('a group in the log can be removed without being taken up', async () => {
+test('a group in the log can be removed without being reopened', async () => {
   const c = await MultiCluster.start();
   await c.run(500);
   await restart(c, 3);
@@ -128,7 +128,7 @@ test('a group is removed on a full disk as soon as there is space', async () => 
   await c.close();
 });
 
-test('a log that fails while a group is created has failed for the whole node', async () => {
+test('a log failure during createGroup fails the whole node', async () => {
   const c = await MultiCluster.start({ groups: 0 });
   const node = c.node(1);
   node.fs.inject({ on: 'datasync' });
@@ -139,7 +139,7 @@ test('a log that fails while a group is created has failed for the whole node', 
   await c.close();
 });
 
-test('who has what a snapshot stands for says so, and is not offered it again', async () => {
+test("a replica that already has a snapshot's state reports it complete, and is not offered it again", async () => {
   const c = await MultiCluster.start({ preferred: false });
   await c.until(() => c.leader(0) !== undefined);
   const leader = c.leader(0)!;
@@ -173,7 +173,7 @@ test('who has what a snapshot stands for says so, and is not offered it again', 
   await c.close();
 });
 
-test('a transfer that another one to the same replica has replaced says nothing to the core', () => {
+test('a replaced snapshot transfer is not reported to the core', () => {
   const clock = new VirtualClock();
   const transport = new MemoryNodeNetwork().transport('n1');
   const options = { nodeId: 'n1', clock, transport, random: () => 0.5, storage: {} as RaftStorage };

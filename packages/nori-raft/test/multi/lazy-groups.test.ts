@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { MultiCluster } from './cluster.js';
 
-test('a group that others create because of its first vote request elects without waiting for a second one', async () => {
+test('a group created on its first vote request elects a leader without a second request', async () => {
   const c = await MultiCluster.start({ size: 3, groups: 0 });
   for (const node of c.nodes) {
     Object.assign(node.multi.options, {

@@ -15,7 +15,7 @@ test('a second call of close waits for the first', async () => {
   expect(closing.map(({ settled }) => settled)).toEqual([true, true]);
 });
 
-test('the log is closed though the transport cannot be', async () => {
+test('the log is closed even if closing the transport fails', async () => {
   const c = await MultiCluster.start({ size: 1 });
   const { multi } = c.node(1);
   const { transport } = multi.options;
@@ -33,7 +33,7 @@ test('the log is closed though the transport cannot be', async () => {
   await c.close();
 });
 
-test('a group that is being created when the node is closed is told so', async () => {
+test('createGroup rejects if the node is closed meanwhile', async () => {
   const c = await MultiCluster.start({ size: 1 });
   const node = c.node(1);
   const { multi } = node;
@@ -60,7 +60,7 @@ test('a group that is being created when the node is closed is told so', async (
   expect(created.code).toBe('RAFT_CLOSED');
 });
 
-test('a snapshot that comes as a bare message, not in chunks, is dropped and harms nobody', async () => {
+test('a bare snapshot message without chunks is dropped', async () => {
   const c = await MultiCluster.start();
   await c.run(500);
   const group = c.node(2).group(0);
@@ -79,7 +79,7 @@ test('a snapshot that comes as a bare message, not in chunks, is dropped and har
   await c.close();
 });
 
-test('a state machine that cannot say what is durable fails its group, not the node', async () => {
+test('a state machine whose durableIndex throws fails its group, not the node', async () => {
   const c = await MultiCluster.start({ groups: 2 });
   await c.run(500);
   c.node(1).machine(0).durableIndex = () => {
@@ -93,7 +93,7 @@ test('a state machine that cannot say what is durable fails its group, not the n
   await c.close();
 });
 
-test('what gathers while the disk stands still is written in pieces, not as one write that the log cannot take', async () => {
+test('writes queued during a disk stall are stored in batches of bounded size', async () => {
   const c = await MultiCluster.start({ size: 1, groups: 6 });
   await c.run(500);
   const { storage } = c.node(1).multi.options;
@@ -122,7 +122,7 @@ test('what gathers while the disk stands still is written in pieces, not as one 
   await c.close();
 });
 
-test('two calls that take up the same replica at once do not make it twice', async () => {
+test('two concurrent createGroup calls do not open a replica twice', async () => {
   const c = await MultiCluster.start({ size: 1 });
   await c.node(1).kill();
   const opening = c.node(1).open();
@@ -144,7 +144,7 @@ test('two calls that take up the same replica at once do not make it twice', asy
   await c.close();
 });
 
-test('a node whose disk stands still takes only so much of what it is sent, and catches up afterwards', async () => {
+test('a node with a stalled disk buffers a bounded amount, and catches up afterwards', async () => {
   const c = await MultiCluster.start({ unappliedBytesMax: 2 ** 20 });
   await c.run(500);
   const { storage } = c.node(2).multi.options;
@@ -169,7 +169,7 @@ test('a node whose disk stands still takes only so much of what it is sent, and 
   await c.close();
 });
 
-test('a new group whose state machine begins as that of a replica that joins later is refused, and can still be made as either', async () => {
+test('bootstrapping with an empty state machine is rejected, and the group can still be created', async () => {
   const c = await MultiCluster.start({ size: 1, groups: 0 });
   const mark = { term: 0, index: 0, config: { ...c.config, voters: [] } };
   const blank = () => new ListMachine({ list: [], mark });

@@ -21,7 +21,7 @@ async function proposeAll(c: MultiCluster, list: readonly string[]): Promise<voi
   }
 }
 
-test('a replica joins as a learner, from a snapshot or from the log, is promoted, and takes the place of another', async () => {
+test('a replica joins as a learner, from a snapshot or the log, is promoted, and replaces another', async () => {
   const { c, spare } = await withSpareNode();
   await proposeAll(c, texts(0, 40));
   for (const number of [1, 2, 3]) c.node(number).machine(0).flush();
@@ -63,7 +63,7 @@ test('a replica joins as a learner, from a snapshot or from the log, is promoted
   await c.close();
 });
 
-test('a node that was removed comes back under a new replica id, and its late messages harm nobody', async () => {
+test('a removed node rejoins with a new replica ID, and its delayed messages do no harm', async () => {
   const { c } = await withSpareNode();
   await proposeAll(c, texts(0, 10));
   const [gone] = c.nodes.slice(0, 3).filter((node) => node !== c.leader(0));
@@ -104,7 +104,7 @@ test('a node that was removed comes back under a new replica id, and its late me
   await c.close();
 });
 
-test('changes come one at a time, and each answers with the configuration that it made', async () => {
+test('changes run one at a time, and each resolves with its configuration', async () => {
   const { c } = await withSpareNode();
   const group = c.leader(0)!.group(0);
   await c.run(500);

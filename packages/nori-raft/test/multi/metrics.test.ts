@@ -5,7 +5,7 @@ import { bytes, MultiCluster } from './cluster.js';
 
 const GROUPS = 6;
 
-test('a meter gets roles, elections, durations, and how stale replicas are', async () => {
+test('a meter receives roles, elections, durations and staleness', async () => {
   const meter = new RecordingMeter();
   const c = await MultiCluster.start({ groups: GROUPS, meter });
   await c.run(2000);
@@ -29,7 +29,7 @@ test('a meter gets roles, elections, durations, and how stale replicas are', asy
   await c.close();
 });
 
-test('it sees when a node hears of no leader, and forgets what is removed', async () => {
+test('metrics count leaderless groups, and drop removed ones', async () => {
   const meter = new RecordingMeter();
   const c = await MultiCluster.start({ meter });
   await c.run(1000);
@@ -45,7 +45,7 @@ test('it sees when a node hears of no leader, and forgets what is removed', asyn
   await c.close();
 });
 
-test('a node that writes alone is not behind', async () => {
+test('a single node reports no staleness', async () => {
   const meter = new RecordingMeter();
   const c = await MultiCluster.start({ size: 1, meter });
   await c.run(2000);
@@ -57,7 +57,7 @@ test('a node that writes alone is not behind', async () => {
   await c.close();
 });
 
-test('a node that has heard of no leader since it was started is behind, until it has nothing left', async () => {
+test('a node that has never heard from a leader is stale until its groups are removed', async () => {
   const meter = new RecordingMeter();
   const c = await MultiCluster.start();
   const node = c.node(3);

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { bytes, MultiCluster, outcomeOf } from './cluster.js';
 
-test('groups are led by whom they prefer, and what is proposed is applied everywhere', async () => {
+test('preferred replicas lead, and proposals are applied everywhere', async () => {
   const c = await MultiCluster.start({ groups: 9 });
   await c.run(500);
   expect(c.nodes.map(({ multi }) => multi.stats().leading)).toEqual([3, 3, 3]);
@@ -15,7 +15,7 @@ test('groups are led by whom they prefer, and what is proposed is applied everyw
   await c.close();
 });
 
-test('a turn costs one write and one frame for each peer, however many groups take part', async () => {
+test('a Ready cycle costs one write and one frame per peer, for any number of groups', async () => {
   const c = await MultiCluster.start({ groups: 30, size: 3 });
   await c.run(500);
   const node = c.node(1);
@@ -32,7 +32,7 @@ test('a turn costs one write and one frame for each peer, however many groups ta
   await c.close();
 });
 
-test('lease reads cost no round; reads by read index share one in a turn', async () => {
+test('lease reads cost no round, and the ReadIndex reads of a cycle share one', async () => {
   const c = await MultiCluster.start({ groups: 1 });
   await c.run(500);
   const leader = c.leader(0)!;
@@ -51,7 +51,7 @@ test('lease reads cost no round; reads by read index share one in a turn', async
   await c.close();
 });
 
-test('followers read linearizably too, and refuse proposals with the name of the leader', async () => {
+test("followers serve linearizable reads, and reject proposals with the leader's ID", async () => {
   const c = await MultiCluster.start();
   await c.run(500);
   const follower = c.node(2).group(0);
@@ -70,7 +70,7 @@ test('followers read linearizably too, and refuse proposals with the name of the
   await c.close();
 });
 
-test('when its node dies, all groups are led again, and nothing acknowledged is lost', async () => {
+test('when a node dies, all its groups elect leaders and no acknowledged write is lost', async () => {
   const c = await MultiCluster.start({ groups: 12 });
   await c.run(500);
   const outcomes = Array.from({ length: 12 }, (_, g) =>
@@ -102,7 +102,7 @@ test('when its node dies, all groups are led again, and nothing acknowledged is 
   await c.close();
 });
 
-test('a replica that was away for longer than the log reaches gets a snapshot in chunks', async () => {
+test('a replica that needs compacted entries gets a snapshot in chunks', async () => {
   const c = await MultiCluster.start({ snapshotChunkBytes: 3000 });
   await c.run(500);
   await c.node(3).kill();

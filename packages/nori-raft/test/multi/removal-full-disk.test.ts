@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { bytes, MultiCluster, outcomeOf } from './cluster.js';
 
-test('a group whose removal waits for space is not taken up again: its tombstone would come under it', async () => {
+test('a group cannot be recreated while its removal waits for space', async () => {
   const c = await MultiCluster.start({ groups: 2 });
   await c.run(500);
   const node = c.node(3);

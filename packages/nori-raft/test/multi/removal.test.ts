@@ -9,7 +9,7 @@ function proposeEverywhere(node: TestNode, text: string) {
     .map((group) => outcomeOf(group.propose(bytes(text))));
 }
 
-test('a group that is removed answers everybody who waits, and is gone', async () => {
+test('removing a group rejects its pending requests', async () => {
   const c = await MultiCluster.start({ groups: 2 });
   await c.run(500);
   const group = c.node(1).group(0);
@@ -30,7 +30,7 @@ test('a group that is removed answers everybody who waits, and is gone', async (
   await c.close();
 });
 
-test('messages for a removed group are dropped, counted and told, and the rest of their frames is not', async () => {
+test('messages for a removed group are dropped, counted and reported, without affecting the rest of the frame', async () => {
   const c = await MultiCluster.start({ groups: 2, preferred: false });
   await c.until(() => c.leader(0) !== undefined && c.leader(1) !== undefined);
   const [away] = c.nodes.filter((node) => node !== c.leader(0));
@@ -52,7 +52,7 @@ test('messages for a removed group are dropped, counted and told, and the rest o
   await c.close();
 });
 
-test('groups can be removed under load: the others do not notice', async () => {
+test('removing groups under load does not affect the others', async () => {
   const c = await MultiCluster.start({ groups: 9 });
   await c.run(500);
   const node = c.node(1);
@@ -81,7 +81,7 @@ test('groups can be removed under load: the others do not notice', async () => {
   await c.close();
 });
 
-test('the id of a removed replica is never used again, a higher one is; also after a restart', async () => {
+test("a removed replica's ID is rejected and a higher one accepted, also after a restart", async () => {
   const c = await MultiCluster.start({ groups: 2 });
   await c.run(500);
   const node = c.node(3);
@@ -109,7 +109,7 @@ test('the id of a removed replica is never used again, a higher one is; also aft
   await c.close();
 });
 
-test('a group that was found in the log can be removed and made anew without a restart', async () => {
+test('a recovered group can be removed and recreated without a restart', async () => {
   const c = await MultiCluster.start({ groups: 1 });
   await c.run(500);
   const node = c.node(3);
@@ -141,7 +141,7 @@ test('a removal that finds no space waits for it', async () => {
   await c.close();
 });
 
-test('a group is removed when its state machine is done with what it was applying', async () => {
+test('removeGroup waits for a running apply', async () => {
   const c = await MultiCluster.start();
   await c.run(500);
   const node = c.node(2);
@@ -162,7 +162,7 @@ test('a group is removed when its state machine is done with what it was applyin
   await c.close();
 });
 
-test('a group is removed when its state machine is done with the snapshot it was installing', async () => {
+test('removeGroup waits for a running snapshot install', async () => {
   const c = await MultiCluster.start();
   await c.run(500);
   const node = c.node(2);

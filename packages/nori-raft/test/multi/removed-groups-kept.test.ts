@@ -10,7 +10,7 @@ function collectGarbage(): void {
   (runInNewContext('gc') as () => void)();
 }
 
-test('nothing is kept of a removed group, also if it was alone and had nothing to do for ever', async () => {
+test('a removed group is garbage-collected, even an idle single-replica one', async () => {
   const c = await MultiCluster.start({ size: 1, groups: 0 });
   const node = c.node(1);
   const machines: WeakRef<object>[] = [];

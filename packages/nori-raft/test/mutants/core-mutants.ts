@@ -45,7 +45,7 @@ const CONFIGURATION_MUTANTS: readonly Mutant[] = [
   mutant(
     'campaign-with-unapplied-conf-change',
     [2],
-    'A replica campaigns by a configuration that it knows to be out of date.',
+    'A replica campaigns with a configuration that it knows to be outdated.',
     patch('core/election', 'if (r.log.hasUnappliedConfChange()) return;', ''),
   ),
   mutant(
@@ -91,7 +91,7 @@ const CONFIGURATION_MUTANTS: readonly Mutant[] = [
   mutant(
     'auto-leave-not-after-transfer',
     [3],
-    'A transfer that stood in the way of leaving a joint configuration is given up, and nothing tries again.',
+    'Leaving a joint configuration is not retried after a blocking transfer is aborted.',
     patch('core/reconfigure', 'if (r.behaviour.leavesJointAfterAbort) autoLeave(r);', ''),
   ),
   mutant(
@@ -153,7 +153,7 @@ const READ_MUTANTS: readonly Mutant[] = [
   mutant(
     'read-index-before-own-entry',
     [6],
-    'A new leader answers reads before it knows what is committed.',
+    'A new leader serves reads before it knows the commit index.',
     patch(
       'core/leader',
       '(r.newReads.length > 0 || r.newRemoteReads.length > 0) && r.hasCommittedInTerm;',
@@ -163,25 +163,25 @@ const READ_MUTANTS: readonly Mutant[] = [
   mutant(
     'lease-read-before-own-entry',
     [6, 8],
-    'A new leader has a lease before it knows what is committed.',
+    'A new leader has a lease before it knows the commit index.',
     patch('core/raft-core', ' || !r.hasCommittedInTerm) return 0;', ') return 0;'),
   ),
   mutant(
     'read-index-without-quorum',
     [6, 7],
-    'A leader answers reads without asking whether it still leads.',
+    'A leader serves reads without confirming its leadership.',
     patch('core/leader', 'if (r.behaviour.tickBasedReads) {', 'if (r.rounds.last >= 0) {'),
   ),
   mutant(
     'read-joins-a-round-under-way',
     [7],
-    'A read counts acknowledgements of a heartbeat that was sent before it was asked for.',
+    'A read counts acknowledgements of a heartbeat that was sent before the read began.',
     patch('core/leader', 'round: r.rounds.last + 1, index', 'round: Math.max(1, r.rounds.last), index'),
   ),
   mutant(
     'read-answers-not-told-apart',
     [7],
-    'A follower takes any answer for the answer to the read that it asked first.',
+    'A follower matches any read index response to its oldest read.',
     patch(
       'core/follower',
       'const tokens = r.forwardedReads.get(m.context);',
@@ -192,7 +192,7 @@ const READ_MUTANTS: readonly Mutant[] = [
   mutant(
     'round-of-an-earlier-term',
     [7],
-    'A delayed heartbeat answer of an earlier term confirms the round of the same number in this one.',
+    'A delayed heartbeat response of an earlier term confirms the same round number in this one.',
     patch(
       'core/step',
       '} else if (m.term < term && m.term !== 0) {',
@@ -202,13 +202,13 @@ const READ_MUTANTS: readonly Mutant[] = [
   mutant(
     'lease-ignores-clock-drift',
     [8],
-    'The lease is as long as the promise of the followers, by a clock that may be slower than theirs.',
+    'The lease is not shortened for clock drift.',
     patch('core/vote-guard', 'lease.electionTimeoutMinMs * (1 - lease.maxClockDrift);', 'lease.electionTimeoutMinMs;'),
   ),
   mutant(
     'lease-from-the-answer',
     [8],
-    'The lease runs from when the acknowledgements came, not from when their round began.',
+    'The lease runs from the acknowledgements, not from the start of their round.',
     patch('core/raft-core', 'return r.rounds.confirmedStartMs + leaseMs;', 'return r.nowMs + leaseMs;'),
   ),
   mutant(
@@ -235,13 +235,13 @@ const READ_MUTANTS: readonly Mutant[] = [
   mutant(
     'votes-by-ticks-alone',
     [8],
-    'What was promised to a leader is forgotten with the election timeout that is counted in ticks, and by a change of role.',
+    'The lease promise is tracked in ticks only, and is lost on a role change.',
     patch('core/vote-guard', 'return !consented && nowMs - this.#heardAtMs < this.#minMs;', 'return false;'),
   ),
   mutant(
     'heartbeat-answered-before-durable',
     [8, 16],
-    'A heartbeat is answered before the term is stored, so that a restarted replica forgets that it has heard from a leader.',
+    'A heartbeat is acknowledged before the term is stored, so a restart forgets the leader.',
     patch(
       'core/follower',
       'if (r.durableTerm === r.term || !r.behaviour.syncsTermBeforeHeartbeatAck) r.sendHeartbeat(response);',
@@ -257,7 +257,7 @@ const READ_MUTANTS: readonly Mutant[] = [
   mutant(
     'lease-during-transfer',
     [9],
-    'The lease goes on while leadership is handed over.',
+    'The lease continues during a leadership transfer.',
     patch(
       'core/raft-core',
       ' || r.transferee !== 0 || !r.hasCommittedInTerm) return 0;',
@@ -267,7 +267,7 @@ const READ_MUTANTS: readonly Mutant[] = [
   mutant(
     'lease-back-after-transfer-given-up',
     [9],
-    'The lease is back as soon as a transfer is given up, while the message that starts the election is on the way.',
+    'The lease returns as soon as a transfer is aborted, while timeout-now is still in flight.',
     patch('core/reconfigure', 'r.transfersGivenUp++;\n  r.roundsWithoutLease = r.rounds.last;', ''),
   ),
 ];
@@ -277,7 +277,7 @@ const ELECTION_MUTANTS: readonly Mutant[] = [
   mutant(
     'refused-vote-tells-no-commit',
     [2, 10],
-    'A refused candidate is not told what is committed, which it may have to apply before anyone can be elected.',
+    'A rejected vote omits the commit index, which the candidate may need before any election can succeed.',
     patch(
       'core/voting',
       'if (r.behaviour.sendsCommitWithRejectedVote) {\n    response.index',
@@ -287,13 +287,13 @@ const ELECTION_MUTANTS: readonly Mutant[] = [
   mutant(
     'pre-vote-of-an-old-term-unanswered',
     [10],
-    'A pre-candidate of an old term is not told of the new one.',
+    'A pre-candidate of an old term does not learn the new one.',
     patch('core/step', "} else if (m.type === 'pre-vote') {", '} else if (m.term < 0) {'),
   ),
   mutant(
     'stale-leader-not-told',
     [10],
-    'A replica with a higher term than its leader ignores it without a word.',
+    'A replica silently ignores a leader with a lower term.',
     patch(
       'core/step',
       "if ((m.type === 'append' || m.type === 'heartbeat') && (r.options.checkQuorum || r.options.preVote)) {",
@@ -303,7 +303,7 @@ const ELECTION_MUTANTS: readonly Mutant[] = [
   mutant(
     'no-pre-vote',
     [11],
-    'A replica that hears of no leader begins a new term without asking.',
+    'A replica starts a new term without a pre-vote.',
     patch('core/election', 'if (r.options.preVote && transfer === 0)', 'if (r.term < 0)'),
     patch(
       'core/voting',
@@ -314,7 +314,7 @@ const ELECTION_MUTANTS: readonly Mutant[] = [
   mutant(
     'pre-votes-despite-a-leader',
     [11],
-    'A replica that hears from its leader would vote for another all the same.',
+    'A replica grants pre-votes although its leader is alive.',
     patch('core/step', "if (mustIgnoreVote(r, m)) return 'leader-alive';", ''),
     patch(
       'core/voting',
@@ -325,7 +325,7 @@ const ELECTION_MUTANTS: readonly Mutant[] = [
   mutant(
     'leader-without-quorum-stays',
     [11],
-    'A leader that hears from no quorum goes on to lead.',
+    'A leader without a quorum does not step down.',
     patch('core/leader', "if (result !== 'won') r.becomeFollower(r.term, 0);", ''),
   ),
 ];
@@ -358,14 +358,14 @@ const LOG_MUTANTS: readonly Mutant[] = [
   mutant(
     'acknowledges-all-of-its-log',
     [12, 13],
-    'A follower acknowledges its whole log, not only what the append reached to.',
+    "A follower acknowledges its whole log, not only up to the append's last entry.",
     patch('core/follower', 'response.index = m.index + m.entries.length;', 'response.index = log.lastIndex;'),
     COARSE_PROBES,
   ),
   mutant(
     'append-truncates',
     [13],
-    'A delayed append cuts off what came after it.',
+    'A delayed append truncates later entries.',
     patch(
       'core/replica-log',
       'if (this.matches(entry.index, entry.term)) continue;',
@@ -375,7 +375,7 @@ const LOG_MUTANTS: readonly Mutant[] = [
   mutant(
     'append-skips-the-log-check',
     [13],
-    'A follower takes entries whatever stands before them.',
+    'A follower appends entries without checking the preceding one.',
     patch(
       'core/replica-log',
       'if (!this.matches(index, logTerm)) return false;',
@@ -502,7 +502,7 @@ const QUORUM_MUTANTS: readonly Mutant[] = [
   mutant(
     'vote-need-not-be-synced',
     [16],
-    'A Ready with a new term or vote, but no entries, says that no sync is needed.',
+    'A Ready with a new term or vote, but no entries, does not set mustSync.',
     patch(
       'core/raft-core',
       'const isVoteNew = r.term !== this.#emittedTerm || r.vote !== this.#emittedVote;',
@@ -553,7 +553,7 @@ const DURABILITY_MUTANTS: readonly Mutant[] = [
   mutant(
     'applies-what-is-not-durable',
     [20],
-    'Committed entries are handed out to be applied before they are durable here.',
+    'Committed entries are emitted before they are locally durable.',
     patch(
       'core/raft-core',
       'this.#appliesUnstable = this.#r.behaviour.appliesUnstable;',
@@ -569,13 +569,13 @@ const DURABILITY_MUTANTS: readonly Mutant[] = [
   mutant(
     'snapshot-drops-the-log-behind-it',
     [22],
-    'A snapshot of what is in the log already throws away the entries behind it.',
+    'A snapshot that matches the log discards the entries after it.',
     patch('core/follower', 'if (r.log.matches(snapshot.index, snapshot.term)) {', 'if (r.log.lastIndex < 0) {'),
   ),
   mutant(
     'snapshot-configuration-before-install',
     [22, 2],
-    'The configuration of a snapshot takes effect before the snapshot is installed, while older entries are being applied.',
+    "A snapshot's configuration takes effect before it is installed, while older entries are being applied.",
     patch(
       'core/follower',
       'if (!r.behaviour.restoresConfigAfterInstall) restoreConfig(r, snapshot);',
@@ -585,7 +585,7 @@ const DURABILITY_MUTANTS: readonly Mutant[] = [
   mutant(
     'second-snapshot-forgotten',
     [22],
-    'When the first of two snapshots is installed, both are taken to be.',
+    'Installing the first of two snapshots marks both as installed.',
     patch(
       'core/replica-log',
       'if (this.#snapshot?.index !== index) return;',
@@ -599,7 +599,7 @@ const TERM_MUTANTS: readonly Mutant[] = [
   mutant(
     'leader-keeps-its-role-in-a-new-term',
     [24],
-    'A leader that sees a higher term takes it over and goes on to lead.',
+    'A leader that sees a higher term adopts it and keeps leading.',
     patch(
       'core/step',
       '} else {\n      r.becomeFollower(m.term, 0);\n    }',
@@ -639,7 +639,7 @@ const TERM_MUTANTS: readonly Mutant[] = [
   mutant(
     'heartbeat-does-not-wake',
     [27],
-    'A follower that lost what was sent to it gets it again only when something new is proposed.',
+    'Lost appends are resent only when something new is proposed.',
     patch('core/leader', "if ((isBehind && isStuck) || pr.state === 'probe') sendAppend(r, pr, true);", ''),
   ),
   mutant(
@@ -661,7 +661,7 @@ const TERM_MUTANTS: readonly Mutant[] = [
   mutant(
     'votes-twice',
     ['general'],
-    'A replica votes for all who ask in one term.',
+    'A replica votes for every candidate in a term.',
     patch('core/voting', '(r.vote === 0 && r.leader === 0) ||', '(r.vote >= 0 && r.leader === 0) ||'),
   ),
   mutant(
@@ -698,7 +698,7 @@ const TERM_MUTANTS: readonly Mutant[] = [
   mutant(
     'transfer-before-caught-up',
     [9, 'general'],
-    'Leadership is handed to a replica that lacks entries, and its log is not compared.',
+    'Leadership is transferred to a replica that lacks entries, without comparing logs.',
     patch(
       'core/leader',
       'if (pr.match === r.log.lastIndex) sendTimeoutNow(r, to);\n  else',
@@ -713,7 +713,7 @@ const TERM_MUTANTS: readonly Mutant[] = [
   mutant(
     'probe-ignores-hint-and-repeats',
     ['general'],
-    'A leader that is refused asks for the same position again.',
+    'A leader probes the same index again after a rejection.',
     patch(
       'core/progress',
       'this.next = Math.max(Math.min(rejected, matchHint + 1), this.match + 1);',

@@ -31,7 +31,7 @@ export const DRIVER_MUTANTS: readonly Mutant[] = [
   mutant(
     'votes-sent-before-sync',
     [16, 20],
-    'The driver sends what must wait for the log together with the rest.',
+    'The driver sends votes and acknowledgements before the log write.',
     patch(
       'driver',
       'for (let i = 0; i < messages.length; i++) this.#send(messages[i]!);',
@@ -48,7 +48,7 @@ export const DRIVER_MUTANTS: readonly Mutant[] = [
   mutant(
     'sync-error-retried',
     [18],
-    'A failed sync is tried again, and its success believed.',
+    'A failed sync is retried, and the retry is trusted.',
     patch(
       'log-storage',
       "if (result === 'error') {",
@@ -110,7 +110,7 @@ export const DRIVER_MUTANTS: readonly Mutant[] = [
   mutant(
     'torn-tail-taken-for-good',
     [19],
-    'Records of the log are read without looking at their checksums.',
+    'Log records are read without verifying checksums.',
     patch(
       'record-codec',
       'checksumOf(bytes, at + 8, end) !== checksum) return undefined;',
@@ -120,7 +120,7 @@ export const DRIVER_MUTANTS: readonly Mutant[] = [
   mutant(
     'tail-not-stored-anew',
     [19, 20],
-    'What was read at the start counts as durable, although a dead process may have written it and not synced it.',
+    'Recovered data counts as durable, although the previous process may not have synced it.',
     patch(
       'log-storage',
       `open(nowMs: number): void {
@@ -151,7 +151,7 @@ function joined(`,
   mutant(
     'applied-index-without-data',
     [21],
-    'The applied index is stored, the data that it stands for are those of the time before.',
+    'The applied index is stored with older data.',
     patch(
       'driver',
       'data: this.map.serialize() };',
@@ -161,7 +161,7 @@ function joined(`,
   mutant(
     'data-without-applied-index',
     [21, 25],
-    'The data are stored, the applied index is that of the time before: entries are applied again after a restart.',
+    'The data is stored with an older applied index, so a restart applies entries again.',
     patch(
       'driver',
       'const snapshot: Snapshot = { index, term: this.#appliedTerm,',
@@ -192,7 +192,7 @@ function joined(`,
   mutant(
     'retry-applied-twice',
     [25],
-    'A write that is tried again takes effect again.',
+    'A retried write is applied again.',
     patch(
       'replicated-map',
       'if (session.outcomes[i] === sequence) return session.outcomes[i + 1]!;',
@@ -202,7 +202,7 @@ function joined(`,
   mutant(
     'sessions-not-in-snapshots',
     [25],
-    'Snapshots hold the data, not what clients have done.',
+    'Snapshots omit the client sessions.',
     patch(
       'replicated-map',
       'const words: number[] = [this.#values.length, ...this.#values, this.#sessions.size];',
@@ -223,7 +223,7 @@ function joined(`,
   mutant(
     'lease-not-checked-after-the-read',
     [8],
-    'The lease is looked at before a read, but not again before its answer.',
+    'The lease is checked before a read but not after it.',
     patch(
       'driver',
       "if (request.read === 'lease' && this.#leaseClock.nowMs(nowMs) >= core.leaseExpiresAtMs)",
@@ -233,7 +233,7 @@ function joined(`,
   mutant(
     'lease-by-monotonic-time-alone',
     [8],
-    'The lease is checked with a clock that stands still while the machine is suspended.',
+    'The lease uses a clock that stops while the machine is suspended.',
     patch(
       'node-clock',
       'return this.#clock.monotonicMs(nowMs) + this.#gainedMs;',
@@ -243,7 +243,7 @@ function joined(`,
   mutant(
     'read-before-applied',
     [6, 7],
-    'A read is answered without waiting until its index is applied.',
+    'A read is served before its index is applied.',
     patch(
       'driver',
       'if (this.appliedIndex >= read.index) this.#scheduleRead(read);',
@@ -253,7 +253,7 @@ function joined(`,
   mutant(
     'stalled-disk-leads-on',
     [26],
-    'A leader whose disk has stalled goes on to send heartbeats.',
+    'A leader with a stalled disk keeps sending heartbeats.',
     patch('driver', 'if (this.#sim.nowMs - busySinceMs > ELECTION_TICKS * TICK_MS) {', 'if (this.#sim.nowMs < 0) {'),
   ),
 ];

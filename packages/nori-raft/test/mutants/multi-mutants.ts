@@ -33,7 +33,7 @@ const DISK_MUTANTS: readonly Mutant[] = [
   mutant(
     'wal-sync-retried',
     [18],
-    'A failed sync is tried again, and its success believed.',
+    'A failed sync is retried, and the retry is trusted.',
     wal(
       'segment-store',
       'await file.datasync();\n    } catch (error) {\n      this.#syncFailure = { error };\n      throw error;',
@@ -72,7 +72,7 @@ const DISK_MUTANTS: readonly Mutant[] = [
   mutant(
     'storage-failure-waited-out',
     [18],
-    'The driver tries a failed write of the log again and again, as on a full disk.',
+    'The driver retries a failed log write forever, as on a full disk.',
     multi(
       'log/log-queue',
       "error instanceof RaftError && error.code === 'RAFT_NO_SPACE';",
@@ -82,7 +82,7 @@ const DISK_MUTANTS: readonly Mutant[] = [
   mutant(
     'node-lives-on-without-its-log',
     [18],
-    'A log that fails while a group is created or removed is not taken for the end.',
+    'A log failure while a group is created or removed does not stop the node.',
     multi(
       'multi-raft',
       "if (error instanceof RaftError && error.code === 'RAFT_STORAGE_FAILED') this.#fail(error);",
@@ -92,19 +92,19 @@ const DISK_MUTANTS: readonly Mutant[] = [
   mutant(
     'wal-checksums-not-looked-at',
     [19],
-    'Records of the log are read without looking at their checksums.',
+    'Log records are read without verifying checksums.',
     wal('record-scanner', "return this.#bad('its checksum does not match');", ''),
   ),
   mutant(
     'wal-tail-not-synced',
     [19, 20],
-    'What a dead process wrote and did not sync counts as durable once it is read.',
+    'Recovered data counts as durable, although the previous process did not sync it.',
     wal('recovery', 'await makeDurable(fs, last, last.endOffset === HEADER_BYTES ? 0 : syncedOffset);', ''),
   ),
   mutant(
     'wal-tail-not-written-anew',
     [18, 19],
-    'What a dead process wrote is synced once more, but after a failed sync there is nothing left to be synced.',
+    'Recovery only syncs the tail again, which does nothing after a failed sync.',
     wal('recovery', 'await rewrite(file, from, segment.endOffset);', 'void from;'),
   ),
   mutant(
@@ -126,7 +126,7 @@ const DISK_MUTANTS: readonly Mutant[] = [
   mutant(
     'wal-damage-taken-for-a-torn-tail',
     [19],
-    'What is damaged in the last segment, and was synced, is dropped with all that follows it.',
+    'Corrupt synced data in the last segment is dropped like a torn tail.',
     wal(
       'segment-verifier',
       'if (isProven()) throw corruptRecord',
@@ -146,7 +146,7 @@ const DISK_MUTANTS: readonly Mutant[] = [
   mutant(
     'log-let-go-before-the-checkpoint',
     [19],
-    'Old segments are dropped before the checkpoint that stands for them is durable.',
+    'Old segments are deleted before their checkpoint is durable.',
     storage(
       'checkpoints',
       'return queue.push(recordParts(head, lists, bodyBytes)',
@@ -156,7 +156,7 @@ const DISK_MUTANTS: readonly Mutant[] = [
   mutant(
     'log-let-go-under-cold-groups',
     [19],
-    'A checkpoint lets go of segments that hold entries of groups which are hardly written.',
+    'A checkpoint deletes segments that hold entries of rarely written groups.',
     storage('checkpoints', 'const needed = this.#oldestNeeded() ?? span;', 'const needed = span;'),
   ),
   mutant(
@@ -171,7 +171,7 @@ const DURABILITY_MUTANTS: readonly Mutant[] = [
   mutant(
     'released-entries-lost',
     ['general'],
-    'Of entries that are on disk alone nothing is read.',
+    'Entries evicted from memory cannot be read back.',
     storage('entries-on-disk', 'if (data.length > 0) readLog(position, data);', 'void readLog;'),
     storage('entries-on-disk', 'if (buffer.length > 0) readLog(start, buffer);', 'void readLog;'),
     storage('entries-on-disk', 'if (crc32c(data) !== this.#number(index, CRC)) {', 'if (data.length < 0) {'),
@@ -179,13 +179,13 @@ const DURABILITY_MUTANTS: readonly Mutant[] = [
   mutant(
     'carried-entries-not-followed',
     ['general'],
-    'Entries that were written once more are looked for where they were.',
+    'Carried entries are read from their old position.',
     storage('group-memory', 'if (index < stored.next) stored.move(index, at);', 'if (index < stored.next) void at;'),
   ),
   mutant(
     'entries-written-before-their-term',
     [16],
-    'Writes that go together lose the term and vote of the earlier one.',
+    'Merged writes lose the term and vote of the earlier one.',
     multi('log/log-queue', 'later.hardState ?? earlier.hardState', 'later.hardState'),
   ),
   mutant(
@@ -197,7 +197,7 @@ const DURABILITY_MUTANTS: readonly Mutant[] = [
   mutant(
     'later-ready-overtakes',
     [17, 20],
-    'What needs no write of its own does not wait for the writes before it.',
+    'A Ready without a write of its own does not wait for earlier writes.',
     multi(
       'log/group-writes',
       'if (this.#unstored.length > 0) this.#unstored = withLast(this.#unstored, { ready, written: false });\n    else this.done(ready);',
@@ -207,7 +207,7 @@ const DURABILITY_MUTANTS: readonly Mutant[] = [
   mutant(
     'one-write-stands-for-all',
     [17, 20],
-    'When a write is durable, those that wait for the next one are taken to be, too.',
+    'One durable write also completes the Readys of the next.',
     multi(
       'log/group-writes',
       'while (this.#unstored.length > 0 && !this.#unstored[0]!.written) this.done(this.#take()!.ready!);',
@@ -217,7 +217,7 @@ const DURABILITY_MUTANTS: readonly Mutant[] = [
   mutant(
     'driver-acknowledges-before-the-write',
     [16, 20],
-    'Votes and acknowledgements go out with the rest, before the write.',
+    'Votes and acknowledgements are sent before the write.',
     multi(
       'log/group-writes',
       'store(ready: Ready, cycle: ReadyCycle): void {',
@@ -247,7 +247,7 @@ const DURABILITY_MUTANTS: readonly Mutant[] = [
   mutant(
     'wal-sync-not-awaited',
     [20],
-    'A write is acknowledged while its sync is under way.',
+    'A write is acknowledged while its sync is in flight.',
     wal(
       'log-writer',
       'else if (!store.isSynced) await this.#sync(group);',
@@ -261,7 +261,7 @@ const STATE_MUTANTS: readonly Mutant[] = [
   mutant(
     'mark-before-the-data',
     [21],
-    'The state machine is told how far it is before it has applied what the mark stands for.',
+    'The state machine receives a mark before it has applied the entries.',
     multi(
       'ready/applier',
       'this.isApplying = true;\n    const results',
@@ -271,7 +271,7 @@ const STATE_MUTANTS: readonly Mutant[] = [
   mutant(
     'snapshot-between-marks',
     [21, 22],
-    'A snapshot is taken in the middle of an application: its data are ahead of its mark.',
+    'A snapshot is taken during an apply, so its data is ahead of its mark.',
     multi('snapshot/group-snapshots', 'if (applier.isApplying) {', 'if (this.#group.failure !== undefined) {'),
   ),
   mutant(
@@ -289,7 +289,7 @@ const STATE_MUTANTS: readonly Mutant[] = [
   mutant(
     'outcomes-not-in-marks',
     [21, 25],
-    'What clients have done is not stored with the marks: after a restart, retries apply again.',
+    'The deduplication table is not stored with marks, so retries apply again after a restart.',
     multi(
       'dedup/exactly-once',
       'return encodeOutcomes({ index, state: this.#table.settled });',
@@ -299,13 +299,13 @@ const STATE_MUTANTS: readonly Mutant[] = [
   mutant(
     'forgotten-clients-trusted',
     [25],
-    'A first copy that arrives after its own retry is applied again, once its client was forgotten.',
+    'A first attempt that arrives after its retry is applied again once its client is evicted.',
     multi('dedup/outcome-table', 'if (sequence <= this.#evictedSequenceOf(client))', 'if (false)'),
   ),
   mutant(
     'outcomes-not-installed',
     [22, 25],
-    'A snapshot brings the state, and leaves what was known of clients.',
+    'Installing a snapshot keeps the old deduplication table.',
     multi(
       'dedup/exactly-once',
       'this.#table = new OutcomeTable(this.#limits, state);\n          this.#markIndex',
@@ -321,7 +321,7 @@ const STATE_MUTANTS: readonly Mutant[] = [
   mutant(
     'log-restarted-before-the-install',
     [22],
-    'The log begins anew behind a snapshot before that is installed: a crash between leaves a gap.',
+    'The log is reset before the snapshot is installed, so a crash in between leaves a gap.',
     multi(
       'snapshot/group-snapshots',
       'await staged.snapshot.install();',
@@ -338,7 +338,7 @@ const STATE_MUTANTS: readonly Mutant[] = [
   mutant(
     'needless-snapshot-refused',
     [22],
-    'A replica that has what a snapshot stands for refuses it, and is offered it for ever.',
+    "A replica that already has a snapshot's state refuses it, and is offered it forever.",
     multi(
       'snapshot/snapshot-receiver',
       "this.#acknowledge(node, chunk, 'complete', 0);",
@@ -363,7 +363,7 @@ const CALL_MUTANTS: readonly Mutant[] = [
   mutant(
     'driver-lease-by-monotonic-time-alone',
     [8],
-    'The driver checks leases with a clock that stands still while the machine is suspended.',
+    "The driver's lease clock stops while the machine is suspended.",
     multi(
       'lease/lease-clock',
       'const aheadMs = this.#clock.now() - this.#wallStartMs - monotonicMs;',
@@ -373,7 +373,7 @@ const CALL_MUTANTS: readonly Mutant[] = [
   mutant(
     'driver-lease-read-before-applied',
     [6, 8],
-    'A read by lease is answered though not all that is committed is applied.',
+    'A lease read is served before all committed entries are applied.',
     multi(
       'lease/freshness',
       '!this.#quiescence.hasAppliedAll || !this.#clock.holds(expiresAtMs)',
@@ -383,7 +383,7 @@ const CALL_MUTANTS: readonly Mutant[] = [
   mutant(
     'driver-read-before-applied',
     [6, 7],
-    'A read is answered when its round is confirmed, without waiting until its index is applied.',
+    'A read is served when its round is confirmed, before its index is applied.',
     multi(
       'requests/read-queue',
       'if (reader.index > index) this.#waiting = withLast(this.#waiting, reader);\n      else ',
@@ -393,7 +393,7 @@ const CALL_MUTANTS: readonly Mutant[] = [
   mutant(
     'proposal-answered-by-another-entry',
     [24, 25],
-    'Whatever is applied at its index is taken for the proposal.',
+    'A proposal resolves with whichever entry is applied at its index.',
     multi('requests/proposal-queue', 'next.index === index && next.term === term', 'next.index === index'),
   ),
 ];
@@ -402,7 +402,7 @@ const NODE_MUTANTS: readonly Mutant[] = [
   mutant(
     'node-without-its-disk-accepted',
     [23],
-    'A node that has lost its disk is talked to as before.',
+    'A node that has lost its disk is still accepted as a peer.',
     patch(
       'tcp/transport-context',
       'return this.options.acceptIncarnation(peer, incarnation, this.#incarnations.get(peer));',
@@ -427,7 +427,7 @@ const NODE_MUTANTS: readonly Mutant[] = [
   mutant(
     'tombstone-not-in-checkpoints',
     [23],
-    'Checkpoints leave out what was removed.',
+    'Checkpoints omit tombstones.',
     storage(
       'checkpoints',
       'for (const [groupId, replicaId] of tombstones) all.push({ groupId, replicaId, group: undefined });',
@@ -452,7 +452,7 @@ const NODE_MUTANTS: readonly Mutant[] = [
   mutant(
     'removed-group-still-written',
     [23, 'general'],
-    'What a removed group had to store is handed to the log, which does not know it any more.',
+    'Queued writes of a removed group are passed to the log.',
     multi(
       'log/log-queue',
       'if (groups.every((group) => group?.failure === undefined)) return writes;',
@@ -462,7 +462,7 @@ const NODE_MUTANTS: readonly Mutant[] = [
   mutant(
     'stored-groups-as-of-the-start',
     [23, 'general'],
-    'A group that was found at the start and removed since cannot be created anew.',
+    'A recovered group cannot be recreated after its removal.',
     multi('multi-raft', 'this.#stored.set(groupId, { groupId, replicaId, removed: true });', ''),
   ),
   mutant(
@@ -478,19 +478,19 @@ const NODE_MUTANTS: readonly Mutant[] = [
   mutant(
     'stalled-disk-leads',
     [26],
-    'A node whose disk stands still goes on to send heartbeats and votes.',
+    'A node with a stalled disk keeps sending heartbeats and votes.',
     multi('log/disk-state', 'this.#stalled === undefined && this.#noSpace', 'this.#noSpace'),
   ),
   mutant(
     'stalled-disk-not-noticed',
     [26],
-    'The log does not tell that a write has been under way for long.',
+    'The log does not report a stalled write.',
     storage('append-queue', 'return this.#batch[0]?.startedMs;', 'return undefined;'),
   ),
   mutant(
     'stalled-disk-replicates',
     [26],
-    'A leader whose disk stands still sends no heartbeats, but takes and sends entries, which keep it in office as well.',
+    'A leader with a stalled disk sends no heartbeats, but its appends keep it in office.',
     multi(
       'group-driver',
       "const LIVENESS_MESSAGES: ReadonlySet<string> = new Set([\n  'append',",
@@ -501,7 +501,7 @@ const NODE_MUTANTS: readonly Mutant[] = [
   mutant(
     'full-disk-leads',
     [26, 'general'],
-    'A node whose disk is full goes on to lead, though it cannot store anything.',
+    'A node with a full disk keeps leading.',
     multi('log/disk-state', ' && this.#noSpace === undefined;\n  }', ';\n  }'),
   ),
 ];
@@ -511,7 +511,7 @@ const REST_MUTANTS: readonly Mutant[] = [
   mutant(
     'rest-round-as-of-the-last',
     [8],
-    'A round that was answered at rest counts from the last round on, not from when it was sent.',
+    "A round acknowledged while quiesced counts from the latest round's start instead of its own.",
     multi(
       'quiescence/quiescence-table',
       'this.#startsMs.slice(-rounds),',
@@ -521,7 +521,7 @@ const REST_MUTANTS: readonly Mutant[] = [
   mutant(
     'rest-answers-to-any-round',
     [8],
-    'A leader at rest takes an answer to an earlier round for one to the latest.',
+    'A quiesced leader counts a response to an earlier round for the latest one.',
     multi(
       'quiescence/quiescence-table',
       'if (m.context > this.#followers[at + ACKED_ROUND]!) this.#followers[at + ACKED_ROUND] = m.context;',
@@ -531,19 +531,19 @@ const REST_MUTANTS: readonly Mutant[] = [
   mutant(
     'rest-heard-nothing',
     [8, 10],
-    'A follower that is woken is not told of the heartbeats that it has answered at rest.',
+    'A woken follower does not learn of the heartbeats acknowledged for it.',
     multi('quiescence/quiescible-core', 'if (heard !== undefined) {', 'if (heard !== undefined && heard.tick < 0) {'),
   ),
   mutant(
     'rest-commit-not-compared',
     ['general'],
-    'A follower at rest goes on resting when the leader tells of a later commit index.',
+    'A follower stays quiesced when the commit index advances.',
     multi('quiescence/quiescence-table', ' || m.commit !== rows[row + COMMIT]) return false;', ') return false;'),
   ),
   mutant(
     'rest-before-all-hold-all',
     ['general'],
-    'A leader rests though a follower lacks entries, which are not sent again.',
+    'A leader quiesces although a follower lacks entries, which are then not resent.',
     patch(
       'core/quiescence',
       "pr.state !== 'replicate' || pr.match !== last || pr.isPaused",
@@ -553,7 +553,7 @@ const REST_MUTANTS: readonly Mutant[] = [
   mutant(
     'rest-heard-with-a-stalled-disk',
     [26],
-    'Replicas at rest send heartbeats and answers though the disk of their node stands still.',
+    'Quiesced replicas send heartbeats and responses although their disk is stalled.',
     multi('quiescence/quiescence-table', 'if (canSend) this.#sendRound(', 'this.#sendRound('),
     multi('quiescence/quiescence-table', 'if (canSend) this.#respond(node, m);', 'this.#respond(node, m);'),
   ),
@@ -564,7 +564,7 @@ const STALENESS_MUTANTS: readonly Mutant[] = [
   mutant(
     'staleness-without-a-lease',
     ['general'],
-    'What a leader says counts as the latest there is, though another one may lead.',
+    'A heartbeat counts as current although its sender has no lease.',
     multi(
       'quiescence/quiescence-table',
       'const isCurrent = leaseNowMs + WALL_STEP_MS < this.leaseExpiresAtMs(slot);',
@@ -575,19 +575,19 @@ const STALENESS_MUTANTS: readonly Mutant[] = [
   mutant(
     'staleness-of-a-part',
     ['general'],
-    'A follower that lacks entries takes the commit index that it is told, which is as far as it has them, for the latest there is.',
+    'A heartbeat counts as current although its commit index is capped at what the follower holds.',
     multi('lease/freshness', 'if (commit !== core.commitIndex || ', 'if ('),
   ),
   mutant(
     'staleness-before-it-is-applied',
     ['general'],
-    'What is committed counts before it is applied.',
+    'Committed entries count towards freshness before they are applied.',
     multi('lease/freshness', ' || this.#quiescence.peek.appliedIndex < this.#dueIndex) return;', ') return;'),
   ),
   mutant(
     'staleness-as-of-the-receipt',
     ['general'],
-    'A heartbeat counts from when it arrived on, however long it was on its way.',
+    "A heartbeat's age is measured from its arrival, ignoring its time in flight.",
     multi(
       'lease/echo-clock',
       'return ms >= 0 && ms <= this.#clock.leaseNowMs() ? ms : undefined;',

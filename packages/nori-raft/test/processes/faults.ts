@@ -4,9 +4,9 @@ import { pause } from './map-client.js';
 import { NUMBERS, type ProcessCluster } from './process-cluster.js';
 
 /** Injects a fault, reports its name, and undoes it after a while. */
-type Misfortune = (cluster: ProcessCluster, rng: Rng, tell: (what: string) => void) => Promise<void>;
+type InjectedFault = (cluster: ProcessCluster, rng: Rng, tell: (what: string) => void) => Promise<void>;
 
-const killed: Misfortune = async (cluster, rng, tell) => {
+const killed: InjectedFault = async (cluster, rng, tell) => {
   const all = rng.chance(0.2);
   const numbers = all ? NUMBERS : [rng.pick(NUMBERS)];
   tell(`kill ${numbers.join(', ')}`);
@@ -15,7 +15,7 @@ const killed: Misfortune = async (cluster, rng, tell) => {
   await Promise.all(numbers.map((number) => cluster.startNode(number)));
 };
 
-const killedForLong: Misfortune = async (cluster, rng, tell) => {
+const killedForLong: InjectedFault = async (cluster, rng, tell) => {
   const number = rng.pick(NUMBERS);
   tell(`kill ${number} for long`);
   await cluster.kill(number);
@@ -23,7 +23,7 @@ const killedForLong: Misfortune = async (cluster, rng, tell) => {
   await cluster.startNode(number);
 };
 
-const stopped: Misfortune = async (cluster, rng, tell) => {
+const stopped: InjectedFault = async (cluster, rng, tell) => {
   const node = rng.pick(NUMBERS);
   tell(`stop ${node}`);
   const process = cluster.node(node)!;
@@ -32,7 +32,7 @@ const stopped: Misfortune = async (cluster, rng, tell) => {
   process.signal('SIGCONT');
 };
 
-const diskStalls: Misfortune = async (cluster, rng, tell) => {
+const diskStalls: InjectedFault = async (cluster, rng, tell) => {
   const number = rng.pick(NUMBERS);
   tell(`stall the disk of ${number}`);
   await cluster.node(number)!.request({ f: 'disk', mode: 'stalled' }, 2000);
@@ -40,7 +40,7 @@ const diskStalls: Misfortune = async (cluster, rng, tell) => {
   await cluster.node(number)!.request({ f: 'disk', mode: 'fine' }, 2000);
 };
 
-const diskIsFull: Misfortune = async (cluster, rng, tell) => {
+const diskIsFull: InjectedFault = async (cluster, rng, tell) => {
   const number = rng.pick(NUMBERS);
   tell(`fill the disk of ${number}`);
   await cluster.node(number)!.request({ f: 'disk', mode: 'full' }, 2000);
@@ -48,7 +48,7 @@ const diskIsFull: Misfortune = async (cluster, rng, tell) => {
   await cluster.node(number)!.request({ f: 'disk', mode: 'fine' }, 2000);
 };
 
-const diskFails: Misfortune = async (cluster, rng, tell) => {
+const diskFails: InjectedFault = async (cluster, rng, tell) => {
   const number = rng.pick(NUMBERS);
   tell(`fail the disk of ${number}`);
   await cluster.failDisk(number, 1500);
@@ -56,14 +56,14 @@ const diskFails: Misfortune = async (cluster, rng, tell) => {
   await cluster.startNode(number);
 };
 
-const transferred: Misfortune = async (cluster, rng, tell) => {
+const transferred: InjectedFault = async (cluster, rng, tell) => {
   const [from, to] = [rng.pick(NUMBERS), rng.pick(NUMBERS)];
   const group = rng.int(cluster.groups);
   tell(`transfer group ${group} from ${from} to ${to}`);
   await cluster.node(from)!.request({ f: 'transfer', group, to }, 1000);
 };
 
-const nodeIsCutOff: Misfortune = async (cluster, rng, tell) => {
+const nodeIsCutOff: InjectedFault = async (cluster, rng, tell) => {
   const number = rng.pick(NUMBERS);
   const mode = rng.pick(['held', 'cut'] as const);
   tell(`links of ${number} are ${mode}`);
@@ -72,7 +72,7 @@ const nodeIsCutOff: Misfortune = async (cluster, rng, tell) => {
   for (const link of cluster.linksOf(number)) link.mode = 'open';
 };
 
-const oneWay: Misfortune = async (cluster, rng, tell) => {
+const oneWay: InjectedFault = async (cluster, rng, tell) => {
   const [from, to] = rng.shuffle(NUMBERS);
   const mode = rng.pick(['held', 'cut'] as const);
   tell(`the link from ${from} to ${to} is ${mode}`);
@@ -82,13 +82,13 @@ const oneWay: Misfortune = async (cluster, rng, tell) => {
   link.mode = 'open';
 };
 
-const reset: Misfortune = async (cluster, rng, tell) => {
+const reset: InjectedFault = async (cluster, rng, tell) => {
   const number = rng.pick(NUMBERS);
   tell(`reset the links of ${number}`);
   for (const link of cluster.linksOf(number)) link.reset();
 };
 
-const slow: Misfortune = async (cluster, rng, tell) => {
+const slow: InjectedFault = async (cluster, rng, tell) => {
   const number = rng.pick(NUMBERS);
   const delayMs = rng.range(5, 250);
   tell(`links of ${number} are slower by ${delayMs} ms`);
@@ -97,19 +97,19 @@ const slow: Misfortune = async (cluster, rng, tell) => {
   for (const link of cluster.linksOf(number)) link.delayMs = 0;
 };
 
-const OF_NODES: readonly Misfortune[] = [
+const OF_NODES: readonly InjectedFault[] = [
   ...[killed, killed, killedForLong, stopped, stopped, diskStalls, diskStalls, diskIsFull, diskFails, transferred],
 ];
-const OF_LINKS: readonly Misfortune[] = [nodeIsCutOff, nodeIsCutOff, oneWay, oneWay, reset, slow];
+const OF_LINKS: readonly InjectedFault[] = [nodeIsCutOff, nodeIsCutOff, oneWay, oneWay, reset, slow];
 
 /** Injects faults until `untilMs` on `performance.now()`, and lets each run to its end. */
-export async function misfortunes(
+export async function injectFaults(
   cluster: ProcessCluster,
   rng: Rng,
   untilMs: number,
   tell: (what: string) => void,
 ): Promise<void> {
-  const series = async (kinds: readonly Misfortune[], own: Rng) => {
+  const series = async (kinds: readonly InjectedFault[], own: Rng) => {
     while (performance.now() < untilMs) {
       await pause(own.range(100, 1500));
       await own.pick(kinds)(cluster, own, tell);

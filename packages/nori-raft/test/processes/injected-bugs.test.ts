@@ -42,37 +42,33 @@ async function leaderOf(one: ProcessCluster): Promise<number> {
 test.each([
   [undefined, 'linearizable'],
   ['read-without-check', 'not-linearizable'],
-] as const)(
-  'reads at a node that is cut off, with the mistake "%s", are %s',
-  { timeout: 60_000 },
-  async (bug, expected) => {
-    const { cluster: one, client } = await begin(bug);
-    const cutOff = await leaderOf(one);
-    for (const link of one.linksOf(cutOff)) link.mode = 'held';
-    client.patienceMs = 10_000;
-    expect(await client.write(0, { f: 'put', key: 'x', value: 'new' })).toBe(true);
-    client.patienceMs = bug === undefined ? 300 : 10_000;
-    expect(await client.read(0, 'x', 'lease', cutOff)).toBe(bug === undefined ? undefined : 'old');
-    expect(verdictOn(client)).toBe(expected);
-  },
-);
+] as const)('reads at a partitioned node, with the bug "%s", are %s', { timeout: 60_000 }, async (bug, expected) => {
+  const { cluster: one, client } = await begin(bug);
+  const cutOff = await leaderOf(one);
+  for (const link of one.linksOf(cutOff)) link.mode = 'held';
+  client.timeoutMs = 10_000;
+  expect(await client.write(0, { f: 'put', key: 'x', value: 'new' })).toBe(true);
+  client.timeoutMs = bug === undefined ? 300 : 10_000;
+  expect(await client.read(0, 'x', 'lease', cutOff)).toBe(bug === undefined ? undefined : 'old');
+  expect(verdictOn(client)).toBe(expected);
+});
 
 test.each([
   [undefined, 'linearizable'],
   ['acknowledge-before-write', 'not-linearizable'],
 ] as const)(
-  'what a node took that could write and send nothing, with the mistake "%s", is %s',
+  'writes accepted by a node that could neither store nor send, with the bug "%s", are %s',
   async (bug, expected) => {
     const { cluster: one, client } = await begin(bug);
     const leader = await leaderOf(one);
     for (const link of one.linksOf(leader)) link.mode = 'cut';
     await one.node(leader)!.request({ f: 'disk', mode: 'stalled' }, 5000);
-    client.patienceMs = bug === undefined ? 300 : 10_000;
+    client.timeoutMs = bug === undefined ? 300 : 10_000;
     const written = await client.write(0, { f: 'put', key: 'x', value: 'new' }, leader);
     expect(written).toBe(bug === undefined ? undefined : true);
     await Promise.all(NUMBERS.map((number) => one.kill(number)));
     await one.heal();
-    client.patienceMs = 10_000;
+    client.timeoutMs = 10_000;
     expect(await client.read(0, 'x', 'index')).toBe('old');
     expect(verdictOn(client)).toBe(expected);
   },

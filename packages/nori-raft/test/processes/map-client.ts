@@ -11,7 +11,7 @@ export type MapOperation = Operation<RegisterInput, RegisterOutput>;
 const ATTEMPT_MS = 500;
 
 /** Errors that guarantee no effect, so the call can be retried elsewhere or later. */
-const WORTH_ANOTHER_TRY: ReadonlySet<string> = new Set([
+const RETRYABLE: ReadonlySet<string> = new Set([
   'RAFT_NOT_LEADER',
   'RAFT_BUSY',
   'RAFT_NO_SPACE',
@@ -30,7 +30,7 @@ export const freshValue = (): string => `v${++values}`;
 export class MapClient {
   readonly history: MapOperation[] = [];
   /** How long a call is tried. */
-  patienceMs = 8000;
+  timeoutMs = 8000;
   readonly #cluster: ProcessCluster;
   readonly #rng: Rng;
   readonly #process: number;
@@ -66,7 +66,7 @@ export class MapClient {
         else if (outcome.status !== 'unknown') throw new Error(`A write was answered "${outcome.status}".`);
         break;
       }
-      if (performance.now() - callAt > this.patienceMs) break;
+      if (performance.now() - callAt > this.timeoutMs) break;
       await this.#lookElsewhere(group, node, reply?.failure);
     }
     request.resolve();
@@ -85,7 +85,7 @@ export class MapClient {
         this.#record({ f: 'get', key }, reply.value ?? undefined, callAt);
         return reply.value;
       }
-      if (performance.now() - callAt > this.patienceMs) break;
+      if (performance.now() - callAt > this.timeoutMs) break;
       await this.#lookElsewhere(group, asked, reply?.failure);
     }
     this.#record({ f: 'get', key }, FAILED, callAt);
@@ -93,7 +93,7 @@ export class MapClient {
   }
 
   async #lookElsewhere(group: number, asked: number, failure?: { code: string; message: string; leader: number }) {
-    if (failure !== undefined && !WORTH_ANOTHER_TRY.has(failure.code)) {
+    if (failure !== undefined && !RETRYABLE.has(failure.code)) {
       throw new Error(`A node answered ${failure.code}: ${failure.message}`);
     }
     const leader = failure?.leader ?? 0;

@@ -6,7 +6,7 @@
 // This runs 100 rounds of 12 s of faults.
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
-import { misfortunes } from './faults.js';
+import { injectFaults } from './faults.js';
 import { expectLinearizable, historyOf } from './judge.js';
 import { freshValue, MapClient, type MapOperation, pause } from './map-client.js';
 import { NUMBERS, ProcessCluster } from './process-cluster.js';
@@ -122,7 +122,7 @@ async function readsOf(cluster: ProcessCluster): Promise<string> {
   return `of the running processes ${lease} reads by lease, ${index} by index, ${snapshots} snapshots installed`;
 }
 
-test('three processes answer linearizably and lose nothing, whatever befalls them', {
+test('three processes stay linearizable and lose nothing under random faults', {
   timeout: 60_000 + ROUNDS * 60_000,
 }, async () => {
   const seed = seedFromEnv();
@@ -144,7 +144,7 @@ test('three processes answer linearizably and lose nothing, whatever befalls the
       const watch = new Watch(cluster);
       // On a busy machine it takes longer than the faults do.
       const isDone = () => isHealed && isEnough(count(historyOf(...clients), keys));
-      const bad = misfortunes(cluster, rng.fork(), untilMs, tell).then(async () => {
+      const bad = injectFaults(cluster, rng.fork(), untilMs, tell).then(async () => {
         await cluster.heal();
         tell('healed');
         isHealed = true;

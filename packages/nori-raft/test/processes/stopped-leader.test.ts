@@ -17,16 +17,16 @@ afterEach(async () => {
   cluster = undefined;
 });
 
-test('a leader that was stopped while others took over answers no read with what it last knew', {
+test('a leader that was paused while another took over serves no stale read', {
   timeout: 90_000,
 }, async () => {
   cluster = await ProcessCluster.start({ groups: 1, clockRates: [0.96, 1.04, 1.04] });
   const one = cluster;
   const rng = new Rng(1);
   const writer = new MapClient(one, rng.fork(), 0);
-  writer.patienceMs = 20_000;
+  writer.timeoutMs = 20_000;
   const readers = Array.from({ length: READERS }, (_, i) => new MapClient(one, rng.fork(), i + 1));
-  for (const reader of readers) reader.patienceMs = 0;
+  for (const reader of readers) reader.timeoutMs = 0;
   for (let round = 0; round < ROUNDS; round++) {
     await writer.write(0, { f: 'put', key: 'x', value: freshValue() });
     // It is led by the first node again, in a while, since that is preferred.

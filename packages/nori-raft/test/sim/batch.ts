@@ -95,7 +95,7 @@ export function testSeeds(part: number, parts: number): void {
       for (let i = at; i < until; i++) add(totals, mustPass(first + i));
     });
   }
-  test('together these seeds have met every fault, and done enough between them', () => {
+  test('the seeds cover every fault and enough activity', () => {
     if (totals.seeds < mine) throw new Error('Some seeds failed.');
     if (totals.seeds >= 100) expectCoverage(totals);
   });

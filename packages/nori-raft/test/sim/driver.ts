@@ -29,7 +29,7 @@ export const LEASE = { electionTimeoutMinMs: 1000, electionTimeoutMaxMs: 2400 };
 const READIES_MAX = 1000;
 
 /** Messages that make this node appear alive. They are not sent while the disk is stalled. */
-const SIGNS_OF_LIFE: ReadonlySet<string> = new Set([
+const LIVENESS_MESSAGES: ReadonlySet<string> = new Set([
   'append',
   'heartbeat',
   'snapshot',
@@ -314,7 +314,7 @@ export class Driver implements LogOwner {
 
   #send(message: Message): void {
     const { busySinceMs } = this.storage;
-    if (busySinceMs !== undefined && SIGNS_OF_LIFE.has(message.type)) {
+    if (busySinceMs !== undefined && LIVENESS_MESSAGES.has(message.type)) {
       if (this.#sim.nowMs - busySinceMs > ELECTION_TICKS * TICK_MS) {
         if (message.type === 'snapshot') this.#report('snapshot', message.to, 1);
         return;

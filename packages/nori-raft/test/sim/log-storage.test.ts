@@ -92,7 +92,7 @@ const snapshotAt = (index: number, term = 1): Snapshot => ({
   data: new Uint8Array(700).fill(index),
 });
 
-test('what was reported survives a power failure, and is followed by nothing but whole records', () => {
+test('reported records survive a power failure, followed only by complete records', () => {
   let torn = 0;
   for (let seed = 0; seed < 200; seed++) {
     const bench = new Bench(seed);
@@ -115,7 +115,7 @@ test('what was reported survives a power failure, and is followed by nothing but
   expect(torn).toBeGreaterThan(10);
 });
 
-test('a log goes on behind a torn tail, and what is left of that tail never comes back', () => {
+test('a log continues after a torn tail, whose remains never reappear', () => {
   for (let seed = 0; seed < 100; seed++) {
     const bench = new Bench(seed);
     bench.append({ entries: [entry(1)] });
@@ -171,7 +171,7 @@ test('a compaction leaves the old log or the new one, wherever the power fails',
   }
 });
 
-test('after an error of the disk nothing is reported any more', () => {
+test('nothing is reported after a disk error', () => {
   for (const operation of ['write', 'sync'] as const) {
     const bench = new Bench(3);
     bench.disk.failNext(operation);
@@ -187,7 +187,7 @@ test('after an error of the disk nothing is reported any more', () => {
   }
 });
 
-test('lazy records are reported at once when nothing is under way, and written with the next that is not', () => {
+test('lazy records are reported at once when idle, and written with the next synced record', () => {
   const bench = new Bench(4);
   bench.start(true);
   bench.append({ hardState: { term: 0, vote: 0, commit: 0 } }, false);
@@ -203,7 +203,7 @@ test('lazy records are reported at once when nothing is under way, and written w
   expect(bench.storage.lastIndex()).toBe(1);
 });
 
-test('corruption in the middle is refused, and names its place', () => {
+test('corruption in the middle is rejected with its offset', () => {
   const parts: Uint8Array[] = [];
   let previousChecksum = 0;
   let end = 0;

@@ -7,7 +7,7 @@ const write = (client: number, sequence: number, value: number, floor = 0): Comm
   ...{ client, sequence, floor },
 });
 
-test('a write that is retried takes effect once and answers as the first time', () => {
+test('a retried write is applied once and returns its first result', () => {
   const map = new ReplicatedMap();
   expect(map.apply(write(1, 1, 10))).toBe(0);
   expect(map.apply(write(2, 1, 20))).toBe(10);
@@ -22,7 +22,7 @@ test('a write below the floor is refused, and changes nothing', () => {
   expect(map.get(1)).toBe(10);
 });
 
-test('sessions are part of what is stored, and the hash tells states apart', () => {
+test('sessions are stored, and the hash distinguishes states', () => {
   const seed = seedFromEnv();
   const rng = new Rng(seed);
   const map = new ReplicatedMap();
@@ -54,7 +54,7 @@ test('commands survive their encoding, with and without padding', () => {
   for (const padding of [0, 1, 500]) expect(decodeCommand(encodeCommand(command, padding))).toEqual(command);
 });
 
-test('the model takes an answer only if it is the value before', () => {
+test('the model accepts only the previous value as a result', () => {
   const input = { f: 'cas', key: 1, value: 7, expected: 5 } as const;
   expect(mapModel.step(5, input, 5)).toBe(7);
   expect(mapModel.step(6, input, 6)).toBe(6);

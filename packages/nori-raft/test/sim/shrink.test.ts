@@ -25,7 +25,7 @@ function firstFailure(coreClass: typeof RaftCore, ...kinds: string[]): number {
   throw new Error(`No seed finds ${kinds.join(' or ')}.`);
 }
 
-test('a core that acknowledges before it is durable is found, and shrinks to next to nothing', {
+test('a core that acknowledges before durability is caught, and shrinks to a small plan', {
   timeout: 120_000,
 }, () => {
   const seed = firstFailure(HastyCore, 'undurable-vote');
@@ -38,7 +38,7 @@ test('a core that acknowledges before it is durable is found, and shrinks to nex
   expect(text).toMatch(/votes for \d in term 2 with vote for 0 in term 1 on its disk/);
 });
 
-test('a core with leases that never end is found, and shrinks', { timeout: 120_000 }, () => {
+test('a core whose leases never expire is caught, and shrinks', { timeout: 120_000 }, () => {
   const seed = firstFailure(OverconfidentCore, 'lease', 'stale-read', 'not-linearizable');
   const before = runSeed(seed, { coreClass: OverconfidentCore });
   const shrunk = shrink(seed, { coreClass: OverconfidentCore });

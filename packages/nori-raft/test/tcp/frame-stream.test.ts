@@ -31,7 +31,7 @@ test('frames come out as they went in, however the stream is cut', () => {
   }
 });
 
-test('signs of life are no frames', () => {
+test('keepalives are not delivered as frames', () => {
   const seen: Uint8Array[] = [];
   const reader = new FrameStreamReader(10, (frame) => seen.push(frame));
   const zeros = new Uint8Array(4);
@@ -51,7 +51,7 @@ test.each([11, 0x7fff_ffff, 0xffff_ffff])(
   },
 );
 
-test('the rest of a chunk is forgotten when nobody wants it any more', () => {
+test('the rest of a chunk is discarded once it is not wanted', () => {
   const seen: number[] = [];
   const reader = new FrameStreamReader(10, (frame) => seen.push(frame[0]!));
   reader.push(bytesOf([Uint8Array.of(1), Uint8Array.of(2), Uint8Array.of(3)]), () => seen.length < 2);

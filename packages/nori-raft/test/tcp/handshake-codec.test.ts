@@ -12,14 +12,14 @@ function body(bytes: Uint8Array): Uint8Array {
   return bytes.subarray(11);
 }
 
-test('a hello has the bytes that the format says', () => {
+test('a hello matches the documented format', () => {
   const bytes = Buffer.from(encodeHello(hello)).toString('hex');
   expect(bytes).toBe(
     `${Buffer.from('NORIPEER').toString('hex')}01${'0c00'}02${'0163'}${'026e31'}${'026e32'}${'02c3bc'}`,
   );
 });
 
-test('what is encoded decodes', () => {
+test('round-trips', () => {
   expect(decodeHello(body(encodeHello(hello)))).toEqual(hello);
   const reply = { verdict: 'incarnation', clusterId: '', nodeId: 'n2', incarnation: 'x', detail: 'why' } as const;
   expect(decodeReply(body(encodeReply(reply)))).toEqual(reply);
@@ -32,7 +32,7 @@ test('a detail that is too long is cut between characters', () => {
   expect(decoded.detail.length).toBeGreaterThan(100);
 });
 
-test('messages are put together from any pieces, and what follows is kept', () => {
+test('messages are reassembled from any chunks, and following bytes are kept', () => {
   const bytes = Uint8Array.from([...encodeHello(hello), 1, 2, 3]);
   for (let cut = 0; cut <= bytes.length; cut++) {
     const reader = new HandshakeReader();
@@ -43,13 +43,13 @@ test('messages are put together from any pieces, and what follows is kept', () =
   }
 });
 
-test('what is no handshake is noticed at its first byte, or its length', () => {
+test('a non-handshake is detected at its first byte or its length', () => {
   expect(new HandshakeReader().push(Buffer.from('G'))).toBe('bad');
   expect(new HandshakeReader().push(Buffer.from('NORIPEEK'))).toBe('bad');
   expect(new HandshakeReader().push(Buffer.from('NORIPEER\x01\x01\x08'))).toBe('bad');
 });
 
-test('damaged bodies are never anything but undefined, or strings', () => {
+test('corrupt bodies decode to undefined or to strings', () => {
   const rng = new Rng(seed);
   for (let round = 0; round < 5000; round++) {
     const bytes = body(encodeHello(hello)).slice(0, rng.chance(0.3) ? rng.int(13) : 12);
@@ -68,9 +68,12 @@ test.each([
   expect(parsePeerAddress(text)).toEqual(address);
 });
 
-test.each(['', 'host', 'host:', ':1', '::1:1', 'host:99999', 'a:b:1', '[]:1', 'host:-1'])('"%s" is none', (text) => {
-  expect(() => parsePeerAddress(text)).toThrow(expect.objectContaining({ code: 'RAFT_INVALID_OPTION' }));
-});
+test.each(['', 'host', 'host:', ':1', '::1:1', 'host:99999', 'a:b:1', '[]:1', 'host:-1'])(
+  '"%s" is not an address',
+  (text) => {
+    expect(() => parsePeerAddress(text)).toThrow(expect.objectContaining({ code: 'RAFT_INVALID_OPTION' }));
+  },
+);
 
 test.each([
   { nodeId: '' },

@@ -64,7 +64,7 @@ describe('frames', () => {
     expect(bytesReceived).toBe(sent.reduce((sum, frame) => sum + frame.length + 4, 0));
   });
 
-  test('that are sent while one is being written go together', async () => {
+  test('sent during a write are batched', async () => {
     const [a, b] = [new TestNode('a'), new TestNode('b')];
     await startNodes(a, b);
     const write = vi.spyOn(Socket.prototype, 'write');
@@ -103,14 +103,14 @@ describe('frames', () => {
     expect(numberOf(frame)).toBe(7);
   });
 
-  test('to nobody are dropped and counted', async () => {
+  test('to an unknown peer are dropped and counted', async () => {
     const a = await new TestNode('a').start();
     expect(a.transport.send('b', 'bulk', numbered(1))).toBe(false);
     expect(a.events.items).toEqual([{ type: 'dropped', peer: 'b', lane: 'bulk', bytes: 4, reason: 'unknown-peer' }]);
     expect(a.transport.counters.framesDropped).toBe(1);
   });
 
-  test('that are empty or too large are a mistake of the caller', async () => {
+  test('that are empty or too large throw RAFT_MISUSE', async () => {
     const a = await new TestNode('a', { frameBytesMax: 100 }).start();
     for (const length of [0, 101]) {
       const send = () => a.transport.send('b', 'bulk', new Uint8Array(length));
@@ -118,7 +118,7 @@ describe('frames', () => {
     }
   });
 
-  test('that the peer does not read wait in a bounded queue; what is over it is dropped, what was accepted arrives', async () => {
+  test('wait in a bounded queue while the peer does not read; accepted ones arrive, the rest are dropped', async () => {
     const limits = { frameBytesMax: 100_000, bulkQueueBytesMax: 1_000_000 };
     const [a, b] = [new TestNode('a', limits), new TestNode('b', limits)];
     await startNodes(a, b);
@@ -160,7 +160,7 @@ describe('connections', () => {
     expect(numberOf((await a.frames.find(() => true)).frame)).toBe(3);
   });
 
-  test('are tried again, less and less often, while nobody listens', async () => {
+  test('are retried with backoff while the peer is down', async () => {
     const place = await new TestNode('b').start();
     const { address } = place;
     await place.transport.close();
@@ -183,7 +183,7 @@ describe('connections', () => {
     await a.connectedTo('b');
   });
 
-  test('are made at once when the peer shows that it is back', async () => {
+  test('are redialled at once when the peer connects', async () => {
     const [a, b] = [new TestNode('a', { retryDelayMinMs: 1e9, retryDelayMaxMs: 1e9 }), new TestNode('b')];
     await a.start();
     const place = await new TestNode('x').start();
@@ -225,7 +225,7 @@ describe('connections', () => {
     expect(numberOf((await moved.frames.find(() => true)).frame)).toBe(5);
   });
 
-  test('are refused a list with a wrong address, and nothing changes', async () => {
+  test('are unchanged when setPeers rejects an invalid address', async () => {
     const [a, b] = [new TestNode('a'), new TestNode('b')];
     await startNodes(a, b);
     const wrong = () => a.transport.setPeers(new Map([['c', 'nowhere']]));
@@ -249,7 +249,7 @@ describe('connections', () => {
     await b.connectedTo('a');
   });
 
-  test('that a node makes anew replace its old ones', async () => {
+  test('replace the older ones of the same node', async () => {
     const a = await new TestNode('a').start();
     a.transport.setPeers(new Map([['b', DEAD]]));
     const first = await dialAs('b', a);
@@ -261,7 +261,7 @@ describe('connections', () => {
     expect((await a.frames.find(() => true)).frame).toEqual(Uint8Array.of(42));
   });
 
-  test('to a peer that has fallen silent are given up', async () => {
+  test('to a silent peer are closed', async () => {
     const server = await BareServer.listen();
     const a = new TestNode('a', { lifeIntervalMs: 5 });
     a.transport.setPeers(new Map([['b', server.address]]));
@@ -273,7 +273,7 @@ describe('connections', () => {
     await a.unreachable.find((peer) => peer === 'b');
   });
 
-  test('from a peer that has fallen silent are given up', async () => {
+  test('from a silent peer are closed', async () => {
     const a = await new TestNode('a', { lifeIntervalMs: 5 }).start();
     a.transport.setPeers(new Map([['b', DEAD]]));
     const bare = await dialAs('b', a);
@@ -325,7 +325,7 @@ describe('a handshake is refused, and both sides know why,', () => {
     });
   });
 
-  test('when the node is not the one that was meant', async () => {
+  test('when the node is not the expected one', async () => {
     const { out, into } = await refusal(new TestNode('a'), new TestNode('c'));
     expect(out).toMatchObject({ by: 'peer', peer: 'b', reason: 'wrong-node' });
     expect(into).toMatchObject({ by: 'us', peer: 'a', reason: 'wrong-node', detail: 'this is "c", not "b"' });
@@ -361,7 +361,7 @@ describe('a handshake is refused, and both sides know why,', () => {
     expect(await blank.event('refused', { direction: 'out' })).toMatchObject({ by: 'peer', reason: 'incarnation' });
   });
 
-  test('unless the node is told that another log is all right', async () => {
+  test('unless acceptIncarnation accepts the other log', async () => {
     const asked: unknown[] = [];
     const acceptIncarnation = (...values: unknown[]) => asked.push(values) > 0;
     const [a, b] = [new TestNode('a', { acceptIncarnation }), new TestNode('b')];
@@ -390,7 +390,7 @@ describe('a handshake is refused, and both sides know why,', () => {
     await twin.connectedTo('a');
   });
 
-  test('when the version of whoever dials is unknown', async () => {
+  test("when the dialler's version is unknown", async () => {
     const b = new TestNode('b');
     b.transport.setPeers(nowhere);
     await b.start();
@@ -430,7 +430,7 @@ describe('a handshake is refused, and both sides know why,', () => {
     ['malformed', () => Buffer.from('HTTP/1.1 400 Bad Request')],
     ['cluster', () => acceptance('b', { clusterId: 'other' })],
     ['wrong-node', () => acceptance('c')],
-  ])('when the answer is wrong: %s', async (reason, change) => {
+  ])('when the reply is invalid: %s', async (reason, change) => {
     const server = await BareServer.listen();
     const a = new TestNode('a');
     a.transport.setPeers(new Map([['b', server.address]]));
@@ -442,7 +442,7 @@ describe('a handshake is refused, and both sides know why,', () => {
     expect(bare.bytes.subarray(-1000).includes('NORIPEER')).toBe(true);
   });
 
-  test('when nothing is said in time', async () => {
+  test('when it times out', async () => {
     const b = await new TestNode('b', { connectTimeoutMs: 5 }).start();
     const bare = await BareSocket.dial(b.address);
     await bare.closed;
@@ -453,7 +453,7 @@ describe('a handshake is refused, and both sides know why,', () => {
   });
 });
 
-describe('bytes that are wrong', () => {
+describe('invalid bytes', () => {
   const toB = new Map([['a', DEAD]]);
 
   async function victim(options = {}): Promise<TestNode> {
@@ -462,7 +462,7 @@ describe('bytes that are wrong', () => {
     return b.start();
   }
 
-  test('instead of a handshake end the connection without an answer', async () => {
+  test('instead of a handshake close the connection without a reply', async () => {
     const b = await victim();
     const bare = await BareSocket.dial(b.address);
     bare.socket.write('GET / HTTP/1.1\r\n\r\n');
@@ -481,7 +481,7 @@ describe('bytes that are wrong', () => {
     expect(b.transport.counters.badConnections).toBe(1);
   });
 
-  test('within a frame end the connection when the receiver says so', async () => {
+  test('within a frame close the connection when the receiver rejects them', async () => {
     const b = await victim();
     b.onFrame = () => {
       throw new RaftError('RAFT_BAD_FRAME', 'no');
@@ -505,7 +505,7 @@ describe('bytes that are wrong', () => {
     expect(a.frames.items).toEqual([]);
   });
 
-  test('of any kind harm nobody else', async () => {
+  test('of any kind do not affect other connections', async () => {
     const rng = new Rng(seed);
     const [a, b] = [new TestNode('a'), new TestNode('b', { frameBytesMax: 1 << 20 })];
     await startNodes(a, b);
@@ -551,7 +551,7 @@ describe('a transport', () => {
     expect(importing.filter((name) => !name.startsWith('wal-storage'))).toEqual([]);
   });
 
-  test('takes only so many connections that do not say who they are', async () => {
+  test('limits connections that have not completed the handshake', async () => {
     const a = await new TestNode('a').start();
     const strangers: BareSocket[] = [];
     while (!a.events.items.some((event) => event.type === 'refused' && event.reason === 'busy')) {
@@ -585,7 +585,7 @@ describe('a transport', () => {
     expect(await tcpHandles()).toBe(before);
   });
 
-  test('that is closed tells nobody anything any more, and sends nothing', async () => {
+  test('that is closed emits and sends nothing', async () => {
     const [a, b] = [new TestNode('a'), new TestNode('b')];
     await startNodes(a, b);
     const closing = a.transport.close();
@@ -597,7 +597,7 @@ describe('a transport', () => {
     expect(a.unreachable.items).toHaveLength(unreachable);
   });
 
-  test('that is closed lets go out what it has accepted', async () => {
+  test('flushes accepted frames when it is closed', async () => {
     const [a, b] = [new TestNode('a', { closeTimeoutMs: 20_000 }), new TestNode('b')];
     await startNodes(a, b);
     for (let i = 0; i < 100; i++) expect(a.transport.send('b', 'bulk', numbered(i, 100_000))).toBe(true);
@@ -606,7 +606,7 @@ describe('a transport', () => {
     await b.frames.until(() => b.frames.items.length === 101);
   });
 
-  test('that is closed waits no longer than it should for a peer that does not read', async () => {
+  test('waits at most closeTimeoutMs for a peer that does not read', async () => {
     const [a, b] = [new TestNode('a', { closeTimeoutMs: 10 }), new TestNode('b')];
     await startNodes(a, b);
     b.transport.pauseReading('bulk');
@@ -632,7 +632,7 @@ describe('a transport', () => {
     await expect(a.start()).rejects.toMatchObject({ code: 'RAFT_MISUSE' });
   });
 
-  test('says where it cannot listen', async () => {
+  test('reports the address on which it cannot listen', async () => {
     const a = await new TestNode('a').start();
     const b = new TestNode('b', { listen: a.address });
     await expect(b.start()).rejects.toMatchObject({

@@ -38,7 +38,7 @@ describe.skipIf(lacking(hasOpenssl(), 'install openssl'))('with TLS (needs opens
     await a.connectedTo('b', from);
   });
 
-  test('a node with the certificate of another one is refused, by whoever it dials and by whoever dials it', async () => {
+  test("a node with another node's certificate is refused in both directions", async () => {
     const a = new TestNode('a', { tls: certificates.a });
     const wrong = new TestNode('b', { tls: { ...certificates.c, checkNodeName: false } });
     await a.start();
@@ -65,7 +65,7 @@ describe.skipIf(lacking(hasOpenssl(), 'install openssl'))('with TLS (needs opens
     await b.event('dial-failed', { peer: 'a' });
   });
 
-  test('whoever shows no certificate is refused', async () => {
+  test('a client without a certificate is refused', async () => {
     const b = await new TestNode('b', { tls: certificates.b }).start();
     const socket = connectTls({
       ...parsePeerAddress(b.address),
@@ -77,7 +77,7 @@ describe.skipIf(lacking(hasOpenssl(), 'install openssl'))('with TLS (needs opens
     await b.event('refused', { reason: 'tls' });
   });
 
-  test('whoever does not speak TLS is refused', async () => {
+  test('a client without TLS is refused', async () => {
     const b = await new TestNode('b', { tls: certificates.b }).start();
     const bare = await BareSocket.dial(b.address);
     bare.socket.write('NORIPEER');
@@ -85,7 +85,7 @@ describe.skipIf(lacking(hasOpenssl(), 'install openssl'))('with TLS (needs opens
     await b.event('refused', { reason: 'tls' });
   });
 
-  test('close does not wait for whoever has not finished with TLS', async () => {
+  test('close does not wait for unfinished TLS handshakes', async () => {
     const b = await new TestNode('b', { tls: certificates.b }).start();
     const bare = await BareSocket.dial(b.address);
     await b.transport.close();

@@ -149,7 +149,7 @@ async function run(seed: number, totals: Totals): Promise<void> {
   for (const moment of moments) await verify(moment, crashes);
 }
 
-test('after a crash at any operation each write is there whole, or absent with all after it', async () => {
+test('after a crash at any operation, each write is complete, or absent with all later ones', async () => {
   const rng = new Rng(SEED);
   const totals: Totals = { pairs: 0, checkpoints: 0, carried: 0, segmentsMax: 0 };
   for (let round = 0; round < RUNS; round++) {

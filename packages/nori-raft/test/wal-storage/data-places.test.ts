@@ -5,7 +5,7 @@ import { DataPositions } from '../../src/wal-storage/entries-on-disk.js';
 
 const BYTES = 10;
 
-test('the position of each entry is what was said last, however many writes are ahead of what is passed', () => {
+test('each entry has its latest position, however far writes run ahead of eviction', () => {
   const seed = seedFromEnv();
   const rng = new Rng(seed);
   for (let run = 0; run < 200; run++) {

@@ -50,7 +50,7 @@ async function heat(storage: Awaited<ReturnType<typeof manyGroups>>, rng: Rng, t
   return most;
 }
 
-test('a thousand cold groups keep a part of the log that does not grow, and lose nothing', async () => {
+test('a thousand cold groups pin a bounded part of the log, and lose nothing', async () => {
   const rng = new Rng(SEED);
   const fs = new MemoryFileSystem();
   const storage = await manyGroups(fs);
@@ -88,7 +88,7 @@ test('what a checkpoint carries is kept after reopening, again and again', async
   }
 }, 120_000);
 
-test('what was written and compacted is dropped though nothing is written any more', async () => {
+test('compacted entries are deleted without further writes', async () => {
   const fs = new MemoryFileSystem();
   const storage = await openStorage(fs, { segmentBytesMax: SEGMENT_BYTES });
   await storage.createGroup({ groupId: 0, replicaId: 1, bootstrap: true });
@@ -116,7 +116,7 @@ test('a group that is removed keeps nothing', async () => {
   expect(storage.stats().segments).toBe(1);
 });
 
-test('a group whose state machine does not become durable keeps its own log, and others are not written again for nothing', async () => {
+test('a group that never flushes keeps its log, without causing futile rewrites of others', async () => {
   const rng = new Rng(SEED);
   const fs = new MemoryFileSystem();
   const storage = await manyGroups(fs);
@@ -175,7 +175,7 @@ test('old entries that no file can be opened for are carried by a later checkpoi
   expect(texts(storage.log(0)).length).toBe(3);
 });
 
-test('what found no space does not count as written: the next checkpoint carries no more for it', async () => {
+test("a write that found no space does not raise the next checkpoint's carry budget", async () => {
   const fs = new MemoryFileSystem();
   const storage = await openStorage(fs, { segmentBytesMax: 16_384, pinnedBytesMax: 32_768 });
   for (const groupId of [0, 1]) await storage.createGroup({ groupId, replicaId: 1, bootstrap: true });

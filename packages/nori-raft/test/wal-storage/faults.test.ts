@@ -30,7 +30,7 @@ async function withGroup(fs = new MemoryFileSystem()) {
 }
 
 describe('a full disk', () => {
-  test('fails the write and all that waits behind it, shows nothing of them, and takes the next', async () => {
+  test('fails and undoes the write and those queued after it, and accepts the next', async () => {
     const { fs, storage, log } = await withGroup();
     await storage.write([writeOf(0, { entries: entriesOf(2, 5, 1) })]);
     fs.inject({ on: 'write', code: 'IO_NO_SPACE' });
@@ -55,7 +55,7 @@ describe('a full disk', () => {
     expect(again.entries(2, 7, 1000)).toEqual(entriesOf(2, 6, 1));
   });
 
-  test('and no file to be had for a new segment are the same to a log: it takes the next write', async () => {
+  test('and a failure to open a new segment both allow the next write', async () => {
     for (const on of ['create', 'open'] as const) {
       const { fs, storage, log } = await withGroup();
       const fault = fs.inject({ on, code: 'IO_TOO_MANY_FILES', times: Number.POSITIVE_INFINITY });
@@ -74,7 +74,7 @@ describe('a full disk', () => {
     }
   });
 
-  test('at random leaves memory and disk as what succeeded', async () => {
+  test('at random leaves exactly the successful writes in memory and on disk', async () => {
     const rng = new Rng(SEED);
     for (let round = 0; round < ROUNDS; round++) {
       const seed = rng.int(2 ** 31);
@@ -104,7 +104,7 @@ describe('a full disk', () => {
     });
   });
 
-  test('takes back a write in full though it was asked to compact beyond what is durable', async () => {
+  test('undoes a write fully, even after a compaction beyond the durable index', async () => {
     const { fs, storage, log } = await withGroup();
     await storage.write([writeOf(0, { entries: entriesOf(2, 5, 1) })]);
     fs.inject({ on: 'write', code: 'IO_NO_SPACE' });
@@ -118,7 +118,7 @@ describe('a full disk', () => {
     expect((await openStorage(fs)).log(0).entries(6, 9, 1000)).toEqual(entriesOf(6, 6, 1));
   });
 
-  test('keeps what is compacted committed, though the write that said so failed', async () => {
+  test('keeps compacted entries committed, although the write of that commit index failed', async () => {
     const { fs, storage, log } = await withGroup();
     await storage.write([writeOf(0, { entries: entriesOf(2, 9, 1) })]);
     fs.inject({ on: 'write', code: 'IO_NO_SPACE' });
@@ -131,7 +131,7 @@ describe('a full disk', () => {
     expect([again.hardState.commit, again.firstIndex(), again.lastIndex()]).toEqual([7, 8, 9]);
   });
 
-  test('takes a write again though its log was compacted, and a checkpoint written, beyond the commit that it states', async () => {
+  test('accepts a retried write after a compaction and checkpoint beyond its commit index', async () => {
     const { fs, storage, log } = await withGroup();
     await storage.write([writeOf(0, { entries: entriesOf(2, 9, 1) })]);
     fs.inject({ on: 'write', code: 'IO_NO_SPACE' });
@@ -223,7 +223,7 @@ async function runOutOfSpace(seed: number): Promise<void> {
 }
 
 describe('a disk that fails', () => {
-  test('ends the log: nothing is acknowledged any more', async () => {
+  test('stops the log, which acknowledges nothing more', async () => {
     for (const on of ['datasync', 'write'] as const) {
       const { fs, storage } = await withGroup();
       fs.inject({ on });
@@ -244,7 +244,7 @@ describe('a disk that fails', () => {
     }
   });
 
-  test('while a segment is begun ends the log as well', async () => {
+  test('while a segment is created also stops the log', async () => {
     const { fs, storage } = await withGroup();
     fs.inject({ on: 'create', code: 'IO_FAILED' });
     const results = [];
@@ -266,7 +266,7 @@ describe('a disk that fails', () => {
     await (await openStorage(fs)).close();
   });
 
-  test('while old segments are removed keeps nobody from writing', async () => {
+  test('while old segments are removed does not block writes', async () => {
     const { fs, storage } = await withGroup();
     const fault = fs.inject({ on: ['unlink', 'rename'], times: Number.POSITIVE_INFINITY });
     const write = async (from: number, to: number) => {

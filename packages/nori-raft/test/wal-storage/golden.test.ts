@@ -103,7 +103,7 @@ test('the golden log is read, and written on', async () => {
   await again.close();
 });
 
-test('the golden log is made by the same calls, bit by bit', async () => {
+test('the same calls reproduce the golden log exactly', async () => {
   const fs = new MemoryFileSystem();
   await write(fs);
   const files = await segmentFiles(fs);

@@ -108,7 +108,7 @@ async function run(seed: number): Promise<void> {
   await storage.close();
 }
 
-test('random writes, compactions, removals and reopenings leave what the model says', async () => {
+test('random writes, compactions, removals and reopenings match the model', async () => {
   const rng = new Rng(SEED);
   for (let round = 0; round < ROUNDS; round++) {
     const seed = rng.int(2 ** 31);

@@ -184,7 +184,7 @@ describe('records that contradict each other', () => {
   });
 });
 
-test('a damage on disk after opening is found by verify', async () => {
+test('verify detects corruption that occurs after opening', async () => {
   const fs = new MemoryFileSystem();
   const storage = await openStorage(fs);
   await storage.createGroup({ groupId: 0, replicaId: 1, bootstrap: true });

@@ -10,7 +10,7 @@ interface Row {
   position: number;
 }
 
-test('each entry is what was pushed, wherever it was moved to, until it is dropped', () => {
+test('each entry reads back as pushed, wherever it was moved, until it is dropped', () => {
   const seed = seedFromEnv();
   const rng = new Rng(seed);
   for (let run = 0; run < 100; run++) {
@@ -60,7 +60,7 @@ test('each entry is what was pushed, wherever it was moved to, until it is dropp
   }
 });
 
-test('an entry that is not what was written is refused', () => {
+test('an entry that fails its checksum is rejected', () => {
   const data = Uint8Array.of(1, 2, 3);
   const stored = new StoredEntries(1);
   stored.push({ term: 1, index: 1, type: 'normal', data }, 7);

@@ -20,7 +20,7 @@ import {
 const hard = (term: number, vote: number, commit: number): HardState => ({ term, vote, commit });
 
 describe('a group', () => {
-  test('that is bootstrapped begins behind (1, 1), and one that joins later with nothing', async () => {
+  test('that is bootstrapped starts after (1, 1), and one that joins later starts empty', async () => {
     const fs = new MemoryFileSystem();
     let storage = await openStorage(fs);
     await storage.createGroup({ groupId: 5, replicaId: 3, bootstrap: true });
@@ -55,7 +55,7 @@ describe('a group', () => {
     expect(again.hardState).toEqual(hard(3, 0, 2));
   });
 
-  test('keeps no data of applied entries in memory, and reads it when it is asked for', async () => {
+  test('evicts the data of applied entries, and reads it from disk on demand', async () => {
     const fs = new MemoryFileSystem();
     const storage = await openStorage(fs);
     await storage.createGroup({ groupId: 0, replicaId: 1, bootstrap: true });
@@ -78,7 +78,7 @@ describe('a group', () => {
     expect(() => log.entries(3, 10, 1000)).toThrow(expect.objectContaining({ code: 'RAFT_CORRUPT_STATE' }));
   });
 
-  test('hands out as many entries as fit, at least one', async () => {
+  test('returns as many entries as fit, at least one', async () => {
     const storage = await openStorage();
     await storage.createGroup({ groupId: 0, replicaId: 1, bootstrap: true });
     await storage.write([writeOf(0, { entries: entriesOf(2, 9, 1, 84) })]);
@@ -99,7 +99,7 @@ describe('a group', () => {
     expect([log.firstIndex(), log.term(5), log.term(4)]).toEqual([6, 1, undefined]);
   });
 
-  test('starts anew behind a snapshot, with what follows it in the same write', async () => {
+  test('is reset by a snapshot, with later entries in the same write', async () => {
     const fs = new MemoryFileSystem();
     const storage = await openStorage(fs);
     await storage.createGroup({ groupId: 0, replicaId: 1, bootstrap: false });
@@ -117,7 +117,7 @@ describe('a group', () => {
     expect([log.firstIndex(), log.lastIndex(), log.term(200), log.hardState]).toEqual([201, 202, 5, hard(5, 0, 201)]);
   });
 
-  test('that is removed leaves its replica id, which must not come back', async () => {
+  test('that is removed leaves a tombstone, so that its replica ID cannot return', async () => {
     const fs = new MemoryFileSystem();
     let storage = await openStorage(fs);
     await storage.createGroup({ groupId: 7, replicaId: 5, bootstrap: true });
@@ -168,7 +168,7 @@ describe('a write', () => {
     expect((await storage.verify()).entries).toBe(3 * 1024);
   });
 
-  test('waits for the one under way, and goes with all that waits', async () => {
+  test('waits for the one in flight, and is batched with all queued ones', async () => {
     const fs = new MemoryFileSystem();
     const storage = await openStorage(fs, { segmentBytesMax: 2 ** 20 });
     await storage.createGroup({ groupId: 0, replicaId: 1, bootstrap: true });
@@ -183,7 +183,7 @@ describe('a write', () => {
     expect(order).toEqual([...order].sort((a, b) => a - b));
   });
 
-  test('without anything in it resolves when what is before it is durable', async () => {
+  test('that is empty resolves when the earlier ones are durable', async () => {
     const storage = await openStorage();
     await storage.write([]);
     await storage.createGroup({ groupId: 0, replicaId: 1, bootstrap: true });
@@ -217,7 +217,7 @@ describe('a write', () => {
     expect(found.length).toBe(sizes.length);
   });
 
-  test('that cannot follow what is there is refused whole', async () => {
+  test('that does not fit the log is rejected as a whole', async () => {
     const storage = await openStorage();
     await storage.createGroup({ groupId: 0, replicaId: 1, bootstrap: true });
     await storage.createGroup({ groupId: 1, replicaId: 1, bootstrap: true });
@@ -244,7 +244,7 @@ describe('a write', () => {
     expect([storage.log(1).lastIndex(), storage.log(0).lastIndex()]).toEqual([1, 5]);
   });
 
-  test('that is under way too long is told by stalledMs', async () => {
+  test('that is in flight for long shows in stalledMs', async () => {
     const fs = new MemoryFileSystem();
     const clock = new VirtualClock();
     const storage = await openStorage(fs, { clock });
@@ -310,7 +310,7 @@ describe('a log', () => {
     await (await openStorage(fs)).close();
   });
 
-  test('that was refused is as it was, and not locked', async () => {
+  test('that fails to open is unchanged and unlocked', async () => {
     const fs = new MemoryFileSystem();
     await (await openStorage(fs)).close();
     const mutations = fs.stats().mutations;
@@ -346,7 +346,7 @@ describe('a log', () => {
     expect(fs.stats().bytesWritten).toBe(written);
   });
 
-  test('refuses options that make no sense', async () => {
+  test('rejects invalid options', async () => {
     const options = { dir: DIR, nodeId: 'n1', random: Math.random, fs: new MemoryFileSystem() };
     for (const wrong of [
       { nodeId: '' },
@@ -362,7 +362,7 @@ describe('a log', () => {
     }
   });
 
-  test('that was opened does not keep what it was read from in memory', async () => {
+  test('does not keep its recovery buffers in memory', async () => {
     const fs = new MemoryFileSystem();
     const storage = await openStorage(fs, { segmentBytesMax: 2 ** 20 });
     for (const groupId of [0, 1]) await storage.createGroup({ groupId, replicaId: 1, bootstrap: true });
@@ -394,7 +394,7 @@ describe('a log', () => {
   });
 });
 
-test('a write that waited while its group was compacted is taken, and what is compacted stays committed', async () => {
+test('a write queued during a compaction is accepted, and compacted entries stay committed', async () => {
   const fs = new MemoryFileSystem();
   const storage = await openStorage(fs);
   await storage.createGroup({ groupId: 0, replicaId: 1, bootstrap: true });

@@ -62,7 +62,7 @@ class CountingCluster {
   }
 }
 
-test('increments that are tried until they are answered count once, whatever happens to nodes and answers', async () => {
+test('retried increments count once, despite node failures and lost responses', async () => {
   const seed = seedFromEnv();
   const rng = new Rng(seed);
   const c = await MultiCluster.start({ groups: 0, seed, timeoutMs: 400, snapshotChunkBytes: 500 });
@@ -133,7 +133,7 @@ test('increments that are tried until they are answered count once, whatever hap
   await c.close();
 });
 
-test('a replica that came by a snapshot knows the outcomes of before', async () => {
+test('a replica restored from a snapshot has the earlier outcomes', async () => {
   const c = await MultiCluster.start({ groups: 0, snapshotChunkBytes: 500 });
   const counting = new CountingCluster(c);
   for (const { number } of c.nodes) await counting.create(number);
@@ -165,7 +165,7 @@ test('a replica that came by a snapshot knows the outcomes of before', async () 
   await c.close();
 });
 
-test('bytes that are no request, and look like one of a later version, are not proposed: all replicas would fail on them', async () => {
+test('data that resembles a request of a later version is not proposed', async () => {
   const c = await MultiCluster.start({ groups: 0 });
   const counting = new CountingCluster(c);
   for (const { number } of c.nodes) await counting.create(number);

@@ -93,7 +93,7 @@ async function applyRestlessly(
 }
 
 describe('exactlyOnce', () => {
-  test('decides as a naive model does, on all replicas alike, through restarts and snapshots', async () => {
+  test('matches a naive model on all replicas, through restarts and snapshots', async () => {
     for (let run = 0; run < 12; run++) {
       const rng = new Rng(seed + run);
       const history = randomHistory(rng, 400, [0, 200, 400][run % 3]);
@@ -116,7 +116,7 @@ describe('exactlyOnce', () => {
     }
   });
 
-  test('meets every kind of outcome in those histories', () => {
+  test('produces every kind of outcome in those histories', () => {
     const counts: Record<string, number> = {};
     for (let run = 0; run < 25; run++) {
       const model = new NaiveOutcomes(LIMITS);
@@ -130,7 +130,7 @@ describe('exactlyOnce', () => {
     }
   });
 
-  test('a request that is in one batch twice is applied once, and both are answered', async () => {
+  test('a request that is in one batch twice is applied once, and both get the result', async () => {
     for (const isLate of [true, false]) {
       const replica = new DedupReplica(FRESH, () => isLate);
       const session = new OutcomeSession(new Uint8Array(16));
@@ -151,7 +151,7 @@ describe('exactlyOnce', () => {
     ]);
   });
 
-  test('an entry that is no request is answered so, and one of a later version stops the replica', async () => {
+  test('an entry that is not a request is malformed, and one of a later version stops the replica', async () => {
     const replica = new DedupReplica();
     const garbage = [Uint8Array.of(7), Uint8Array.of(0xe1), Uint8Array.of(0xe1, 1, 2, 3), Uint8Array.of(0xe2, 0)];
     expect(await replica.apply(garbage.map((data, i) => entry(i + 2, data)))).toEqual(
@@ -162,7 +162,7 @@ describe('exactlyOnce', () => {
     );
   });
 
-  test('a leader does not propose a first attempt of version 1 that comes after its own retry, when the client is forgotten', async () => {
+  test("a leader rejects a version 1 first attempt that follows its retry after the client's eviction", async () => {
     const replica = new DedupReplica();
     const clients = Array.from(
       { length: LIMITS.clientsMax + 1 },
@@ -178,7 +178,7 @@ describe('exactlyOnce', () => {
     expect(replica.machine.refuses(others[0]!)).toBeUndefined();
   });
 
-  test('what is asked for while entries are being applied is of the mark before', async () => {
+  test('an attachment requested during an apply belongs to the previous mark', async () => {
     const replica = new DedupReplica(FRESH, () => true);
     const session = new OutcomeSession(new Uint8Array(16).fill(3));
     const attempt = (index: number) => entry(index, session.request(utf8.encode(`${index}`)).attempt(START_MS));
@@ -207,7 +207,7 @@ describe('exactlyOnce', () => {
     }
   });
 
-  test('a machine that did not keep the outcomes with its mark is refused', () => {
+  test('a machine that did not store the attachment with its mark is rejected', () => {
     const mark = { term: 1, index: 5, config: CONFIG };
     const open = (attachment: Uint8Array | undefined) => () => new DedupReplica({ mark, attachment, applied: [] });
     expect(open(undefined)).toThrow(expect.objectContaining({ code: 'RAFT_CORRUPT_STATE' }));
@@ -218,7 +218,7 @@ describe('exactlyOnce', () => {
     expect(open(other.tally.mark.attachment!())).not.toThrow();
   });
 
-  test('snapshots that are cut off, changed or not ours are refused with a typed error, and change nothing', async () => {
+  test('truncated, corrupt or foreign snapshots throw a typed error and change nothing', async () => {
     const rng = new Rng(seed);
     const { entries } = randomHistory(rng, 200);
     const sender = new DedupReplica();
@@ -261,7 +261,7 @@ describe('exactlyOnce', () => {
     ).rejects.toThrow(/has no deduplication table/);
   });
 
-  test('a transfer that is given up stages nothing, and its error comes through', async () => {
+  test('an aborted transfer stages nothing, and its error propagates', async () => {
     const receiver = new DedupReplica();
     const sender = new DedupReplica();
     await sender.apply(randomHistory(new Rng(1), 20).entries);
@@ -275,7 +275,7 @@ describe('exactlyOnce', () => {
     }
   });
 
-  test('a result over 4 KiB is given once and not kept', async () => {
+  test('a result over 4 KiB is returned once and not stored', async () => {
     const machine = new ExactlyOnceMachine(new Tally(), TEXT_RESULTS);
     const request = new OutcomeSession(new Uint8Array(16)).request(utf8.encode('z'.repeat(5000)));
     expect(await machine.apply([entry(2, request.attempt(START_MS))])).toEqual([

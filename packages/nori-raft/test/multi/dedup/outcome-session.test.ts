@@ -8,7 +8,7 @@ const PAYLOAD = Uint8Array.of(1);
 const session = () => new OutcomeSession(new Uint8Array(16).fill(7));
 
 describe('a session', () => {
-  test('numbers requests from 1; attempts of one differ in age alone', () => {
+  test('numbers requests from 1, and their attempts differ only in age', () => {
     const client = session();
     const [first, second] = [client.request(PAYLOAD), client.request(PAYLOAD)];
     const read = (data: Uint8Array) => decodeRequest(data)!.identity;
@@ -19,7 +19,7 @@ describe('a session', () => {
     expect(read(second.attempt(1600))).toEqual({ ...one, sequence: 2, ageMs: 0, timeMs: 1600 });
   });
 
-  test('takes for the age what either clock has advanced', () => {
+  test('uses the larger advance of the two clocks as the age', () => {
     const request = session().request(PAYLOAD);
     request.attempt(50_000, 10);
     expect(request.identity(20_000, 510).ageMs).toBe(500);
@@ -56,7 +56,7 @@ describe('a session', () => {
     expect(client.request(PAYLOAD).sequence).toBe(1025);
   });
 
-  test('makes no attempt of what is resolved', () => {
+  test('does not attempt a resolved request', () => {
     const request = session().request(PAYLOAD);
     request.resolve();
     expect(() => request.attempt(1)).toThrow(expect.objectContaining({ code: 'RAFT_MISUSE' }));

@@ -52,7 +52,7 @@ class Driver {
 }
 
 describe('the outcomes of a group', () => {
-  test('are forgotten below the floor, and requests there refused', () => {
+  test('are dropped below the floor, where requests are rejected', () => {
     const driver = new Driver();
     for (const sequence of [1, 2, 3]) expect(driver.apply(request(1, sequence))).toBe('new');
     expect(driver.apply(request(1, 4, { floor: 3 }))).toBe('new');
@@ -61,7 +61,7 @@ describe('the outcomes of a group', () => {
     expect(driver.apply(request(1, 3, { ageMs: 9 }))).toBe('known');
   });
 
-  test('count no more than 1,024 a client: what is forgotten is unknown, whatever its age', () => {
+  test('are limited to 1,024 per client, and evicted ones are unknown at any age', () => {
     const driver = new Driver();
     for (let sequence = 1; sequence <= 1026; sequence++) expect(driver.apply(request(1, sequence))).toBe('new');
     expect(driver.table.outcomeCount).toBe(1024);
@@ -70,7 +70,7 @@ describe('the outcomes of a group', () => {
     expect(driver.apply(request(1, 2000, { ageMs: 5 }))).toBe('new');
   });
 
-  test('of a client that was forgotten make its retries unknown, but not its new requests', () => {
+  test('of an evicted client make its retries unknown, but not its new requests', () => {
     const driver = new Driver();
     driver.apply(request(1, 1));
     driver.crowd(20_000);
@@ -79,7 +79,7 @@ describe('the outcomes of a group', () => {
     expect(driver.apply(request(1, 2, { atMs: 20_000 }))).toBe('new');
   });
 
-  test('of a client that was forgotten stay unknown when it is known again', () => {
+  test('of an evicted client stay unknown after it returns', () => {
     const driver = new Driver();
     driver.apply(request(1, 1));
     driver.crowd(500);
@@ -87,7 +87,7 @@ describe('the outcomes of a group', () => {
     expect(driver.apply(request(1, 1, { ageMs: 1000, atMs: 1000 }))).toBe('unknown');
   });
 
-  test('of forgotten clients are behind a watermark a margin ahead, to the millisecond', () => {
+  test('of evicted clients are covered by a watermark exactly one margin ahead', () => {
     const driver = new Driver();
     driver.apply(request(1, 1));
     driver.crowd(0);
@@ -96,7 +96,7 @@ describe('the outcomes of a group', () => {
     expect(driver.apply(at(CLOCK_MARGIN_MS + 1001))).toBe('new');
   });
 
-  test('of a client that was long idle when it was forgotten leave room for the retries of new ones', () => {
+  test('of a long-idle evicted client do not block retries of new clients', () => {
     const driver = new Driver();
     driver.apply(request(1, 1));
     const atMs = LONG_IDLE_MS + CLOCK_MARGIN_MS + 10_000;
@@ -105,7 +105,7 @@ describe('the outcomes of a group', () => {
     expect(driver.apply(request(1, 1, { ageMs: atMs, atMs }))).toBe('unknown');
   });
 
-  test('survive a clock that jumps ahead while clients are being forgotten', () => {
+  test('survive a forward clock jump during evictions', () => {
     const driver = new Driver();
     driver.apply(request(1, 1));
     const jumpMs = LONG_IDLE_MS - 1000;
@@ -143,8 +143,8 @@ describe('the outcomes of a group', () => {
   });
 });
 
-describe('a first attempt that was held up on its way', () => {
-  test.each([0, 59_000])('is not applied again %i ms after its client was forgotten', (laterMs) => {
+describe('a delayed first attempt', () => {
+  test.each([0, 59_000])('is not applied again %i ms after its client was evicted', (laterMs) => {
     const driver = new Driver(2);
     expect(driver.apply(request(1, 1, { ageMs: 8000 }))).toBe('new');
     driver.crowd(1);
@@ -161,7 +161,7 @@ describe('a first attempt that was held up on its way', () => {
     expect(driver.apply(request(1, 1, { atMs: 2 * LONG_IDLE_MS + 1 }))).toBe('unknown');
   });
 
-  test('leaves room for the retries of new clients', () => {
+  test('does not block retries of new clients', () => {
     const driver = new Driver(2);
     for (let atMs = 0; atMs < 600_000; atMs += 20_000) {
       driver.crowd(atMs);
@@ -200,7 +200,7 @@ describe('encoded outcomes', () => {
     expect(encodeOutcomes({ index, state })).toEqual(bytes);
   });
 
-  test('are refused with a typed error when cut or changed, or are another state with one encoding', () => {
+  test('throw a typed error when truncated or corrupt, or decode to another canonical state', () => {
     const rng = new Rng(seed);
     const whole = example();
     for (let i = 0; i < 20_000; i++) {

@@ -47,7 +47,7 @@ describe('a request', () => {
     expect(decodeRequest(encodeRequest(undefined, PAYLOAD))).toEqual({ version: 1, ...anonymous });
   });
 
-  test('has one encoding only; what is none is never taken for one, nor does it crash', () => {
+  test('has one encoding, and other bytes are rejected without throwing', () => {
     const rng = new Rng(seed);
     let malformed = 0;
     for (let i = 0; i < 20_000; i++) {

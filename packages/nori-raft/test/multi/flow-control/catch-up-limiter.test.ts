@@ -10,7 +10,7 @@ const readAll = (old: CatchUpLimiter, nowMs: number): number => {
   return count;
 };
 
-test('what replicas lack is read a little at a time, and fast on the whole', () => {
+test('catch-up reads come in small bursts at a high average rate', () => {
   const old = new CatchUpLimiter();
   expect(readAll(old, 1_000)).toBe(2);
   expect(readAll(old, 1_000)).toBe(0);

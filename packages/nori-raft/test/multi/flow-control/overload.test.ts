@@ -26,7 +26,7 @@ async function proposeFor(c: MultiCluster, ms: number, text = KIB) {
   return outcomes;
 }
 
-test('proposals of one turn are bounded in bytes, over all groups', async () => {
+test('queued proposals are bounded in bytes over all groups', async () => {
   const c = await MultiCluster.start({ groups: 3, proposalBytesMax: 5000, preferred: false });
   await c.until(() => [0, 1, 2].every((g) => c.leader(g) !== undefined));
   for (const g of [0, 1, 2]) c.leader(g)!.group(g).transferLeader(1);
@@ -60,7 +60,7 @@ test('proposals of one turn are bounded in bytes, over all groups', async () => 
   await c.close();
 });
 
-test('what is larger than an entry may be is refused', async () => {
+test('a proposal above entryBytesMax is rejected', async () => {
   const c = await MultiCluster.start({ entryBytesMax: 100 });
   await c.run(500);
   const group = c.node(1).group(0);
@@ -69,7 +69,7 @@ test('what is larger than an entry may be is refused', async () => {
   await c.close();
 });
 
-test('followers that cannot apply stop acknowledging, their leader refuses then, and takes proposals again later', async () => {
+test('followers that cannot apply stop acknowledging, and their leader rejects proposals until they recover', async () => {
   const c = await MultiCluster.start({ unappliedBytesMax: 20_000, uncommittedBytesMax: 50_000 });
   await c.run(500);
   const release = holdMachines(c, [2, 3]);
@@ -94,7 +94,7 @@ test('followers that cannot apply stop acknowledging, their leader refuses then,
   await c.close();
 });
 
-test('a leader that cannot apply itself refuses, over all groups, and takes proposals again later', async () => {
+test('a leader that cannot apply rejects proposals in all groups until it recovers', async () => {
   const c = await MultiCluster.start({ unappliedBytesMax: 20_000, groups: 4 });
   await c.run(500);
   const release = holdMachines(c, [1]);
@@ -112,7 +112,7 @@ test('a leader that cannot apply itself refuses, over all groups, and takes prop
   await c.close();
 });
 
-test('a replica that was away and applies slowly is sent what it lacks once', async () => {
+test('a returning replica that applies slowly receives each missing entry once', async () => {
   const c = await MultiCluster.start({ unappliedBytesMax: 2_000_000, keepLogMs: 60_000 });
   await c.run(500);
   c.network.disconnect('n1', 'n3');
@@ -138,7 +138,7 @@ test('a replica that was away and applies slowly is sent what it lacks once', as
   await c.close();
 });
 
-test('a deadline ends what was sent as unknown, and a read as not done', async () => {
+test('at the deadline, an appended proposal is unknown and a read times out', async () => {
   const c = await MultiCluster.start();
   await c.run(500);
   for (const peer of ['n2', 'n3']) c.network.disconnect('n1', peer);
@@ -163,7 +163,7 @@ test('a deadline ends what was sent as unknown, and a read as not done', async (
   await c.close();
 });
 
-test('what is aborted before its turn does not happen; what was sent by then is unknown', async () => {
+test('a proposal aborted while queued is not applied, and one aborted after the append is unknown', async () => {
   const c = await MultiCluster.start();
   await c.run(500);
   const group = c.node(1).group(0);
@@ -198,7 +198,7 @@ test('what is aborted before its turn does not happen; what was sent by then is 
   await c.close();
 });
 
-test('a proposal whose place another one took is lost, and one that got through is answered, by whoever led then', async () => {
+test('after a leader change, an overwritten proposal is lost and a committed one resolves', async () => {
   const c = await MultiCluster.start();
   await c.run(500);
   for (const peer of ['n2', 'n3']) c.network.disconnect('n1', peer);
@@ -222,7 +222,7 @@ test('a proposal whose place another one took is lost, and one that got through 
   await c.close();
 });
 
-test('reads that wait for an answer are bounded in number, of each group', async () => {
+test('pending reads are bounded per group', async () => {
   const c = await MultiCluster.start();
   await c.run(500);
   for (const peer of ['n2', 'n3']) c.network.disconnect('n1', peer);
@@ -239,7 +239,7 @@ test('reads that wait for an answer are bounded in number, of each group', async
   await c.close();
 });
 
-test('a deadline that is no number is refused before anything happens', async () => {
+test('an invalid timeout is rejected without effect', async () => {
   const c = await MultiCluster.start();
   await c.run(500);
   const group = c.node(1).group(0);
@@ -256,7 +256,7 @@ test('a deadline that is no number is refused before anything happens', async ()
   await c.close();
 });
 
-test('a transport that throws loses frames, and is not taken for a log that fails', async () => {
+test('a throwing transport loses frames and does not fail the log', async () => {
   const c = await MultiCluster.start();
   await c.run(500);
   const { multi } = c.node(1);

@@ -143,7 +143,7 @@ describe('log retention', () => {
     expect(logBytes()).toBeLessThan(200 * KIB);
   });
 
-  test('a follower that responds but makes no progress is given up after keepLogMs', async () => {
+  test('retention ends after keepLogMs for a follower that responds but makes no progress', async () => {
     await start(1, { keepLogMs: 25_000 });
     new SlowLink(c.node(1), 'n3', 0);
     await load(30, 20);

@@ -4,7 +4,7 @@ import { MultiCluster, outcomeOf } from '../cluster.js';
 
 const MIB = 1024 * 1024;
 
-test('a follower that cannot apply stops taking entries at 64 MiB, also if they are all of one group', async () => {
+test('a follower that cannot apply stops accepting entries at 64 MiB, even from a single group', async () => {
   const c = await MultiCluster.start();
   await c.run(500);
   const held = c.node(3);

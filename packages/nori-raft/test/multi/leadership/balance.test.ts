@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { bytes, MultiCluster, outcomeOf } from '../cluster.js';
 
-test('leadership is handed back to a node that has come back once that may lead, not in vain before', async () => {
+test('leadership returns to a restarted node only once it can be elected', async () => {
   const c = await MultiCluster.start({ groups: 6 });
   await c.run(500);
   await c.node(1).kill();

@@ -22,7 +22,7 @@ const reluctant = () => {
   return group;
 };
 
-test('groups whose leadership nobody takes do not keep others from handing theirs on', () => {
+test('groups whose target declines do not block the transfers of others', () => {
   const options = { transfersPerSecond: 2, tickMs: TICK_MS, electionTimeoutMs: 1000, maxClockDrift: 0 };
   const balance = new LeaderBalance(options as ResolvedMultiOptions, {
     acceptsTransfers: () => true,

@@ -12,7 +12,7 @@ async function restart(c: MultiCluster, node: TestNode): Promise<void> {
 
 const leading = (c: MultiCluster): number[] => c.nodes.map(({ multi }) => multi.stats().leading);
 
-test('leaderships of a node that comes back are moved back to it a few at a time', async () => {
+test('leaderships return to a restarted node at a limited rate', async () => {
   const c = await MultiCluster.start({ groups: GROUPS, transfersPerSecond: 4 });
   await c.run(500);
   expect(leading(c)).toEqual([20, 20, 20]);
@@ -40,7 +40,7 @@ test('leaderships of a node that comes back are moved back to it a few at a time
   await c.close();
 });
 
-test('less than one transfer in a second is possible', async () => {
+test('transfersPerSecond may be below 1', async () => {
   const c = await MultiCluster.start({ groups: 3, transfersPerSecond: 0.5 });
   await c.run(500);
   c.node(1).group(0).transferLeader(2);
@@ -49,7 +49,7 @@ test('less than one transfer in a second is possible', async () => {
   await c.close();
 });
 
-test('leadership is not moved back to a node that is behind, or does not answer', async () => {
+test('leadership does not return to a node that lags or is silent', async () => {
   const c = await MultiCluster.start({ groups: 3 });
   await c.run(500);
   for (const peer of ['n2', 'n3']) c.network.disconnect('n1', peer);
@@ -61,7 +61,7 @@ test('leadership is not moved back to a node that is behind, or does not answer'
   await c.close();
 });
 
-test('when a node dies, the elections of its groups are spread over an election timeout, and all are led again', async () => {
+test('when a node dies, the elections of its groups are spread over an election timeout, and all succeed', async () => {
   const c = await MultiCluster.start({ groups: GROUPS, preferred: true, electionTimeoutMs: 1000 });
   await c.run(1000);
   await c.node(1).kill();
@@ -94,7 +94,7 @@ test('the preferred replica of a new group leads it at once, without waiting for
   await c.close();
 });
 
-test('a node that is closed on purpose hands its leaderships over first, groups at rest among them, evenly', async () => {
+test('handOver distributes leaderships evenly, including those of quiesced groups', async () => {
   const c = await MultiCluster.start({ groups: GROUPS, electionTimeoutMs: 1000 });
   // They are quiesced.
   await c.run(3000);
@@ -112,7 +112,7 @@ test('a node that is closed on purpose hands its leaderships over first, groups 
   await c.close();
 });
 
-test('a node that is closed just after another was started hands its leaderships to the third', async () => {
+test('handOver skips a node that has just restarted', async () => {
   const c = await MultiCluster.start({ groups: 12, preferred: false });
   await c.run(4000);
   expect(await c.settled(c.node(2).multi.handOver())).toBe(0);
@@ -129,7 +129,7 @@ test('a node that is closed just after another was started hands its leaderships
   await c.close();
 });
 
-test('a node that hands over takes no leadership, and does not wait for nodes that are gone', async () => {
+test('a node in handOver declines leaderships, and does not wait for nodes that are down', async () => {
   const c = await MultiCluster.start({ groups: 3, electionTimeoutMs: 1000 });
   await c.run(500);
   // All at once, as in a cluster shutdown: every node declines transfers.
@@ -144,7 +144,7 @@ test('a node that hands over takes no leadership, and does not wait for nodes th
   await c.close();
 });
 
-test('what a node leads alone it keeps', async () => {
+test('handOver keeps the groups in which the node is the sole voter', async () => {
   const c = await MultiCluster.start({ size: 1, groups: 2 });
   await c.run(500);
   expect(await c.settled(c.node(1).multi.handOver())).toBe(0);

@@ -23,7 +23,7 @@ class HandClock {
   }
 }
 
-test('the clock of leases keeps the pace of the clocks, however often it is looked at', () => {
+test('the lease clock keeps pace with the clocks, however often it is read', () => {
   const clock = new HandClock();
   const startMs = clock.lease.leaseNowMs();
   for (let i = 0; i < 10_000; i++) {
@@ -35,7 +35,7 @@ test('the clock of leases keeps the pace of the clocks, however often it is look
   expect(elapsedMs).toBeLessThan(3705);
 });
 
-test('it goes on after the wall clock was set forward and back', () => {
+test('the lease clock keeps advancing after the wall clock is set forward and back', () => {
   const clock = new HandClock();
   clock.advance(10, 3_600_010);
   clock.lease.leaseNowMs();
@@ -48,7 +48,7 @@ test('it goes on after the wall clock was set forward and back', () => {
   expect(clock.lease.leaseLatestMs() - startMs).toBeGreaterThanOrEqual(1500);
 });
 
-test('between any two looks it advances by what either clock does, and never goes back', () => {
+test('between two readings the lease clock advances by the larger delta, and never decreases', () => {
   const seed = seedFromEnv();
   const rng = new Rng(seed);
   const clock = new HandClock();

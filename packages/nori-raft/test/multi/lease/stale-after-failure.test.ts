@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { bytes, MultiCluster } from '../cluster.js';
 
-test('a replica that has failed does not say that it is as fresh as a group that came after it', async () => {
+test('a failed replica does not report the staleness of a later group', async () => {
   const c = await MultiCluster.start({ groups: 1 });
   await c.run(500);
   const node = c.node(2);

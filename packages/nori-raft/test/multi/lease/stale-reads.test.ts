@@ -8,7 +8,7 @@ import { RestlessNode } from '../helpers/restless-node.js';
 
 const SEEDS = Number(process.env.NORI_SEEDS ?? 5);
 
-test('reads by lease cost no round and no frame, however many they are', async () => {
+test('lease reads cost no round and no frame', async () => {
   const c = await MultiCluster.start({ groups: 30 });
   await c.run(500);
   const node = c.node(1);
@@ -28,7 +28,7 @@ test('reads by lease cost no round and no frame, however many they are', async (
   await c.close();
 });
 
-test('reads by read index cost one round for each group and turn, and one frame for each peer', async () => {
+test('ReadIndex reads cost one round per group and cycle, and one frame per peer', async () => {
   const c = await MultiCluster.start({ groups: 30 });
   await c.run(500);
   const node = c.node(1);
@@ -47,7 +47,7 @@ test('reads by read index cost one round for each group and turn, and one frame 
   await c.close();
 });
 
-test('a leader whose lease has ended answers by itself again only after a round', async () => {
+test('a leader whose lease expired serves lease reads again only after a round', async () => {
   const c = await MultiCluster.start();
   await c.run(500);
   const group = c.node(1).group(0);
@@ -62,7 +62,7 @@ test('a leader whose lease has ended answers by itself again only after a round'
   await c.close();
 });
 
-test('a process that is held up while it reads does not answer', async () => {
+test('a lease read fails if the process is paused during it', async () => {
   const c = await MultiCluster.start();
   const machine = new RestlessNode(c.clock, 1);
   await c.node(1).kill();
@@ -87,7 +87,7 @@ test('a process that is held up while it reads does not answer', async () => {
   await c.close();
 });
 
-test('a read at a follower whose question, or its answer, was lost asks again', async () => {
+test('a follower retries a read whose request or response was lost', async () => {
   const c = await MultiCluster.start();
   await c.run(500);
   await c.settled(c.node(1).group(0).propose(bytes('a')));
@@ -104,7 +104,7 @@ test('a read at a follower whose question, or its answer, was lost asks again', 
   await c.close();
 });
 
-test('a follower knows how stale it is: by heartbeats, also while the group rests', async () => {
+test('a follower tracks its staleness from heartbeats, also while quiesced', async () => {
   const c = await MultiCluster.start();
   await c.run(500);
   await c.settled(c.node(1).group(0).propose(bytes('a')));
@@ -127,7 +127,7 @@ test('a follower knows how stale it is: by heartbeats, also while the group rest
   await c.close();
 });
 
-test('a follower that lacks entries is as stale as the first of them, whatever it hears', async () => {
+test('a follower that lacks entries is as stale as the first missing one', async () => {
   const c = await MultiCluster.start();
   await c.run(500);
   await c.node(2).kill();
@@ -162,7 +162,7 @@ test('a follower that lacks entries is as stale as the first of them, whatever i
   await c.close();
 });
 
-test('a follower that is further away than others knows how stale it is under steady writes, too', async () => {
+test('a high-latency follower tracks its staleness under steady writes', async () => {
   const c = await MultiCluster.start();
   await c.run(500);
   await c.node(3).kill();
@@ -308,7 +308,7 @@ async function runRestless(seed: number, drift: number, maxClockDrift: number): 
   return { answered, stale, leased, wronglyLeased, acknowledged, leaders: leaders.size, fresh, staler };
 }
 
-test('slow clocks, stopped processes, sleeping machines and wall clocks that are set make no stale read, and no replica is staler than it says', async () => {
+test('clock drift, pauses, suspends and wall clock jumps cause no stale read and no understated staleness', async () => {
   const seed = seedFromEnv();
   const rng = new Rng(seed);
   let answered = 0;
@@ -329,7 +329,7 @@ test('slow clocks, stopped processes, sleeping machines and wall clocks that are
   expect(leased).toBeGreaterThan(100 * SEEDS);
 });
 
-test('clocks that differ by far more than was promised are found out by the same check', async () => {
+test('the same check detects drift far above maxClockDrift', async () => {
   let stale = 0;
   let wronglyLeased = 0;
   for (let seed = 1; (stale === 0 || wronglyLeased === 0) && seed <= 40; seed++) {

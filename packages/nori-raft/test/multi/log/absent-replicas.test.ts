@@ -42,7 +42,7 @@ const snapshotsOf = async (number: number): Promise<number> => {
 const logBytes = (number: number): number => cluster.node(number).log.stats().bytes;
 
 describe('logs are kept for five minutes', () => {
-  test('a node that was away under load needs no snapshot; when it has caught up the logs become short again', async () => {
+  test('a node that was absent under load needs no snapshot, and the logs shrink after it catches up', async () => {
     cluster = await MultiCluster.start({ groups: 3, keepLogMs: 300_000 });
     await load(12);
     const bytesBefore = logBytes(1);
@@ -58,7 +58,7 @@ describe('logs are kept for five minutes', () => {
     for (const number of [1, 2, 3]) expect(logBytes(number)).toBeLessThan(12 * 180 * KIB);
   });
 
-  test('… nor if the others were started anew meanwhile, and others lead', async () => {
+  test('an absent node needs no snapshot even if the others restarted and leaders changed', async () => {
     cluster = await MultiCluster.start({ groups: 3, keepLogMs: 300_000 });
     await load(2);
     await cluster.node(3).kill();
@@ -74,7 +74,7 @@ describe('logs are kept for five minutes', () => {
   });
 });
 
-test('who is away for longer than logs are kept gets a snapshot', async () => {
+test('a node absent for longer than keepLogMs gets a snapshot', async () => {
   cluster = await MultiCluster.start({ groups: 3, keepLogMs: 5_000 });
   await load(2);
   await cluster.node(3).kill();
@@ -84,7 +84,7 @@ test('who is away for longer than logs are kept gets a snapshot', async () => {
   expect(await snapshotsOf(3)).toBe(3);
 });
 
-test('a log does not get longer than it may, however long somebody is away', async () => {
+test('the log stays within its size limit, however long a node is absent', async () => {
   cluster = await MultiCluster.start({ groups: 3, keepLogMs: 300_000 });
   cluster.keptBytesMax = 1024 * KIB;
   for (const number of [1, 2]) {

@@ -10,7 +10,7 @@ const GROUPS = Array.from({ length: 9 }, (_, g) => g);
 const leaderAmong = (nodes: readonly TestNode[], groupId = 0): TestNode | undefined =>
   nodes.find(({ multi }) => multi.group(groupId)?.role === 'leader');
 
-test('a leader whose disk stands still is replaced, and comes back as a follower with what it missed', async () => {
+test('a leader with a stalled disk is replaced, and catches up as a follower', async () => {
   const c = await MultiCluster.start({ preferred: false });
   await c.until(() => c.leader(0) !== undefined);
   await c.run(500);
@@ -35,7 +35,7 @@ test('a leader whose disk stands still is replaced, and comes back as a follower
   await c.close();
 });
 
-test('a leader whose disk stands still is replaced under load, too, and refuses meanwhile', async () => {
+test('a leader with a stalled disk is replaced under load, and rejects proposals meanwhile', async () => {
   const c = await MultiCluster.start({ preferred: false });
   await c.until(() => c.leader(0) !== undefined);
   await c.run(500);
@@ -54,7 +54,7 @@ test('a leader whose disk stands still is replaced under load, too, and refuses 
   await c.close();
 });
 
-test('a follower whose disk stands still neither votes nor acknowledges, and a majority goes on without it', async () => {
+test('a follower with a stalled disk neither votes nor acknowledges, and the majority continues', async () => {
   const c = await MultiCluster.start();
   await c.run(500);
   const release = c.node(3).stallDisk();
@@ -81,7 +81,7 @@ test('a follower whose disk stands still neither votes nor acknowledges, and a m
   await c.close();
 });
 
-test('a leader whose own vote took longer than an election timeout to be durable leads on', async () => {
+test('a leader stays in office when its own vote took over an election timeout to become durable', async () => {
   let led = 0;
   for (let seed = 1; seed <= 12; seed++) {
     const c = await MultiCluster.start({ seed });
@@ -104,7 +104,7 @@ test('a leader whose own vote took longer than an election timeout to be durable
   expect(led).toBeGreaterThan(0);
 });
 
-test('a sync that fails ends the node: it says nothing any more, answers everybody who waits, and tells why', async () => {
+test('a failed sync stops the node: it sends nothing, rejects pending requests and reports the cause', async () => {
   const c = await MultiCluster.start({ groups: 2 });
   await c.run(500);
   const failing = c.node(1);
@@ -144,7 +144,7 @@ test('a sync that fails ends the node: it says nothing any more, answers everybo
   await c.close();
 });
 
-test('on a full disk leaderships go to others, writes are refused, and everything goes on when there is space', async () => {
+test('on a full disk, leaderships move and writes are rejected until there is space', async () => {
   const c = await MultiCluster.start({ groups: 9, preferred: false });
   await c.until(() => GROUPS.every((g) => c.leader(g) !== undefined));
   await c.run(500);
@@ -185,7 +185,7 @@ test('on a full disk leaderships go to others, writes are refused, and everythin
   await c.close();
 });
 
-test('on a full disk a leader falls silent, also when none of its leaderships could be handed over', async () => {
+test('on a full disk a leader goes silent, even if no transfer succeeded', async () => {
   // The attempt is over after an election timeout, and the others do not stand for election before they have missed
   // one.
   for (const cutMs of [950, 1000, 1050, 1100, 1150, 1200, 1250, 1300]) {
@@ -204,7 +204,7 @@ test('on a full disk a leader falls silent, also when none of its leaderships co
   }
 });
 
-test('on a full disk a single node refuses writes and answers reads', async () => {
+test('on a full disk a single node rejects writes and serves reads', async () => {
   const c = await MultiCluster.start({ size: 1 });
   await c.run(500);
   const node = c.node(1);
@@ -224,7 +224,7 @@ test('on a full disk a single node refuses writes and answers reads', async () =
   await c.close();
 });
 
-test('logs are compacted while a write waits for space, and it is stored all the same', async () => {
+test('a write that waits for space is stored even after the log was compacted', async () => {
   const c = await MultiCluster.start({ preferred: false });
   await c.until(() => c.leader(0) !== undefined);
   const leader = c.leader(0)!;
@@ -246,7 +246,7 @@ test('logs are compacted while a write waits for space, and it is stored all the
   await c.close();
 });
 
-test('what waited to be written when logs were looked through is dropped later, though nothing is written any more', async () => {
+test('entries that were unstable at a compaction are dropped later, without further writes', async () => {
   const c = await MultiCluster.start({ size: 1, groups: 2 });
   const node = c.node(1);
   const log = node.log.log(0);
@@ -268,7 +268,7 @@ test('what waited to be written when logs were looked through is dropped later, 
   await c.close();
 });
 
-test('a node can be closed while its disk is full or stands still', async () => {
+test('a node can be closed while its disk is full or stalled', async () => {
   const c = await MultiCluster.start();
   await c.run(500);
   const free = c.node(1).fillDisk();
@@ -288,7 +288,7 @@ test('a node can be closed while its disk is full or stands still', async () => 
   await c.close();
 });
 
-test('a replica whose log is an older copy fails as soon as its leader counts on what it has acknowledged', async () => {
+test('a replica whose log is an older copy fails when its leader relies on the lost entries', async () => {
   const c = await MultiCluster.start();
   await c.settled(c.node(1).group(0).propose(bytes('a')));
   await c.run(500);
@@ -339,7 +339,7 @@ const oneBehindAnUnreadableLog = async () => {
   return { c, leader, behind };
 };
 
-test('a leader that can open no files for a while serves a follower that is behind when it can', async () => {
+test('a leader that temporarily cannot open files serves a lagging follower afterwards', async () => {
   const { c, leader, behind, next } = await oneBehind();
   const fault = leader.fs.inject({ on: 'open', code: 'IO_TOO_MANY_FILES', times: Number.POSITIVE_INFINITY });
   for (const node of [leader, next]) c.network.reconnect(node.id, behind.id);
@@ -351,7 +351,7 @@ test('a leader that can open no files for a while serves a follower that is behi
   await c.close();
 });
 
-test('a leader that cannot read its log for a follower that is behind fails, and does not say that what it has appended failed', async () => {
+test('a leader that cannot read its log for a lagging follower fails, with appended proposals unknown', async () => {
   const { c, leader } = await oneBehindAnUnreadableLog();
   const proposal = outcomeOf(leader.group(0).propose(bytes('b')));
   await c.run(10);
@@ -363,7 +363,7 @@ test('a leader that cannot read its log for a follower that is behind fails, and
   await c.close();
 });
 
-test('a leader that cannot read its log for the one that it hands over to fails, and throws nothing', async () => {
+test('a leader that cannot read its log for a transfer target fails without throwing', async () => {
   const { c, leader, behind } = await oneBehindAnUnreadableLog();
   leader.group(0).transferLeader(behind.number);
   expect(leader.events.at(-1)).toMatchObject({ type: 'raft.group_failed', code: 'RAFT_STORAGE_FAILED' });

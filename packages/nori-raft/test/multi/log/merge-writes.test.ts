@@ -3,7 +3,7 @@ import { Rng, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { mergeWrites } from '../../../src/multi/log/log-queue.js';
 
-test('merged writes come to the same as the writes one by one, and name each group once', () => {
+test('merged writes equal the individual writes, and list each group once', () => {
   const seed = seedFromEnv();
   const rng = new Rng(seed);
   for (let round = 0; round < 500; round++) {

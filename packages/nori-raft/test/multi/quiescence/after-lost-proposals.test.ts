@@ -3,7 +3,7 @@ import { expect, test, vi } from 'vitest';
 import { RaftCore } from '../../../src/core/raft-core.js';
 import { bytes, MultiCluster, outcomeOf } from '../cluster.js';
 
-test('a replica rests again once nobody waits for proposals that it had as leader and lost', async () => {
+test('a former leader quiesces after its lost proposals have timed out', async () => {
   const c = await MultiCluster.start({ preferred: false });
   await c.until(() => c.leader(0) !== undefined);
   await c.run(500);

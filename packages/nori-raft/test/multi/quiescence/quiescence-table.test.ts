@@ -15,7 +15,7 @@ const LEASE_MS = 900;
  * A leader (replica 1) quiesced since round 10, with four followers, some of them learners. `answer` acknowledges a
  * round for one of them.
  */
-function resting(voters: readonly number[] = [1, 2, 3, 4, 5]) {
+function quiesced(voters: readonly number[] = [1, 2, 3, 4, 5]) {
   const outbox = { addHeartbeat: () => {} } as unknown as Outbox;
   const table = new QuiescenceTable(outbox, 3, 20);
   const slot = table.add(GROUP, 1);
@@ -52,8 +52,8 @@ function resting(voters: readonly number[] = [1, 2, 3, 4, 5]) {
   return { table, slot, answer, since };
 }
 
-test('a round counts from its beginning, once a majority has answered it or a later one', () => {
-  const { table, answer, since } = resting();
+test('a round counts from its start, once a majority has acknowledged it or a later one', () => {
+  const { table, answer, since } = quiesced();
   table.tick(3, 1000, true);
   table.tick(6, 1150, true);
   answer(2, 12);
@@ -64,8 +64,8 @@ test('a round counts from its beginning, once a majority has answered it or a la
   expect(since()).toBe(1150);
 });
 
-test('answers to rounds from before it rested, and of those without a vote, do not count', () => {
-  const { table, answer, since } = resting([1, 2, 3]);
+test('acknowledgements of rounds before quiescing, and of learners, do not count', () => {
+  const { table, answer, since } = quiesced([1, 2, 3]);
   table.tick(3, 1000, true);
   answer(2, 10);
   answer(3, 10);
@@ -77,8 +77,8 @@ test('answers to rounds from before it rested, and of those without a vote, do n
   expect(since()).toBe(1000);
 });
 
-test('a leader goes on resting while a majority answers, and is asked what to do when it does not', () => {
-  const { table, slot, answer } = resting();
+test('a leader stays quiesced while a majority responds, and is woken otherwise', () => {
+  const { table, slot, answer } = quiesced();
   table.tick(21, 1000, true);
   answer(2, 11);
   expect(table.checkQuorum(slot, 21)).toBeUndefined();
@@ -98,7 +98,7 @@ test('a leader goes on resting while a majority answers, and is asked what to do
 const idsOf = (followers: readonly FollowerRest[], which: 'recentActive' | 'wasActive') =>
   followers.filter((follower) => follower[which]).map(({ id }) => id);
 
-test('what is being sent stays as it is when the transport answers at once', () => {
+test('a synchronous transport does not overwrite the heartbeat being sent', () => {
   const told: [string, HeartbeatNumbers][] = [];
   let table: QuiescenceTable;
   // As the real one does when a frame is full: it sends, which may bring a heartbeat, before it takes the numbers.
@@ -141,8 +141,8 @@ test('what is being sent stays as it is when the transport answers at once', () 
   ]);
 });
 
-test('a heartbeat at rest is current while the lease holds, and then both sides know how fresh they are', () => {
-  const { table, slot, answer } = resting();
+test("a quiesced heartbeat is current while the lease holds, and updates both sides' staleness", () => {
+  const { table, slot, answer } = quiesced();
   const sent: boolean[] = [];
   const outbox = { addHeartbeat: (_to: string, { isCurrent }: HeartbeatNumbers) => sent.push(isCurrent) };
   const other = new QuiescenceTable(outbox as unknown as Outbox, 3, 20);

@@ -9,7 +9,7 @@ import { bytes, MultiCluster, outcomeOf } from '../cluster.js';
 const GROUPS = 12;
 
 /** Idle groups, each led by its preferred replica. */
-async function resting(): Promise<MultiCluster> {
+async function quiesced(): Promise<MultiCluster> {
   const c = await MultiCluster.start({ groups: GROUPS });
   await c.run(500);
   for (let g = 0; g < GROUPS; g++) void c.leader(g)!.group(g).propose(bytes('a'));
@@ -20,8 +20,8 @@ async function resting(): Promise<MultiCluster> {
 
 const groups = Array.from({ length: GROUPS }, (_, g) => g);
 
-test('groups at rest go on with their rounds, keep their leaders and their leases', async () => {
-  const c = await resting();
+test('quiesced groups continue their rounds, and keep their leaders and leases', async () => {
+  const c = await quiesced();
   const rounds = () => groups.map((g) => c.leader(g)!.group(g).status().heartbeatRounds);
   const before = rounds();
   await c.run(15_000);
@@ -42,8 +42,8 @@ test('groups at rest go on with their rounds, keep their leaders and their lease
   await c.close();
 });
 
-test('cores at rest are left alone for as long as they are heard', async () => {
-  const c = await resting();
+test('quiesced cores are not woken while heartbeats arrive', async () => {
+  const c = await quiesced();
   await c.run(2000);
   const woken = [vi.spyOn(RaftCore.prototype, 'resumeLeader'), vi.spyOn(RaftCore.prototype, 'resumeFollower')];
   await c.run(30_000);
@@ -52,8 +52,8 @@ test('cores at rest are left alone for as long as they are heard', async () => {
   await c.close();
 });
 
-test('heartbeats of all groups at rest travel in one frame a peer and interval, and so do their answers', async () => {
-  const c = await resting();
+test('heartbeats of all quiesced groups share one frame per peer and interval, as do the responses', async () => {
+  const c = await quiesced();
   const before = c.node(1).multi.stats();
   await c.run(15_000);
   const after = c.node(1).multi.stats();
@@ -63,8 +63,8 @@ test('heartbeats of all groups at rest travel in one frame a peer and interval, 
   await c.close();
 });
 
-test('a leader at rest that is cut off answers no read when the others may lead, and steps down', async () => {
-  const c = await resting();
+test('a partitioned quiesced leader serves no read once others may lead, and steps down', async () => {
+  const c = await quiesced();
   await c.run(2000);
   c.network.disconnect('n1', 'n2');
   c.network.disconnect('n1', 'n3');
@@ -89,8 +89,8 @@ test('a leader at rest that is cut off answers no read when the others may lead,
   await c.close();
 });
 
-test('when a node dies whose groups are at rest, all of them are led again', async () => {
-  const c = await resting();
+test('when a node with quiesced groups dies, all of them elect leaders', async () => {
+  const c = await quiesced();
   await c.run(3000);
   await c.node(1).kill();
   await c.until(() => groups.every((g) => c.leader(g) !== undefined), 2500);
@@ -101,8 +101,8 @@ test('when a node dies whose groups are at rest, all of them are led again', asy
   await c.close();
 });
 
-test('a group at rest takes proposals and reads at once, and so do its followers reads', async () => {
-  const c = await resting();
+test('a quiesced group serves proposals and reads at once, including follower reads', async () => {
+  const c = await quiesced();
   await c.run(3000);
   const proposals = groups.map((g) => outcomeOf(c.leader(g)!.group(g).propose(bytes('b'))));
   await c.run(20);
@@ -115,8 +115,8 @@ test('a group at rest takes proposals and reads at once, and so do its followers
   await c.close();
 });
 
-test('a node that is cut off for a moment has its leases again afterwards, or has lost its leaderships', async () => {
-  const c = await resting();
+test('after a brief partition, a node regains its leases or has lost its leaderships', async () => {
+  const c = await quiesced();
   await c.run(3000);
   // Responses are lost for less than an election timeout, and the lease continues with the next round.
   c.network.disconnect('n1', 'n2');
@@ -136,8 +136,8 @@ test('a node that is cut off for a moment has its leases again afterwards, or ha
   await c.close();
 });
 
-test('a replica that is removed at rest sends and answers nothing any more', async () => {
-  const c = await resting();
+test('a replica removed while quiesced sends nothing more', async () => {
+  const c = await quiesced();
   await c.run(2000);
   const removing = c.node(2).multi.removeGroup(0);
   await c.run(10);
@@ -151,8 +151,8 @@ test('a replica that is removed at rest sends and answers nothing any more', asy
   await c.close();
 });
 
-test('a leader at rest sends to where a follower is, once it is told', async () => {
-  const c = await resting();
+test("a quiesced leader sends to a follower's new node after setPeer", async () => {
+  const c = await quiesced();
   await c.run(2000);
   const group = c.node(1).group(0);
   const answered = () => group.status().progress.find(({ id }) => id === 2)!.ackedRound;
@@ -167,10 +167,10 @@ test('a leader at rest sends to where a follower is, once it is told', async () 
   await c.close();
 });
 
-test('the lease of a group at rest is known without waking it, and is never longer than the one that it has when it is woken', async () => {
+test("a quiesced group's lease is known without waking it, and never exceeds the woken core's", async () => {
   const seed = seedFromEnv();
   const rng = new Rng(seed);
-  const c = await resting();
+  const c = await quiesced();
   let looks = 0;
   let equal = 0;
   for (let step = 0; step < 60; step++) {

@@ -16,7 +16,7 @@ const slicedWork = (itemMs: number) => {
   return { work, done };
 };
 
-test('what takes no time is done at once', () => {
+test('instant work finishes in one slice', () => {
   const { work, done } = slicedWork(0);
   for (let i = 0; i < 1000; i++) work.add(i);
   work.run();
@@ -24,7 +24,7 @@ test('what takes no time is done at once', () => {
   expect(work.isEmpty).toBe(true);
 });
 
-test('what takes long goes on in later slices, in order, and all of it gets done', () => {
+test('slow work continues in later slices, in order, until it is done', () => {
   const { work, done } = slicedWork(0.03);
   for (let i = 0; i < 12; i++) work.add(i);
   work.run();
@@ -37,14 +37,14 @@ test('what takes long goes on in later slices, in order, and all of it gets done
   expect(done).toEqual(Array.from({ length: 13 }, (_, i) => i));
 });
 
-test('its share is done in any case', () => {
+test('each slice does at least the minimum share', () => {
   const { work, done } = slicedWork(50);
   for (let i = 0; i < 100; i++) work.add(i);
   work.run();
   expect(done.length).toBe(25);
 });
 
-test('what is added by the work itself comes with the next slice', () => {
+test('items added during a slice run in the next one', () => {
   const done: number[] = [];
   const work = new SlicedWork<number>(
     () => 0,

@@ -2,7 +2,7 @@ import { Rng, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { TickWheel } from '../../../src/multi/ready/tick-wheel.js';
 
-test('everyone is called at the tick at which it is due, however often that changes, and not before', () => {
+test('each item is called exactly at its due tick, however often that changes', () => {
   const seed = seedFromEnv();
   const rng = new Rng(seed);
   const wheel = new TickWheel<{ dueTick: number; slotTick: number; gone: boolean }>();

@@ -23,7 +23,7 @@ function append(queue: ProposalQueue<string>, term: number, first: number, count
   return outcomes;
 }
 
-test('a leader that comes back with a shorter log answers its new proposals, and knows that the old ones are lost', async () => {
+test('a re-elected leader with a shorter log resolves new proposals and rejects old ones as lost', async () => {
   const queue = new ProposalQueue<string>(() => {});
   const old = append(queue, 2, 10, 5);
   queue.applied(2, 10, 'a');
@@ -39,7 +39,7 @@ test('a leader that comes back with a shorter log answers its new proposals, and
   expect(queue.pending).toBe(0);
 });
 
-test('who proposes again as soon as a proposal has come too late takes new room, and gives back the old', () => {
+test('proposing from a timeout callback reserves new backlog space and releases the old', () => {
   const queue = new ProposalQueue<string>(() => {});
   const data = new Uint8Array(100);
   const retry = { applied: () => {}, failed: () => queue.push(new Uint8Array(30), new DirectWaiter(900, retry), 0) };
@@ -51,7 +51,7 @@ test('who proposes again as soon as a proposal has come too late takes new room,
   expect(queue.pending).toBe(2);
 });
 
-test('a proposal that the next leader overwrote is known to be lost as soon as what took its place is applied', async () => {
+test('an overwritten proposal is reported lost as soon as its replacement is applied', async () => {
   const c = await MultiCluster.start({ preferred: false });
   await c.until(() => c.leader(0) !== undefined);
   await c.run(100);
@@ -69,7 +69,7 @@ test('a proposal that the next leader overwrote is known to be lost as soon as w
   await c.close();
 });
 
-test('a proposal whose place another entry has taken here may still happen, and is not said to be lost until that one is committed', async () => {
+test('a locally overwritten proposal is not reported lost until its replacement commits', async () => {
   let led = (_number: number): void => {};
   const onEvent = (event: RaftEvent) => {
     if (event.type === 'raft.role_changed' && event.role === 'leader') led(event.leader);
@@ -124,7 +124,7 @@ test('a proposal whose place another entry has taken here may still happen, and 
   await c.close();
 });
 
-test('an empty proposal is refused: entries without data are those of new leaders', async () => {
+test('an empty proposal is rejected', async () => {
   const c = await MultiCluster.start();
   await c.run(500);
   const group = c.node(1).group(0);
@@ -136,7 +136,7 @@ test('an empty proposal is refused: entries without data are those of new leader
   await c.close();
 });
 
-test('a proposal that is no Uint8Array is refused, and harms neither its group nor the node', async () => {
+test('a proposal that is not a Uint8Array is rejected without harming its group or the node', async () => {
   const c = await MultiCluster.start({ groups: 2 });
   await c.run(500);
   const node = c.node(1);
@@ -155,7 +155,7 @@ test('a proposal that is no Uint8Array is refused, and harms neither its group n
   await c.close();
 });
 
-test('the buffer of a proposal that was given up can be used again, though it is still being written and sent', async () => {
+test("an aborted proposal's buffer can be reused while the entry is still being written and sent", async () => {
   const c = await MultiCluster.start({ size: 1 });
   await c.run(500);
   const node = c.node(1);

@@ -2,7 +2,7 @@ import type { ProposalTimeline } from 'nori-raft';
 import { expect, test } from 'vitest';
 import { bytes, MultiCluster } from '../cluster.js';
 
-test('whoever follows a proposal learns when it was stored, had by each of the others, and agreed on', async () => {
+test('a traced proposal records when it was stored, acknowledged by each peer, and committed', async () => {
   const c = await MultiCluster.start({ size: 3 });
   await c.until(() => c.leader(0) !== undefined);
   await c.run(500);

@@ -12,7 +12,7 @@ function slowDown(c: MultiCluster, machine: ListMachine): void {
   };
 }
 
-test('a snapshot is sent though the state machine of the leader always has something to apply', async () => {
+test("a snapshot is sent although the leader's state machine is always applying", async () => {
   const c = await MultiCluster.start();
   await c.run(500);
   const leader = c.node(1);

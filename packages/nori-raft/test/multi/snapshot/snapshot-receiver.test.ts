@@ -38,17 +38,17 @@ async function stagedOf(chunks: readonly SnapshotChunk[]): Promise<number[]> {
   return staged;
 }
 
-test('chunks after one that was lost are left, until it has come', async () => {
+test('chunks after a lost one are ignored until it arrives', async () => {
   const chunks = [chunkOf(0, 10), chunkOf(20, 10), chunkOf(30, 10), chunkOf(10, 10), chunkOf(20, 10), chunkOf(30, 10)];
   expect(await stagedOf(chunks)).toEqual([...SENT]);
 });
 
-test('chunks that come again, whole or in part, are taken once', async () => {
+test('duplicate and overlapping chunks are staged once', async () => {
   const chunks = [chunkOf(0, 10), chunkOf(0, 10), chunkOf(10, 10), chunkOf(5, 20), chunkOf(25, 15)];
   expect(await stagedOf(chunks)).toEqual([...SENT]);
 });
 
-test('a sender that does not wait for answers fills no memory', () => {
+test('a sender that ignores acknowledgements cannot exhaust memory', () => {
   const answers: Uint8Array[] = [];
   const transport = { send: (_node: string, _lane: string, frame: Uint8Array) => answers.push(frame) > 0 };
   const options = { transport, snapshotsMax: 1, electionTimeoutMs: 1000, onEvent: () => {} };

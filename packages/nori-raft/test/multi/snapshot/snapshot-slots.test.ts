@@ -12,7 +12,7 @@ const fill = (room: SnapshotSlots, node: string): SnapshotSlot[] => {
   return places;
 };
 
-test('so many snapshots of a node are under way; who got no room is called when there is some, in order', () => {
+test('snapshots in flight are limited per node, and waiters are notified in order', () => {
   const clock = new VirtualClock();
   const room = new SnapshotSlots({ clock, snapshotsMax: 2 });
   const first = room.take('n2', nobody)!;
@@ -38,7 +38,7 @@ test('so many snapshots of a node are under way; who got no room is called when 
   expect(places.every((place) => place !== undefined)).toBe(true);
 });
 
-test('a receiver that refuses is asked a little later, by one; each snapshot that arrives lets one more follow', () => {
+test('a receiver that refuses is retried with one snapshot, and each success allows one more', () => {
   const clock = new VirtualClock();
   const room = new SnapshotSlots({ clock, snapshotsMax: 8 });
   const first = fill(room, 'n4');
@@ -56,7 +56,7 @@ test('a receiver that refuses is asked a little later, by one; each snapshot tha
   }
 });
 
-test('who waits for a receiver that has refused is called though the timer is a moment early', () => {
+test('a waiter is notified even if the backoff timer fires early', () => {
   const clock = new VirtualClock();
   // As Node's timers are, which count whole milliseconds.
   const early = {
@@ -75,7 +75,7 @@ test('who waits for a receiver that has refused is called though the timer is a 
   expect(room.take('n4', group)).toBeDefined();
 });
 
-test('a receiver that has refused while others were under way keeps as many as it has taken', () => {
+test("after a refusal, a receiver's limit is the number it has in flight", () => {
   const clock = new VirtualClock();
   const room = new SnapshotSlots({ clock, snapshotsMax: 8 });
   let calls = 0;
@@ -91,7 +91,7 @@ test('a receiver that has refused while others were under way keeps as many as i
   expect(calls).toBe(1);
 });
 
-test('a receiver that cannot store what it gets is left alone for longer and longer, until something has arrived', () => {
+test('a failing receiver is retried with exponential backoff until a snapshot arrives', () => {
   const clock = new VirtualClock();
   const room = new SnapshotSlots({ clock, snapshotsMax: 8 });
   /** How long there is no room after a failure. */
@@ -114,7 +114,7 @@ test('a receiver that cannot store what it gets is left alone for longer and lon
   expect(pauseMs()).toBe(500);
 });
 
-test('large snapshots go one after another, beside small ones', () => {
+test('large snapshots are sent one at a time, alongside small ones', () => {
   const clock = new VirtualClock();
   const room = new SnapshotSlots({ clock, snapshotsMax: 8 });
   const places: (SnapshotSlot | undefined)[] = [];

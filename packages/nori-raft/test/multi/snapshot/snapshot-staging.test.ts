@@ -25,7 +25,7 @@ async function withOneFarBehind(): Promise<MultiCluster> {
 
 const failures = ({ events }: TestNode) => events.filter(({ type }) => type === 'raft.snapshot_failed');
 
-test('a state machine may take longer to stage a snapshot than one that is silent is waited for', async () => {
+test('staging a snapshot may take longer than the transfer timeout', async () => {
   const c = await withOneFarBehind();
   const { clock } = c;
   class SlowMachine extends ListMachine {

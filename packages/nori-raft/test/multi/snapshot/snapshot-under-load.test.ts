@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { bytes, MultiCluster, outcomeOf } from '../cluster.js';
 
-test('a follower that gets a snapshot catches up, though the log is compacted while that is on its way', async () => {
+test('a follower catches up although the log is compacted while its snapshot is in flight', async () => {
   const c = await MultiCluster.start({ groups: 1, snapshotChunkBytes: 1000, snapshotBytesPerSecond: 100_000 });
   await c.run(500);
   const [leader, away] = [c.node(1), c.node(3)];

@@ -87,7 +87,7 @@ async function backAfterLong(options: {
   return { c, chunks, ids, opened, allInstalled: () => ids.every(installed) };
 }
 
-test('a snapshot whose connection broke goes on where it stood', async () => {
+test('a snapshot resumes at its offset after a broken connection', async () => {
   const { c, chunks, allInstalled } = await backAfterLong({
     ...{ groups: 1, entries: 200, snapshotChunkBytes: 1000, snapshotBytesPerSecond: 100_000 },
   });
@@ -153,7 +153,7 @@ test('snapshots are sent at a bounded rate, while entries of other groups pass',
   await c.close();
 });
 
-test('a snapshot arrives though a whole chunk would take longer than a transfer may be silent', async () => {
+test('a snapshot arrives at a rate at which a full chunk would exceed the transfer timeout', async () => {
   const { c, chunks, allInstalled } = await backAfterLong({
     ...{ groups: 1, entries: 400, snapshotChunkBytes: 100_000, snapshotBytesPerSecond: 3000, sourceBytes: 2 ** 20 },
   });
@@ -163,7 +163,7 @@ test('a snapshot arrives though a whole chunk would take longer than a transfer 
   await c.close();
 });
 
-test('a snapshot whose receiver restarts is given up, and sent anew', async () => {
+test('a snapshot whose receiver restarts is aborted and resent', async () => {
   const { c, chunks, allInstalled } = await backAfterLong({
     ...{ groups: 1, entries: 200, snapshotChunkBytes: 1000, snapshotBytesPerSecond: 100_000 },
   });
@@ -215,7 +215,7 @@ test('followers that need a snapshot at the same time each get one with its own 
   await c.close();
 });
 
-test('a group that fails when its snapshot is opened takes no room from the others, and nothing else along', async () => {
+test('a group that fails to open a snapshot releases its slot, and fails alone', async () => {
   const { c, ids } = await backAfterLong({
     ...{ groups: 4, entries: 20, snapshotChunkBytes: 1000, snapshotsMax: 1, snapshotBytesPerSecond: 100_000 },
   });

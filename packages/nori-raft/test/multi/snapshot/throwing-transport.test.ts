@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { decodeFrame } from '../../../src/multi/wire/frame-decoder.js';
 import { bytes, MultiCluster } from '../cluster.js';
 
-test('a transport that throws loses answers to snapshots, and ends no process', async () => {
+test('a throwing transport loses snapshot acknowledgements without crashing the process', async () => {
   const c = await MultiCluster.start({ snapshotChunkBytes: 1000 });
   await c.run(500);
   for (const peer of ['n1', 'n2']) c.network.disconnect('n3', peer);

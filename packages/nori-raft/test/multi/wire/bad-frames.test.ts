@@ -45,7 +45,7 @@ function frameOf(groupId: number, message: Partial<Message>): Uint8Array {
   return encoder.finish().slice();
 }
 
-test('frames that are none are refused, counted and told, whatever they hold', async () => {
+test('malformed frames are rejected, counted and reported', async () => {
   const { c, node, send } = await withBackDoor();
   const seed = seedFromEnv();
   const rng = new Rng(seed);
@@ -72,7 +72,7 @@ test('frames that are none are refused, counted and told, whatever they hold', a
   await c.close();
 });
 
-test('of a frame that is damaged nothing takes effect, not even what comes before the damage', async () => {
+test('no message of a corrupt frame takes effect, even before the corruption', async () => {
   const { c, node, send } = await withBackDoor();
   const encoder = new FrameEncoder();
   const { term } = node.group(1);
@@ -91,7 +91,7 @@ test('of a frame that is damaged nothing takes effect, not even what comes befor
   await c.close();
 });
 
-test('messages to groups and replicas that are not here, and from replicas that are unknown, change nothing and are counted', async () => {
+test('messages to unknown groups or replicas, and from unknown replicas, change nothing and are counted', async () => {
   const { c, node, send } = await withBackDoor();
   const before = stateOf(node);
   const { unknownGroupMessages, messagesDropped } = node.multi.stats();
@@ -115,7 +115,7 @@ test('messages to groups and replicas that are not here, and from replicas that 
   await c.close();
 });
 
-test('chunks and acknowledgements of snapshots that nobody sends or asked for change nothing', async () => {
+test('unsolicited snapshot chunks and acknowledgements change nothing', async () => {
   const { c, node, send } = await withBackDoor();
   const before = stateOf(node);
   const config = { voters: [9], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
@@ -141,7 +141,7 @@ test('chunks and acknowledgements of snapshots that nobody sends or asked for ch
   await c.close();
 });
 
-test('a leader takes no proposals from other nodes: nobody has looked at them', async () => {
+test('a leader drops proposals from other nodes', async () => {
   const { c, node, send } = await withBackDoor();
   const entries: Entry[] = [{ index: 0, term: 0, type: 'normal', data: bytes('evil') }];
   const { messagesDropped } = node.multi.stats();
@@ -152,7 +152,7 @@ test('a leader takes no proposals from other nodes: nobody has looked at them', 
   await c.close();
 });
 
-test('a leader that wants committed entries replaced is not followed in that', async () => {
+test('an append that would replace committed entries is dropped', async () => {
   const { c, node, send } = await withBackDoor();
   const before = stateOf(node)[0]!;
   const entries: Entry[] = [{ index: 2, term: before.term + 1, type: 'normal', data: bytes('other') }];
@@ -166,7 +166,7 @@ test('a leader that wants committed entries replaced is not followed in that', a
   await c.close();
 });
 
-test('a group whose state machine fails ends alone, by name; the others go on, and so do its other replicas', async () => {
+test('a failing state machine stops only its own replica, and is reported', async () => {
   const { c, node } = await withBackDoor();
   const cause = new Error('out of order');
   node.machine(0).apply = () => {

@@ -168,7 +168,7 @@ describe('frames', () => {
     }
   });
 
-  test('have the bytes that the format says', () => {
+  test('match the documented format', () => {
     const message = blankMessage('heartbeat', 1, 2, 5);
     message.commit = 300;
     message.context = 7;
@@ -179,7 +179,7 @@ describe('frames', () => {
     expect(Buffer.from(encoder.finish()).toString('hex')).toBe(`0101${counts}050006010205ac020700`);
   });
 
-  test('of entries have the bytes that the format says', () => {
+  test('of entries match the documented format', () => {
     const message = blankMessage('append', 1, 2, 5);
     message.index = 9;
     message.logTerm = 4;
@@ -195,7 +195,7 @@ describe('frames', () => {
     );
   });
 
-  test('of a chunk and of an acknowledgement have the bytes that the format says', () => {
+  test('of a chunk and of an acknowledgement match the documented format', () => {
     const snapshot = {
       index: 9,
       term: 4,
@@ -217,7 +217,7 @@ describe('frames', () => {
     expect(Object.keys((beat as { message: Message }).message)).toEqual(Object.keys(blankMessage('vote', 1, 2, 3)));
   });
 
-  test('lend views of themselves as data', () => {
+  test('return entry data as views, without copying', () => {
     const message = blankMessage('append', 1, 2, 3);
     message.entries = [{ index: 1, term: 3, type: 'normal', data: new Uint8Array(100) }];
     const frame = encode([{ groupId: 1, message, isCurrent: false }]);
@@ -281,7 +281,7 @@ describe('limits', () => {
     ['messagesMax', { ...limits, messagesMax: 2 }],
     ['entriesMax', { ...limits, entriesMax: 3 }],
     ['frameBytesMax', { ...limits, frameBytesMax: 100 }],
-  ])('hold for what is read: %s', (_name, tighter) => {
+  ])('are enforced when decoding: %s', (_name, tighter) => {
     const encoder = new FrameEncoder(limits);
     encoder.add(1, append([100, 1, 1, 1]));
     encoder.add(1, blankMessage('heartbeat', 1, 2, 3));
@@ -362,7 +362,7 @@ describe('malformed frames', () => {
     expect(() => decode(Uint8Array.of(1, 9))).toThrow(/offset 1: kind 9/);
   });
 
-  test('never do anything but be refused, or decode to what encodes to the same bytes', () => {
+  test('are either rejected, or decode to what encodes to the same bytes', () => {
     const rng = new Rng(seed);
     let refused = 0;
     const rounds = 20_000;

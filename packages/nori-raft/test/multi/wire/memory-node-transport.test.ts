@@ -22,7 +22,7 @@ async function twoNodes(network: MemoryNodeNetwork) {
   return { a, b, atA: atA.log, atB: atB.log };
 }
 
-test('frames arrive in order, not at once', async () => {
+test('frames arrive in order and asynchronously', async () => {
   const { a, atB } = await twoNodes(new MemoryNodeNetwork());
   expect(a.send('b', 'control', Uint8Array.of(1))).toBe(true);
   expect(a.send('b', 'bulk', Uint8Array.of(2))).toBe(true);
@@ -48,7 +48,7 @@ test('frames keep their order per lane whatever the delays are', async () => {
   }
 });
 
-test('a pair that is disconnected loses what is on its way, and both are told', async () => {
+test('disconnecting two nodes loses the frames in flight and notifies both', async () => {
   const clock = new VirtualClock();
   const network = new MemoryNodeNetwork({ schedule: (fn) => clock.nextTurn(fn) });
   const { a, atA, atB } = await twoNodes(network);
@@ -78,7 +78,7 @@ test('a delivery scheduled before a disconnection delivers nothing sent after it
   expect(atB).toEqual(['unreachable a', 'a control 2']);
 });
 
-test('what is over the bound of a queue is dropped', async () => {
+test('frames beyond the queue limit are dropped', async () => {
   const { a, atB } = await twoNodes(new MemoryNodeNetwork({ queueBytesMax: 3 }));
   expect(a.send('b', 'bulk', Uint8Array.of(1, 1))).toBe(true);
   expect(a.send('b', 'bulk', Uint8Array.of(2, 2))).toBe(false);
@@ -87,7 +87,7 @@ test('what is over the bound of a queue is dropped', async () => {
   expect(atB).toEqual(['a bulk 1', 'a control 3']);
 });
 
-test('a node that is closed is unreachable, and its place can be taken', async () => {
+test('a closed node is unreachable, and its ID can be reused', async () => {
   const network = new MemoryNodeNetwork();
   const { a, b, atA, atB } = await twoNodes(network);
   await b.close();

@@ -4,7 +4,7 @@ import type { EchoClock } from '../../../src/multi/lease/echo-clock.js';
 import { emptyHeartbeat } from '../../../src/multi/wire/frame-format.js';
 import { Outbox } from '../../../src/multi/wire/outbox.js';
 
-test('what comes up while frames are sent, by a transport that answers at once, is sent as well', () => {
+test('messages that a synchronous transport causes during a flush are sent too', () => {
   const sent: string[] = [];
   const send = (to: string) => {
     if (sent.push(to) === 1) outbox.addHeartbeat(to, emptyHeartbeat());

@@ -34,7 +34,8 @@ describe('The reader of recorded tests', () => {
 
   test('Distinguishes comments, input, blank lines and continued lines', () => {
     const text =
-      '# note\n\none \\\n  2\ninput\n\nmore\n----\na\nb\n\n# note\ntwo\n----\n----\nx\n\ny\n----\n----\n\nthree\n----\n';
+      '# note\n\none \\\n  2\ninput\n\nmore\n----\na\nb\n\n# note\ntwo\n----\n----\nx\n\ny\n----\n----\n\n' +
+      'three\n----\n';
     const found = parse(text).map(({ position, command, args, input, expected }) => ({
       position,
       command: [command, ...args.map(({ key }) => key)].join(' '),
@@ -87,7 +88,10 @@ describe('The commands of interactions', () => {
     );
     expect([out[0], out[1], out[3]]).toEqual(['ok', 'ok', 'ok']);
     expect(out[2]).toMatch(
-      /^> 1 handling Ready\n {2}Ready MustSync=true:\n {2}Lead:0 State:StateCandidate\n {2}HardState Term:1 Vote:1 Commit:3\n/,
+      new RegExp(
+        '^> 1 handling Ready\n {2}Ready MustSync=true:\n {2}Lead:0 State:StateCandidate\n' +
+          ' {2}HardState Term:1 Vote:1 Commit:3\n',
+      ),
     );
     expect(out[4]).toContain('  CommittedEntries:\n  1/5 EntryNormal "x"\n');
     expect(out[5]).toBe('1/4 EntryNormal ""\n1/5 EntryNormal "x"\n');
@@ -105,10 +109,12 @@ describe('The commands of interactions', () => {
       'deliver-msgs 1',
     );
     expect(out[2]).toContain(
-      '1->AppendThread MsgStorageAppend Term:1 Log:0/0 Commit:3 Vote:1 Responses:[\n  1->1 MsgVoteResp Term:1 Log:0/0\n]\n',
+      '1->AppendThread MsgStorageAppend Term:1 Log:0/0 Commit:3 Vote:1 Responses:[\n' +
+        '  1->1 MsgVoteResp Term:1 Log:0/0\n]\n',
     );
     expect(out.slice(3)).toEqual([
-      'Processing:\n1->AppendThread MsgStorageAppend Term:1 Log:0/0 Commit:3 Vote:1\nResponses:\n1->1 MsgVoteResp Term:1 Log:0/0\n',
+      'Processing:\n1->AppendThread MsgStorageAppend Term:1 Log:0/0 Commit:3 Vote:1\nResponses:\n' +
+        '1->1 MsgVoteResp Term:1 Log:0/0\n',
       'no append work to perform',
       // What a replica sends itself is never lost.
       'no messages\n',

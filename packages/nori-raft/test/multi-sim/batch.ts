@@ -22,7 +22,8 @@ async function mustPass(seed: number): Promise<MultiRunResult> {
   const full = multiFailureText(seed, await runMultiSeed(seed, { recording: true }));
   const shrunk = shrunkMultiText(await shrinkMulti(seed));
   throw new Error(
-    `${full}\n\nCut down:\n${shrunk}\n\nAgain: NORI_SEED=${seed} npx vitest run packages/nori-raft/test/multi-simulation`,
+    `${full}\n\nCut down:\n${shrunk}\n\n` +
+      `Again: NORI_SEED=${seed} npx vitest run packages/nori-raft/test/multi-simulation`,
   );
 }
 

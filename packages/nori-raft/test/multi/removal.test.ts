@@ -30,7 +30,7 @@ test('removing a group rejects its pending requests', async () => {
   await c.close();
 });
 
-test('messages for a removed group are dropped, counted and reported, without affecting the rest of the frame', async () => {
+test('messages for a removed group are dropped, counted and reported, but the frame is not', async () => {
   const c = await MultiCluster.start({ groups: 2, preferred: false });
   await c.until(() => c.leader(0) !== undefined && c.leader(1) !== undefined);
   const [away] = c.nodes.filter((node) => node !== c.leader(0));

@@ -85,7 +85,8 @@ const CONFIGURATION_MUTANTS: readonly Mutant[] = [
     patch(
       'core/reconfigure',
       '!r.config.autoLeave || r.log.applied < r.pendingConfIndex) return;',
-      "!r.config.autoLeave || r.log.term(r.log.applied) !== r.term || r.log.entriesFrom(r.log.applied, 1)?.[0]?.type !== 'conf-change') return;",
+      '!r.config.autoLeave || r.log.term(r.log.applied) !== r.term || r.log.entriesFrom(r.log.applied, ' +
+        "1)?.[0]?.type !== 'conf-change') return;",
     ),
   ),
   mutant(
@@ -143,7 +144,8 @@ const CONFIGURATION_MUTANTS: readonly Mutant[] = [
     patch(
       'core/voting',
       'if (canVote && !wouldBreakPromise(r, m) && r.log.isUpToDate(m.index, m.logTerm)) {',
-      'if (canVote && r.progressOf(r.id)?.learner !== true && !wouldBreakPromise(r, m) && r.log.isUpToDate(m.index, m.logTerm)) {',
+      'if (canVote && r.progressOf(r.id)?.learner !== true && !wouldBreakPromise(r, m) && ' +
+        'r.log.isUpToDate(m.index, m.logTerm)) {',
     ),
   ),
 ];
@@ -486,7 +488,9 @@ const QUORUM_MUTANTS: readonly Mutant[] = [
     patch(
       'core/election',
       "r.sendAfterAppend(blankMessage(type === 'vote' ? 'vote-response' : 'pre-vote-response', id, id, term));",
-      'r.votes?.set(id, true);\n      if (jointVote(voters, votersOutgoing, (voter) => r.votes?.get(voter)) === "won") r.sendAfterAppend(blankMessage(type === "vote" ? "vote-response" : "pre-vote-response", id, id, term));',
+      'r.votes?.set(id, true);\n      if (jointVote(voters, votersOutgoing, (voter) => ' +
+        'r.votes?.get(voter)) === "won") r.sendAfterAppend(blankMessage(type === "vote" ? "vote-response" : ' +
+        '"pre-vote-response", id, id, term));',
     ),
   ),
   mutant(
@@ -603,7 +607,8 @@ const TERM_MUTANTS: readonly Mutant[] = [
     patch(
       'core/step',
       '} else {\n      r.becomeFollower(m.term, 0);\n    }',
-      "} else if (r.role === 'leader') {\n      r.term = m.term;\n      r.vote = 0;\n    } else {\n      r.becomeFollower(m.term, 0);\n    }",
+      "} else if (r.role === 'leader') {\n      r.term = m.term;\n      r.vote = 0;\n    } else {\n" +
+        '      r.becomeFollower(m.term, 0);\n    }',
     ),
   ),
   mutant(

@@ -141,7 +141,8 @@ export const DRIVER_MUTANTS: readonly Mutant[] = [
       `function lastChecksumOf(bytes: Uint8Array): number {
   const data = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   let checksum = 0;
-  for (let at = 0; at + 20 <= bytes.length; at += 20 + data.getUint32(at, true)) checksum = data.getUint32(at + 4, true);
+  for (let at = 0; at + 20 <= bytes.length; at += 20 + data.getUint32(at, true))
+    checksum = data.getUint32(at + 4, true);
   return checksum;
 }
 
@@ -155,7 +156,8 @@ function joined(`,
     patch(
       'driver',
       'data: this.map.serialize() };',
-      'data: this.log.snapshot !== undefined && this.log.snapshot.data.length > 0 ? this.log.snapshot.data : this.map.serialize() };',
+      'data: this.log.snapshot !== undefined && this.log.snapshot.data.length > 0 ? this.log.snapshot.data ' +
+        ': this.map.serialize() };',
     ),
   ),
   mutant(
@@ -165,7 +167,8 @@ function joined(`,
     patch(
       'driver',
       'const snapshot: Snapshot = { index, term: this.#appliedTerm,',
-      'const snapshot: Snapshot = { index: this.log.snapshotIndex + 1, term: this.log.term(this.log.snapshotIndex + 1) ?? this.#appliedTerm,',
+      'const snapshot: Snapshot = { index: this.log.snapshotIndex + 1, term: ' +
+        'this.log.term(this.log.snapshotIndex + 1) ?? this.#appliedTerm,',
     ),
   ),
   mutant(
@@ -210,7 +213,8 @@ function joined(`,
     ),
     patch(
       'replicated-map',
-      'for (const [client, { floor, outcomes }] of this.#sessions) words.push(client, floor, outcomes.length, ...outcomes);',
+      'for (const [client, { floor, outcomes }] of this.#sessions) words.push(client, floor, ' +
+        'outcomes.length, ...outcomes);',
       '',
     ),
   ),

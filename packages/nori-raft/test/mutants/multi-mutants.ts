@@ -55,7 +55,8 @@ const DISK_MUTANTS: readonly Mutant[] = [
     wal(
       'segment-store',
       'await this.#makeSpace(segment, file, error);\n      return this.write(pieces, bytes);',
-      'if (!isNoSpace(error)) {\n        segment.endOffset += bytes;\n        return;\n      }\n      await this.#makeSpace(segment, file, error);\n      return this.write(pieces, bytes);',
+      'if (!isNoSpace(error)) {\n        segment.endOffset += bytes;\n        return;\n      }\n' +
+        '      await this.#makeSpace(segment, file, error);\n      return this.write(pieces, bytes);',
     ),
     writeThroughFailed(''),
   ),
@@ -200,7 +201,8 @@ const DURABILITY_MUTANTS: readonly Mutant[] = [
     'A Ready without a write of its own does not wait for earlier writes.',
     multi(
       'log/group-writes',
-      'if (this.#unstored.length > 0) this.#unstored = withLast(this.#unstored, { ready, written: false });\n    else this.done(ready);',
+      'if (this.#unstored.length > 0) this.#unstored = withLast(this.#unstored, { ready, written: false ' +
+        '});\n    else this.done(ready);',
       'this.done(ready);',
     ),
   ),
@@ -211,7 +213,9 @@ const DURABILITY_MUTANTS: readonly Mutant[] = [
     multi(
       'log/group-writes',
       'while (this.#unstored.length > 0 && !this.#unstored[0]!.written) this.done(this.#take()!.ready!);',
-      'for (let next = this.#take(); next !== undefined; next = this.#take()) {\n      if (next.ready === undefined) this.#storedAlone(next.term, next.index);\n      else this.done(next.ready);\n    }',
+      'for (let next = this.#take(); next !== undefined; next = this.#take()) {\n' +
+        '      if (next.ready === undefined) this.#storedAlone(next.term, next.index);\n' +
+        '      else this.done(next.ready);\n    }',
     ),
   ),
   mutant(
@@ -221,7 +225,8 @@ const DURABILITY_MUTANTS: readonly Mutant[] = [
     multi(
       'log/group-writes',
       'store(ready: Ready, cycle: ReadyCycle): void {',
-      'store(ready: Ready, cycle: ReadyCycle): void {\n    for (const message of ready.afterAppend) this.#group.send(message);',
+      'store(ready: Ready, cycle: ReadyCycle): void {\n' +
+        '    for (const message of ready.afterAppend) this.#group.send(message);',
     ),
   ),
   mutant(
@@ -265,7 +270,9 @@ const STATE_MUTANTS: readonly Mutant[] = [
     multi(
       'ready/applier',
       'this.isApplying = true;\n    const results',
-      'const { term, index } = slice[slice.length - 1]!;\n    this.#machine.applied({ term, index, config: this.#core.config });\n    this.isApplying = true;\n    const results',
+      'const { term, index } = slice[slice.length - 1]!;\n' +
+        '    this.#machine.applied({ term, index, config: this.#core.config });\n' +
+        '    this.isApplying = true;\n    const results',
     ),
   ),
   mutant(
@@ -446,7 +453,8 @@ const NODE_MUTANTS: readonly Mutant[] = [
     storage(
       'wal-storage',
       'this.#groups.delete(groupId);\n    this.#tombstones.set(groupId, group.replicaId);\n    await this.#push',
-      'this.#groups.delete(groupId);\n    this.#tombstones.set(groupId, group.replicaId);\n    if (this.#groups.size >= 0) return;\n    await this.#push',
+      'this.#groups.delete(groupId);\n    this.#tombstones.set(groupId, group.replicaId);\n' +
+        '    if (this.#groups.size >= 0) return;\n    await this.#push',
     ),
   ),
   mutant(

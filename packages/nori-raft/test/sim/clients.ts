@@ -227,7 +227,8 @@ export class Client {
   /** For traces. */
   describe(): string {
     const current = this.#current;
-    return `client ${this.id - FIRST_CLIENT + 1}: ${current === undefined ? 'idle' : `${current.input.f} key ${current.input.key}`}`;
+    const state = current === undefined ? 'idle' : `${current.input.f} key ${current.input.key}`;
+    return `client ${this.id - FIRST_CLIENT + 1}: ${state}`;
   }
 }
 

@@ -329,7 +329,7 @@ export class Invariants {
       if (half.length === 0) continue;
       const holders = half.filter((id) => this.#nodes.get(id)?.durable.holds(index, term));
       if (holders.length * 2 <= half.length) {
-        const text = `commits ${term}/${index}, which only ${holders.join(', ') || 'nobody'} of ${half.join(', ')} have`;
+        const text = `commits ${term}/${index}, which only [${holders.join(', ')}] of [${half.join(', ')}] have`;
         fail('commit-quorum', `${text} on their disks`, node);
       }
     }

@@ -70,7 +70,8 @@ export class Members {
     if (change === undefined) return;
     const accepted = leader.driver.proposeConfChange(change);
     const { trace, nowMs } = this.#sim;
-    const text = `${change.transition} ${change.steps.map(({ type, id }) => `${type} ${id}`).join(', ') || 'leave joint'}`;
+    const text =
+      `${change.transition} ` + `${change.steps.map(({ type, id }) => `${type} ${id}`).join(', ') || 'leave joint'}`;
     if (trace.recording) trace.line(nowMs, leader.id, `is asked for ${text}: ${accepted ? 'proposed' : 'refused'}`);
     if (accepted) this.#sim.stats.confChanges++;
     for (const { type, id } of change.steps) if (type !== 'remove' && !this.#sim.nodes.has(id)) this.#sim.addNode(id);

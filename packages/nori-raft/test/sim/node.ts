@@ -76,7 +76,8 @@ export class SimNode {
       trace.line(
         nowMs,
         this.id,
-        `starts: term ${hardState.term}, vote ${hardState.vote}, commit ${hardState.commit}, snapshot ${snapshotIndex}, entries ${baseIndex + 1} to ${lastIndex}`,
+        `starts: term ${hardState.term}, vote ${hardState.vote}, commit ${hardState.commit}, snapshot ` +
+          `${snapshotIndex}, entries ${baseIndex + 1} to ${lastIndex}`,
       );
     }
     this.driver = new Driver(this, this.#sim, recovered);

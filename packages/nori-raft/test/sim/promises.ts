@@ -111,7 +111,8 @@ export class Promises {
     if (promised === undefined || promised.term >= term || this.#consents.has(vote * TERMS_MAX + term)) return;
     const sinceMs = ownMs - promised.atMs;
     if (sinceMs >= this.#promiseMs) return;
-    const text = `votes for ${vote} in term ${term}, ${Math.round(sinceMs)} ms after a heartbeat of term ${promised.term}`;
+    const text =
+      `votes for ${vote} in term ${term}, ${Math.round(sinceMs)} ms after a heartbeat of term ` + `${promised.term}`;
     fail('broken-promise', text, node);
   }
 

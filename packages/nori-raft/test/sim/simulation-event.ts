@@ -94,7 +94,9 @@ export const TYPE_CODE = Object.fromEntries(TYPES.map((type, i) => [type, i + 1]
 export function payloadText(m: Payload): string {
   if (m.type === 'client-request') {
     const { f, key, value, expected } = m.input;
-    return `${f} key ${key}${f === 'put' ? ` = ${value}` : f === 'cas' ? ` ${expected} -> ${value}` : ''} (attempt ${m.attempt}${m.command === undefined ? `, by ${m.read}` : `, sequence ${m.command.sequence}`})`;
+    const change = f === 'put' ? ` = ${value}` : f === 'cas' ? ` ${expected} -> ${value}` : '';
+    const how = m.command === undefined ? `by ${m.read}` : `sequence ${m.command.sequence}`;
+    return `${f} key ${key}${change} (attempt ${m.attempt}, ${how})`;
   }
   if (m.type === 'client-reply') return `${m.result} ${m.result === 'ok' ? m.output : `leader ${m.leader}`}`;
   const parts = [`${m.type} term ${m.term}`];

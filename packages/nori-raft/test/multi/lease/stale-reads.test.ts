@@ -308,7 +308,7 @@ async function runRestless(seed: number, drift: number, maxClockDrift: number): 
   return { answered, stale, leased, wronglyLeased, acknowledged, leaders: leaders.size, fresh, staler };
 }
 
-test('clock drift, pauses, suspends and wall clock jumps cause no stale read and no understated staleness', async () => {
+test('clock drift, pauses, suspends and wall clock jumps cause no stale read or wrong staleness', async () => {
   const seed = seedFromEnv();
   const rng = new Rng(seed);
   let answered = 0;

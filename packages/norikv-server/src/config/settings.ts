@@ -75,7 +75,7 @@ export const SETTINGS: readonly Setting[] = [
     kind: { type: 'address' },
     default: '127.0.0.1:7448',
     placeholder: 'HOST:PORT',
-    description: 'Listen address for Raft and forwarded requests; not opened by a standalone node',
+    description: 'Listen address for Raft and forwarded requests; not opened by a single node without --join',
   },
   {
     key: 'gossip-addr',
@@ -83,7 +83,7 @@ export const SETTINGS: readonly Setting[] = [
     kind: { type: 'address' },
     default: '127.0.0.1:7449',
     placeholder: 'HOST:PORT',
-    description: 'Listen address for gossip (UDP and TCP); not opened by a standalone node',
+    description: 'Listen address for gossip (UDP and TCP); not opened by a single node without --join',
   },
   {
     key: 'http-addr',

@@ -69,7 +69,7 @@ export const requestJoin = async (
       if (state?.nodes.has(config.nodeId)) throw idKnown();
       if (state?.removedNodes.has(config.nodeId)) {
         const why =
-          `Node ${config.nodeId} was removed from cluster ${clusterId}, and its id cannot be reused. ` +
+          `Node ${config.nodeId} was removed from cluster ${clusterId}, and its ID cannot be reused. ` +
           'Choose another --node-id.';
         throw new StartupError('NODE_REMOVED', why);
       }

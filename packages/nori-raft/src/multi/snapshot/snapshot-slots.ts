@@ -90,7 +90,7 @@ export class SnapshotSlots {
     receiver.inflight--;
     this.#inflight--;
     if (isLarge) this.#hasLarge = false;
-    globalThis.NORI_CHECKS && mustAscend('0 <= snapshots under way', 0, this.#inflight);
+    globalThis.NORI_CHECKS && mustAscend('0 <= snapshots in flight', 0, this.#inflight);
     if (end === 'arrived') {
       receiver.max = Math.min(this.#max, receiver.max + 1);
       receiver.failures = 0;

@@ -167,7 +167,7 @@ export class SwimMembership implements Membership {
 const idInUse = (id: string, where: string | undefined, cause?: unknown): StartupError =>
   new StartupError(
     'NODE_ID_IN_USE',
-    `Another running node${where === undefined ? '' : ` at ${where}`} has the id ${id}. ` +
+    `Another running node${where === undefined ? '' : ` at ${where}`} has the ID ${id}. ` +
       'A new node needs another --node-id. ' +
       'If this data directory is a copy, name only the nodes of the copy in --join.',
     { cause },

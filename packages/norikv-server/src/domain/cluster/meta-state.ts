@@ -219,7 +219,7 @@ export class MetaState {
     return this.#removed.has(id)
       ? refuse(
           'NODE_REMOVED',
-          `Node ${id} was removed from the cluster, and its id cannot be reused. Choose another --node-id.`,
+          `Node ${id} was removed from the cluster, and its ID cannot be reused. Choose another --node-id.`,
         )
       : refuse('UNKNOWN_NODE', `Node ${id} is not a member of the cluster.`);
   }

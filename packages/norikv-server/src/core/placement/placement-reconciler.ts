@@ -165,7 +165,9 @@ export class PlacementReconciler extends PeriodicTask {
       void this.#runMove(group)
         .catch((error: unknown) => {
           const err = asNodeError(error);
-          this.#deps.logger.debug({ err, group }, 'A replica move failed and will be retried');
+          // `shard` is a released log field. It holds the group's index, not a hash partition.
+          const fields = { err, group, shard: groupIndexOf(group) };
+          this.#deps.logger.debug(fields, 'A replica move failed and will be retried');
         })
         .finally(() => this.#moving.delete(group));
     }

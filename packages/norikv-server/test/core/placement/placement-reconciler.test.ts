@@ -41,12 +41,13 @@ const keeperOf = (
   directory: ClusterDirectory,
   connected: readonly string[],
   log: ControllableLog,
+  logger = silentLogger,
 ) => {
   const clock = new VirtualClock();
   const placement = new MetaPlacement(() => state, directory, undefined);
   const reconciler = new PlacementReconciler({
     clock,
-    logger: silentLogger,
+    logger,
     directory,
     connected: () => connected,
     placement,
@@ -148,4 +149,18 @@ test('removes a replica from the configuration that the meta state has already r
   await pass();
   reconciler.close();
   expect(config).toEqual(votersOnly([1, 2, 3]));
+});
+
+test('logs a failed move with the group id and the released `shard` field', async () => {
+  const state = leavingLeader();
+  const nodeId = state.groups[0]!.replicas[0]!.nodeId;
+  const directory = new ClusterDirectory({ nodeId, descriptor: {} as NodeDescriptor, membership: undefined });
+  const log = { ...logOf(undefined), awaitLeader: () => Promise.reject(new Error('no leader')) };
+  const logged: object[] = [];
+  const logger = { ...silentLogger, debug: (fields: object) => void logged.push(fields) };
+  const { reconciler } = keeperOf(state, directory, ['n1', 'n2', 'n3', 'n4'], log, logger);
+  reconciler.wake();
+  await new Promise((resolve) => setImmediate(resolve));
+  reconciler.close();
+  expect(logged).toEqual([{ err: expect.any(Error), group: 1, shard: 0 }]);
 });

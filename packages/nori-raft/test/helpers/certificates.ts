@@ -19,7 +19,7 @@ export function hasOpenssl(): boolean {
   }
 }
 
-/** An authority, and a certificate of it for each name. */
+/** Creates a certificate authority, and a certificate signed by it for each name. */
 export function makeCertificates<Name extends string>(names: readonly Name[]): Record<Name, PemTexts> {
   const directory = mkdtempSync(join(tmpdir(), 'nori-raft-tls-'));
   const openssl = (...args: string[]) => execFileSync('openssl', args, { cwd: directory, stdio: 'ignore' });

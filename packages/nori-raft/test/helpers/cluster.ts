@@ -23,7 +23,7 @@ class Storage extends MemoryStorage {
   }
 }
 
-/** One replica with its storage and what came out of it. */
+/** One replica with its storage and its recorded output. */
 export class Node {
   readonly storage: Storage;
   core: RaftCore;
@@ -31,11 +31,11 @@ export class Node {
   readonly applied: string[] = [];
   readonly reads: { readonly token: number; readonly index: number }[] = [];
   readonly readsFailed: number[] = [];
-  /** Readys whose writes are not done; only filled while `slowDisk`. */
+  /** Readys with incomplete writes. Used only with `slowDisk`. */
   readonly writes: Ready[] = [];
   slowDisk = false;
   slowApply = false;
-  /** Handed out and not applied; only filled while `slowApply`. */
+  /** Committed entries that are not applied yet. Used only with `slowApply`. */
   readonly unapplied: Entry[] = [];
 
   constructor(
@@ -46,7 +46,7 @@ export class Node {
     this.core = new RaftCore({ ...options, storage: this.storage });
   }
 
-  /** A new core on what is stored; the state machine keeps what it applied. */
+  /** Restarts the core from its storage. The state machine keeps what it has applied. */
   restart(options: Partial<RaftOptions> = {}): void {
     const { appliedIndex, config } = this.core;
     this.storage.config = config;
@@ -75,7 +75,7 @@ export class Node {
     }
   }
 
-  /** As a state machine does that was replaced by a snapshot. */
+  /** Drops the unapplied entries, as installing a snapshot does. */
   forgetUnapplied(): void {
     this.unapplied.length = 0;
   }
@@ -126,7 +126,7 @@ export class Cluster {
     return [...this.nodes.values()].find(({ core }) => core.role === 'leader');
   }
 
-  /** Lets all replicas do what their cores ask for; messages queue up. */
+  /** Processes the Readys of all replicas, and queues their messages. */
   work(): void {
     for (const node of this.nodes.values()) node.work((message) => this.queue.push(message));
   }
@@ -168,7 +168,7 @@ export class Cluster {
     return this.node(id);
   }
 
-  /** Cuts `id` off from all others. */
+  /** Partitions `id` from all other replicas. */
   isolate(id: number): void {
     this.passes = ({ from, to }) => from !== id && to !== id;
   }

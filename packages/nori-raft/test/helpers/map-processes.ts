@@ -23,7 +23,7 @@ export class MapProcesses {
     this.#env = env;
   }
 
-  /** Writes the program to `script`, as it is but for its ports, to be run in `dir`. */
+  /** Writes the program to `script`, changing only its ports. It runs in `dir`. */
   static async prepare(script: string, dir: string, env: NodeJS.ProcessEnv = process.env): Promise<MapProcesses> {
     const source = readFileSync(SOURCE, 'utf8');
     const [peerPort, httpPort] = [await freePorts(20_000), await freePorts(25_000)];
@@ -81,8 +81,8 @@ export class MapProcesses {
 }
 
 /**
- * A port p, among 5,000 from `first` on, such that p + 1 to p + 3 are free. Other tests choose below 20,000, or leave
- * it to the system.
+ * Finds a port p among the 5,000 from `first` on, such that p + 1 to p + 3 are free. Other tests use ports below
+ * 20,000, or ports that the system assigns.
  */
 async function freePorts(first: number): Promise<number> {
   for (let attempt = 0; attempt < 50; attempt++) {

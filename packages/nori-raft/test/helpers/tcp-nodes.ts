@@ -14,7 +14,7 @@ afterEach(async () => {
   for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
 });
 
-/** The real clock, which knows how many timers are pending. */
+/** The real clock, with a count of pending timers. */
 export class CountingClock implements DriverClock {
   readonly timers = new Set<object>();
   now = () => Date.now();
@@ -47,7 +47,7 @@ export class Journal<T> {
     for (const waiter of [...this.#waiters]) waiter();
   }
 
-  /** The first item from `from` on for which `test` holds, once there is one. */
+  /** Waits for the first item from index `from` on that satisfies `test`. */
   async find<U extends T>(test: (item: T) => item is U, from?: number): Promise<U>;
   async find(test: (item: T) => boolean, from?: number): Promise<T>;
   async find(test: (item: T) => boolean, from = 0): Promise<T> {
@@ -151,7 +151,7 @@ export async function startNodes(...nodes: TestNode[]): Promise<void> {
   }
 }
 
-/** How many TCP handles this process has. A handle that was closed counts until the event loop has turned twice. */
+/** Counts this process's TCP handles. A closed handle counts for two more event loop iterations. */
 export async function tcpHandles(): Promise<number> {
   for (let turn = 0; turn < 5; turn++) await new Promise((resolve) => setImmediate(resolve));
   return process.getActiveResourcesInfo().filter((name) => name.startsWith('TCP')).length;
@@ -187,7 +187,7 @@ export class BareSocket {
     return Buffer.concat(this.received.items);
   }
 
-  /** The first message of a handshake that the other side has sent. */
+  /** The first handshake message that the other side has sent. */
   async handshake() {
     const read = () => new HandshakeReader().push(new Uint8Array(this.bytes));
     await this.received.until(() => read() !== undefined);
@@ -205,7 +205,7 @@ export class BareSocket {
   }
 }
 
-/** Says hello and is accepted: as a node that knows the protocol. */
+/** Dials and completes a valid handshake as node `from`. */
 export async function dialAs(from: NodeId, node: TestNode, lane: Lane = 'control'): Promise<BareSocket> {
   const bare = await BareSocket.dial(node.address);
   const ids = { clusterId: 'test', incarnation: `log of ${from}` };
@@ -215,7 +215,7 @@ export async function dialAs(from: NodeId, node: TestNode, lane: Lane = 'control
   return bare;
 }
 
-/** Accepts connections and hands them over, the first first. */
+/** Accepts connections and returns them in order of arrival. */
 export class BareServer {
   readonly server: Server;
   readonly accepted = new Journal<BareSocket>();
@@ -247,7 +247,7 @@ export class BareServer {
   }
 }
 
-/** What a node that accepts answers. */
+/** The handshake reply that accepts a connection. */
 export function acceptance(nodeId: NodeId, fields: Partial<Parameters<typeof encodeReply>[0]> = {}): Uint8Array {
   const incarnation = `log of ${nodeId}`;
   return encodeReply({ verdict: 'accepted', clusterId: 'test', nodeId, incarnation, detail: '', ...fields });

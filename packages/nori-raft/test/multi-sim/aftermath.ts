@@ -15,9 +15,9 @@ import type { MultiSimulation } from './simulation.js';
 const RECOVERY_MS_MAX = 60_000;
 const TROUBLE_MS_MAX = 30_000;
 const PROGRESS_EVERY_MS = 100;
-/** The same leaders for so long count as stable. */
+/** How long the leaders must last to count as stable. */
 const STABLE_MS = 1500;
-/** Machines that were down have started. */
+/** The time that crashed machines need to restart. */
 const START_MS = 700;
 const OPERATIONS_LAST = 2;
 
@@ -106,7 +106,7 @@ export class MultiAftermath {
     return this.#sim.clients.find((client) => !client.isDone)?.describe();
   }
 
-  /** What is still wrong. */
+  /** Describes why the groups have not recovered yet, or returns undefined if they have. */
   #unwell(): string | undefined {
     const { groups, machines } = this.#sim;
     const wiped = machines.find((machine) => machine.wiped);

@@ -10,9 +10,9 @@ import { shrinkMulti, shrunkMultiText } from './shrink.js';
  * seeds that have what is missing.
  */
 const DEFAULT_SEEDS = [13, 19, 25, 26, 31, 36, 37, 39, 47, 48];
-/** Seeds of one test: few enough that a run shows how far it is. */
+/** Seeds per test. A small number lets a long run show its progress. */
 const SEEDS_EACH = 20;
-/** Far more than it takes; runs are not timed. */
+/** A generous timeout: these tests do not measure speed. */
 const TIMEOUT_MS = 600_000;
 
 /** Runs a seed. If it fails, throws with its trace and its shrunk plan. */

@@ -9,12 +9,12 @@ import type { SimGroup } from './groups.js';
 import type { MultiOperation, MultiReadKind } from './plan.js';
 import type { MultiSimulation } from './simulation.js';
 
-/** What a client asks of a node. */
+/** A client's request to a node. */
 export interface ClientRequest {
   readonly group: SimGroup;
   readonly input: MapInput;
   readonly read: MultiReadKind;
-  /** Of a write, or of a read by way of the log. */
+  /** Set for a write, and for a read through the log. */
   readonly write: { readonly identity: RequestIdentity; readonly padding: number } | undefined;
 }
 
@@ -22,7 +22,7 @@ export interface ClientRequest {
 export interface ClientReply {
   readonly result: 'ok' | 'retry' | 'unknown' | 'below-floor';
   readonly output: number;
-  /** Number of the machine; 0: unknown. */
+  /** The number of the leader's machine; 0 if unknown. */
   readonly leader: number;
 }
 
@@ -30,7 +30,7 @@ interface Current {
   readonly group: SimGroup;
   readonly input: MapInput;
   readonly request: OutcomeRequest | undefined;
-  /** A read that finds no lease turns to `index`. */
+  /** A lease read falls back to `index` when there is no lease. */
   read: MultiReadKind;
   readonly callAt: number;
   readonly giveUpAtMs: number;
@@ -51,14 +51,14 @@ export class MultiClient {
   readonly #sim: MultiSimulation;
   readonly #operations: readonly MultiOperation[];
   readonly #sessions = new Map<SimGroup, OutcomeSession>();
-  /** Where the leaders were. */
+  /** The last known leader of each group. */
   readonly #targets = new Map<SimGroup, number>();
   /** Last values seen, for compare-and-set. */
   readonly #seen = new Map<string, number>();
   #at = 0;
   #current: Current | undefined;
   #attempt = 0;
-  /** Name in the history. */
+  /** The client's process ID in the history. */
   #process: number;
   #values = 0;
 
@@ -72,12 +72,12 @@ export class MultiClient {
     this.#process = id;
   }
 
-  /** Operations of the plan that were begun. */
+  /** The number of planned operations that have started. */
   get begun(): number {
     return this.#at;
   }
 
-  /** Whether it has done what was asked of it after the faults. */
+  /** Whether the client has completed the operations required after the faults. */
   get isDone(): boolean {
     return this.#current === undefined && this.#asked.length === 0;
   }
@@ -141,7 +141,7 @@ export class MultiClient {
     return session;
   }
 
-  /** @param leader machine that is said to lead; 0: unknown */
+  /** @param leader the machine of the presumed leader; 0 if unknown */
   #try(leader: number): void {
     const { rng, nowMs, wires, machines } = this.#sim;
     const current = this.#current!;
@@ -224,7 +224,7 @@ export class MultiClient {
     this.#sim.line(1000 + this.id - 1, `group ${group.id}: ${f} key ${key}${args}: ${output}`);
   }
 
-  /** For traces. */
+  /** Describes the client's state for traces. */
   describe(): string {
     if (this.#current === undefined) return `client ${this.id}: idle, ${this.#asked.length} to do`;
     const { group, input } = this.#current;
@@ -232,7 +232,7 @@ export class MultiClient {
   }
 }
 
-/** What the key holds after an operation that was answered so. */
+/** The key's value after an operation with this result. */
 function afterwards({ f, value, expected }: MapInput, before: number): number {
   if (f === 'put') return value;
   if (f === 'delete') return 0;

@@ -5,7 +5,7 @@ import { inspect } from '../../../nori-wal/src/recovery.js';
 
 const DIR = '/raft';
 
-/** @returns where; undefined if there is no such place */
+/** @returns the damaged position, or undefined if the log has no suitable one */
 export async function damageLog(fs: MemoryFileSystem, pick: number): Promise<string | undefined> {
   const hook = fs.onOperation;
   fs.onOperation = undefined;

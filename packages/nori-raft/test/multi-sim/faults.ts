@@ -4,14 +4,14 @@ import type { SimMachine } from './machine.js';
 import type { MultiFault } from './plan.js';
 import type { MultiSimulation } from './simulation.js';
 
-/** Operations of a disk that crashes come after: those of segments that begin and end. undefined: any. */
+/** The disk operations that can trigger a crash: those that create and delete segments. `undefined` means any. */
 const TRIGGERS = [undefined, undefined, 'create', 'rename', 'truncate', 'sync-dir', 'unlink', undefined] as const;
 
 export class MultiNemesis {
   readonly #sim: MultiSimulation;
   /** Temporary overrides of the link quality, one per fault. */
   readonly #weather: LinkQuality[] = [];
-  /** Ends of faults that have no end of their own. */
+  /** Functions that end the faults without a scheduled end. */
   readonly #ends: (() => void)[] = [];
   #losses = 0;
 
@@ -19,7 +19,7 @@ export class MultiNemesis {
     this.#sim = sim;
   }
 
-  /** Begins a fault, and plans its end. */
+  /** Injects a fault and schedules its end. */
   begin(fault: MultiFault): void {
     const { stats } = this.#sim;
     const { type, aim, durationMs, degree } = fault;
@@ -33,7 +33,7 @@ export class MultiNemesis {
     });
   }
 
-  /** Ends what has no end of its own. */
+  /** Ends the faults that have no scheduled end. */
   heal(): void {
     const { wires, config, machines } = this.#sim;
     this.#weather.length = 0;
@@ -95,7 +95,7 @@ export class MultiNemesis {
     }
   }
 
-  /** What happens to processes and disks. */
+  /** Injects a process or disk fault. */
   #harm({ type, pick, degree, durationMs }: MultiFault, machine: SimMachine): (() => void) | undefined {
     const { rng, machines, operator } = this.#sim;
     if (type === 'kill' || type === 'power-failure') machine.crash(type === 'kill' ? 'kill' : 'power', durationMs);
@@ -135,7 +135,7 @@ export class MultiNemesis {
     return undefined;
   }
 
-  /** What operators do at any time. */
+  /** Performs an action that an operator may take at any time. */
   #nudge({ type, pick, degree }: MultiFault, machine: SimMachine): (() => void) | undefined {
     const { operator, groups } = this.#sim;
     if (type === 'member') operator.change(pick, degree);

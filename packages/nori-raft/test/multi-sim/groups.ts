@@ -16,7 +16,7 @@ export class SimGroup {
   /** The latest configuration that any replica has applied. */
   config: ConfState;
   configIndex = 1;
-  /** Replica that shall lead; 0: none. */
+  /** The preferred leader's replica ID; 0 for none. */
   readonly preferredLeader: number;
   /** Replicas that were ever in a configuration. */
   readonly #members: Set<number>;
@@ -41,7 +41,7 @@ export class SimGroup {
     });
   }
 
-  /** A replica that joins later. */
+  /** Places a replica that joins after the bootstrap. */
   place(machine: SimMachine): SimReplica {
     const replica = new SimReplica(this.#nextReplicaId++, this, machine, undefined);
     this.replicas.set(replica.id, replica);
@@ -49,7 +49,7 @@ export class SimGroup {
     return replica;
   }
 
-  /** The replica on a machine that is not to be removed. */
+  /** The group's replica on a machine, unless it is being removed. */
   on(machine: SimMachine): SimReplica | undefined {
     for (const replica of this.replicas.values()) if (replica.machine === machine && !replica.retired) return replica;
     return undefined;
@@ -80,12 +80,12 @@ export class SimGroup {
     for (const id of this.memberIds) this.#members.add(id);
   }
 
-  /** Whether a replica that has applied so much lacks anything that was committed before `ms`. */
+  /** Whether a replica at `appliedIndex` lacks an entry that was committed before `ms`. */
   lacks(appliedIndex: number, ms: number): boolean {
     return (this.#committedAtMs[appliedIndex + 1] ?? Infinity) < ms;
   }
 
-  /** Time has come to `nowMs`, and all that is known to be committed by now has been seen. */
+  /** Records `nowMs` as the commit time of all newly committed entries. */
   noteCommitted(nowMs: number): void {
     while (this.#committedAtMs.length <= this.invariants.committed) this.#committedAtMs.push(nowMs);
   }
@@ -104,7 +104,7 @@ export class SimGroup {
     return this.#members.has(id);
   }
 
-  /** Replicas that are no members any more, once a quorum will know of it whatever happens. */
+  /** Removed replicas whose removal a quorum has durably stored as committed. */
   get removable(): SimReplica[] {
     const { voters, votersOutgoing } = this.config;
     const isSettled = [voters, votersOutgoing].every((half) => {
@@ -121,20 +121,20 @@ export class SimGroup {
 
 export class SimReplica implements ObservedNode {
   durable = new LogImage();
-  /** While its process runs it. */
+  /** Set while a process hosts the replica. */
   driver: HostedReplica | undefined;
-  /** It is no member any more, and to be removed from its machine. */
+  /** The replica is no longer a member, and must be removed from its machine. */
   retired = false;
-  /** Its machine has lost its disk: it must not be heard of again. */
+  /** The replica's machine has lost its disk, so the replica must never return. */
   isLost = false;
-  /** Where the configuration was then. */
+  /** The index of the group's configuration when the disk was lost. */
   lostAt = 0;
 
   constructor(
     readonly id: number,
     readonly group: SimGroup,
     readonly machine: SimMachine,
-    /** Of the group's first replicas: the first configuration. */
+    /** The bootstrap configuration, if this is an initial member. */
     readonly founding: ConfState | undefined,
   ) {}
 
@@ -149,12 +149,12 @@ export class SimReplica implements ObservedNode {
     this.driver = undefined;
   }
 
-  /** What it takes for committed after a restart, by its log or by its state machine. */
+  /** The commit index that survives a restart, in the log or in the state machine. */
   get knownDurably(): number {
     return Math.max(this.durable.hardState.commit, this.disk.mark.index);
   }
 
-  /** What its state machine has made durable. */
+  /** The durable state of the replica's state machine. */
   get disk(): MachineDisk {
     const { disks } = this.machine;
     const key = `${this.group.id} ${this.id}`;
@@ -188,7 +188,7 @@ export class SimReplica implements ObservedNode {
     if (driver !== undefined) this.check((invariants) => invariants.onApplied(this, driver, entry));
   }
 
-  /** Records the state machine's position and contents. */
+  /** Records the state machine's applied index and contents. */
   onState({ term, index, config }: Mark): void {
     const { driver } = this;
     if (driver === undefined || index <= 1) return;

@@ -19,7 +19,7 @@ import { countedOnce, encodeMapInput, MapMachine } from './map-machine.js';
 import { WatchedStorage } from './stored-logs.js';
 import { SimTransport } from './wires.js';
 
-/** Before something that found no space is tried again. */
+/** The delay before retrying an operation that found the disk full. */
 const RETRY_MS = 300;
 
 /** Transient errors, after which a client retries. */
@@ -42,7 +42,7 @@ export class HostProcess {
   readonly random: () => number;
   transport: SimTransport | undefined;
   multi: MultiRaft | undefined;
-  /** Milliseconds that every application takes in addition. */
+  /** Extra latency of every apply, in milliseconds. */
   applyLagMs = 0;
   /** Replicas that were recreated on an empty disk. */
   readonly lost = new Set<SimReplica>();
@@ -50,7 +50,7 @@ export class HostProcess {
   #lease!: LeaseClock;
   #storage: WatchedStorage | undefined;
   #wal: WalStorage | undefined;
-  /** MultiRaft has said that its log has failed. */
+  /** MultiRaft has reported a log failure. */
   #isFailing = false;
   #settling: Promise<void> | undefined;
   #unsettled = false;
@@ -66,7 +66,7 @@ export class HostProcess {
     this.#open().catch((error: unknown) => this.#notOpened(error));
   }
 
-  /** Nothing of it has any effect from now on. */
+  /** Kills the process. Its remaining callbacks have no effect. */
   die(): void {
     this.alive = false;
     for (const replica of this.#replicas()) replica.driver = undefined;
@@ -162,7 +162,7 @@ export class HostProcess {
     }
   }
 
-  /** Makes this machine's replicas be as they are placed. */
+  /** Opens and removes this machine's replicas to match the placement. */
   settle(): void {
     if (this.multi === undefined) return;
     this.#unsettled = true;
@@ -174,7 +174,7 @@ export class HostProcess {
 
   async #settle(): Promise<void> {
     this.#unsettled = false;
-    // Those that are to go make room for others.
+    // Removals make room for other replicas.
     const replicas = [...this.#replicas()].sort((a, b) => Number(b.retired) - Number(a.retired));
     for (const replica of replicas) {
       try {
@@ -215,7 +215,7 @@ export class HostProcess {
       ...{ bootstrap: replica.founding !== undefined, preferredLeader: group.preferredLeader },
     });
     if (!this.alive) return;
-    // Others may have been placed meanwhile.
+    // More replicas may have been placed meanwhile.
     for (const { id, machine: at } of group.replicas.values()) raftGroup.setPeer(id, at.name);
     const hosted = new HostedReplica(replica, raftGroup, map, this.#storage!.log(group.id), this.#lease);
     this.#hosted.set(group.id, hosted);
@@ -228,7 +228,7 @@ export class HostProcess {
     const { machine } = this;
     const { group } = replica;
     const slot = machine.logs.slot(group.id);
-    // Gone already, or never come.
+    // The replica is already removed, or was never created.
     if (slot === undefined || slot.removed || slot.replicaId !== replica.id) return this.#resurrect(replica);
     if (this.#hosted.get(group.id) === replica.driver) this.#hosted.delete(group.id);
     replica.driver = undefined;
@@ -275,7 +275,7 @@ export class HostProcess {
 
   // Clients.
 
-  /** Answers a client, sooner or later. */
+  /** Serves a client's request. The reply may come later. */
   serve(request: ClientRequest, reply: (reply: ClientReply) => void): void {
     const hosted = this.#hosted.get(request.group.id);
     if (hosted === undefined) {
@@ -327,7 +327,7 @@ export class HostProcess {
     return { result: 'retry', output: 0, leader: hosted === undefined ? 0 : this.#leaderOf(hosted.group) };
   }
 
-  /** Number of the machine that leads; 0: unknown. */
+  /** The number of the leader's machine; 0 if unknown. */
   #leaderOf({ leaderNode }: RaftGroup): number {
     return leaderNode === undefined ? 0 : Number(leaderNode.slice(1));
   }

@@ -10,7 +10,7 @@ import type { ObservedReplica } from '../sim/observed.js';
 import type { SimReplica } from './groups.js';
 import type { MapMachine } from './map-machine.js';
 
-/** Followers that are so fresh are counted. */
+/** Followers with at most this staleness count as fresh in the statistics. */
 const FRESH_MS = 1000;
 
 export class HostedReplica implements ObservedReplica {
@@ -49,10 +49,11 @@ export class HostedReplica implements ObservedReplica {
     return this.core.role === 'leader' && this.#lease.leaseNowMs() < this.core.leaseExpiresAtMs;
   }
 
-  /** Looks at it after something may have happened. */
+  /** Checks the invariants after the replica may have changed. */
   observe(): void {
     const { core } = this;
-    // What a follower has been told counts once it is handed out; a leader says what is committed.
+    // A follower is checked only once its Ready has been emitted. A leader is checked at once, because it decides what
+    // is committed.
     if (core.role !== 'leader' && core.hasReady()) return;
     this.#check((invariants) => invariants.observe(this.#replica, this));
   }
@@ -63,7 +64,7 @@ export class HostedReplica implements ObservedReplica {
     const { sim } = machine;
     group.noteCommitted(sim.nowMs);
     const { stalenessMs } = this.group;
-    // By a clock that may be slow.
+    // The staleness was measured on a clock that may be slow.
     const asOfMs = sim.nowMs - stalenessMs / slowestRate(sim.config.maxClockDrift);
     if (stalenessMs <= FRESH_MS && this.core.role !== 'leader') sim.stats.freshFollowers++;
     if (this.#replica.isLost || !group.lacks(this.appliedIndex, asOfMs)) return;

@@ -12,16 +12,16 @@ import { StoredLogs } from './stored-logs.js';
 
 export type CrashKind = 'kill' | 'power';
 
-/** A process that is to die at an operation on the disk. */
+/** A crash that is scheduled for a disk operation. */
 interface ArmedCrash {
-  /** Operations count from the first of this kind on; undefined: from now on. */
+  /** Counting starts at the first operation of this kind, or immediately if undefined. */
   trigger: string | undefined;
   operationsLeft: number;
   readonly kind: CrashKind;
   readonly downMs: number;
 }
 
-/** Before a process looks for its log again. */
+/** The longest delay before a process restarts and reopens its log. */
 const RESTART_MS_MAX = 800;
 
 export class SimMachine {
@@ -31,22 +31,22 @@ export class SimMachine {
   process: HostProcess | undefined;
   /** Changes with every crash. */
   epoch = 0;
-  /** What its disk must hold. */
+  /** The model of what the disk must hold. */
   readonly logs = new StoredLogs(this);
   /** Durable data of the state machines, by group and replica. */
   readonly disks = new Map<string, MachineDisk>();
-  /** The logs that other nodes are known to have, as the application remembers durably. */
+  /** The log incarnations of the other nodes, which the application stores durably. */
   readonly incarnations = new Map<NodeId, string>();
   /** The disk is lost, and this node's replicas have not been replaced yet. */
   wiped = false;
   /** A durable byte of its log was corrupted. */
   isDamaged = false;
-  /** The others are to be told of its log. */
+  /** The other nodes have yet to learn this log's incarnation. */
   isNew = true;
-  /** Whether an error of the disk has been asked for since the process started. */
+  /** Whether a disk error has been injected since the process started. */
   diskFailed = false;
   speed: DiskSpeed;
-  /** Operations that were let in wait until it ends. */
+  /** The number of active disk stalls. Submitted operations wait until all have ended. */
   #stalls = 0;
   #stalled: (() => void)[] = [];
   #held = 0;
@@ -64,7 +64,7 @@ export class SimMachine {
     this.#attachDisk();
   }
 
-  /** A rate that no other clock is too far from. */
+  /** Draws a clock rate within the permitted drift. */
   drawRate(degree: number): number {
     const slowest = slowestRate(this.sim.config.maxClockDrift);
     return slowest * (1 / slowest / slowest) ** degree;
@@ -90,13 +90,13 @@ export class SimMachine {
     });
   }
 
-  /** Calls `fn`, or keeps it for when the process goes on. */
+  /** Calls `fn`, or defers it until the process resumes. */
   run(fn: () => void): void {
     if (this.#held > 0) this.#backlog.push(fn);
     else fn();
   }
 
-  /** The clock of the process that runs now. */
+  /** The clock of the current process. */
   processClock(): Clock {
     const { epoch, sim } = this;
     return {
@@ -129,7 +129,7 @@ export class SimMachine {
 
   // Pauses.
 
-  /** Nothing runs; the clocks go on. @returns how to end it */
+  /** Pauses the process while its clocks keep running. @returns a function that resumes it */
   pause(): () => void {
     this.#held++;
     const { epoch } = this;
@@ -154,13 +154,13 @@ export class SimMachine {
     if (--this.#held > 0) return;
     const backlog = this.#backlog;
     this.#backlog = [];
-    // One after the other, as events of their own.
+    // Run the deferred calls in order, as separate events.
     for (const fn of backlog) this.after(0, fn);
   }
 
   // Crashes.
 
-  /** The process ends. It starts again after `downMs`. */
+  /** Crashes the process, and restarts it after `downMs`. */
   crash(kind: CrashKind, downMs: number): void {
     const { sim } = this;
     sim.line(this.number, kind === 'power' ? 'loses power' : 'is killed');
@@ -192,7 +192,7 @@ export class SimMachine {
     });
   }
 
-  /** The process ends by itself: its log cannot be written, or not be read. */
+  /** The process exits because its log cannot be written or read. */
   failStop(): void {
     const { sim } = this;
     sim.stats.failStops++;
@@ -209,17 +209,14 @@ export class SimMachine {
     });
   }
 
-  /**
-   * Lets the process die at the (operations + 1)th operation on its disk, counted from the first of a kind or from now
-   * on.
-   */
+  /** Crashes the process at its (operations + 1)th disk operation, counted from the first `trigger` or from now. */
   arm(trigger: string | undefined, operations: number, kind: CrashKind, downMs: number): void {
     this.#armed = { trigger, operationsLeft: operations, kind, downMs };
   }
 
   // The disk.
 
-  /** The power fails, and a byte that was durable changes. `pick` says which. */
+  /** Simulates a power failure that corrupts one durable byte, chosen by `pick`. */
   damage(pick: number, downMs: number): void {
     this.crash('power', Infinity);
     const { fs, epoch } = this;
@@ -233,7 +230,7 @@ export class SimMachine {
     });
   }
 
-  /** A new disk in the place of the old one. */
+  /** Replaces the disk with an empty one. */
   wipe(downMs: number): void {
     this.wiped = true;
     this.isDamaged = false;
@@ -275,7 +272,7 @@ export class SimMachine {
     this.diskFailed = true;
   }
 
-  /** Leaves so many bytes free. */
+  /** Fills the disk, leaving `freeBytes` free. */
   fill(freeBytes: number): void {
     const { fs } = this;
     void fs.freeBytes('/').then((free) => {

@@ -8,7 +8,7 @@ import type { MapFunction, MapInput } from '../sim/replicated-map.js';
 import type { SimReplica } from './groups.js';
 import type { HostProcess } from './host-process.js';
 
-/** What a state machine has made durable. */
+/** The durable state of a state machine. */
 export interface MachineDisk {
   state: Uint8Array;
   mark: Mark;
@@ -27,7 +27,7 @@ export function encodeMapInput({ f, key, value, expected }: MapInput, padding: n
   return bytes;
 }
 
-/** What a replica begins with that joins a group later: it knows nothing. */
+/** A replica's initial state. A replica that joins after the bootstrap has no configuration. */
 export function blankDisk(config: ConfState | undefined): MachineDisk {
   const nobody: ConfState = { voters: [], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
   const first = config === undefined ? 0 : 1;
@@ -36,7 +36,7 @@ export function blankDisk(config: ConfState | undefined): MachineDisk {
 
 const number = (bytes: Uint8Array): number => new DataView(bytes.buffer, bytes.byteOffset).getUint32(0);
 
-/** Wrapped so that requests count once, though few clients are remembered. */
+/** Wraps the machine with `exactlyOnce`, with a small limit on client sessions. */
 export function countedOnce(
   machine: MapMachine,
   { clientsMax }: { readonly clientsMax: number },
@@ -53,11 +53,11 @@ export class MapMachine implements StateMachine<number> {
   readonly #replica: SimReplica;
   readonly #disk: MachineDisk;
   #values: number[] = [];
-  /** Commands applied: tells a state from one in which a command has been applied twice to no effect. */
+  /** The number of applied commands. It exposes a command applied twice, even if the keys did not change. */
   #count = 0;
   #lastIndex: number;
   #mark: Mark;
-  /** Something is applied that no mark stands for yet. */
+  /** Entries have been applied since the last mark. */
   #isBetweenMarks = false;
   #wantsFlush = false;
 
@@ -75,7 +75,7 @@ export class MapMachine implements StateMachine<number> {
     return this.#mark;
   }
 
-  /** Of all that is in it. */
+  /** A hash of the whole state. */
   get hash(): number {
     let hash = this.#count;
     for (const value of this.#values) hash = Math.imul(hash ^ (hash >>> 15) ^ value, 0x2c1b3c6d) + 0x9e3779b9;
@@ -127,7 +127,7 @@ export class MapMachine implements StateMachine<number> {
     return this.#disk.mark.index;
   }
 
-  /** Makes what is applied durable, with its mark, as one: now, or at the next mark. */
+  /** Makes the applied state and its mark durable atomically, now or at the next mark. */
   flush(): void {
     this.#wantsFlush = this.#isBetweenMarks;
     if (this.#isBetweenMarks || this.#mark.index <= this.#disk.mark.index) return;

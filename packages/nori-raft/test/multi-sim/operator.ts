@@ -28,7 +28,7 @@ export class Operator {
     for (const { machine } of group.replicas.values()) machine.process?.settle();
   }
 
-  /** Asks a leader for a change; `pick` and `degree` say for which. */
+  /** Proposes a membership change, chosen by `pick` and `degree`. */
   change(pick: number, degree: number): void {
     const group = this.#sim.groups.get(pick % this.#sim.groups.size)!;
     // Remove a replica that is lost, or about to be, first.
@@ -70,7 +70,7 @@ export class Operator {
     return { transition, steps };
   }
 
-  /** A replica for a group on a machine that has none: one that was placed before, or a new one. */
+  /** Returns a replica to add on a machine without a member of the group. It is either already placed or new. */
   #join(group: SimGroup, pick: number): SimReplica | undefined {
     for (const replica of group.replicas.values()) {
       if (!replica.retired && !replica.isLost && !group.isMember(replica.id)) return replica;
@@ -85,7 +85,7 @@ export class Operator {
     return replica;
   }
 
-  /** Leaves a joint configuration that does not leave itself. */
+  /** Leaves a joint configuration that has no auto-leave. */
   leaveJoint(): void {
     for (const group of this.#sim.groups.values()) {
       const config = group.leader()?.driver?.core.config;
@@ -94,7 +94,7 @@ export class Operator {
     }
   }
 
-  /** Looks around now and then, until the run ends. */
+  /** Checks the membership periodically until the run ends. */
   watch(): void {
     const { rng, groups, machines } = this.#sim;
     for (const group of groups.values()) {
@@ -119,7 +119,7 @@ export class Operator {
     });
   }
 
-  /** The disk of a machine is gone. */
+  /** Destroys a machine's disk. */
   lose(machine: SimMachine, downMs: number): void {
     for (const group of this.#sim.groups.values()) {
       for (const replica of group.replicas.values()) if (replica.machine === machine) replica.lose();
@@ -142,7 +142,7 @@ export class Operator {
     machine.comeBack();
   }
 
-  /** Whether a lost replica is out of its group for certain. If not, asks for what is missing. */
+  /** Whether a lost replica has definitely left its group. If not, proposes the missing change. */
   #isOut(group: SimGroup, replica: SimReplica): boolean {
     const { id, lostAt } = replica;
     const { voters, votersOutgoing } = group.config;
@@ -154,7 +154,7 @@ export class Operator {
     return false;
   }
 
-  /** A machine has come back as a new one: all are told. */
+  /** Announces a machine's new log incarnation to all machines. */
   welcome(machine: SimMachine, incarnation: string): void {
     for (const other of this.#sim.machines) other.incarnations.set(machine.name, incarnation);
   }

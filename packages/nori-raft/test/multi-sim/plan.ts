@@ -4,12 +4,12 @@ import { type LinkQuality, Rng } from 'nori-testkit';
 import type { MapFunction } from '../sim/replicated-map.js';
 import { drawWeighted } from '../sim/weighted.js';
 
-/** How the nodes are built. */
+/** The configuration of the nodes. */
 export interface MultiConfig {
   readonly nodes: number;
-  /** At the start. */
+  /** The initial number of groups. */
   readonly groups: number;
-  /** When faults end. */
+  /** The length of the fault phase. */
   readonly faultMs: number;
   readonly keys: number;
   readonly heartbeatMs: number;
@@ -29,11 +29,11 @@ export interface MultiConfig {
   readonly snapshotsMax: number;
   readonly unappliedBytesMax: number;
   readonly uncommittedBytesMax: number;
-  /** Bytes that a state machine's state has at least. */
+  /** The minimum size of a state machine's state. */
   readonly ballastBytes: number;
-  /** Time between two flushes of a state machine, on average. */
+  /** The average interval between flushes of a state machine. */
   readonly flushEveryMs: number;
-  /** Share of applications, from 0 to 1, that take time. */
+  /** The fraction of applies that are slow. */
   readonly slowApplyRate: number;
   readonly applyMaxMs: number;
   readonly paddingMax: number;
@@ -41,15 +41,15 @@ export interface MultiConfig {
   readonly maxClockDrift: number;
   /** Fraction of client requests that are delayed until after the client has dropped its connection. */
   readonly heldRate: number;
-  /** Clients whose outcomes a group remembers. */
+  /** The number of client sessions in a group's deduplication table. */
   readonly clientsMax: number;
-  /** Groups prefer to be led by one of their replicas. */
+  /** Whether each group has a preferred leader. */
   readonly preferred: boolean;
-  /** What stays broken at first when the faults end. */
+  /** The lasting fault that directly follows the fault phase. */
   readonly trouble: Trouble;
 }
 
-/** Milliseconds that operations of a disk take. */
+/** The latencies of disk operations, in milliseconds. */
 export interface DiskSpeed {
   readonly writeMaxMs: number;
   readonly syncMaxMs: number;
@@ -97,26 +97,26 @@ export interface MultiFault {
   readonly type: MultiFaultType;
   /** `leader`: the node that leads the most groups. */
   readonly aim: 'leader' | 'any';
-  /** 32 random bits to choose by. */
+  /** 32 random bits for the fault's choices. */
   readonly pick: number;
   readonly durationMs: number;
-  /** How bad, from 0 to 1. */
+  /** Severity, from 0 to 1. */
   readonly degree: number;
 }
 
-/** How a client reads. `log`: by way of a log entry, as a write. */
+/** How a client reads. A `log` read goes through the log, like a write. */
 export type MultiReadKind = 'lease' | 'index' | 'follower' | 'log';
 
-/** What a client asks for, one after the other. */
+/** One operation in a client's sequence. */
 export interface MultiOperation {
   /** Chooses the group. */
   readonly group: number;
   readonly f: MapFunction;
   readonly key: number;
   readonly read: MultiReadKind;
-  /** Pause before it. */
+  /** The delay before the operation. */
   readonly thinkMs: number;
-  /** 32 random bits to choose by. */
+  /** 32 random bits for the operation's choices. */
   readonly pick: number;
 }
 
@@ -229,7 +229,7 @@ const WEIGHTS: Readonly<Record<MultiFaultType, number>> = {
 function makeFaults(rng: Rng, { faultMs }: MultiConfig): MultiFault[] {
   const weights = MULTI_FAULT_TYPES.map((type) => (rng.chance(0.2) ? 0 : WEIGHTS[type] * -Math.log(1 - rng.next())));
   const total = weights.reduce((sum, weight) => sum + weight, 0);
-  // From calm (a fault every two seconds) to wild (seven a second).
+  // From one fault every two seconds to seven per second.
   const meanMs = 2000 * 0.07 ** rng.next();
   const faults: MultiFault[] = [];
   for (let atMs = 300 + 700 * rng.next(); atMs < faultMs && total > 0; atMs += meanMs * -Math.log(1 - rng.next())) {
@@ -257,7 +257,7 @@ function makeFaults(rng: Rng, { faultMs }: MultiConfig): MultiFault[] {
   return faults.filter((fault) => fault.atMs < faultMs).sort((a, b) => a.atMs - b.atMs);
 }
 
-/** More than a client gets done. */
+/** More operations than a client can complete in a run. */
 const OPERATIONS_MAX = 400;
 
 function makeOperations(rng: Rng, { keys }: MultiConfig): MultiOperation[][] {
@@ -266,7 +266,7 @@ function makeOperations(rng: Rng, { keys }: MultiConfig): MultiOperation[][] {
   const writes = 0.4 + 0.4 * rng.next();
   return Array.from({ length: clients }, () =>
     Array.from({ length: OPERATIONS_MAX }, () => ({
-      // Some groups are busy, others are seldom asked.
+      // The load is skewed: some groups are busy, and others are mostly idle.
       group: Math.floor(rng.next() ** 2 * 1000),
       f: rng.chance(writes) ? rng.pick(['put', 'put', 'delete', 'cas', 'cas'] as const) : 'get',
       key: rng.int(keys),

@@ -1,4 +1,4 @@
-// Runs seeds of many groups, one at a time.
+// Runs seeds of the multi-group simulation, one at a time.
 import { checkLinearizability } from 'nori-testkit';
 import { mapModel } from '../sim/replicated-map.js';
 import type { FoundViolation } from '../sim/run-seeds.js';
@@ -10,7 +10,7 @@ import type { MultiStats } from './stats.js';
 
 /** Options of {@link runMultiSeed}. */
 export interface MultiRunOptions extends MultiSimulationOptions {
-  /** Default: what the seed says. */
+  /** Default: the plan derived from the seed. */
   readonly plan?: MultiPlan;
 }
 
@@ -63,7 +63,7 @@ function checkHistories({ groups, history, stats }: MultiSimulation): void {
   }
 }
 
-/** What a failure says, with the end of its trace. */
+/** Formats a failure with the end of its trace. */
 export function multiFailureText(seed: number, { violation, lines }: MultiRunResult, linesMax = 60): string {
   return [
     `Seed ${seed} fails at ${violation?.atMs.toFixed(2)} ms: ${violation?.kind}`,

@@ -7,10 +7,10 @@ import { type MultiRunResult, runMultiSeed } from './run-seeds.js';
 const RUNS_MAX = 200;
 const NOISES = 2;
 
-/** What is left of a failing seed. */
+/** A failing plan after shrinking. */
 export interface ShrunkMulti {
   readonly plan: MultiPlan;
-  /** Of the last run, with its trace. */
+  /** The result of the last run, with its trace. */
   readonly result: MultiRunResult;
   readonly runs: number;
 }
@@ -67,7 +67,7 @@ class Shrinker {
     }
   }
 
-  /** Leaves out ever smaller chunks of the faults. */
+  /** Removes ever smaller chunks of the faults. */
   async #cutFaults(): Promise<void> {
     for (let size = this.plan.faults.length; size >= 1; size = size === 1 ? 0 : Math.ceil(size / 2)) {
       for (let from = 0; from < this.plan.faults.length; ) {

@@ -20,7 +20,7 @@ import { Wires } from './wires.js';
 const EVENTS_MAX = 1_000_000;
 
 interface SimEvent {
-  /** The machine it concerns; 0: none. */
+  /** The affected machine; 0 for none. */
   readonly machine: number;
   readonly fn: () => void;
 }
@@ -32,7 +32,7 @@ export interface MultiSimulationOptions {
 
 export class MultiSimulation {
   nowMs = 0;
-  /** Number of the event: time as the history counts it. */
+  /** The event number, which the history uses as its time. */
   step = 0;
   healed = false;
   readonly config: MultiConfig;
@@ -69,7 +69,7 @@ export class MultiSimulation {
     return this.machine(Number(name.slice(1)));
   }
 
-  /** @param machine that it concerns; 0: none */
+  /** @param machine the affected machine; 0 for none */
   schedule(delayMs: number, machine: number, fn: () => void): void {
     this.#events.push(this.nowMs + delayMs, { machine, fn });
   }
@@ -119,7 +119,7 @@ export class MultiSimulation {
     }
   }
 
-  /** Lets everything happen up to that time. */
+  /** Processes all events up to `atMs`. */
   async runUntil(atMs: number): Promise<void> {
     const events = this.#events;
     while (events.nextAtMs !== undefined && events.nextAtMs <= atMs) {

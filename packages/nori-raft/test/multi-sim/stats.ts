@@ -1,4 +1,4 @@
-// What happened in a run of many groups, counted.
+// The counters of a multi-group run.
 import type { MultiFaultType, MultiReadKind } from './plan.js';
 
 export interface MultiStats {
@@ -23,10 +23,10 @@ export interface MultiStats {
   committed: number;
   frames: number;
   framesLost: number;
-  /** Connections that were refused because of another log. */
+  /** Connections refused because the peer had a different log incarnation. */
   refusals: number;
   noSpace: number;
-  /** Bytes of logs that were changed, and logs that were refused for it. */
+  /** Bytes corrupted in logs, and logs rejected as corrupt. */
   damages: number;
   damagesFound: number;
   operations: number;

@@ -12,7 +12,7 @@ interface Slot {
 }
 
 type Slots = Map<number, Slot>;
-/** Changes slots as one write does. */
+/** The effect of one write on the slots. */
 type Change = (slots: Slots) => void;
 
 export class StoredLogs {
@@ -25,7 +25,7 @@ export class StoredLogs {
     this.#machine = machine;
   }
 
-  /** The disk is gone. */
+  /** Called when the disk is lost. */
   wiped(): void {
     this.#slots = new Map();
     this.#pending = [];
@@ -35,7 +35,7 @@ export class StoredLogs {
     return this.#slots.get(groupId);
   }
 
-  /** Follows a change from when it is asked for to when it is durable, or certain not to be. */
+  /** Tracks a write from its submission until it is durable or has definitely failed. */
   async follow(change: Change, done: Promise<void>, isCurrent: () => boolean): Promise<void> {
     this.#pending.push(change);
     try {
@@ -48,13 +48,13 @@ export class StoredLogs {
       throw error;
     }
     if (!isCurrent()) return;
-    // Those that became durable together may be told in any order.
+    // Writes that became durable together may complete in any order.
     this.#pending.splice(this.#pending.indexOf(change), 1);
     change(this.#slots);
     this.#tell();
   }
 
-  /** A log has been opened, and is durable as it is. */
+  /** Checks a newly opened log, whose contents are now durable. */
   opened(storage: WalStorage): void {
     const { sim, number } = this.#machine;
     let problem = '';
@@ -83,7 +83,7 @@ export class StoredLogs {
     this.#tell();
   }
 
-  /** Replicas look at their disks. */
+  /** Updates each replica's durable state. */
   #tell(): void {
     for (const [groupId, { replicaId, removed, image }] of this.#slots) {
       const replica = this.#machine.sim.groups.get(groupId)?.replicas.get(replicaId);
@@ -207,7 +207,7 @@ function logDifference(log: GroupLog, image: LogImage): string | undefined {
   if (term !== expected.term || vote !== expected.vote) {
     return `term ${term} and vote ${vote}, not ${expected.term} and ${expected.vote}`;
   }
-  // What was compacted is known to be committed, too.
+  // The commit index may be higher than expected, because compacted entries are known to be committed.
   if (commit < expected.commit || commit > lastIndex) return `commit ${commit}, not ${expected.commit}`;
   if (log.lastIndex() !== lastIndex) return `it ends at ${log.lastIndex()}, not at ${lastIndex}`;
   const from = Math.max(log.firstIndex(), image.baseIndex + 1);

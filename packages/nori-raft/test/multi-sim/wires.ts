@@ -11,7 +11,7 @@ import { TransportContext } from '../../src/tcp/transport-context.js';
 import type { HostProcess } from './host-process.js';
 import type { MultiSimulation } from './simulation.js';
 
-/** A lane of a node, and its port for clients, have addresses of their own. */
+/** Each lane of a node, and its client port, has its own address. */
 const BULK = 100;
 const PORT = 200;
 export const CLIENT = 1000;
@@ -20,7 +20,7 @@ interface Parcel {
   arrive(): void;
 }
 
-/** From one process to another, on one lane. */
+/** A connection from one process to another, on one lane. */
 interface Connection {
   readonly fromEpoch: number;
   readonly toEpoch: number;
@@ -43,14 +43,14 @@ export class Wires {
     });
   }
 
-  /** Cuts links between machines, on one lane or on all. @returns how to end it */
+  /** Cuts links between machines, on one lane or on all. @returns a function that restores them */
   cut(links: readonly Link[], lanes: readonly Lane[] = ['control', 'bulk']): () => void {
     const all = lanes.flatMap((lane) => links.map(([from, to]): Link => [address(from, lane), address(to, lane)]));
     this.network.cut(all);
     return () => this.network.mend(all);
   }
 
-  /** Cuts a machine off from clients. @returns how to end it */
+  /** Partitions a machine from clients. @returns a function that ends the partition */
   cutClients(machine: number, clients: readonly number[]): () => void {
     const links = clients.flatMap((id): Link[] => [
       [id + CLIENT, machine + PORT],
@@ -64,10 +64,7 @@ export class Wires {
     this.network.heal(quality);
   }
 
-  /**
-   * @param heldMs what is held up for so long is overtaken by what the client sends over its next connection; 0: it is
-   * not
-   */
+  /** @param heldMs an extra delay, which lets requests on the client's next connection overtake this one; 0 for none */
   toMachine(client: number, machine: number, arrive: () => void, heldMs = 0): void {
     if (heldMs > 0) {
       this.#sim.schedule(heldMs, machine, arrive);
@@ -107,7 +104,7 @@ export class Wires {
     return true;
   }
 
-  /** The connection that is open, or a new one; undefined if one of the two does not want to. */
+  /** Returns the open connection or a new one, or undefined if either side refuses. */
   #connection(from: SimTransport, to: SimTransport, lane: Lane): Connection | undefined {
     const [sender, receiver] = [from.process.machine, to.process.machine];
     const key = `${sender.number} ${receiver.number} ${lane}`;
@@ -128,7 +125,7 @@ export class Wires {
     return connection;
   }
 
-  /** Where connections of a process lead, as far as it knows. */
+  /** The peers that a process believes it is connected to. */
   *reachable(from: SimTransport): IterableIterator<NodeId> {
     const sender = from.process.machine;
     for (const [key, { broken, fromEpoch }] of this.#connections) {
@@ -138,7 +135,7 @@ export class Wires {
     }
   }
 
-  /** The sender may find out that a connection is broken. */
+  /** May notify the sender later that its connection is broken. */
   #tellLater(from: SimTransport, to: NodeId): void {
     const { rng } = this.#sim;
     if (rng.chance(0.2)) return;
@@ -146,7 +143,7 @@ export class Wires {
   }
 }
 
-/** A process's end of the wires. */
+/** The simulated transport of one process. */
 export class SimTransport implements PeerTransport {
   readonly nodeId: NodeId;
   readonly context: TransportContext;
@@ -158,7 +155,7 @@ export class SimTransport implements PeerTransport {
   ) {
     const { machine, clock, random } = process;
     this.nodeId = machine.name;
-    // What the application remembers durably goes before what the transport remembers.
+    // The incarnation that the application stores durably takes precedence over the transport's.
     const acceptIncarnation = (peer: NodeId, shown: string, known: string | undefined) => {
       const agreed = machine.incarnations.get(peer) ?? known;
       return agreed === undefined || agreed === shown;
@@ -211,7 +208,10 @@ export class SimTransport implements PeerTransport {
     });
   }
 
-  /** Messages must not promise more than the disk does. Of a node that has lost its disk, those count that arrive. */
+  /**
+   * Checks that messages promise nothing that is not durable. For a node that has lost its disk, only delivered
+   * messages count.
+   */
   #look(frame: Uint8Array, isSent: boolean): void {
     const { sim } = this.process.machine;
     decodeFrame(frame, {

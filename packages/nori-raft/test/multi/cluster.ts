@@ -1,5 +1,5 @@
-// Nodes of MultiRaft in one process: the real log on a file system in memory, frames over a network in memory, virtual
-// time.
+// MultiRaft nodes in one process, in virtual time. They use the real log on an in-memory file system, and exchange
+// frames over an in-memory network.
 import { MemoryFileSystem } from 'nori-io/memory';
 import {
   type Entry,
@@ -24,12 +24,12 @@ const decode = (data: Uint8Array): string => new TextDecoder().decode(data);
 export class ListMachine implements StateMachine<number> {
   list: string[];
   mark: Mark;
-  /** Bytes of a snapshot's chunk. */
+  /** The size of a snapshot chunk. */
   chunkBytes = 1000;
   installs = 0;
-  /** What was made durable. */
+  /** The durable state. */
   readonly disk: { list: string[]; mark: Mark };
-  /** Keeps entries from being applied while it is set. */
+  /** While set, applies wait for this promise. */
   gate: Promise<void> | undefined;
 
   constructor(disk: { list: string[]; mark: Mark }) {
@@ -47,7 +47,7 @@ export class ListMachine implements StateMachine<number> {
     this.mark = mark;
   }
 
-  /** Makes everything that is applied durable, so that the log may go. */
+  /** Makes the applied state durable, so that the log can be compacted. */
   flush(): void {
     this.disk.list = [...this.list];
     this.disk.mark = this.mark;
@@ -139,7 +139,7 @@ export class TestNode {
     });
   }
 
-  /** What a removed replica's state machine had made durable is dropped. */
+  /** Drops the durable state of a removed replica's state machine. */
   forget(groupId: number): void {
     this.#disks.delete(groupId);
   }
@@ -152,7 +152,7 @@ export class TestNode {
     return this.machines.get(groupId)!;
   }
 
-  /** The disk ends no sync until the function that is returned is called. */
+  /** Stalls all syncs until the returned function is called. */
   stallDisk(): () => void {
     const { fs } = this;
     let release!: () => void;
@@ -166,7 +166,7 @@ export class TestNode {
     };
   }
 
-  /** Writes find no space until the function that is returned is called. */
+  /** Makes the disk full until the returned function is called. */
   fillDisk(): () => void {
     const fault = this.fs.inject({ on: 'write', code: 'IO_NO_SPACE', times: Number.POSITIVE_INFINITY });
     return () => fault.remove();
@@ -244,7 +244,7 @@ export class MultiCluster {
     return this.clock.advanceAsync(ms);
   }
 
-  /** Runs until `done`, at most `ms`. */
+  /** Advances virtual time until `done`, by at most `ms`. */
   async until(done: () => boolean, ms = 10_000): Promise<void> {
     for (let spent = 0; !done(); spent += 5) {
       if (spent >= ms) throw new Error(`Not done within ${ms} ms.`);
@@ -252,7 +252,7 @@ export class MultiCluster {
     }
   }
 
-  /** Runs until a promise is settled, and is as it is. */
+  /** Advances virtual time until the promise settles, and returns its result. */
   async settled<T>(promise: Promise<T>): Promise<T> {
     const outcome = outcomeOf(promise);
     await this.until(() => outcome.settled);

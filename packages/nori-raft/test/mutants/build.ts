@@ -16,7 +16,7 @@ export interface Patch {
 const PACKAGE = fileURLToPath(new URL('../..', import.meta.url));
 const WORKSPACE = fileURLToPath(new URL('../../../..', import.meta.url));
 
-/** The text of a file with its patches. @throws Error when a patch does not fit exactly once */
+/** Applies patches to a file's text. @throws Error when a patch does not match exactly once */
 export const patched = (text: string, patches: readonly Patch[]): string =>
   patches.reduce((before, { file, find, replace }) => {
     const parts = before.split(find);
@@ -41,7 +41,7 @@ const patching = (patches: readonly Patch[], applied: Set<string>, simulator: Si
   },
 });
 
-/** Which simulation: of the core, of MultiRaft over its real log, or of whole nodes and clients. */
+/** The simulation to run: the core, MultiRaft over its real log, or whole nodes with clients. */
 export type Simulator = 'core' | 'multi' | 'world';
 
 const WORKERS: Readonly<Record<Simulator, string>> = {
@@ -57,8 +57,8 @@ const REQUIRE =
   "import { createRequire as makeRequire } from 'node:module'; const require = makeRequire(import.meta.url);";
 
 /**
- * Bundles the worker that runs seeds to `outfile`, an .mjs.
- * @throws Error when a patch does not fit exactly once, or its file is no part of the simulator
+ * Bundles the seed worker into `outfile`, an .mjs file.
+ * @throws Error when a patch does not match exactly once, or its file is not part of the simulator
  */
 export const buildSimulator = async (
   outfile: string,

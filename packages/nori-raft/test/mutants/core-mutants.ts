@@ -1,4 +1,4 @@
-// Bugs of the core, src/: a table, in the order of the items that README.md lists.
+// Bugs injected into the core, in the order of the items in README.md.
 import type { Patch } from './build.js';
 import { type Mutant, mutant } from './mutant.js';
 
@@ -14,7 +14,7 @@ export const COARSE_PROBES = patch(
   'this.next = Math.max(Math.min(rejected, (matchHint >> 1) + 1), this.match + 1);',
 );
 
-/** Changes of the configuration, and who votes: items 1 to 5. */
+/** Configuration changes and voter membership: items 1 to 5. */
 const CONFIGURATION_MUTANTS: readonly Mutant[] = [
   mutant(
     'conf-change-before-own-entry',
@@ -274,7 +274,7 @@ const READ_MUTANTS: readonly Mutant[] = [
   ),
 ];
 
-/** Elections that do not come to an end, or need not be: items 10 and 11. */
+/** Elections that never finish, or are unnecessary: items 10 and 11. */
 const ELECTION_MUTANTS: readonly Mutant[] = [
   mutant(
     'refused-vote-tells-no-commit',
@@ -332,7 +332,7 @@ const ELECTION_MUTANTS: readonly Mutant[] = [
   ),
 ];
 
-/** Logs that differ: items 12 and 13. */
+/** Diverging logs: items 12 and 13. */
 const LOG_MUTANTS: readonly Mutant[] = [
   mutant(
     'append-commits-what-it-does-not-hold',
@@ -396,7 +396,7 @@ const LOG_MUTANTS: readonly Mutant[] = [
   ),
 ];
 
-/** Quorums, votes and what a vote looks at: items 14 to 16. */
+/** Quorums, votes and the election restriction: items 14 to 16. */
 const QUORUM_MUTANTS: readonly Mutant[] = [
   mutant(
     'half-is-a-majority',
@@ -515,7 +515,7 @@ const QUORUM_MUTANTS: readonly Mutant[] = [
   ),
 ];
 
-/** What is durable, and snapshots: items 17 to 22. */
+/** Durability and snapshots: items 17 to 22. */
 const DURABILITY_MUTANTS: readonly Mutant[] = [
   mutant(
     'append-done-of-replaced-entries',
@@ -598,7 +598,7 @@ const DURABILITY_MUTANTS: readonly Mutant[] = [
   ),
 ];
 
-/** Messages of other terms, quiet groups, and the rules of the paper: items 24 and 27, general. */
+/** Messages of other terms, idle groups, and the rules of the Raft paper: items 24 and 27, and `general`. */
 const TERM_MUTANTS: readonly Mutant[] = [
   mutant(
     'leader-keeps-its-role-in-a-new-term',

@@ -5,7 +5,7 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 import { build } from 'esbuild';
 
 const here = dirname(fileURLToPath(import.meta.url));
-// Inside the package, so that it finds what that depends on.
+// The bundle goes inside the package, so that it resolves the package's dependencies.
 const reports = join(here, '../../.reports');
 mkdirSync(reports, { recursive: true });
 const dir = mkdtempSync(join(reports, 'hunt-'));

@@ -8,7 +8,7 @@ import { hunt } from './run-mutant.js';
 
 const LISTS: Readonly<Record<'core' | 'multi', readonly Mutant[]>> = { core: MUTANTS, multi: MULTI_MUTANTS };
 
-/** Hunts the mutants whose ids are named, all of a simulation that is named, or, without names, all. */
+/** Searches seeds for the named mutants or simulations, or for all mutants if `names` is empty. */
 export const huntAll = async (seedsMax: number, names: readonly string[]): Promise<void> => {
   const recorded = recordedSeeds();
   for (const simulator of ['core', 'multi'] as const) {
@@ -20,7 +20,7 @@ export const huntAll = async (seedsMax: number, names: readonly string[]): Promi
       else if ((recorded.get(id) ?? 0) <= seedsMax) recorded.set(id, null);
     }
   }
-  // In the order of the lists, without those that are there no more.
+  // Write the IDs in list order, and drop those of deleted mutants.
   const ids = [...MUTANTS, ...MULTI_MUTANTS].map(({ id }) => id);
   const seeds = Object.fromEntries(ids.map((id) => [id, recorded.get(id) ?? null]));
   writeFileSync(SEEDS_FILE, `${JSON.stringify(seeds, undefined, 2)}\n`);

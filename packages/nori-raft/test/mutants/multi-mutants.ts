@@ -13,9 +13,7 @@ const wal = (file: string, find: string, replace: string): Patch => ({
 
 const WRITE_THROUGH_FAILED = `await file.writeThrough(pieces, segment.endOffset, bytes);
     } catch (error) {`;
-/**
- * Writing through fails for another reason than want of space, and `then` happens: what was written counts as durable.
- */
+/** When a write-through fails for a reason other than a full disk, runs `then` and treats the data as durable. */
 const writeThroughFailed = (then: string): Patch =>
   wal(
     'segment-store',

@@ -1,4 +1,4 @@
-// As seeds-worker.ts, for the simulation of many groups.
+// The equivalent of seeds-worker.ts for the multi-group simulation.
 import { parentPort, workerData } from 'node:worker_threads';
 import { runMultiSeed } from '../multi-sim/run-seeds.js';
 import type { SeedReport } from './seeds-worker.js';

@@ -1,10 +1,10 @@
-// What a mutant is.
+// The definition of a mutant.
 import type { Patch } from './build.js';
 
-/** A bug. */
+/** A deliberate bug that a simulation must catch. */
 export interface Mutant {
   readonly id: string;
-  /** Numbers of README.md; `general` stands for the rules of the Raft paper itself. */
+  /** Item numbers in README.md. `general` stands for the rules of the Raft paper itself. */
   readonly items: readonly (number | 'general')[];
   /** The bug, as a sentence. */
   readonly what: string;

@@ -1,5 +1,4 @@
-// The bugs that the simulator must find: for each item that README.md lists, the ways in which implementations have got
-// it wrong, or could.
+// The bugs that the simulation must catch: known or plausible mistakes for each item in README.md.
 import { CORE_MUTANTS } from './core-mutants.js';
 import { DRIVER_MUTANTS } from './driver-mutants.js';
 import type { Mutant } from './mutant.js';

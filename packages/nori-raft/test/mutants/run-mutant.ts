@@ -1,4 +1,4 @@
-// Runs the simulator with a mutant until a seed finds it, in a thread of its own that can be ended if it hangs.
+// Runs seeds against a mutant until one catches it. They run in a worker thread, which can be terminated if it hangs.
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -6,7 +6,7 @@ import { Worker } from 'node:worker_threads';
 import { buildSimulator, type Patch, type Simulator } from './build.js';
 import type { SeedReport } from './seeds-worker.js';
 
-/** How a hunt ended. */
+/** The result of a search for a seed that catches a mutant. */
 export interface Hunt {
   /**
    * `hung`: a seed took longer than `seedMsMax`. The simulator bounds its own steps, so that is a failure, never a
@@ -15,18 +15,18 @@ export interface Hunt {
   readonly result: 'caught' | 'survived' | 'hung';
   /** Seeds run, the last one included. */
   readonly seeds: number;
-  /** What the simulator found, when caught. */
+  /** The violation, if the mutant was caught. */
   readonly violation: string | undefined;
 }
 
-/** Limits of a hunt. */
+/** The limits of a search. */
 export interface HuntLimits {
   /** The first seed. Default 1. */
   readonly from?: number;
   readonly seedsMax: number;
   /** Wall-clock limit of one seed. Default 5 minutes, because a livelock takes minutes to reach the event limit. */
   readonly seedMsMax?: number;
-  /** Default: of the core. */
+  /** Default: the core simulation. */
   readonly simulator?: Simulator;
 }
 

@@ -1,11 +1,11 @@
-// What a bundle of the simulator does in its worker thread: it runs seeds until one is violated, and reports each.
+// The worker thread of a bundled simulator. It runs seeds until one fails, and reports each.
 import { parentPort, workerData } from 'node:worker_threads';
 import { runSeed } from '../sim/run-seeds.js';
 
-/** A seed has been run. */
+/** The result of one seed. */
 export interface SeedReport {
   readonly seed: number;
-  /** Undefined when all was well. */
+  /** Undefined if the seed passed. */
   readonly violation: string | undefined;
 }
 

@@ -29,7 +29,7 @@ export const freshValue = (): string => `v${++values}`;
 
 export class MapClient {
   readonly history: MapOperation[] = [];
-  /** How long a call is tried. */
+  /** How long a call is retried. */
   timeoutMs = 8000;
   readonly #cluster: ProcessCluster;
   readonly #rng: Rng;

@@ -1,4 +1,4 @@
-// One node process, as its test sees it.
+// The test's handle on one node process.
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,7 +8,7 @@ import type { Answers, Command, Failure, NodeOptions, ReadyMessage, Response } f
 
 const PACKAGE = fileURLToPath(new URL('../..', import.meta.url));
 
-/** What became of a request. `undefined`: no answer came; it may have been carried out, or may be yet. */
+/** The result of a request. `undefined` means no response: the request may have been executed, or may still be. */
 export type Reply<F extends Command['f']> = { readonly value: Answers[F] } | { readonly failure: Failure } | undefined;
 
 /** How a process ended. */
@@ -18,9 +18,9 @@ export interface Exit {
   readonly stderr: string;
 }
 
-/** Makes the script of the node processes, against the built package. Call `remove` when all are done. */
+/** Bundles the node script against the built package. Call `remove` after all processes have exited. */
 export async function buildNodeScript(): Promise<{ readonly path: string; remove(): void }> {
-  // Inside the package, so that it finds the package by its name.
+  // The script goes inside the package, so that it resolves the package by name.
   const dir = join(PACKAGE, '.reports');
   mkdirSync(dir, { recursive: true });
   const path = join(dir, `node-process-${process.pid}-${Date.now()}.mjs`);
@@ -31,7 +31,7 @@ export async function buildNodeScript(): Promise<{ readonly path: string; remove
 
 export class NodeProcess {
   readonly exited: Promise<Exit>;
-  /** Where it listens for its peers. */
+  /** The node's peer address. */
   address = '';
   readonly #child: ChildProcess;
   readonly #waiting = new Map<number, (reply: Reply<Command['f']>) => void>();
@@ -57,7 +57,7 @@ export class NodeProcess {
     );
   }
 
-  /** Starts a process; resolves when it is ready, or has ended. */
+  /** Starts a process. Resolves when it is ready or has exited. */
   static async start(script: string, options: NodeOptions): Promise<NodeProcess | Exit> {
     const node = new NodeProcess(script, options);
     const ready = new Promise<void>((resolve) =>

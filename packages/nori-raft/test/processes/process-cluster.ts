@@ -12,7 +12,7 @@ export interface ClusterOptions {
   readonly groups?: number;
   readonly heartbeatMs?: number;
   readonly electionTimeoutMs?: number;
-  /** By number; default: all run at the same rate. */
+  /** Clock rates by node number. Default: all run at the same rate. */
   readonly clockRates?: readonly number[];
   readonly bug?: NodeOptions['bug'];
 }
@@ -24,13 +24,13 @@ export class ProcessCluster {
   readonly #options: ClusterOptions;
   readonly #script: Awaited<ReturnType<typeof buildNodeScript>>;
   readonly #nodes = new Map<number, NodeProcess>();
-  /** Nodes dial their own connections for what they send, so each pair of nodes has two ways, one a direction. */
+  /** A node sends on connections that it dials itself, so each pair of nodes has one proxy per direction. */
   readonly #ways = new Map<string, FaultProxy>();
-  /** Processes whose end was asked for. */
+  /** Processes that are expected to exit. */
   readonly #dismissed = new Set<NodeProcess>();
   #closed = false;
   #tellBroken!: (error: Error) => void;
-  /** Rejects when a process ends that should not. */
+  /** Rejects when a process exits unexpectedly. */
   readonly broken: Promise<never>;
 
   private constructor(options: ClusterOptions, dir: string, script: Awaited<ReturnType<typeof buildNodeScript>>) {
@@ -77,7 +77,7 @@ export class ProcessCluster {
     };
   }
 
-  /** Starts a process with other options than its own, that is expected to refuse. */
+  /** Starts an extra process with the given options, for tests that expect a refusal. */
   async startStranger(options: NodeOptions): Promise<NodeProcess | Exit> {
     return NodeProcess.start(this.#script.path, options);
   }
@@ -86,7 +86,7 @@ export class ProcessCluster {
     return this.#nodes.get(number);
   }
 
-  /** What `from` sends to `to` goes this way. */
+  /** The link that carries traffic from `from` to `to`. */
   link(from: number, to: number): FaultLink {
     return this.#way(from, to).link();
   }
@@ -100,7 +100,7 @@ export class ProcessCluster {
     return this.#ways.get(`${from}${to}`)!;
   }
 
-  /** All that `number` sends and receives goes these ways. */
+  /** All links to and from node `number`. */
   linksOf(number: number): FaultLink[] {
     return NUMBERS.filter((other) => other !== number).flatMap((other) => [
       this.link(number, other),
@@ -124,7 +124,7 @@ export class ProcessCluster {
     });
   }
 
-  /** SIGKILL. */
+  /** Kills a node with SIGKILL. */
   async kill(number: number): Promise<void> {
     const node = this.#nodes.get(number);
     if (node === undefined) return;
@@ -132,7 +132,7 @@ export class ProcessCluster {
     await node.kill();
   }
 
-  /** The next sync of the log fails: the process ends by itself, or else by SIGKILL when nothing is written. */
+  /** Fails the log's next sync, so that the process exits. If it writes nothing in time, it is killed with SIGKILL. */
   async failDisk(number: number, timeoutMs: number): Promise<Exit> {
     const node = this.#nodes.get(number)!;
     this.#dismissed.add(node);
@@ -147,7 +147,7 @@ export class ProcessCluster {
     return exit ?? node.kill();
   }
 
-  /** Everything as it should be: links open, all nodes run, no disk stalls. */
+  /** Ends all faults: opens the links, runs all nodes, and ends disk stalls. */
   async heal(): Promise<void> {
     for (const way of this.#ways.values()) way.link().heal();
     for (const number of NUMBERS) {

@@ -15,12 +15,12 @@ const ROUNDS = Number(process.env.NORI_RAFT_PROCESS_ROUNDS ?? 1);
 const FAULTS_MS = 12_000;
 const CLIENTS = 16;
 const KEYS_PER_GROUP = 3;
-/** When all is well again, everything must be answered within this time, even on a busy machine. */
+/** After the faults, all requests must complete within this time, even on a busy machine. */
 const RECOVERY_MS = 60_000;
 
-/** Calls of one client on the keys of a round until `isDone`. */
+/** Runs one client's operations on a round's keys until `isDone`. */
 async function load(client: MapClient, rng: Rng, keys: readonly Key[], isDone: () => boolean): Promise<void> {
-  /** What the client saw last, for compare-and-set. */
+  /** The last values seen, for compare-and-set. */
   const seen = new Map<string, string | undefined>();
   while (!isDone()) {
     const { group, key } = rng.pick(keys);
@@ -45,7 +45,7 @@ interface Key {
   readonly key: string;
 }
 
-/** All nodes answer, and have the same maps. */
+/** Checks that all nodes respond and have the same maps. */
 async function readEverything(cluster: ProcessCluster, client: MapClient, keys: readonly Key[]): Promise<void> {
   for (let group = 0; group < cluster.groups; group++) {
     await client.write(group, { f: 'put', key: `${group}/last`, value: freshValue() });
@@ -86,7 +86,7 @@ function isEnough({ answered, written, leastOfAKey }: ReturnType<typeof count>):
   return answered > 800 && written > 200 && leastOfAKey > 20;
 }
 
-/** Fails when it takes too long until all is well. */
+/** Fails the test if recovery takes too long. */
 class Watch {
   readonly late: Promise<never>;
   readonly #cluster: ProcessCluster;
@@ -142,7 +142,7 @@ test('three processes stay linearizable and lose nothing under random faults', {
       const untilMs = performance.now() + FAULTS_MS;
       let isHealed = false;
       const watch = new Watch(cluster);
-      // On a busy machine it takes longer than the faults do.
+      // On a busy machine, the load runs longer than the faults.
       const isDone = () => isHealed && isEnough(count(historyOf(...clients), keys));
       const bad = injectFaults(cluster, rng.fork(), untilMs, tell).then(async () => {
         await cluster.heal();

@@ -1,19 +1,19 @@
 // The JSON messages between the test and its node processes, over the IPC channel.
 import type { ConfState, Outcome } from 'nori-raft';
 
-/** What a node process is started with, as JSON in its first argument. */
+/** The options of a node process, passed as JSON in its first argument. */
 export interface NodeOptions {
   /** 1, 2, ...: the replica id in all groups. */
   readonly number: number;
   readonly dir: string;
   readonly clusterId: string;
-  /** Where to reach the others, by node id. */
+  /** Peer addresses, by node ID. */
   readonly peers: Readonly<Record<string, string>>;
   readonly config: ConfState;
   readonly groups: number;
   readonly heartbeatMs: number;
   readonly electionTimeoutMs: number;
-  /** How fast its clock runs: 0.96 is 4 % too slow. */
+  /** The clock rate: 0.96 is 4 % slow. */
   readonly clockRate: number;
   /** A bug that the test must detect. */
   readonly bug?: 'read-without-check' | 'acknowledge-before-write';
@@ -59,7 +59,7 @@ export type Command =
   | { readonly f: 'transfer'; readonly group: number; readonly to: number }
   | { readonly f: 'state' };
 
-/** What a node knows of itself. */
+/** The state that a node reports. */
 export interface NodeState {
   readonly leading: readonly number[];
   readonly leaseReads: number;

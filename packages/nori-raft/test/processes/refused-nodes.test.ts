@@ -24,7 +24,7 @@ afterEach(async () => {
   await cluster.close();
 });
 
-/** The three, or those of them that run, are as they were. */
+/** Checks that the running nodes of the cluster are unaffected. */
 async function expectUnharmed(numbers: readonly number[]): Promise<void> {
   for (const number of numbers) expect(await client.read(0, 'x', 'index', number)).toBe('1');
   expect(await client.write(0, { f: 'cas', key: 'x', expected: '1', value: '2' })).toBe(true);

@@ -29,19 +29,19 @@ test('a leader that was paused while another took over serves no stale read', {
   for (const reader of readers) reader.timeoutMs = 0;
   for (let round = 0; round < ROUNDS; round++) {
     await writer.write(0, { f: 'put', key: 'x', value: freshValue() });
-    // It is led by the first node again, in a while, since that is preferred.
+    // Leadership eventually returns to the first node, which is preferred.
     while (!(await one.state(1))!.leading.includes(0));
     const before = freshValue();
     await writer.write(0, { f: 'put', key: 'x', value: before });
     const leaseReads = async () => (await one.state(1))!.leaseReads;
     const count = await leaseReads();
-    // Until it has a lease: what it has no lease for, it answers by a round.
+    // Wait for a lease. Without one, the leader serves reads through a heartbeat round.
     do expect(await writer.read(0, 'x', 'lease', 1)).toBe(before);
     while ((await leaseReads()) === count);
     one.node(1)!.signal('SIGSTOP');
     const after = freshValue();
     expect(await writer.write(0, { f: 'put', key: 'x', value: after })).toBe(true);
-    // They wait in the channel until it wakes up.
+    // These requests wait in the IPC channel until the process resumes.
     const reads = readers.map((reader, i) => reader.read(0, 'x', i % 4 === 0 ? 'index' : 'lease', 1));
     one.node(1)!.signal('SIGCONT');
     for (const value of await Promise.all(reads)) expect([after, undefined]).toContain(value);

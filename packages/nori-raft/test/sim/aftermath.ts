@@ -14,10 +14,10 @@ import { SimViolation } from './violation.js';
 /** The deadline for recovery. */
 const RECOVERY_MS_MAX = 60_000;
 const PROGRESS_EVERY_MS = 100;
-/** The same leader for so long counts as stable: when all is healed, and when something is broken. */
+/** How long one leader must last to count as stable, with all faults healed and during a lasting fault. */
 const STABLE_MS = 1500;
 const STABLE_IN_TROUBLE_MS = 5000;
-/** Machines that were down have started. */
+/** The time that crashed machines need to restart. */
 const START_MS = 100;
 const OPERATIONS_IN_TROUBLE = 2;
 const OPERATIONS_LAST = 4;
@@ -59,14 +59,14 @@ export class Aftermath {
     this.#sim.heal();
   }
 
-  /** Operators work on quiet groups too: a change of the members, a transfer, or one in the middle of the other. */
+  /** Changes the membership of the idle group, transfers its leadership, or overlaps the two. */
   #lastWishes(): void {
     const { members, nodes, rng } = this.#sim;
     if (rng.chance(0.5)) members.change(rng.uint32(), rng.next());
     if (rng.chance(0.5)) return;
     this.#sim.runUntil(this.#sim.nowMs + rng.next() * rng.pick([1, 10, 50]));
     const to = rng.pick(members.ids);
-    // Half of the time nothing comes of it.
+    // Half of the time the target is paused, so the transfer is aborted.
     if (rng.chance(0.5)) this.#sim.schedule(3000, simEvent('fault', 0, -1, nodes.get(to)!.pause()));
     this.#sim.leader()?.driver?.poke((core) => core.transferLeader(to));
   }
@@ -80,7 +80,7 @@ export class Aftermath {
     return [leader, ...order.filter((id) => id !== leader)];
   }
 
-  /** @returns the links that are to be cut */
+  /** Injects the lasting fault. @returns the links to cut */
   #begin(trouble: Trouble, voters: readonly number[]): Link[] {
     const { nodes, rng } = this.#sim;
     const minority = voters.slice(0, rng.range(1, (voters.length - 1) >>> 1));
@@ -129,7 +129,9 @@ export class Aftermath {
     return voters;
   }
 
-  /** @param what of the phase; in trouble not everyone can be well */
+  /**
+   * Runs until the group has recovered. @param what the phase; during a lasting fault, not all replicas must catch up
+   */
   #recover(stableMs: number, what: Trouble | 'quiet' | 'last operations'): void {
     const sim = this.#sim;
     const all = what === 'quiet' || what === 'last operations';
@@ -158,7 +160,7 @@ export class Aftermath {
     }
   }
 
-  /** What is still wrong. */
+  /** Describes why the group has not recovered yet, or returns undefined if it has. */
   #problem(commitIndex: number, all: boolean): string | undefined {
     const { clients, members, nodes } = this.#sim;
     for (const client of clients) if (!client.isDone) return client.describe();

@@ -6,9 +6,9 @@ import { failureText, runSeed } from './run-seeds.js';
 import { shrink, shrunkText } from './shrink.js';
 import type { SimStats } from './simulation.js';
 
-/** Seeds of one test: few enough that a run shows how far it is. */
+/** Seeds per test. A small number lets a long run show its progress. */
 const SEEDS_EACH = 50;
-/** Far more than it takes; runs are not timed. */
+/** A generous timeout: these tests do not measure speed. */
 const TIMEOUT_MS = 600_000;
 
 /** Runs a seed. If it fails, throws with its trace and its shrunk plan. */
@@ -22,7 +22,7 @@ function mustPass(seed: number): SimStats {
   );
 }
 
-/** What came of a batch. */
+/** The totals of a batch of seeds. */
 interface Totals {
   seeds: number;
   readonly sums: Map<string, number>;

@@ -9,12 +9,12 @@ import { type ClientReply, type ClientRequest, simEvent } from './simulation-eve
 import { FIRST_CLIENT } from './trace.js';
 import { SimViolation } from './violation.js';
 
-/** An operation of the history; `read`: how a read was served. */
+/** An operation in the history. `read` records how a read was served. */
 export interface Recorded extends Operation<MapInput, number> {
   readonly read: ReadKind | undefined;
 }
 
-/** What a client's timer was set for. */
+/** The payload of a client's timer. */
 interface ClientTimer {
   /** Changes with each attempt and operation, so that stale timers are ignored. */
   readonly attempt: number;
@@ -24,7 +24,7 @@ interface ClientTimer {
 interface Current {
   readonly input: MapInput;
   readonly command: Command | undefined;
-  /** A read that finds no lease turns to `index`. */
+  /** A lease read falls back to `index` when there is no lease. */
   read: ReadKind;
   readonly callAt: number;
   readonly giveUpAtMs: number;
@@ -38,7 +38,7 @@ const GIVE_UP_MS_MAX = 6000;
 
 export class Client {
   readonly id: number;
-  /** Operations that were answered, by the kind of read, or `write`. */
+  /** Completed operations, counted by kind of read, or as `write`. */
   readonly completed: Record<ReadKind | 'write', number> = { lease: 0, index: 0, follower: 0, log: 0, write: 0 };
   completedSinceHeal = 0;
   readonly #sim: Simulation;
@@ -47,7 +47,7 @@ export class Client {
   #current: Current | undefined;
   #attempt = 0;
   #target = 0;
-  /** Name in the history, and in the sessions. */
+  /** The client's process ID in the history, and its session ID. */
   #process: number;
   #session: number;
   #sequence = 0;
@@ -64,7 +64,7 @@ export class Client {
     this.#session = id;
   }
 
-  /** Operations of the plan that were begun. */
+  /** The number of planned operations that have started. */
   get begun(): number {
     return this.#at;
   }
@@ -83,7 +83,7 @@ export class Client {
     if (operation !== undefined) this.#setTimer(operation.thinkMs, 'think');
   }
 
-  /** The plan's operations, and when faults are over as many more as it takes. */
+  /** Returns the next planned operation or, after the faults, the next one that the liveness check needs. */
   #next(): ClientOperation | undefined {
     const { healed, rng, config } = this.#sim;
     if (!healed) return this.#operations[this.#at];
@@ -94,12 +94,12 @@ export class Client {
     return { f, key, read, thinkMs: 5, pick: rng.uint32() };
   }
 
-  /** Whether it has done what was asked of it after the faults. */
+  /** Whether the client has completed the operations required after the faults. */
   get isDone(): boolean {
     return !this.isBusy && this.completedSinceHeal >= this.#sim.finalOperations;
   }
 
-  /** After the faults: more operations are asked of it. */
+  /** Resumes the client when more operations are required after the faults. */
   resume(): void {
     if (!this.isBusy) this.#think();
   }
@@ -224,7 +224,7 @@ export class Client {
     trace.line(nowMs, this.id, `${f} key ${key}${args}${by}: ${output}`);
   }
 
-  /** For traces. */
+  /** Describes the client's state for traces. */
   describe(): string {
     const current = this.#current;
     const state = current === undefined ? 'idle' : `${current.input.f} key ${current.input.key}`;
@@ -232,7 +232,7 @@ export class Client {
   }
 }
 
-/** What the key holds after an operation that was answered so. */
+/** The key's value after an operation with this result. */
 function afterwards({ f, value, expected }: MapInput, before: number): number {
   if (f === 'put') return value;
   if (f === 'delete') return 0;

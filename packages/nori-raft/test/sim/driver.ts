@@ -42,7 +42,7 @@ const LIVENESS_MESSAGES: ReadonlySet<string> = new Set([
 
 interface PendingRead {
   readonly request: ClientRequest;
-  /** What must be applied first. */
+  /** The index that must be applied before the read is served. */
   index: number;
   /** `clock`: has read the clock; `index`: has its read index; `value`: has read the state machine. */
   phase: 'clock' | 'index' | 'value';
@@ -50,13 +50,13 @@ interface PendingRead {
   value: number;
   /** The global commit index when the read started. */
   readonly floor: number;
-  /** The event in which it was asked for. */
+  /** The number of the event in which the read was requested. */
   readonly askedAt: number;
-  /** What was applied when it looked. */
+  /** The applied index when the state machine was read. */
   valueIndex: number;
 }
 
-/** What the transport tells the core. */
+/** A report from the transport to the core. */
 export interface TransportReport {
   readonly type: 'snapshot' | 'unreachable';
   readonly id: number;
@@ -68,11 +68,11 @@ export class Driver implements LogOwner {
   core: RaftCore | undefined;
   map: ReplicatedMap;
   appliedIndex = 0;
-  /** The log as the core knows it: what it started from and all it has handed out. */
+  /** The core's view of the log: its initial contents and everything that its Readys have emitted. */
   readonly log: LogImage;
   readonly #node: SimNode;
   readonly #sim: Simulation;
-  /** Events for this incarnation carry it; the next one has another. */
+  /** Identifies this incarnation, so that events for an earlier process are ignored. */
   readonly #epoch: number;
   readonly #leaseClock: SimLeaseClock;
   #alive = true;
@@ -83,10 +83,10 @@ export class Driver implements LogOwner {
   #snapshotDue = false;
   #snapshotPending = false;
   #applyDelayMaxMs: number;
-  /** Writes whose outcome a client waits for, by session. */
+  /** Pending client writes, by session. */
   readonly #writes = new Map<number, { readonly request: ClientRequest; readonly sequence: number }>();
   readonly #askedReads = new Map<number, PendingRead>();
-  /** Reads that wait for something to be applied. */
+  /** Reads that wait for their index to be applied. */
   #reads: PendingRead[] = [];
 
   constructor(node: SimNode, sim: Simulation, recovered: RecoveredLog) {
@@ -110,13 +110,13 @@ export class Driver implements LogOwner {
     this.storage.open(this.#sim.nowMs);
   }
 
-  /** The process ends here, in the middle of whatever it does. */
+  /** Ends the process immediately, even in the middle of an event. */
   die(): void {
     this.#alive = false;
     this.storage.close();
   }
 
-  /** Whether it would answer reads by its lease at this moment. */
+  /** Whether the replica would serve a lease read now. */
   get hasLease(): boolean {
     return this.core !== undefined && this.#leaseClock.peek(this.#sim.nowMs) < this.core.leaseExpiresAtMs;
   }
@@ -138,7 +138,7 @@ export class Driver implements LogOwner {
             this.#sim.promises.onDelivered(core, payload);
             core.step(payload, this.#monotonicMs, this.#leaseClock.nowMs(nowMs));
             if (payload.type === 'snapshot') {
-              // Not before it is installed.
+              // A snapshot's configuration must not take effect before the snapshot is installed.
               this.#sim.invariants.checkConfig(this.#node, this.appliedIndex, core.config);
             }
             this.#sim.promises.onTaken(this.#node, this, payload, this.#sim.step, this.#monotonicMs);
@@ -194,7 +194,7 @@ export class Driver implements LogOwner {
     this.#applyDelayMaxMs = maxMs ?? this.#sim.config.applyDelayMaxMs;
   }
 
-  // The log's owner.
+  // LogOwner callbacks.
 
   opened(): void {
     const { config, rng } = this.#sim;
@@ -248,7 +248,7 @@ export class Driver implements LogOwner {
     this.#node.becameDurable(record, this.storage.durableSequence);
   }
 
-  // What the core asks for.
+  // Ready processing.
 
   #drain(): void {
     const { core } = this;
@@ -324,7 +324,7 @@ export class Driver implements LogOwner {
     this.#sim.promises.onSend(this.#node, message);
     const copies = this.#sim.send(this.#node.id, message.to, message);
     if (copies > 0) return;
-    // The transport notices some of what it loses.
+    // The transport reports some of the messages that it loses.
     if (message.type === 'snapshot') this.#report('snapshot', message.to, 50 + this.#sim.rng.int(400));
     else if (message.type === 'append' && this.#sim.rng.chance(0.1)) this.#report('unreachable', message.to, 1);
   }
@@ -350,7 +350,7 @@ export class Driver implements LogOwner {
   #apply(core: RaftCore): void {
     const queue = this.#applyQueue;
     const { rng, invariants, config } = this.#sim;
-    // A snapshot may have come in between.
+    // A snapshot may have emptied the queue meanwhile.
     if (queue.length === 0) return;
     const count = rng.chance(0.8) ? queue.length : rng.range(1, queue.length);
     for (let i = 0; i < count; i++) {
@@ -400,9 +400,7 @@ export class Driver implements LogOwner {
     });
   }
 
-  /**
-   * The own snapshot is durable: what lies before it may go, but for some entries for followers that are just behind.
-   */
+  /** Compacts the log once the local snapshot is durable, keeping a few entries for slightly lagging followers. */
   #compact(): void {
     this.#snapshotPending = false;
     const { image } = this.storage;
@@ -479,7 +477,7 @@ export class Driver implements LogOwner {
     this.#retry(request, leader);
   }
 
-  /** Nothing is known to have happened. */
+  /** Asks the client to retry. The request has had no known effect. */
   #retry({ client, attempt }: ClientRequest, leader: number): void {
     this.#sim.reply(this.#node.id, client, attempt, 'retry', 0, leader);
   }
@@ -540,7 +538,7 @@ export class Driver implements LogOwner {
     }
   }
 
-  /** For traces. */
+  /** Describes an event for traces. */
   describe(event: SimEvent): string {
     if (event.kind !== 'delivery') return event.kind;
     const { from, message } = event.data as { from: number; message: Message | ClientRequest };

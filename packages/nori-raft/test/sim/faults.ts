@@ -25,7 +25,7 @@ export class Nemesis {
     this.#sim = sim;
   }
 
-  /** Begins a fault, and plans its end. */
+  /** Injects a fault and schedules its end. */
   begin(fault: Fault): void {
     const { trace, nowMs, stats } = this.#sim;
     if (trace.recording) {
@@ -48,7 +48,7 @@ export class Nemesis {
     );
   }
 
-  /** Ends what has no end of its own. */
+  /** Ends the faults that have no scheduled end, and restarts crashed nodes. */
   heal(): void {
     this.#weather.length = 0;
     this.#sim.network.heal(this.#calm);
@@ -60,7 +60,7 @@ export class Nemesis {
     }
   }
 
-  /** Faults are over: nothing is lost any more, though not everything is fast. */
+  /** The link quality after the faults: no loss, but possibly still delays. */
   get #calm(): LinkQuality {
     return { ...this.#sim.config.network, lossRate: 0, tailRate: 0 };
   }
@@ -141,7 +141,7 @@ export class Nemesis {
     }
   }
 
-  /** What an operator, or the transport, may ask of a core at any time. */
+  /** Makes a call that an operator or the transport may make on a core at any time. */
   #nudge({ type, pick, degree, durationMs }: Fault, node: SimNode, ids: readonly number[]): void {
     const { driver } = node;
     const other = ids[pick % ids.length]!;
@@ -158,7 +158,7 @@ export class Nemesis {
     else if (type === 'snapshot') this.#snapshots(driver, degree, durationMs);
   }
 
-  /** Half of the time the replica that is to lead is slow to hear of it. */
+  /** Transfers leadership. Half of the time the target is paused first. */
   #transfer(driver: Driver, to: number, degree: number, durationMs: number): void {
     const target = this.#sim.nodes.get(to)!;
     if (degree < 0.5 && target.isUp) this.#sim.schedule(2 * durationMs, simEvent('fault', 0, -1, target.pause()));
@@ -175,7 +175,7 @@ export class Nemesis {
     again();
   }
 
-  /** One, or one after the other for a while: also in the middle of an application, or of an installation. */
+  /** Takes one snapshot or a series, including in the middle of an apply or a snapshot install. */
   #snapshots(driver: Driver, degree: number, durationMs: number): void {
     const again = () => {
       driver.takeSnapshotSoon();
@@ -185,7 +185,7 @@ export class Nemesis {
     again();
   }
 
-  /** One replica, or several at once. */
+  /** Chooses one replica or several. */
   #some(node: SimNode, ids: readonly number[], degree: number): Driver[] {
     const chosen = degree < 0.5 ? [node] : [node, ...ids.slice(0, 2).map((id) => this.#sim.nodes.get(id)!)];
     return chosen.flatMap(({ driver, isHeld }) => (driver === undefined || isHeld ? [] : [driver]));
@@ -216,14 +216,14 @@ export class Nemesis {
     this.#weather.push(quality);
     this.#sim.network.setQuality(quality);
     return () => {
-      // Some faults last longer than the time of faults: what was healed stays so.
+      // A fault may outlast the fault phase. Its end must not undo the healing.
       if (this.#sim.healed) return;
       this.#weather.splice(this.#weather.indexOf(quality), 1);
       this.#sim.network.setQuality(this.#weather.at(-1) ?? this.#sim.config.network);
     };
   }
 
-  /** Losses, repetitions, and delays of up to several election timeouts. */
+  /** A link quality with loss, duplication, and delays of up to several election timeouts. */
   #badWeather(degree: number, pick: number): LinkQuality {
     return {
       delayMinMs: 0.5,

@@ -6,13 +6,13 @@ import { FOUNDATION } from './node.js';
 import type { ObservedReplica as Driver, ObservedNode as SimNode } from './observed.js';
 import { SimViolation } from './violation.js';
 
-/** An entry that has been in some log. */
+/** An entry that has appeared in any replica's log. */
 interface KnownEntry {
   readonly entry: Entry;
   readonly previousTerm: number;
 }
 
-/** What a node was last seen to have. */
+/** A node's last observed state. */
 interface Seen {
   epoch: number;
   term: number;
@@ -29,27 +29,27 @@ export class Invariants {
   readonly leaderOfTerm = new Map<number, number>();
   #checks = 0;
   readonly #nodes: ReadonlyMap<number, SimNode>;
-  /** Every entry by (index, term): equal position and term, equal log up to there. */
+  /** Every entry by (index, term), for log matching: logs that share an index and term are equal up to that index. */
   readonly #entries = new Map<number, KnownEntry>();
   readonly #committedTerms: number[] = [0, FOUNDATION.term];
-  /** The term in which an index was committed: leaders of later terms have it. */
+  /** The term in which each index was committed. Leaders of later terms must have that entry. */
   readonly #committedIn: number[] = [0, FOUNDATION.term];
   /** The highest term that has had a leader. */
   #highestTermLed = 0;
-  /** Hash of the state machine after an index. */
+  /** The hash of the state machine after each index. */
   readonly #appliedHashes: number[] = [];
   readonly #configs: string[] = [];
-  /** By node and term, from what is on the disks. */
+  /** Durable votes, by node and term. */
   readonly #votes = new Map<number, number>();
   readonly #seen = new Map<number, Seen>();
-  /** What each node has acknowledged last. */
+  /** Each node's latest acknowledgement. */
   readonly #acks = new Map<number, { readonly term: number; readonly index: number }>();
 
   constructor(nodes: ReadonlyMap<number, SimNode>) {
     this.#nodes = nodes;
   }
 
-  /** How many nodes were looked at. */
+  /** The number of node checks so far. */
   get checks(): number {
     return this.#checks;
   }
@@ -58,7 +58,7 @@ export class Invariants {
     return this.#committedTerms[index];
   }
 
-  /** A process has started from its disk. */
+  /** Checks a process that has just recovered from its disk. */
   onStart(node: SimNode, driver: Driver): void {
     const core = driver.core!;
     const { hardState } = node.durable;
@@ -66,7 +66,8 @@ export class Invariants {
     if (core.term < term) fail('term', `starts in term ${core.term}, but term ${term} was durable`, node);
     if (core.commitIndex < commit)
       fail('commit', `starts with commit ${core.commitIndex}, but ${commit} was durable`, node);
-    // Messages that have waited for a new group may have told it of more already: that counts once it is handed out.
+    // Messages queued for a new group may already have raised its commit index. Those entries are checked once a Ready
+    // emits them.
     const committed = Math.min(core.commitIndex, Math.max(driver.log.lastIndex, commit));
     this.#checkCommitted(node, driver, driver.log.baseIndex, committed);
     this.checkConfig(node, driver.appliedIndex, core.config);
@@ -106,8 +107,7 @@ export class Invariants {
     for (let i = 0; i < entries.length; i++) {
       const entry = entries[i]!;
       if (entry.index <= this.committed && this.#committedTerms[entry.index] !== entry.term) {
-        // It may hold another entry there as long as it does not know better; but not once it has taken it for
-        // committed.
+        // A replica may hold a conflicting entry at a committed index, but not at or below its own commit index.
         const seen = this.#seen.get(node.id);
         if (seen !== undefined && entry.index <= seen.commit) {
           fail(
@@ -146,12 +146,12 @@ export class Invariants {
     if (message.type === 'vote-response') {
       const vote = this.#votes.get(node.id * TERMS_MAX + message.term);
       if (vote === message.to) return;
-      // A later term that reached the disk in the same write stands for it: this term is over there.
+      // A later term, stored in the same write, supersedes the vote: the node can no longer vote in this term.
       if (vote === undefined && hardState.term > message.term) return;
       const durable = `vote for ${hardState.vote} in term ${hardState.term}`;
       fail('undurable-vote', `votes for ${message.to} in term ${message.term} with ${durable} on its disk`, node);
     }
-    // A lease may rest on it: after a crash the node must know that it has heard from a leader.
+    // A lease may depend on this response, so after a crash the node must know that it has heard from a leader.
     if (message.type === 'heartbeat-response' && hardState.term < message.term) {
       fail(
         'undurable-ack',
@@ -159,7 +159,7 @@ export class Invariants {
         node,
       );
     }
-    // What was acknowledged in an earlier term may have been overwritten by the same sync.
+    // Entries acknowledged in an earlier term may have been overwritten by the same sync.
     if (message.type !== 'append-response' || hardState.term > message.term) return;
     if (message.index > lastIndex || hardState.term < message.term) {
       const durable = `entries up to ${lastIndex} in term ${hardState.term}`;
@@ -172,7 +172,7 @@ export class Invariants {
     }
   }
 
-  /** The node's disk holds something new for certain. */
+  /** Checks a node after more of its log has become durable. */
   onDurable(node: SimNode): void {
     const { term, vote } = node.durable.hardState;
     if (vote !== 0) this.#learnVote(node, term, vote);
@@ -189,7 +189,7 @@ export class Invariants {
     else if (known !== vote) fail('vote', `votes for ${known} and for ${vote} in term ${term}`, node);
   }
 
-  /** An entry was applied, and led to this state. */
+  /** Checks an applied entry and the resulting state. */
   onApplied(node: SimNode, driver: Driver, { index, term }: Entry): void {
     if (index > this.committed || this.#committedTerms[index] !== term) {
       fail('applied-uncommitted', `applies ${term}/${index}, which is not committed`, node);
@@ -211,7 +211,7 @@ export class Invariants {
     else if (known !== hash) fail('state-differs', `has another state than others after applying ${index}`, node);
   }
 
-  /** A configuration was applied at an index. */
+  /** Checks the configuration applied at an index. */
   onConfig(node: SimNode, index: number, config: ConfState): void {
     const text = JSON.stringify(config);
     this.#configs[index] ??= text;
@@ -220,11 +220,11 @@ export class Invariants {
     }
   }
 
-  /** The configuration of a node that has applied so much. */
+  /** Checks a node's configuration against its applied index. */
   checkConfig(node: SimNode, appliedIndex: number, config: ConfState): void {
     let index = appliedIndex;
     while (index > 0 && this.#configs[index] === undefined) index--;
-    // The first of a group brings its foundation along.
+    // The first replica checked records the group's bootstrap configuration.
     if (index > 0) this.onConfig(node, index, config);
     else if (appliedIndex > 0) this.#configs[FOUNDATION.index] = JSON.stringify(config);
   }
@@ -240,7 +240,7 @@ export class Invariants {
       fail('stale-read', `answers from the state after ${index}, when ${floor} was committed before`, node);
   }
 
-  /** Looks at a node after an event. */
+  /** Checks a node after an event. */
   observe(node: SimNode, driver: Driver): void {
     this.#checks++;
     const core = driver.core!;
@@ -293,7 +293,7 @@ export class Invariants {
       fail('undurable-vote', `leads term ${term} without its own vote on its disk`, node);
     }
     const { log } = driver;
-    // A leader that was elected late, in a term that is over, need not know what was committed since.
+    // A leader elected late, in a superseded term, need not have the entries committed in later terms.
     for (let index = Math.max(log.baseIndex, 1); (this.#committedIn[index] ?? term) < term; index++) {
       if (log.term(index) !== this.#committedTerms[index]) {
         fail('leader-completeness', `leads term ${term} without committed entry ${index}`, node);

@@ -2,10 +2,10 @@
 // the core to read and one of the durable state. Recovery builds one from the disk.
 import type { ConfState, Entry, HardState, Snapshot } from '../../src/index.js';
 
-/** One record of the log: what one Ready asks to be stored, as a whole or not at all. */
+/** One log record: everything that a Ready stores, written atomically. */
 export interface LogRecord {
   readonly hardState: HardState | undefined;
-  /** Replace what is there from the first entry's index on. */
+  /** These overwrite the log from the first entry's index on. */
   readonly entries: readonly Entry[];
   readonly snapshot: Snapshot | undefined;
   /** Resets the log to start after this entry, before `entries`. Without it, a snapshot leaves the entries alone. */
@@ -23,7 +23,7 @@ export const NO_CONFIG: ConfState = {
 export class LogImage {
   hardState: HardState = { term: 0, vote: 0, commit: 0 };
   snapshot: Snapshot | undefined;
-  /** The entry before the first that is kept. */
+  /** The index before the first retained entry. */
   baseIndex = 0;
   baseTerm = 0;
   entries: Entry[] = [];
@@ -41,7 +41,7 @@ export class LogImage {
     return i === 0 ? this.baseTerm : this.entries[i - 1]?.term;
   }
 
-  /** Whether the log holds this entry, or has it behind itself. */
+  /** Whether the log contains this entry, or its snapshot covers the index. */
   holds(index: number, term: number): boolean {
     return index <= this.snapshotIndex || this.term(index) === term;
   }
@@ -76,7 +76,7 @@ export class LogImage {
     this.entries.splice(0, count);
   }
 
-  /** All of it as one record. */
+  /** The whole image as one record. */
   toRecord(): LogRecord {
     return {
       hardState: this.hardState,

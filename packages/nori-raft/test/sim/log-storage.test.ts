@@ -5,7 +5,7 @@ import { LogImage, type LogRecord, NO_CONFIG } from './log-image.js';
 import { type Append, type LogOwner, LogStorage, type PersistPoint } from './log-storage.js';
 import { encodeRecord, LogCorruptError, recoverLog } from './record-codec.js';
 
-/** A log on a disk of its own, driven by hand. */
+/** A log on its own disk, driven step by step. */
 class Bench implements LogOwner {
   nowMs = 0;
   readonly disk: SimulatedDisk;
@@ -25,7 +25,7 @@ class Bench implements LogOwner {
     this.start();
   }
 
-  /** As a process does that finds this disk. */
+  /** Recovers the log from the disk, as a starting process does. */
   start(lazy = false): void {
     this.isOpen = false;
     this.hasFailed = false;
@@ -40,7 +40,7 @@ class Bench implements LogOwner {
     this.storage.append(this.nowMs, { record: full, mustSync, token: undefined, afterAppend: [], reported: false });
   }
 
-  /** Lets the disk work; at most `steps` completions. */
+  /** Processes at most `steps` disk completions. */
   run(steps = Infinity): void {
     for (let i = 0; i < steps && this.#events.size > 0; i++) {
       const { atMs, item } = this.#events.pop()!;
@@ -120,7 +120,7 @@ test('a log continues after a torn tail, whose remains never reappear', () => {
     const bench = new Bench(seed);
     bench.append({ entries: [entry(1)] });
     bench.run();
-    // All of one size, so that old records could follow new ones seamlessly.
+    // All records have the same size, so that old ones could follow new ones seamlessly.
     for (let i = 2; i <= 30; i++) bench.append({ entries: [entry(i)] });
     bench.run(1);
     bench.powerFailure();
@@ -178,7 +178,7 @@ test('nothing is reported after a disk error', () => {
     bench.append({ entries: [entry(1)] });
     bench.run();
     expect([bench.hasFailed, bench.reported.length]).toEqual([true, 0]);
-    // What a failed sync has left in the cache is stored anew, or gone.
+    // Data that a failed sync left in the cache is either rewritten or lost.
     bench.start();
     const { image } = bench.storage;
     bench.powerFailure();
@@ -221,7 +221,7 @@ test('corruption in the middle is rejected with its offset', () => {
     const damaged = Uint8Array.from(log);
     damaged[at]! ^= 0x10;
     const record = Math.floor(at / size);
-    // Of the last one nobody says that it was durable.
+    // No later record shows that the last one was durable, so its damage counts as a torn tail.
     if (record >= 4) expect(recoverLog(damaged).image.lastIndex).toBe(record);
     else {
       let error: unknown;

@@ -14,17 +14,17 @@ import { encodeRecord, type RecoveredLog, recoverLog } from './record-codec.js';
 const FILE = 'log';
 const NEW_FILE = 'log.new';
 
-/** What one Ready, or one snapshot of the own state machine, asks of the log. */
+/** A write to the log, for one Ready or one local snapshot. */
 export interface Append {
   readonly record: LogRecord | undefined;
-  /** Whether the log must be synced before it is reported. */
+  /** Whether the write must be synced before it is reported complete. */
   readonly mustSync: boolean;
   readonly token: AppendToken | undefined;
   readonly afterAppend: readonly Message[];
   reported: boolean;
 }
 
-/** Places at which a process may be made to die. */
+/** Crash points: places where the simulation can kill the process. */
 export type PersistPoint =
   | 'before-write'
   | 'after-write'
@@ -41,17 +41,17 @@ export interface LogOwner {
   appended(append: Append): void;
   /** The disk failed: end the process. */
   failed(): void;
-  /** Whether the process has just died here. */
+  /** Called at a crash point. Returns whether the process died there. */
   reach(point: PersistPoint): boolean;
-  /** What is certain to be on the disk has grown. */
+  /** Another record has become durable. */
   becameDurable(record: LogRecord): void;
 }
 
-/** How a log behaves; drawn from the seed. */
+/** The log's behaviour, derived from the seed. */
 export interface LogStorageOptions {
   /** Records that need no sync wait for the next that does. */
   readonly lazy: boolean;
-  /** The core sees entries when they are handed over, not only when they are durable. */
+  /** The core can read entries as soon as they are appended, before they are durable. */
   readonly readsEarly: boolean;
 }
 
@@ -60,11 +60,11 @@ type State = 'closed' | 'idle' | 'writing' | 'syncing' | 'rewriting' | 'rewrite-
 const NO_ENTRIES: readonly Entry[] = [];
 
 export class LogStorage implements LogReader {
-  /** What the core may read. */
+  /** The contents that the core may read. */
   readonly image: LogImage;
-  /** Sequence of the last record that is certain to be on the disk. */
+  /** The sequence number of the last durable record. */
   durableSequence: number;
-  /** No snapshot can be had at the moment. */
+  /** Makes the snapshot temporarily unavailable. */
   snapshotWithheld = false;
   readonly #disk: SimulatedDisk;
   readonly #owner: LogOwner;
@@ -78,10 +78,10 @@ export class LogStorage implements LogReader {
   #durableTo = 0;
   #rewriteDue = false;
   #busySinceMs = 0;
-  /** Certain to be durable: what a rewrite stores. */
+  /** The durable contents, which a rewrite stores. */
   readonly #durable: LogImage;
 
-  /** @param recovered what the disk held */
+  /** @param recovered the contents recovered from the disk */
   constructor(disk: SimulatedDisk, owner: LogOwner, recovered: RecoveredLog, options: LogStorageOptions) {
     this.#disk = disk;
     this.#owner = owner;
@@ -92,13 +92,13 @@ export class LogStorage implements LogReader {
     this.durableSequence = recovered.sequence;
   }
 
-  /** What a disk holds, or undefined when it is blank. @throws LogCorruptError */
+  /** Recovers a disk's log, or returns undefined if the disk is blank. @throws LogCorruptError */
   static recover(disk: SimulatedDisk): RecoveredLog | undefined {
     const bytes = disk.read(FILE);
     return bytes === undefined ? undefined : recoverLog(bytes);
   }
 
-  /** What would be there after a crash now, or undefined when it would be blank. @throws LogCorruptError */
+  /** Recovers only the durable data, as after a power failure. Undefined if there is none. @throws LogCorruptError */
   static recoverDurable(disk: SimulatedDisk): RecoveredLog | undefined {
     const bytes = disk.readDurable(FILE);
     return bytes === undefined ? undefined : recoverLog(bytes);
@@ -149,7 +149,7 @@ export class LogStorage implements LogReader {
 
   // Writing.
 
-  /** Stores what a Ready asks for. Reported at once when there is nothing to wait for. */
+  /** Stores a Ready's write. Reports it at once if there is nothing to wait for. */
   append(nowMs: number, append: Append): void {
     if (this.#options.readsEarly && append.record !== undefined) this.image.apply(append.record);
     if (append.record !== undefined) this.#queue.push(append);
@@ -167,12 +167,12 @@ export class LogStorage implements LogReader {
     this.#flush(nowMs);
   }
 
-  /** Since when a disk operation has been in flight, if one is. */
+  /** When the disk operation in flight started, if there is one. */
   get busySinceMs(): number | undefined {
     return this.#state === 'idle' || this.#state === 'closed' ? undefined : this.#busySinceMs;
   }
 
-  /** Takes a completion of the disk. */
+  /** Handles a disk completion. */
   completed(nowMs: number, { tag }: DiskCompletion, result: DiskResult): void {
     if (result === 'error') {
       this.#owner.failed();
@@ -220,7 +220,7 @@ export class LogStorage implements LogReader {
     return this.#state === 'idle' && this.#queue.length === 0;
   }
 
-  /** With nothing in flight, what needs no sync is as good as done; it is written with what comes next. */
+  /** With nothing in flight, reports records that need no sync as complete. They go out with the next write. */
   #reportLazy(): void {
     for (let i = 0; i < this.#queue.length && this.#state === 'idle'; i++) {
       const append = this.#queue[i]!;
@@ -235,7 +235,7 @@ export class LogStorage implements LogReader {
     return mustSync || (record !== undefined && !this.#options.lazy);
   }
 
-  /** Writes what needs no sync but has waited long. */
+  /** Writes the lazy records that have waited too long. */
   flushLazy(nowMs: number): void {
     this.#flush(nowMs, true);
   }
@@ -281,7 +281,7 @@ export class LogStorage implements LogReader {
     }
     this.#state = 'idle';
     if (this.#owner.reach('after-sync')) return;
-    // Reports may lead to new appends: they wait until these are all out.
+    // A report may cause new appends. Those wait until all of these reports are delivered.
     this.#state = 'syncing';
     for (const append of written) {
       this.#show(append);
@@ -298,7 +298,7 @@ export class LogStorage implements LogReader {
     return this.#state === 'closed';
   }
 
-  /** The process has died: nothing more is reported. */
+  /** Stops all reports, because the process has died. */
   close(): void {
     this.#state = 'closed';
   }

@@ -8,7 +8,7 @@ import type { Simulation } from './simulation.js';
 import { simEvent } from './simulation-event.js';
 
 export const REPLICAS_MAX = 7;
-/** Ids that a run may use up. */
+/** The number of replica IDs that a run may use. */
 const IDS_MAX = 14;
 const VOTERS_MAX = 5;
 const WATCH_EVERY_MS = 400;
@@ -48,7 +48,7 @@ export class Members {
     if (trace.recording) trace.line(nowMs, node.id, `applies configuration ${configText(config)} at ${index}`);
   }
 
-  /** Asks the leader for a change; `pick` and `degree` say which. Some operators have more to do, and go on at once. */
+  /** Proposes a membership change, chosen by `pick` and `degree`. Sometimes further changes follow at once. */
   change(pick: number, degree: number): void {
     this.#more = (pick & 3) === 0 ? 1 + ((pick >>> 2) & 3) : 0;
     this.#change(pick, degree);
@@ -77,7 +77,7 @@ export class Members {
     for (const { type, id } of change.steps) if (type !== 'remove' && !this.#sim.nodes.has(id)) this.#sim.addNode(id);
   }
 
-  /** Leaves a joint configuration that does not leave itself. */
+  /** Leaves a joint configuration that has no auto-leave. */
   leaveJoint(): void {
     const leader = this.#sim.leader();
     const config = leader?.driver?.core?.config;
@@ -110,7 +110,7 @@ export class Members {
     return { transition, steps };
   }
 
-  /** One or two voters go, as many come: from the learners, or new ones. */
+  /** Replaces one or two voters with learners or new replicas. */
   #replaceSeveral(config: ConfState, transition: ConfChangeTransition, pick: number): ConfChange | undefined {
     const { voters, learners } = config;
     const count = Math.min(1 + ((pick >>> 8) & 1), voters.length);
@@ -124,7 +124,7 @@ export class Members {
     return { transition, steps };
   }
 
-  /** Looks around now and then, until the run ends. */
+  /** Checks the membership periodically until the run ends. */
   watch(): void {
     const { rng, nodes } = this.#sim;
     const ids = this.ids;
@@ -142,7 +142,7 @@ export class Members {
     node.remove();
   }
 
-  /** Whether a quorum will know of the latest configuration whatever happens. */
+  /** Whether a quorum has durably stored the commit of the latest configuration. */
   get #isSettled(): boolean {
     const { voters, votersOutgoing } = this.config;
     return [voters, votersOutgoing].every((half) => {

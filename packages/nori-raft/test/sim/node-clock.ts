@@ -1,14 +1,14 @@
 // The clocks of one machine. The monotonic clock has its own rate and stops while the machine is suspended. The wall
 // clock keeps running then, and may jump forward.
 
-/** The slowest clock, if any two are within `maxDrift` of each other; the fastest is as far on the other side of 1. */
+/** The lowest rate that keeps any two clocks within `maxDrift`. The highest rate is as far above 1. */
 export const slowestRate = (maxDrift: number): number => Math.sqrt(1 - maxDrift) * 1.0001;
 
 export class NodeClock {
   #rate: number;
   #sinceMs = 0;
   #monotonicMs: number;
-  /** Wall time less monotonic time, at `#sinceMs`. */
+  /** Wall time minus monotonic time, at `#sinceMs`. */
   #wallAheadMs: number;
   #suspended = false;
 
@@ -22,12 +22,12 @@ export class NodeClock {
     return this.#suspended ? this.#monotonicMs : this.#monotonicMs + (nowMs - this.#sinceMs) * this.#rate;
   }
 
-  /** How far wall time is ahead of monotonic time: grows by suspends and when the clock is set. */
+  /** How far wall time is ahead of monotonic time. It grows with suspends and wall clock jumps. */
   wallAheadMs(nowMs: number): number {
     return this.#suspended ? this.#wallAheadMs + (nowMs - this.#sinceMs) * this.#rate : this.#wallAheadMs;
   }
 
-  /** How long it really takes until this clock has moved on by `ownMs`. */
+  /** The simulation time in which this clock advances by `ownMs`. */
   realMs(ownMs: number): number {
     return ownMs / this.#rate;
   }

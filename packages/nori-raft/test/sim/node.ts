@@ -10,7 +10,7 @@ import type { Simulation } from './simulation.js';
 import { type SimEvent, simEvent } from './simulation-event.js';
 import { SimViolation } from './violation.js';
 
-/** How a process ends: `kill` leaves what the system had cached, `power` does not. */
+/** How a process ends. The page cache survives `kill`, but not `power`. */
 export type CrashKind = 'kill' | 'power';
 
 /** The first entry of every log represents the bootstrap, so a replica that joins later needs a snapshot. */
@@ -24,7 +24,7 @@ export class SimNode {
   /** Incarnation of the process. */
   epoch = 0;
   removed = false;
-  /** What is certain to be on the disk. */
+  /** The durable contents of the log. */
   durable = new LogImage();
   readonly #sim: Simulation;
   readonly #rng: Rng;
@@ -118,7 +118,7 @@ export class SimNode {
 
   // Pauses.
 
-  /** Nothing runs; the clocks go on. @returns how to end it */
+  /** Pauses the process while its clocks keep running. @returns a function that resumes it */
   pause(): () => void {
     this.#held++;
     const { epoch } = this;
@@ -143,14 +143,14 @@ export class SimNode {
     if (--this.#held > 0) return;
     let backlog = this.#backlog;
     this.#backlog = [];
-    // Timers and messages have waited side by side: either may come first.
+    // Timers and messages both queued up during the pause, so either may be handled first.
     if (this.#rng.chance(0.3)) backlog = this.#rng.shuffle(backlog.filter(isNoDisk)).concat(backlog.filter(isDisk));
     for (const event of backlog) this.handle(event);
   }
 
   // Crashes.
 
-  /** The process ends. It starts again after `downMs`. */
+  /** Crashes the process, and restarts it after `downMs`. */
   crash(kind: CrashKind, downMs: number): void {
     const { trace, nowMs, stats } = this.#sim;
     if (trace.recording) trace.line(nowMs, this.id, kind === 'power' ? 'loses power' : 'is killed');
@@ -177,13 +177,13 @@ export class SimNode {
     this.crash(this.#rng.chance(0.5) ? 'kill' : 'power', 20 + this.#rng.next() * 1500);
   }
 
-  /** Ends for good. */
+  /** Stops the node permanently. */
   remove(): void {
     this.removed = true;
     if (this.driver !== undefined) this.crash('kill', 0);
   }
 
-  /** Lets the process die when it has reached `point` for the (skip + 1)th time. */
+  /** Crashes the process when it reaches `point` for the (skip + 1)th time. */
   arm(point: PersistPoint, skip: number, kind: CrashKind, downMs: number): void {
     this.#armed = { point, skip, kind, downMs };
   }
@@ -201,7 +201,7 @@ export class SimNode {
     this.disk.heal();
   }
 
-  // What is certain to be on the disk.
+  // Durable state.
 
   becameDurable(record: LogRecord, sequence: number): void {
     this.durable.apply(record);
@@ -209,7 +209,7 @@ export class SimNode {
     this.#sim.invariants.onDurable(this);
   }
 
-  /** The process has rewritten all that it recovered. */
+  /** Called when the process has rewritten everything that it recovered. */
   becameDurableAll(image: LogImage, sequence: number): void {
     this.durable = LogImage.from(image.toRecord());
     this.#durableSequence = sequence;

@@ -4,23 +4,23 @@ import type { RaftCore } from '../../src/index.js';
 import type { LogImage } from './log-image.js';
 
 export interface ObservedReplica {
-  /** Undefined while it starts. */
+  /** Undefined while the process starts. */
   readonly core: RaftCore | undefined;
-  /** All that the core has handed out. */
+  /** Everything that the core's Readys have emitted. */
   readonly log: Pick<LogImage, 'hardState' | 'baseIndex' | 'lastIndex' | 'term' | 'entries'>;
   readonly appliedIndex: number;
-  /** Whether it would answer reads by its lease at this moment. */
+  /** Whether the replica would serve a lease read now. */
   readonly hasLease: boolean;
   readonly storage: { readonly image: Pick<LogImage, 'baseIndex' | 'snapshotIndex'> };
   readonly map: { readonly hash: number };
 }
 
 export interface ObservedNode {
-  /** Of the replica. */
+  /** The replica ID. */
   readonly id: number;
   /** Changes with every start. */
   readonly epoch: number;
-  /** What is on its disk for certain. */
+  /** The durable contents of the log. */
   readonly durable: LogImage;
   readonly driver: ObservedReplica | undefined;
 }

@@ -5,11 +5,11 @@ import { type DiskLatency, type LinkQuality, Rng } from 'nori-testkit';
 import type { MapFunction } from './replicated-map.js';
 import { drawWeighted } from './weighted.js';
 
-/** How the cluster is built. */
+/** The cluster's configuration. */
 export interface SeedConfig {
-  /** Replicas at the start, all voters. */
+  /** The number of initial replicas, all voters. */
   readonly voters: number;
-  /** When faults end. */
+  /** The length of the fault phase. */
   readonly faultMs: number;
   readonly keys: number;
   readonly lease: boolean;
@@ -26,19 +26,19 @@ export interface SeedConfig {
   readonly readsEarly: boolean;
   readonly network: LinkQuality;
   readonly disk: DiskLatency;
-  /** A snapshot is taken when this many entries are applied since the last. */
+  /** The number of applied entries between snapshots. */
   readonly snapshotEvery: number;
-  /** Entries that are kept before a snapshot. */
+  /** The most entries that compaction keeps below a snapshot's index. */
   readonly trailingMax: number;
   readonly applyDelayMaxMs: number;
   readonly paddingMax: number;
-  /** Clocks of different rates. */
+  /** Whether clocks run at different rates. */
   readonly drift: boolean;
   /** How far the rates of two clocks may be apart, as a fraction. */
   readonly maxClockDrift: number;
-  /** What stays broken at first when the faults end. */
+  /** The lasting fault that directly follows the fault phase. */
   readonly firstTrouble: Trouble;
-  /** What is broken later, when all is well again. */
+  /** The lasting fault that is injected after the group has recovered. */
   readonly lastTrouble: Trouble;
 }
 
@@ -89,24 +89,24 @@ export interface Fault {
   readonly atMs: number;
   readonly type: FaultType;
   readonly aim: 'leader' | 'any';
-  /** 32 random bits to choose by. */
+  /** 32 random bits for the fault's choices. */
   readonly pick: number;
   readonly durationMs: number;
-  /** How bad, from 0 to 1. */
+  /** Severity, from 0 to 1. */
   readonly degree: number;
 }
 
-/** How a client reads. `log`: by way of a log entry, as a write. */
+/** How a client reads. A `log` read goes through the log, like a write. */
 export type ReadKind = 'lease' | 'index' | 'follower' | 'log';
 
-/** What a client asks for, one after the other. */
+/** One operation in a client's sequence. */
 export interface ClientOperation {
   readonly f: MapFunction;
   readonly key: number;
   readonly read: ReadKind;
-  /** Pause before it. */
+  /** The delay before the operation. */
   readonly thinkMs: number;
-  /** 32 random bits to choose by. */
+  /** 32 random bits for the operation's choices. */
   readonly pick: number;
 }
 
@@ -170,7 +170,7 @@ function makeConfig(rng: Rng): SeedConfig {
     applyDelayMaxMs: rng.pick([0.5, 3, 20, 100]),
     paddingMax: rng.pick([0, 40, 700]),
     drift: rng.chance(0.7),
-    // Without pre-vote the replica with a clock twice as fast as the others' would never let them be elected.
+    // Without pre-vote, a replica whose clock runs twice as fast would keep the others from ever being elected.
     maxClockDrift: preVote ? rng.pick([0.1, 0.1, 0.3, 0.5]) : 0.1,
     firstTrouble: rng.pick(['none', 'none', 'none', 'down', 'down', 'isolated', 'deaf', 'mute', 'stalled']),
     lastTrouble: rng.pick([
@@ -228,7 +228,7 @@ const WEIGHTS: Readonly<Record<FaultType, number>> = {
 function makeFaults(rng: Rng, { faultMs }: SeedConfig): Fault[] {
   const weights = FAULT_TYPES.map((type) => (rng.chance(0.25) ? 0 : WEIGHTS[type] * -Math.log(1 - rng.next())));
   const total = weights.reduce((sum, weight) => sum + weight, 0);
-  // From calm (a fault every three seconds) to wild (seven a second).
+  // From one fault every three seconds to seven per second.
   const meanMs = 3000 * 0.05 ** rng.next();
   const faults: Fault[] = [];
   for (let atMs = 1500 * rng.next(); atMs < faultMs && total > 0; atMs += meanMs * -Math.log(1 - rng.next())) {
@@ -256,7 +256,7 @@ function makeFaults(rng: Rng, { faultMs }: SeedConfig): Fault[] {
   return faults.filter((fault) => fault.atMs < faultMs).sort((a, b) => a.atMs - b.atMs);
 }
 
-/** More than a client gets done. */
+/** More operations than a client can complete in a run. */
 const OPERATIONS_MAX = 500;
 
 function makeOperations(rng: Rng, { keys }: SeedConfig): ClientOperation[][] {

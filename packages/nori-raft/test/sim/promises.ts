@@ -4,34 +4,34 @@ import type { ConfState, Message, RaftCore, Ready } from '../../src/index.js';
 import type { ObservedReplica as Driver, ObservedNode as SimNode } from './observed.js';
 import { SimViolation } from './violation.js';
 
-/** A promise not to vote for a while. */
+/** A lease promise: the node must not vote for a while. */
 interface Promised {
   readonly term: number;
-  /** By the node's own clock. */
+  /** Measured on the node's own clock. */
   readonly atMs: number;
 }
 
 const TERMS_MAX = 2 ** 20;
 /** The sender of one of these in a stale term must learn the current term. */
 const TOLD_IF_BEHIND: ReadonlySet<string> = new Set(['append', 'heartbeat', 'pre-vote']);
-/** Heartbeats whose answers wait for the disk. */
+/** The limit on tracked heartbeats whose responses wait for the disk. */
 const HEARD_MAX = 256;
 
 export class Promises {
   readonly #nodes: ReadonlyMap<number, SimNode>;
-  /** How long a promise holds; 0: there are no leases. */
+  /** How long a promise holds; 0 without leases. */
   readonly #promiseMs: number;
-  /** The event in which a node last took a message of the leader of a term. */
+  /** The event in which each node last received a message from a term's leader. */
   readonly #heardAt = new Map<number, number>();
   /** Heartbeats received and not yet acknowledged, by node, term and round, with the node's clock at receipt. */
   readonly #unanswered = new Map<string, number>();
   readonly #promised = new Map<number, Promised>();
-  /** The greatest index that a node has acknowledged in a term, and the last heartbeat round that it has answered. */
+  /** The highest index and the latest heartbeat round that each node has acknowledged in a term. */
   readonly #acked = new Map<number, number>();
   readonly #answered = new Map<number, number>();
-  /** How the receiver of a message of an earlier term was before it took it. */
+  /** The receiver's state before it stepped a message of an earlier term. */
   #before: string | undefined;
-  /** Candidates and terms to which a leader has consented by a transfer. */
+  /** The candidates and terms that a leader has authorised by a leadership transfer. */
   readonly #consents = new Set<number>();
 
   constructor(nodes: ReadonlyMap<number, SimNode>, promiseMs: number) {
@@ -39,12 +39,12 @@ export class Promises {
     this.#promiseMs = promiseMs;
   }
 
-  /** A node is about to take a message. */
+  /** Called before a core steps a message. */
   onDelivered(core: RaftCore, { term }: Message): void {
     this.#before = term !== 0 && term < core.term ? stateText(core) : undefined;
   }
 
-  /** A node has taken a message. @param step number of the event @param ownMs the node's clock */
+  /** Called after a core has stepped a message. @param step the event number @param ownMs the node's clock */
   onTaken(node: SimNode, driver: Driver, message: Message, step: number, ownMs: number): void {
     const core = driver.core!;
     const { type, term, from } = message;
@@ -60,7 +60,7 @@ export class Promises {
     if (type === 'heartbeat') this.onHeard(node, message, ownMs);
   }
 
-  /** A node has taken a heartbeat of its leader, by its core or for it. */
+  /** Called when a node has received its leader's heartbeat, in its core or on behalf of a quiesced core. */
   onHeard(node: SimNode, { term, context }: Message, ownMs: number): void {
     if (this.#promiseMs === 0) return;
     const key = `${node.id} ${term} ${context}`;
@@ -93,10 +93,10 @@ export class Promises {
     if (messages.some(({ type }) => type === 'vote' || type === 'pre-vote')) this.#checkCampaign(node, driver);
   }
 
-  /** A write is done: what the core takes for durable since is on the disk. */
+  /** Checks, after a write, that the core's durable index is really on the disk. */
   onAppended(node: SimNode, driver: Driver): void {
     const { log, appliedIndex } = driver;
-    // The snapshot that is being installed is stored, the entries behind it may have been written before.
+    // The snapshot being installed is stored, but the entries after it may have been written earlier.
     if (log.baseIndex > appliedIndex) return;
     const index = driver.core!.status().durableIndex;
     const term = log.term(index);
@@ -158,7 +158,7 @@ export class Promises {
   }
 }
 
-/** All that there is to see of a core, but for its statistics. */
+/** A core's observable state as text, without its statistics. */
 function stateText(core: RaftCore): string {
   const { dropped: _, ...status } = core.status();
   return JSON.stringify(status);

@@ -8,7 +8,7 @@
 import type { ConfState, Entry, HardState, Snapshot } from '../../src/index.js';
 import { LogImage, type LogRecord } from './log-image.js';
 
-/** A log that must not be used: something that was durable is gone. */
+/** The log has lost durable data and must not be used. */
 export class LogCorruptError extends Error {
   override readonly name = 'LogCorruptError';
   readonly code = 'LOG_CORRUPT';
@@ -25,14 +25,14 @@ const HEADER_BYTES = 20;
 let scratch = new Uint8Array(64 * 1024);
 let view = new DataView(scratch.buffer);
 
-/** Where a record goes. */
+/** A record's position in the log. */
 export interface RecordPlace {
   readonly previousChecksum: number;
   readonly sequence: number;
   readonly durableTo: number;
 }
 
-/** A record as bytes, and its checksum for the record after it. */
+/** Encodes a record. Also returns its checksum, which the next record chains to. */
 export function encodeRecord(record: LogRecord, place: RecordPlace): { bytes: Uint8Array; checksum: number } {
   reserve(HEADER_BYTES + payloadBytesMax(record));
   const end = writePayload(record, HEADER_BYTES);
@@ -45,12 +45,12 @@ export function encodeRecord(record: LogRecord, place: RecordPlace): { bytes: Ui
   return { bytes: scratch.slice(0, end), checksum };
 }
 
-/** What a log file says. */
+/** The contents recovered from a log file. */
 export interface RecoveredLog {
   readonly image: LogImage;
-  /** Sequence of its last record; 0: there is none. */
+  /** The sequence number of the last record; 0 if there is none. */
   readonly sequence: number;
-  /** Bytes behind the last whole record. */
+  /** The number of bytes after the last complete record. */
   readonly tornBytes: number;
 }
 
@@ -73,7 +73,7 @@ export function recoverLog(bytes: Uint8Array): RecoveredLog {
   return { image, sequence, tornBytes: bytes.length - at };
 }
 
-/** A later record tells what was durable: if that is more than can be read, the end of the log is no torn tail. */
+/** Throws if a later record shows that data beyond the readable end was durable: that is not a torn tail. */
 function refuseLostRecords(bytes: Uint8Array, end: number): void {
   for (let at = end + 1; at + HEADER_BYTES <= bytes.length; at++) {
     const header = readHeader(bytes, at);
@@ -107,7 +107,7 @@ function readHeader(bytes: Uint8Array, at: number): Header | undefined {
   };
 }
 
-/** FNV-1a with a final mix; never 0, which is what comes before the first record. */
+/** FNV-1a with a final mix. Never 0, which is the previous checksum of the first record. */
 function checksumOf(bytes: Uint8Array, from: number, to: number): number {
   let hash = 0x811c9dc5 | 0;
   for (let i = from; i < to; i++) hash = Math.imul(hash ^ bytes[i]!, 0x01000193);

@@ -13,9 +13,9 @@ export type MapFunction = 'get' | 'put' | 'delete' | 'cas';
 export interface MapInput {
   readonly f: MapFunction;
   readonly key: number;
-  /** Of `put` and `cas`. */
+  /** The value that `put` and `cas` write. */
   readonly value: number;
-  /** Of `cas`: it writes if the key holds this. */
+  /** `cas` writes only if the key holds this value. */
   readonly expected: number;
 }
 
@@ -32,7 +32,7 @@ export const REFUSED = -1;
 const FUNCTIONS: readonly MapFunction[] = ['get', 'put', 'delete', 'cas'];
 const COMMAND_BYTES = 26;
 
-/** @param padding bytes to add, so that entries are of many sizes */
+/** @param padding bytes to add, so that entry sizes vary */
 export function encodeCommand(command: Command, padding: number): Uint8Array {
   const bytes = new Uint8Array(COMMAND_BYTES + padding);
   const view = new DataView(bytes.buffer);
@@ -43,12 +43,12 @@ export function encodeCommand(command: Command, padding: number): Uint8Array {
   view.setUint32(10, command.floor);
   view.setUint32(14, command.value);
   view.setUint32(18, command.expected);
-  // Padding that differs, so that torn entries are told apart.
+  // The padding varies, so that torn entries can be detected.
   bytes.fill(command.value & 0xff, 22);
   return bytes;
 }
 
-/** An entry that does nothing, by its length. */
+/** Whether this is a no-op entry, which is recognised by its length. */
 export function isFiller(data: Uint8Array): boolean {
   return data.length < COMMAND_BYTES;
 }
@@ -74,11 +74,11 @@ interface Session {
 
 export class ReplicatedMap {
   readonly #values: number[] = [];
-  /** In the order in which clients first appear in the log, which is the same everywhere. */
+  /** Ordered by each client's first appearance in the log, which is the same on all replicas. */
   readonly #sessions = new Map<number, Session>();
   #hash = 0;
 
-  /** Of all that is in it; equal states have equal hashes. */
+  /** A hash of the whole state. Equal states have equal hashes. */
   get hash(): number {
     return this.#hash >>> 0;
   }
@@ -87,7 +87,7 @@ export class ReplicatedMap {
     return this.#values[key] ?? 0;
   }
 
-  /** Applies a command, once. @returns the value before it, or REFUSED */
+  /** Applies a command at most once. @returns the previous value, or REFUSED */
   apply(command: Command): number {
     const { client, sequence, floor } = command;
     let session = this.#sessions.get(client);
@@ -112,7 +112,7 @@ export class ReplicatedMap {
     }
     const before = this.get(command.key);
     this.#write(command.key, nextValue(before, command));
-    // Outcomes of one client come in the order of its sequences: it does one thing at a time.
+    // A client runs one operation at a time, so its outcomes arrive in sequence order.
     let at = session.outcomes.length;
     while (at > 0 && session.outcomes[at - 2]! > sequence) at -= 2;
     session.outcomes.splice(at, 0, sequence, before);
@@ -126,7 +126,7 @@ export class ReplicatedMap {
     this.#values[key] = value;
   }
 
-  /** All of it as bytes: keys, then sessions. */
+  /** Serialises the keys, then the sessions. */
   serialize(): Uint8Array {
     const words: number[] = [this.#values.length, ...this.#values, this.#sessions.size];
     for (const [client, { floor, outcomes }] of this.#sessions) words.push(client, floor, outcomes.length, ...outcomes);

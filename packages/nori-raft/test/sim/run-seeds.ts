@@ -8,13 +8,13 @@ import { SimViolation } from './violation.js';
 
 /** Options of {@link runSeed}. */
 export interface RunOptions extends SimulationOptions {
-  /** Default: what the seed says. */
+  /** Default: the plan derived from the seed. */
   readonly plan?: Plan;
 }
 
 /** Why a run failed. */
 export interface FoundViolation {
-  /** Which invariant, or `exception`. */
+  /** The violated invariant, or `exception`. */
   readonly kind: string;
   readonly message: string;
   readonly atMs: number;
@@ -27,7 +27,7 @@ export interface RunResult {
   readonly traceHash: string;
   readonly virtualMs: number;
   readonly stats: SimStats;
-  /** How many operations of the plan each client has begun. */
+  /** The number of planned operations that each client has started. */
   readonly begun: readonly number[];
   readonly lines: readonly TraceLine[];
 }
@@ -81,7 +81,7 @@ function describe(error: unknown, atMs: number): FoundViolation {
   return { kind, message, atMs, stack: stack ?? '' };
 }
 
-/** What a failure says, with the end of its trace, and how to see it again. */
+/** Formats a failure with the end of its trace and instructions to reproduce it. */
 export function failureText(seed: number, result: RunResult, linesMax = 60): string {
   const { violation, lines } = result;
   return [

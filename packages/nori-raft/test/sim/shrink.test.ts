@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { runSeed } from './run-seeds.js';
 import { shrink, shrunkText } from './shrink.js';
 
-/** Promises what is not durable yet. */
+/** Sends acknowledgements before their data is durable. */
 class HastyCore extends RaftCore {
   override ready(): Ready {
     const ready = super.ready();

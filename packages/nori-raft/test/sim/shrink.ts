@@ -6,16 +6,16 @@ import { type TraceLine, traceText } from './trace.js';
 
 /** Options of {@link shrink}. */
 export interface ShrinkOptions extends RunOptions {
-  /** Runs that may be spent. Default 800. */
+  /** The maximum number of runs. Default 800. */
   readonly runsMax?: number;
-  /** Seeds of noise tried for each cut. Default 2. */
+  /** The number of noise seeds tried for each reduction. Default 2. */
   readonly noises?: number;
 }
 
-/** What is left of a failing seed. */
+/** A failing plan after shrinking. */
 export interface Shrunk {
   readonly plan: Plan;
-  /** Of the last run, with its trace. */
+  /** The result of the last run, with its trace. */
   readonly result: RunResult;
   readonly runs: number;
 }
@@ -52,7 +52,7 @@ class Shrinker {
   readonly #options: ShrinkOptions;
   readonly #kind: string | undefined;
   #plan: Plan;
-  /** When it failed, and how many operations each client had begun by then. */
+  /** The time of the failure, and the number of operations that each client had started by then. */
   #atMs = 0;
   #begun: readonly number[] = [];
   #runs = 0;
@@ -111,7 +111,7 @@ class Shrinker {
     return false;
   }
 
-  /** What was not reached when it failed, or what comes late. */
+  /** Removes the operations that had not started at the failure, then tries to shorten the fault phase. */
   #cutEnd(): void {
     const begun = this.#plan.operations.map((operations, i) => operations.slice(0, this.#begun[i]));
     this.#accept({ ...this.#plan, operations: begun });
@@ -147,7 +147,7 @@ class Shrinker {
     }
   }
 
-  /** A plainer cluster, if that will do. */
+  /** Tries a simpler cluster configuration. */
   #calmDown(): void {
     const { network } = this.#plan.config;
     const calm = { ...network, tailRate: 0, lossRate: 0, duplicateRate: 0, ordered: true };
@@ -157,7 +157,7 @@ class Shrinker {
   }
 }
 
-/** Leaves out ever smaller chunks of a list while `accept` takes what remains. */
+/** Removes ever smaller chunks of a list, as long as `accept` accepts the remainder. */
 function minimize<T>(all: readonly T[], accept: (remaining: readonly T[]) => boolean): void {
   let items = all;
   if (items.length > 0 && accept([])) return;

@@ -1,4 +1,4 @@
-// Events of the simulation and what travels over its network.
+// The simulation's events and network payloads.
 import type { DiskResult } from 'nori-testkit';
 import { MESSAGE_TYPES } from '../../src/core/message.js';
 import type { Message } from '../../src/index.js';
@@ -10,11 +10,11 @@ export type EventKind =
   | 'delivery'
   /** The timer of a process. */
   | 'tick'
-  /** The disk is done with something. */
+  /** A disk operation completes. */
   | 'disk'
-  /** The state machine gets to apply. */
+  /** The state machine applies entries. */
   | 'apply'
-  /** A read gets to look at the state machine, or to answer. */
+  /** A read accesses the state machine, or sends its response. */
   | 'read'
   /** The transport reports to the core. */
   | 'report'
@@ -24,7 +24,7 @@ export type EventKind =
   | 'client'
   /** A fault begins or ends. */
   | 'fault'
-  /** The operator looks around. */
+  /** The operator checks the membership. */
   | 'watch';
 
 const KINDS: readonly EventKind[] = [
@@ -44,15 +44,15 @@ export const KIND_CODE = Object.fromEntries(KINDS.map((kind, i) => [kind, i + 1]
   Record<EventKind, number>
 >;
 
-/** One shape for all, so that the loop stays fast. */
+/** All kinds of event share one object shape, which keeps the loop fast. */
 export interface SimEvent {
   readonly kind: EventKind;
   /** 0: none. */
   readonly node: number;
-  /** Incarnation of the process it is meant for; -1: whichever runs. */
+  /** The incarnation of the target process; -1 for whichever is running. */
   readonly epoch: number;
   readonly data: unknown;
-  /** Of `disk`, once the disk is done. */
+  /** The result of a `disk` event, once the operation has completed. */
   result: DiskResult | undefined;
 }
 
@@ -60,19 +60,19 @@ export function simEvent(kind: EventKind, node: number, epoch: number, data: unk
   return { kind, node, epoch, data, result: undefined };
 }
 
-/** What a client asks of a node. */
+/** A client's request to a node. */
 export interface ClientRequest {
   readonly type: 'client-request';
   readonly client: number;
   readonly attempt: number;
   readonly input: MapInput;
-  /** A write, or a read by way of the log. */
+  /** A write, or a read through the log. */
   readonly command: Command | undefined;
   readonly read: ReadKind;
   readonly padding: number;
 }
 
-/** `retry`: nothing is known to have happened; ask again, maybe at `leader`. */
+/** `retry`: the request had no known effect. The client retries, perhaps at `leader`. */
 export interface ClientReply {
   readonly type: 'client-reply';
   readonly attempt: number;

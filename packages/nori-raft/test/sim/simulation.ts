@@ -24,7 +24,7 @@ import {
 import { FIRST_CLIENT, Trace } from './trace.js';
 import { SimViolation } from './violation.js';
 
-/** What happened in a run, counted. */
+/** The counters of a run. */
 export interface SimStats {
   events: number;
   virtualMs: number;
@@ -46,7 +46,7 @@ export interface SimStats {
   unknown: number;
   givenUp: number;
   completed: Record<'lease' | 'index' | 'follower' | 'log' | 'write', number>;
-  /** Times that something stayed broken after the faults. */
+  /** The number of lasting faults injected after the fault phase. */
   troubles: number;
   /** From the end of the faults to the end of the run. */
   recoveryMs: number;
@@ -88,16 +88,16 @@ const EVENTS_MAX = 300_000;
 export interface SimulationOptions {
   /** Records a readable trace. */
   readonly recording?: boolean;
-  /** What to test instead of the core: a broken one, to see whether that is found. */
+  /** Replaces the core, to check that the simulation catches a broken one. */
   readonly coreClass?: typeof RaftCore;
 }
 
 export class Simulation {
   nowMs = 0;
-  /** Number of the event: time as the history counts it. */
+  /** The event number, which the history uses as its time. */
   step = 0;
   healed = false;
-  /** Operations asked of each client after the faults. */
+  /** The number of operations that each client must complete after the faults. */
   finalOperations = 0;
   readonly config: SeedConfig;
   readonly coreClass: typeof RaftCore;
@@ -136,7 +136,7 @@ export class Simulation {
     this.members = new Members(this, { ...NO_CONFIG, voters: this.#founders }, FOUNDATION.index);
   }
 
-  // What the parts use.
+  // Services for nodes, clients and the nemesis.
 
   schedule(delayMs: number, event: SimEvent): void {
     this.#events.push(this.nowMs + delayMs, event);
@@ -187,20 +187,20 @@ export class Simulation {
     this.stats.recoveryMs = this.nowMs - this.config.faultMs;
   }
 
-  /** Ends all faults. Clients end what they have begun. */
+  /** Ends all faults. Clients finish their operations in flight. */
   heal(): void {
     if (this.trace.recording) this.trace.line(this.nowMs, 0, 'everything is healed');
     this.healed = true;
     this.#nemesis.heal();
   }
 
-  /** Lets each client do so many more operations. */
+  /** Requires this many more operations from each client. */
   askFor(operations: number): void {
     this.finalOperations += operations;
     for (const client of this.clients) client.resume();
   }
 
-  /** Lets everything happen up to that time. */
+  /** Processes all events up to `atMs`. */
   runUntil(atMs: number): void {
     const events = this.#events;
     while (events.nextAtMs !== undefined && events.nextAtMs <= atMs) {
@@ -276,7 +276,7 @@ export class Simulation {
     this.trace.add(core.lastIndex);
   }
 
-  /** The transport tells the sender how the stream of a snapshot has ended. */
+  /** Reports the result of a snapshot transfer to its sender, as a transport does. */
   #reportSnapshot(from: number, to: number, ok: boolean): void {
     const report: TransportReport = { type: 'snapshot', id: to, ok };
     this.schedule(1 + this.rng.int(50), simEvent('report', from, -1, report));

@@ -1,13 +1,13 @@
 // The trace of a run: a hash of all events for comparing runs and, on request, readable lines.
 
-/** A line of a trace. Node 0: the world itself; clients have ids above all nodes. */
+/** A line of a trace. Node 0 is the simulation itself. Client IDs are above all node IDs. */
 export interface TraceLine {
   readonly atMs: number;
   readonly node: number;
   readonly text: string;
 }
 
-/** Two lanes of 32 bits over all that is added; lines are kept only when `recording`. */
+/** Hashes all events into two 32-bit lanes. Keeps lines only when `recording`. */
 export class Trace {
   readonly recording: boolean;
   readonly lines: TraceLine[] = [];
@@ -27,7 +27,7 @@ export class Trace {
     for (let i = 0; i < text.length; i++) this.add(text.charCodeAt(i));
   }
 
-  /** Check `recording` first: making the text is what costs. */
+  /** Callers check `recording` first, because building the text is the expensive part. */
   line(atMs: number, node: number, text: string): void {
     this.lines.push({ atMs, node, text });
   }
@@ -43,7 +43,7 @@ function hex(lane: number): string {
   return ((mixed ^ (mixed >>> 13)) >>> 0).toString(16).padStart(8, '0');
 }
 
-/** The last `max` lines as text: time, node, what happened. */
+/** Formats the last `max` lines: time, node and event. */
 export function traceText(lines: readonly TraceLine[], max = Infinity): string {
   const shown = lines.slice(-max);
   const left = lines.length - shown.length;
@@ -58,5 +58,5 @@ function nodeName(node: number): string {
   return (node === 0 ? '-' : node >= FIRST_CLIENT ? `c${node - FIRST_CLIENT + 1}` : `${node}`).padStart(3);
 }
 
-/** Ids from here on are clients'. */
+/** The lowest client ID. */
 export const FIRST_CLIENT = 1000;

@@ -1,8 +1,8 @@
-// What a run found: an invariant that does not hold, or progress that was not made.
+// A failure of a run: a violated invariant, or a lack of progress.
 
 export class SimViolation extends Error {
   override readonly name = 'SimViolation';
-  /** Which invariant: failing plans are cut down while it stays the same. */
+  /** The violated invariant. Shrinking keeps a smaller plan only if this stays the same. */
   readonly kind: string;
   readonly node: number;
 

@@ -1,7 +1,7 @@
-// Drawing from a list in which some things come up more often than others.
+// Weighted random choice.
 import type { Rng } from 'nori-testkit';
 
-/** One of `items`, each as often as its weight says; `total` is the sum of the weights, above 0. */
+/** Draws an item with a probability proportional to its weight. `total` is the sum of the weights, above 0. */
 export function drawWeighted<T>(rng: Rng, items: readonly T[], weights: readonly number[], total: number): T {
   let left = rng.next() * total;
   for (let i = 0; i < weights.length; i++) if ((left -= weights[i]!) < 0) return items[i]!;

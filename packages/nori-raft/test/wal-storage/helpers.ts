@@ -1,5 +1,4 @@
-// Shared by the tests of the log: small logs in memory, a model of what they should hold, and random writes that are
-// allowed.
+// Fixtures for the log tests: small in-memory logs, a model of their expected contents, and valid random writes.
 import type { FileSystem } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
 import type { Entry, EntryId, HardState } from 'nori-raft';
@@ -63,7 +62,7 @@ export async function replaceAll(fs: FileSystem, path: string, content: Uint8Arr
   await file.close();
 }
 
-/** What a group should be. */
+/** The expected state of a group. */
 export interface ModelGroup {
   readonly replicaId: number;
   readonly removed: boolean;
@@ -72,7 +71,7 @@ export interface ModelGroup {
   readonly entries: readonly Entry[];
 }
 
-/** What a log should hold, at one moment. Never changed: each operation makes a new one. */
+/** The expected contents of a log at one moment. Immutable: each operation creates a new model. */
 export type Model = ReadonlyMap<number, ModelGroup>;
 
 export const NO_GROUPS: Model = new Map();
@@ -122,8 +121,8 @@ export function compacted(model: Model, groupId: number, index: number): Model {
 const sameBytes = (a: Uint8Array, b: Uint8Array): boolean => Buffer.compare(a, b) === 0;
 
 /**
- * How a log differs from a model; undefined if it does not. A log that was opened may begin earlier than it was
- * compacted to, unless it was closed.
+ * Describes how a log differs from a model, or returns undefined if they match. After a reopen without a clean close, a
+ * log may start before its compaction index.
  */
 export function difference(storage: WalStorage, model: Model, isExact = false): string | undefined {
   for (const [groupId, group] of model) {
@@ -165,15 +164,15 @@ function differenceOf(log: GroupLog | undefined, group: ModelGroup, isExact: boo
   return undefined;
 }
 
-/** What random writes are like. */
+/** The parameters of random writes. */
 export interface WriteStyle {
-  /** Most groups a write names. */
+  /** The maximum number of groups in a write. */
   readonly groupsMax: number;
-  /** Largest data of most entries. */
+  /** The maximum data size of most entries. */
   readonly bytesMax: number;
 }
 
-/** A write that a log which holds `model` must take. */
+/** A random write that is valid for a log that holds `model`. */
 export function randomWrite(rng: Rng, model: Model, { groupsMax, bytesMax }: WriteStyle): GroupWrite[] {
   const ids = [...model].filter(([, group]) => !group.removed).map(([groupId]) => groupId);
   return rng

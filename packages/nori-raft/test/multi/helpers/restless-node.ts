@@ -23,7 +23,7 @@ export class RestlessNode {
     };
   }
 
-  /** What arrives while the process is stopped waits. */
+  /** Wraps a transport, so that incoming frames wait while the process is paused. */
   transport(transport: PeerTransport): PeerTransport {
     return {
       nodeId: transport.nodeId,
@@ -55,7 +55,7 @@ export class RestlessNode {
     for (const run of (framesFirst ? waiting : waiting.reverse()).flat()) run();
   }
 
-  /** An administrator, or NTP, sets the wall clock. */
+  /** Steps the wall clock, as an administrator or NTP does. */
   setWall(byMs: number): void {
     this.#node.setWallForward(byMs);
   }

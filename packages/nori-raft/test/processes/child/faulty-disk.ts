@@ -4,7 +4,7 @@ import type { DiskMode } from '../protocol.js';
 
 export class FaultyDisk {
   #mode: DiskMode = 'fine';
-  /** Writes and syncs that are held. */
+  /** Stalled writes and syncs. */
   #held: (() => void)[] = [];
 
   set mode(mode: DiskMode) {

@@ -1,5 +1,5 @@
-// A node process of the tests: MultiRaft over TCP, its log on the real disk, a replicated map in each group. Ends with
-// its parent.
+// A node process for the tests: MultiRaft over TCP, a log on the real disk, and a replicated map in each group. It
+// exits with its parent.
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { nodeFileSystem } from 'nori-io';

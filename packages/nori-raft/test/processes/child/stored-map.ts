@@ -49,7 +49,7 @@ export class StoredMap implements StateMachine<boolean> {
     return this.#durableIndex;
   }
 
-  /** Makes what is applied durable. */
+  /** Makes the applied state durable. */
   flush(): void {
     if (this.mark.index > this.#durableIndex) this.#write(this.mark, [...this.values]);
   }
@@ -84,7 +84,7 @@ export class StoredMap implements StateMachine<boolean> {
   }
 }
 
-/** The old content or the new one, whatever happens. */
+/** Replaces a file atomically and durably. */
 function writeDurably(path: string, content: string): void {
   const file = openSync(`${path}.new`, 'w');
   writeSync(file, content);

@@ -2,7 +2,7 @@
 //
 // Each replica is a pair of cores with the same input, except that the second does not receive messages that the first
 // drops. If they behave alike, dropping a message changed nothing. The one documented exception is the response that
-// tells a stale sender the new term.
+// sends the new term to a stale sender.
 import { isDeepStrictEqual } from 'node:util';
 import {
   type ConfState,
@@ -87,7 +87,7 @@ class Twin {
     this.#last = this.#a.status();
   }
 
-  /** Runs a call on both; they must do the same, and throw only typed errors. */
+  /** Runs a call on both cores. They must behave identically, and throw only typed errors. */
   call(action: (core: RaftCore) => unknown): void {
     const outcome = (core: RaftCore) => {
       try {
@@ -118,7 +118,7 @@ class Twin {
 
   #expectAnswer({ type, from }: Message, term: number): void {
     if (type === 'pre-vote') this.#answers.push(`pre-vote-response ${from} ${term}`);
-    // Without either option the sender's term cannot be behind for want of a message.
+    // Without either option, a stale leader needs no response to learn the new term.
     else if (this.#answersLeaders && (type === 'append' || type === 'heartbeat')) {
       this.#answers.push(`append-response ${from} ${term}`);
     }
@@ -146,8 +146,8 @@ class Twin {
     this.#check();
   }
 
-  // In the order of the documentation: a Ready's entries are applied when they are durable, which those of earlier
-  // Readys are by contract.
+  // Follows the documented order: a Ready's entries are applied once they are durable. The contract guarantees that for
+  // the entries of earlier Readys.
   #apply(ready: Ready, committed: (entry: Entry) => void): void {
     for (const entry of ready.committed) {
       if (entry.index !== this.#applied + 1) throw new Error(`Entry ${entry.index} follows ${this.#applied}.`);
@@ -208,7 +208,7 @@ class World {
   readonly twins: readonly Twin[];
   readonly #lies: boolean;
   #queue: Message[] = [];
-  /** What was sent lately, to be repeated and distorted. */
+  /** Recently sent messages, to be replayed and mutated. */
   readonly #sent: Message[] = [];
   #nowMs = 0;
   readonly #committed = new Map<number, number>();
@@ -245,7 +245,7 @@ class World {
     }
   }
 
-  /** Lets messages through and demands that one replica leads and that a proposal is committed. */
+  /** Delivers all messages, and requires one leader and a committed proposal. */
   settle(): void {
     for (let i = 0; i < 200; i++) {
       this.#tick();
@@ -281,7 +281,7 @@ class World {
 
   #send(message: Message): void {
     // No log is compacted here, and without forgeries no replica believes so.
-    if (!this.#lies && message.type === 'snapshot') throw new Error(`Nobody needs a snapshot: ${show(message)}`);
+    if (!this.#lies && message.type === 'snapshot') throw new Error(`Unexpected snapshot: ${show(message)}`);
     this.#queue.push(message);
     this.#sent.push(message);
     if (this.#sent.length > 60) this.#sent.shift();
@@ -303,7 +303,7 @@ class World {
     );
   }
 
-  // Honest worlds keep their configuration: what is committed must be durable at two of three.
+  // Runs without forgeries keep their configuration, so a committed entry must be durable on two of three replicas.
   #note(entry: Entry): void {
     if (this.#lies) return;
     const holders = VOTERS.filter((id) => this.#twin(id)!.storage.term(entry.index) === entry.term);
@@ -320,7 +320,7 @@ class World {
       same(twin.step(rng.pick(NO_MESSAGES) as Message, this.#nowMs), 'malformed', 'what becomes of junk');
       return;
     }
-    // For this replica if possible: most others are dropped for their address.
+    // Prefer messages addressed to this replica, because most others are dropped as misdirected.
     const own = this.#sent.filter(({ to }) => to === twin.id);
     const base = rng.pick(
       rng.chance(0.9) && own.length > 0 ? own : [...this.#sent, blank(rng.pick(MESSAGE_TYPES), 2, twin.id)],
@@ -369,11 +369,11 @@ class World {
         m.to = (twin.id % 4) + 1;
         return true;
       case 9:
-        // From a stranger. It may well be a replica that this one has not heard of.
+        // From an unknown sender, which may be a real replica that this one has not heard of yet.
         m.from = 99;
         return String(m.type).endsWith('-response');
       default:
-        // A repetition, or the same with too much in it.
+        // A duplicate, or an oversized copy.
         if (m.type !== 'append' || rng.chance(0.5)) return false;
         return this.#inflate(m);
     }
@@ -420,7 +420,7 @@ class World {
     m.to = twin.id;
   }
 
-  /** A message that passes for one of this or the next term. */
+  /** A message that looks valid for this term or the next. */
   #forgery(twin: Twin): Message {
     const { rng } = this;
     const { term, lastIndex, commit } = twin.status();
@@ -465,7 +465,7 @@ class World {
     const { rng } = this;
     const ids = () => [1, 2, 3, 4, 5].filter(() => rng.chance(0.4));
     if (rng.chance(0.5)) {
-      // Sound.
+      // A valid configuration.
       const [first, ...more] = rng.shuffle([1, 2, 3, 4, 5]);
       const voters = [first!, ...more.slice(0, 2)].sort((a, b) => a - b);
       return {
@@ -530,7 +530,7 @@ function without(messages: readonly Message[], others: readonly Message[]): read
 function answerText(message: Message): string {
   const { type, to, term, reject, index } = message;
   const isAnswer = type === 'append-response' ? !reject && index === 0 : type === 'pre-vote-response' && reject;
-  if (!isAnswer) throw new Error(`Nobody has asked for this: ${show(message)}`);
+  if (!isAnswer) throw new Error(`Unsolicited message: ${show(message)}`);
   return `${type} ${to} ${term}`;
 }
 
@@ -571,7 +571,7 @@ describe('Bad input', () => {
   test.each<[DropReason, string, Partial<Record<keyof Message, unknown>>]>([
     ['wrong-address', 'is for another replica', { to: 2 }],
     ['wrong-address', 'is from the receiver', { from: 1 }],
-    ['wrong-address', 'is from nobody', { from: 0 }],
+    ['wrong-address', 'has sender ID 0', { from: 0 }],
     ['malformed', 'has an unknown type', { type: 'toString' }],
     ['malformed', 'has no term', { term: 0 }],
     ['malformed', 'has a term where none belongs', { type: 'read-index', term: 2 }],
@@ -593,9 +593,9 @@ describe('Bad input', () => {
     ['malformed', 'has a snapshot with unsorted voters', { type: 'snapshot', snapshot: snapshot({ voters: [2, 1] }) }],
     ['malformed', 'has an index and no term for it', { logTerm: 0 }],
     ['malformed', 'has entries that leave a gap', { entries: [entry(1, 3)] }],
-    ['malformed', 'has entries whose terms fall', { entries: [entry(2, 2), entry(1, 3)], term: 2 }],
+    ['malformed', 'has entries with decreasing terms', { entries: [entry(2, 2), entry(1, 3)], term: 2 }],
     ['malformed', 'has an entry of a term that has not begun', { entries: [entry(3, 2)], term: 2 }],
-    ['malformed', 'has an entry that is no bytes', { entries: [{ ...entry(1, 2), data: 'x' }] }],
+    ['malformed', 'has an entry whose data is not bytes', { entries: [{ ...entry(1, 2), data: 'x' }] }],
     ['malformed', 'has an entry of an unknown type', { entries: [{ ...entry(1, 2), type: 'odd' }] }],
     ['malformed', 'contradicts what is committed', { index: 0, logTerm: 0, entries: [entry(2, 1)], term: 2 }],
     ['malformed', 'proposes an entry with no number', { type: 'propose', term: 0, entries: [entry(0, Number.NaN)] }],
@@ -606,10 +606,10 @@ describe('Bad input', () => {
       'proposes an entry over the limit',
       { type: 'propose', term: 0, entries: [{ ...entry(0, 0), data: new Uint8Array(101) }] },
     ],
-    ['far-future', 'has a term out of reach', { term: 2 ** 40 }],
-    ['entries-lost', 'tells of a commit that this replica has not acknowledged', { type: 'heartbeat', commit: 9 }],
-    ['unknown-replica', 'is a vote of a stranger', { type: 'vote-response', from: 9 }],
-    ['unknown-replica', 'is an acknowledgement of a stranger', { type: 'append-response', from: 9 }],
+    ['far-future', 'has an implausibly large term', { term: 2 ** 40 }],
+    ['entries-lost', 'commits entries that this replica has not acknowledged', { type: 'heartbeat', commit: 9 }],
+    ['unknown-replica', 'is a vote from an unknown replica', { type: 'vote-response', from: 9 }],
+    ['unknown-replica', 'is an acknowledgement from an unknown replica', { type: 'append-response', from: 9 }],
   ])('Dropped as %s: a message that %s', (reason, _, parts) => {
     const core = aFollower();
     const before = core.status();
@@ -636,10 +636,10 @@ describe('Bad input', () => {
 
   test("A follower commits no further than the append's last entry, even with a longer log", () => {
     const core = aFollower();
-    // Entries 2 to 4 of a leader of term 2, of which the leader of term 3 has the first only.
+    // Entries 2 to 4 come from the leader of term 2. The leader of term 3 has only the first of them.
     const first = { ...blank('append', 2, 1), term: 2, index: 1, logTerm: 1, commit: 1 };
     expect(core.step({ ...first, entries: [entry(2, 2), entry(2, 3), entry(2, 4)] }, 0)).toBeUndefined();
-    // It has committed up to 4 with entries of its own, and probes at 2 without sending any yet.
+    // That leader has committed its own entries up to 4, and sends an empty probe at 2.
     const probe = { ...blank('append', 3, 1), term: 3, index: 2, logTerm: 2, commit: 4 };
     expect(core.step(probe, 0)).toBeUndefined();
     expect(core.commitIndex).toBe(2);
@@ -662,7 +662,7 @@ describe('Bad input', () => {
     expect(core.step({ ...blank('snapshot', 2, 1), snapshot: at(2 ** 52 + 1) }, 0)).toBe('far-future');
     expect(core.step({ ...blank('append', 2, 1), index: 2 ** 52 + 1, logTerm: 1 }, 0)).toBe('far-future');
     expect(core.lastIndex).toBe(1);
-    // A blank replica of an old group is far behind, and rightly so.
+    // An empty replica of a long-lived group is legitimately far behind.
     expect(core.step({ ...blank('snapshot', 2, 1), snapshot: at(2 ** 40) }, 0)).toBeUndefined();
     expect(core.lastIndex).toBe(2 ** 40);
   });

@@ -81,7 +81,7 @@ test('the next leader leaves a joint configuration whose leader failed', () => {
     { type: 'add-voter' as const, id: 5 },
   ];
   core.proposeConfChange({ transition: 'auto', steps });
-  // All learn of the change, and then the leader is gone.
+  // All replicas learn of the change, and then the leader fails.
   const changed = () => [2, 3].every((id) => c.core(id).config.votersOutgoing.length > 0);
   for (let i = 0; i < 20 && !changed(); i++) {
     c.work();

@@ -13,7 +13,7 @@ test('with pre-vote, a rejoining replica does not depose the leader', () => {
 });
 
 test('a leader is elected when one replica has the longer log and the other the later term', () => {
-  // Raft, pre-vote: the candidate of the older term must learn of the newer one from the refusal.
+  // With pre-vote, the candidate with the older term must learn the newer one from the rejection.
   const c = new Cluster({ core: { checkQuorum: false } });
   c.elect(1);
   c.isolate(1);
@@ -28,7 +28,7 @@ test('a leader is elected when one replica has the longer log and the other the 
     },
     0,
   );
-  // Replica 2 moves to a later term; replica 3 is gone.
+  // Replica 2 moves to a later term, and replica 3 is down.
   c.passes = ({ from, to }) => from !== 3 && to !== 3 && from !== 1 && to !== 1;
   c.node(2).storage.setHardState({ ...c.node(2).storage.initialState().hardState, term: 9, vote: 0 });
   c.node(2).restart();
@@ -72,7 +72,7 @@ test('a learner that was promoted without knowing it votes', () => {
   expect(c.core(2).role).toBe('leader');
 });
 
-test('nobody campaigns while a committed configuration change is not applied', () => {
+test('no replica campaigns while a committed configuration change is not applied', () => {
   const c = new Cluster();
   c.elect(1);
   c.node(2).slowApply = true;
@@ -95,7 +95,7 @@ test('a replica with an unapplied configuration change does not block elections'
   c.core(1).proposeConfChange({ transition: 'auto', steps: [{ type: 'update', id: 3 }] });
   c.settle();
   c.tick(1);
-  // Its timer runs out as soon as it might vote again.
+  // Its election timer expires as soon as it may vote again.
   c.core(2).setRandomizedElectionTicks(10);
   c.isolate(1);
   c.tick(100, [2, 3]);
@@ -132,7 +132,7 @@ test('a candidate that cannot win does not postpone the election of one that can
   c.core(1).propose(bytes('3 does not have this'));
   c.settle();
   c.isolate(1);
-  // Replica 3 is in a hurry: it campaigns after every five ticks.
+  // Replica 3 has a short timeout: it campaigns every five ticks.
   for (let i = 0; i < 8; i++) {
     c.tick(5, [2]);
     if (c.core(2).role === 'leader') break;

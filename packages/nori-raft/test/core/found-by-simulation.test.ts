@@ -74,10 +74,10 @@ test('entries emitted before a snapshot are applied with their own configuration
 test('a removed leader reports the commit of its removal in rejected votes', () => {
   const c = new Cluster({ voters: [1, 2], core: { stepDownOnRemoval: true } });
   const leader = c.elect(1);
-  // Replica 2 gets the entry; that it is committed, only the leader hears.
+  // Replica 2 gets the entry, but only the leader learns that it is committed.
   c.passes = ({ to, commit }) => to === 1 || commit <= leader.core.appliedIndex;
   const { index } = leader.core.proposeConfChange({ transition: 'auto', steps: [{ type: 'remove', id: 1 }] });
-  // What it had proposed besides makes its log the longest.
+  // The leader's further proposals make its log the longest.
   leader.core.propose(bytes('longer'));
   const isLonger = (last: number) => last > index;
   c.passes = ({ to, type, entries, commit }) =>

@@ -10,7 +10,7 @@ test('the lease advances with more rounds in flight than start times are kept', 
     rounds.confirm(ms - 500);
     expect(rounds.confirmed).toBe(ms - 500);
     if (ms < 1000) continue;
-    // Never later than it began; and not much earlier.
+    // The recorded start is never later than the real one, and not much earlier.
     expect(rounds.confirmedStartMs).toBeLessThanOrEqual(ms - 500);
     expect(rounds.confirmedStartMs).toBeGreaterThan(ms - 600);
   }

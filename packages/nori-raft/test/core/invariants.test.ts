@@ -4,7 +4,7 @@ import { MemoryStorage } from '../../src/core/memory-storage.js';
 import { Progress } from '../../src/core/progress.js';
 import { ReplicaLog } from '../../src/core/replica-log.js';
 
-/** A log of three entries behind the first configuration, of which the first is committed. */
+/** A log with three entries after the initial configuration. The first of them is committed. */
 const logOfThree = (): ReplicaLog => {
   const log = new ReplicaLog(new MemoryStorage({ voters: [1] }), 1000);
   log.append([2, 3, 4].map((index) => ({ term: 1, index, type: 'normal', data: new Uint8Array(1) })));

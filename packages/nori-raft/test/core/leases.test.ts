@@ -140,7 +140,7 @@ test('a replica that restarts from its former sole-voter state keeps its lease p
   for (const id of [2, 3]) {
     c.core(1).proposeConfChange({ transition: 'auto', steps: [{ type: 'add-voter', id }] });
     c.settle();
-    // It answers a heartbeat, and is sent a snapshot with the next.
+    // It acknowledges a heartbeat, and gets a snapshot with the next one.
     c.tick(2, [1]);
   }
   c.core(1).transferLeader(2);
@@ -185,7 +185,7 @@ test('an aborted transfer wins no votes, and the lease returns only with a later
   c.tick(1, [1], false);
   expect(core.status().transferee).toBe(0);
   expect(core.leaseExpiresAtMs).toBe(0);
-  // Replica 2 does not hear of the end of the transfer; replica 3 does, and the lease is back.
+  // Replica 2 does not learn that the transfer was aborted. Replica 3 does, which restores the lease.
   c.passes = ({ to }) => to !== 2;
   c.tick(2, [1]);
   expect(core.leaseExpiresAtMs).toBeGreaterThan(c.nowMs);
@@ -213,7 +213,7 @@ test('a replica that moved to a later term without voting keeps its lease promis
   c.tick(1);
   const { term, lastIndex } = c.core(2);
   expect(c.core(1).leaseExpiresAtMs).toBeGreaterThan(c.nowMs);
-  // Replica 3 refuses a pre-vote of long ago, as a candidate of the next term; then its request for votes arrives.
+  // Replica 3, a candidate in the next term, rejects an old pre-vote. Then its vote request arrives.
   const refusal = { ...blankMessage('pre-vote-response', 3, 2, term + 1), reject: true };
   c.core(2).step(refusal, c.nowMs);
   expect(c.core(2).term).toBe(term + 1);

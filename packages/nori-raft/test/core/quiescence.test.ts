@@ -83,7 +83,7 @@ test('a follower keeps the lease promises made for it while it was quiesced', ()
     m.logTerm = c.core(3).term;
     return c.core(2).step(m, nowMs);
   };
-  // Without a leader that it knows of, by ticks.
+  // Forget the leader, so that the tick-based check does not apply.
   c.core(2).forgetLeader();
   expect(ask(heardMs + 899)).toBe('leader-alive');
   expect(ask(heardMs + 900)).toBeUndefined();

@@ -91,7 +91,7 @@ test('a delayed append neither truncates later entries nor commits beyond its ow
   c.core(2).step(first!, c.nowMs);
   c.settle();
   expect(c.core(2).lastIndex).toBe(lastIndex);
-  // An append that proves (prev) but carries fewer entries than the commit index it tells.
+  // An append that matches at its previous entry, but whose entries end below its commit index.
   const c2 = new Cluster();
   c2.elect(1);
   c2.isolate(2);
@@ -128,7 +128,7 @@ test('a write of entries that were since replaced does not make their replacemen
   c.heal();
   c.tick(1, [leader.core.id]);
   expect(old.core.term).toBe(leader.core.term);
-  // The old write is reported first; nothing of the new ones may count as durable by it.
+  // The old write completes first. It must not make any of the new entries count as durable.
   const acknowledged = () =>
     c.queue.filter(({ type, reject }) => type === 'append-response' && !reject).map((m) => m.index);
   const [stale] = old.writes.splice(0, 1);

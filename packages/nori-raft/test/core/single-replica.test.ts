@@ -51,7 +51,7 @@ class SingleReplica {
     }
   }
 
-  /** The oldest write is durable. */
+  /** Completes the oldest write. */
   finishWrite(): void {
     const write = this.writes.shift();
     if (write === undefined) return;
@@ -69,7 +69,7 @@ class SingleReplica {
 
   #apply(entries: readonly Entry[]): void {
     for (const entry of entries) {
-      // Nothing is applied that a crash could take back.
+      // No applied entry may be lost in a crash.
       expect(this.storage.term(entry.index)).toBe(entry.term);
       if (entry.type === 'conf-change') this.core.applyConfChange(entry);
       else if (entry.data.length > 0) this.applied.push(decoder.decode(entry.data));
@@ -140,7 +140,7 @@ test('under random interference, all proposals are applied once and in order', (
     const first = leader(send, rng);
     replicas.set(1, first);
     const proposed: string[] = [];
-    // Comes and goes; a replica that was removed does not come back, the next one is a new one.
+    // Replicas join and leave. Each one gets a new ID.
     let other = 2;
     const settleOthers = () => {
       for (const replica of replicas.values()) if (replica !== first) replica.settle();

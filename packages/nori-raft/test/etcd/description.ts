@@ -70,7 +70,7 @@ export interface Shown {
   readonly responses?: readonly Shown[];
 }
 
-/** A message of the core, to be shown. */
+/** Converts a message of the core for display. */
 export function shownMessage(message: Message): Shown {
   return { ...message, name: MESSAGE_NAMES[message.type] };
 }
@@ -99,7 +99,7 @@ export function describeEntry(entry: Entry): string {
   return `${entry.term}/${entry.index} ${name}${what === '' ? '' : ` ${what}`}`;
 }
 
-/** One a line. */
+/** One per line. */
 export function describeEntries(entries: readonly Entry[]): string {
   return entries.map((entry) => `${describeEntry(entry)}\n`).join('');
 }
@@ -142,7 +142,7 @@ function addressName(address: Address): string {
   return address === 0 ? 'None' : address.toString(16);
 }
 
-/** Go's `%q` of text that is ASCII or sound UTF-8. */
+/** Go's `%q`, for ASCII or valid UTF-8. */
 function quote(data: Uint8Array): string {
   const escapes: Readonly<Record<string, string>> = {
     '"': '\\"',

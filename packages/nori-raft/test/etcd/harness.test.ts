@@ -1,4 +1,4 @@
-// The harness itself: that it reads the format, and that it sees a difference when there is one. Needs no test data.
+// Tests of the harness itself: it parses the format and detects differences. They need no test data.
 import { describe, expect, test } from 'vitest';
 import { parseDirectives } from './data-driven.js';
 import { InteractionOutput, normalized } from './interaction-output.js';
@@ -116,7 +116,7 @@ describe('The commands of interactions', () => {
       'Processing:\n1->AppendThread MsgStorageAppend Term:1 Log:0/0 Commit:3 Vote:1\nResponses:\n' +
         '1->1 MsgVoteResp Term:1 Log:0/0\n',
       'no append work to perform',
-      // What a replica sends itself is never lost.
+      // A replica's messages to itself are never lost.
       'no messages\n',
       '1->1 MsgVoteResp Term:1 Log:0/0\n',
     ]);

@@ -1,10 +1,10 @@
-// The log of one replica of a transcript. As in etcd's harness it has two ideas of a snapshot: the one its log begins
-// with, and the latest state of the state machine, which is what a follower that is too far behind gets.
+// The log of one replica in a transcript. As in etcd's harness, it has two snapshots: the one that the log starts from,
+// and the state machine's latest state, which is sent to followers that are too far behind.
 import { MemoryStorage } from '../../src/core/memory-storage.js';
 import type { Entry, Snapshot } from '../../src/types.js';
 
 export class HistoryStorage extends MemoryStorage {
-  /** The state after each entry applied; the first is the one to start from. */
+  /** The state after each applied entry. The first is the initial state. */
   readonly history: Snapshot[];
 
   /** @param start index 0: nothing */
@@ -32,7 +32,7 @@ export class HistoryStorage extends MemoryStorage {
     super.append(entries.filter(({ index }) => index >= this.firstIndex()));
   }
 
-  /** Forgets the entries up to `index`. Returns etcd's error text when they are forgotten already. */
+  /** Compacts the log up to `index`. Returns etcd's error text if those entries are already compacted. */
   forget(index: number): string | undefined {
     if (index < this.firstIndex()) return 'requested index is unavailable due to compaction';
     this.compact(index);

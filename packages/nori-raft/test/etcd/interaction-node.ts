@@ -68,7 +68,7 @@ export class InteractionNode {
     return this.#applyWork.length;
   }
 
-  /** Prints and handles what the core has ready; what leaves the replica goes to `mail`. */
+  /** Prints and processes the core's Ready. Outgoing messages go to `mail`. */
   processReady(mail: Mail[]): string | undefined {
     const ready = this.core.ready();
     const leaving = ready.messages.map(networkMail);
@@ -151,7 +151,7 @@ export class InteractionNode {
     return undefined;
   }
 
-  // The state machine: what it has been given, one after the other.
+  // The state machine appends each entry that it applies.
   #apply(entries: readonly Entry[]): void {
     for (const entry of entries) {
       const before = this.storage.snapshot();
@@ -176,7 +176,7 @@ export function networkMail(message: Message): Mail {
   };
 }
 
-/** etcd says nothing about leadership transfers that cannot begin. */
+/** etcd prints nothing for a leadership transfer that cannot start. */
 export function transferLeader(core: RaftCore, to: number): undefined {
   try {
     core.transferLeader(to);
@@ -205,7 +205,7 @@ function dropText(message: Message, reason: DropReason | undefined): string | un
 
 function appendWork(id: number, ready: Ready): AppendWork | undefined {
   const { hardState, snapshot, entries, token } = ready;
-  // In this mode the token has the messages to others, too.
+  // In this mode the token also holds the messages to other replicas.
   const responses = token.acks.map((m) => (m.to === id ? ownMail(m, token) : networkMail(m)));
   if (hardState === undefined && snapshot === undefined && entries.length === 0 && responses.length === 0) {
     return undefined;

@@ -1,5 +1,6 @@
-// etcd's recorded tests of configuration changes: `simple`, `enter-joint [autoleave=true]` and `leave-joint`, with
-// steps such as `v1 l2 r3 u4` as input, print the configuration and what is known of each replica, or why not.
+// etcd's recorded tests of configuration changes. The commands `simple`, `enter-joint [autoleave=true]` and
+// `leave-joint` take steps such as `v1 l2 r3 u4`. They print the configuration and each replica's progress, or an
+// error.
 
 import { changeSimple, EMPTY_CONFIG, enterJoint, leaveJoint, type Membership } from '../../src/core/membership.js';
 import { RaftError } from '../../src/errors.js';

@@ -20,7 +20,7 @@ export function runQuorumDirective(directive: Directive): string {
   const first: number[] = [];
   const second: number[] = [];
   let joint = false;
-  // What was heard of each voter: an index, or 1 for no and 2 for yes; 0: nothing.
+  // Each voter's response: an index, or 1 for no and 2 for yes; 0 for none.
   const heard: number[] = [];
   for (const { key, values } of directive.args) {
     for (const value of values) {
@@ -90,7 +90,7 @@ function vote(voters: readonly number[], outgoing: readonly number[], joint: boo
   return `${note}${VOTE_NAMES[result]}\n`;
 }
 
-/** A bar for each voter: as long as there are voters behind it. */
+/** Draws a bar for each voter. Its length is the number of voters behind that one. */
 function drawing(voters: readonly number[], acked: Acked): string {
   const count = voters.length;
   if (count === 0) return '<empty majority quorum>';

@@ -13,7 +13,7 @@ import { runQuorumDirective } from './quorum-transcript.js';
 
 interface Suite {
   readonly folder: string;
-  /** How what is printed is compared with what was recorded. */
+  /** How the output is compared with the recording. */
   readonly comparison: string;
   readonly start: () => (directive: Directive) => string;
   readonly comparable: (output: string) => string;

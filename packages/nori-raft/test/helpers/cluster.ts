@@ -148,7 +148,7 @@ export class Cluster {
       if (this.queue.length === 0) return;
       this.deliver();
     }
-    throw new Error('The cluster does not come to rest.');
+    throw new Error('The cluster does not become idle.');
   }
 
   /** Ticks the given replicas (all by default), `count` times, 100 ms each. */

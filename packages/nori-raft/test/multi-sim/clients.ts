@@ -192,7 +192,7 @@ export class MultiClient {
     const current = this.#current;
     if (current === undefined || attempt !== this.#attempt) return;
     const { group, input, request, read, callAt } = current;
-    if (result === 'below-floor') this.#sim.fail('outcome', 'A request that is asked for is below the floor.');
+    if (result === 'below-floor') this.#sim.fail('outcome', 'A pending request is below the floor.');
     if (result === 'unknown') {
       this.#giveUp();
       return;

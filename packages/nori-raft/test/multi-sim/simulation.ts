@@ -125,7 +125,7 @@ export class MultiSimulation {
     while (events.nextAtMs !== undefined && events.nextAtMs <= atMs) {
       const { atMs: nowMs, item } = events.pop()!;
       this.nowMs = nowMs;
-      if (++this.step > EVENTS_MAX) this.fail('endless', 'There is no end of events.');
+      if (++this.step > EVENTS_MAX) this.fail('endless', 'The run exceeded its event limit.');
       this.trace.add((nowMs * 1000) | 0);
       this.trace.add(item.machine);
       item.fn();

@@ -67,10 +67,10 @@ export class StoredLogs {
         this.#take(storage, slots);
         return;
       }
-      problem = `with ${more} of ${this.#pending.length} writes under way: ${found}`;
+      problem = `with ${more} of ${this.#pending.length} writes in flight: ${found}`;
       if (more === 0) sim.line(number, problem);
     }
-    this.#fail('lost-durable', `Node ${number} finds another log than it had, ${problem}.`);
+    this.#fail('lost-durable', `Node ${number} recovered a log that differs from its durable writes, ${problem}.`);
   }
 
   #take(storage: WalStorage, slots: Slots): void {

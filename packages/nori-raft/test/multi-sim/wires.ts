@@ -224,7 +224,7 @@ export class SimTransport implements PeerTransport {
             replica.group.promises.onSend(replica, message);
           });
         } else if (this.process.lost.has(replica) && message.type === 'vote-response' && !message.reject) {
-          sim.fail('lost-node-votes', `Node ${this.nodeId} votes, and does not know for whom it has voted.`);
+          sim.fail('lost-node-votes', `Node ${this.nodeId} votes after losing its earlier votes.`);
         }
       },
       snapshotChunk: () => undefined,

@@ -13,7 +13,7 @@ import { decodeFrame } from '../../src/multi/wire/frame-decoder.js';
 import { encodeSnapshotChunk } from '../../src/multi/wire/frame-encoder.js';
 import { bytes, MultiCluster, outcomeOf, type TestNode } from './cluster.js';
 
-/** Lets what a node begins on its disk wait until the returned function is called. */
+/** Holds a node's new disk operations until the returned function is called. */
 function stallDisk({ fs }: TestNode): () => void {
   let release!: () => void;
   const held = new Promise<void>((resolve) => {
@@ -32,7 +32,7 @@ async function settled<T>(c: MultiCluster, promise: Promise<T>): Promise<ReturnT
   return outcome;
 }
 
-/** Ends a node and starts it again, without groups. */
+/** Restarts a node without opening its groups. */
 async function restart(c: MultiCluster, number: number): Promise<void> {
   await c.node(number).kill();
   await settled(c, c.node(number).open());

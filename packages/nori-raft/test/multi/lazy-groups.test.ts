@@ -18,7 +18,7 @@ test('a group created on its first vote request elects a leader without a second
   await c.until(() => c.node(1).group(7)?.role === 'leader');
   expect(c.clock.monotonic() - startMs).toBeLessThan(500);
   await c.until(() => [2, 3].every((number) => c.node(number).group(7)?.leader === 1));
-  // One message is enough to ask for a group.
+  // One message is enough to request a group's creation.
   expect(c.node(2).unknownGroups).toEqual([7]);
   await c.close();
 });

@@ -29,7 +29,7 @@ test('a replica joins as a learner, from a snapshot or the log, is promoted, and
   const leader = c.leader(0)!;
   leader.group(0).setPeer(4, 'n4');
   await c.settled(leader.group(0).changeConfig({ transition: 'auto', steps: [{ type: 'add-learner', id: 4 }] }));
-  // It is told of before it is there.
+  // The node receives messages for the group before it has a replica.
   await c.until(() => spare.unknownGroups.includes(0));
   await c.settled(spare.create(0, { bootstrap: false }));
   await c.until(() => spare.machine(0).list.length === 40);
@@ -38,7 +38,7 @@ test('a replica joins as a learner, from a snapshot or the log, is promoted, and
   await expect(spare.group(0).propose(bytes('x'))).rejects.toMatchObject({ code: 'RAFT_NOT_LEADER' });
   await proposeAll(c, texts(40, 50));
 
-  // Promoted, and the leader removed, in one step, jointly.
+  // One joint change promotes the learner and removes the leader.
   const steps = [
     { type: 'add-voter', id: 4 },
     { type: 'remove', id: leader.number },
@@ -53,7 +53,7 @@ test('a replica joins as a learner, from a snapshot or the log, is promoted, and
   await c.settled(leader.multi.removeGroup(0));
   await proposeAll(c, texts(50, 60));
 
-  // The new one counts: with another one away, it is needed.
+  // The new voter counts: with another voter down, the quorum needs it.
   const [away] = c.nodes.filter((node) => node !== leader && node !== spare && node !== c.leader(0));
   await away!.kill();
   await proposeAll(c, texts(60, 70));
@@ -67,7 +67,7 @@ test('a removed node rejoins with a new replica ID, and its delayed messages do 
   const { c } = await withSpareNode();
   await proposeAll(c, texts(0, 10));
   const [gone] = c.nodes.slice(0, 3).filter((node) => node !== c.leader(0));
-  // It does not hear of its removal, and goes on as it was.
+  // The replica does not learn of its removal, and keeps running.
   for (const other of c.nodes) if (other !== gone) c.network.disconnect(gone!.id, other.id);
   await c.settled(
     c

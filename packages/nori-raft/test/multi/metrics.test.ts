@@ -36,7 +36,7 @@ test('metrics count leaderless groups, and drop removed ones', async () => {
   for (const peer of ['n1', 'n2']) c.network.disconnect('n3', peer);
   await c.run(5000);
   expect(meter.value('raft_elections_total', { result: 'started' })).toBeGreaterThan(1);
-  // The others have set it as well, since then: the one that is cut off sets it last, or not.
+  // All nodes set this shared gauge, so wait until the partitioned node was the last to set it.
   await c.until(() => meter.value('raft_staleness_max_seconds') > 4);
   expect(meter.value('raft_groups_without_leader')).toBe(1);
   await c.settled(c.node(3).multi.removeGroup(0));

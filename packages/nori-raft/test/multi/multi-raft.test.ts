@@ -90,7 +90,7 @@ test('when a node dies, all its groups elect leaders and no acknowledged write i
   for (const node of [c.node(2), c.node(3)]) {
     for (let g = 0; g < 12; g++) expect(node.machine(g).list).toEqual([`${g}`, 'after']);
   }
-  // It comes back with what it had, catches up, and gets its leaderships back.
+  // The node restarts with its data, catches up, and regains its leaderships.
   const opening = c.node(1).open();
   await c.run(10);
   await opening;

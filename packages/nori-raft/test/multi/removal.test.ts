@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { bytes, MultiCluster, outcomeOf, type TestNode } from './cluster.js';
 
-/** Every group of the node takes a proposal, if it leads. */
+/** Proposes to every group that the node leads. */
 function proposeEverywhere(node: TestNode, text: string) {
   return [...node.multi.groups]
     .filter(({ role }) => role === 'leader')
@@ -40,7 +40,7 @@ test('messages for a removed group are dropped, counted and reported, but the fr
   expect(new Set(away!.unknownGroups)).toEqual(new Set([0]));
   expect(away!.multi.stats().unknownGroupMessages).toBe(away!.unknownGroups.length);
   expect(away!.multi.group(0)).toBeUndefined();
-  // The other two replicas go on, and so does the other group everywhere.
+  // The other two replicas keep running, as does the other group on all nodes.
   for (const g of [0, 1]) {
     const outcome = outcomeOf(c.leader(g)!.group(g).propose(bytes('a')));
     await c.until(() => outcome.settled);
@@ -90,7 +90,7 @@ test("a removed replica's ID is rejected and a higher one accepted, also after a
     await c.settled(node.open());
     await c.settled(node.create(1));
   };
-  // Found in the log when it was opened, unlike what was made since.
+  // After a reopen the group is recovered from the log, not newly created.
   await reopen();
   await c.settled(node.create(0));
   await c.settled(node.multi.removeGroup(0));

@@ -1,4 +1,4 @@
-// What is left of groups that were removed.
+// Removed groups must not stay in memory.
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { expect, test } from 'vitest';
@@ -30,7 +30,7 @@ test('a removed group is garbage-collected, even an idle single-replica one', as
     node.machines.delete(g);
     node.forget(g);
   }
-  // The wheel of ticks turns several times.
+  // The tick wheel completes several revolutions.
   await c.run(20_000);
   collectGarbage();
   expect(machines.filter((machine) => machine.deref() !== undefined).length).toBeLessThan(2);

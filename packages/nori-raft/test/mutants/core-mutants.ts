@@ -71,7 +71,7 @@ const CONFIGURATION_MUTANTS: readonly Mutant[] = [
   mutant(
     'auto-leave-lost-by-restart',
     [3],
-    'A restart in a joint configuration forgets that it is to be left.',
+    'A restart in a joint configuration loses the auto-leave flag.',
     patch(
       'core/membership',
       'return { config: { voters, votersOutgoing, learners, learnersNext, autoLeave }, progress };',
@@ -520,7 +520,7 @@ const DURABILITY_MUTANTS: readonly Mutant[] = [
   mutant(
     'append-done-of-replaced-entries',
     [17],
-    'A write of entries that have been replaced since makes their successors durable.',
+    'A completed write of overwritten entries marks their replacements as durable.',
     patch('core/raft-core', 'if (token.index !== 0 && token.term === r.term)', 'if (token.index !== 0)'),
     patch('core/replica-log', 'if (this.#entries[count - 1]!.term !== term) return;', 'if (term < 0) return;'),
   ),
@@ -567,7 +567,7 @@ const DURABILITY_MUTANTS: readonly Mutant[] = [
   mutant(
     'old-snapshot-restored',
     [22],
-    'A delayed snapshot takes the log back to before what is committed.',
+    'A delayed snapshot resets the log to below the commit index.',
     patch('core/follower', 'if (snapshot.index <= r.log.committed) return false;', ''),
   ),
   mutant(

@@ -42,7 +42,7 @@ export const DRIVER_MUTANTS: readonly Mutant[] = [
   mutant(
     'disk-error-ignored',
     [18],
-    'An error of a write or a sync is taken for success.',
+    'A failed write or sync is treated as a success.',
     patch('log-storage', "if (result === 'error') {", "if (result === 'stale') {"),
   ),
   mutant(
@@ -76,7 +76,7 @@ export const DRIVER_MUTANTS: readonly Mutant[] = [
   mutant(
     'nothing-must-be-synced',
     [20],
-    'The driver does not tell the log that a Ready must be synced.',
+    'The driver does not pass the mustSync flag of a Ready to the log.',
     patch('driver', 'mustSync: ready.mustSync,', 'mustSync: false,'),
   ),
   mutant(

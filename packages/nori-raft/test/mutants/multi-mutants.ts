@@ -42,14 +42,14 @@ const DISK_MUTANTS: readonly Mutant[] = [
   mutant(
     'wal-sync-failure-ignored',
     [18],
-    'A failed sync is taken for success.',
+    'A failed sync is treated as a success.',
     wal('segment-store', 'this.#syncFailure = { error };\n      throw error;', 'void error;'),
     writeThroughFailed(''),
   ),
   mutant(
     'wal-write-failure-ignored',
     [18],
-    'A failed write is taken for success.',
+    'A failed write is treated as a success.',
     wal(
       'segment-store',
       'await this.#makeSpace(segment, file, error);\n      return this.write(pieces, bytes);',
@@ -61,7 +61,7 @@ const DISK_MUTANTS: readonly Mutant[] = [
   mutant(
     'storage-failure-ignored',
     [18],
-    'The driver takes a failed write of the log for success.',
+    'The driver treats a failed log write as a success.',
     multi(
       'log/log-queue',
       'if (this.#end === undefined) this.#host.failed(error);',
@@ -353,13 +353,13 @@ const STATE_MUTANTS: readonly Mutant[] = [
   mutant(
     'transfers-end-each-other',
     [22],
-    'The end of a transfer that was replaced is taken for the end of the one that replaced it.',
+    'The end of a replaced snapshot transfer is reported as the end of its replacement.',
     multi('snapshot/snapshot-sender', 'this.#replace(group, to);', ''),
   ),
   mutant(
     'snapshot-chunks-not-in-order',
     [22],
-    'A snapshot is put together from chunks as they come, whatever was lost between.',
+    'Snapshot chunks are assembled in arrival order, ignoring gaps.',
     multi('snapshot/snapshot-receiver', 'const known = stream.received - chunk.offset;', 'const known = 0;'),
   ),
 ];
@@ -474,7 +474,7 @@ const NODE_MUTANTS: readonly Mutant[] = [
   mutant(
     'compaction-overtakes-a-write',
     ['general'],
-    'A write that waited while its group was compacted takes the commit index back, and is refused.',
+    'A write that waited while its group was compacted lowers the commit index, and is rejected.',
     storage(
       'group-memory',
       'if (hardState === undefined || hardState.commit >= this.#startIndex) return hardState;',

@@ -147,7 +147,7 @@ export class Aftermath {
       if (all) sim.members.leaveJoint();
       const problem =
         sim.nowMs - stableSinceMs < stableMs
-          ? `leader: ${key || 'nobody'}`
+          ? `leader: ${key || 'none'}`
           : this.#problem(leader!.driver!.core!.commitIndex, all);
       if (problem === undefined) return;
       if (sim.nowMs > giveUpAtMs) {

@@ -235,9 +235,9 @@ export class Invariants {
    * @param withoutLease it relied on an expired lease
    */
   onRead(node: SimNode, floor: number, index: number, withoutLease: boolean): void {
-    if (withoutLease) fail('lease', 'answers a read by a lease that has ended', node);
+    if (withoutLease) fail('lease', 'serves a read under an expired lease', node);
     if (index < floor)
-      fail('stale-read', `answers from the state after ${index}, when ${floor} was committed before`, node);
+      fail('stale-read', `serves a read at index ${index}, although ${floor} was already committed`, node);
   }
 
   /** Checks a node after an event. */
@@ -307,7 +307,7 @@ export class Invariants {
     for (let index = Math.max(from + 1, log.baseIndex); index <= Math.min(to, this.committed); index++) {
       if (index > 0 && log.term(index) !== this.#committedTerms[index]) {
         const terms = `${log.term(index)} there, ${this.#committedTerms[index]} elsewhere`;
-        fail('committed-differs', `takes entry ${index} for committed, which has term ${terms}`, node);
+        fail('committed-differs', `treats entry ${index} as committed, which has term ${terms}`, node);
       }
     }
     if (to <= this.committed) return;

@@ -134,7 +134,7 @@ test('a log continues after a torn tail, whose remains never reappear', () => {
   }
 });
 
-test('entries replace what is there, a received snapshot replaces all', () => {
+test('entries overwrite a suffix of the log, and a received snapshot replaces all of it', () => {
   const bench = new Bench(1);
   bench.append({ entries: [1, 2, 3, 4].map((index) => entry(index)) });
   bench.append({ entries: [entry(3, 2)] });

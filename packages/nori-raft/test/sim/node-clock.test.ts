@@ -19,7 +19,7 @@ test('a clock runs at its rate, and changes it without a jump', () => {
   expect(clock.realMs(95)).toBeCloseTo(95 / 1.05);
 });
 
-test('in suspend monotonic time stands still, and the clock of leases does not', () => {
+test('a suspend stops the monotonic clock, but not the lease clock', () => {
   const clock = new NodeClock(1, 0, 5000);
   const lease = new SimLeaseClock(clock, 0);
   clock.suspend(1000);

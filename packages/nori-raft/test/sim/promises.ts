@@ -52,7 +52,7 @@ export class Promises {
       fail('stale-message', `has changed by a ${type} of term ${term}, being in ${core.term}`, node);
     }
     const isBehind = this.#before !== undefined && TOLD_IF_BEHIND.has(type);
-    if (isBehind && !core.hasReady()) fail('not-told', `does not tell ${from} that term ${term} is over`, node);
+    if (isBehind && !core.hasReady()) fail('not-told', `does not notify ${from} that term ${term} is stale`, node);
     if (type === 'append-response' || type === 'heartbeat-response') this.#checkProgress(node, driver, from);
     if (core.term !== term || core.leader !== from) return;
     if (type !== 'append' && type !== 'heartbeat' && type !== 'snapshot') return;
@@ -101,7 +101,7 @@ export class Promises {
     const index = driver.core!.status().durableIndex;
     const term = log.term(index);
     if (term !== undefined && !node.durable.holds(index, term)) {
-      fail('undurable', `takes ${term}/${index} for durable, which is not on its disk`, node);
+      fail('undurable', `treats ${term}/${index} as durable, but it is not on its disk`, node);
     }
   }
 
@@ -137,14 +137,14 @@ export class Promises {
     const { match, ackedRound } = progress;
     const key = from * TERMS_MAX + core.term;
     if (match > (this.#acked.get(key) ?? 0))
-      fail('match', `takes ${match} for acknowledged by ${from} in its term`, node);
+      fail('match', `treats ${match} as acknowledged by ${from} in its term`, node);
     if (ackedRound > (this.#answered.get(key) ?? 0)) {
-      fail('round', `takes round ${ackedRound} for answered by ${from} in its term`, node);
+      fail('round', `treats round ${ackedRound} as acknowledged by ${from} in its term`, node);
     }
     const { durable } = this.#nodes.get(from)!;
     const term = driver.log.term(match);
     if (durable.hardState.term > core.term || term === undefined || durable.holds(match, term)) return;
-    fail('match', `takes ${term}/${match} for acknowledged by ${from}, which does not have it on its disk`, node);
+    fail('match', `treats ${term}/${match} as acknowledged by ${from}, which does not have it on its disk`, node);
   }
 
   /** Checks that a quorum has confirmed the leader since the read started, in event `askedAt`. */
@@ -153,7 +153,11 @@ export class Promises {
       id === node.id || (this.#heardAt.get(id * TERMS_MAX + core.term) ?? 0) > askedAt;
     for (const half of halvesOf(core.config)) {
       if (half.filter(isLeaderFor).length * 2 > half.length) continue;
-      fail('unconfirmed-read', `answers a read by a round that no quorum of ${half.join(', ')} has taken since`, node);
+      fail(
+        'unconfirmed-read',
+        `serves a read with no confirmation by a quorum of ${half.join(', ')} since it began`,
+        node,
+      );
     }
   }
 }

@@ -206,7 +206,7 @@ export class Simulation {
     while (events.nextAtMs !== undefined && events.nextAtMs <= atMs) {
       const { atMs: nowMs, item } = events.pop()!;
       this.nowMs = nowMs;
-      if (++this.step > EVENTS_MAX) throw new SimViolation('endless', 'There is no end of events.', item.node);
+      if (++this.step > EVENTS_MAX) throw new SimViolation('endless', 'The run exceeded its event limit.', item.node);
       this.#handle(item);
     }
     this.nowMs = atMs;

@@ -17,12 +17,12 @@ import {
   tcpHandles,
 } from '../helpers/tcp-nodes.js';
 
-/** A listener was opened there and closed again. */
+/** An address on which a listener was opened and then closed. */
 const DEAD = `127.0.0.1:${await freePort()}`;
 
 const seed = seedFromEnv();
 
-/** A frame that says its number. */
+/** A frame that contains its own number. */
 function numbered(n: number, length = 4): Uint8Array {
   const frame = new Uint8Array(length);
   new DataView(frame.buffer).setUint32(0, n);
@@ -130,7 +130,7 @@ describe('frames', () => {
       await new Promise((resolve) => setImmediate(resolve));
     }
     expect(a.events.items.at(-1)).toMatchObject({ type: 'dropped', lane: 'bulk', reason: 'queue-full' });
-    // The other lane does not care.
+    // The other lane is unaffected.
     a.transport.send('b', 'control', numbered(1));
     await b.frames.find((item) => item.lane === 'control');
     b.transport.resumeReading('bulk');
@@ -192,7 +192,7 @@ describe('connections', () => {
     a.transport.setPeers(new Map([['b', nobody]]));
     await a.event('dial-failed', { lane: 'control' });
     await a.event('dial-failed', { lane: 'bulk' });
-    // Now a waits for a fortnight, unless b calls.
+    // Node a is now in a long backoff, which only a connection from b cuts short.
     const late = new TestNode('b', { listen: nobody });
     await b.transport.close();
     late.transport.setPeers(new Map([['a', a.address]]));
@@ -279,7 +279,7 @@ describe('connections', () => {
     const bare = await dialAs('b', a);
     await a.event('disconnected', { direction: 'in', reason: 'silent' });
     await bare.closed;
-    // It has shown that it was alive itself, by empty frames behind its answer.
+    // The node sent its own keepalives: empty frames after its handshake reply.
     expect(bare.bytes.subarray(-4)).toEqual(Buffer.alloc(4));
   });
 
@@ -297,10 +297,10 @@ describe('connections', () => {
   });
 });
 
-describe('a handshake is refused, and both sides know why,', () => {
+describe('a handshake is refused, and both sides report the reason,', () => {
   const nowhere = new Map([['a', DEAD]]);
 
-  /** Lets `a` dial `b`, whom it takes for the node `meant`. */
+  /** Makes `a` dial `b`, expecting the node `meant`. */
   async function refusal(a: TestNode, b: TestNode, meant = 'b') {
     await b.start();
     a.transport.setPeers(new Map([[meant, b.address]]));

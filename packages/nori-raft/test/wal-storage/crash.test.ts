@@ -22,10 +22,10 @@ import {
 
 const SEED = seedFromEnv();
 const RUNS = Number(process.env.NORI_CRASHES ?? 25);
-/** Distinct pairs of moment and surviving set that a run yields at least, on average. */
+/** The minimum average number of distinct (moment, surviving data) pairs per run. */
 const PAIRS_PER_RUN_MIN = 40;
 
-/** A disk as it was at one moment, and what had been promised by then. */
+/** A disk captured at one moment, with the operations acknowledged by then. */
 interface Moment {
   readonly fs: MemoryFileSystem;
   readonly what: string;
@@ -62,7 +62,7 @@ async function check(fs: MemoryFileSystem, models: readonly Model[], acknowledge
       if (rng.chance(0.5)) await storage.close();
       return model;
     }
-    problem = `acknowledged ${acknowledged}, told ${models.length - 1}; held against ${told}: ${found}`;
+    problem = `acknowledged ${acknowledged}, submitted ${models.length - 1}; compared with ${told}: ${found}`;
   }
   throw new Error(problem);
 }
@@ -71,7 +71,7 @@ async function verify({ fs, what, models, acknowledged }: Moment, rng: Rng): Pro
   try {
     const model = await check(fs, models, acknowledged, rng);
     if (rng.chance(0.7)) return;
-    // Whatever was found once is durable, and what is written then is, too.
+    // Recovered data must be durable, as must later writes.
     for (const found of [fs.kill(), fs.crash(rng)]) {
       const storage = await openStorage(found, options(rng));
       const writes = randomWrite(rng, model, { groupsMax: 2, bytesMax: 100 });
@@ -99,7 +99,7 @@ async function run(seed: number, totals: Totals): Promise<void> {
       if (!seen.has(pair)) moments.push({ fs: found, what, models: [...models], acknowledged });
       seen.add(pair);
     }
-    // Some operations take longer, so that what is written meanwhile waits.
+    // Some operations are slow, so that writes queue behind them.
     return crashes.chance(0.2) ? new Promise((resolve) => setImmediate(resolve)) : undefined;
   };
   const storage = await openStorage(fs, options(rng));

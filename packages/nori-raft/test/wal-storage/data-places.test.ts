@@ -14,7 +14,7 @@ test('each entry has its latest position, however far writes run ahead of evicti
     let next = 1;
     let last = 0;
     let position = 1000;
-    // Some runs fall far behind, so that passed places are cut off.
+    // Some runs fall far behind, so that evicted positions are trimmed.
     const passes = rng.chance(0.5) ? 0.5 : 0.1;
     for (let step = 0; step < 600; step++) {
       if (next <= last && rng.chance(passes)) {
@@ -25,7 +25,7 @@ test('each entry has its latest position, however far writes run ahead of evicti
         }
         continue;
       }
-      // Mostly behind the last entry; now and then in the place of some that have not been passed.
+      // Mostly append after the last entry; sometimes overwrite entries that are not evicted yet.
       const first = rng.chance(0.9) ? last + 1 : rng.range(next, last + 1);
       const count = rng.range(1, 4);
       places.add(first, position);

@@ -69,7 +69,7 @@ test('a thousand cold groups pin a bounded part of the log, and lose nothing', a
       expect(found.log(groupId).hardState).toEqual({ term: 1, vote: 2, commit: 3 });
     }
   }
-  // All that is written besides entries is a small part of it.
+  // The overhead is small compared with the entries.
   expect(fs.stats().bytesWritten).toBeLessThan(2 * 12 * 2 ** 20);
 }, 120_000);
 
@@ -78,7 +78,7 @@ test('what a checkpoint carries is kept after reopening, again and again', async
   let fs = new MemoryFileSystem();
   let storage = await manyGroups(fs);
   for (let round = 0; round < 3; round++) {
-    // By now the segments are gone in which the cold entries were written first.
+    // The segments that first held the cold entries have been deleted by now.
     await heat(storage, rng, 4 * 2 ** 20);
     fs = fs.kill();
     storage = await openStorage(fs, { segmentBytesMax: SEGMENT_BYTES });
@@ -153,7 +153,7 @@ test('a write fails, and with it the log, when old entries that it should carry 
   expect(storage.stats().entriesCarried).toBe(0);
 });
 
-test('old entries that no file can be opened for are carried by a later checkpoint', async () => {
+test('old entries whose file cannot be opened are carried by a later checkpoint', async () => {
   const fs = new MemoryFileSystem();
   const storage = await openStorage(fs, { pinnedBytesMax: 8192 });
   for (const groupId of [0, 1]) await storage.createGroup({ groupId, replicaId: 1, bootstrap: true });

@@ -160,7 +160,7 @@ async function runOutOfSpace(seed: number): Promise<void> {
       const on = rng.pick(['write', 'write', 'create'] as const);
       fs.inject({ on, code: 'IO_NO_SPACE', after: rng.int(4), times: rng.range(1, 3), writtenFraction: rng.next() });
     }
-    // What is told without waiting: it fails from some point on.
+    // Operations are submitted without waiting. From some point on, they all fail.
     const models: Model[] = [model];
     const done: Promise<unknown>[] = [];
     let isFailed = false;
@@ -215,7 +215,7 @@ async function runOutOfSpace(seed: number): Promise<void> {
   }
   await storage.close();
   storage = await openStorage(fs, options).catch((error: RaftError) => {
-    // What was injected and not hit.
+    // An injected fault that has not triggered yet may fail this open.
     if (error.code !== 'RAFT_NO_SPACE') throw error;
     return openStorage(fs.kill(), options);
   });
@@ -238,7 +238,7 @@ describe('a disk that fails', () => {
       expect(storage.stats().failed).toBe(true);
       expect(storage.stalledMs()).toBe(0);
       await storage.close();
-      // Some of what failed may be there, from the first on.
+      // A prefix of the failed writes may have been stored.
       const last = (await openStorage(fs.kill())).log(0).lastIndex();
       expect(last === 1 || last === 2 || last === 4).toBe(true);
     }
@@ -339,7 +339,7 @@ describe('files', () => {
       code: 'RAFT_CORRUPT_STATE',
       message: expect.stringMatching(/position \d+: entries 2 to \d+ of group 0 are missing/),
     });
-    // In the middle, or at the end with what vouches for it.
+    // A segment that is missing from the middle is detected too.
     await before.unlink(files[1]!);
     await expect(openStorage(before)).rejects.toMatchObject({ code: 'RAFT_CORRUPT_STATE' });
   });

@@ -27,7 +27,7 @@ import {
 const FOLDER = new URL('./golden/v1/', import.meta.url);
 const OPTIONS = { nodeId: 'node-ä', clusterId: 'c', segmentBytesMax: 4096, pinnedBytesMax: 4096 };
 
-/** Everything that the format has. */
+/** Covers every feature of the format. */
 async function write(fs: MemoryFileSystem): Promise<Model> {
   const rng = new Rng(1);
   const storage = await openStorage(fs, { ...OPTIONS, random: () => rng.next(), clock: new VirtualClock() });

@@ -71,7 +71,7 @@ async function run(seed: number): Promise<void> {
       for (const [groupId, group] of model) {
         const stored = storage.storedGroups.find((found) => found.groupId === groupId);
         expect(stored).toEqual({ groupId, replicaId: group.replicaId, removed: group.removed });
-        // It may have forgotten that it was compacted; the state machine has not.
+        // The log may have lost its compaction index, but the state machine still knows it.
         storage.compact(groupId, group.start.index);
       }
     } else {

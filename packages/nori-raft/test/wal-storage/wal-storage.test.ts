@@ -288,7 +288,7 @@ describe('a log', () => {
     await storage.close();
     storage = await openStorage(fs, { clusterId: 'c1' });
     expect([storage.incarnation, storage.clusterId]).toEqual([incarnation, 'c1']);
-    // It is kept, and need not be said again.
+    // It is stored, so later opens need not pass it.
     storage = await openStorage(fs.crash({ next: () => 0 }));
     expect(storage.clusterId).toBe('c1');
     const wrong = { code: 'RAFT_WRONG_NODE' };
@@ -315,7 +315,7 @@ describe('a log', () => {
     await (await openStorage(fs)).close();
     const mutations = fs.stats().mutations;
     await expect(openStorage(fs, { nodeId: 'n2' })).rejects.toMatchObject({ code: 'RAFT_WRONG_NODE' });
-    // The lock was taken and given back.
+    // The lock was acquired and released.
     expect(fs.stats().mutations - mutations).toBe(2);
     await (await openStorage(fs)).close();
   });
@@ -371,7 +371,7 @@ describe('a log', () => {
       writeOf(1, { entries: entriesOf(2, 9, 1, 20_000) }),
     ]);
     const log = (await openStorage(fs.kill())).log(0);
-    // A group's entries of one write may share memory, and with nothing else.
+    // Only a group's entries from one write may share a buffer.
     for (const { data } of log.entries(2, 5, 1000)!) expect(data.buffer.byteLength).toBe(300);
   });
 
@@ -400,7 +400,7 @@ test('a write queued during a compaction is accepted, and compacted entries stay
   await storage.createGroup({ groupId: 0, replicaId: 1, bootstrap: true });
   await storage.write([writeOf(0, { entries: entriesOf(2, 10, 1) })]);
   storage.compact(0, 9);
-  // Made when only 8 was known to be committed.
+  // This write was built when only 8 was known to be committed.
   await storage.write([writeOf(0, { hardState: { term: 1, vote: 0, commit: 8 }, entries: entriesOf(11, 11, 1) })]);
   expect(storage.log(0).hardState.commit).toBe(9);
   await expect(storage.write([writeOf(0, { hardState: { term: 1, vote: 2, commit: 12 } })])).rejects.toMatchObject({

@@ -70,10 +70,10 @@ test('retried increments count once, despite node failures and lost responses', 
   for (const { number } of c.nodes) await counting.create(number);
   const results: number[] = [];
   const { clock } = c;
-  /** The request was applied, and its client does not know. */
+  /** The request was applied, but its client got no response. */
   let lostAnswers = 0;
 
-  /** Undefined: not answered. */
+  /** Undefined if there was no response. */
   async function attempt(request: OutcomeRequest): Promise<Outcome<number> | undefined> {
     const data = request.attempt(clock.now(), clock.monotonic());
     try {
@@ -139,7 +139,7 @@ test('a replica restored from a snapshot has the earlier outcomes', async () => 
   for (const { number } of c.nodes) await counting.create(number);
   await c.until(() => c.leader(0) !== undefined);
   await c.node(3).kill();
-  // A closed node may still say that it leads.
+  // A closed node may still report that it leads.
   const leader = () => [c.node(1), c.node(2)].find(({ multi }) => multi.group(0)?.role === 'leader');
   await c.until(() => leader() !== undefined);
   const session = new OutcomeSession(new Uint8Array(16).fill(1));
@@ -153,7 +153,7 @@ test('a replica restored from a snapshot has the earlier outcomes', async () => 
   await c.run(3000);
   await counting.reopen(3);
   await c.until(() => counting.machines[3]!.installs === 1);
-  // A transfer is given up when the other one is still catching up.
+  // A transfer is aborted if its target is still catching up.
   await c.run(3000);
   leader()!.group(0).transferLeader(3);
   await c.until(() => c.leader(0) === c.node(3));

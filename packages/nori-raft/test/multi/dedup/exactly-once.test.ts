@@ -42,7 +42,7 @@ class DedupReplica {
   }
 }
 
-/** The bytes of a snapshot, cut anew. */
+/** The bytes of a snapshot, split into different chunks. */
 async function* recut(source: SnapshotSource, rng: Rng): AsyncGenerator<Uint8Array> {
   const bytes = await bytesOf(source, 0);
   const size = rng.pick([1, 3, 50, 10_000]);
@@ -59,7 +59,7 @@ async function bytesOf(source: SnapshotSource, offset: number): Promise<Uint8Arr
   return Uint8Array.from(bytes);
 }
 
-/** Has the history applied by a replica that is restarted, and replaced by way of snapshots, now and then. */
+/** Applies the history on a replica that is occasionally restarted or restored from a snapshot. */
 async function applyRestlessly(
   { entries }: History,
   rng: Rng,
@@ -76,7 +76,7 @@ async function applyRestlessly(
     if (rng.chance(0.05)) {
       replica = new DedupReplica(replica.tally.stored, isLate);
       const { index } = replica.machine.mark;
-      // The log is applied again from the durable mark on, and gives the same outcomes again.
+      // Replaying the log from the durable mark gives the same outcomes.
       while (at > 0 && entries[at - 1]!.index > index) at--;
     }
     if (rng.chance(0.05)) {
@@ -246,7 +246,8 @@ describe('exactlyOnce', () => {
         failure = error;
       }
       if (cut) expect(failure).toBeInstanceOf(RaftError);
-      // A change that leaves a possible state is not seen; one of the length may be seen by the inner machine only.
+      // Corruption that leaves a valid state goes undetected. A changed length may be detected only by the inner
+      // machine.
       else if (failure !== undefined && !(failure instanceof RaftError)) expect(failure).toBeInstanceOf(SyntaxError);
       expect(receiver.machine.mark.index).toBe(FIRST_MARK.index);
       expect(receiver.machine.table.clientCount).toBe(0);

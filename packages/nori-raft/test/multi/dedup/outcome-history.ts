@@ -17,7 +17,7 @@ export const START_MS = 1_700_000_000_000;
 export const CONFIG = { voters: [1], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
 export const FIRST_MARK: Mark = { term: 1, index: 1, config: CONFIG };
 
-/** What a disk keeps of a {@link Tally}. */
+/** The durable state of a {@link Tally}. */
 export interface StoredTally {
   readonly mark: Mark;
   readonly attachment: Uint8Array | undefined;
@@ -31,7 +31,7 @@ export class Tally implements StateMachine<string> {
   mark: Mark;
   applied_: string[];
   stored: StoredTally;
-  /** Whether results come later. */
+  /** Whether results are returned asynchronously. */
   readonly isLate: () => boolean;
 
   constructor(stored: StoredTally = FRESH, isLate = () => false) {
@@ -56,7 +56,7 @@ export class Tally implements StateMachine<string> {
     this.mark = mark;
   }
 
-  /** Makes what is there durable. */
+  /** Makes the current state durable. */
   store(): void {
     this.stored = { mark: this.mark, attachment: this.mark.attachment?.(), applied: [...this.applied_] };
   }
@@ -99,7 +99,7 @@ export const TEXT_RESULTS = {
   decodeResult: (bytes: Uint8Array) => new TextDecoder().decode(bytes),
 };
 
-/** A request as the log has it, readable. */
+/** A logged request in readable form. */
 export interface LoggedRequest {
   readonly version: RequestVersion;
   readonly client: string;
@@ -112,7 +112,7 @@ export interface LoggedRequest {
 
 export interface History {
   readonly entries: readonly Entry[];
-  /** Undefined: without identity. */
+  /** Undefined for a request without an identity. */
   readonly requests: readonly (LoggedRequest | undefined)[];
 }
 
@@ -122,7 +122,7 @@ interface Open {
   readonly payload: string;
 }
 
-/** Times on the way are below 25 s, leaders' clocks at most 15 s wrong: within the margin. */
+/** Transit times stay below 25 s and leaders' clock errors within 15 s, which is inside the margin. */
 const TRANSIT_MAX_MS = 25_000;
 const CLOCK_ERROR_MAX_MS = 15_000;
 
@@ -197,7 +197,7 @@ export function randomHistory(rng: Rng, steps: number, upgradedAt = rng.pick([0,
     } else if (action < 0.9) {
       log(encodeRequest(undefined, new TextEncoder().encode(`anonymous ${count++}`)), undefined);
     } else if (action < 0.92) clockErrorMs = rng.range(-CLOCK_ERROR_MAX_MS, CLOCK_ERROR_MAX_MS);
-    // Time passes: what is on the way then arrives in its order, not all at the end.
+    // Time passes, so that requests in flight arrive in order along the way, not all at the end.
     const untilMs = nowMs + (rng.chance(0.01) ? rng.int(1_800_000) : rng.chance(0.1) ? rng.int(20_000) : rng.int(300));
     while (nowMs < untilMs) {
       nowMs = Math.min(untilMs, Math.max(nowMs + 1, onTheWay[0]?.arrivesMs ?? untilMs));
@@ -229,11 +229,11 @@ export class NaiveOutcomes {
   #outcomes: Remembered[] = [];
   #timeMs = 0;
   #watermarkMs = 0;
-  /** Those that were forgotten last come first. */
+  /** Most recently evicted first. */
   #evicted: { readonly client: string; readonly greatest: number; readonly generation: number }[] = [];
   /** When each generation began; empty: no request had version 2. */
   readonly #generations: number[] = [];
-  /** All that was ever applied, by client and sequence: nothing twice. */
+  /** Every applied request, by client and sequence, to check that none is applied twice. */
   readonly everApplied = new Set<string>();
   applied: string[] = [];
 

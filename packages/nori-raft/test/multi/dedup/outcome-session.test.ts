@@ -35,7 +35,7 @@ describe('a session', () => {
         const request = client.request(PAYLOAD);
         open.set(request.sequence, request);
       } else if (open.size > 0) {
-        // The oldest ones mostly, or the ring would be full.
+        // Mostly resolve the oldest requests, or the ring would fill up.
         const sequence = rng.chance(0.6) ? Math.min(...open.keys()) : rng.pick([...open.keys()]);
         open.get(sequence)!.resolve();
         open.get(sequence)!.resolve();

@@ -120,7 +120,7 @@ describe('the outcomes of a group', () => {
     const big = new Uint8Array(OUTCOME_LIMITS.resultBytesMax);
     const next = new Map<number, number>();
     for (let i = 0; i < 150_000; i++) {
-      // A few that never raise their floor, and no end of others.
+      // A few clients that never raise their floor, and an endless stream of others.
       const number = rng.chance(0.8) ? rng.int(3) : i;
       const sequence = (next.get(number) ?? 0) + (rng.chance(0.01) ? rng.int(2 ** 30) : 1);
       if (number < 3) next.set(number, sequence);
@@ -173,7 +173,7 @@ describe('a delayed first attempt', () => {
 describe('encoded outcomes', () => {
   function example(version: RequestVersion = 2): Uint8Array {
     const rng = new Rng(seed);
-    // So few that some are forgotten.
+    // A limit low enough that some clients are evicted.
     const driver = new Driver(version, { ...OUTCOME_LIMITS, clientsMax: 4 });
     for (let i = 0; i < 60; i++) {
       const sequence = rng.range(1, 30);

@@ -3,7 +3,7 @@ import { CatchUpLimiter } from '../../../src/multi/flow-control/catch-up-limiter
 
 const MIB = 1024 * 1024;
 
-/** Reads a mebibyte whenever it may, and says how many it got. */
+/** Reads a mebibyte whenever the limiter allows it, and returns the number of reads. */
 const readAll = (old: CatchUpLimiter, nowMs: number): number => {
   let count = 0;
   for (; old.mayRead(nowMs); count++) old.read(MIB);
@@ -21,6 +21,6 @@ test('catch-up reads come in small bursts at a high average rate', () => {
     count += now;
   }
   expect(count).toBeGreaterThan(190);
-  // A long pause is not made up for.
+  // A long pause earns no extra credit.
   expect(readAll(old, 60_000)).toBe(2);
 });

@@ -5,7 +5,7 @@ import { bytes, MultiCluster, outcomeOf } from '../cluster.js';
 
 const KIB = 'x'.repeat(1000);
 
-/** Keeps machines from applying until the function that is returned is called. */
+/** Blocks the state machines' applies until the returned function is called. */
 function holdMachines(c: MultiCluster, numbers: readonly number[], groupId = 0): () => void {
   let release!: () => void;
   const gate = new Promise<void>((resolve) => (release = resolve));
@@ -43,10 +43,10 @@ test('queued proposals are bounded in bytes over all groups', async () => {
   await c.run(100);
   const codes = outcomes.map(({ code }) => code);
   expect(codes).toEqual([...new Array(5).fill(undefined), ...new Array(25).fill('RAFT_BUSY')]);
-  // What was refused did not happen.
+  // Rejected proposals were not applied.
   expect([0, 1, 2].map((g) => c.node(1).machine(g).list.length)).toEqual([2, 2, 1]);
   expect(c.node(1).multi.stats().proposalBytes).toBe(0);
-  // One that is larger than all the room is taken when nothing else waits.
+  // A proposal larger than the whole limit is accepted when the queue is empty.
   expect(
     (
       await c.settled(
@@ -156,7 +156,7 @@ test('at the deadline, an appended proposal is unknown and a read times out', as
     'RAFT_OUTCOME_UNKNOWN',
     'RAFT_TIMEOUT',
   ]);
-  // It happens all the same.
+  // The proposal is applied anyway.
   for (const peer of ['n2', 'n3']) c.network.reconnect('n1', peer);
   await c.run(1000);
   expect(c.node(2).machine(0).list).toEqual(['a']);

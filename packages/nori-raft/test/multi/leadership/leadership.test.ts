@@ -25,7 +25,7 @@ test('leaderships return to a restarted node at a limited rate', async () => {
     await c.run(50);
     const back = c.node(1).multi.stats().leading;
     const seconds = (c.clock.monotonic() - startMs) / 1000;
-    // Two nodes move theirs back, each with a second's worth saved up.
+    // Two nodes transfer leaderships back, each with one second of saved-up rate limit.
     expect(back).toBeLessThanOrEqual(2 * 4 * (seconds + 1));
     seen.push(back);
     expect(seconds).toBeLessThan(10);
@@ -33,7 +33,7 @@ test('leaderships return to a restarted node at a limited rate', async () => {
   expect(seen.length).toBeGreaterThan(20);
   await c.run(500);
   expect(leading(c)).toEqual([20, 20, 20]);
-  // It stays so: nothing is moved to and fro.
+  // The placement is stable: no leadership moves back and forth.
   const terms = ids.map((g) => c.node(1).multi.group(g)!.term);
   await c.run(5000);
   expect(ids.map((g) => c.node(1).multi.group(g)!.term)).toEqual(terms);
@@ -77,11 +77,11 @@ test('when a node dies, the elections of its groups are spread over an election 
     }
     expect(c.clock.monotonic() - killedMs).toBeLessThan(4000);
   }
-  // No quarter of a second has seen more than half of them.
+  // No 250 ms window holds more than half of the elections.
   for (const atMs of ledAtMs) {
     expect(ledAtMs.filter((other) => other >= atMs && other < atMs + 250).length).toBeLessThanOrEqual(10);
   }
-  // And both of the others took some.
+  // Both remaining nodes won some groups.
   expect(Math.min(c.node(2).multi.stats().leading, c.node(3).multi.stats().leading)).toBeGreaterThan(20);
   await c.close();
 });

@@ -2,7 +2,7 @@ import { Rng, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { LeaseClock } from '../../../src/multi/lease/lease-clock.js';
 
-/** Clocks that are moved by hand. */
+/** Manually advanced clocks. */
 class HandClock {
   wallMs = 1_700_000_000_000;
   monotonicMs = 12_345.678;
@@ -43,7 +43,7 @@ test('the lease clock keeps advancing after the wall clock is set forward and ba
   const startMs = clock.lease.leaseNowMs();
   clock.advance(1000);
   expect(clock.lease.leaseNowMs() - startMs).toBeCloseTo(1000);
-  // The machine sleeps.
+  // The machine is suspended.
   clock.advance(0, 500);
   expect(clock.lease.leaseLatestMs() - startMs).toBeGreaterThanOrEqual(1500);
 });

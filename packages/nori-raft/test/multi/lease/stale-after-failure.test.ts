@@ -15,7 +15,7 @@ test('a failed replica does not report the staleness of a later group', async ()
   for (const { number } of c.nodes) await c.settled(c.node(number).create(1, { preferredLeader: 1 }));
   await c.run(5000);
   expect(node.machine(0).list).toEqual([]);
-  // What was acknowledged five seconds ago is not there.
+  // The replica lacks a write that was acknowledged five seconds ago.
   expect(node.group(0).stalenessMs).toBeGreaterThan(5000);
   await c.close();
 });

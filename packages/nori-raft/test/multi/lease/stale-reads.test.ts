@@ -42,7 +42,7 @@ test('ReadIndex reads cost one round per group and cycle, and one frame per peer
   await c.run(2);
   expect(reads.every(({ value }) => value !== undefined)).toBe(true);
   expect(rounds()).toEqual(before.rounds.map((n) => n + 1));
-  // Another one to each is an answer to what it may have asked meanwhile.
+  // A second frame per peer may carry responses to that peer's own messages.
   expect(node.multi.stats().framesSent - before.frames).toBeLessThanOrEqual(4);
   await c.close();
 });
@@ -111,7 +111,7 @@ test('a follower tracks its staleness from heartbeats, also while quiesced', asy
   const staleness = () => c.nodes.map((node) => node.group(0).stalenessMs);
   for (let i = 0; i < 100; i++) {
     await c.run(50);
-    // What it heard last was sent after it had answered the heartbeat before, or any other frame.
+    // A follower's latest heartbeat was sent after it responded to the previous heartbeat, or to any other frame.
     for (const ms of staleness().slice(1)) expect(ms).toBeLessThan(320);
     expect(staleness()[0]).toBe(0);
   }
@@ -120,7 +120,7 @@ test('a follower tracks its staleness from heartbeats, also while quiesced', asy
   await c.run(700);
   expect(staleness()[0]).toBe(0);
   for (const ms of staleness().slice(1)) expect(ms).toBeGreaterThan(690);
-  // Its lease has ended: perhaps others lead.
+  // Its lease has expired, so another replica may lead.
   await c.run(800);
   expect(staleness()[0]).toBeGreaterThan(500);
   expect(staleness()[0]).toBeLessThan(1650);
@@ -184,15 +184,15 @@ test('a high-latency follower tracks its staleness under steady writes', async (
     await c.run(2);
     expect(c.node(3).group(0).stalenessMs).toBeLessThan(620);
   }
-  // It does not ask all the time.
+  // The number of heartbeat rounds stays bounded.
   expect(leader.status().heartbeatRounds - rounds).toBeLessThan(35);
   await c.close();
 });
 
 interface Run {
-  /** Reads by lease that were answered. */
+  /** Lease reads that were served. */
   readonly answered: number;
-  /** Those of them that missed something that was acknowledged. */
+  /** Served reads that missed an acknowledged write. */
   readonly stale: number;
   /** Positive results of `leases()`, evaluated one sample later, and how many of them were wrong. */
   readonly leased: number;
@@ -204,7 +204,7 @@ interface Run {
   readonly staler: number;
 }
 
-/** Lets time pass over nodes whose clocks differ by `drift`, of which the nodes believe `maxClockDrift`. */
+/** Runs nodes whose clocks differ by `drift`, while they assume at most `maxClockDrift`. */
 async function runRestless(seed: number, drift: number, maxClockDrift: number): Promise<Run> {
   const rng = new Rng(seed);
   const c = await MultiCluster.start({ groups: 0, preferred: false, seed, maxClockDrift, timeoutMs: 3000 });
@@ -231,7 +231,7 @@ async function runRestless(seed: number, drift: number, maxClockDrift: number): 
   const earlier = new Map<number, { readonly hadLease: (groupId: number) => boolean; readonly acknowledged: number }>();
   let fresh = 0;
   let staler = 0;
-  /** When it was that so many were acknowledged, at the index of the number. */
+  /** Element n is the time at which n writes had been acknowledged. */
   const acknowledgedAtMs: number[] = [];
   const leaders = new Set<number>();
 
@@ -250,12 +250,12 @@ async function runRestless(seed: number, drift: number, maxClockDrift: number): 
         );
     }
   };
-  /** As code would that runs on each node right now, whether the process was stopped until now or not. */
+  /** Sample each node as code running on it would now, even if its process has just resumed. */
   const look = () => {
     for (const node of c.nodes) {
       const { stalenessMs, role } = node.group(0);
       if (role === 'follower' && stalenessMs <= 1000) fresh++;
-      // The first that is not there; by a clock that may be slow.
+      // The first missing write. The staleness was measured on a clock that may be slow.
       const missingAtMs = acknowledgedAtMs[node.machine(0).list.length + 1] ?? Infinity;
       if (missingAtMs < c.clock.monotonic() - stalenessMs / slow) staler++;
       const before = earlier.get(node.number);
@@ -288,7 +288,7 @@ async function runRestless(seed: number, drift: number, maxClockDrift: number): 
     const action = rng.int(5);
     if (action === 0) machine.setWall(rng.range(-5000, 5000));
     else if (action === 1) {
-      // Forward and back: as much as before, but it was an hour ahead for a moment.
+      // Step the clock forward by an hour for a moment, then back.
       machine.setWall(3_600_000);
       await c.run(1);
       look();

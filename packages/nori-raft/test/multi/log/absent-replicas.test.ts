@@ -9,7 +9,7 @@ let cluster: MultiCluster;
 
 afterEach(() => cluster.close());
 
-/** Writes 60 KB a second to each group for so long, and has every node flush all the time. */
+/** Writes 60 KB per second to each group for the given time, while every node keeps flushing. */
 const load = async (seconds: number): Promise<void> => {
   for (let i = 0; i < seconds * 4; i++) {
     for (const groupId of GROUPS) {
@@ -49,7 +49,7 @@ describe('logs are kept for five minutes', () => {
     await cluster.node(3).kill();
     await load(15);
     expect(logBytes(1)).toBeGreaterThan(bytesBefore + 15 * 150 * KIB);
-    // None of it would be read again after a restart, nor makes it worth while to write tables.
+    // The retained entries are not needed for recovery, so they are no reason to flush tables.
     expect(cluster.node(1).log.stats().neededBytes).toBeLessThan(250 * KIB);
     await start(3);
     expect(await snapshotsOf(3)).toBe(0);

@@ -123,11 +123,11 @@ test('a failed sync stops the node: it sends nothing, rejects pending requests a
   await c.until(() => leaderAmong([c.node(2), c.node(3)]) !== undefined, 6000);
   await c.run(1000);
   expect(failing.multi.stats().framesSent).toBe(silent);
-  // Nothing is taken any more, of any kind.
+  // Requests of every kind are now rejected.
   const refused = { code: 'RAFT_STORAGE_FAILED' };
   await expect(c.settled(failing.create(5))).rejects.toMatchObject(refused);
   await expect(c.settled(failing.multi.removeGroup(0))).rejects.toMatchObject(refused);
-  // What it had sent is committed by the others, or not: they agree.
+  // The other replicas agree on whether the entries that it had sent are committed.
   const next = outcomeOf(
     leaderAmong([c.node(2), c.node(3)])!
       .group(0)
@@ -157,7 +157,7 @@ test('on a full disk, leaderships move and writes are rejected until there is sp
   await expect(led[0]!.propose(bytes('refused'))).rejects.toMatchObject({ code: 'RAFT_NO_SPACE' });
   await c.until(() => GROUPS.every((g) => leaderAmong(others(c, full), g) !== undefined), 6000);
   expect(full.multi.stats().leading).toBe(0);
-  // Elsewhere everything goes on, reads too.
+  // The other nodes keep serving writes and reads.
   const writes = GROUPS.map((g) => outcomeOf(leaderAmong(others(c, full), g)!.group(g).propose(bytes('b'))));
   await c.run(200);
   expect(writes.map(({ code }) => code)).toEqual(new Array(9).fill(undefined));
@@ -186,8 +186,7 @@ test('on a full disk, leaderships move and writes are rejected until there is sp
 });
 
 test('on a full disk a leader goes silent, even if no transfer succeeded', async () => {
-  // The attempt is over after an election timeout, and the others do not stand for election before they have missed
-  // one.
+  // The transfer is aborted after an election timeout, and the others campaign only after a silent election timeout.
   for (const cutMs of [950, 1000, 1050, 1100, 1150, 1200, 1250, 1300]) {
     const c = await MultiCluster.start({ groups: 3, preferred: false });
     await c.until(() => [0, 1, 2].every((g) => c.leader(g) !== undefined));
@@ -315,7 +314,7 @@ test('a replica whose log is an older copy fails when its leader relies on the l
   await c.close();
 });
 
-/** A cluster of three in which one follower lacks the last entry, and is not reached. */
+/** A cluster of three in which one follower lacks the last entry and is unreachable. */
 const oneBehind = async () => {
   const c = await MultiCluster.start({ preferred: false });
   await c.until(() => c.leader(0) !== undefined);

@@ -14,7 +14,7 @@ test('a former leader quiesces after its lost proposals have timed out', async (
   const lost = Array.from({ length: 10 }, (_, i) => outcomeOf(old.group(0).propose(bytes(`${i}`))));
   await c.until(() => others.some((node) => node.group(0).role === 'leader'));
   for (const { id } of others) c.network.reconnect(old.id, id);
-  // They are given up after ten seconds.
+  // The proposals time out after ten seconds.
   await c.run(15_000);
   expect(lost.every(({ settled }) => settled)).toBe(true);
   const step = vi.spyOn(RaftCore.prototype, 'step');

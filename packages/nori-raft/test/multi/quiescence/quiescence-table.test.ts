@@ -8,7 +8,7 @@ import type { FollowerRest } from '../../../src/types.js';
 const GROUP = 7;
 
 const NO_LEASE = { leaseExpiresAtMs: 0, leaseMs: 0 };
-/** A lease lasts so long from the beginning of a round. */
+/** The lease duration, from the start of a round. */
 const LEASE_MS = 900;
 
 /**
@@ -44,7 +44,7 @@ function quiesced(voters: readonly number[] = [1, 2, 3, 4, 5]) {
     };
     expect(table.take(`n${from}`, m, 0, 0, true, undefined)).toBe(true);
   };
-  /** When the round began that a majority has answered. */
+  /** The start time of the round that a majority has acknowledged. */
   const since = () => {
     const expiresAtMs = table.leaseExpiresAtMs(slot);
     return expiresAtMs === 1 ? undefined : expiresAtMs - LEASE_MS;
@@ -101,7 +101,7 @@ const idsOf = (followers: readonly FollowerRest[], which: 'recentActive' | 'wasA
 test('a synchronous transport does not overwrite the heartbeat being sent', () => {
   const told: [string, HeartbeatNumbers][] = [];
   let table: QuiescenceTable;
-  // As the real one does when a frame is full: it sends, which may bring a heartbeat, before it takes the numbers.
+  // Like the real outbox with a full frame, it sends before it copies the numbers. Sending may deliver a heartbeat.
   const addHeartbeat = (to: string, heartbeat: HeartbeatNumbers) => {
     if (!heartbeat.isResponse) table.take('n9', { ...heard, context: heartbeat.to }, 3, 0, true, undefined);
     told.push([to, { ...heartbeat }]);

@@ -57,7 +57,7 @@ test('heartbeats of all quiesced groups share one frame per peer and interval, a
   const before = c.node(1).multi.stats();
   await c.run(15_000);
   const after = c.node(1).multi.stats();
-  // A hundred intervals: to two peers, and two answers.
+  // A hundred intervals, each with heartbeats to two peers and two responses.
   expect(after.framesSent - before.framesSent).toBeLessThanOrEqual(410);
   expect(after.framesSent - before.framesSent).toBeGreaterThanOrEqual(390);
   await c.close();
@@ -174,7 +174,7 @@ test("a quiesced group's lease is known without waking it, and never exceeds the
   let looks = 0;
   let equal = 0;
   for (let step = 0; step < 60; step++) {
-    // Followers that are cut off for a while answer some rounds and not others.
+    // Briefly partitioned followers acknowledge only some rounds.
     const [a, b] = [`n${1 + rng.int(3)}`, `n${1 + rng.int(3)}`];
     if (a !== b && rng.int(2) === 0) {
       c.network.disconnect(a, b);

@@ -1,4 +1,4 @@
-// Proposals whose leader is replaced, and comes back.
+// Proposals whose leader is deposed and re-elected.
 import { expect, test } from 'vitest';
 import type { RaftEvent } from '../../../src/index.js';
 import type { Applied } from '../../../src/multi/raft-group.js';
@@ -27,7 +27,7 @@ test('a re-elected leader with a shorter log resolves new proposals and rejects 
   const queue = new ProposalQueue<string>(() => {});
   const old = append(queue, 2, 10, 5);
   queue.applied(2, 10, 'a');
-  // Another leader put an entry of its own at 11, and lost its office again: 12 is where this one goes on.
+  // Another leader wrote its own entry at 11 and was deposed, so this leader continues at 12.
   const [fresh] = append(queue, 4, 13, 1);
   queue.applied(4, 13, 'b');
   expect(queue.pending).toBe(1);
@@ -63,7 +63,7 @@ test('an overwritten proposal is reported lost as soon as its replacement is app
   );
   expect(lost.settled).toBe(false);
   for (const other of c.nodes) if (other !== old) c.network.reconnect(old.id, other.id);
-  // Nobody proposes anything else.
+  // There are no further proposals.
   await c.run(3000);
   expect(lost.code).toBe('RAFT_PROPOSAL_LOST');
   await c.close();
@@ -104,7 +104,7 @@ test('a locally overwritten proposal is not reported lost until its replacement 
   connect([old, friend]);
   const proposals = ['a', 'b', 'c'].map((text) => outcomeOf(old.group(0).propose(bytes(text), { timeoutMs: 60_000 })));
   await c.run(100);
-  // The next leader's first entry takes the place of the first proposal at the old one, and comes no further.
+  // The next leader's first entry overwrites the first proposal on the old leader, and reaches no other replica.
   const next = await elect(others, [old]);
   await c.until(() => old.group(0).status().lastIndex === next.group(0).status().lastIndex);
   expect(await elect([old, ...others.filter((node) => node !== next)], [])).toBe(old);
@@ -165,7 +165,7 @@ test("an aborted proposal's buffer can be reused while the entry is still being 
     release = resolve;
   });
   fs.onOperation = ({ kind }) => (kind === 'write' ? held : undefined);
-  // From 64 KiB on, the log writes data from where it is.
+  // From 64 KiB on, the log writes data without copying it.
   const buffer = new Uint8Array(100_000).fill(97);
   const late = outcomeOf(node.group(0).propose(buffer, { timeoutMs: 100 }));
   await c.run(300);

@@ -3,7 +3,7 @@ import type { Entry } from 'nori-raft';
 import { expect, test } from 'vitest';
 import { bytes, type ListMachine, MultiCluster, outcomeOf } from '../cluster.js';
 
-/** Each application takes 10 ms. */
+/** Each apply takes 10 ms. */
 function slowDown(c: MultiCluster, machine: ListMachine): void {
   const apply = machine.apply.bind(machine);
   machine.apply = async (entries: readonly Entry[]) => {

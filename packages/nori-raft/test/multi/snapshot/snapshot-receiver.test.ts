@@ -1,4 +1,4 @@
-// Chunks of a snapshot that are lost, come again, or overlap: what is staged is what was sent.
+// Lost, duplicate and overlapping snapshot chunks: the staged bytes must equal the sent ones.
 import { expect, test } from 'vitest';
 import type { GroupDriver } from '../../../src/multi/group-driver.js';
 import type { ResolvedMultiOptions } from '../../../src/multi/multi-options.js';
@@ -15,7 +15,7 @@ function chunkOf(offset: number, length: number): SnapshotChunk {
   return { groupId: 1, from: 1, to: 2, term: 2, snapshot, streamId: 7, offset, last, bytes };
 }
 
-/** What a state machine stages of these chunks. */
+/** Returns the bytes that a state machine stages from these chunks. */
 async function stagedOf(chunks: readonly SnapshotChunk[]): Promise<number[]> {
   const staged: number[] = [];
   const transport = { send: () => true };
@@ -52,7 +52,7 @@ test('a sender that ignores acknowledgements cannot exhaust memory', () => {
   const answers: Uint8Array[] = [];
   const transport = { send: (_node: string, _lane: string, frame: Uint8Array) => answers.push(frame) > 0 };
   const options = { transport, snapshotsMax: 1, electionTimeoutMs: 1000, onEvent: () => {} };
-  // Takes nothing.
+  // The state machine consumes nothing.
   const machine = { stage: () => new Promise(() => {}) };
   const group = { replicaId: 2, appliedIndex: 1, machine };
   const receiver = new SnapshotReceiver(

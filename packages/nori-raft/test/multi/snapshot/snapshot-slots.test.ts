@@ -5,7 +5,7 @@ import { type SlotWaiter, type SnapshotSlot, SnapshotSlots } from '../../../src/
 const MIB = 1024 * 1024;
 const nobody: SlotWaiter = { retrySnapshots: () => {} };
 
-/** Takes all the room there is for a receiver. */
+/** Takes all slots available for a receiver. */
 const fill = (room: SnapshotSlots, node: string): SnapshotSlot[] => {
   const places: SnapshotSlot[] = [];
   for (let place = room.take(node, nobody); place !== undefined; place = room.take(node, nobody)) places.push(place);
@@ -58,7 +58,7 @@ test('a receiver that refuses is retried with one snapshot, and each success all
 
 test('a waiter is notified even if the backoff timer fires early', () => {
   const clock = new VirtualClock();
-  // As Node's timers are, which count whole milliseconds.
+  // Node's timers can fire early like this, because they count whole milliseconds.
   const early = {
     now: () => clock.now(),
     monotonic: () => clock.monotonic(),
@@ -94,7 +94,7 @@ test("after a refusal, a receiver's limit is the number it has in flight", () =>
 test('a failing receiver is retried with exponential backoff until a snapshot arrives', () => {
   const clock = new VirtualClock();
   const room = new SnapshotSlots({ clock, snapshotsMax: 8 });
-  /** How long there is no room after a failure. */
+  /** The backoff after a failure. */
   const pauseMs = (): number => {
     room.take('n4', nobody)!.release('failed');
     let ms = 0;

@@ -3,7 +3,7 @@ import type { Mark, StagedSnapshot } from 'nori-raft';
 import { expect, test } from 'vitest';
 import { bytes, ListMachine, MultiCluster, type TestNode } from '../cluster.js';
 
-/** A cluster whose node 3 has to be sent a snapshot; it is opened, and has no replica yet. */
+/** A cluster whose node 3 needs a snapshot. That node is open, but has no replica yet. */
 async function withOneFarBehind(): Promise<MultiCluster> {
   const c = await MultiCluster.start({ snapshotChunkBytes: 3000 });
   await c.run(500);

@@ -13,7 +13,7 @@ interface Chunk {
   readonly last: boolean;
 }
 
-/** Notes the chunks that pass. */
+/** Records the chunks that are sent. */
 function watching(c: MultiCluster, transport: PeerTransport, chunks: Chunk[]): PeerTransport {
   return {
     nodeId: transport.nodeId,
@@ -56,7 +56,7 @@ async function backAfterLong(options: {
   readonly snapshotChunkBytes?: number;
   readonly snapshotBytesPerSecond?: number;
   readonly snapshotsMax?: number;
-  /** Bytes that node 1's state machines give at once. */
+  /** The size of the chunks that node 1's state machines produce. */
   readonly sourceBytes?: number;
 }) {
   const { groups, entries, sourceBytes = 1000, ...multi } = options;
@@ -103,7 +103,7 @@ test('a snapshot resumes at its offset after a broken connection', async () => {
   await c.run(1000);
   expect(new Set(chunks.map(({ streamId }) => streamId)).size).toBe(1);
   const again = chunks.filter(({ offset }, i) => chunks.slice(0, i).some((earlier) => earlier.offset === offset));
-  // What was on its way, at most a window, each time.
+  // Each break resends only the bytes in flight, at most one window.
   expect(again.length).toBeGreaterThan(0);
   expect(again.length).toBeLessThan(80);
   expect(chunks.filter(({ offset }) => offset === 0)).toHaveLength(1);
@@ -145,7 +145,7 @@ test('snapshots are sent at a bounded rate, while entries of other groups pass',
   let total = 0;
   for (const { atMs, bytes: size } of chunks) {
     total += size;
-    // A second's worth may have been saved up.
+    // The rate limiter may start with one second of credit.
     expect(total).toBeLessThanOrEqual(rate * (1 + (atMs - firstMs) / 1000) + 8000);
   }
   expect(total).toBeGreaterThan(2 * 190_000);
@@ -185,7 +185,7 @@ test('followers that need a snapshot at the same time each get one with its own 
   const leader = c.leader(0)!;
   const away = c.nodes.filter((node) => node !== leader).slice(0, 2);
   const all = c.nodes;
-  // Entries are applied some time after they were handed out.
+  // Entries are applied some time after their Ready.
   for (const node of all) node.machine(0).gate = Promise.resolve();
   let proposed = 0;
   const propose = (times: number) => {
@@ -197,7 +197,7 @@ test('followers that need a snapshot at the same time each get one with its own 
       propose(5);
       await c.run(20);
     }
-    // Long enough for the leader not to wait for them any more.
+    // Long enough for the leader to stop waiting for them.
     await c.run(1500);
     for (const node of all) if (!away.includes(node)) node.machine(0).flush();
     await c.run(700);

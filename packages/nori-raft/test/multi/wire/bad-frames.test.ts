@@ -7,7 +7,7 @@ import { encodeSnapshotAck, encodeSnapshotChunk, FrameEncoder } from '../../../s
 import type { SnapshotChunk } from '../../../src/multi/wire/frame-format.js';
 import { bytes, MultiCluster, outcomeOf, type TestNode } from '../cluster.js';
 
-/** Lets the test send what it wants to node 1, as if it came from `from`. */
+/** Lets the test send arbitrary frames to node 1 as node `from`. */
 async function withBackDoor() {
   const c = await MultiCluster.start({ groups: 2 });
   let receiver!: PeerReceiver;
@@ -28,7 +28,7 @@ async function withBackDoor() {
   return { c, node: c.node(1), send: (from: string, frame: Uint8Array) => receiver.onFrame(from, 'control', frame) };
 }
 
-/** Everything about the groups of a node that a message could change. */
+/** All of a node's group state that a message could change. */
 function stateOf(node: TestNode) {
   return [0, 1].map((g) => {
     const { term, vote, commit, leader, role, lastIndex, config } = node.group(g).status();
@@ -122,7 +122,7 @@ test('unsolicited snapshot chunks and acknowledgements change nothing', async ()
   const head = { from: 2, to: 1, term: 1, snapshot: { term: 1, index: 1000, config }, streamId: 5, last: true };
   const chunk = (fields: Partial<SnapshotChunk>) =>
     encodeSnapshotChunk({ groupId: 0, ...head, offset: 0, bytes: bytes('[]'), ...fields });
-  // Into the middle, to another replica, to another group, of what is applied already.
+  // Chunks that start mid-stream, address another replica or group, or hold state that is already applied.
   send('n2', chunk({ offset: 500 }));
   send('n2', chunk({ to: 9 }));
   send('n2', chunk({ groupId: 77 }));
@@ -133,7 +133,7 @@ test('unsolicited snapshot chunks and acknowledgements change nothing', async ()
   await c.run(200);
   expect(stateOf(node)).toEqual(before);
   expect(node.machine(0).installs).toBe(0);
-  // Whole, but of a term that is over: the core does not want it.
+  // A complete snapshot from an earlier term, which the core rejects.
   send('n2', chunk({}));
   await c.run(200);
   expect(stateOf(node)).toEqual(before);

@@ -43,7 +43,7 @@ function encode(items: readonly Item[]): Uint8Array {
   return frame;
 }
 
-/** Numbers of every length, at the edges of lengths above all. */
+/** Numbers of every encoded length, especially at the boundaries. */
 function number(rng: Rng): number {
   if (rng.chance(0.3)) return rng.int(4);
   const edge = 2 ** rng.int(54);
@@ -130,12 +130,15 @@ function anyFrame(rng: Rng): Item[] {
   return items;
 }
 
-/** Whether it uses no more than what stands in columns. */
+/** Whether a message uses only the fields that the columnar encoding has. */
 function isPlain({ index, logTerm, rejectHint, reject, entries, snapshot }: Message): boolean {
   return index === 0 && logTerm === 0 && rejectHint === 0 && !reject && entries.length === 0 && snapshot === undefined;
 }
 
-/** The order in which a frame has its messages: stable within current heartbeats, other ones, answers, others. */
+/**
+ * The order of messages in a frame: current heartbeats, other heartbeats, responses, the rest. Each class keeps its
+ * order.
+ */
 function inFrameOrder(items: readonly Item[]): Item[] {
   const section = (item: Item) => {
     if (!('message' in item)) return -1;
@@ -331,7 +334,7 @@ describe('malformed frames', () => {
     ['with more messages than bytes', messages([0, 0, 0xffff, 0], 0, 0)],
     ['with counts that overflow', messages([0xffffffff, 0xffffffff, 0xffffffff, 0])],
     ['with more data than bytes', messages([0, 0, 0, 5], 1)],
-    ['with data that nobody owns', messages([0, 0, 0, 2], 1, 1)],
+    ['with data that belongs to no entry', messages([0, 0, 0, 2], 1, 1)],
     ['with bytes left over', messages([0, 0, 0, 0], 1)],
     ['with a group below 0', messages([1, 0, 0, 0], 1, 0, 0, 0, 0, 0, 0)],
     ['with a group above 2^32', messages([1, 0, 0, 0], 0x80, 0x80, 0x80, 0x80, 0x20, 0, 0, 0, 0, 0, 0)],
@@ -345,15 +348,15 @@ describe('malformed frames', () => {
     ['with a heartbeat outside of the columns', one(3, 0, ...new Array(11).fill(0))],
     ['with more entries than bytes', one(1, 0, ...new Array(10).fill(0), 100, 0, 0)],
     ['with unknown flags of an entry', one(1, 0, ...new Array(10).fill(0), 1, 8, 0)],
-    ['with an index without need', one(1, 0, ...new Array(10).fill(0), 1, 2, 1, 0)],
-    ['with a term without need', one(1, 0, ...new Array(10).fill(0), 1, 4, 0, 0)],
+    ['with a redundant index', one(1, 0, ...new Array(10).fill(0), 1, 2, 1, 0)],
+    ['with a redundant term', one(1, 0, ...new Array(10).fill(0), 1, 4, 0, 0)],
     ['with an entry longer than the data', one(1, 0, ...new Array(10).fill(0), 1, 0, 5)],
     ['with voters that do not ascend', one(9, 2, ...new Array(11).fill(0), 1, 1, 0, 2, 1, 0, 0, 0, 0)],
     ['with unknown flags of a chunk', [1, 2, 2, ...new Array(20).fill(0)]],
     ['with a chunk that is cut', [1, 2, 0, 1, 1]],
     ['with status 0', [1, 3, 0, 1, 1, 1, 1, 1]],
     ['with status 5', [1, 3, 5, 1, 1, 1, 1, 1]],
-    ['with bytes behind an acknowledgement', [1, 3, 1, 1, 1, 1, 1, 1, 1]],
+    ['with bytes after an acknowledgement', [1, 3, 1, 1, 1, 1, 1, 1, 1]],
   ])('are refused: %s', (_name, bytes) => {
     expect(codeOf(() => decode(Uint8Array.from(bytes)))).toBe('RAFT_BAD_FRAME');
   });
@@ -385,7 +388,7 @@ describe('malformed frames', () => {
     expect(refused).toBeLessThan(rounds);
   });
 
-  /** A frame with a few bytes changed, cut, repeated or put in. */
+  /** A frame with a few bytes changed, removed, repeated or inserted. */
   function damaged(rng: Rng, frame: Uint8Array): Uint8Array {
     let bytes = Array.from(frame);
     for (let i = rng.int(3) + 1; i > 0; i--) {

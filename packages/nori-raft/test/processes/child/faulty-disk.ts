@@ -41,7 +41,7 @@ export class FaultyDisk {
   }
 
   #error(code: 'IO_FAILED' | 'IO_NO_SPACE', path: string): IoError {
-    return new IoError(code, `The disk is ${this.#mode}, as it was told to be.`, { path });
+    return new IoError(code, `Injected fault: the disk is ${this.#mode}.`, { path });
   }
 }
 

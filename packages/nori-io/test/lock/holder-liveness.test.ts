@@ -34,7 +34,7 @@ async function verdict(world: World): Promise<Liveness> {
     ...world.record,
   };
   const ask = <T>(what: string, answer: T | undefined): T => {
-    if (answer === undefined) throw new Error(`nobody should ask for ${what}`);
+    if (answer === undefined) throw new Error(`unexpected query for ${what}`);
     return answer;
   };
   const around: LivenessProbes = {

@@ -34,7 +34,7 @@ export const checkRecovered = (
   if (state === undefined) throw new Error(`operation ${recovered}, the last one recovered, splits a batch`);
   if (!wal) {
     const mark = Number(text(db.durableMarks().get(MARK_ID)) ?? 0);
-    if (mark !== recovered) throw new Error(`the mark tells of ${mark} operations; the tables have ${recovered}`);
+    if (mark !== recovered) throw new Error(`the mark records ${mark} operations; the tables have ${recovered}`);
   }
   const store = storeIn(db, keyspace);
   const expected = state.list({}, nowMs);

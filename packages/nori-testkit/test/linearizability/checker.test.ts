@@ -45,7 +45,7 @@ const bad: Record<string, History> = {
   'a read that goes back': [put(1)(0, 0, 1), put(2)(0, 2, 9), get(2)(1, 3, 4), get(1)(2, 5, 6)],
   'a lost update': [increment(1, 1)(0, 0, 5), increment(1, 1)(1, 0, 5)],
   'a lost write': [put(1)(0, 0, 1), get(undefined)(0, 2, 3)],
-  'a value that nobody wrote': [put(1)(0, 0, 9), get(7)(1, 0, 9)],
+  'a value that was never written': [put(1)(0, 0, 9), get(7)(1, 0, 9)],
   'two writes that two readers see in different orders': [
     put(1)(0, 0, 9),
     put(2)(1, 0, 9),
@@ -62,7 +62,7 @@ const bad: Record<string, History> = {
   ],
   'a cas that took effect twice': [put(1)(0, 0, 1), cas(1, 2, true)(0, 2, 3), put(1)(0, 4, 5), get(2)(0, 6, 7)],
   'two successes of one cas': [put(1)(0, 0, 1), cas(1, 2, true)(1, 2, 9), cas(1, 3, true)(2, 2, 9)],
-  'a cas that fails although nobody interfered': [put(1)(0, 0, 1), cas(1, 2, false)(0, 2, 3)],
+  'a cas that fails without a conflicting write': [put(1)(0, 0, 1), cas(1, 2, false)(0, 2, 3)],
   'an unknown write that is seen and then not seen any more': [
     put(1)(0, 0, 1),
     put(2, UNKNOWN)(1, 2),
@@ -80,7 +80,7 @@ const bad: Record<string, History> = {
   'a read of a value before its write is called': [get(1)(0, 0, 1), put(1)(1, 2, 3)],
   'a read of an unknown value before its write is called': [get(1)(0, 0, 1), put(1, UNKNOWN)(1, 2)],
   'a failed write that is seen': [put(1)(0, 0, 1), put(2, FAILED)(1, 2, 3), get(2)(0, 4, 5)],
-  'a delete that says it found nothing': [put(1)(0, 0, 1), remove(false)(0, 2, 3)],
+  'a delete that misses an existing key': [put(1)(0, 0, 1), remove(false)(0, 2, 3)],
   'one bad key among good ones': [put(1, true, 'x')(0, 0, 1), get(1, 'x')(0, 2, 3), get(3, 'y')(0, 4, 5)],
 };
 

@@ -58,7 +58,7 @@ class StoppedLeader {
     while ((await this.#writer.put(this.#key, freshValue())) !== true) await pause(50);
   }
 
-  /** @param isCutOff also partition the leader, so that only its clock can tell it that the lease has expired */
+  /** @param isCutOff also partition the leader, so that only its clock reveals that the lease has expired */
   async round(isCutOff: boolean): Promise<void> {
     await this.#write();
     // Wait until n1, the preferred leader, leads again and holds a lease.

@@ -127,7 +127,7 @@ const check = async (client: NoriClient, histories: readonly KeyHistory[]): Prom
     const found = await client.get(`key ${key}`);
     const value = found === undefined ? 0 : Number.parseInt(text(found.value), 10);
     expect(value, `key ${key} went back`).toBeGreaterThanOrEqual(acknowledged);
-    expect(value, `key ${key} holds what nobody wrote`).toBeLessThanOrEqual(issued);
+    expect(value, `key ${key} holds a value that was never written`).toBeLessThanOrEqual(issued);
     histories[key]!.acknowledged = value;
   }
 };

@@ -140,7 +140,7 @@ export class Simulation {
     return caller;
   }
 
-  /** A key that nobody else writes, so no later write hides a lost or repeated one. It is checked at the end. */
+  /** A key with no other writer, so no later write hides a lost or repeated one. It is checked at the end. */
   freshKey(rng: Rng): string {
     const key = `{s${rng.int(SHARDS)}} fresh ${this.#freshKeys.length}`;
     this.#freshKeys.push(key);

@@ -42,7 +42,7 @@ test.each([
   ['others reach it', named('10.0.0.1'), '10.0.0.1:7449', JOIN],
   ['it listens on all addresses', named('0.0.0.0'), '10.0.0.1:7449', JOIN],
   [
-    'others are told of other addresses',
+    'it advertises other addresses',
     { 'peer-advertise': 'nat:1', 'rpc-advertise': 'nat:2', 'gossip-addr': '10.0.0.1:7449' },
     '10.0.0.1:7449',
     JOIN,

@@ -50,7 +50,7 @@ test('releases and then collects after an idle period, and again after the next 
 });
 
 test.each([
-  ['when the storage has let go', async () => {}],
+  ['after the storage has released its memory', async () => {}],
   ['also when that failed', () => Promise.reject(new Error('no space'))],
 ])('calls gc without arguments, for a full collection, %s', async (_, release) => {
   const told: unknown[][] = [];

@@ -23,7 +23,7 @@ export interface Row {
   readonly error: ErrorDetail | undefined;
 }
 
-/** Adds the rows of a frame to `rows`; `isRead` tells which rows have values. */
+/** Adds the rows of a frame to `rows`; `isRead` identifies which rows have values. */
 export const collectRows = (frame: ResultFrame, rows: Map<number, Row>, isRead: (id: number) => boolean): void => {
   let values = 0;
   let errors = 0;

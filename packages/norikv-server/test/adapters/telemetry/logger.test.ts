@@ -52,7 +52,7 @@ describe('the log', () => {
 });
 
 test.skipIf(process.platform === 'win32')(
-  'a log that nobody reads holds nobody up, and goes on when it is read again',
+  'a stalled log reader does not block the process, and logging resumes when it reads again',
   async () => {
     const reader = spawn('sh', ['-c', 'read go <&3; exec cat'], { stdio: ['pipe', 'pipe', 'ignore', 'pipe'] });
     try {

@@ -66,7 +66,7 @@ const run = async (seed: number): Promise<void> => {
     else {
       expect(found.index, `${key} went back`).toBeGreaterThanOrEqual(last);
       const matching = before.filter((one) => one.key === key && one.value === found.value);
-      expect(matching.length, `${key} holds what nobody wrote`).toBeGreaterThan(0);
+      expect(matching.length, `${key} holds a value that was never written`).toBeGreaterThan(0);
     }
   }
   for (const one of crashed.acknowledged) {

@@ -106,7 +106,7 @@ describe('the feature level', () => {
   });
 
   test.each(['1.0.0', '1.0.0-beta.1', '1.0.0+build.7', ''])(
-    'is told with the version %j, which stays what it was',
+    'is registered with the version %j, which round-trips unchanged',
     (version) => {
       const registered = registeredVersion(version, 12);
       expect([levelOf(registered), plainVersion(registered)]).toEqual([12, version]);

@@ -283,7 +283,7 @@ describe('electron-like', () => {
     expect(await node(dir, ['bundle/main.js'], data())).toBe(started(4));
   });
 
-  test('bundled and packed into an archive with the worker outside, runs; without the worker it is told at once what is missing', async () => {
+  test('runs bundled in an archive with an external worker, and reports a missing worker at once', async () => {
     mkdirSync(join(dir, 'app.asar'));
     mkdirSync(join(dir, 'app.asar.unpacked'));
     await rename(join(dir, 'bundle/main.js'), join(dir, 'app.asar/main.js'));

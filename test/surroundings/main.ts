@@ -1,4 +1,4 @@
-// A program of a TypeScript project that compiles to CommonJS: it opens a database whose directory it is told.
+// A TypeScript program that compiles to CommonJS. It opens a database in the given directory.
 import { Lsm, type LsmOptions } from 'nori-lsm';
 import { NoriLevel } from 'nori-lsm/abstract-level';
 import { NoriClient, type NoriClientOptions } from 'norikv-client';

@@ -124,8 +124,8 @@ export interface Departure {
   readonly removed: boolean;
 }
 
-/** The node as the transports see it. Transports only decode; the node validates the arguments. */
-export interface KvNode {
+/** Reads and writes. Transports only decode; the node validates the arguments. */
+export interface KvOperations {
   /**
    * Calls `value`, `absent` or `failed` on `sink`, synchronously where possible.
    * @param maxStalenessMs see {@link ReadFreshness}; default 0
@@ -144,6 +144,10 @@ export interface KvNode {
   write(request: WriteRequest): void;
   /** @throws NodeError */
   scan(query: ScanQuery): Promise<ScanPage>;
+}
+
+/** The node as the transports see it. */
+export interface KvNode extends KvOperations {
   status(): NodeStatus;
   cluster(): ClusterSnapshot;
   /** Calls `listener` after each change of the cluster view. Returns the function that unsubscribes. */

@@ -9,7 +9,7 @@ import { RequestMetrics } from '../adapters/telemetry/request-metrics.js';
 import { formatAddress, parseAddress } from '../config/address.js';
 import type { NodeConfig } from '../config/node-config.js';
 import type { SlowOperations } from '../core/monitoring/slow-operations.js';
-import type { KvNode } from '../ports/kv.js';
+import type { KvNode, KvOperations } from '../ports/kv.js';
 import type { Logger } from '../ports/logger.js';
 import type { ClusterWatch } from '../ports/monitoring.js';
 import type { Tracing } from '../ports/trace.js';
@@ -19,7 +19,7 @@ export interface ListenerDependencies {
   /** Serves callers that route requests to leaders themselves. */
   readonly node: KvNode;
   /** Serves all other callers, by forwarding. */
-  readonly forwarder: KvNode;
+  readonly forwarder: KvOperations;
   readonly clock: Clock;
   readonly meter: Meter;
   readonly registry: MetricRegistry;
@@ -48,6 +48,7 @@ export class Listeners {
     );
     const common = {
       node,
+      forwarder,
       clock,
       meter,
       logger,
@@ -58,9 +59,9 @@ export class Listeners {
       allowedOrigins: config.allowedOrigins ?? [],
     };
     this.#readiness = common.readiness;
-    this.#clientPort = new ClientPort({ ...common, forwarder, address: config.rpcAddr });
+    this.#clientPort = new ClientPort({ ...common, address: config.rpcAddr });
     const shown = { events, watch, dashboardFile, metricsPage: metricsPage(registry, config.metricNames) };
-    this.#httpPort = new HttpPort({ ...common, ...shown, node: forwarder, address: config.httpAddr });
+    this.#httpPort = new HttpPort({ ...common, ...shown, address: config.httpAddr });
   }
 
   /** @throws ListenError */

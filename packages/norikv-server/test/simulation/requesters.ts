@@ -7,7 +7,7 @@ import { NoriClient, type NoriClientOptions, NoriError } from '../../../norikv-c
 import { resolveOptions } from '../../../norikv-client/src/options.js';
 import type { NodeError } from '../../src/domain/node-error.js';
 import type {
-  KvNode,
+  KvOperations,
   ReadConsistency,
   ResultSink,
   ScanQuery,
@@ -173,7 +173,7 @@ const operationsOf = (request: Request): WriteOperation[] | undefined => {
   return request.kind === 'delete' ? [{ ...PUT, kind: 'delete', key: encoder.encode(request.key) }] : undefined;
 };
 
-const scan = async (node: KvNode, request: ScanRequest, deadlineMs: number): Promise<AttemptResult> => {
+const scan = async (node: KvOperations, request: ScanRequest, deadlineMs: number): Promise<AttemptResult> => {
   const { key, consistency, reverse, limit, token } = request;
   const query: ScanQuery = {
     ...{ prefix: encoder.encode(key), consistency, maxStalenessMs: 0, reverse, limit, token, deadlineMs },

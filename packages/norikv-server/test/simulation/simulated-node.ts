@@ -13,7 +13,7 @@ import { formatAddress } from '../../src/config/address.js';
 import type { NodeConfig } from '../../src/config/node-config.js';
 import type { NodeError } from '../../src/domain/node-error.js';
 import { type RunningNode, startNodeOn } from '../../src/node.js';
-import type { Departure, KvNode, ResultSink } from '../../src/ports/kv.js';
+import type { Departure, KvNode, KvOperations, ResultSink } from '../../src/ports/kv.js';
 import { type Logger, silentLogger } from '../../src/ports/logger.js';
 import type { NodeHost } from '../../src/wiring/node-host.js';
 import { type GossipEndpoints, startGossip } from './gossip.js';
@@ -98,7 +98,7 @@ interface NodeProcess {
   port: ClientPort | undefined;
   /** The entry points without and with request forwarding. */
   node: KvNode | undefined;
-  forwarder: KvNode | undefined;
+  forwarder: KvOperations | undefined;
   running: RunningNode | undefined;
   registry?: MetricRegistry;
   transport?: TcpTransport;
@@ -137,7 +137,7 @@ export class SimulatedNode {
   }
 
   /** The entry point that forwards requests to the leader. */
-  get forwarder(): KvNode | undefined {
+  get forwarder(): KvOperations | undefined {
     return this.#current?.forwarder;
   }
 

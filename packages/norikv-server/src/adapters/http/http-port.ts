@@ -3,7 +3,7 @@ import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { Meter } from 'nori-observe';
 import { NodeError } from '../../domain/node-error.js';
-import type { KvNode } from '../../ports/kv.js';
+import type { KvNode, KvOperations } from '../../ports/kv.js';
 import type { Logger } from '../../ports/logger.js';
 import type { ClusterWatch } from '../../ports/monitoring.js';
 import type { Tracing } from '../../ports/trace.js';
@@ -33,6 +33,8 @@ const traceparentOf = ({ headers }: IncomingMessage) => headers.traceparent as s
 
 export interface HttpPortOptions extends ListenerOptions {
   readonly node: KvNode;
+  /** The node with request forwarding. Default: `node`. */
+  readonly forwarder?: KvOperations;
   readonly meter: Meter;
   readonly metrics: RequestMetrics;
   readonly tracing?: Tracing | undefined;
@@ -120,7 +122,7 @@ export class HttpPort implements Transport {
       Array.from(this.#listener.sockets, (socket) => this.#held.holderOf(socket)),
     );
     this.#kv = new KvRoutes({
-      operations: new SingleOperations(node, clock, metrics, options.tracing),
+      operations: new SingleOperations(options.forwarder ?? node, clock, metrics, options.tracing),
       clock,
       held: this.#held,
       httpAddress: (nodeId) => node.cluster().nodes.find((other) => other.nodeId === nodeId)?.httpAddress,

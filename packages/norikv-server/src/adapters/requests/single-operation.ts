@@ -4,7 +4,7 @@ import { OPERATION_KIND } from 'norikv-protocol';
 import type { Version } from '../../domain/kv/version.js';
 import { NodeError } from '../../domain/node-error.js';
 import type {
-  KvNode,
+  KvOperations,
   ReadFreshness,
   ResultSink,
   ScanPage,
@@ -82,14 +82,14 @@ class PromiseSink implements ResultSink {
 
 /** Runs single operations on the node, with metrics and tracing. */
 export class SingleOperations {
-  readonly #node: KvNode;
+  readonly #node: KvOperations;
   readonly #clock: Clock;
   readonly #metrics: RequestMetrics;
   readonly #tracing: Tracing | undefined;
   readonly #traceparent: string | undefined;
 
   /** @param traceparent the caller's trace context */
-  constructor(node: KvNode, clock: Clock, metrics: RequestMetrics, tracing?: Tracing, traceparent?: string) {
+  constructor(node: KvOperations, clock: Clock, metrics: RequestMetrics, tracing?: Tracing, traceparent?: string) {
     this.#node = node;
     this.#clock = clock;
     this.#metrics = metrics;

@@ -5,7 +5,7 @@ import net from 'node:net';
 import type { Clock, TimerHandle } from 'nori-io';
 import type { Gauge, Meter } from 'nori-observe';
 import { NodeError } from '../../domain/node-error.js';
-import type { KvNode } from '../../ports/kv.js';
+import type { KvNode, KvOperations } from '../../ports/kv.js';
 import type { Logger } from '../../ports/logger.js';
 import type { Tracing } from '../../ports/trace.js';
 import type { ListenAddress, Transport } from '../../ports/transport.js';
@@ -26,7 +26,7 @@ import { UnaryStream } from './unary-stream.js';
 export interface ClientPortOptions extends ListenerOptions {
   readonly node: KvNode;
   /** The node with request forwarding, for callers that do not route to leaders. Default: `node`. */
-  readonly forwarder?: KvNode;
+  readonly forwarder?: KvOperations;
   readonly meter: Meter;
   readonly metrics: RequestMetrics;
   readonly tracing?: Tracing | undefined;
@@ -108,7 +108,7 @@ export class ClientPort implements Transport {
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #handler: RpcHandler;
-  readonly #forwarder: KvNode;
+  readonly #forwarder: KvOperations;
   readonly #methods: ReadonlyMap<string, UnaryMethod>;
   readonly #tcp: net.Server;
   readonly #http1: http.Server;
@@ -142,7 +142,8 @@ export class ClientPort implements Transport {
     this.#forwarder = options.forwarder ?? node;
     this.#methods = unaryMethods({ ...options, node: this.#forwarder });
     this.#handler = createRpcHandler({
-      node: this.#forwarder,
+      node,
+      forwarder: this.#forwarder,
       clock,
       metrics,
       tracing,

@@ -9,7 +9,7 @@ import {
 import { toHex } from '../../domain/codec/hex.js';
 import { NodeError } from '../../domain/node-error.js';
 import type {
-  KvNode,
+  KvOperations,
   ReadConsistency,
   ResultSink,
   WriteIdentity,
@@ -43,7 +43,7 @@ export interface RunnerOutput {
 
 /** What all runners share. */
 export interface RunnerContext {
-  readonly node: KvNode;
+  readonly node: KvOperations;
   readonly clock: Clock;
   readonly metrics: RequestMetrics;
   readonly logger: Logger;
@@ -118,7 +118,7 @@ class RunningWrite implements WriteRequest, Cancellable {
  * - After `close`, results are dropped, and writes that the node has not started are cancelled.
  */
 export class OperationRunner implements ResultSink {
-  readonly #node: KvNode;
+  readonly #node: KvOperations;
   readonly #clock: Clock;
   readonly #metrics: RequestMetrics;
   readonly #logger: Logger;

@@ -17,7 +17,7 @@ import { universalRequestFromNodeRequest } from '@connectrpc/connect-node';
 import type { Clock } from 'nori-io';
 import { Admin, Health, Kv, LIMITS, Meta, ServerReflection, ServerReflectionV1Alpha } from 'norikv-protocol';
 import { NodeError } from '../../domain/node-error.js';
-import type { KvNode } from '../../ports/kv.js';
+import type { KvNode, KvOperations } from '../../ports/kv.js';
 import type { Logger } from '../../ports/logger.js';
 import type { Tracing } from '../../ports/trace.js';
 import type { BufferBudget } from '../net/buffer-budget.js';
@@ -38,6 +38,8 @@ import { closeAfterResponse, ResponseWriter, sendTrailersOnly } from './send-res
 
 export interface RpcContext {
   readonly node: KvNode;
+  /** Serves the Kv service. */
+  readonly forwarder: KvOperations;
   readonly clock: Clock;
   readonly metrics: RequestMetrics;
   readonly tracing?: Tracing | undefined;
@@ -115,9 +117,9 @@ const errorInterceptor = (logger: Logger): Interceptor => {
 };
 
 const addServices = (router: ConnectRouter, context: RpcContext): void => {
-  const { node, clock, metrics, readiness, logger, drainSignal, tracing } = context;
+  const { node, forwarder, clock, metrics, readiness, logger, drainSignal, tracing } = context;
   const names = (services: readonly DescService[]) => services.map((service) => service.typeName);
-  router.service(Kv, kvService({ node, clock, metrics, logger, tracing }));
+  router.service(Kv, kvService({ node: forwarder, clock, metrics, logger, tracing }));
   router.service(Meta, metaService(node, drainSignal));
   router.service(Admin, adminService(node, readiness));
   router.service(Health, healthService(readiness, names(DEPENDENT), names(INDEPENDENT), drainSignal));

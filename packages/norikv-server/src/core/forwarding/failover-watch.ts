@@ -8,7 +8,7 @@ import type { GroupId } from '../../domain/cluster/groups.js';
 import type { LeaderHint } from '../../domain/node-error.js';
 import { decodeResults, encodeForwarded } from '../../domain/peer-calls/forwarded-operation.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
-import type { KvNode } from '../../ports/kv.js';
+import type { KvOperations } from '../../ports/kv.js';
 
 const PROBE_INTERVAL_MS = 100;
 /** A replica without a leader holds the probe until the election is over. */
@@ -46,12 +46,12 @@ const hinted = (leader: LeaderHint | undefined): ProbeResult | undefined =>
   leader?.term === undefined ? undefined : { leader, isCertain: false };
 
 export class FailoverWatch {
-  readonly #node: KvNode;
+  readonly #node: KvOperations;
   readonly #peers: GroupPeers;
   readonly #clock: Clock;
   readonly #routes = new Map<string, Route>();
 
-  constructor(node: KvNode, peers: GroupPeers, clock: Clock) {
+  constructor(node: KvOperations, peers: GroupPeers, clock: Clock) {
     this.#node = node;
     this.#peers = peers;
     this.#clock = clock;

@@ -6,7 +6,7 @@ import {
   type ForwardedOperation,
   type ForwardedResult,
 } from '../../domain/peer-calls/forwarded-operation.js';
-import type { KvNode, ResultSink, WriteRequest } from '../../ports/kv.js';
+import type { KvOperations, ResultSink, WriteRequest } from '../../ports/kv.js';
 import type { Trace, Tracing } from '../../ports/trace.js';
 import type { SlowOperations } from '../monitoring/slow-operations.js';
 
@@ -51,12 +51,12 @@ const keyOf = ({ operation }: ForwardedOperation): Uint8Array | undefined => {
 
 /** Executes requests that another node has forwarded. It never forwards them again, but responds `NOT_LEADER`. */
 export class ForwardedRequestHandler {
-  readonly #node: KvNode;
+  readonly #node: KvOperations;
   readonly #clock: Clock;
   readonly #tracing: Tracing | undefined;
   readonly #slow: SlowOperations | undefined;
 
-  constructor(node: KvNode, clock: Clock, tracing?: Tracing, slow?: SlowOperations) {
+  constructor(node: KvOperations, clock: Clock, tracing?: Tracing, slow?: SlowOperations) {
     this.#node = node;
     this.#clock = clock;
     this.#tracing = tracing;

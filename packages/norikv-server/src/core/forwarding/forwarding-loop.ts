@@ -13,7 +13,7 @@ import type { GroupId } from '../../domain/cluster/groups.js';
 import { asNodeError, type LeaderHint, NodeError } from '../../domain/node-error.js';
 import { decodeResults, type ForwardedResult } from '../../domain/peer-calls/forwarded-operation.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
-import type { KvNode } from '../../ports/kv.js';
+import type { KvOperations } from '../../ports/kv.js';
 import { FailoverWatch } from './failover-watch.js';
 import { ForwardingBudget, type Reservation } from './forwarding-budget.js';
 
@@ -69,7 +69,7 @@ export class ForwardingLoop {
   readonly #budget = new ForwardingBudget();
   readonly #failovers: FailoverWatch;
 
-  constructor(node: KvNode, peers: GroupPeers, clock: Clock, forwarded: Counter) {
+  constructor(node: KvOperations, peers: GroupPeers, clock: Clock, forwarded: Counter) {
     this.#peers = peers;
     this.#clock = clock;
     this.#forwarded = forwarded;

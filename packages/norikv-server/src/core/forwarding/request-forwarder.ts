@@ -5,10 +5,7 @@ import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { encodeForwarded, type ForwardedResult } from '../../domain/peer-calls/forwarded-operation.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
 import type {
-  ClusterSnapshot,
-  Departure,
-  KvNode,
-  NodeStatus,
+  KvOperations,
   ReadConsistency,
   ResultSink,
   ScanPage,
@@ -89,7 +86,7 @@ const inTrace = (trace: Trace | undefined) => trace && { traceparent: trace.trac
 const noop = (): undefined => {};
 
 /**
- * The {@link KvNode} for callers that do not route requests to leaders themselves.
+ * The {@link KvOperations} for callers that do not route requests to leaders themselves.
  *
  * 1. Try the request on this node. Any result goes straight to the caller, except "not the leader" and "no leader yet".
  * 2. Reserve room in the forwarding budget, or fail with `RESOURCE_EXHAUSTED`.
@@ -102,13 +99,13 @@ const noop = (): undefined => {};
  * - Every forwarded write carries an idempotency key, so it is applied at most once.
  * - After an attempt with an unknown outcome, no error reports the write as not applied ({@link WriteAttempts}).
  */
-export class RequestForwarder implements KvNode {
-  readonly #node: KvNode;
+export class RequestForwarder implements KvOperations {
+  readonly #node: KvOperations;
   readonly #clock: Clock;
   readonly #forwarded: Counter;
   #forwarding: Forwarding | undefined;
 
-  constructor(node: KvNode, clock: Clock, meter: Meter) {
+  constructor(node: KvOperations, clock: Clock, meter: Meter) {
     this.#node = node;
     this.#clock = clock;
     this.#forwarded = meter.counter(
@@ -268,25 +265,5 @@ export class RequestForwarder implements KvNode {
       },
       fail,
     };
-  }
-
-  status(): NodeStatus {
-    return this.#node.status();
-  }
-
-  cluster(): ClusterSnapshot {
-    return this.#node.cluster();
-  }
-
-  onClusterChange(listener: () => void): () => void {
-    return this.#node.onClusterChange(listener);
-  }
-
-  flush(): Promise<void> {
-    return this.#node.flush();
-  }
-
-  decommission(nodeId: string, isLeaving: boolean): Promise<Departure> {
-    return this.#node.decommission(nodeId, isLeaving);
   }
 }

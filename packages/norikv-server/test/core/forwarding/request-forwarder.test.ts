@@ -7,7 +7,7 @@ import { RequestForwarder } from '../../../src/core/forwarding/request-forwarder
 import { asGroupId } from '../../../src/domain/cluster/groups.js';
 import { NodeError } from '../../../src/domain/node-error.js';
 import type { GroupPeers } from '../../../src/ports/group-peers.js';
-import type { KvNode, ResultSink, WriteIdentity, WriteRequest } from '../../../src/ports/kv.js';
+import type { KvOperations, ResultSink, WriteIdentity, WriteRequest } from '../../../src/ports/kv.js';
 import { utf8 } from '../fixture.js';
 
 const notLeader = (id?: string, term?: number): NodeError =>
@@ -65,13 +65,15 @@ const makeSimulation = (
     hostsOf: () => Object.keys(others),
     forward: async (nodeId: string, request: Uint8Array) => {
       asked.push(nodeId);
-      const answer = await new ForwardedRequestHandler(others[nodeId] as unknown as KvNode, clock).handle(request);
+      const answer = await new ForwardedRequestHandler(others[nodeId] as unknown as KvOperations, clock).handle(
+        request,
+      );
       const error = lost.shift();
       if (error !== undefined) throw error;
       return answer;
     },
   } as unknown as GroupPeers;
-  const node = new RequestForwarder(own as unknown as KvNode, clock, noopMeter);
+  const node = new RequestForwarder(own as unknown as KvOperations, clock, noopMeter);
   const rng = new Rng(1);
   node.connect(peers, { groupOf: (key) => asGroupId(key[0]!), randomBytes: (length) => rng.bytes(length) });
   return { clock, node, asked };

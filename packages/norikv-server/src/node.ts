@@ -1,5 +1,6 @@
 // The composition root: starts and stops a node. wiring/store.ts assembles its store, and wiring/cluster.ts its gossip,
 // meta group and peer transport.
+
 import { randomBytes as systemRandomBytes } from 'node:crypto';
 import { type Clock, type FileSystem, nodeFileSystem, systemClock } from 'nori-io';
 import type { TaskExecutor } from 'nori-lsm';
@@ -33,6 +34,7 @@ import { StartupError } from './domain/startup-error.js';
 import type { ClusterSnapshot, NodeStatus } from './ports/kv.js';
 import type { Logger } from './ports/logger.js';
 import type { NodeReport } from './ports/monitoring.js';
+import { PEER_METHOD } from './ports/peer-calls.js';
 import { ClusterRuntime } from './wiring/cluster.js';
 import type { NodeHost } from './wiring/node-host.js';
 import { type OpenedStore, openStore } from './wiring/store.js';
@@ -245,10 +247,7 @@ class NodeLifecycle {
     this.#cluster = cluster;
     this.#undo.push(() => cluster.close());
     const time = this.#time;
-    cluster.serveClock(
-      async () => encodeClockReading(time.reading()),
-      () => time.onPeerConnected(),
-    );
+    cluster.serve(PEER_METHOD.readClock, async () => encodeClockReading(time.reading()));
     const opened = await this.#openStore(cluster);
     this.#opened = opened;
     this.#undo.push(() => opened.store.close({ flush: false }));
@@ -353,6 +352,7 @@ class NodeLifecycle {
       newClusterId: () => toHex(this.#randomBytes(16)),
       newStartId: () => toHex(this.#randomBytes(4)),
       signal,
+      onPeerConnected: () => this.#time.onPeerConnected(),
     });
   }
 
@@ -412,10 +412,10 @@ class NodeLifecycle {
     this.#router = router;
     const { peers } = cluster;
     const parts = new ScanPartServer({ router, store, peers, clock: this.#clock });
-    cluster.serveScans((body) => parts.handle(body));
+    cluster.serve(PEER_METHOD.scanPart, (body) => parts.handle(body));
     const forwarded = new ForwardedRequestHandler(this.#service, this.#clock, this.#telemetry.tracing, this.#slow);
-    cluster.serveForwarded((body) => forwarded.handle(body));
-    cluster.serveReports(async (body) => {
+    cluster.serve(PEER_METHOD.forward, (body) => forwarded.handle(body));
+    cluster.serve(PEER_METHOD.report, async (body) => {
       const { sinceMs } = JSON.parse(new TextDecoder().decode(body)) as { readonly sinceMs: number };
       return encodeReport(this.#report(sinceMs));
     });

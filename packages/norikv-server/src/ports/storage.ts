@@ -94,6 +94,24 @@ export interface StorageStats {
   readonly blockCacheBytes: number;
 }
 
+/** Operations on the data of a whole group. */
+export interface StorageSnapshots {
+  /**
+   * Captures a group as it is committed now. The bytes can be read later.
+   * @param inParts whether all nodes can read an export that is sent in parts
+   */
+  export(group: GroupId, inParts: boolean): GroupExport;
+  /** The approximate size of an export. */
+  bytesOf(group: GroupId): number;
+  /**
+   * Receives another node's {@link GroupExport} without changing the group.
+   * @throws if the chunks are truncated
+   */
+  receive(group: GroupId, chunks: AsyncIterable<Uint8Array>): Promise<ReceivedGroup>;
+  /** Deletes a group's keys and applied state, atomically and durably. */
+  drop(group: GroupId): Promise<void>;
+}
+
 /** The key-value storage of a node. */
 export interface Storage {
   /** The durable applied states, as found when the storage was opened. */
@@ -115,20 +133,7 @@ export interface Storage {
   /** Flushes fail for lack of space, although the memtable may still accept writes. */
   readonly isFull: boolean;
   cursor(reverse: boolean): StorageCursor;
-  /**
-   * Captures a group as it is committed now. The bytes can be read later.
-   * @param inParts whether all nodes can read an export that is sent in parts
-   */
-  exportGroup(group: GroupId, inParts: boolean): GroupExport;
-  /** The approximate size of an export. */
-  groupBytes(group: GroupId): number;
-  /**
-   * Receives another node's {@link GroupExport} without changing the group.
-   * @throws if the chunks are truncated
-   */
-  receiveGroup(group: GroupId, chunks: AsyncIterable<Uint8Array>): Promise<ReceivedGroup>;
-  /** Deletes a group's keys and applied state, atomically and durably. */
-  dropGroup(group: GroupId): Promise<void>;
+  readonly snapshots: StorageSnapshots;
   /** Makes everything committed durable, including the applied states. Resolves after `onDurable`. */
   flush(): Promise<void>;
   /** The tables in which at least one key has expired. Reads a few blocks of each, the first time only. */

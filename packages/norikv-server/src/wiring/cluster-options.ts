@@ -21,4 +21,6 @@ export interface ClusterOptions {
   readonly newClusterId: () => string;
   readonly newStartId: () => string;
   readonly signal: AbortSignal;
+  /** Called for each new control connection to a peer. */
+  readonly onPeerConnected: () => void;
 }

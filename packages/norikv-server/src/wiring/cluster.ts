@@ -28,7 +28,7 @@ import { StartupError } from '../domain/startup-error.js';
 import type { GroupPeers } from '../ports/group-peers.js';
 import type { ClusterSnapshot, Departure } from '../ports/kv.js';
 import type { Membership } from '../ports/membership.js';
-import { PEER_METHOD, type PeerCalls } from '../ports/peer-calls.js';
+import { PEER_METHOD, type PeerCalls, type PeerMethod } from '../ports/peer-calls.js';
 import type { ClusterOptions } from './cluster-options.js';
 import { advertisedAddresses, checkDescriptorSize, initialDescriptor, resolveWildcard } from './local-descriptor.js';
 import { makeTransport, validAddresses } from './peer-links.js';
@@ -39,6 +39,15 @@ const JOIN_TIMEOUT_MS = 5_000;
 const DECOMMISSION_TIMEOUT_MS = 5_000;
 /** Each distinct refusal is logged once. The set is bounded, because anyone who connects can claim any node id. */
 const LOGGED_REFUSALS_MAX = 1_000;
+/** Peer calls whose handlers are installed during startup. Until then they fail with `UNAVAILABLE`. */
+const INSTALLED_METHODS: ReadonlySet<number> = new Set([
+  PEER_METHOD.scanPart,
+  PEER_METHOD.forward,
+  PEER_METHOD.report,
+  PEER_METHOD.readClock,
+]);
+
+type CallHandler = (body: Uint8Array) => Promise<Uint8Array>;
 
 /**
  * Wires together everything that connects a node to its cluster: gossip, the meta group, the peer transport and the
@@ -67,11 +76,7 @@ export class ClusterRuntime {
   readonly #client: MetaClient;
   readonly #view: ClusterViewBuilder;
   readonly #loggedRefusals = new Set<string>();
-  #handleScan: (body: Uint8Array) => Promise<Uint8Array> = stillStarting;
-  #handleForwarded: (body: Uint8Array) => Promise<Uint8Array> = stillStarting;
-  #handleReport: (body: Uint8Array) => Promise<Uint8Array> = stillStarting;
-  #handleReadClock: () => Promise<Uint8Array> = stillStarting;
-  #onConnected: () => void = () => {};
+  readonly #handlers = new Map<number, CallHandler>();
   #onViewChange: () => void = () => {};
   #incarnation = '';
   #savingIgnored: Promise<void> = Promise.resolve();
@@ -227,25 +232,9 @@ export class ClusterRuntime {
     throw new NodeError('INVALID_ARGUMENT', result.why);
   }
 
-  /** Installs the handler of `scanPart` calls. */
-  serveScans(handler: (body: Uint8Array) => Promise<Uint8Array>): void {
-    this.#handleScan = handler;
-  }
-
-  /** Installs the handler of `forward` calls. */
-  serveForwarded(handler: (body: Uint8Array) => Promise<Uint8Array>): void {
-    this.#handleForwarded = handler;
-  }
-
-  /** Installs the handler of `report` calls. */
-  serveReports(handler: (body: Uint8Array) => Promise<Uint8Array>): void {
-    this.#handleReport = handler;
-  }
-
-  /** Installs the handler of `readClock` calls, and a callback for each new control connection. */
-  serveClock(read: () => Promise<Uint8Array>, onConnected: () => void): void {
-    this.#handleReadClock = read;
-    this.#onConnected = onConnected;
+  /** Installs the handler of one of {@link INSTALLED_METHODS}. */
+  serve(method: PeerMethod, handler: CallHandler): void {
+    this.#handlers.set(method, handler);
   }
 
   /** The ids of all members, this node included. Empty while the node does not know them yet. */
@@ -269,12 +258,10 @@ export class ClusterRuntime {
   }
 
   #handle(method: number, body: Uint8Array): Promise<Uint8Array> {
-    if (method === PEER_METHOD.scanPart) return this.#handleScan(body);
-    if (method === PEER_METHOD.readClock) return this.#handleReadClock();
-    if (method === PEER_METHOD.report) return this.#handleReport(body);
     if (method === PEER_METHOD.reportSlowNode)
       return this.#placementReconciler?.handleSlowNodeReport(body) ?? stillStarting();
-    return method === PEER_METHOD.forward ? this.#handleForwarded(body) : this.#client.handle(method, body);
+    if (!INSTALLED_METHODS.has(method)) return this.#client.handle(method, body);
+    return this.#handlers.get(method)?.(body) ?? stillStarting();
   }
 
   /** The cluster's side of `openStore`. */
@@ -354,20 +341,21 @@ export class ClusterRuntime {
 
   #startReconcilers(): void {
     const { clock, logger, config } = this.#options;
-    const state = () => this.#meta.state;
-    const connected = () => this.#transport?.reachable() ?? [];
-    this.#metaReconciler = new MetaReconciler({
+    const common = {
       clock,
       logger,
       directory: this.#directory,
-      connected,
+      connected: () => this.#transport?.reachable() ?? [],
       client: this.#client,
-      state,
+      state: () => this.#meta.state,
+      replaceAfterMs: config.replaceAfterMs,
+    };
+    this.#metaReconciler = new MetaReconciler({
+      ...common,
       control: () => this.#log?.control(META_GROUP),
       initialMembers: this.#bootstrap.initialMembers,
       groupCount: this.#options.dataDir.identity?.groups ?? SHARD_COUNT,
       incarnation: this.#incarnation,
-      replaceAfterMs: config.replaceAfterMs,
       mayRegister: () => !this.#isQuarantined(),
       onRegistered: () => this.#guard.confirm(),
       onRefused: (refusal) => this.#fail(asStartupError(refusal)),
@@ -375,16 +363,10 @@ export class ClusterRuntime {
     this.#metaReconciler.wake();
     if (this.#membership === undefined) return;
     this.#placementReconciler = new PlacementReconciler({
-      clock,
-      logger,
-      directory: this.#directory,
-      connected,
+      ...common,
       placement: this.#placement,
-      client: this.#client,
-      state,
       log: this.#log!,
       calls: this.#transport,
-      replaceAfterMs: config.replaceAfterMs,
     });
     this.#placementReconciler.wake();
   }
@@ -452,7 +434,7 @@ export class ClusterRuntime {
 
   #onPeerEvent(event: PeerEvent): void {
     const { logger } = this.#options;
-    if (event.type === 'connected' && event.lane === 'control') this.#onConnected();
+    if (event.type === 'connected' && event.lane === 'control') this.#options.onPeerConnected();
     this.#quarantine?.onPeerEvent(event);
     if (event.type !== 'refused') return;
     // Any process can dial this node, so only the verdict of a peer that this node dialled counts.

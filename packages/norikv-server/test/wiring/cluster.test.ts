@@ -42,6 +42,7 @@ const open = async (
     version: '1',
     newClusterId: () => CLUSTER_ID,
     newStartId: () => 'first',
+    onPeerConnected: () => {},
     signal: new AbortController().signal,
   });
 };

@@ -2,7 +2,7 @@ import { type Clock, type FileSystem, IoError } from 'nori-io';
 import { type IngestOptions, type Lsm, LsmError } from 'nori-lsm';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { NodeError } from '../../domain/node-error.js';
-import type { GroupExport, ReceivedGroup } from '../../ports/storage.js';
+import type { GroupExport, ReceivedGroup, StorageSnapshots } from '../../ports/storage.js';
 import { type Directories, IN_PARTS, SnapshotExport } from './snapshot-export.js';
 
 const TABLES_MAX = 1 << 20;
@@ -22,7 +22,7 @@ const SPARE_BYTES_MAX = 128 * 2 ** 20;
  * The group is unchanged until step 3, which is atomic. A crash earlier leaves only temporary files, and the next start
  * deletes them.
  */
-export class GroupSnapshots implements Directories {
+export class GroupSnapshots implements StorageSnapshots, Directories {
   readonly #lsm: Lsm;
   readonly #fs: FileSystem;
   readonly #clock: Clock;

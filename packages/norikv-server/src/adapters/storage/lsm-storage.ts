@@ -7,9 +7,7 @@ import { ByteWriter } from '../../domain/codec/byte-writer.js';
 import { NodeError } from '../../domain/node-error.js';
 import type {
   ExpiringTable,
-  GroupExport,
   HasReached,
-  ReceivedGroup,
   Storage,
   StorageCursor,
   StorageHooks,
@@ -49,7 +47,7 @@ export interface LsmStorageOptions {
  */
 export class LsmStorage implements Storage {
   readonly #lsm: Lsm;
-  readonly #snapshots: GroupSnapshots;
+  readonly snapshots: GroupSnapshots;
   readonly #memtableExpiries: MemtableExpiries;
   readonly #batch = new WriteBatch();
   /** Keys and values of the staged batch. */
@@ -59,7 +57,7 @@ export class LsmStorage implements Storage {
   private constructor(lsm: Lsm, snapshots: GroupSnapshots, memtableExpiries: MemtableExpiries) {
     this.#memtableExpiries = memtableExpiries;
     this.#lsm = lsm;
-    this.#snapshots = snapshots;
+    this.snapshots = snapshots;
   }
 
   /** Opens the storage. The caller holds the directory lock. */
@@ -173,22 +171,6 @@ export class LsmStorage implements Storage {
   cursor(reverse: boolean): StorageCursor {
     const options = { reverse, showExpired: true, unpositioned: true, stepsMax: CURSOR_STEPS_MAX };
     return new GroupCursor(this.#lsm.cursor(options), reverse);
-  }
-
-  exportGroup(group: GroupId, inParts: boolean): GroupExport {
-    return this.#snapshots.export(group, inParts);
-  }
-
-  groupBytes(group: GroupId): number {
-    return this.#snapshots.bytesOf(group);
-  }
-
-  receiveGroup(group: GroupId, chunks: AsyncIterable<Uint8Array>): Promise<ReceivedGroup> {
-    return this.#snapshots.receive(group, chunks);
-  }
-
-  dropGroup(group: GroupId): Promise<void> {
-    return this.#snapshots.drop(group);
   }
 
   flush(): Promise<void> {

@@ -25,7 +25,7 @@ export const takeSnapshot = (
   const head = new Uint8Array(LENGTH_BYTES + appliedState.length);
   new DataView(head.buffer).setUint32(0, appliedState.length);
   head.set(appliedState, LENGTH_BYTES);
-  const keys = storage.exportGroup(machine.group, inParts);
+  const keys = storage.snapshots.export(machine.group, inParts);
   return {
     term,
     index,
@@ -66,7 +66,7 @@ export const receiveSnapshot = async (
   await need(LENGTH_BYTES + length);
   const appliedState = head.slice(LENGTH_BYTES, LENGTH_BYTES + length);
   const rest = head.subarray(LENGTH_BYTES + length);
-  const received = await storage.receiveGroup(group, following(rest, iterator));
+  const received = await storage.snapshots.receive(group, following(rest, iterator));
   return { appliedState, received };
 };
 

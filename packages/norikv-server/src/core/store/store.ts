@@ -162,9 +162,7 @@ export class Store implements StoreStateMachine {
           'It is corrupt or was written by another version.';
         throw new NodeError('CORRUPTION', message, { cause });
       }
-      this.#groups[group] = machine;
-      this.#clocks.advanceTo(group, machine.timeMs);
-      this.#durability.restored(machine);
+      this.#restoreGroup(machine);
     }
   }
 
@@ -255,7 +253,7 @@ export class Store implements StoreStateMachine {
   }
 
   snapshotBytes(group: GroupId): number {
-    return this.#storage.groupBytes(group);
+    return this.#storage.snapshots.bytesOf(group);
   }
 
   async stage(group: GroupId, chunks: AsyncIterable<Uint8Array>): Promise<StagedGroup> {
@@ -285,7 +283,7 @@ export class Store implements StoreStateMachine {
     this.#dropping.add(group);
     try {
       // Keep the state machine until the keys are gone: a concurrent flush still stores its applied state.
-      await this.#storage.dropGroup(group);
+      await this.#storage.snapshots.drop(group);
       this.#groups[group] = undefined;
       this.#durability.forget(group);
     } finally {

@@ -108,10 +108,10 @@ export interface NodeStatus {
   readonly shardCount: number;
   /** Shards in the groups that `activeGroups` counts. A counted shard may itself hold no key. */
   readonly activeShards: number;
-  /** Data groups in the cluster; the meta group is not counted. Absent means 0. */
-  readonly groupCount?: number;
-  /** Data groups that have applied state on this node. Absent means 0. */
-  readonly activeGroups?: number;
+  /** Data groups in the cluster; the meta group is not counted. */
+  readonly groupCount: number;
+  /** Data groups that have applied state on this node. */
+  readonly activeGroups: number;
   readonly storage: StorageStats;
   readonly log: { readonly segments: number; readonly bytes: number };
 }

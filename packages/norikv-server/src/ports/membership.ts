@@ -27,7 +27,7 @@ export interface Membership {
   /** All other nodes, including those that are dead or have left but are still remembered. */
   peers(): readonly Peer[];
   /** Nodes of other clusters that were contacted directly, the latest one of each address. They are not members. */
-  foreigners?(): readonly Peer[];
+  foreigners(): readonly Peer[];
   /** Replaces this node's descriptor and gossips it. */
   announce(descriptor: Uint8Array): void;
   /**

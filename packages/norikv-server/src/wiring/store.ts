@@ -5,13 +5,10 @@ import type { Meter } from 'nori-observe';
 import type { PeerTransport } from 'nori-raft';
 import { WalStorage } from 'nori-raft/wal-storage';
 import { BallastedStorage } from '../adapters/raft/ballasted-storage.js';
-import { noPeers } from '../adapters/raft/no-peers.js';
 import { RaftLog } from '../adapters/raft/raft-log.js';
 import { Ballast } from '../adapters/storage/ballast.js';
 import { LsmStorage } from '../adapters/storage/lsm-storage.js';
-import { SingleNodePlacement } from '../core/placement/single-node-placement.js';
 import { LOG_BYTES_MAX, Store } from '../core/store/store.js';
-import { FEATURE_LEVEL } from '../domain/cluster/features.js';
 import { MULTI_SHARD_LIMITS, SINGLE_SHARD_LIMITS } from '../domain/dedup/dedup-limits.js';
 import type { ClusterTime } from '../ports/cluster-time.js';
 import type { Logger } from '../ports/logger.js';
@@ -44,8 +41,7 @@ export interface StoreSettings {
 export interface StoreEnvironment {
   readonly fs: FileSystem;
   readonly clock: Clock;
-  /** Default: the node's own clock. */
-  readonly time?: ClusterTime | undefined;
+  readonly time: ClusterTime;
   readonly meter: Meter;
   readonly logger: Logger;
   /** Source of randomness in [0, 1). */
@@ -54,7 +50,7 @@ export interface StoreEnvironment {
   readonly executor?: TaskExecutor | undefined;
 }
 
-/** The cluster's side of a store. Without it the store runs alone. */
+/** The cluster's side of a store. */
 export interface StoreCluster {
   /** @param log the id of the store's log */
   readonly transport: (log: string) => PeerTransport;
@@ -78,7 +74,7 @@ export interface OpenedStore {
 export const openStore = async (
   settings: StoreSettings,
   environment: StoreEnvironment,
-  cluster?: StoreCluster,
+  cluster: StoreCluster,
 ): Promise<OpenedStore> => {
   const { fs, clock, meter, logger, random, executor } = environment;
   const { nodeId, clusterId } = settings;
@@ -100,16 +96,16 @@ export const openStore = async (
   const log = new RaftLog({
     nodeId,
     storage,
-    transport: cluster?.transport(wal.incarnation) ?? noPeers(nodeId),
-    placement: cluster?.placement ?? new SingleNodePlacement(nodeId),
+    transport: cluster.transport(wal.incarnation),
+    placement: cluster.placement,
     clock,
     random,
     meter,
     logger,
     pacingFloorPercent: settings.pacingFloorPercent,
-    ...(cluster === undefined
-      ? {}
-      : { meta: cluster.meta, onLeadersChanged: cluster.onLeadersChanged, keepLogMs: cluster.keepLogMs }),
+    meta: cluster.meta,
+    onLeadersChanged: cluster.onLeadersChanged,
+    keepLogMs: cluster.keepLogMs,
   });
   try {
     const { store, report } = await Store.open({
@@ -118,7 +114,7 @@ export const openStore = async (
       time: environment.time,
       meter,
       logger,
-      level: cluster?.level ?? (() => FEATURE_LEVEL),
+      level: cluster.level,
       dedupLimits: settings.hasGroupPerShard ? SINGLE_SHARD_LIMITS : MULTI_SHARD_LIMITS,
       openStorage: (hooks) =>
         LsmStorage.open(

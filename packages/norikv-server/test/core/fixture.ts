@@ -8,7 +8,6 @@ import type { PeerTransport } from 'nori-raft';
 import { VirtualClock } from 'nori-testkit';
 import { loadKeyHasher } from 'norikv-protocol';
 import { noPeers } from '../../src/adapters/raft/no-peers.js';
-import { SingleNodePlacement } from '../../src/core/placement/single-node-placement.js';
 import { KvService } from '../../src/core/service/kv-service.js';
 import { Router } from '../../src/core/service/router.js';
 import type { Store } from '../../src/core/store/store.js';
@@ -26,6 +25,7 @@ import {
   type StoreEnvironment,
   type StoreSettings,
 } from '../../src/wiring/store.js';
+import { localTime } from './local-time.js';
 
 /** Time advances only when the test advances it. Event loop iterations are real, because the log needs them. */
 export class HeldClock extends VirtualClock {
@@ -64,35 +64,32 @@ export interface FixtureOptions extends Partial<StoreSettings> {
   readonly meter?: StoreEnvironment['meter'];
   /** The ID of this node's replica of a group. Default: 1 */
   readonly replicaIdOf?: (group: GroupId) => number;
-  /** The transport to other nodes. Only with `replicaIdOf`. */
+  /** The transport to other nodes. */
   readonly transport?: PeerTransport;
-  /** Further voters of each group, on unreachable nodes. Only with `replicaIdOf`. Default: none */
+  /** Further voters of each group, on unreachable nodes. Default: none */
   readonly absent?: readonly number[];
 }
 
 /** A cluster with one running node, whose replica IDs the test chooses. */
-const clusterOf = (
-  replicaIdOf: (group: GroupId) => number,
+export const clusterOf = (
+  replicaIdOf: (group: GroupId) => number = () => 1,
   transport = noPeers('n1'),
   absent: readonly number[] = [],
-): StoreCluster => {
-  const alone = new SingleNodePlacement('n1');
-  return {
-    transport: () => transport,
-    onLeadersChanged: () => {},
-    level: () => FEATURE_LEVEL,
-    placement: {
-      expectedLeader: () => undefined,
-      clientAddressOf: () => undefined,
-      replicaOf: (group) => {
-        const replicaId = replicaIdOf(group);
-        const peers = new Map([[replicaId, 'n1']]);
-        const voters = [replicaId, ...absent];
-        return { ...alone.replicaOf(group)!, replicaId, voters, preferredLeader: replicaId, peers };
-      },
+): StoreCluster => ({
+  transport: () => transport,
+  onLeadersChanged: () => {},
+  level: () => FEATURE_LEVEL,
+  placement: {
+    expectedLeader: () => undefined,
+    clientAddressOf: () => undefined,
+    replicaOf: (group) => {
+      const replicaId = replicaIdOf(group);
+      const peers = new Map([[replicaId, 'n1']]);
+      const voters = [replicaId, ...absent];
+      return { replicaId, voters, learners: [], peers, preferredLeader: replicaId, bootstrap: true };
     },
-  };
-};
+  },
+});
 
 export const openFixture = async (options: FixtureOptions = {}): Promise<Fixture> => {
   const { replicaIdOf, transport, absent, time, ...others } = options;
@@ -102,8 +99,16 @@ export const openFixture = async (options: FixtureOptions = {}): Promise<Fixture
   for (const dir of ['/data', '/']) await fs.syncDir(dir);
   const opened = await openStore(
     { ...SETTINGS, ...settings },
-    { fs, clock, time, meter, logger: silentLogger, random: Math.random, executor: inlineExecutor(fs) },
-    replicaIdOf && clusterOf(replicaIdOf, transport, absent),
+    {
+      fs,
+      clock,
+      time: time ?? localTime(clock),
+      meter,
+      logger: silentLogger,
+      random: Math.random,
+      executor: inlineExecutor(fs),
+    },
+    clusterOf(replicaIdOf, transport, absent),
   );
   return { ...opened, fs, node: await serviceOf(opened.store, clock) };
 };

@@ -1,4 +1,5 @@
 // Stores with real Raft logs and tables on simulated disks, connected in memory and run in virtual time.
+
 import { MemoryFileSystem } from 'nori-io/memory';
 import { inlineExecutor } from 'nori-lsm';
 import { noopMeter } from 'nori-observe';
@@ -10,6 +11,7 @@ import type { NodeError } from '../../src/domain/node-error.js';
 import { silentLogger } from '../../src/ports/logger.js';
 import type { Placement } from '../../src/ports/placement.js';
 import { type OpenedStore, openStore, type StoreSettings } from '../../src/wiring/store.js';
+import { localTime } from './local-time.js';
 
 export const MIB = 1024 * 1024;
 
@@ -64,7 +66,15 @@ export class StoreCluster {
     const random = (): number => 0.5;
     return openStore(
       settings,
-      { fs, clock: this.clock, meter: noopMeter, logger: silentLogger, random, executor: inlineExecutor(fs) },
+      {
+        fs,
+        clock: this.clock,
+        time: localTime(this.clock),
+        meter: noopMeter,
+        logger: silentLogger,
+        random,
+        executor: inlineExecutor(fs),
+      },
       {
         transport: () => this.#transport(nodeId),
         placement: this.#placement(nodeId),

@@ -137,6 +137,7 @@ export const startGossip = (
       descriptor = changed;
       broadcast();
     },
+    foreigners: () => [],
     join: async (seeds) => (await Promise.all(seeds.filter((seed) => seed !== address).map(exchange))).includes(true),
     resolve: async (seeds) => new Set(seeds),
     onChange: (listener) => {

@@ -41,8 +41,8 @@ export const healthReport = (node: KvNode, readiness: Readiness) => {
     clusterId: toHex(status.clusterId),
     shardCount: status.shardCount,
     activeShards: status.activeShards,
-    groupCount: status.groupCount ?? 0,
-    activeGroups: status.activeGroups ?? 0,
+    groupCount: status.groupCount,
+    activeGroups: status.activeGroups,
     storage: status.storage,
     log: status.log,
   };

@@ -57,7 +57,7 @@ export interface RaftLogDependencies {
   /** The state machine of the meta group. Default: the node has none. */
   readonly meta?: ReplicatedStateMachine | undefined;
   /** Called when this node learns that the leader of a group has changed. */
-  readonly onLeadersChanged?: () => void;
+  readonly onLeadersChanged: () => void;
 }
 
 /**
@@ -410,7 +410,7 @@ export class RaftLog implements ReplicatedLog {
     this.#led[group] = 0;
     this.#controls.delete(group);
     await this.#store.drop(group);
-    this.#deps.onLeadersChanged?.();
+    this.#deps.onLeadersChanged();
   }
 
   get refusal(): NodeError | undefined {
@@ -436,7 +436,7 @@ export class RaftLog implements ReplicatedLog {
         this.#wakeHeldWrites();
       }
       if (event.leader !== 0) this.#leaderWaiters.settle(group);
-      this.#deps.onLeadersChanged?.();
+      this.#deps.onLeadersChanged();
     } else if (event.type === 'raft.snapshot_installed') {
       (event.groupId === META_GROUP ? this.#metaSnapshots : this.#dataSnapshots).inc();
     } else if (event.type === 'raft.group_failed') {

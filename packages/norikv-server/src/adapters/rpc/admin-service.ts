@@ -17,8 +17,8 @@ export const adminService = (node: KvNode, readiness: Readiness): ServiceImpl<ty
       clusterId: status.clusterId,
       shardCount: status.shardCount,
       activeShards: status.activeShards,
-      groupCount: status.groupCount ?? 0,
-      activeGroups: status.activeGroups ?? 0,
+      groupCount: status.groupCount,
+      activeGroups: status.activeGroups,
       storage: {
         memtableBytes: BigInt(storage.memtableBytes),
         memtables: storage.memtables,

@@ -116,7 +116,7 @@ export class ClusterDirectory {
 
   /** The nodes of other clusters that this one has contacted. */
   get foreigners(): readonly SeenNode[] {
-    return (this.membership?.foreigners?.() ?? []).map(seenNode);
+    return (this.membership?.foreigners() ?? []).map(seenNode);
   }
 
   /** Stops using the stored addresses of the members that are registered at these gossip addresses. */

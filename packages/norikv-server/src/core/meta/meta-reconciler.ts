@@ -23,10 +23,10 @@ export interface MetaReconcilerDependencies extends PeriodicTaskDependencies, Do
   readonly incarnation: string;
   /** How long a voter may be down before another node replaces it. */
   readonly replaceAfterMs: number;
-  /** Whether this start may be registered yet. Default: at once. */
-  readonly mayRegister?: () => boolean;
+  /** Whether this start may be registered yet. */
+  readonly mayRegister: () => boolean;
   /** The meta group has registered this start. */
-  readonly onRegistered?: () => void;
+  readonly onRegistered: () => void;
   /** The meta group has refused this node, which must exit. */
   readonly onRefused: (result: MetaResult & { readonly ok: false }) => void;
 }
@@ -76,13 +76,13 @@ export class MetaReconciler extends PeriodicTask {
   /** Registers this start, and later each change of its addresses. */
   async #register(): Promise<void> {
     const { directory, state, client, incarnation, mayRegister, onRegistered, onRefused } = this.#deps;
-    if (mayRegister?.() === false) return;
+    if (!mayRegister()) return;
     const node = directory.describe(incarnation);
     const known = state().nodes.get(node.id);
     if (this.#isConfirmed && known !== undefined && isSameNode(known, node)) return;
     const { result } = await client.propose({ type: 'register', node }, PROPOSE_TIMEOUT_MS);
     this.#isConfirmed = result.ok;
-    if (result.ok) onRegistered?.();
+    if (result.ok) onRegistered();
     else onRefused(result);
   }
 

@@ -25,10 +25,10 @@ export interface PackingContext {
   readonly entryFormat: EntryFormat;
   /** The timestamp for the group's next entry. */
   entryTimeMs(group: GroupId): number;
-  /** Bytes that the group may add after `packedBytes` of other groups. Default: no limit. */
-  allowance?(group: GroupId, packedBytes: number): number;
+  /** Bytes that the group may add after `packedBytes` of other groups. */
+  allowance(group: GroupId, packedBytes: number): number;
   /** Reports requests that were removed from the group's queue. */
-  taken?(group: GroupId, requests: number, bytes: number): void;
+  taken(group: GroupId, requests: number, bytes: number): void;
 }
 
 /**
@@ -52,14 +52,14 @@ export class EntryPacker {
     let unvisited = pending.size;
     for (const [group, requests] of pending) {
       if (unvisited-- === 0 || writer.length >= BATCH_BYTES_MAX) break;
-      const allowance = context.allowance?.(group, writer.length) ?? BATCH_BYTES_MAX;
+      const allowance = context.allowance(group, writer.length);
       const bytesMax = Math.min(allowance, BATCH_BYTES_MAX - writer.length);
       const { count, bytes } = headOf(requests, bytesMax, context.monotonicMs);
       if (count === 0) continue;
       pending.delete(group);
       const taken = count === requests.length ? requests : requests.splice(0, count);
       if (taken !== requests) pending.set(group, requests);
-      context.taken?.(group, count, bytes);
+      context.taken(group, count, bytes);
       for (const entryRequests of splitIntoEntries(dropLate(taken, context.monotonicMs))) {
         const start = writer.length;
         writer.varint(context.entryTimeMs(group));

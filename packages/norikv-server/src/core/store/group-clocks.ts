@@ -1,7 +1,6 @@
 import type { Clock } from 'nori-io';
 import { GROUP_COUNT_MAX, type GroupId, META_GROUP } from '../../domain/cluster/groups.js';
 import type { ClusterTime } from '../../ports/cluster-time.js';
-import { localTime } from '../time/local-time.js';
 
 /** A group that is less than this ahead of the clock runs at half speed, so the clock catches up quickly. */
 const NEAR_MS = 10_000;
@@ -23,7 +22,7 @@ export class GroupClocks {
   readonly #timesMs = new Float64Array(GROUP_COUNT_MAX);
   readonly #sinceMs = new Float64Array(GROUP_COUNT_MAX);
 
-  constructor(clock: Clock, cluster: ClusterTime = localTime(clock)) {
+  constructor(clock: Clock, cluster: ClusterTime) {
     this.#clock = clock;
     this.cluster = cluster;
   }

@@ -49,8 +49,7 @@ export interface StoreDependencies {
   /** Opens the storage with the store's hooks. */
   readonly openStorage: (hooks: StorageHooks) => Promise<Storage>;
   readonly clock: Clock;
-  /** Default: the node's own clock. */
-  readonly time?: ClusterTime | undefined;
+  readonly time: ClusterTime;
   readonly meter: Meter;
   readonly logger: Logger;
   /** The feature level that all nodes of the cluster have (domain/cluster/features.ts). */

@@ -167,6 +167,8 @@ export class MemoryNode implements KvNode {
       clusterId: new Uint8Array(16).fill(7),
       shardCount: 1024,
       activeShards: 3,
+      groupCount: 0,
+      activeGroups: 0,
       storage: {
         memtableBytes: 100,
         memtables: 1,

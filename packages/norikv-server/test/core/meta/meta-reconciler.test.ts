@@ -65,6 +65,8 @@ const start = () => {
     groupCount: 1,
     incarnation: 'log',
     replaceAfterMs: REPLACE_AFTER_MS,
+    mayRegister: () => true,
+    onRegistered: () => {},
     onRefused: () => {},
   });
   const look = async (): Promise<void> => {

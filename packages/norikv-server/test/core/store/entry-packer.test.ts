@@ -25,7 +25,13 @@ const put = (key: string): WriteRequest => ({
 test('thousands of writes to one group are split into small entries, in order', () => {
   const requests = Array.from({ length: 2000 }, (_, i) => put(`k${i}`));
   const pending: PendingWrites = new Map([[asGroupId(1), requests]]);
-  const entries = new EntryPacker().pack(pending, { monotonicMs: 0, entryFormat: 2, entryTimeMs: () => 0 });
+  const entries = new EntryPacker().pack(pending, {
+    monotonicMs: 0,
+    entryFormat: 2,
+    entryTimeMs: () => 0,
+    allowance: () => Number.POSITIVE_INFINITY,
+    taken: () => {},
+  });
   const packed = entries.map(({ context }) => context as WriteRequest[]);
   expect(packed.map(({ length }) => length)).toEqual([512, 512, 512, 464]);
   expect(packed.flat()).toEqual(requests);

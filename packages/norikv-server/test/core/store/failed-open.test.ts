@@ -7,6 +7,8 @@ import { noopMeter } from 'nori-observe';
 import { expect, test } from 'vitest';
 import { silentLogger } from '../../../src/ports/logger.js';
 import { openStore } from '../../../src/wiring/store.js';
+import { clusterOf } from '../fixture.js';
+import { localTime } from '../local-time.js';
 
 test('the storage is closed when an applied state cannot be decoded', async () => {
   const fs = new MemoryFileSystem();
@@ -45,7 +47,16 @@ test('the storage is closed when an applied state cannot be decoded', async () =
         fsync: 'batch',
         hasGroupPerShard: true,
       },
-      { fs, clock: systemClock, meter: noopMeter, logger: silentLogger, random: Math.random, executor },
+      {
+        fs,
+        clock: systemClock,
+        time: localTime(systemClock),
+        meter: noopMeter,
+        logger: silentLogger,
+        random: Math.random,
+        executor,
+      },
+      clusterOf(),
     ),
   ).rejects.toMatchObject({ code: 'CORRUPTION' });
   expect(users).toBe(0);

@@ -1,10 +1,12 @@
 // Group time while the node's clock is behind it.
+
 import { RecordingMeter } from 'nori-observe';
 import { VirtualClock } from 'nori-testkit';
 import { afterEach, expect, test } from 'vitest';
 import { GroupClocks } from '../../../src/core/store/group-clocks.js';
 import { asGroupId } from '../../../src/domain/cluster/groups.js';
 import { type Fixture, get, HeldClock, openFixture, put, scanAll } from '../fixture.js';
+import { localTime } from '../local-time.js';
 
 const HOUR_MS = 3_600_000;
 
@@ -34,7 +36,7 @@ test('a key with a TTL of 2 s expires within 4 s after the clock was an hour ahe
 
 test('a group far ahead of the clock advances at almost normal speed, however often its time is read', () => {
   const clock = new VirtualClock();
-  const times = new GroupClocks(clock);
+  const times = new GroupClocks(clock, localTime(clock));
   const entry = () => times.nextEntryTimeMs(asGroupId(1), clock.now(), clock.monotonic());
   const aheadMs = entry();
   clock.jumpWallTime(-HOUR_MS);
@@ -51,7 +53,7 @@ test('a group far ahead of the clock advances at almost normal speed, however of
 
 test('a group slightly ahead advances at half speed until the clock has caught up', () => {
   const clock = new VirtualClock();
-  const times = new GroupClocks(clock);
+  const times = new GroupClocks(clock, localTime(clock));
   const entry = () => times.nextEntryTimeMs(asGroupId(1), clock.now(), clock.monotonic());
   const aheadMs = entry();
   clock.jumpWallTime(-4000);
@@ -63,7 +65,7 @@ test('a group slightly ahead advances at half speed until the clock has caught u
 
 test('a reached time stays reached after advancing to an earlier one', () => {
   const clock = new VirtualClock();
-  const times = new GroupClocks(clock);
+  const times = new GroupClocks(clock, localTime(clock));
   const startMs = times.nextEntryTimeMs(asGroupId(1), clock.now(), clock.monotonic());
   clock.jumpWallTime(-HOUR_MS);
   clock.advance(20_000);
@@ -140,7 +142,7 @@ test('a key of an idle group expires on time after the clock was set back, and s
 
 test('a reached time stays reached when an idle group slows down', () => {
   const clock = new VirtualClock();
-  const times = new GroupClocks(clock);
+  const times = new GroupClocks(clock, localTime(clock));
   const startMs = times.nextEntryTimeMs(asGroupId(1), clock.now(), clock.monotonic());
   clock.jumpWallTime(-10_500);
   clock.advance(400);

@@ -7,8 +7,9 @@ import { asGroupId } from '../../../src/domain/cluster/groups.js';
 import { NodeError } from '../../../src/domain/node-error.js';
 import type { ReplicatedLog } from '../../../src/ports/replicated-log.js';
 import type { Storage } from '../../../src/ports/storage.js';
+import { localTime } from '../local-time.js';
 
-const times = new GroupClocks(systemClock);
+const times = new GroupClocks(systemClock, localTime(systemClock));
 
 test('the queue of writes that wait for a leader is bounded', async () => {
   const log = {

@@ -1,5 +1,5 @@
 import type { Clock } from 'nori-io';
-import type { ClusterTime } from '../../ports/cluster-time.js';
+import type { ClusterTime } from '../../src/ports/cluster-time.js';
 
 /** The time of a store that has no other clock to compare with: it trusts its own. */
 export const localTime = (clock: Clock): ClusterTime => ({

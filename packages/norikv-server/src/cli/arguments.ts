@@ -1,6 +1,8 @@
 // Parsers for command line values. Every error names the option, the given value and the allowed values.
+import { parseVersion as parseVersionText } from '../adapters/http/version-text.js';
 import { parseAddress } from '../config/address.js';
 import { asWord, pathProblem, shown, trimmed } from '../config/text.js';
+import type { Version } from '../domain/kv/version.js';
 import { usageFailure } from './failure.js';
 
 const UNITS_MS = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
@@ -71,10 +73,8 @@ export const parseDurationMs = (option: string, text: string): number => {
 };
 
 /** `TERM.INDEX`. */
-export const parseVersion = (option: string, text: string): { term: number; index: number } => {
-  const match = /^(\d{1,16})\.(\d{1,16})$/.exec(trimmed(text));
-  const term = Number(match?.[1] ?? Number.NaN);
-  const index = Number(match?.[2] ?? Number.NaN);
-  if (Number.isSafeInteger(term) && Number.isSafeInteger(index)) return { term, index };
+export const parseVersion = (option: string, text: string): Version => {
+  const version = parseVersionText(trimmed(text));
+  if (version !== undefined) return version;
   throw usageFailure(`${option}: ${shown(text)} is not allowed; allowed: TERM.INDEX, for example 1.42`);
 };

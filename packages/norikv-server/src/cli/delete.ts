@@ -1,10 +1,12 @@
 // norikv delete KEY, and norikv delete --prefix TEXT
+
 import { Command } from 'commander';
 import type { NoriClient } from 'norikv-client';
+import { formatVersion } from '../adapters/http/version-text.js';
 import { parseVersion, takeText } from './arguments.js';
 import { forEachConcurrently, withRetries } from './bulk.js';
 import { CommandFailure, EXIT, usageFailure } from './failure.js';
-import { formatTable, formatVersion, writeJson, writeOut } from './output.js';
+import { formatTable, writeJson, writeOut } from './output.js';
 import { type SessionOptions, sessionOptions, withClient } from './session.js';
 
 interface DeleteFlags {

@@ -1,10 +1,12 @@
 // norikv get KEY
+
 import { Command } from 'commander';
 import { bytesField } from '../adapters/http/bytes-field.js';
+import { formatVersion } from '../adapters/http/version-text.js';
 import { takeText } from './arguments.js';
 import { CommandFailure, EXIT, usageFailure } from './failure.js';
 import { addFreshness, type FreshnessFlags, parseFreshness } from './freshness.js';
-import { bytesCell, formatTable, formatVersion, writeJson, writeOut } from './output.js';
+import { bytesCell, formatTable, writeJson, writeOut } from './output.js';
 import { sessionOptions, withClient } from './session.js';
 
 export const getCommand = (): Command =>

@@ -60,7 +60,3 @@ export const bytesCell = (bytes: Uint8Array, lengthMax = 60): string => {
     .replace(/\p{Cc}/gu, (control) => `\\u00${control.charCodeAt(0).toString(16)}`);
   return clean.length > lengthMax ? `${clean.slice(0, lengthMax - 3)}...` : clean;
 };
-
-/** A version as the command line takes it: `TERM.INDEX`. */
-export const formatVersion = (version: { readonly term: number; readonly index: number }): string =>
-  `${version.term}.${version.index}`;

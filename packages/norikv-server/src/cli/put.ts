@@ -1,8 +1,10 @@
 // norikv put KEY VALUE
+
 import { Command } from 'commander';
+import { formatVersion } from '../adapters/http/version-text.js';
 import { parseDurationMs, parseVersion, takeText } from './arguments.js';
 import { CommandFailure, usageFailure } from './failure.js';
-import { formatTable, formatVersion, writeJson, writeOut } from './output.js';
+import { formatTable, writeJson, writeOut } from './output.js';
 import { sessionOptions, withClient } from './session.js';
 
 interface PutFlags {

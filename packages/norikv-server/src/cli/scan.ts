@@ -1,10 +1,12 @@
 // norikv scan: keys and values in byte order, written as they arrive.
+
 import { Command } from 'commander';
 import { bytesField } from '../adapters/http/bytes-field.js';
+import { formatVersion } from '../adapters/http/version-text.js';
 import { parseInteger, takeText } from './arguments.js';
 import { usageFailure } from './failure.js';
 import { addFreshness, type FreshnessFlags, parseFreshness } from './freshness.js';
-import { bytesCell, formatTable, formatVersion, type OutputFormat, writeJson, writeOut } from './output.js';
+import { bytesCell, formatTable, type OutputFormat, writeJson, writeOut } from './output.js';
 import { sessionOptions, withClient } from './session.js';
 
 interface ScanFlags extends FreshnessFlags {

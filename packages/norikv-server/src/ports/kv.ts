@@ -2,23 +2,14 @@
 // and results arrive on a sink by tag, so a frame of hundreds needs no promise or closure per operation.
 
 import type { WriteIdentity, WriteOperation } from '../domain/kv/operation.js';
-import type { Version } from '../domain/kv/version.js';
+import type { ReadConsistency, ScanPage, ScanSelection } from '../domain/kv/read.js';
 import type { NodeError } from '../domain/node-error.js';
-import type { Problem } from './monitoring.js';
+import type { ClusterMember, Problem } from './monitoring.js';
 import type { StorageStats } from './storage.js';
 import type { Trace } from './trace.js';
 
 export type { WriteIdentity, WriteOperation } from '../domain/kv/operation.js';
-
-/** How fresh a read must be: see `Consistency` in the protocol. */
-export type ReadConsistency = 'lease' | 'linearizable' | 'stale_ok';
-
-/** The consistency that a read requires. */
-export interface ReadFreshness {
-  readonly consistency: ReadConsistency;
-  /** With `stale_ok`: the read must see every write acknowledged this many milliseconds ago. 0: no bound. */
-  readonly maxStalenessMs: number;
-}
+export type { ReadConsistency, ReadFreshness, ScanPage } from '../domain/kv/read.js';
 
 /** Receives the results of operations in any order, synchronously or later. Each tag gets exactly one result. */
 export interface ResultSink {
@@ -45,25 +36,10 @@ export interface WriteRequest {
   readonly trace?: Trace | undefined;
 }
 
-/** A request for one page of a scan. Keys are user keys, and bounds are as in the protocol's `ScanRequest`. */
-export interface ScanQuery extends ReadFreshness {
-  readonly prefix: Uint8Array;
-  readonly start: Uint8Array | undefined;
-  readonly startExclusive: boolean;
-  readonly end: Uint8Array | undefined;
-  readonly endInclusive: boolean;
-  readonly reverse: boolean;
-  /** From 1 to 10,000. 0 selects the default of 1,000. */
-  readonly limit: number;
-  readonly token: Uint8Array;
+/** A request for one page of a scan. */
+export interface ScanQuery extends ScanSelection {
   readonly deadlineMs: number;
   readonly signal: AbortSignal | undefined;
-}
-
-export interface ScanPage {
-  readonly entries: readonly { readonly key: Uint8Array; readonly value: Uint8Array; readonly version: Version }[];
-  /** Empty when the range is exhausted. */
-  readonly nextToken: Uint8Array;
 }
 
 /** The routing table for clients. Its fields match the protocol's `ClusterView`. */
@@ -75,14 +51,7 @@ export interface ClusterSnapshot {
   readonly revision: number;
   readonly shardCount: number;
   readonly replicationFactor: number;
-  readonly nodes: readonly {
-    readonly nodeId: string;
-    readonly state: 'alive' | 'suspect' | 'dead' | 'left';
-    readonly version: string;
-    readonly httpAddress: string;
-    /** The node is being decommissioned: its replicas move away, and then it is removed. */
-    readonly leaving: boolean;
-  }[];
+  readonly nodes: readonly ClusterMember[];
   readonly stores: readonly { readonly nodeId: string; readonly store: number; readonly address: string }[];
   /** Per shard: the leader's position in `stores`, plus one. 0: unknown. */
   readonly shardLeaders: readonly number[];

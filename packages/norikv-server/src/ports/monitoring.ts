@@ -94,12 +94,17 @@ export interface NodeReport {
 }
 
 /** A member of the cluster. */
-export interface ClusterNode {
+export interface ClusterMember {
   readonly nodeId: string;
   readonly state: 'alive' | 'suspect' | 'dead' | 'left';
   readonly version: string;
   readonly httpAddress: string;
+  /** The node is being decommissioned: its replicas move away, and then it is removed. */
   readonly leaving: boolean;
+}
+
+/** A member with its own report. */
+export interface ClusterNode extends ClusterMember {
   /** Undefined if the node does not respond, or runs a version without reports. */
   readonly report: NodeReport | undefined;
 }

@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest';
 import { bytesField } from '../../src/adapters/http/bytes-field.js';
+import { formatVersion } from '../../src/adapters/http/version-text.js';
 import { CommandFailure, describeFailure, usageFailure } from '../../src/cli/failure.js';
-import { bytesCell, formatTable, formatVersion } from '../../src/cli/output.js';
+import { bytesCell, formatTable } from '../../src/cli/output.js';
 import { ConfigError } from '../../src/config/index.js';
 import { StartupError } from '../../src/domain/startup-error.js';
 

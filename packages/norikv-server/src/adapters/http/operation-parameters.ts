@@ -1,8 +1,9 @@
 // Parses the parameters of an operation, from a URL or a batch.
 
+import { CONSISTENCIES } from '../../domain/kv/read.js';
 import type { Version } from '../../domain/kv/version.js';
 import { NodeError } from '../../domain/node-error.js';
-import type { ReadConsistency, ReadFreshness } from '../../ports/kv.js';
+import type { ReadFreshness } from '../../ports/kv.js';
 import { choiceParameter, durationParameter } from './query.js';
 import { parseVersion } from './version-text.js';
 
@@ -12,7 +13,6 @@ export interface NodeCondition {
   readonly ifVersion: Version | undefined;
 }
 
-const CONSISTENCIES: readonly ReadConsistency[] = ['lease', 'linearizable', 'stale_ok'];
 const FRESHEST = 'to read the latest value, omit it and consistency=stale_ok';
 const FOR_EVER = 'omit it for a key that does not expire';
 

@@ -1,4 +1,4 @@
-// Versions in headers and queries: `term.index`.
+// Versions in headers, queries and the command line: `term.index`.
 import type { Version } from '../../domain/kv/version.js';
 
 const SHAPE = /^(\d{1,16})\.(\d{1,16})$/;

@@ -156,12 +156,7 @@ export class MetaGroup implements ReplicatedStateMachine {
       if (length > STATE_BYTES_MAX) throw new NodeError('CORRUPTION', 'A snapshot of the meta group is too large.');
       received.push(chunk.slice());
     }
-    const bytes = new Uint8Array(length);
-    let at = 0;
-    for (const part of received) {
-      bytes.set(part, at);
-      at += part.length;
-    }
+    const bytes = Buffer.concat(received);
     decode(bytes);
     return {
       install: async () => {

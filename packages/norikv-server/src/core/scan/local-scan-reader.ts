@@ -1,5 +1,6 @@
 import type { Clock } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
+import type { ScanRange } from '../../domain/kv/read.js';
 import { asNodeError, type NodeError } from '../../domain/node-error.js';
 import type { ReadConsistency } from '../../ports/kv.js';
 import type { StorageCursor, StoredValue } from '../../ports/storage.js';
@@ -7,7 +8,7 @@ import type { Store } from '../store/store.js';
 import type { ExpiryVerdict, GroupExpiry, ScanExpiry } from './scan-expiry.js';
 import type { RunItem, ScanRun } from './scan-merge.js';
 import { NearestKeys } from './scan-nearest.js';
-import { compareKeys, isBeyond, type ScanRange } from './scan-range.js';
+import { compareKeys, isBeyond } from './scan-range.js';
 import type { ScanSlicer } from './scan-slicer.js';
 
 /** Values up to this size are buffered until the merge reaches their key. A run ends at a larger one. */

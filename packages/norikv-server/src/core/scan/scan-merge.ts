@@ -1,5 +1,5 @@
 // Merges sorted runs from any number of sources, up to a limit of entries and bytes.
-import type { Version } from '../../domain/kv/version.js';
+import type { ScanEntry } from '../../domain/kv/read.js';
 import type { StoredValue } from '../../ports/storage.js';
 import { compareKeys } from './scan-range.js';
 import type { ScanSlicer } from './scan-slicer.js';
@@ -27,12 +27,6 @@ export interface ScanRun {
   current(item: RunItem): StoredValue | undefined | Promise<StoredValue | undefined>;
   /** Replaces the items with those that follow the last one. */
   refill(): void | Promise<void>;
-}
-
-export interface ScanEntry {
-  readonly key: Uint8Array;
-  readonly value: Uint8Array;
-  readonly version: Version;
 }
 
 export interface Merged {

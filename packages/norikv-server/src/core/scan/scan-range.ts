@@ -1,17 +1,10 @@
 // Resolves a query's prefix, bounds and resume token to one key range, and encodes the token for the next page.
+
 import { LIMITS } from 'norikv-protocol';
+import type { ScanRange } from '../../domain/kv/read.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { ScanQuery } from '../../ports/kv.js';
 import { keyProblem } from '../service/validation.js';
-
-/** A key range and a direction. An undefined bound is open. */
-export interface ScanRange {
-  readonly lower: Uint8Array | undefined;
-  readonly lowerExclusive: boolean;
-  readonly upper: Uint8Array | undefined;
-  readonly upperExclusive: boolean;
-  readonly reverse: boolean;
-}
 
 export const compareKeys = (a: Uint8Array, b: Uint8Array): number => Buffer.compare(a, b);
 

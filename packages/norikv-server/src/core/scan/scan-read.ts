@@ -1,15 +1,16 @@
 // Reads the local groups of a page and merges them with the parts of other nodes. The page is read again if it depends
 // on a key whose expiry is not committed yet (scan-expiry.ts). Each repetition commits the time of at least one more
 // group, and no group needs that twice.
+
 import type { Clock } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
+import type { ScanRange } from '../../domain/kv/read.js';
 import type { ReadConsistency } from '../../ports/kv.js';
 import type { Store } from '../store/store.js';
 import { LocalScanReader } from './local-scan-reader.js';
 import { ScanExpiry } from './scan-expiry.js';
 import type { ScanRun } from './scan-merge.js';
 import { type Merged, type MergeLimits, mergeRuns } from './scan-merge.js';
-import type { ScanRange } from './scan-range.js';
 import type { ScanSlicer } from './scan-slicer.js';
 
 /** How long a merge may skip deleted and expired keys before it ends the page. */

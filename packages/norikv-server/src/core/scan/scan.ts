@@ -1,5 +1,6 @@
 import { LIMITS } from 'norikv-protocol';
 import { type GroupId, groupIdAt } from '../../domain/cluster/groups.js';
+import type { ScanRange } from '../../domain/kv/read.js';
 import type { ScanPage, ScanQuery } from '../../ports/kv.js';
 import { freshnessProblem } from '../service/validation.js';
 import { readableGroups } from './local-scan-reader.js';
@@ -8,7 +9,7 @@ import { ScanCoverage } from './scan-coverage.js';
 import { type PartTemplate, ScanGathering } from './scan-gathering.js';
 import type { Merged } from './scan-merge.js';
 import { BARRIER_MS_MAX, isFreshEnough, type PartContext, selectReadable } from './scan-part.js';
-import { encodeToken, NO_TOKEN, pageLimit, rangeOf, type ScanRange } from './scan-range.js';
+import { encodeToken, NO_TOKEN, pageLimit, rangeOf } from './scan-range.js';
 import {
   type PageRead,
   readMerged,

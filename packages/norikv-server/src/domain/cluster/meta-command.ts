@@ -77,29 +77,35 @@ const TYPES: readonly MetaCommand['type'][] = [
 const FORM_WITH_GROUPS = 9;
 const STORES_MAX = 1024;
 
-export const encodeNode = (node: NodeDescription, to: ByteWriter): void => {
-  for (const text of [node.id, node.incarnation, node.version, node.gossip, node.http]) writeText(text, to);
-  to.varint(node.stores.length);
-  for (const { client, peer } of node.stores) {
+export const writeStores = (stores: readonly StoreAddresses[], to: ByteWriter): void => {
+  to.varint(stores.length);
+  for (const { client, peer } of stores) {
     writeText(client, to);
     writeText(peer, to);
   }
 };
 
-/** @throws RangeError if the bytes are malformed */
-export const decodeNode = (from: ByteReader): NodeDescription => {
-  const [id, incarnation, version, gossip, http] = Array.from({ length: 5 }, () => readText(from)) as [
-    string,
-    string,
-    string,
-    string,
-    string,
-  ];
+/** @throws RangeError if the bytes are malformed, or list more than `countMax` stores */
+export const readStores = (from: ByteReader, countMax: number): StoreAddresses[] => {
   const count = from.varint();
-  if (count > STORES_MAX) throw new RangeError(`a node claims ${count} stores`);
-  const stores = Array.from({ length: count }, () => ({ client: readText(from), peer: readText(from) }));
-  return { id, incarnation, version, gossip, http, stores };
+  if (count > countMax) throw new RangeError(`a node claims ${count} stores`);
+  return Array.from({ length: count }, () => ({ client: readText(from), peer: readText(from) }));
 };
+
+export const encodeNode = (node: NodeDescription, to: ByteWriter): void => {
+  for (const text of [node.id, node.incarnation, node.version, node.gossip, node.http]) writeText(text, to);
+  writeStores(node.stores, to);
+};
+
+/** @throws RangeError if the bytes are malformed */
+export const decodeNode = (from: ByteReader): NodeDescription => ({
+  id: readText(from),
+  incarnation: readText(from),
+  version: readText(from),
+  gossip: readText(from),
+  http: readText(from),
+  stores: readStores(from, STORES_MAX),
+});
 
 export const encodeMetaCommand = (command: MetaCommand): Uint8Array => {
   const to = new ByteWriter(256);

@@ -5,7 +5,7 @@ import { ByteReader } from '../codec/byte-reader.js';
 import { readText, writeText } from '../codec/byte-text.js';
 import { ByteWriter } from '../codec/byte-writer.js';
 import type { BootstrapNotice } from './bootstrap.js';
-import type { StoreAddresses } from './meta-command.js';
+import { readStores, type StoreAddresses, writeStores } from './meta-command.js';
 
 /** The version of the protocols between nodes: gossip metadata, peer connections and meta entries. */
 export const PROTOCOL_VERSION = 1;
@@ -48,11 +48,7 @@ export const encodeDescriptor = (descriptor: NodeDescriptor): Uint8Array => {
   to.u8(PHASES.indexOf(descriptor.phase));
   for (const text of [descriptor.clusterId, descriptor.members, descriptor.version, descriptor.http])
     writeText(text, to);
-  to.varint(descriptor.stores.length);
-  for (const { client, peer } of descriptor.stores) {
-    writeText(client, to);
-    writeText(peer, to);
-  }
+  writeStores(descriptor.stores, to);
   // Appended last, where older nodes ignore it.
   if (descriptor.groups !== descriptor.shardCount) to.varint(descriptor.groups);
   return to.view().slice();
@@ -71,15 +67,8 @@ export const decodeDescriptor = (bytes: Uint8Array): NodeDescriptor | undefined 
     }
     const phase = PHASES[from.u8()];
     if (phase === undefined) return undefined;
-    const [clusterId, members, version, http] = Array.from({ length: 4 }, () => readText(from)) as [
-      string,
-      string,
-      string,
-      string,
-    ];
-    const count = from.varint();
-    if (count > STORES_MAX) return undefined;
-    const stores = Array.from({ length: count }, () => ({ client: readText(from), peer: readText(from) }));
+    const [clusterId, members, version, http] = [readText(from), readText(from), readText(from), readText(from)];
+    const stores = readStores(from, STORES_MAX);
     const groups = from.remaining > 0 ? from.varint() : shardCount;
     return { protocolVersion, shardCount, phase, clusterId, members, version, http, stores, groups };
   } catch {

@@ -1,13 +1,14 @@
 // The encoding of a forwarded request and its results (docs/formats/peer-call.md).
+
 import { ERROR_TABLE, errorCodeName } from 'norikv-protocol';
 import { ByteReader } from '../codec/byte-reader.js';
 import { readText, writeText } from '../codec/byte-text.js';
 import { ByteWriter } from '../codec/byte-writer.js';
 import type { WriteIdentity, WriteOperation } from '../kv/operation.js';
+import { CONSISTENCIES, type ReadFreshness, type ScanEntry, type ScanPage, type ScanSelection } from '../kv/read.js';
 import type { Version } from '../kv/version.js';
 import { type LeaderHint, NodeError } from '../node-error.js';
 
-const CONSISTENCIES = ['lease', 'linearizable', 'stale_ok'] as const;
 const KIND = { get: 0, write: 1, scan: 2 } as const;
 const FLAG = { delete: 1, ifAbsent: 2, ifVersion: 4 } as const;
 const RESULT = { value: 0, absent: 1, written: 2, failed: 3, page: 4 } as const;
@@ -15,11 +16,9 @@ const SCAN_FLAG = { start: 1, startExclusive: 2, end: 4, endInclusive: 8, revers
 /** An upper estimate of an operation's size without its key and value. */
 const OPERATION_BYTES = 48;
 
-export interface ForwardedGet {
+export interface ForwardedGet extends ReadFreshness {
   readonly kind: 'get';
   readonly key: Uint8Array;
-  readonly consistency: (typeof CONSISTENCIES)[number];
-  readonly maxStalenessMs: number;
 }
 
 /** One write, or an atomic batch. Each operation's tag is its position. */
@@ -30,18 +29,8 @@ export interface ForwardedWrite {
 }
 
 /** One page of a scan within one shard. */
-export interface ForwardedScan {
+export interface ForwardedScan extends ScanSelection {
   readonly kind: 'scan';
-  readonly consistency: (typeof CONSISTENCIES)[number];
-  readonly maxStalenessMs: number;
-  readonly prefix: Uint8Array;
-  readonly start: Uint8Array | undefined;
-  readonly startExclusive: boolean;
-  readonly end: Uint8Array | undefined;
-  readonly endInclusive: boolean;
-  readonly reverse: boolean;
-  readonly limit: number;
-  readonly token: Uint8Array;
 }
 
 export interface ForwardedOperation {
@@ -52,17 +41,12 @@ export interface ForwardedOperation {
   readonly operation: ForwardedGet | ForwardedWrite | ForwardedScan;
 }
 
-export interface ForwardedPage {
-  readonly entries: readonly { readonly key: Uint8Array; readonly value: Uint8Array; readonly version: Version }[];
-  readonly nextToken: Uint8Array;
-}
-
 /** The result of a get, of a scan, or of one operation of a write. */
 export type ForwardedResult =
   | { readonly kind: 'value'; readonly value: Uint8Array; readonly version: Version }
   | { readonly kind: 'absent' }
   | { readonly kind: 'written'; readonly version: Version; readonly existed: boolean }
-  | { readonly kind: 'page'; readonly page: ForwardedPage }
+  | { readonly kind: 'page'; readonly page: ScanPage }
   | { readonly kind: 'failed'; readonly error: NodeError };
 
 const writeVersion = ({ term, index }: Version, to: ByteWriter): void => {
@@ -212,7 +196,7 @@ const readError = (from: ByteReader): NodeError => {
   return new NodeError(code, message, { current, leader, retryAfterMs: retryAfterMs === 0 ? undefined : retryAfterMs });
 };
 
-const writePage = ({ entries, nextToken }: ForwardedPage, to: ByteWriter): void => {
+const writePage = ({ entries, nextToken }: ScanPage, to: ByteWriter): void => {
   to.blob(nextToken);
   to.varint(entries.length);
   for (const { key, value, version } of entries) {
@@ -222,9 +206,9 @@ const writePage = ({ entries, nextToken }: ForwardedPage, to: ByteWriter): void 
   }
 };
 
-const readPage = (from: ByteReader): ForwardedPage => {
+const readPage = (from: ByteReader): ScanPage => {
   const nextToken = from.blob();
-  const entries: ForwardedPage['entries'][number][] = [];
+  const entries: ScanEntry[] = [];
   for (let left = from.varint(); left > 0; left--) {
     entries.push({ key: from.blob(), value: from.blob(), version: readVersion(from) });
   }

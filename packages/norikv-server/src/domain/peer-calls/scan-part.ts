@@ -3,7 +3,7 @@
 import { type GroupId, groupIdAt, groupIndexOf } from '../cluster/groups.js';
 import { ByteReader } from '../codec/byte-reader.js';
 import { ByteWriter } from '../codec/byte-writer.js';
-import type { Version } from '../kv/version.js';
+import { CONSISTENCIES, type ReadFreshness, type ScanEntry, type ScanRange } from '../kv/read.js';
 
 /** A bitmap of data groups: group `n + 1` is bit `n % 8` of byte `n / 8`. */
 export class GroupSet {
@@ -41,28 +41,12 @@ export class GroupSet {
   }
 }
 
-const CONSISTENCIES = ['lease', 'linearizable', 'stale_ok'] as const;
-
-export interface PartRequest {
+export interface PartRequest extends ReadFreshness, ScanRange {
   readonly groups: GroupSet;
-  readonly consistency: (typeof CONSISTENCIES)[number];
-  /** With `stale_ok`: writes acknowledged this long ago must be included. 0: no bound. */
-  readonly maxStalenessMs: number;
-  readonly reverse: boolean;
   readonly limit: number;
   /** Counts keys and values. */
   readonly bytesMax: number;
   readonly timeoutMs: number;
-  readonly lower: Uint8Array | undefined;
-  readonly lowerExclusive: boolean;
-  readonly upper: Uint8Array | undefined;
-  readonly upperExclusive: boolean;
-}
-
-export interface PartEntry {
-  readonly key: Uint8Array;
-  readonly value: Uint8Array;
-  readonly version: Version;
 }
 
 export interface PartResponse {
@@ -73,7 +57,7 @@ export interface PartResponse {
   /** The last key that was examined, if more entries may follow. Undefined if the part is complete. */
   readonly resume: Uint8Array | undefined;
   /** In scan order. */
-  readonly entries: readonly PartEntry[];
+  readonly entries: readonly ScanEntry[];
 }
 
 const writeBound = (key: Uint8Array | undefined, exclusive: boolean, to: ByteWriter): void => {
@@ -151,7 +135,7 @@ export const decodePartResponse = (bytes: Uint8Array): PartResponse => {
   const served = new GroupSet(from.blob());
   const blank = new GroupSet(from.blob());
   const resume = readBound(from).key;
-  const entries: PartEntry[] = [];
+  const entries: ScanEntry[] = [];
   for (let left = from.varint(); left > 0; left--) {
     entries.push({ key: from.blob(), value: from.blob(), version: { term: from.varint(), index: from.varint() } });
   }

@@ -1,0 +1,49 @@
+// The types of gets and scans that the ports and the peer call encodings share.
+import type { Version } from './version.js';
+
+/** The positions are sent between nodes (docs/formats/peer-call.md), so only append. */
+export const CONSISTENCIES = ['lease', 'linearizable', 'stale_ok'] as const;
+
+/** How fresh a read must be: see `Consistency` in the protocol. */
+export type ReadConsistency = (typeof CONSISTENCIES)[number];
+
+/** The consistency that a read requires. */
+export interface ReadFreshness {
+  readonly consistency: ReadConsistency;
+  /** With `stale_ok`: the read must see every write acknowledged this many milliseconds ago. 0: no bound. */
+  readonly maxStalenessMs: number;
+}
+
+/** The keys of one page of a scan. Keys are user keys, and bounds are as in the protocol's `ScanRequest`. */
+export interface ScanSelection extends ReadFreshness {
+  readonly prefix: Uint8Array;
+  readonly start: Uint8Array | undefined;
+  readonly startExclusive: boolean;
+  readonly end: Uint8Array | undefined;
+  readonly endInclusive: boolean;
+  readonly reverse: boolean;
+  /** From 1 to 10,000. 0 selects the default of 1,000. */
+  readonly limit: number;
+  readonly token: Uint8Array;
+}
+
+/** A key range and a direction. An undefined bound is open. */
+export interface ScanRange {
+  readonly lower: Uint8Array | undefined;
+  readonly lowerExclusive: boolean;
+  readonly upper: Uint8Array | undefined;
+  readonly upperExclusive: boolean;
+  readonly reverse: boolean;
+}
+
+export interface ScanEntry {
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
+  readonly version: Version;
+}
+
+export interface ScanPage {
+  readonly entries: readonly ScanEntry[];
+  /** Empty when the range is exhausted. */
+  readonly nextToken: Uint8Array;
+}

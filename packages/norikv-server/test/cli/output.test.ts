@@ -3,7 +3,7 @@ import { bytesField } from '../../src/adapters/http/bytes-field.js';
 import { formatVersion } from '../../src/adapters/http/version-text.js';
 import { CommandFailure, describeFailure, usageFailure } from '../../src/cli/failure.js';
 import { bytesCell, formatTable } from '../../src/cli/output.js';
-import { ConfigError } from '../../src/config/index.js';
+import { ConfigError } from '../../src/config/config-error.js';
 import { StartupError } from '../../src/domain/startup-error.js';
 
 test('tables are as wide as their cells, without trailing spaces', () => {

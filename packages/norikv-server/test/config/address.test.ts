@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { formatAddress, isLoopback, parseAddress } from '../../src/config/index.js';
+import { formatAddress, isLoopback, parseAddress } from '../../src/config/address.js';
 
 test('addresses round-trip', () => {
   for (const text of ['127.0.0.1:7447', '[::1]:0', '[fe80::1%eth0]:1', 'localhost:65535', 'a-b.example.org:80']) {

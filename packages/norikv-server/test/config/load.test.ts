@@ -1,12 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import {
-  ConfigError,
-  environmentOf,
-  type LoadedConfig,
-  loadConfig,
-  SETTINGS,
-  type Setting,
-} from '../../src/config/index.js';
+import { ConfigError } from '../../src/config/config-error.js';
+import { type LoadedConfig, loadConfig } from '../../src/config/load.js';
+import { environmentOf, SETTINGS, type Setting } from '../../src/config/settings.js';
 import { decodeText } from '../../src/config/text.js';
 
 interface Given {

@@ -1,7 +1,7 @@
 // Compares the settings table of the manual with `SETTINGS`.
 import { readFile } from 'node:fs/promises';
 import { expect, test } from 'vitest';
-import { allowedOf, environmentOf, SETTINGS, type Setting } from '../../src/config/index.js';
+import { allowedOf, environmentOf, SETTINGS, type Setting } from '../../src/config/settings.js';
 
 const defaultOf = (setting: Setting): string =>
   Array.isArray(setting.default) || setting.default === '' ? '(none)' : `\`${String(setting.default)}\``;

@@ -10,7 +10,7 @@ import { afterEach, describe, expect, test, vi } from 'vitest';
 import { lacking, runs } from '../../../../test/prerequisites.js';
 import { EXIT, STARTUP_EXIT } from '../../src/cli/failure.js';
 import { memoryEnvironment, memoryOptions } from '../../src/cli/memory-options.js';
-import { environmentOf, SETTINGS } from '../../src/config/index.js';
+import { environmentOf, SETTINGS } from '../../src/config/settings.js';
 import { ENTRY, withDirectory } from '../cli/norikv.js';
 import { type Container, type Environment, readCompose, readImage, runContainer } from './containers.js';
 

@@ -9,7 +9,7 @@ import { SwimMembership } from '../../src/adapters/membership/swim-membership.js
 import type { NodeTransport } from '../../src/adapters/peer/peer-transport.js';
 import { AtomicFile } from '../../src/adapters/storage/atomic-file.js';
 import { type DataDir, openDataDir } from '../../src/adapters/storage/data-dir.js';
-import { loadConfig } from '../../src/config/index.js';
+import { loadConfig } from '../../src/config/load.js';
 import { MetaGroup } from '../../src/core/meta/meta-group.js';
 import { META_GROUP } from '../../src/domain/cluster/groups.js';
 import { encodeMetaCommand } from '../../src/domain/cluster/meta-command.js';

@@ -114,11 +114,6 @@ export class EventsSocket {
     this.#limits = { ...LIMITS_DEFAULT, ...limits };
   }
 
-  /** The number of connected clients. */
-  get clients(): number {
-    return this.#clients.size;
-  }
-
   /** Whether the client limit has been reached. */
   get full(): boolean {
     return this.#clients.size >= CLIENTS_MAX;

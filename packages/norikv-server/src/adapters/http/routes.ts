@@ -32,13 +32,6 @@ export const NODE_ROUTES = {
 /** `/ws/events`: WebSocket only. */
 export const EVENTS_ROUTE = { GET: ['format', 'scope'] } as const satisfies Methods;
 
-export const ROUTES: Readonly<Record<string, Methods>> = {
-  '/kv/': KEYS_ROUTE,
-  '/kv/{key}': KEY_ROUTE,
-  ...NODE_ROUTES,
-  '/ws/events': EVENTS_ROUTE,
-};
-
 /** The methods of a route, for `Allow`. */
 export const methodsOf = (route: Methods): string[] =>
   Object.keys(route)

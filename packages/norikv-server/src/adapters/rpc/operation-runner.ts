@@ -53,17 +53,15 @@ export interface RunnerContext {
 
 export interface RunnerOptions extends RunnerContext {
   readonly output: RunnerOutput;
-  /** The maximum number of operations in flight. Default 16,384. */
-  readonly inFlightMax?: number;
-  /** Results are flushed as soon as they reach this size. Default 128 KiB. */
-  readonly flushBytes?: number;
   /** Writes all results at once, after the last. Values beyond the response limit fail. Default false. */
   readonly whole?: boolean;
   /** Deadline of all operations, on the monotonic clock. Default: none. */
   readonly deadlineMs?: number;
 }
 
+/** The maximum number of operations in flight. */
 const IN_FLIGHT_MAX = 16_384;
+/** Results are flushed as soon as they reach this size. */
 const FLUSH_BYTES = 128 * 1024;
 /** Space reserved in a response for the IDs, versions and errors of its rows. */
 const RESPONSE_SLACK_BYTES = 1024 * 1024;
@@ -124,7 +122,6 @@ export class OperationRunner implements ResultSink {
   readonly #logger: Logger;
   readonly #tracing: Tracing | undefined;
   readonly #output: RunnerOutput;
-  readonly #inFlightMax: number;
   readonly #flushBytes: number;
   readonly #whole: boolean;
   readonly #deadlineMs: number;
@@ -169,8 +166,7 @@ export class OperationRunner implements ResultSink {
     this.#logger = options.logger;
     this.#tracing = options.tracing;
     this.#output = options.output;
-    this.#inFlightMax = options.inFlightMax ?? IN_FLIGHT_MAX;
-    this.#flushBytes = options.whole ? Number.POSITIVE_INFINITY : (options.flushBytes ?? FLUSH_BYTES);
+    this.#flushBytes = options.whole ? Number.POSITIVE_INFINITY : FLUSH_BYTES;
     this.#whole = options.whole ?? false;
     this.#deadlineMs = options.deadlineMs ?? Number.POSITIVE_INFINITY;
   }
@@ -182,7 +178,7 @@ export class OperationRunner implements ResultSink {
 
   /** True while the runner cannot start operations. Submit no more frames until `settled` is called. */
   get full(): boolean {
-    return this.#frames.length > FRAMES_WAITING_MAX || this.#output.congested || this.#inFlight >= this.#inFlightMax;
+    return this.#frames.length > FRAMES_WAITING_MAX || this.#output.congested || this.#inFlight >= IN_FLIGHT_MAX;
   }
 
   /** Holds results back until {@link uncork}, so that the frames of one chunk get one response. */
@@ -334,7 +330,7 @@ export class OperationRunner implements ResultSink {
     this.#running = true;
     const reader = this.#reader;
     let gets = 0;
-    while (this.#frames.length > 0 && this.#inFlight < this.#inFlightMax && !this.#output.congested) {
+    while (this.#frames.length > 0 && this.#inFlight < IN_FLIGHT_MAX && !this.#output.congested) {
       if (gets === GETS_PER_SLICE) {
         this.#scheduleTurn();
         break;

@@ -4,7 +4,7 @@ import type { MetaState } from '../../domain/cluster/meta-state.js';
 import { hexToBytes } from '../../domain/codec/hex.js';
 import type { ClusterSnapshot } from '../../ports/kv.js';
 import type { MetaPlacement } from '../placement/meta-placement.js';
-import type { ClusterDirectory, Presence } from './cluster-directory.js';
+import type { ClusterDirectory } from './cluster-directory.js';
 
 /** Changes within this time produce one new revision. */
 const DEBOUNCE_MS = 50;
@@ -80,7 +80,7 @@ export class ClusterViewBuilder {
       replicationFactor: state.settings?.replicationFactor ?? 0,
       nodes: [...state.nodes.keys()].map((nodeId) => ({
         nodeId,
-        state: stateOf(directory.presence(nodeId)),
+        state: STATES[directory.presence(nodeId)],
         version: directory.versionOf(nodeId),
         httpAddress: directory.httpOf(nodeId),
         leaving: state.leavingNodes.has(nodeId),
@@ -119,5 +119,3 @@ export class ClusterViewBuilder {
     return { shardLeaders, shardTerms, replicaCounts, replicas };
   }
 }
-
-const stateOf = (presence: Presence): ClusterSnapshot['nodes'][number]['state'] => STATES[presence];

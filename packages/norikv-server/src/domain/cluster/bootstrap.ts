@@ -40,7 +40,7 @@ export type BootstrapStep =
   /** Store that the bootstrap is complete. */
   | { readonly type: 'form'; readonly proposal: BootstrapProposal }
   /** Join an existing cluster. */
-  | { readonly type: 'join'; readonly clusterId: string; readonly through: string }
+  | { readonly type: 'join'; readonly clusterId: string }
   /** Exit: an operator must intervene. */
   | { readonly type: 'refuse'; readonly why: string };
 
@@ -97,7 +97,7 @@ export const nextStep = (
         `${other.nodeId} to ${other.clusterId}`,
     );
   }
-  if (formed.length > 0) return { type: 'join', clusterId: formed[0]!.clusterId, through: formed[0]!.nodeId };
+  if (formed.length > 0) return { type: 'join', clusterId: formed[0]!.clusterId };
   if (!order.isNamed)
     return wait('no cluster was found, and this node cannot bootstrap one because --join does not list it');
   return seen.length + 1 === order.expect

@@ -3,9 +3,16 @@ import { Validator } from '@seriousme/openapi-schema-validator';
 import { ERROR_TABLE, type ErrorCodeName } from 'norikv-protocol';
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
 import openapi from '../../../src/adapters/http/openapi.json' with { type: 'json' };
-import { ROUTES } from '../../../src/adapters/http/routes.js';
+import { EVENTS_ROUTE, KEY_ROUTE, KEYS_ROUTE, type Methods, NODE_ROUTES } from '../../../src/adapters/http/routes.js';
 import { NodeError } from '../../../src/domain/node-error.js';
 import { startHttpPort } from '../support/ports.js';
+
+const ROUTES: Readonly<Record<string, Methods>> = {
+  '/kv/': KEYS_ROUTE,
+  '/kv/{key}': KEY_ROUTE,
+  ...NODE_ROUTES,
+  '/ws/events': EVENTS_ROUTE,
+};
 
 interface Described {
   readonly parameters?: readonly { readonly $ref: string }[];

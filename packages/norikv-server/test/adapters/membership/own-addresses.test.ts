@@ -1,7 +1,7 @@
 // A node that would advertise a loopback address to other machines fails at once instead of waiting for them.
 import { expect, test } from 'vitest';
 import { asAdvertised, checkOthersReachable, checkReachable } from '../../../src/adapters/membership/own-addresses.js';
-import { loadConfig } from '../../../src/config/index.js';
+import { loadConfig } from '../../../src/config/load.js';
 import type { NodeDescriptor } from '../../../src/domain/cluster/node-descriptor.js';
 
 /** Resolves names as Debian does, where a machine's own name is 127.0.1.1. */

@@ -3,7 +3,7 @@ import { closeSync, existsSync, openSync } from 'node:fs';
 import type { Writable } from 'node:stream';
 import { describe, expect, test, vi } from 'vitest';
 import { createLogger, logStream } from '../../../src/adapters/telemetry/logger.js';
-import type { LogFormat, LogLevel } from '../../../src/config/index.js';
+import type { LogFormat, LogLevel } from '../../../src/config/node-config.js';
 
 const collect = (format: LogFormat, terminal: boolean, level: LogLevel = 'info') => {
   const lines: string[] = [];

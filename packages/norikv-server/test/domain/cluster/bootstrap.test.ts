@@ -178,7 +178,7 @@ describe('a node that cannot bootstrap', () => {
 
   test('joins if it is blank and the others are members of a cluster', () => {
     const seen = [notice('b', 'x', membersKey(['a', 'b']), true)];
-    expect(nextStep('a', BLANK, seen, order, never)).toEqual({ type: 'join', clusterId: 'x', through: 'b' });
+    expect(nextStep('a', BLANK, seen, order, never)).toEqual({ type: 'join', clusterId: 'x' });
   });
 
   test('refuses if the others belong to two clusters', () => {

@@ -359,7 +359,7 @@ class NodeLifecycle {
   /** Opens the store and logs what the replay found. */
   async #openStore(cluster: ClusterRuntime): Promise<OpenedStore> {
     const { nodeId, dataDir, memtableBytes, blockCacheBytes, logSegmentBytes, ballastBytes, fsync } = this.#config;
-    const dirs = await this.#dataDir.store(0);
+    const dirs = await this.#dataDir.store();
     const settings = {
       nodeId,
       clusterId: cluster.clusterId,

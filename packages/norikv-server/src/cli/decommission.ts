@@ -5,7 +5,7 @@ import type { ClusterView, DecommissionResponse, NodeState } from 'norikv-protoc
 import { evenRanges } from '../domain/cluster/groups.js';
 import { callAdmin, callAnyEndpoint, readView, replicasByShard, shardsOf } from './admin.js';
 import { CommandFailure } from './failure.js';
-import { formatTable, writeJson, writeOut } from './output.js';
+import { writeResult } from './output.js';
 import { type SessionOptions, sessionOptions, withClient } from './session.js';
 
 const POLL_INTERVAL_MS = 500;
@@ -23,15 +23,11 @@ export const decommissionCommand = (): Command =>
       const { replicas, removed } = isCancelled
         ? await requestRemoval(session, nodeId, true)
         : await untilRemoved(await withAllNodes(session), nodeId);
-      if (session.output === 'json') await writeJson({ nodeId, replicas, removed });
-      else if (session.output === 'table') {
-        await writeOut(
-          formatTable([
-            ['NODE', 'REPLICAS', 'REMOVED'],
-            [nodeId, String(replicas), removed ? 'yes' : 'no'],
-          ]),
-        );
-      } else await writeOut(removed ? `OK ${nodeId} has left\n` : `OK ${nodeId} stays\n`);
+      await writeResult(session.output, {
+        json: { nodeId, replicas, removed },
+        table: { NODE: nodeId, REPLICAS: String(replicas), REMOVED: removed ? 'yes' : 'no' },
+        plain: removed ? `OK ${nodeId} has left` : `OK ${nodeId} stays`,
+      });
     });
 
 const requestRemoval = (session: SessionOptions, nodeId: string, cancel: boolean): Promise<DecommissionResponse> => {

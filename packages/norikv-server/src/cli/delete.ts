@@ -6,7 +6,7 @@ import { formatVersion } from '../adapters/http/version-text.js';
 import { parseVersion, takeText } from './arguments.js';
 import { forEachConcurrently, withRetries } from './bulk.js';
 import { CommandFailure, EXIT, usageFailure } from './failure.js';
-import { formatTable, writeJson, writeOut } from './output.js';
+import { writeJson, writeResult } from './output.js';
 import { type SessionOptions, sessionOptions, withClient } from './session.js';
 
 interface DeleteFlags {
@@ -42,16 +42,16 @@ export const deleteCommand = (): Command =>
 const deleteKey = async (session: SessionOptions, key: string, ifVersion: string | undefined): Promise<void> => {
   const condition = ifVersion === undefined ? {} : { ifVersion: parseVersion('--if-version', ifVersion) };
   const { deleted, version } = await withClient(session, (client) => client.delete(key, condition));
-  if (session.output === 'json') await writeJson({ key, deleted, version });
-  if (!deleted) throw new CommandFailure('NOT_FOUND', `There is no key ${JSON.stringify(key)}.`, EXIT.notFound);
-  if (session.output === 'table') {
-    await writeOut(
-      formatTable([
-        ['KEY', 'DELETED', 'VERSION'],
-        [key, 'yes', formatVersion(version)],
-      ]),
-    );
-  } else if (session.output === 'plain') await writeOut(`OK ${formatVersion(version)}\n`);
+  const json = { key, deleted, version };
+  if (!deleted) {
+    if (session.output === 'json') await writeJson(json);
+    throw new CommandFailure('NOT_FOUND', `There is no key ${JSON.stringify(key)}.`, EXIT.notFound);
+  }
+  await writeResult(session.output, {
+    json,
+    table: { KEY: key, DELETED: 'yes', VERSION: formatVersion(version) },
+    plain: `OK ${formatVersion(version)}`,
+  });
 };
 
 const deleteKeys = async (session: SessionOptions, prefix: string): Promise<void> => {
@@ -66,15 +66,11 @@ const deleteKeys = async (session: SessionOptions, prefix: string): Promise<void
     );
   }
   const { deleted } = progress;
-  if (session.output === 'json') await writeJson({ prefix, deleted });
-  else if (session.output === 'table') {
-    await writeOut(
-      formatTable([
-        ['PREFIX', 'DELETED'],
-        [prefix, String(deleted)],
-      ]),
-    );
-  } else await writeOut(`OK ${deleted} deleted\n`);
+  await writeResult(session.output, {
+    json: { prefix, deleted },
+    table: { PREFIX: prefix, DELETED: String(deleted) },
+    plain: `OK ${deleted} deleted`,
+  });
 };
 
 const deleteAll = async (client: NoriClient, prefix: string, progress: { deleted: number }): Promise<void> => {

@@ -1,9 +1,9 @@
 // The --consistency and --max-staleness options of `get` and `scan`.
+
 import type { Command } from 'commander';
+import { CONSISTENCIES } from '../domain/kv/read.js';
 import { parseChoice, parseDurationMs } from './arguments.js';
 import { usageFailure } from './failure.js';
-
-const CONSISTENCIES = ['lease', 'linearizable', 'stale_ok'] as const;
 
 export interface FreshnessFlags {
   readonly consistency: string;

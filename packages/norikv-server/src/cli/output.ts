@@ -36,6 +36,20 @@ const writeFile = (data: string | Uint8Array): void => {
 /** Writes a line of JSON. */
 export const writeJson = (value: unknown): Promise<void> => writeOut(`${JSON.stringify(value)}\n`);
 
+/** The result of a command in each output format. */
+interface Result {
+  readonly json: unknown;
+  /** One row: the cells by column heading. */
+  readonly table: Readonly<Record<string, string>>;
+  /** One line, without the newline. */
+  readonly plain: string;
+}
+
+export const writeResult = (format: OutputFormat, { json, table, plain }: Result): Promise<void> => {
+  if (format === 'json') return writeJson(json);
+  return writeOut(format === 'table' ? formatTable([Object.keys(table), Object.values(table)]) : `${plain}\n`);
+};
+
 /** Resolves when stdout has been flushed. */
 export const flushOut = (): Promise<void> => new Promise((resolve) => process.stdout.write('', () => resolve()));
 

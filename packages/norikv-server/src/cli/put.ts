@@ -4,7 +4,7 @@ import { Command } from 'commander';
 import { formatVersion } from '../adapters/http/version-text.js';
 import { parseDurationMs, parseVersion, takeText } from './arguments.js';
 import { CommandFailure, usageFailure } from './failure.js';
-import { formatTable, writeJson, writeOut } from './output.js';
+import { writeResult } from './output.js';
 import { sessionOptions, withClient } from './session.js';
 
 interface PutFlags {
@@ -33,15 +33,11 @@ export const putCommand = (): Command =>
       };
       const bytes = value === '-' ? await readStdin() : value;
       const { version } = await withClient(session, (client) => client.put(key, bytes, conditions));
-      if (session.output === 'json') await writeJson({ key, version });
-      else if (session.output === 'table')
-        await writeOut(
-          formatTable([
-            ['KEY', 'VERSION'],
-            [key, formatVersion(version)],
-          ]),
-        );
-      else await writeOut(`OK ${formatVersion(version)}\n`);
+      await writeResult(session.output, {
+        json: { key, version },
+        table: { KEY: key, VERSION: formatVersion(version) },
+        plain: `OK ${formatVersion(version)}`,
+      });
     });
 
 const readStdin = async (): Promise<Uint8Array> => {

@@ -3,10 +3,11 @@
 import { Command } from 'commander';
 import { bytesField } from '../adapters/http/bytes-field.js';
 import { formatVersion } from '../adapters/http/version-text.js';
+import type { ScanEntry } from '../domain/kv/read.js';
 import { parseInteger, takeText } from './arguments.js';
 import { usageFailure } from './failure.js';
 import { addFreshness, type FreshnessFlags, parseFreshness } from './freshness.js';
-import { bytesCell, formatTable, type OutputFormat, writeJson, writeOut } from './output.js';
+import { bytesCell, formatTable, type OutputFormat, writeOut, writeResult } from './output.js';
 import { sessionOptions, withClient } from './session.js';
 
 interface ScanFlags extends FreshnessFlags {
@@ -15,12 +16,6 @@ interface ScanFlags extends FreshnessFlags {
   readonly reverse?: boolean;
   readonly keysOnly?: boolean;
   readonly count?: boolean;
-}
-
-interface Entry {
-  readonly key: Uint8Array;
-  readonly value: Uint8Array;
-  readonly version: { readonly term: number; readonly index: number };
 }
 
 const PLAIN_CHUNK_BYTES = 64 * 1024;
@@ -45,19 +40,18 @@ export const scanCommand = (): Command =>
       };
       if (flags.count && flags.keysOnly) throw usageFailure('--count and --keys-only are mutually exclusive');
       const write = flags.count
-        ? (entries: AsyncIterable<Entry>) => writeCount(entries, session.output)
+        ? (entries: AsyncIterable<ScanEntry>) => writeCount(entries, session.output)
         : { plain: writePlain, json: writeArray, table: writeTable }[session.output];
       await withClient(session, (client) => write(client.scan(query), flags.keysOnly === true));
     });
 
-const writeCount = async (entries: AsyncIterable<Entry>, output: OutputFormat): Promise<void> => {
+const writeCount = async (entries: AsyncIterable<ScanEntry>, output: OutputFormat): Promise<void> => {
   let count = 0;
   for await (const _ of entries) count++;
-  if (output === 'json') await writeJson({ count });
-  else await writeOut(output === 'table' ? formatTable([['KEYS'], [String(count)]]) : `${count}\n`);
+  await writeResult(output, { json: { count }, table: { KEYS: String(count) }, plain: String(count) });
 };
 
-const writePlain = async (entries: AsyncIterable<Entry>, keysOnly: boolean): Promise<void> => {
+const writePlain = async (entries: AsyncIterable<ScanEntry>, keysOnly: boolean): Promise<void> => {
   let parts: Uint8Array[] = [];
   let bytes = 0;
   const tab = Buffer.from('\t');
@@ -75,7 +69,7 @@ const writePlain = async (entries: AsyncIterable<Entry>, keysOnly: boolean): Pro
 };
 
 /** Streams one JSON array, with one entry per line. */
-const writeArray = async (entries: AsyncIterable<Entry>, keysOnly: boolean): Promise<void> => {
+const writeArray = async (entries: AsyncIterable<ScanEntry>, keysOnly: boolean): Promise<void> => {
   let opening = '[\n';
   for await (const { key, value, version } of entries) {
     const valueField = keysOnly ? {} : bytesField('value', value);
@@ -85,7 +79,7 @@ const writeArray = async (entries: AsyncIterable<Entry>, keysOnly: boolean): Pro
   await writeOut(opening === '[\n' ? '[]\n' : '\n]\n');
 };
 
-const writeTable = async (entries: AsyncIterable<Entry>, keysOnly: boolean): Promise<void> => {
+const writeTable = async (entries: AsyncIterable<ScanEntry>, keysOnly: boolean): Promise<void> => {
   const rows = [keysOnly ? ['KEY', 'VERSION'] : ['KEY', 'VALUE', 'VERSION']];
   for await (const { key, value, version } of entries) {
     rows.push([bytesCell(key), ...(keysOnly ? [] : [bytesCell(value)]), formatVersion(version)]);

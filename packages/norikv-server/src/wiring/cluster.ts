@@ -508,7 +508,7 @@ const relocate = async (
 };
 
 const openMeta = async ({ dataDir, fs, clock }: ClusterOptions): Promise<MetaGroup> => {
-  const { meta } = await dataDir.store(0);
+  const { meta } = await dataDir.store();
   try {
     return await MetaGroup.open(new AtomicFile(fs, meta), clock);
   } catch (cause) {

@@ -53,7 +53,7 @@ const restart = async (knowsNodes: boolean, gossip = '127.0.0.1:0'): Promise<Clu
   const dataDir = await openDataDir({ fs, dir: '/data', nodeId: 'n1', nowMs: 0 });
   await dataDir.saveIdentity({ clusterId: CLUSTER_ID, phase: 'formed', members: MEMBERS });
   if (knowsNodes) {
-    const meta = await MetaGroup.open(new AtomicFile(fs, (await dataDir.store(0)).meta), systemClock);
+    const meta = await MetaGroup.open(new AtomicFile(fs, (await dataDir.store()).meta), systemClock);
     const place = { group: META_GROUP, term: 1, index: 2 };
     meta.apply(place, encodeMetaCommand({ type: 'form', settings: SETTINGS, members: MEMBERS }));
     meta.advance(META_GROUP, {

@@ -1,8 +1,10 @@
 // The socket handling that the client port and the HTTP port share.
+
 import type { ServerOptions } from 'node:http';
 import type { Server, Socket } from 'node:net';
 import type { Clock } from 'nori-io';
 import type { Gauge } from 'nori-observe';
+import { formatAddress } from '../../config/address.js';
 import type { Logger } from '../../ports/logger.js';
 import { type ListenAddress, ListenError } from '../../ports/transport.js';
 import { HostPolicy } from './host-policy.js';
@@ -87,7 +89,7 @@ export class Listener {
 }
 
 const listenError = (error: NodeJS.ErrnoException, address: ListenAddress, flag: string): ListenError => {
-  const where = address.host.includes(':') ? `[${address.host}]:${address.port}` : `${address.host}:${address.port}`;
+  const where = formatAddress(address);
   const cause = { cause: error };
   switch (error.code) {
     case 'EADDRINUSE':

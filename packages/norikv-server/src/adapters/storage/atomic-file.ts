@@ -7,6 +7,21 @@ import type { MetaFile } from '../../ports/meta-file.js';
 
 const CHECKSUM_BYTES = 4;
 
+/** Durably replaces the file at `path`, by way of `PATH.tmp`. A crash leaves the old content or the new one. */
+export const replaceFile = async (fs: FileSystem, path: string, content: readonly Uint8Array[]): Promise<void> => {
+  const temporary = `${path}.tmp`;
+  if ((await fs.stat(temporary)) !== undefined) await fs.unlink(temporary);
+  const file = await fs.open(temporary, 'create');
+  try {
+    await file.write(content, 0);
+    await file.datasync();
+  } finally {
+    await file.close();
+  }
+  await fs.rename(temporary, path);
+  await fs.syncDir(path.slice(0, path.lastIndexOf('/')));
+};
+
 /** The file's directory must exist. */
 export class AtomicFile implements MetaFile {
   readonly #fs: FileSystem;
@@ -34,27 +49,13 @@ export class AtomicFile implements MetaFile {
   }
 
   async save(bytes: Uint8Array): Promise<void> {
+    const checksum = new Uint8Array(CHECKSUM_BYTES);
+    writeU32LE(checksum, 0, crc32c(bytes));
     try {
-      await this.#replace(bytes);
+      await replaceFile(this.#fs, this.#path, [bytes, checksum]);
     } catch (cause) {
       if (!(cause instanceof IoError && cause.code === 'IO_NO_SPACE')) throw cause;
       throw new NodeError('RESOURCE_EXHAUSTED', cause.message, { cause });
     }
-  }
-
-  async #replace(bytes: Uint8Array): Promise<void> {
-    const temporary = `${this.#path}.tmp`;
-    if ((await this.#fs.stat(temporary)) !== undefined) await this.#fs.unlink(temporary);
-    const file = await this.#fs.open(temporary, 'create');
-    try {
-      const checksum = new Uint8Array(CHECKSUM_BYTES);
-      writeU32LE(checksum, 0, crc32c(bytes));
-      await file.write([bytes, checksum], 0);
-      await file.datasync();
-    } finally {
-      await file.close();
-    }
-    await this.#fs.rename(temporary, this.#path);
-    await this.#fs.syncDir(this.#path.slice(0, this.#path.lastIndexOf('/')));
   }
 }

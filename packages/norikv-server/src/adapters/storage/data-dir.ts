@@ -1,5 +1,6 @@
 // Opens a node's data directory and maintains its identity file (layout: docs/formats/data-directory.md). All checks
 // precede the first write, so a directory that is refused is left unchanged.
+
 import { type DirectoryLock, type FileSystem, IoError, parentOf, syncParents } from 'nori-io';
 import { trimmed } from '../../config/text.js';
 import { SHARD_COUNT } from '../../domain/cluster/groups.js';
@@ -7,13 +8,15 @@ import { IDENTITY_FILE } from '../../domain/cluster/identity-file.js';
 import type { NodeStart } from '../../domain/cluster/incarnation.js';
 import { StartupError } from '../../domain/startup-error.js';
 import type { Identity, IdentityPhase, IdentityStore } from '../../ports/identity.js';
+import { replaceFile } from './atomic-file.js';
 
 /** The newest format this version writes and reads. */
 export const DATA_FORMAT = 2;
 /** The format for one group per shard, which releases without shared groups can read. */
 const DATA_FORMAT_WITHOUT_GROUPS = 1;
 
-const IDENTITY_TEMPORARY = 'NORIKV.tmp';
+/** Left behind if {@link replaceFile} is interrupted. */
+const IDENTITY_TEMPORARY = `${IDENTITY_FILE}.tmp`;
 const LOCK_FILE = 'LOCK';
 /** Files that an interrupted first start may leave in a blank directory. */
 const BLANK_NAMES = new Set([IDENTITY_TEMPORARY, LOCK_FILE]);
@@ -56,8 +59,8 @@ export interface DataDir extends IdentityStore {
   readonly lost: Promise<StartupError>;
   /** Checks now whether the directory is {@link DataDir.lost}, and throws if so. */
   assertNotLost(): Promise<void>;
-  /** Durably creates the directories of a store. */
-  store(number: number): Promise<StoreDirs>;
+  /** Durably creates the directories of the node's store. */
+  store(): Promise<StoreDirs>;
 }
 
 export interface StoreDirs {
@@ -132,8 +135,8 @@ export const openDataDir = async (options: DataDirOptions): Promise<DataDir> => 
           const error = await lock.watch?.check();
           if (error !== undefined) throw lostError(dir, error);
         },
-        store: async (number) => {
-          const dirs = await storeDirs(fs, dir, number);
+        store: async () => {
+          const dirs = await storeDirs(fs, dir);
           await lock.watch?.add(dirs.raft);
           await lock.watch?.add(dirs.tables);
           return dirs;
@@ -237,22 +240,12 @@ const write = async (
     ...(start === undefined ? {} : { start }),
     ...(ignoredAddresses.length === 0 ? {} : { ignoredAddresses }),
   };
-  const temporary = `${dir}/${IDENTITY_TEMPORARY}`;
-  if ((await fs.stat(temporary)) !== undefined) await fs.unlink(temporary);
-  const file = await fs.open(temporary, 'create');
-  try {
-    await file.write([new TextEncoder().encode(`${JSON.stringify(identity)}\n`)], 0);
-    await file.datasync();
-  } finally {
-    await file.close();
-  }
-  await fs.rename(temporary, `${dir}/${IDENTITY_FILE}`);
-  await fs.syncDir(dir);
+  await replaceFile(fs, `${dir}/${IDENTITY_FILE}`, [new TextEncoder().encode(`${JSON.stringify(identity)}\n`)]);
   return identity;
 };
 
-const storeDirs = async (fs: FileSystem, dir: string, number: number) => {
-  const store = `${dir}/store-${number}`;
+const storeDirs = async (fs: FileSystem, dir: string) => {
+  const store = `${dir}/store-0`;
   const dirs = {
     raft: `${store}/raft`,
     tables: `${store}/tables`,

@@ -40,10 +40,10 @@ test('refuses the log of a development version without replication', async () =>
   const fs = new MemoryFileSystem();
   const opened = await openDataDir({ fs, dir: '/data', nodeId: 'n1', nowMs: 0 });
   await fs.mkdir('/data/store-0/log');
-  await opened.store(0);
+  await opened.store();
   await (await fs.open('/data/store-0/log/000000000001.wal', 'create')).close();
   const message = expect.stringContaining('without replication');
-  await expect(opened.store(0)).rejects.toMatchObject({ code: 'DATA_CORRUPT', message });
+  await expect(opened.store()).rejects.toMatchObject({ code: 'DATA_CORRUPT', message });
 });
 
 describe('on a real disk', () => {

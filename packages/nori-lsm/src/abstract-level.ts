@@ -28,7 +28,7 @@ import type { BatchOperation, Bytes, LsmOptions, Snapshot, WriteOptions } from '
 import { LevelChainedBatch } from './level-adapter/chained-batch.js';
 import type { Format, Stored } from './level-adapter/encoding.js';
 import { decode, keyOf, ownArgument, ownBytes, ownOperations } from './level-adapter/encoding.js';
-import { levelError, levelErrorOf } from './level-adapter/level-error.js';
+import { asLevelSync, levelError, levelErrorOf } from './level-adapter/level-error.js';
 import { LevelIterator, type LevelIteratorOptions, type LevelRange } from './level-adapter/level-iterator.js';
 import { arePlainOptions, deletionOf, plainBatch, putOf } from './level-adapter/plain-batch.js';
 import { Lsm } from './lsm.js';
@@ -367,7 +367,7 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
 
   /** @internal */
   async _has(key: Stored, { snapshot }: ReadForm): Promise<boolean> {
-    return readSync(() => this.lsm.getSync(keyOf(key), readOptions(snapshot))) !== undefined;
+    return asLevelSync(() => this.lsm.getSync(keyOf(key), readOptions(snapshot))) !== undefined;
   }
 
   /** @internal */
@@ -449,7 +449,7 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
     // leak it.
     const range = rangeOptions(options);
     const how = { ...range, ...readOptions(options.snapshot), unpositioned: true, stepsMax: STEPS_MAX };
-    const cursor = readSync(() => this.lsm.openCursor(how));
+    const cursor = asLevelSync(() => this.lsm.openCursor(how));
     return new LevelIterator(this, { cursor, range: rangeOf(range), clock: this.#clock }, options);
   }
 
@@ -530,14 +530,6 @@ class SharedPromises {
     return this.#made;
   }
 }
-
-const readSync = <T>(read: () => T): T => {
-  try {
-    return read();
-  } catch (error) {
-    throw levelErrorOf(error);
-  }
-};
 
 const asLevel = async <T>(work: () => Promise<T>): Promise<T> => {
   try {

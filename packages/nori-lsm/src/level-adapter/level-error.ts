@@ -44,3 +44,12 @@ export const levelErrorOf = (thrown: unknown): unknown => {
   if (!(thrown instanceof LsmError)) return thrown;
   return new LevelError(CODES[thrown.code] ?? thrown.code, thrown.message, { cause: thrown });
 };
+
+/** Calls `read`, and translates an `LsmError` that it throws. */
+export const asLevelSync = <T>(read: () => T): T => {
+  try {
+    return read();
+  } catch (error) {
+    throw levelErrorOf(error);
+  }
+};

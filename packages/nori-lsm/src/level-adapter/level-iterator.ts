@@ -6,7 +6,7 @@ import { TimeSlice } from '../base/time-slice.js';
 import type { RangeOptions } from '../base/types.js';
 import type { DbCursor } from '../read/db-cursor.js';
 import { decode, decodeOwn, type Format, keyOf, type Stored } from './encoding.js';
-import { abortError, levelError, levelErrorOf } from './level-error.js';
+import { abortError, asLevelSync, levelError, levelErrorOf } from './level-error.js';
 
 /** Bounds, in any format, and the direction. */
 export type LevelRange = Pick<RangeOptions, 'gte' | 'gt' | 'lte' | 'lt' | 'reverse'>;
@@ -134,7 +134,7 @@ export class LevelIterator<TDatabase, K, V> extends AbstractIterator<TDatabase, 
     const { lower, upper } = this.#range;
     this.#isFresh = false;
     this.#isOutside = compareKeys(key, lower) < 0 || (upper !== undefined && compareKeys(key, upper) >= 0);
-    if (!this.#isOutside) this.#read(() => this.#cursor.seek(key));
+    if (!this.#isOutside) asLevelSync(() => this.#cursor.seek(key));
   }
 
   /** @internal */
@@ -188,7 +188,7 @@ export class LevelIterator<TDatabase, K, V> extends AbstractIterator<TDatabase, 
   #isPositioned(): boolean {
     if (this.#isFresh) {
       this.#isFresh = false;
-      this.#read(() => this.#cursor.first());
+      asLevelSync(() => this.#cursor.first());
     }
     return !this.#cursor.isUnderWay;
   }
@@ -197,7 +197,7 @@ export class LevelIterator<TDatabase, K, V> extends AbstractIterator<TDatabase, 
   async #finishMove(slice: TimeSlice): Promise<void> {
     while (this.#cursor.isUnderWay) {
       if (slice.isOver()) await this.#pause(slice);
-      this.#read(() => this.#cursor.resume());
+      asLevelSync(() => this.#cursor.resume());
     }
   }
 
@@ -218,14 +218,6 @@ export class LevelIterator<TDatabase, K, V> extends AbstractIterator<TDatabase, 
       ];
       cursor.next();
       return entry;
-    } catch (error) {
-      throw levelErrorOf(error);
-    }
-  }
-
-  #read<T>(read: () => T): T {
-    try {
-      return read();
     } catch (error) {
       throw levelErrorOf(error);
     }

@@ -1,5 +1,6 @@
 import type { FileSystem } from 'nori-io';
 import { copyFile, linkOrCopy } from '../db/checkpoint.js';
+import { withOpening } from '../fs/with-opening.js';
 import { LOG_DIR, LOST_DIR } from '../manifest/directory.js';
 
 const UNFINISHED = 'unfinished';
@@ -50,19 +51,11 @@ export class LostFolder {
   get staged(): FileSystem {
     const fs = this.#fs;
     const inStaging = (path: string): string => `${this.staging}${path.slice(this.#dir.length)}`;
-    return {
+    const opening = withOpening(fs, {
       open: (path, mode) => fs.open(mode === 'create' ? inStaging(path) : path, mode),
       openSync: (path, mode) => fs.openSync(mode === 'create' ? inStaging(path) : path, mode),
-      readdir: (path) => fs.readdir(path),
-      mkdir: (path) => fs.mkdir(path),
-      stat: (path) => fs.stat(path),
-      rename: (from, to) => fs.rename(from, to),
-      unlink: (path) => fs.unlink(inStaging(path)),
-      link: (existing, path) => fs.link(existing, path),
-      syncDir: (path) => fs.syncDir(path),
-      freeBytes: (path) => fs.freeBytes(path),
-      lock: (path) => fs.lock(path),
-    };
+    });
+    return { ...opening, unlink: (path) => fs.unlink(inStaging(path)) };
   }
 
   /** The preserved files, relative to {@link path}. */

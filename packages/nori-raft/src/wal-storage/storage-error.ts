@@ -33,13 +33,11 @@ export function noSpace(cause: unknown): RaftError | undefined {
 }
 
 /** The log is inconsistent or incomplete. */
-export function corrupt(what: string, position: number, cause?: unknown): RaftError {
+export function corrupt(what: string, position: number): RaftError {
   return new RaftError(
     'RAFT_CORRUPT_STATE',
     `The Raft log is damaged at position ${position}: ${what}. ` +
       'Restore its files from a backup, or replace the replicas of this node.',
-    0,
-    cause,
   );
 }
 

@@ -8,16 +8,11 @@ const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 export class MsgpackReader {
   readonly #bytes: Uint8Array;
   readonly #view: DataView;
-  #offset: number;
+  #offset = 0;
 
-  constructor(bytes: Uint8Array, offset = 0) {
+  constructor(bytes: Uint8Array) {
     this.#bytes = bytes;
     this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-    this.#offset = offset;
-  }
-
-  get offset(): number {
-    return this.#offset;
   }
 
   array(max: number): number {

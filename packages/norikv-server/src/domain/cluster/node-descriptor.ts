@@ -1,5 +1,5 @@
-// The metadata that a node publishes through gossip (docs/formats/node-card.md): its cluster, its addresses, and the
-// settings that all members must share.
+// The metadata that a node publishes through gossip (docs/formats/node-descriptor.md): its cluster, its addresses,
+// and the settings that all members must share.
 
 import { ByteReader } from '../codec/byte-reader.js';
 import { readText, writeText } from '../codec/byte-text.js';

@@ -263,14 +263,17 @@ describe('bad options', () => {
       code: 'SWIM_ADDRESS_IN_USE',
       message: expect.stringContaining(`${a.address} (TCP)`),
     });
-    const udp = createSocket('udp4');
-    await new Promise<void>((resolve) => udp.bind(0, '127.0.0.1', resolve));
-    const bind = `127.0.0.1:${udp.address().port}`;
-    await expect(Swim.start({ id: 'b', bind })).rejects.toMatchObject({
-      code: 'SWIM_ADDRESS_IN_USE',
-      message: expect.stringContaining(`${bind} (UDP)`),
-    });
-    udp.close();
+    for (let attempt = 1; ; attempt++) {
+      const udp = createSocket('udp4');
+      await new Promise<void>((resolve) => udp.bind(0, '127.0.0.1', resolve));
+      const bind = `127.0.0.1:${udp.address().port}`;
+      const error = await Swim.start({ id: 'b', bind }).catch((cause) => cause);
+      udp.close();
+      // Another process may be using the same port number for TCP.
+      if (attempt < 10 && String(error.message).includes('(TCP)')) continue;
+      expect(error).toMatchObject({ code: 'SWIM_ADDRESS_IN_USE', message: expect.stringContaining(`${bind} (UDP)`) });
+      break;
+    }
   });
 });
 

@@ -3,44 +3,8 @@
 // The storage has no write-ahead log, because the Raft log serves as one (docs/decisions.md). Writes are staged and
 // then committed to memory together. The next flush makes them durable, along with the groups' applied states.
 import type { GroupId } from '../domain/cluster/groups.js';
-
-/** The value and version of a key. */
-export interface StoredValue {
-  /** Stays valid, and must not be modified. */
-  readonly value: Uint8Array;
-  readonly term: number;
-  readonly index: number;
-  /** In the group's time. 0: never. */
-  readonly expiresAtMs: number;
-}
-
-/**
- * Iterates over one group at a time, in one direction, on a snapshot taken when the cursor was opened. It includes
- * expired keys: the caller filters by `expiresAtMs`.
- */
-export interface StorageCursor {
-  /**
-   * Moves to the group's first key at or after `key` (reverse: its last key at or before it). Without a key, moves to
-   * its first key (reverse: its last). Until the next seek, iteration stops at `before`, which is excluded. The
-   * arguments must not be modified while the cursor is open.
-   */
-  seek(group: GroupId, key: Uint8Array | undefined, before?: Uint8Array): void;
-  next(): void;
-  /** The last move was suspended among deleted keys before it reached a live one. `resume` continues it. */
-  readonly isSuspended: boolean;
-  resume(): void;
-  /** While a move is suspended: the last key that it has passed entirely, if any. It skipped no live key. */
-  passedKey(): Uint8Array | undefined;
-  /** False while a move is suspended, and at the end of the group or of the range given to `seek`. */
-  readonly valid: boolean;
-  /** The current user key. It stays valid, and must not be modified. */
-  key(): Uint8Array;
-  /** When the current entry expires. 0: never. */
-  readonly expiresAtMs: number;
-  /** The current value and version. They stay valid. */
-  entry(): StoredValue;
-  close(): void;
-}
+import type { StorageCursor } from './storage-cursor.js';
+import type { StoredValue } from './stored-value.js';
 
 /** Callbacks from the storage to the store. */
 export interface StorageHooks {

@@ -1,25 +1,16 @@
 import type { Clock, FileSystem } from 'nori-io';
-import { type Cursor, Lsm, LsmError, type TaskExecutor, WriteBatch } from 'nori-lsm';
+import { Lsm, type TaskExecutor, WriteBatch } from 'nori-lsm';
 import type { Meter } from 'nori-observe';
 import { asGroupId, type GroupId } from '../../domain/cluster/groups.js';
-import { ByteReader } from '../../domain/codec/byte-reader.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
-import { NodeError } from '../../domain/node-error.js';
-import type {
-  ExpiringTable,
-  HasReached,
-  Storage,
-  StorageCursor,
-  StorageHooks,
-  StorageStats,
-  StoredValue,
-} from '../../ports/storage.js';
+import type { ExpiringTable, HasReached, Storage, StorageHooks, StorageStats } from '../../ports/storage.js';
+import type { StorageCursor } from '../../ports/storage-cursor.js';
+import type { StoredValue } from '../../ports/stored-value.js';
 import { GroupSnapshots } from '../snapshot/group-snapshots.js';
+import { openGroupCursor } from './group-cursor.js';
 import { MemtableExpiries } from './memtable-expiries.js';
+import { decodeStored, GROUP_BYTES, groupOfStored, readFailure } from './stored-entry.js';
 
-const GROUP_BYTES = 2;
-/** Entries that a cursor examines before it suspends a move. That takes far less than a scan's time slice. */
-const CURSOR_STEPS_MAX = 64;
 /** About what a memtable needs for an entry besides its key and value. */
 const ENTRY_OVERHEAD_BYTES = 48;
 const SCRATCH_KEEP_BYTES_MAX = 4 * 1024 * 1024;
@@ -169,8 +160,7 @@ export class LsmStorage implements Storage {
   }
 
   cursor(reverse: boolean): StorageCursor {
-    const options = { reverse, showExpired: true, unpositioned: true, stepsMax: CURSOR_STEPS_MAX };
-    return new GroupCursor(this.#lsm.cursor(options), reverse);
+    return openGroupCursor(this.#lsm, reverse);
   }
 
   flush(): Promise<void> {
@@ -218,107 +208,3 @@ export class LsmStorage implements Storage {
     return this.#lsm.close();
   }
 }
-
-/** Prefixes one user key with different group IDs, in a reused buffer. */
-class StoredKeyBuffer {
-  #stored = new Uint8Array(0);
-  #key: Uint8Array | undefined;
-
-  /** Returns the stored key, or the group's bare prefix without a key. Valid until the next call. */
-  in(group: number, key: Uint8Array | undefined): Uint8Array {
-    if (key !== this.#key || this.#stored.length === 0) {
-      this.#key = key;
-      this.#stored = new Uint8Array(GROUP_BYTES + (key?.length ?? 0));
-      if (key !== undefined) this.#stored.set(key, GROUP_BYTES);
-    }
-    this.#stored[0] = group >>> 8;
-    this.#stored[1] = group & 0xff;
-    return this.#stored;
-  }
-}
-
-class GroupCursor implements StorageCursor {
-  readonly #cursor: Cursor;
-  readonly #reverse: boolean;
-  readonly #from = new StoredKeyBuffer();
-  readonly #before = new StoredKeyBuffer();
-  /** Caches the current key, because each access to the cursor's key copies it. */
-  #key: Uint8Array | undefined;
-
-  constructor(cursor: Cursor, reverse: boolean) {
-    this.#cursor = cursor;
-    this.#reverse = reverse;
-  }
-
-  seek(group: GroupId, key: Uint8Array | undefined, before?: Uint8Array): void {
-    this.#key = undefined;
-    // No user key is empty, so a group's bare prefix sorts before its first key and after the previous group's last.
-    const first = this.#reverse && key === undefined ? group + 1 : group;
-    const last = this.#reverse || before !== undefined ? group : group + 1;
-    try {
-      this.#cursor.seek(this.#from.in(first, key), this.#before.in(last, before));
-    } catch (error) {
-      throw readFailure(error);
-    }
-  }
-
-  next(): void {
-    this.#key = undefined;
-    try {
-      this.#cursor.next();
-    } catch (error) {
-      throw readFailure(error);
-    }
-  }
-
-  get isSuspended(): boolean {
-    return this.#cursor.isUnderWay;
-  }
-
-  resume(): void {
-    try {
-      this.#cursor.resume();
-    } catch (error) {
-      throw readFailure(error);
-    }
-  }
-
-  passedKey(): Uint8Array | undefined {
-    return this.#cursor.passedKey?.subarray(GROUP_BYTES);
-  }
-
-  get valid(): boolean {
-    return this.#cursor.valid;
-  }
-
-  key(): Uint8Array {
-    this.#key ??= this.#cursor.key.subarray(GROUP_BYTES);
-    return this.#key;
-  }
-
-  get expiresAtMs(): number {
-    return this.#cursor.expiresAtMs;
-  }
-
-  entry(): StoredValue {
-    return decodeStored(this.#cursor.value, this.#cursor.expiresAtMs);
-  }
-
-  close(): void {
-    this.#cursor.close();
-  }
-}
-
-const groupOfStored = (key: Uint8Array): GroupId => asGroupId((key[0]! << 8) | key[1]!);
-
-const decodeStored = (stored: Uint8Array, expiresAtMs: number): StoredValue => {
-  const reader = new ByteReader(stored);
-  const term = reader.varint();
-  const index = reader.varint();
-  return { value: stored.subarray(stored.length - reader.remaining), term, index, expiresAtMs };
-};
-
-const readFailure = (error: unknown): unknown =>
-  error instanceof LsmError && error.code.includes('CORRUPT')
-    ? new NodeError('CORRUPTION', error.message, { cause: error })
-    : error;

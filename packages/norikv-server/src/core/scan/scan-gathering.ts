@@ -8,7 +8,7 @@ import {
   type PartResponse,
 } from '../../domain/peer-calls/scan-part.js';
 import type { ScanQuery } from '../../ports/kv.js';
-import type { StoredValue } from '../../ports/storage.js';
+import type { StoredValue } from '../../ports/stored-value.js';
 import type { ScanCoverage } from './scan-coverage.js';
 import type { RunItem, ScanRun } from './scan-merge.js';
 import type { PartContext } from './scan-part.js';

@@ -1,6 +1,6 @@
 // Merges sorted runs from any number of sources, up to a limit of entries and bytes.
 import type { ScanEntry } from '../../domain/kv/read.js';
-import type { StoredValue } from '../../ports/storage.js';
+import type { StoredValue } from '../../ports/stored-value.js';
 import { compareKeys } from './scan-range.js';
 import type { ScanSlicer } from './scan-slicer.js';
 

@@ -9,7 +9,8 @@ import type { Command, EntryFormat } from '../../domain/kv/command.js';
 import type { WriteOperation } from '../../domain/kv/operation.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import type { EntryPosition } from '../../ports/replicated-log.js';
-import type { Storage, StoredValue } from '../../ports/storage.js';
+import type { Storage } from '../../ports/storage.js';
+import type { StoredValue } from '../../ports/stored-value.js';
 
 /**
  * The result of one request:

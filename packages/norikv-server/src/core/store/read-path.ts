@@ -2,7 +2,8 @@ import type { GroupId } from '../../domain/cluster/groups.js';
 import { asNodeError } from '../../domain/node-error.js';
 import type { ReadConsistency, ResultSink } from '../../ports/kv.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
-import type { Storage, StoredValue } from '../../ports/storage.js';
+import type { Storage } from '../../ports/storage.js';
+import type { StoredValue } from '../../ports/stored-value.js';
 import type { GroupClocks } from './group-clocks.js';
 import type { ProposalQueue } from './proposal-queue.js';
 

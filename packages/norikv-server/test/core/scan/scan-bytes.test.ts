@@ -1,6 +1,6 @@
 // A scan page reads about as many bytes as it returns.
 import { afterEach, expect, test } from 'vitest';
-import type { StorageCursor } from '../../../src/ports/storage.js';
+import type { StorageCursor } from '../../../src/ports/storage-cursor.js';
 import { type Fixture, openFixture, put, scanQuery, utf8 } from '../fixture.js';
 
 let fixture: Fixture | undefined;

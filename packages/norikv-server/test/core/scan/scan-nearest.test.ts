@@ -13,7 +13,7 @@ import { Router } from '../../../src/core/service/router.js';
 import { asGroupId, evenRanges, SHARD_COUNT } from '../../../src/domain/cluster/groups.js';
 import { GroupSet } from '../../../src/domain/peer-calls/scan-part.js';
 import type { ReadConsistency } from '../../../src/ports/kv.js';
-import type { StorageCursor } from '../../../src/ports/storage.js';
+import type { StorageCursor } from '../../../src/ports/storage-cursor.js';
 import { type Fixture, HeldClock, openFixture, put, scanQuery, text, utf8 } from '../fixture.js';
 
 let fixture: Fixture | undefined;

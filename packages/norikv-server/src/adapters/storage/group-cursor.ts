@@ -1,0 +1,104 @@
+import type { Cursor, Lsm } from 'nori-lsm';
+import type { GroupId } from '../../domain/cluster/groups.js';
+import type { StorageCursor } from '../../ports/storage-cursor.js';
+import type { StoredValue } from '../../ports/stored-value.js';
+import { decodeStored, GROUP_BYTES, readFailure } from './stored-entry.js';
+
+/** Entries that a cursor examines before it suspends a move. That takes far less than a scan's time slice. */
+const CURSOR_STEPS_MAX = 64;
+
+/** Opens a {@link StorageCursor} on the tree as it is now. */
+export const openGroupCursor = (lsm: Lsm, reverse: boolean): StorageCursor => {
+  const options = { reverse, showExpired: true, unpositioned: true, stepsMax: CURSOR_STEPS_MAX };
+  return new GroupCursor(lsm.cursor(options), reverse);
+};
+
+/** Prefixes one user key with different group IDs, in a reused buffer. */
+class StoredKeyBuffer {
+  #stored = new Uint8Array(0);
+  #key: Uint8Array | undefined;
+
+  /** Returns the stored key, or the group's bare prefix without a key. Valid until the next call. */
+  in(group: number, key: Uint8Array | undefined): Uint8Array {
+    if (key !== this.#key || this.#stored.length === 0) {
+      this.#key = key;
+      this.#stored = new Uint8Array(GROUP_BYTES + (key?.length ?? 0));
+      if (key !== undefined) this.#stored.set(key, GROUP_BYTES);
+    }
+    this.#stored[0] = group >>> 8;
+    this.#stored[1] = group & 0xff;
+    return this.#stored;
+  }
+}
+
+class GroupCursor implements StorageCursor {
+  readonly #cursor: Cursor;
+  readonly #reverse: boolean;
+  readonly #from = new StoredKeyBuffer();
+  readonly #before = new StoredKeyBuffer();
+  /** Caches the current key, because each access to the cursor's key copies it. */
+  #key: Uint8Array | undefined;
+
+  constructor(cursor: Cursor, reverse: boolean) {
+    this.#cursor = cursor;
+    this.#reverse = reverse;
+  }
+
+  seek(group: GroupId, key: Uint8Array | undefined, before?: Uint8Array): void {
+    this.#key = undefined;
+    // No user key is empty, so a group's bare prefix sorts before its first key and after the previous group's last.
+    const first = this.#reverse && key === undefined ? group + 1 : group;
+    const last = this.#reverse || before !== undefined ? group : group + 1;
+    try {
+      this.#cursor.seek(this.#from.in(first, key), this.#before.in(last, before));
+    } catch (error) {
+      throw readFailure(error);
+    }
+  }
+
+  next(): void {
+    this.#key = undefined;
+    try {
+      this.#cursor.next();
+    } catch (error) {
+      throw readFailure(error);
+    }
+  }
+
+  get isSuspended(): boolean {
+    return this.#cursor.isUnderWay;
+  }
+
+  resume(): void {
+    try {
+      this.#cursor.resume();
+    } catch (error) {
+      throw readFailure(error);
+    }
+  }
+
+  passedKey(): Uint8Array | undefined {
+    return this.#cursor.passedKey?.subarray(GROUP_BYTES);
+  }
+
+  get valid(): boolean {
+    return this.#cursor.valid;
+  }
+
+  key(): Uint8Array {
+    this.#key ??= this.#cursor.key.subarray(GROUP_BYTES);
+    return this.#key;
+  }
+
+  get expiresAtMs(): number {
+    return this.#cursor.expiresAtMs;
+  }
+
+  entry(): StoredValue {
+    return decodeStored(this.#cursor.value, this.#cursor.expiresAtMs);
+  }
+
+  close(): void {
+    this.#cursor.close();
+  }
+}

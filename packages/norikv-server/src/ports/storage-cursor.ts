@@ -1,0 +1,30 @@
+import type { GroupId } from '../domain/cluster/groups.js';
+import type { StoredValue } from './stored-value.js';
+
+/**
+ * Iterates over one group at a time, in one direction, on a snapshot taken when the cursor was opened. It includes
+ * expired keys: the caller filters by `expiresAtMs`.
+ */
+export interface StorageCursor {
+  /**
+   * Moves to the group's first key at or after `key` (reverse: its last key at or before it). Without a key, moves to
+   * its first key (reverse: its last). Until the next seek, iteration stops at `before`, which is excluded. The
+   * arguments must not be modified while the cursor is open.
+   */
+  seek(group: GroupId, key: Uint8Array | undefined, before?: Uint8Array): void;
+  next(): void;
+  /** The last move was suspended among deleted keys before it reached a live one. `resume` continues it. */
+  readonly isSuspended: boolean;
+  resume(): void;
+  /** While a move is suspended: the last key that it has passed entirely, if any. It skipped no live key. */
+  passedKey(): Uint8Array | undefined;
+  /** False while a move is suspended, and at the end of the group or of the range given to `seek`. */
+  readonly valid: boolean;
+  /** The current user key. It stays valid, and must not be modified. */
+  key(): Uint8Array;
+  /** When the current entry expires. 0: never. */
+  readonly expiresAtMs: number;
+  /** The current value and version. They stay valid. */
+  entry(): StoredValue;
+  close(): void;
+}

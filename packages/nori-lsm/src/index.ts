@@ -26,6 +26,7 @@ export type {
   ConditionalWriteOptions,
   Cursor,
   CursorOptions,
+  DiskReadMode,
   Durability,
   ExpiringTable,
   ExpirySource,

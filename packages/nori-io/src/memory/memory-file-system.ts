@@ -43,6 +43,8 @@ export class MemoryFileSystem implements FileSystem {
    * throw to fail the operation. A returned promise delays the operation (asynchronous methods only).
    */
   onOperation: ((operation: MemoryOperation) => void | Promise<void>) | undefined;
+  /** Called before each asynchronous `File.read`. A returned promise delays the read, which simulates a slow disk. */
+  onRead: ((path: string) => void | Promise<void>) | undefined;
   #names = new MemoryNames();
   readonly #rules = new FaultRules();
   readonly #locks = new Set<string>();
@@ -56,6 +58,7 @@ export class MemoryFileSystem implements FileSystem {
     this.capacityBytes = options.capacityBytes ?? Number.POSITIVE_INFINITY;
     this.#host = {
       begin: (kind, path, offset, length) => this.#begin(kind, path, offset, length),
+      beginRead: (path) => this.onRead?.(path),
       fault: (kind, path) => this.#rules.match(kind, path),
       free: () => this.#free(),
       wrote: (bytes) => {

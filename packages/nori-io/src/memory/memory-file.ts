@@ -8,6 +8,8 @@ import type { OperationKind } from './operations.js';
 export interface MemoryHost {
   /** Counts an operation and calls the hook. */
   begin(kind: OperationKind, path: string, offset?: number, length?: number): Promise<void> | undefined;
+  /** Calls the hook for asynchronous reads. */
+  beginRead(path: string): void | Promise<void>;
   /** Returns the fault rule that fails this operation, if any. */
   fault(kind: OperationKind, path: string): FaultRule | undefined;
   /** Unused capacity in bytes. */
@@ -17,8 +19,8 @@ export interface MemoryHost {
 }
 
 /**
- * An open file of a `MemoryFileSystem`. Asynchronous methods take effect when called, unless the `onOperation` hook
- * delays them, and complete in a microtask.
+ * An open file of a `MemoryFileSystem`. Asynchronous methods take effect when called, unless the `onOperation` or
+ * `onRead` hook delays them, and complete in a microtask.
  */
 export class MemoryFile implements File {
   readonly path: string;
@@ -38,6 +40,8 @@ export class MemoryFile implements File {
   }
 
   async read(buffer: Uint8Array, position: number): Promise<number> {
+    const held = this.#host.beginRead(this.#key);
+    if (held) await held;
     return this.readSync(buffer, position);
   }
 

@@ -19,6 +19,14 @@ export type { Bytes } from './bytes.js';
  */
 export type Durability = 'sync' | 'batch' | 'os' | 'none';
 
+/**
+ * How methods that can wait, such as `get` and `scan`, read a block that is not in the block cache.
+ * - `sync`: on the event loop. This is fastest if the operating system's page cache has the block.
+ * - `async`: on Node's thread pool, concurrently.
+ * - `auto`: like `sync` while reads are fast, and like `async` while they are slow. This is the default.
+ */
+export type DiskReadMode = 'auto' | 'sync' | 'async';
+
 /** The clock for expiry. Times are milliseconds since the epoch. */
 export interface ExpirySource {
   /** The current time for a read of `key`. Entries that expire at or before it are hidden. */
@@ -57,6 +65,14 @@ export interface LsmOptions {
   readonly memtablesMax?: number;
   /** Size of the block cache, in bytes. Default 64 MiB. */
   readonly blockCacheBytes?: number;
+  /** Whether block cache misses block the event loop. Default `auto`: only while they are fast. */
+  readonly diskReads?: DiskReadMode;
+  /**
+   * Maximum number of asynchronous block reads in flight. Default: the size of Node's thread pool
+   * (`UV_THREADPOOL_SIZE`) less a quarter, or less 4 from 16 threads on, so that writes find a free thread. On the real
+   * file system, all databases of a thread share the default limit.
+   */
+  readonly concurrentReadsMax?: number;
   /** Number of L0 tables that triggers a compaction. Default 8. */
   readonly l0Trigger?: number;
   /** Number of L0 tables at which writes stall. Default 12, or `l0Trigger` + 4 if that is more. */

@@ -5,13 +5,14 @@ import { type CompactionFilterSpec, filterSpec } from '../base/compaction-filter
 import { LsmError, type LsmErrorCode } from '../base/errors.js';
 import { LEVELS } from '../base/limits.js';
 import type { TaskExecutor } from '../base/task.js';
-import type { Durability, ExpirySource, LsmOptions } from '../base/types.js';
+import type { DiskReadMode, Durability, ExpirySource, LsmOptions } from '../base/types.js';
 import { FileCache, sharedFileCache } from '../fs/file-cache.js';
 import { inlineExecutor } from '../task/inline-executor.js';
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
 const DURABILITIES: readonly Durability[] = ['sync', 'batch', 'os', 'none'];
+const DISK_READ_MODES: readonly DiskReadMode[] = ['auto', 'sync', 'async'];
 
 /** Validated options, with defaults applied. */
 export interface ResolvedOptions {
@@ -25,6 +26,8 @@ export interface ResolvedOptions {
   readonly memtableBytes: number;
   readonly memtablesMax: number;
   readonly blockCacheBytes: number;
+  readonly diskReads: DiskReadMode;
+  readonly concurrentReadsMax: number | undefined;
   readonly l0Trigger: number;
   readonly l0Stop: number;
   readonly levelBytesBase: number;
@@ -74,6 +77,9 @@ export const resolveOptions = (options: LsmOptions, workerExecutor: () => TaskEx
     memtableBytes,
     memtablesMax: integer(options, 'memtablesMax', 3, 2, 64),
     blockCacheBytes: integer(options, 'blockCacheBytes', 64 * MIB, 0, Number.MAX_SAFE_INTEGER),
+    diskReads: checkDiskReads(options.diskReads ?? 'auto'),
+    concurrentReadsMax:
+      options.concurrentReadsMax === undefined ? undefined : integer(options, 'concurrentReadsMax', 0, 1, 1_024),
     l0Trigger,
     l0Stop: integer(options, 'l0Stop', Math.max(12, l0Trigger + 4), l0Trigger, 10_000),
     levelBytesBase: integer(options, 'levelBytesBase', l0Trigger * memtableBytes, KIB, Number.MAX_SAFE_INTEGER),
@@ -127,6 +133,11 @@ export const checkDurability = (
     throw new LsmError(code, 'With wal: false, durability can only be none.');
   }
   return durability;
+};
+
+const checkDiskReads = (mode: DiskReadMode): DiskReadMode => {
+  if (DISK_READ_MODES.includes(mode)) return mode;
+  throw invalid(`diskReads must be one of ${DISK_READ_MODES.join(', ')}, not ${String(mode)}`);
 };
 
 /** Rejects an unavailable codec at open, instead of failing the first flush. */

@@ -238,7 +238,7 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
     return super.del(...(this.#kept(call) as Parameters<AbstractLevel<Stored, KDefault, VDefault>['del']>));
   }
 
-  /** As in abstract-level. An open database skips the inner promise, which costs as much as a cached read. */
+  /** As in abstract-level. While reads block, it skips the inner promise, which costs as much as a cached read. */
   override get(key: KDefault): Promise<VDefault | undefined>;
   override get<K = KDefault, V = VDefault>(
     key: K,
@@ -246,7 +246,8 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
   ): Promise<V | undefined>;
   override async get(key: KDefault, options?: AbstractGetOptions<KDefault, VDefault>): Promise<never> {
     const given = options as AbstractGetOptions<KDefault, VDefault>;
-    return (this.status === 'open' ? super.getSync(key, given) : super.get(ownBytes(key), given)) as never;
+    if (this.status !== 'open') return super.get(ownBytes(key), given) as never;
+    return (this.lsm.readsAreAsync ? super.get(key, given) : super.getSync(key, given)) as never;
   }
 
   override batch(operations: NoriLevelOperation<typeof this, KDefault, VDefault>[]): Promise<void>;
@@ -338,8 +339,9 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
   }
 
   /** @internal */
-  async _get(key: Stored, options: ReadForm): Promise<Stored | undefined> {
-    return this._getSync(key, options);
+  async _get(key: Stored, { valueEncoding, snapshot }: ReadForm): Promise<Stored | undefined> {
+    const value = await asLevel(() => this.lsm.get(keyOf(key), readOptions(snapshot)));
+    return value === undefined ? undefined : decode(value, valueEncoding);
   }
 
   /** @internal */
@@ -367,7 +369,8 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
 
   /** @internal */
   async _has(key: Stored, { snapshot }: ReadForm): Promise<boolean> {
-    return asLevelSync(() => this.lsm.getSync(keyOf(key), readOptions(snapshot))) !== undefined;
+    const found = asLevelSync(() => this.lsm.readEntry(keyOf(key), readOptions(snapshot)));
+    return (found instanceof Promise ? await asLevel(() => found) : found) !== undefined;
   }
 
   /** @internal */
@@ -448,7 +451,13 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
     // Open the cursor first. An iterator attaches itself to the database when constructed, so a later failure would
     // leak it.
     const range = rangeOptions(options);
-    const how = { ...range, ...readOptions(options.snapshot), unpositioned: true, stepsMax: STEPS_MAX };
+    const how = {
+      ...range,
+      ...readOptions(options.snapshot),
+      unpositioned: true,
+      stepsMax: STEPS_MAX,
+      asyncReads: true,
+    };
     const cursor = asLevelSync(() => this.lsm.openCursor(how));
     return new LevelIterator(this, { cursor, range: rangeOf(range), clock: this.#clock }, options);
   }

@@ -45,11 +45,13 @@ export type {
   RangeOptions,
   ReadOptions,
   ScanOptions,
+  SeekTarget,
   Snapshot,
   VerifyReport,
   WriteConditions,
   WriteOptions,
 } from './base/types.js';
+export { NOT_CACHED } from './base/types.js';
 export { KeyedStore } from './keyed-store.js';
 export { Keyspace } from './keyspace.js';
 export { Lsm } from './lsm.js';

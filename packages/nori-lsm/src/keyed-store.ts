@@ -1,9 +1,6 @@
-import { isTaken } from 'nori-io';
-import { copyBytes } from './base/bytes.js';
 import { assertObject, invalid } from './base/errors.js';
 import { rangeOf, withOwnBounds } from './base/key-range.js';
 import { KIND_PUT, KIND_TOMBSTONE } from './base/limits.js';
-import { TimeSlice } from './base/time-slice.js';
 import type {
   BatchOperation,
   Bytes,
@@ -16,6 +13,7 @@ import type {
   IngestOptions,
   IngestReport,
   KeyBounds,
+  NOT_CACHED,
   ReadOptions,
   ScanOptions,
   Snapshot,
@@ -24,9 +22,13 @@ import type {
 import type { Database } from './db/database.js';
 import type { KeyspaceState } from './manifest/keyspace-registry.js';
 import type { DbCursor } from './read/db-cursor.js';
-import type { Reader } from './read/reader.js';
+import { getMany } from './read/get-many.js';
+import type { Reader, VisibleEntry } from './read/reader.js';
 import { scanEntries, scanEntriesSync } from './read/scan.js';
 import { checkedKey, checkedValue, NO_VALUE } from './write/operations.js';
+
+const foundEntry = (found: VisibleEntry | undefined): FoundEntry | undefined =>
+  found && { value: found.value, expiresAtMs: found.expiresAtMs, version: found.seq };
 
 /**
  * The read and write methods that a database (`Lsm`) and its keyspaces share. Keys are in bytewise order. All methods
@@ -49,59 +51,48 @@ export abstract class KeyedStore {
   /**
    * Returns the value of `key`, or undefined if it is absent. The value may share memory with the block cache and other
    * values. Do not modify it, and copy it (`value.slice()`) before you transfer it or pass it to a byte stream.
+   *
+   * The result is the state at the time of the call, even if the read waits for a slow disk.
    */
   async get(key: Bytes, options?: ReadOptions): Promise<Uint8Array | undefined> {
-    return this.getSync(key, options);
+    const found = this.#reader.read(this.#storedKey(key), this.#reader.seqOf(options?.snapshot));
+    return found instanceof Promise ? found.then((entry) => entry?.value) : found?.value;
   }
 
   /** As {@link get}, but synchronous. A block cache miss reads from disk on the calling thread. */
   getSync(key: Bytes, options?: ReadOptions): Uint8Array | undefined {
-    this.#assertOpen();
-    const stored = this.#scope.keys.toStored(checkedKey(key));
-    return this.#reader.get(stored, this.#reader.seqOf(options?.snapshot))?.value;
+    return this.#reader.get(this.#storedKey(key), this.#reader.seqOf(options?.snapshot))?.value;
   }
 
   /** As {@link getSync}, with expiry and version. */
   getEntry(key: Bytes, options?: ReadOptions): FoundEntry | undefined {
-    this.#assertOpen();
-    const stored = this.#scope.keys.toStored(checkedKey(key));
-    const found = this.#reader.get(stored, this.#reader.seqOf(options?.snapshot));
-    return found && { value: found.value, expiresAtMs: found.expiresAtMs, version: found.seq };
+    return foundEntry(this.#reader.get(this.#storedKey(key), this.#reader.seqOf(options?.snapshot)));
+  }
+
+  /**
+   * As {@link getEntry}, but returns a promise instead of blocking on a slow disk. The result is the state and the
+   * expiry time at the time of the call. The key may be modified as soon as the call returns.
+   */
+  readEntry(key: Bytes, options?: ReadOptions): FoundEntry | undefined | Promise<FoundEntry | undefined> {
+    const found = this.#reader.read(this.#storedKey(key), this.#reader.seqOf(options?.snapshot));
+    return found instanceof Promise ? found.then(foundEntry) : foundEntry(found);
+  }
+
+  /** As {@link getEntry}, but returns `NOT_CACHED` instead of reading from disk. */
+  getCachedEntry(key: Bytes, options?: ReadOptions): FoundEntry | undefined | typeof NOT_CACHED {
+    const found = this.#reader.getCached(this.#storedKey(key), this.#reader.seqOf(options?.snapshot));
+    return typeof found === 'symbol' ? found : foundEntry(found);
   }
 
   /**
    * Returns the values of `keys` in order, from one consistent view. Yields to the event loop every few milliseconds.
+   * Slow disk reads run concurrently.
    */
   async getMany(keys: readonly Bytes[], options?: ReadOptions): Promise<(Uint8Array | undefined)[]> {
     if (!Array.isArray(keys)) throw invalid('keys must be an array');
-    const values: (Uint8Array | undefined)[] = new Array(keys.length);
     const { engine, clock } = this.#database;
-    const map = this.#scope.keys;
-    const slice = new TimeSlice(clock);
     const seq = this.#reader.seqOf(options?.snapshot) ?? engine.lastSeq;
-    const valueNow = (key: Bytes): Uint8Array | undefined =>
-      this.#reader.get(map.toStored(checkedKey(key)), seq)?.value;
-    let held: Snapshot | undefined;
-    let kept: CopiedKeys | undefined;
-    try {
-      for (let i = 0; i < values.length; i++) {
-        this.#assertOpen();
-        values[i] = valueNow(kept === undefined ? keys[i]! : kept.at(i));
-        if (!slice.isOver()) continue;
-        // Nothing can be overwritten or compacted until this method yields, so only then is a snapshot needed. That
-        // also holds if the caller passed one, because they may close it as soon as this call has returned.
-        held ??= this.#reader.snapshot(seq);
-        kept ??= new CopiedKeys(keys);
-        await slice.next();
-      }
-      // While this method yielded, other code may have transferred a buffer that these values share.
-      if (kept !== undefined) {
-        for (let i = 0; i < values.length; i++) if (values[i] && isTaken(values[i]!)) values[i] = valueNow(kept.at(i));
-      }
-      return values;
-    } finally {
-      held?.close();
-    }
+    return getMany(this.#reader, clock, keys, seq, (key) => this.#storedKey(key));
   }
 
   /**
@@ -242,42 +233,14 @@ export abstract class KeyedStore {
     return this.#database.approximateSize(this.#scope.keys.toStoredRange(rangeOf(range)));
   }
 
+  /** Checks that the store is open, and encodes the key of a read. */
+  #storedKey(key: Bytes): Uint8Array {
+    this.#assertOpen();
+    return this.#scope.keys.toStored(checkedKey(key));
+  }
+
   #assertOpen(): void {
     this.#database.assertOpen();
     this.#database.keyspaces.assertKnown(this.#scope);
-  }
-}
-
-/**
- * A copy of the keys of `getMany`, which the caller may modify or transfer once it yields. One buffer holds all of
- * them, so that copying thousands is fast.
- */
-class CopiedKeys {
-  readonly #given: readonly Bytes[];
-  readonly #bytes: Uint8Array;
-  /** End offset of each key. Strings are not copied. */
-  readonly #ends: Float64Array;
-
-  /** @throws LsmError `LSM_INVALID_ARGUMENT` */
-  constructor(keys: readonly Bytes[]) {
-    this.#given = keys.slice();
-    this.#ends = new Float64Array(keys.length);
-    let end = 0;
-    for (let i = 0; i < keys.length; i++) {
-      const key = keys[i]!;
-      if (typeof key !== 'string') end += checkedKey(key).length;
-      this.#ends[i] = end;
-    }
-    this.#bytes = new Uint8Array(end);
-    for (let i = 0, at = 0; i < keys.length; at = this.#ends[i++]!) {
-      const key = keys[i]!;
-      if (typeof key !== 'string') copyBytes(key, 0, key.length, this.#bytes, at);
-    }
-  }
-
-  at(index: number): Bytes {
-    const given = this.#given[index]!;
-    if (typeof given === 'string') return given;
-    return this.#bytes.subarray(index === 0 ? 0 : this.#ends[index - 1], this.#ends[index]);
   }
 }

@@ -37,6 +37,11 @@ export class Lsm extends KeyedStore {
     return new Lsm(await openDatabase(options, workerExecutor));
   }
 
+  /** True while `get`, `getMany`, `readEntry` and `scan` read asynchronously. See {@link LsmOptions.diskReads}. */
+  get readsAreAsync(): boolean {
+    return this.#database.engine.reader.isAsync;
+  }
+
   // --- Keyspaces.
 
   /**

@@ -4,6 +4,7 @@ export { copyOut, placeAlike } from './copy.js';
 export { SSTABLE_ERROR_CODES, SSTableError, type SSTableErrorCode } from './errors.js';
 export { FORMAT_VERSION, KEY_BYTES_MAX, VALUE_BYTES_MAX } from './format/constants.js';
 export { hashKey, KeyHash } from './format/key-hash.js';
+export { type BlockFile, type BlockSource, READ_DEFERRED } from './read/block-source.js';
 export type { TableDumpItem } from './read/dump.js';
 export { salvageTable, type TableSalvageItem } from './read/salvage.js';
 export { SSTableReader, type SSTableReaderOptions, type SSTableReaderStats } from './read/sstable-reader.js';

@@ -2,6 +2,8 @@
  * Iterates over the raw entries of a memtable, table or level, including tombstones and old versions. The order is key
  * ascending, then sequence number descending. The fields describe the current entry while `valid` is true. `keyBytes`
  * may be shared memory, and is valid until the next move.
+ *
+ * A move of a table's iterator may throw `READ_DEFERRED`, and can then be repeated. See `BlockLoader`.
  */
 export interface InternalIterator {
   readonly valid: boolean;
@@ -22,8 +24,8 @@ export interface InternalIterator {
   readonly valueLength: number;
   /** An upper bound of the sequence numbers of its entries. */
   readonly newestSeq: number;
-  /** Moves to the first entry at or after (`key`, `seq`). */
-  seek(key: Uint8Array, seq: number): void;
+  /** Moves to the first entry at or after (`key`, `seq`). Forward moves may then omit the entries from `end` on. */
+  seek(key: Uint8Array, seq: number, end?: Uint8Array): void;
   first(): void;
   last(): void;
   next(): void;

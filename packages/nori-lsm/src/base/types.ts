@@ -214,6 +214,17 @@ export interface CursorOptions extends RangeOptions {
    * {@link Cursor.isUnderWay}. Default: unlimited.
    */
   readonly stepsMax?: number | undefined;
+  /**
+   * Suspend a move instead of blocking on a slow disk read; see {@link Cursor.pendingRead} and
+   * {@link LsmOptions.diskReads}. Default false.
+   */
+  readonly asyncReads?: boolean | undefined;
+}
+
+/** The arguments of a {@link Cursor.seek}. */
+export interface SeekTarget {
+  readonly key: Bytes;
+  readonly end?: Bytes | undefined;
 }
 
 /** Options of {@link Lsm.scan}. `limit` is the maximum number of entries; -1, the default, means all. */
@@ -246,9 +257,19 @@ export interface Cursor {
    *   makes a seek that finds nothing cheaper. Default: the end of the range.
    */
   seek(key: Bytes, end?: Bytes): void;
-  /** True if the last move was suspended by `stepsMax`. {@link Cursor.resume} continues it. */
+  /** True if the last move was suspended by `stepsMax` or `asyncReads`. {@link Cursor.resume} continues it. */
   readonly isUnderWay: boolean;
+  /**
+   * Set while a suspended move waits for the disk. Await it before {@link Cursor.resume}, which does nothing until
+   * then. It never rejects: `resume` throws the error of a failed read.
+   */
+  readonly pendingRead: Promise<void> | undefined;
   resume(): void;
+  /**
+   * With `asyncReads`: reads concurrently the blocks that seeks to `targets` will need, without moving the cursor. The
+   * cursor holds them until the next prefetch. Returns undefined if there is nothing to wait for. Never rejects.
+   */
+  prefetch(targets: readonly SeekTarget[]): Promise<void> | undefined;
   /**
    * During a suspended move: the last key that the move has passed entirely, so that a new cursor can continue after
    * it. Undefined if the move has not passed a key yet.
@@ -261,6 +282,9 @@ export interface Cursor {
   /** Releases the cursor's resources. Idempotent. */
   close(): void;
 }
+
+/** Returned by {@link Lsm.getCachedEntry} if the lookup needs a disk read. */
+export const NOT_CACHED: unique symbol = Symbol('NOT_CACHED');
 
 /** The result of {@link Lsm.getEntry}. */
 export interface FoundEntry {

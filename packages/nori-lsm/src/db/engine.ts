@@ -19,6 +19,7 @@ import { ArenaPool } from '../memtable/arena-pool.js';
 import { EMPTY_BYTES } from '../memtable/btree.js';
 import { batchFootprint, Memtable } from '../memtable/memtable.js';
 import { MemtableIterator } from '../memtable/memtable-iterator.js';
+import { DiskReads } from '../read/disk-reads.js';
 import { LiveRangeTombstones } from '../read/live-range-tombstones.js';
 import { PinList } from '../read/pins.js';
 import { Reader, type ReadState } from '../read/reader.js';
@@ -102,6 +103,7 @@ export class Engine {
       pins: this.#pins,
       snapshots: this.#snapshots,
       expiry: options.expiry,
+      disk: new DiskReads(options),
       onL0Seeks: (count) => this.compactor.recordL0Seeks(count),
     });
     this.writeController = new WriteController(this.background, () => this.flusher.sealed.length);
@@ -290,12 +292,12 @@ export class Engine {
     };
   }
 
-  /** Stops background work and closes cursors. The caller closes the version set. */
+  /** Stops background work, completes point reads and closes cursors. The caller closes the version set. */
   async stop(): Promise<void> {
     this.deletions.stop();
     this.background.stop();
     this.writeController.fail(closedError());
-    await Promise.all([this.flusher.stopped(), this.compactor.stopped()]);
+    await Promise.all([this.flusher.stopped(), this.compactor.stopped(), this.reader.settled()]);
     this.#pins.stop();
     for (const pin of this.#pins) if (pin.kind === 'cursor') pin.close();
     if (this.#snapshots.size > 0) this.#metrics.closedWithSnapshots(this.#snapshots.size, this.#options.clock.now());

@@ -193,9 +193,14 @@ export class LevelIterator<TDatabase, K, V> extends AbstractIterator<TDatabase, 
     return !this.#cursor.isUnderWay;
   }
 
-  /** Resumes the cursor until its move is complete. It may have to skip many deleted entries. */
+  /** Resumes the cursor until its move is complete. It may skip many deleted entries, or wait for the disk. */
   async #finishMove(slice: TimeSlice): Promise<void> {
     while (this.#cursor.isUnderWay) {
+      const read = this.#cursor.pendingRead;
+      if (read !== undefined) {
+        await read;
+        if (this.#signal !== undefined) await this.#checkSignal(this.#signal);
+      }
       if (slice.isOver()) await this.#pause(slice);
       asLevelSync(() => this.#cursor.resume());
     }

@@ -1,13 +1,17 @@
 import { isTaken } from 'nori-io';
 import { compareKeys, compareRange, copyBytes, keyAfter } from '../base/bytes.js';
+import { assertObject, invalid } from '../base/errors.js';
 import type { InternalIterator } from '../base/internal-iterator.js';
 import type { KeyCodec } from '../base/key-codec.js';
 import { boundOf, type KeyRange } from '../base/key-range.js';
 import { KIND_PUT } from '../base/limits.js';
 import { type FragmentedRangeTombstones, RangeTombstoneCursor } from '../base/range-tombstones.js';
-import type { Bytes, Cursor } from '../base/types.js';
+import type { Bytes, Cursor, SeekTarget } from '../base/types.js';
+import { BlockLoader } from './block-loader.js';
+import type { DiskReads } from './disk-reads.js';
 import type { MergingIterator } from './merging-iterator.js';
 import { Pin, type PinList } from './pins.js';
+import { prefetchSeeks, type StoredTarget } from './prefetch.js';
 
 const NO_BYTES = new Uint8Array(0);
 const NEWEST = Number.MAX_SAFE_INTEGER;
@@ -28,6 +32,11 @@ export interface CursorContext {
   readonly pin: Pin;
   /** See `CursorOptions`. */
   readonly stepsMax?: number | undefined;
+  readonly disk: DiskReads;
+  /** The source of the merge's reads, if the cursor has `asyncReads`. */
+  readonly loader: BlockLoader | undefined;
+  /** Creates another merge of the cursor's tables, which reads through `loader` and does not fill the cache. */
+  readonly trialMerge: (loader: BlockLoader) => MergingIterator;
 }
 
 /** Keeps the version and memtables of a cursor from being released. */
@@ -54,7 +63,8 @@ export class CursorPin extends Pin {
  * - Moving backward, the versions of a key arrive oldest first. The iterator has passed all of them by the time the
  *   newest is known, so the entry is saved.
  * - A change of direction seeks to the current key again.
- * - A move that examines `stepsMax` entries is suspended. `resume` continues it.
+ * - A move is suspended when it has examined `stepsMax` entries, or when the merge is deferred by a disk read.
+ *   `resume` continues it.
  */
 export class DbCursor implements Cursor {
   readonly #merge: MergingIterator;
@@ -119,8 +129,37 @@ export class DbCursor implements Cursor {
     return this.#isSuspended && this.#pin.isOpen;
   }
 
+  get pendingRead(): Promise<void> | undefined {
+    return this.#merge.isDeferred && this.isUnderWay ? this.#context.loader!.pending : undefined;
+  }
+
   resume(): void {
-    if (this.isUnderWay) this.#run(this.#isForward ? this.#resumeForward : this.#resumeBackward);
+    if (!this.isUnderWay || this.pendingRead !== undefined) return;
+    this.#run(this.#isForward ? this.#resumeForward : this.#resumeBackward);
+  }
+
+  prefetch(targets: readonly SeekTarget[]): Promise<void> | undefined {
+    const { loader, disk, trialMerge } = this.#context;
+    if (!Array.isArray(targets)) throw invalid('targets must be an array');
+    if (loader === undefined) return undefined;
+    loader.prefetched = undefined;
+    if (!disk.isAsync || !this.#pin.isOpen) return undefined;
+    const stored = targets.map((target) => this.#storedTarget(target));
+    const ahead = (loader.prefetched = new BlockLoader(disk));
+    const isWanted = (): boolean => this.#pin.isOpen && loader.prefetched === ahead;
+    return prefetchSeeks({ merge: trialMerge(ahead), loader: ahead, isBackward: this.#reverse, isWanted }, stored);
+  }
+
+  /** Where `seek` positions the merge for this target. */
+  #storedTarget(target: SeekTarget): StoredTarget {
+    assertObject(target, 'a target');
+    const { keys } = this.#context;
+    const { lower, upper } = this.#range;
+    const clamped = (key: Uint8Array): Uint8Array => (upper !== undefined && compareKeys(upper, key) < 0 ? upper : key);
+    const key = keys.toBound(boundOf(target.key));
+    if (this.#reverse) return { key: clamped(keyAfter(key)), end: undefined };
+    const end = target.end === undefined ? upper : clamped(keys.toBound(boundOf(target.end)));
+    return { key: compareKeys(key, lower) < 0 ? lower : key, end };
   }
 
   get passedKey(): Uint8Array | undefined {
@@ -188,6 +227,8 @@ export class DbCursor implements Cursor {
 
   #endAt(end: Uint8Array | undefined): void {
     const { lower, upper } = this.#range;
+    // A new positioning abandons a deferred move.
+    if (this.#merge.isDeferred) this.#context.loader!.clear();
     if (this.#reverse) this.#lower = end === undefined || compareKeys(end, lower) < 0 ? lower : keyAfter(end);
     else
       this.#upper =
@@ -214,6 +255,8 @@ export class DbCursor implements Cursor {
     try {
       move.call(this, key);
     } catch (error) {
+      // A later move must not be given the error of this one.
+      this.#context.loader?.clear();
       throw this.#context.failed(error);
     }
   }
@@ -242,13 +285,17 @@ export class DbCursor implements Cursor {
     this.#findPreviousVisible();
   }
 
-  /** Repositions the iterator on the current entry, which it passed while moving backward. */
+  /** Repositions the iterator on the current entry, which it passed while moving backward. Its reads block. */
   #returnToEntry(): void {
+    const { loader } = this.#context;
+    if (loader !== undefined) loader.mustBlock = true;
     try {
       this.#merge.seek(this.#key.subarray(0, this.#keyLength), this.#version, this.#upper);
     } catch (error) {
       this.#valid = false;
       throw this.#context.failed(error);
+    } finally {
+      if (loader !== undefined) loader.mustBlock = false;
     }
     this.#isForward = true;
   }
@@ -269,11 +316,19 @@ export class DbCursor implements Cursor {
     this.#findPreviousVisible();
   }
 
+  #resumeMerge(): void {
+    if (!this.#merge.isDeferred) return;
+    this.#merge.resume();
+    if (!this.#merge.isDeferred) this.#context.loader!.clear();
+  }
+
   #resumeForward(): void {
+    this.#resumeMerge();
     this.#findNextVisible(this.#isAtKey);
   }
 
   #resumeBackward(): void {
+    this.#resumeMerge();
     this.#continueBackward(this.#isAtKey, this.#isAtLive);
   }
 
@@ -313,6 +368,7 @@ export class DbCursor implements Cursor {
         return;
       }
     }
+    if (merge.isDeferred) this.#suspend(skipping, false);
   }
 
   /** Moves backward to the next visible entry and saves it. The iterator ends up before all its versions. */
@@ -349,7 +405,8 @@ export class DbCursor implements Cursor {
         this.#version = top.seq;
       }
     }
-    this.#valid = live;
+    if (merge.isDeferred) this.#suspend(haveKey, live);
+    else this.#valid = live;
   }
 
   /** Advances one entry, or skips a deleted range in which the current source has nothing newer than the tombstone. */

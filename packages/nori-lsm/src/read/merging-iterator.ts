@@ -1,5 +1,21 @@
-import { compareRange, prefixHigh, prefixLow } from '../base/bytes.js';
+import { READ_DEFERRED } from 'nori-sstable';
+import { compareRange, copyOf, prefixHigh, prefixLow } from '../base/bytes.js';
 import type { InternalIterator } from '../base/internal-iterator.js';
+
+const NO_BYTES = new Uint8Array(0);
+const NEWEST = Number.MAX_SAFE_INTEGER;
+
+/** Positions one source. It can be repeated after it was deferred. */
+type Move = (source: InternalIterator, key: Uint8Array, seq: number, end: Uint8Array | undefined) => void;
+
+const toFirst: Move = (source) => source.first();
+const toLast: Move = (source) => source.last();
+const toAtOrAfter: Move = (source, key, seq, end) => source.seek(key, seq, end);
+const toBefore: Move = (source, key) => {
+  source.seek(key, NEWEST);
+  if (source.valid) source.previous();
+  else source.last();
+};
 
 /** Compares the current entries of two valid iterators. */
 const compareSources = (a: InternalIterator, b: InternalIterator): number => {
@@ -26,6 +42,8 @@ const isBelow = (source: InternalIterator, key: Uint8Array, high: number, low: n
 /**
  * Merges iterators with a binary heap, in either direction. The order is key ascending, then sequence number
  * descending. While the same source stays on top, a step costs one or two comparisons.
+ *
+ * If a source defers a disk read, the merge is invalid until the move is resumed or the merge is positioned again.
  */
 export class MergingIterator {
   readonly #sources: readonly InternalIterator[];
@@ -33,6 +51,8 @@ export class MergingIterator {
   readonly #heap: InternalIterator[] = [];
   /** 1 forward, -1 backward. */
   #direction = 1;
+  /** Continues a deferred move. */
+  #retry: (() => void) | undefined;
   /** Number of seeks. Each one seeks every source. */
   lookups = 0;
 
@@ -41,7 +61,7 @@ export class MergingIterator {
   }
 
   get valid(): boolean {
-    return this.#heap.length > 0;
+    return this.#heap.length > 0 && this.#retry === undefined;
   }
 
   /** The source of the current entry, while {@link MergingIterator.valid}. */
@@ -49,61 +69,57 @@ export class MergingIterator {
     return this.#heap[0]!;
   }
 
+  /** True if the last move was deferred by a disk read. {@link MergingIterator.resume} continues it. */
+  get isDeferred(): boolean {
+    return this.#retry !== undefined;
+  }
+
+  /** Repeats the deferred part of the last move, which may be deferred again. */
+  resume(): void {
+    const retry = this.#retry!;
+    this.#retry = undefined;
+    retry();
+  }
+
   first(): void {
-    for (const source of this.#sources) source.first();
-    this.#build(1);
+    this.#direction = 1;
+    this.#position(this.#sources, toFirst, NO_BYTES, 0, undefined);
   }
 
   last(): void {
-    for (const source of this.#sources) source.last();
-    this.#build(-1);
+    this.#direction = -1;
+    this.#position(this.#sources, toLast, NO_BYTES, 0, undefined);
   }
 
   /**
    * Moves forward to the first entry at or after (`key`, `seq`). Sources that land at or after `end` are left out of
-   * the heap, so entries from `end` on may be incomplete.
+   * the heap, so entries from `end` on may be incomplete. `end` must not change until the next positioning.
    */
   seek(key: Uint8Array, seq: number, end?: Uint8Array): void {
     this.lookups++;
-    const sources = this.#sources;
-    if (end === undefined) {
-      for (const source of sources) source.seek(key, seq);
-      this.#build(1);
-      return;
-    }
     this.#direction = 1;
-    const heap = this.#heap;
-    heap.length = 0;
-    const high = prefixHigh(end, 0, end.length);
-    const low = prefixLow(end, 0, end.length);
-    for (const source of sources) {
-      source.seek(key, seq);
-      if (source.valid && isBelow(source, end, high, low)) heap.push(source);
-    }
-    this.#order();
+    this.#position(this.#sources, toAtOrAfter, key, seq, end);
   }
 
   /** Moves to the last entry whose key is below `key`, and sets the direction to backward. */
   seekBefore(key: Uint8Array): void {
     this.lookups++;
-    for (const source of this.#sources) {
-      source.seek(key, Number.MAX_SAFE_INTEGER);
-      if (source.valid) source.previous();
-      else source.last();
-    }
-    this.#build(-1);
+    this.#direction = -1;
+    this.#position(this.#sources, toBefore, key, NEWEST, undefined);
   }
 
   /**
    * Skips the top source ahead to `key`. Forward, it lands on the first entry at or after `key`. Backward, it lands on
-   * the last entry below `key`.
+   * the last entry below `key`. `key` must not change until the move is complete.
    */
   skipTop(key: Uint8Array): void {
     const top = this.#heap[0]!;
-    top.seek(key, Number.MAX_SAFE_INTEGER);
-    if (this.#direction < 0) {
-      if (top.valid) top.previous();
-      else top.last();
+    try {
+      (this.#direction > 0 ? toAtOrAfter : toBefore)(top, key, NEWEST, undefined);
+    } catch (error) {
+      if (error !== READ_DEFERRED) throw error;
+      this.#retry = this.skipTop.bind(this, key);
+      return;
     }
     this.#settleTop(top);
   }
@@ -111,9 +127,37 @@ export class MergingIterator {
   /** Moves one entry: forward after `first` and `seek`, otherwise backward. */
   advance(): void {
     const top = this.#heap[0]!;
-    if (this.#direction > 0) top.next();
-    else top.previous();
+    try {
+      if (this.#direction > 0) top.next();
+      else top.previous();
+    } catch (error) {
+      if (error !== READ_DEFERRED) throw error;
+      this.#retry = this.advance.bind(this);
+      return;
+    }
     this.#settleTop(top);
+  }
+
+  /** Moves `sources` and rebuilds the heap. A deferred source does not stop the others, so their reads overlap. */
+  #position(
+    sources: readonly InternalIterator[],
+    move: Move,
+    key: Uint8Array,
+    seq: number,
+    end: Uint8Array | undefined,
+  ): void {
+    this.#retry = undefined;
+    let deferred: InternalIterator[] | undefined;
+    for (const source of sources) {
+      try {
+        move(source, key, seq, end);
+      } catch (error) {
+        if (error !== READ_DEFERRED) throw error;
+        (deferred ??= []).push(source);
+      }
+    }
+    if (deferred === undefined) this.#build(end);
+    else this.#retry = this.#position.bind(this, deferred, move, copyOf(key), seq, end);
   }
 
   #settleTop(top: InternalIterator): void {
@@ -125,16 +169,14 @@ export class MergingIterator {
     this.#sink(0);
   }
 
-  #build(direction: number): void {
-    this.#direction = direction;
+  #build(end: Uint8Array | undefined): void {
     const heap = this.#heap;
     heap.length = 0;
-    for (const source of this.#sources) if (source.valid) heap.push(source);
-    this.#order();
-  }
-
-  #order(): void {
-    const heap = this.#heap;
+    const high = end === undefined ? 0 : prefixHigh(end, 0, end.length);
+    const low = end === undefined ? 0 : prefixLow(end, 0, end.length);
+    for (const source of this.#sources) {
+      if (source.valid && (end === undefined || isBelow(source, end, high, low))) heap.push(source);
+    }
     for (let at = (heap.length >> 1) - 1; at >= 0; at--) this.#sink(at);
   }
 

@@ -1,25 +1,38 @@
-import { hashKey, KeyHash, type TableEntry } from 'nori-sstable';
-import { compareKeys } from '../base/bytes.js';
+import {
+  type BlockSource,
+  hashKey,
+  KeyHash,
+  READ_DEFERRED,
+  type TableCursorOptions,
+  type TableEntry,
+} from 'nori-sstable';
+import { compareKeys, copyOf } from '../base/bytes.js';
 import { callbackError, toLsmError } from '../base/errors.js';
 import type { InternalIterator } from '../base/internal-iterator.js';
 import { type KeyCodec, keyCodecOf, keyspaceOf } from '../base/key-codec.js';
 import type { KeyRange } from '../base/key-range.js';
 import { KIND_PUT, LEVELS } from '../base/limits.js';
-import type { CursorOptions, ExpirySource, Snapshot } from '../base/types.js';
+import type { FragmentedRangeTombstones } from '../base/range-tombstones.js';
+import { type CursorOptions, type ExpirySource, NOT_CACHED, type Snapshot } from '../base/types.js';
 import type { Version } from '../manifest/version.js';
 import type { VersionSet } from '../manifest/version-set.js';
 import type { Memtable } from '../memtable/memtable.js';
 import { MemtableIterator } from '../memtable/memtable-iterator.js';
 import type { Table } from '../table/table.js';
 import { firstEndingAtOrAfter, type IterableTable, TableIterator } from '../table/table-iterator.js';
+import { BlockLoader, CACHE_ONLY } from './block-loader.js';
 import { CursorPin, DbCursor } from './db-cursor.js';
+import type { DiskReads } from './disk-reads.js';
 import type { LiveRangeTombstones } from './live-range-tombstones.js';
 import { MergingIterator } from './merging-iterator.js';
 import type { PinList } from './pins.js';
 import type { SnapshotList } from './snapshots.js';
 
+/** Limit of a cursor's read-ahead. A value keeps the buffer that it was read into in memory. */
+const READ_AHEAD_BYTES_MAX = 64 * 1024;
+
 /** The result of a point read. */
-type VisibleEntry = Pick<TableEntry, 'value' | 'expiresAtMs' | 'seq'>;
+export type VisibleEntry = Pick<TableEntry, 'value' | 'expiresAtMs' | 'seq'>;
 
 /** The in-memory state that reads start from. The engine updates it; the reader only reads it. */
 export interface ReadState {
@@ -37,6 +50,7 @@ export interface ReaderDependencies {
   readonly pins: PinList;
   readonly snapshots: SnapshotList;
   readonly expiry: ExpirySource;
+  readonly disk: DiskReads;
   /** Called when a cursor closes, with the L0 table seeks that it would have saved if L0 were one table. */
   readonly onL0Seeks: (count: number) => void;
 }
@@ -56,10 +70,11 @@ export interface ReaderDependencies {
  *
  * Invariants:
  * - For any key, a source that is searched earlier holds newer entries than one that is searched later.
- * - A point read is synchronous, disk reads included, so no flush or compaction can be installed while it runs. That is
- *   the only reason why it needs no reference to the version or the memtables.
- * - A read that yields to the event loop must pin what it uses. A cursor retains the version and the memtables, and
- *   keeps the set of range tombstones that it started with. `getMany` opens a snapshot.
+ * - No flush or compaction can be installed during a synchronous point read. That is the only reason why it needs no
+ *   reference to the version or the memtables.
+ * - A read that yields to the event loop must pin what it uses. A point read that waits for the disk is past the
+ *   memtables. It retains the version, and keeps the range tombstones and the expiry time of its start. A cursor retains
+ *   the version and the memtables, and keeps its range tombstones. `getMany` opens a snapshot.
  * - The `Pin` of a cursor or snapshot also keeps `Engine.apply` from overwriting visible memtable entries in place.
  */
 export class Reader {
@@ -70,8 +85,11 @@ export class Reader {
   readonly #snapshots: SnapshotList;
   readonly #readNowMs: (key: Uint8Array) => number;
   readonly #onL0Seeks: (count: number) => void;
+  readonly #disk: DiskReads;
+  /** Point reads that wait for the disk. */
+  readonly #waiting = new Set<Promise<unknown>>();
 
-  constructor({ state, versions, ranges, pins, snapshots, expiry, onL0Seeks }: ReaderDependencies) {
+  constructor({ state, versions, ranges, pins, snapshots, expiry, disk, onL0Seeks }: ReaderDependencies) {
     this.#state = state;
     this.#versions = versions;
     this.#ranges = ranges;
@@ -79,23 +97,63 @@ export class Reader {
     this.#snapshots = snapshots;
     this.#readNowMs = readNowOf(expiry, versions.manifest.state.mappedKeys);
     this.#onL0Seeks = onL0Seeks;
+    this.#disk = disk;
   }
 
-  /** Returns the entry of `key` that is visible at `seq`. */
-  get(key: Uint8Array, seq = this.#state.lastSeq): VisibleEntry | undefined {
+  /** See `Lsm.readsAreAsync`. */
+  get isAsync(): boolean {
+    return this.#disk.isAsync;
+  }
+
+  /** Returns the entry of `key` that is visible at `seq`. By default a disk read blocks. */
+  get(key: Uint8Array, seq = this.#state.lastSeq, source: BlockSource = this.#disk): VisibleEntry | undefined {
     let { entries } = this.#state.active;
     let entry = entries.find(key, seq);
     for (let i = 0; entry === 0 && i < this.#state.sealed.length; i++) {
       entries = this.#state.sealed[i]!.entries;
       entry = entries.find(key, seq);
     }
-    if (entry === 0) return this.#getFromTables(key, seq);
+    if (entry === 0) {
+      const found = findOrFail(this.#versions.current, key, seq, source);
+      return isLivePut(found, seq, this.#ranges.set) && !this.isExpired(key, found.expiresAtMs) ? found : undefined;
+    }
     if (entries.kindOf(entry) !== KIND_PUT) return undefined;
     const ranges = this.#ranges.set;
     if (ranges.newestSeq !== 0 && ranges.hides(key, entries.seqOf(entry), seq)) return undefined;
     const expiresAtMs = entries.expiresAtOf(entry);
     if (this.isExpired(key, expiresAtMs)) return undefined;
     return { value: entries.copyValue(entry), expiresAtMs, seq: entries.seqOf(entry) };
+  }
+
+  /** As {@link Reader.get}, but returns a promise if it has to wait for a slow disk. */
+  read(key: Uint8Array, seq = this.#state.lastSeq): VisibleEntry | undefined | Promise<VisibleEntry | undefined> {
+    if (!this.#disk.isAsync) return this.get(key, seq);
+    const loader = new BlockLoader(this.#disk);
+    try {
+      return this.get(key, seq, loader);
+    } catch (error) {
+      if (error !== READ_DEFERRED) throw error;
+    }
+    const waiting = this.#finishRead(copyOf(key), seq, loader);
+    const forget = (): boolean => this.#waiting.delete(waiting);
+    this.#waiting.add(waiting);
+    waiting.then(forget, forget);
+    return waiting;
+  }
+
+  /** As {@link Reader.get}, but never reads from disk. */
+  getCached(key: Uint8Array, seq?: number): VisibleEntry | undefined | typeof NOT_CACHED {
+    try {
+      return this.get(key, seq, CACHE_ONLY);
+    } catch (error) {
+      if (error !== READ_DEFERRED) throw error;
+      return NOT_CACHED;
+    }
+  }
+
+  /** Resolves when the point reads that now wait for the disk have completed. */
+  async settled(): Promise<void> {
+    await Promise.allSettled(this.#waiting);
   }
 
   /** The current version of `key`; 0 if it is absent. */
@@ -117,7 +175,14 @@ export class Reader {
     for (const memtable of memtables) memtable.retain();
     const ranges = this.#ranges.set;
     const isHidden = (table: Table): boolean => ranges.hidesAllOf(table.meta, seq);
-    const { sources, l0Count } = sourcesOf(memtables, version, range, isHidden);
+    const disk = this.#disk;
+    const loader = options.asyncReads ? new BlockLoader(disk) : undefined;
+    const how = { source: loader ?? disk, adaptiveReadAheadBytesMax: READ_AHEAD_BYTES_MAX };
+    const { sources, l0Count } = sourcesOf(memtables, version, range, isHidden, how);
+    const trialMerge = (source: BlockSource): MergingIterator =>
+      new MergingIterator(
+        sourcesOf([], version, range, isHidden, { source, fillCache: false, readAheadBytes: 0 }).sources,
+      );
     const merge = new MergingIterator(sources);
     const counted = { release: () => void (l0Count > 1 && this.#onL0Seeks((l0Count - 1) * merge.lookups)) };
     const pin = new CursorPin(this.#pins, seq, [version, ...memtables, counted]);
@@ -129,6 +194,9 @@ export class Reader {
       failed,
       pin,
       stepsMax: options.stepsMax,
+      disk,
+      loader,
+      trialMerge,
     });
     this.#pins.add(pin, cursor);
     if (options.unpositioned) return cursor;
@@ -154,19 +222,49 @@ export class Reader {
     return this.#snapshots.open(seq);
   }
 
-  #getFromTables(key: Uint8Array, seq: number): VisibleEntry | undefined {
-    let entry: TableEntry | undefined;
-    try {
-      entry = findInTables(this.#versions.current, key, seq);
-    } catch (error) {
-      throw toLsmError(error, 'Cannot read');
-    }
-    if (entry === undefined || entry.kind !== KIND_PUT) return undefined;
+  /** Completes a point read that `loader` has just deferred. */
+  async #finishRead(key: Uint8Array, seq: number, loader: BlockLoader): Promise<VisibleEntry | undefined> {
+    // With a later time, an entry that is overwritten during the wait and then expires would be reported as absent,
+    // although the key never was.
+    const nowMs = this.#readNowMs(key);
     const ranges = this.#ranges.set;
-    if (ranges.newestSeq !== 0 && ranges.hides(key, entry.seq, seq)) return undefined;
-    return this.isExpired(key, entry.expiresAtMs) ? undefined : entry;
+    const version = this.#versions.current;
+    version.retain();
+    try {
+      for (;;) {
+        await loader.pending;
+        try {
+          const found = findOrFail(version, key, seq, loader);
+          if (!isLivePut(found, seq, ranges)) return undefined;
+          return found.expiresAtMs !== 0 && found.expiresAtMs <= nowMs ? undefined : found;
+        } catch (error) {
+          if (error !== READ_DEFERRED) throw error;
+        }
+      }
+    } finally {
+      version.release();
+    }
   }
 }
+
+/** True if `entry` is a put that no range tombstone hides at `seq`. */
+const isLivePut = (
+  entry: TableEntry | undefined,
+  seq: number,
+  ranges: FragmentedRangeTombstones,
+): entry is TableEntry =>
+  entry !== undefined &&
+  entry.kind === KIND_PUT &&
+  (ranges.newestSeq === 0 || !ranges.hides(entry.key, entry.seq, seq));
+
+/** {@link findInTables}, with its errors converted to `LsmError`. */
+const findOrFail = (version: Version, key: Uint8Array, seq: number, source: BlockSource): TableEntry | undefined => {
+  try {
+    return findInTables(version, key, seq, source);
+  } catch (error) {
+    throw error === READ_DEFERRED ? error : toLsmError(error, 'Cannot read');
+  }
+};
 
 const hash = new KeyHash();
 
@@ -175,7 +273,7 @@ const hash = new KeyHash();
  * deepest level probably has the key, so it is searched before its filter if that needs no disk read.
  * @throws SSTableError, IoError
  */
-const findInTables = (version: Version, key: Uint8Array, seq: number): TableEntry | undefined => {
+const findInTables = (version: Version, key: Uint8Array, seq: number, source: BlockSource): TableEntry | undefined => {
   const level0 = version.levels[0]!;
   const { runs } = version;
   const lastRun = runs.length - 1;
@@ -183,16 +281,16 @@ const findInTables = (version: Version, key: Uint8Array, seq: number): TableEntr
   for (let i = 0; i < level0.length; i++) {
     const table = level0[i]!;
     if (compareKeys(key, table.smallestKey) < 0 || compareKeys(key, table.largestKey) > 0) continue;
-    const entry = table.get(key, seq, hash);
+    const entry = table.get(key, seq, hash, source);
     if (entry !== undefined) return entry;
   }
   for (let i = 0; i < lastRun; i++) {
     const table = runs[i]!.tableFor(key);
     if (table === undefined || compareKeys(key, table.smallestKey) < 0) continue;
-    const entry = table.get(key, seq, hash);
+    const entry = table.get(key, seq, hash, source);
     if (entry !== undefined) return entry;
   }
-  return lastRun < 0 ? undefined : runs[lastRun]!.tableFor(key)?.getExpected(key, seq);
+  return lastRun < 0 ? undefined : runs[lastRun]!.tableFor(key)?.getExpected(key, seq, source);
 };
 
 /** Creates iterators over the memtables and tables that may hold visible entries in a range. */
@@ -201,12 +299,13 @@ const sourcesOf = (
   version: Version,
   { lower, upper }: KeyRange,
   isHidden: (table: Table) => boolean,
+  how: TableCursorOptions,
 ): { readonly sources: readonly InternalIterator[]; readonly l0Count: number } => {
   const sources: InternalIterator[] = memtables.map((memtable) => new MemtableIterator(memtable.entries));
   const mayHold = ({ smallestKey, largestKey }: IterableTable): boolean =>
     compareKeys(largestKey, lower) >= 0 && (upper === undefined || compareKeys(smallestKey, upper) < 0);
   for (const table of version.tablesIn(0))
-    if (mayHold(table) && !isHidden(table)) sources.push(new TableIterator([table]));
+    if (mayHold(table) && !isHidden(table)) sources.push(new TableIterator([table], how));
   const l0Count = sources.length - memtables.length;
   for (let level = 1; level < LEVELS; level++) {
     const tables = version.tablesIn(level);
@@ -214,7 +313,7 @@ const sourcesOf = (
     let end = upper === undefined ? tables.length : firstEndingAtOrAfter(tables, upper);
     if (end < tables.length && mayHold(tables[end]!)) end++;
     const shown = tables.slice(first, end).filter((table) => !isHidden(table));
-    if (shown.length > 0) sources.push(new TableIterator(shown));
+    if (shown.length > 0) sources.push(new TableIterator(shown, how));
   }
   return { sources, l0Count };
 };

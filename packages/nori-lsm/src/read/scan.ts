@@ -1,4 +1,5 @@
-// Scans: iterators over a cursor. The asynchronous one yields to the event loop between time slices.
+// Scans: iterators over a cursor. The asynchronous one yields to the event loop between time slices and
+// during slow disk reads.
 import type { Clock } from 'nori-io';
 import { assertObject, closedError, LsmError } from '../base/errors.js';
 import { TimeSlice } from '../base/time-slice.js';
@@ -37,7 +38,7 @@ export async function* scanEntries(
 ): AsyncGenerator<Entry, void, undefined> {
   let left = limitOf(options);
   if (left === 0) return;
-  const cursor = open({ ...options, unpositioned: true, stepsMax: STEPS_MAX });
+  const cursor = open({ ...options, unpositioned: true, stepsMax: STEPS_MAX, asyncReads: true });
   try {
     const slice = new TimeSlice(clock);
     cursor.first();
@@ -50,6 +51,8 @@ export async function* scanEntries(
         assertOpen(cursor);
         return;
       }
+      const read = isThere ? undefined : cursor.pendingRead;
+      if (read !== undefined) await read;
       if (slice.isOver()) await slice.next();
       if (isThere) cursor.next();
       else cursor.resume();

@@ -1,4 +1,4 @@
-import type { TableCursor } from 'nori-sstable';
+import type { TableCursor, TableCursorOptions } from 'nori-sstable';
 import { compareKeys, prefixHigh, prefixLow } from '../base/bytes.js';
 import type { InternalIterator } from '../base/internal-iterator.js';
 
@@ -13,7 +13,7 @@ export interface IterableTable {
   /** Sequence number of its newest entry. */
   readonly largestSeq: number;
   /** A new cursor, not yet positioned. */
-  openCursor(): TableCursor;
+  openCursor(options?: TableCursorOptions): TableCursor;
 }
 
 /**
@@ -29,14 +29,18 @@ export class TableIterator implements InternalIterator {
   seq = 0;
   kind = 0;
   readonly #tables: readonly IterableTable[];
+  readonly #options: TableCursorOptions | undefined;
+  /** The `end` of the last seek. Tables that start at or after it are not opened. */
+  #end: Uint8Array | undefined;
   #newestSeq = -1;
   #index = -1;
   #cursor: TableCursor | undefined;
   /** The global sequence number of the current table. */
   #sequence = 0;
 
-  constructor(tables: readonly IterableTable[]) {
+  constructor(tables: readonly IterableTable[], options?: TableCursorOptions) {
     this.#tables = tables;
+    this.#options = options;
   }
 
   get newestSeq(): number {
@@ -66,10 +70,11 @@ export class TableIterator implements InternalIterator {
     return this.#cursor!.valueLength;
   }
 
-  seek(key: Uint8Array, seq: number): void {
+  seek(key: Uint8Array, seq: number, end?: Uint8Array): void {
     this.valid = false;
+    this.#end = end;
     const index = firstEndingAtOrAfter(this.#tables, key);
-    if (index >= this.#tables.length) return;
+    if (this.#isPastEnd(index)) return;
     const cursor = this.#open(index);
     if (this.#sequence === 0) cursor.seek(key, seq);
     else {
@@ -82,6 +87,7 @@ export class TableIterator implements InternalIterator {
 
   first(): void {
     this.valid = false;
+    this.#end = undefined;
     if (this.#tables.length === 0) return;
     this.#open(0).first();
     this.#skipForward();
@@ -96,14 +102,24 @@ export class TableIterator implements InternalIterator {
 
   next(): void {
     this.valid = false;
-    this.#cursor!.next();
+    const cursor = this.#cursor!;
+    // The cursor is invalid if this move is repeated after it was deferred at the start of a table.
+    if (cursor.valid) cursor.next();
+    else cursor.first();
     this.#skipForward();
   }
 
   previous(): void {
     this.valid = false;
-    this.#cursor!.prev();
+    const cursor = this.#cursor!;
+    if (cursor.valid) cursor.prev();
+    else cursor.last();
     this.#skipBackward();
+  }
+
+  #isPastEnd(index: number): boolean {
+    if (index >= this.#tables.length) return true;
+    return this.#end !== undefined && compareKeys(this.#tables[index]!.smallestKey, this.#end) >= 0;
   }
 
   #open(index: number): TableCursor {
@@ -111,7 +127,7 @@ export class TableIterator implements InternalIterator {
       this.#cursor = undefined;
       this.#index = index;
       const table = this.#tables[index]!;
-      this.#cursor = table.openCursor();
+      this.#cursor = table.openCursor(this.#options);
       this.#sequence = table.sequence;
     }
     return this.#cursor;
@@ -119,7 +135,7 @@ export class TableIterator implements InternalIterator {
 
   #skipForward(): void {
     while (!this.#cursor!.valid) {
-      if (this.#index + 1 >= this.#tables.length) return;
+      if (this.#isPastEnd(this.#index + 1)) return;
       this.#open(this.#index + 1).first();
     }
     this.#load();

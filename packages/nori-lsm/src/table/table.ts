@@ -1,4 +1,4 @@
-import type { KeyHash, SSTableReader, TableCursor, TableCursorOptions, TableEntry } from 'nori-sstable';
+import type { BlockSource, KeyHash, SSTableReader, TableCursor, TableCursorOptions, TableEntry } from 'nori-sstable';
 import type { LsmError } from '../base/errors.js';
 import type { TableMeta } from '../base/table-meta.js';
 import type { ExpirySample } from './expiry-sample.js';
@@ -85,19 +85,19 @@ export class Table implements IterableTable {
    * The newest version of `key` at or below `seq`, tombstones included.
    * @throws SSTableError, IoError
    */
-  get(key: Uint8Array, seq: number, hash: KeyHash): TableEntry | undefined {
+  get(key: Uint8Array, seq: number, hash: KeyHash, source?: BlockSource): TableEntry | undefined {
     const { sequence } = this.meta;
     return sequence === 0
-      ? this.reader.get(key, seq, hash)
-      : this.#renumbered(seq, () => this.reader.get(key, NEWEST, hash));
+      ? this.reader.get(key, seq, hash, source)
+      : this.#renumbered(seq, () => this.reader.get(key, NEWEST, hash, source));
   }
 
   /** As {@link Table.get}, for a key that is probably here: see `SSTableReader.getExpected`. */
-  getExpected(key: Uint8Array, seq: number): TableEntry | undefined {
+  getExpected(key: Uint8Array, seq: number, source?: BlockSource): TableEntry | undefined {
     const { sequence } = this.meta;
     return sequence === 0
-      ? this.reader.getExpected(key, seq)
-      : this.#renumbered(seq, () => this.reader.getExpected(key, NEWEST));
+      ? this.reader.getExpected(key, seq, source)
+      : this.#renumbered(seq, () => this.reader.getExpected(key, NEWEST, source));
   }
 
   /** Applies the table's global sequence number to the result of `find`. */

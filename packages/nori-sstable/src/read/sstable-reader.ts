@@ -7,6 +7,7 @@ import { EntryView } from '../format/data-block.js';
 import { hashKey, KeyHash } from '../format/key-hash.js';
 import { copyProperties } from '../format/properties-block.js';
 import type { TableEntry, TableProperties } from '../types.js';
+import { BLOCKING_SOURCE, type BlockSource } from './block-source.js';
 import { dumpTable, type TableDumpItem } from './dump.js';
 import { findEntry } from './find-entry.js';
 import { TableCursor, type TableCursorOptions } from './table-cursor.js';
@@ -42,9 +43,9 @@ export interface SSTableReaderStats {
  * 3. takes the block from the cache, or reads it, verifies its checksum and offers it to the cache;
  * 4. searches the block.
  *
- * Lookups and cursors are synchronous, so a cache miss blocks the calling thread. No data is returned from a block that
- * fails its checksum, and the reader stays usable after such an error. Returned values stay valid after eviction and
- * after `close`.
+ * Lookups and cursors are synchronous, so a cache miss blocks the calling thread unless a {@link BlockSource} defers
+ * it. No data is returned from a block that fails its checksum, and the reader stays usable after such an error.
+ * Returned values stay valid after eviction and after `close`.
  */
 export class SSTableReader {
   readonly properties: TableProperties;
@@ -113,23 +114,28 @@ export class SSTableReader {
    * entry's `key` is the argument itself. To search several tables, compute `hash` once with `hashKey`.
    * @throws SSTableError `SSTABLE_CORRUPT_BLOCK`, `SSTABLE_CLOSED`; IoError
    */
-  get(key: Uint8Array, maxSeq = Number.POSITIVE_INFINITY, hash?: KeyHash): TableEntry | undefined {
+  get(
+    key: Uint8Array,
+    maxSeq = Number.POSITIVE_INFINITY,
+    hash?: KeyHash,
+    source?: BlockSource,
+  ): TableEntry | undefined {
     this.#table.assertOpen();
     checkBytes('key', key);
-    return this.#isFilteredOut(key, hash) ? undefined : this.#find(key, maxSeq, false);
+    return this.#isFilteredOut(key, hash) ? undefined : this.#find(key, maxSeq, false, source);
   }
 
   /**
    * Like {@link SSTableReader.get}, for a key that is probably present, as in the last table that can hold it. Skips
    * the filter if the block is cached, unless the table has a two-level index.
    */
-  getExpected(key: Uint8Array, maxSeq = Number.POSITIVE_INFINITY): TableEntry | undefined {
+  getExpected(key: Uint8Array, maxSeq = Number.POSITIVE_INFINITY, source?: BlockSource): TableEntry | undefined {
     const table = this.#table;
     table.assertOpen();
     checkBytes('key', key);
     // With a two-level index, locating the block can itself need a read.
     const isFilteredFirst = table.metadata.footer.hasTwoLevelIndex;
-    return isFilteredFirst && this.#isFilteredOut(key) ? undefined : this.#find(key, maxSeq, !isFilteredFirst);
+    return isFilteredFirst && this.#isFilteredOut(key) ? undefined : this.#find(key, maxSeq, !isFilteredFirst, source);
   }
 
   /** False if the Bloom filter rules out the key with this hash. Does no I/O. */
@@ -176,17 +182,22 @@ export class SSTableReader {
     return true;
   }
 
-  #find(key: Uint8Array, maxSeq: number, isFilteredBeforeRead: boolean): TableEntry | undefined {
+  #find(
+    key: Uint8Array,
+    maxSeq: number,
+    isFilteredBeforeRead: boolean,
+    source = BLOCKING_SOURCE,
+  ): TableEntry | undefined {
     const table = this.#table;
     const p = table.findPart(key, maxSeq);
     if (p >= table.partCount) return undefined;
-    const part = table.part(p, true);
+    const part = table.part(p, true, source);
     const i = part.find(key, maxSeq);
     if (i >= part.count) return undefined;
     let block = table.cachedBlock(p, i);
     if (block === undefined) {
       if (isFilteredBeforeRead && this.#isFilteredOut(key)) return undefined;
-      block = table.transientBlock(part, p, i);
+      block = table.transientBlock(part, p, i, source);
     }
     const entry = this.#entry;
     if (findEntry(block, key, maxSeq, entry) < 0 || !entry.matches) return undefined;

@@ -4,6 +4,7 @@ import { corruptBlock, DataBlock, EntryView, parseEntry } from '../format/data-b
 import type { IndexBlock } from '../format/index-block.js';
 import { sharedMemory } from '../shared-memory.js';
 import type { EntryKind } from '../types.js';
+import { BLOCKING_SOURCE, type BlockSource, READ_DEFERRED } from './block-source.js';
 import { findEntry } from './find-entry.js';
 import type { TableFile } from './table-file.js';
 
@@ -23,6 +24,14 @@ const lastAtOrBefore = (count: number, offsetOf: (at: number) => number, offset:
   return low;
 };
 
+/** Stored size of block `first` and as many following blocks of the partition as fit in `bytesMax` with it. */
+const lengthOfBlocks = (part: IndexBlock, first: number, bytesMax: number): number => {
+  const start = part.offset(first);
+  let next = first + 1;
+  while (next < part.count && part.offset(next + 1) - start <= bytesMax) next++;
+  return part.offset(next) - start;
+};
+
 /** Options of `SSTableReader.cursor`. */
 export interface TableCursorOptions {
   /** Hides entries with a higher sequence number. Default: no limit. */
@@ -39,12 +48,23 @@ export interface TableCursorOptions {
    * the cursor moves. Default: false.
    */
   readonly reuseMemory?: boolean;
+  /**
+   * Limit of adaptive read-ahead, which applies if `readAheadBytes` is 0. A seek reads one block. A forward step into
+   * an uncached block reads twice as much as the cursor has stepped over since. The cache is offered only the blocks
+   * that the cursor enters. Default: 0 (off).
+   */
+  readonly adaptiveReadAheadBytesMax?: number;
+  /**
+   * Performs the cursor's reads, except those of `readAheadBytes`. If a move throws `READ_DEFERRED`, repeat that move
+   * before any other use of the cursor, or position it again. Default: reads block.
+   */
+  readonly source?: BlockSource;
 }
 
 /**
  * A bidirectional iterator over the entries of a table, from `SSTableReader.cursor`. It is invalid until positioned and
  * after an error. Stepping an invalid cursor does nothing. It does not need closing. Uncached blocks are read
- * synchronously.
+ * synchronously, unless its `source` defers them.
  *
  * A forward step appends the entry's suffix to the shared key prefix. A backward step has to scan from a restart point,
  * so the cursor keeps the entry offsets of that run and one scan serves all its entries. Key bytes that the current
@@ -54,7 +74,11 @@ export class TableCursor {
   readonly #table: TableFile;
   readonly #maxSeq: number;
   readonly #fillCache: boolean;
+  #source: BlockSource;
   #readAheadBytes: number;
+  #adaptiveBytesMax: number;
+  /** File offset of the first block that the cursor has stepped out of since it was positioned. */
+  #steppedFrom = Number.POSITIVE_INFINITY;
 
   #valid = false;
   #block: DataBlock | undefined;
@@ -92,6 +116,8 @@ export class TableCursor {
     this.#maxSeq = options.maxSeq ?? Number.POSITIVE_INFINITY;
     this.#fillCache = options.fillCache ?? true;
     this.#readAheadBytes = options.readAheadBytes ?? (this.#fillCache ? 0 : READ_AHEAD_BYTES_DEFAULT);
+    this.#adaptiveBytesMax = options.adaptiveReadAheadBytesMax ?? 0;
+    this.#source = options.source ?? BLOCKING_SOURCE;
     if (options.reuseMemory === true) this.#reusedBlock = new DataBlock();
     this.#keyView = this.#key.subarray(0, 0);
   }
@@ -145,28 +171,28 @@ export class TableCursor {
 
   /** Moves to the first entry. */
   first(): void {
-    this.#valid = false;
+    this.#unposition();
     this.#enterFront(0, 0);
     this.#skipForward();
   }
 
   /** Moves to the last entry. */
   last(): void {
-    this.#valid = false;
+    this.#unposition();
     this.#enterLast();
     this.#skipBackward();
   }
 
   /** Moves to the first entry at or after (`key`, `maxSeq`), skipping newer versions of `key`. */
   seek(key: Uint8Array, maxSeq = Number.POSITIVE_INFINITY): void {
-    this.#valid = false;
+    this.#unposition();
     this.#seek(key, maxSeq < this.#maxSeq ? maxSeq : this.#maxSeq);
     this.#skipForward();
   }
 
   /** Moves to the last entry with a key <= `key`. Among several versions, that is the oldest. */
   seekForPrev(key: Uint8Array): void {
-    this.#valid = false;
+    this.#unposition();
     // No sequence number is below 0: this finds the first entry of a greater key.
     this.#seek(key, -1);
     if (this.#valid) this.#stepBackward();
@@ -176,7 +202,7 @@ export class TableCursor {
 
   /** Moves to the first entry of the block that holds byte `offset` of the data region, 0 to `properties.dataBytes`. */
   seekOffset(offset: number): void {
-    this.#valid = false;
+    this.#unposition();
     const { partCount } = this.#table;
     if (partCount === 0) return;
     const p = lastAtOrBefore(partCount, (at) => this.#loadPart(at).offset(0), offset);
@@ -204,19 +230,31 @@ export class TableCursor {
     if (this.#valid && this.#entry.seq > this.#maxSeq) this.#skipBackward();
   }
 
+  #unposition(): void {
+    this.#valid = false;
+    this.#steppedFrom = Number.POSITIVE_INFINITY;
+  }
+
   // The caller may have detached the buffer of the key or value. See `DataBlock.isDetached`.
   #restoreIfDetached(): void {
     if (this.#valid && (this.#block!.isDetached || this.#key.length === 0)) this.#restore();
   }
 
   // Reloads the current entry. If the block was detached, read-ahead is turned off, because the caller would detach
-  // each read-ahead buffer with its first value.
+  // each read-ahead buffer with its first value. The read blocks, because a getter cannot be deferred.
   #restore(): void {
     const before = this.#block!;
     const distance = this.#offset - before.start;
     this.#valid = false;
-    if (before.isDetached) this.#readAheadBytes = 0;
-    const block = this.#loadBlock(this.#loadPart(this.#blockPart), this.#blockPart, this.#blockIndex, true);
+    if (before.isDetached) this.#readAheadBytes = this.#adaptiveBytesMax = 0;
+    const source = this.#source;
+    this.#source = BLOCKING_SOURCE;
+    try {
+      this.#loadBlock(this.#loadPart(this.#blockPart), this.#blockPart, this.#blockIndex, true);
+    } finally {
+      this.#source = source;
+    }
+    const block = this.#block!;
     const target = block.start + distance;
     this.#keyLength = 0;
     this.#loadEntry(block.restart(block.restartBefore(target + 1)));
@@ -272,11 +310,23 @@ export class TableCursor {
     this.#valid = false;
     const offset = this.#entry.end;
     if (offset >= block.entriesEnd) {
-      this.#enterFront(this.#blockPart, this.#blockIndex + 1);
+      this.#leaveBlock(true);
       return;
     }
     this.#loadEntry(offset);
     this.#valid = true;
+  }
+
+  // Steps into the next or the previous block. If its read is deferred, the cursor stays on its entry.
+  #leaveBlock(isForward: boolean): void {
+    this.#steppedFrom = Math.min(this.#steppedFrom, this.#block!.fileOffset);
+    try {
+      if (isForward) this.#enterFront(this.#blockPart, this.#blockIndex + 1);
+      else this.#enterBack(this.#blockPart, this.#blockIndex - 1);
+    } catch (error) {
+      this.#valid = error === READ_DEFERRED;
+      throw error;
+    }
   }
 
   // Parses the entry at `offset`, which follows the one whose key is in #key.
@@ -313,7 +363,7 @@ export class TableCursor {
     const block = this.#block!;
     this.#valid = false;
     if (this.#offset === block.start) {
-      this.#enterBack(this.#blockPart, this.#blockIndex - 1);
+      this.#leaveBlock(false);
       return;
     }
     const known = this.#entry.shared;
@@ -386,7 +436,7 @@ export class TableCursor {
 
   #loadPart(p: number): IndexBlock {
     if (this.#part === undefined || this.#partNumber !== p) {
-      this.#part = this.#table.part(p, this.#fillCache);
+      this.#part = this.#table.part(p, this.#fillCache, this.#source);
       this.#partNumber = p;
     }
     return this.#part;
@@ -404,10 +454,33 @@ export class TableCursor {
     const current = this.#block;
     if (current && i === this.#blockIndex && p === this.#blockPart && !current.isDetached) return current;
     const table = this.#table;
-    if (this.#readAheadBytes === 0 || !isForward) return table.block(part, p, i, this.#fillCache);
+    if (isForward && this.#readAheadBytes > 0) return this.#readWithFixedReadAhead(part, p, i);
+    if (!isForward || this.#adaptiveBytesMax === 0) return table.block(part, p, i, this.#fillCache, this.#source);
+    return table.cachedBlock(p, i) ?? this.#readWithAdaptiveReadAhead(part, p, i);
+  }
+
+  #readWithAdaptiveReadAhead(part: IndexBlock, p: number, i: number): DataBlock {
     const start = part.offset(i);
     const end = part.offset(i + 1);
-    const isAhead = start >= this.#aheadStart && end <= this.#aheadEnd && this.#ahead.length > 0;
+    if (!this.#isAhead(start, end)) {
+      const length = lengthOfBlocks(part, i, Math.min(this.#adaptiveBytesMax, 2 * (start - this.#steppedFrom)));
+      this.#ahead = this.#source.read(this.#table, start, length, sharedMemory);
+      this.#aheadStart = start;
+      this.#aheadEnd = start + length;
+    }
+    const bytes = this.#ahead.subarray(start - this.#aheadStart, end - this.#aheadStart);
+    return this.#table.missedBlock(part, p, i, this.#fillCache, bytes);
+  }
+
+  #isAhead(start: number, end: number): boolean {
+    return start >= this.#aheadStart && end <= this.#aheadEnd && this.#ahead.length > 0;
+  }
+
+  #readWithFixedReadAhead(part: IndexBlock, p: number, i: number): DataBlock {
+    const table = this.#table;
+    const start = part.offset(i);
+    const end = part.offset(i + 1);
+    const isAhead = this.#isAhead(start, end);
     const cached = isAhead ? undefined : table.cachedBlock(p, i);
     if (cached) return cached;
     this.#releaseReusedBlock();
@@ -424,12 +497,9 @@ export class TableCursor {
     if (this.#runBlock === this.#reusedBlock) this.#runBlock = undefined;
   }
 
-  // Reads block `first` and as many following blocks of the partition as fit the read-ahead size.
   #readAhead(part: IndexBlock, first: number): void {
     const start = part.offset(first);
-    let next = first + 1;
-    while (next < part.count && part.offset(next + 1) - start <= this.#readAheadBytes) next++;
-    const end = part.offset(next);
+    const end = start + lengthOfBlocks(part, first, this.#readAheadBytes);
     this.#aheadEnd = 0;
     this.#ahead = this.#table.readSync(start, this.#memoryFor(end - start));
     this.#aheadStart = start;

@@ -14,6 +14,7 @@ import {
 import { corruptBlock, DataBlock } from '../format/data-block.js';
 import { IndexBlock } from '../format/index-block.js';
 import { asSharedMemory, sharedMemory } from '../shared-memory.js';
+import { BLOCKING_SOURCE, type BlockFile, type BlockSource } from './block-source.js';
 import { corrupt, type TableMetadata } from './table-metadata.js';
 
 /** Point lookups read blocks up to this size into a shared scratch buffer. */
@@ -21,13 +22,17 @@ const SCRATCH_BYTES = 64 * 1024;
 const scratch = new Uint8Array(SCRATCH_BYTES);
 const scratchBlock = new DataBlock();
 
+const newMemory = (bytes: number): Uint8Array => new Uint8Array(bytes);
+const scratchMemory = (bytes: number): Uint8Array =>
+  bytes <= SCRATCH_BYTES ? scratch.subarray(0, bytes) : newMemory(bytes);
+
 /**
  * Loads the data blocks and index partitions of an open table, from the cache or the file.
  *
  * A *part* is an index block that points to data blocks: the pinned index of a small table, or one partition of a
  * two-level index. A data block is addressed by its part number `p` and its position `i` in that part.
  */
-export class TableFile {
+export class TableFile implements BlockFile {
   readonly path: string;
   readonly metadata: TableMetadata;
   /** Number of parts. 1 for a single-level index. */
@@ -40,6 +45,8 @@ export class TableFile {
   readonly #blockSlots: (SlotArray<DataBlock> | undefined)[];
   readonly #readCount: Counter | undefined;
   readonly #readBytes: Counter | undefined;
+  /** Asynchronous reads in flight. */
+  readonly #reading = new Set<Promise<number>>();
   #closed = false;
   /** Number of file reads since the table was opened. `readBytes` is their total size. */
   reads = 0;
@@ -74,11 +81,11 @@ export class TableFile {
   }
 
   /** Returns part `p`. If it has to be read and `fillCache` is set, it is offered to the cache. */
-  part(p: number, fillCache: boolean): IndexBlock {
-    return this.#single ?? this.#partition(p, fillCache);
+  part(p: number, fillCache: boolean, source = BLOCKING_SOURCE): IndexBlock {
+    return this.#single ?? this.#partition(p, fillCache, source);
   }
 
-  #partition(p: number, fillCache: boolean): IndexBlock {
+  #partition(p: number, fillCache: boolean, source: BlockSource): IndexBlock {
     this.assertOpen();
     const cache = this.#cache;
     const slots = this.#partSlots;
@@ -88,9 +95,10 @@ export class TableFile {
       cache!.indexHits++;
       return cached;
     }
-    if (cache) cache.indexMisses++;
     const { index } = this.metadata;
-    const part = this.decodePartition(p, this.readSync(index.offset(p), new Uint8Array(storedBytes(index, p))));
+    const bytes = source.read(this, index.offset(p), storedBytes(index, p), newMemory);
+    if (cache) cache.indexMisses++;
+    const part = this.decodePartition(p, bytes);
     if (cache && fillCache && cache.admits(slots!, p, part.memoryBytes))
       cache.insert(slots!, p, part, part.memoryBytes);
     return part;
@@ -141,7 +149,8 @@ export class TableFile {
     return undefined;
   }
 
-  countMiss(): void {
+  // Call it after the read, so that a deferred read counts once.
+  #countMiss(): void {
     if (this.#cache !== undefined) this.#cache.misses++;
   }
 
@@ -149,12 +158,11 @@ export class TableFile {
    * Reads a data block after a {@link TableFile.cachedBlock} miss and offers it to the cache. If it is not admitted,
    * the next read of any table may overwrite it. See {@link isTransient}.
    */
-  transientBlock(part: IndexBlock, p: number, i: number): DataBlock {
-    this.countMiss();
-    const stored = storedBytes(part, i);
-    const bytes = stored <= SCRATCH_BYTES ? scratch.subarray(0, stored) : new Uint8Array(stored);
+  transientBlock(part: IndexBlock, p: number, i: number, source: BlockSource): DataBlock {
     const offset = part.offset(i);
-    const block = this.#decode(this.readSync(offset, bytes), 0, part.size(i), offset, scratchBlock);
+    const bytes = source.read(this, offset, storedBytes(part, i), scratchMemory);
+    this.#countMiss();
+    const block = this.#decode(bytes, 0, part.size(i), offset, scratchBlock);
     return this.#admitted(block, part, p, i) ?? block;
   }
 
@@ -164,11 +172,21 @@ export class TableFile {
   }
 
   /** Returns a data block from the cache or the file. The block stays valid. */
-  block(part: IndexBlock, p: number, i: number, fillCache: boolean): DataBlock {
+  block(part: IndexBlock, p: number, i: number, fillCache: boolean, source = BLOCKING_SOURCE): DataBlock {
     const cached = this.cachedBlock(p, i);
     if (cached) return cached;
-    this.countMiss();
-    const bytes = this.readSync(part.offset(i), sharedMemory(storedBytes(part, i)));
+    return this.missedBlock(
+      part,
+      p,
+      i,
+      fillCache,
+      source.read(this, part.offset(i), storedBytes(part, i), sharedMemory),
+    );
+  }
+
+  /** Decodes the `bytes` that were read after a cache miss. With `fillCache`, offers the block to the cache. */
+  missedBlock(part: IndexBlock, p: number, i: number, fillCache: boolean, bytes: Uint8Array): DataBlock {
+    this.#countMiss();
     const block = this.decodeBlock(part, i, bytes);
     return (fillCache ? this.#admitted(block, part, p, i) : undefined) ?? block;
   }
@@ -212,9 +230,19 @@ export class TableFile {
   /** Asynchronous {@link TableFile.readSync}. */
   async read(offset: number, bytes: Uint8Array): Promise<Uint8Array> {
     this.assertOpen();
-    const count = await this.#file.read(bytes, offset);
-    this.#countRead(count);
-    return count === bytes.length ? bytes : bytes.subarray(0, count);
+    const reading = this.#file.read(bytes, offset);
+    this.#reading.add(reading);
+    try {
+      const count = await reading;
+      this.#countRead(count);
+      return count === bytes.length ? bytes : bytes.subarray(0, count);
+    } finally {
+      this.#reading.delete(reading);
+    }
+  }
+
+  load(offset: number, length: number): Promise<Uint8Array> {
+    return this.read(offset, sharedMemory(length));
   }
 
   assertOpen(): void {
@@ -224,7 +252,10 @@ export class TableFile {
 
   /** Evicts the table's blocks and closes the file. Idempotent. */
   async close(): Promise<void> {
-    if (this.#release()) await this.#file.close();
+    if (!this.#release()) return;
+    // Another file may get the descriptor's number before the thread pool has run these reads.
+    if (this.#reading.size > 0) await Promise.allSettled(this.#reading);
+    await this.#file.close();
   }
 
   closeSync(): void {

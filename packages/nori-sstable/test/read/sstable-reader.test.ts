@@ -16,6 +16,7 @@ test('the package exports what it promises', () => {
     'FORMAT_VERSION',
     'KEY_BYTES_MAX',
     'KeyHash',
+    'READ_DEFERRED',
     'SSTABLE_ERROR_CODES',
     'SSTableError',
     'SSTableReader',

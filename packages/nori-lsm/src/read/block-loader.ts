@@ -1,0 +1,75 @@
+import { isTaken } from 'nori-io';
+import { type BlockFile, type BlockSource, READ_DEFERRED } from 'nori-sstable';
+import { type AsyncRead, type DiskReads, readId } from './disk-reads.js';
+
+/** A source that never reads. */
+export const CACHE_ONLY: BlockSource = {
+  read: () => {
+    throw READ_DEFERRED;
+  },
+};
+
+/**
+ * The `BlockSource` of one operation that can wait: a point read, a cursor move or a prefetch.
+ *
+ * 1. On a cache miss while the disk is slow, it starts an asynchronous read and throws `READ_DEFERRED`.
+ * 2. The operation awaits {@link BlockLoader.pending} and runs again.
+ * 3. The loader now returns the bytes, or throws the read's error. The table verifies and decodes them as usual.
+ *
+ * It holds every read until {@link BlockLoader.clear}. So an operation reads each block at most once, and completes
+ * even if the cache keeps nothing.
+ */
+export class BlockLoader implements BlockSource {
+  /** Another loader whose reads this one uses. */
+  prefetched: BlockLoader | undefined;
+  /** Set while the operation cannot wait. */
+  mustBlock = false;
+  readonly #disk: DiskReads;
+  #reads: Map<string, AsyncRead> | undefined;
+  /** The reads that the operation is deferred for. */
+  #awaited: AsyncRead[] = [];
+
+  constructor(disk: DiskReads) {
+    this.#disk = disk;
+  }
+
+  read(file: BlockFile, offset: number, length: number, allocate: (length: number) => Uint8Array): Uint8Array {
+    const disk = this.#disk;
+    if (!disk.isAsync && this.#reads === undefined && this.prefetched === undefined) {
+      return disk.read(file, offset, length, allocate);
+    }
+    const id = readId(file, offset, length);
+    let read = this.#held(id);
+    if (read?.outcome !== undefined) {
+      if ('error' in read.outcome) throw read.outcome.error;
+      if (!isTaken(read.outcome.bytes)) return read.outcome.bytes;
+      // A caller has detached the buffer through one of its values.
+      read = undefined;
+    }
+    if (this.mustBlock || (read === undefined && !disk.shouldDefer())) return disk.read(file, offset, length, allocate);
+    read ??= disk.start(id, file, offset, length);
+    (this.#reads ??= new Map()).set(id, read);
+    this.#awaited.push(read);
+    throw READ_DEFERRED;
+  }
+
+  /** Resolves when the operation can run again. Undefined if it can run now. Never rejects. */
+  get pending(): Promise<void> | undefined {
+    const awaited = (this.#awaited = this.#awaited.filter((read) => read.outcome === undefined));
+    return awaited.length > 1 ? allDone(awaited.slice()) : awaited[0]?.done;
+  }
+
+  /** Drops the reads of a completed or abandoned operation. */
+  clear(): void {
+    this.#reads = undefined;
+    this.#awaited = [];
+  }
+
+  #held(id: string): AsyncRead | undefined {
+    return this.#reads?.get(id) ?? (this.prefetched === undefined ? undefined : this.prefetched.#held(id));
+  }
+}
+
+const allDone = async (reads: readonly AsyncRead[]): Promise<void> => {
+  for (const read of reads) if (read.outcome === undefined) await read.done;
+};

@@ -1,0 +1,31 @@
+/** The file of an open table, as a {@link BlockSource} sees it. */
+export interface BlockFile {
+  readonly path: string;
+  /** Fills `bytes` from `offset` and returns the filled part. */
+  readSync(offset: number, bytes: Uint8Array): Uint8Array;
+  /** Reads up to `length` bytes into a new buffer. Closing the table waits for it. */
+  load(offset: number, length: number): Promise<Uint8Array>;
+}
+
+/**
+ * Performs the file reads of a lookup or a cursor, so that the caller decides which of them may block.
+ *
+ * To avoid blocking, a source starts `file.load` and throws {@link READ_DEFERRED}. The caller waits for the load and
+ * repeats the lookup or the cursor move, and the source then returns the loaded bytes. The table verifies and caches
+ * them like any others. A source must keep its bytes until the operation completes, because the cache may refuse them.
+ */
+export interface BlockSource {
+  /**
+   * Returns `length` bytes from `offset`, or fewer at the end of the file.
+   * @param allocate returns the buffer for `file.readSync`
+   */
+  read(file: BlockFile, offset: number, length: number, allocate: (length: number) => Uint8Array): Uint8Array;
+}
+
+/** Thrown by a {@link BlockSource} to abandon an operation that the caller will repeat. */
+export const READ_DEFERRED: unique symbol = Symbol('READ_DEFERRED');
+
+/** The default source: every read blocks. */
+export const BLOCKING_SOURCE: BlockSource = {
+  read: (file, offset, length, allocate) => file.readSync(offset, allocate(length)),
+};

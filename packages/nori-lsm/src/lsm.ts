@@ -93,7 +93,10 @@ export class Lsm extends KeyedStore {
     this.#database.apply(storedBatch(batch, this.#database.keyspaces.default.keys));
   }
 
-  /** True during a write stall: too many sealed memtables, too many L0 tables, or an ingestion. */
+  /**
+   * True while writes should wait: during a write stall (too many sealed memtables, too many L0 runs, or an ingestion),
+   * and during the short pauses that slow writes as a stall approaches.
+   */
   get stalled(): boolean {
     return this.#database.engine.writeController.isStalled;
   }

@@ -35,16 +35,31 @@ export interface TaskSettings {
   readonly syncStepBytes?: number;
   /** Maximum number of open input files. Absent: unlimited. */
   readonly openFilesMax?: number;
+  /** Writes are waiting for this task, or soon will be. It should not run at a lower priority than they do. */
+  readonly isUrgent?: boolean;
 }
 
-/** Writes one sealed memtable as one L0 table. */
+/** Writes one sealed memtable as one sorted run in L0. */
 export interface FlushTask extends TaskSettings {
   readonly kind: 'flush';
   /** Duty cycles in percent, in shared memory: flush at index 0, compaction at index 1. Absent: no pacing. */
   readonly shares?: Int32Array;
   /** The memtable's arena. */
   readonly arena: SharedArrayBuffer;
+  /** The first file number for the outputs. */
   readonly number: number;
+  /** Absent: the output is one table. */
+  readonly split?: FlushSplit;
+}
+
+/** How to split a flush into tables. */
+export interface FlushSplit {
+  /** Target size of a table. */
+  readonly tableBytes: number;
+  /** The maximum number of tables. That many file numbers are reserved. */
+  readonly tablesMax: number;
+  /** The partition boundaries of the previous flush, ascending, which are kept where possible. */
+  readonly boundaries: readonly Uint8Array[];
 }
 
 /** An input table. */
@@ -68,6 +83,9 @@ export interface CompactTask extends TaskSettings {
   readonly tableBytes: number;
   /** Preferred split points, ascending: the largest keys of the grandparent tables. */
   readonly cuts?: readonly Uint8Array[];
+  /** Partition boundaries, ascending. A table of at least `splitBytesMin` (default 0) ends after each of these keys. */
+  readonly boundaries?: readonly Uint8Array[];
+  readonly splitBytesMin?: number;
   /** Keyspaces with their own table settings. Each gets separate tables. */
   readonly keyspaces: readonly (readonly [id: number, tables: TableSettings])[];
   /** The caller's compaction filter, with the keyspace names by ID. */
@@ -76,7 +94,7 @@ export interface CompactTask extends TaskSettings {
   readonly bytesPerSecond?: number;
   /** Duty cycles in percent, in shared memory: flush at index 0, compaction at index 1. Absent: no pacing. */
   readonly shares?: Int32Array;
-  /** A flag in shared memory. It is nonzero during a write stall, which lifts `bytesPerSecond`. */
+  /** A flag in shared memory. It is nonzero while writes are slowed or stalled, which lifts `bytesPerSecond`. */
   readonly hurry?: Int32Array;
   /** Inclusive key ranges of the overlapping tables that may hold older versions, in any order. */
   readonly deeper: readonly (readonly [Uint8Array, Uint8Array])[];
@@ -115,6 +133,8 @@ export interface TaskResult {
   readonly bytesWritten: number;
   /** If an export stopped at `bytesMax`: the first key that it did not write, in the output encoding. */
   readonly next?: Uint8Array | undefined;
+  /** The partition boundaries at which a flush was split. */
+  readonly boundaries?: readonly Uint8Array[];
 }
 
 /**

@@ -73,9 +73,12 @@ export interface LsmOptions {
    * file system, all databases of a thread share the default limit.
    */
   readonly concurrentReadsMax?: number;
-  /** Number of L0 tables that triggers a compaction. Default 8. */
+  /** Number of sorted runs in L0 that triggers a compaction. Each flush adds one. Default 8. */
   readonly l0Trigger?: number;
-  /** Number of L0 tables at which writes stall. Default 12, or `l0Trigger` + 4 if that is more. */
+  /**
+   * Number of sorted runs in L0 at which writes stall. Writes are slowed gradually from a third of the way between
+   * `l0Trigger` and this. Default 20, or `l0Trigger` + 12 if that is more.
+   */
   readonly l0Stop?: number;
   /**
    * Maximum target size of the base level, into which L0 is compacted. Level targets are computed from the last level
@@ -86,7 +89,7 @@ export interface LsmOptions {
   readonly levelRatio?: number;
   /** Target size of a table that compaction writes, in bytes. Default 8 MiB. */
   readonly tableBytes?: number;
-  /** Rate limit for compaction output. It does not apply to flushes, or during a write stall. Default: unlimited. */
+  /** Rate limit for compaction output. Not for flushes, or while writes are slowed. Default: unlimited. */
   readonly compactionBytesPerSecond?: number;
   /**
    * Pace flushes and compactions for steadier foreground latency. Without pressure they work 20% and 25% of the time,
@@ -304,7 +307,7 @@ export interface LevelStats {
   readonly level: number;
   readonly tables: number;
   readonly bytes: number;
-  /** Target size. 0: the level should be empty. Infinite for L0, which counts tables, and for the last level. */
+  /** Target size. 0: the level should be empty. Infinite for L0, which counts runs, and for the last level. */
   readonly targetBytes: number;
   /** Compaction score. The level is due for compaction at 1 or more. */
   readonly score: number;
@@ -319,6 +322,8 @@ export interface LsmStats {
   readonly sealedMemtables: number;
   readonly sealedBytes: number;
   readonly levels: readonly LevelStats[];
+  /** Number of sorted runs in L0, which `l0Trigger` and `l0Stop` refer to. */
+  readonly l0Runs: number;
   /** The level that L0 is compacted into. */
   readonly baseLevel: number;
   /** Bytes of all tables. */
@@ -350,6 +355,8 @@ export interface LsmStats {
   /** Number of write stalls. `stalledMs` is their total duration. */
   readonly stalls: number;
   readonly stalledMs: number;
+  /** Total duration of the short pauses that slow writes before a stall. They do not count as stalls. */
+  readonly delayedMs: number;
   readonly snapshots: number;
   /** Range tombstones whose space is not fully reclaimed yet. */
   readonly rangeTombstones: number;

@@ -27,7 +27,7 @@ export interface LevelTargets {
   readonly base: number;
   /** The base level once all levels above it have drained. */
   readonly settledBase: number;
-  /** Target size per level. 0: the level should be empty. Infinite for L0, which counts tables, and the last level. */
+  /** Target size per level. 0: the level should be empty. Infinite for L0, which counts runs, and the last level. */
   readonly bytes: readonly number[];
 }
 
@@ -64,7 +64,7 @@ export const levelScores = (version: Version, shape: TreeShape, targets: LevelTa
     // Draining is not urgent, so it ranks below every level that exceeds its target.
     return target > 0 ? bytes / target : bytes > 0 ? 1 : 0;
   });
-  const count = version.tablesIn(0).length;
+  const count = version.l0Runs.length;
   // L0 competes on equal terms until it reaches l0Stop and stalls writes.
   scores[0] = (count / shape.l0Trigger) * (count >= shape.l0Stop ? 2 : 1);
   return scores;
@@ -74,7 +74,7 @@ export const levelScores = (version: Version, shape: TreeShape, targets: LevelTa
 export const pendingCompactionBytes = (version: Version, shape: TreeShape, targets: LevelTargets): number => {
   let pending = 0;
   let arriving = 0;
-  if (version.tablesIn(0).length >= shape.l0Trigger) {
+  if (version.l0Runs.length >= shape.l0Trigger) {
     arriving = version.bytesIn(0);
     pending += arriving + version.bytesIn(targets.base);
   }

@@ -10,6 +10,7 @@ import { PaceController } from '../task/pacing.js';
 import type { LsmMetrics } from './metrics.js';
 import type { ResolvedOptions } from './options.js';
 import { Retrier } from './retry.js';
+import { Throughput } from './throughput.js';
 
 /** Tables are synced every this many bytes. Larger steps would delay the WAL's syncs for longer. */
 const SYNC_STEP_BYTES = 8 * 1024 * 1024;
@@ -32,10 +33,13 @@ export class BackgroundContext {
   readonly retrier: Retrier;
   /** Set to 1 to cancel running tasks. */
   readonly cancel = new Int32Array(new SharedArrayBuffer(4));
-  /** Set to 1 during a write stall, which lifts the compaction rate limit. */
+  /** Set to 1 while writes are slowed or stalled, which lifts the compaction rate limit. */
   readonly hurry = new Int32Array(new SharedArrayBuffer(4));
   /** Undefined unless `paceBackground` is set. */
   readonly pace: PaceController | undefined;
+  readonly flushSpeed = new Throughput();
+  /** Measured in input bytes. */
+  readonly compactionSpeed = new Throughput();
   /** Why the last flush attempt failed. The flush is being retried. */
   flushError: LsmError | undefined;
   /** Why a compaction failed. It is being retried, and compactions of other tables may continue. */

@@ -40,6 +40,7 @@ export class LsmMetrics {
     droppedTables: 0,
     stalls: 0,
     stalledMs: 0,
+    delayedMs: 0,
   };
 
   constructor(meter: Meter) {

@@ -29,6 +29,8 @@ export interface ResolvedOptions {
   readonly diskReads: DiskReadMode;
   readonly concurrentReadsMax: number | undefined;
   readonly l0Trigger: number;
+  /** Number of L0 runs from which writes are slowed. */
+  readonly l0Slowdown: number;
   readonly l0Stop: number;
   readonly levelBytesBase: number;
   readonly levelRatio: number;
@@ -64,6 +66,7 @@ export const resolveOptions = (options: LsmOptions, workerExecutor: () => TaskEx
   const readOnly = options.readOnly ?? false;
   if (readOnly) checkReadOnly(options);
   const l0Trigger = integer(options, 'l0Trigger', 8, 1, 1_000);
+  const l0Stop = integer(options, 'l0Stop', Math.max(20, l0Trigger + 12), l0Trigger, 10_000);
   // The arena is made of 32-bit words.
   const memtableBytes = Math.ceil(integer(options, 'memtableBytes', 32 * MIB, KIB, 1024 * MIB) / 4) * 4;
   return Object.freeze({
@@ -81,7 +84,8 @@ export const resolveOptions = (options: LsmOptions, workerExecutor: () => TaskEx
     concurrentReadsMax:
       options.concurrentReadsMax === undefined ? undefined : integer(options, 'concurrentReadsMax', 0, 1, 1_024),
     l0Trigger,
-    l0Stop: integer(options, 'l0Stop', Math.max(12, l0Trigger + 4), l0Trigger, 10_000),
+    l0Slowdown: l0Trigger + Math.ceil((l0Stop - l0Trigger) / 3),
+    l0Stop,
     levelBytesBase: integer(options, 'levelBytesBase', l0Trigger * memtableBytes, KIB, Number.MAX_SAFE_INTEGER),
     levelRatio: integer(options, 'levelRatio', 10, 2, 100),
     tableBytes: integer(options, 'tableBytes', 8 * MIB, KIB, 1024 * MIB),

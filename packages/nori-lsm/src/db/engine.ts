@@ -1,7 +1,7 @@
 import { mustAscend } from 'nori-observe/invariants';
 import type { BlockCache } from 'nori-sstable';
 import { compareRange, copyOf } from '../base/bytes.js';
-import { callbackError, closedError } from '../base/errors.js';
+import { callbackError } from '../base/errors.js';
 import { checkBatchSize, KIND_RANGE_TOMBSTONE, KIND_TOMBSTONE } from '../base/limits.js';
 import type { RangeTombstone } from '../base/range-tombstones.js';
 import type { LsmStats } from '../base/types.js';
@@ -41,15 +41,12 @@ export interface EngineDependencies {
   readonly metrics: LsmMetrics;
 }
 
-/** How many times the background pace is updated while a memtable fills. */
-const REPACED_TIMES = 16;
-
 /**
  * Owns the memtables and connects the subsystems: reader, flusher, compactor and write controller. It does not access
  * the WAL.
  *
  * A write is inserted into the active memtable and becomes visible when `lastSeq` advances past it. A full memtable is
- * sealed and handed to the flusher. It stays readable until its L0 table is installed.
+ * sealed and handed to the flusher. It stays readable until its L0 tables are installed.
  *
  * Invariants:
  * - `lastSeq` only grows, and by whole batches, so readers see all of a batch or none of it.
@@ -78,8 +75,6 @@ export class Engine {
   #ahead: Uint8Array[] = [];
   #logPosition: number | undefined;
   #hasPrepared = false;
-  /** The fill ratio of the active memtable at which to update the background pace. */
-  #repaceAt = 0;
 
   constructor({ options, versions, cache, metrics }: EngineDependencies) {
     this.#options = options;
@@ -106,7 +101,7 @@ export class Engine {
       disk: new DiskReads(options),
       onL0Seeks: (count) => this.compactor.recordL0Seeks(count),
     });
-    this.writeController = new WriteController(this.background, () => this.flusher.sealed.length);
+    this.writeController = new WriteController(this.background, this.flusher, () => this.#state.active.filled);
     this.deletions = new DeleteFlushTrigger(this.background, () => this.#state.active);
     this.background.changed = () => this.#backgroundChanged();
     this.#snapshots.closed = () => {
@@ -245,7 +240,6 @@ export class Engine {
     this.#metrics.sealedMemtables.set(this.flusher.sealed.length);
     this.#metrics.memtableBytes.set(0);
     this.writeController.update();
-    this.#repace();
   }
 
   /**
@@ -296,7 +290,7 @@ export class Engine {
   async stop(): Promise<void> {
     this.deletions.stop();
     this.background.stop();
-    this.writeController.fail(closedError());
+    this.writeController.stop();
     await Promise.all([this.flusher.stopped(), this.compactor.stopped(), this.reader.settled()]);
     this.#pins.stop();
     for (const pin of this.#pins) if (pin.kind === 'cursor') pin.close();
@@ -358,31 +352,11 @@ export class Engine {
     this.#metrics.counts.writtenBytes += bytes;
     this.#metrics.writtenBytes.inc(bytes);
     this.#metrics.memtableBytes.set(this.#state.active.entries.usedBytes);
-    if (this.#state.active.filled >= this.#repaceAt) this.#repace();
+    this.writeController.applied(bytes, this.#state.active.filled);
     const { deleted } = this.#state.active;
     if (!deleted.hasChanged) return;
     deleted.hasChanged = false;
     this.deletions.changed();
-  }
-
-  /** Updates the duty cycles of flushes and compactions, if they are paced. */
-  #repace(): void {
-    const { pace } = this.background;
-    if (pace === undefined) {
-      this.#repaceAt = Number.POSITIVE_INFINITY;
-      return;
-    }
-    const { l0Trigger, l0Stop } = this.#options;
-    const { filled } = this.#state.active;
-    this.#repaceAt = filled + 1 / REPACED_TIMES;
-    pace.set({
-      filled,
-      sealed: this.flusher.sealed.length,
-      l0Tables: this.#versions.current.tablesIn(0).length,
-      l0Trigger,
-      l0Stop,
-      isAwaited: this.flusher.isAwaited,
-    });
   }
 
   /** Removes flushed memtables from the read state, as soon as their tables are installed. */
@@ -395,7 +369,6 @@ export class Engine {
     this.#metrics.recordVersion(this.#versions.current);
     this.#metrics.sealedMemtables.set(this.flusher.sealed.length);
     this.writeController.update();
-    this.#repace();
     this.compactor.maybeSchedule();
   }
 }
@@ -403,6 +376,7 @@ export class Engine {
 type TreeStats = Pick<
   LsmStats,
   | 'levels'
+  | 'l0Runs'
   | 'baseLevel'
   | 'tableBytes'
   | 'pendingCompactionBytes'
@@ -431,6 +405,7 @@ const treeStats = (
       targetBytes: targets.bytes[level]!,
       score: scores[level]!,
     })),
+    l0Runs: version.l0Runs.length,
     baseLevel: targets.base,
     tableBytes: version.bytes,
     pendingCompactionBytes: pendingCompactionBytes(version, shape, targets),

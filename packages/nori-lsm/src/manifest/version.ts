@@ -10,6 +10,9 @@ import { firstEndingAtOrAfter } from '../table/table-iterator.js';
  * An immutable list of tables per level. L0 tables may overlap and are ordered newest first. The tables of every other
  * level are disjoint and in key order. Successive versions share the arrays of unchanged levels.
  *
+ * L0 is also a list of sorted runs, one for each flush, ingestion or intra-L0 compaction that still has tables there.
+ * The manifest does not store runs: the tables of a run are those with the same `largestSeq`.
+ *
  * A version starts with one reference. The last {@link Version.release} releases its tables.
  */
 export class Version {
@@ -17,6 +20,7 @@ export class Version {
   readonly #bytes: readonly number[];
   #references = 1;
   #runs: readonly SortedRun[] | undefined;
+  #l0Runs: readonly SortedRun[] | undefined;
 
   /** @param bytes the size of each level, where already known */
   constructor(levels: readonly (readonly Table[])[], bytes: readonly (number | undefined)[] = []) {
@@ -49,6 +53,12 @@ export class Version {
     return this.#runs;
   }
 
+  /** The sorted runs of L0, newest first. A read searches at most one table of each. */
+  get l0Runs(): readonly SortedRun[] {
+    this.#l0Runs ??= runsOf(this.levels[0]!);
+    return this.#l0Runs;
+  }
+
   bytesIn(level: number): number {
     return this.#bytes[level]!;
   }
@@ -74,10 +84,7 @@ export class Version {
         (table) => compareKeys(table.largestKey, smallest) >= 0 && compareKeys(table.smallestKey, largest) <= 0,
       );
     }
-    const first = firstEndingAtOrAfter(tables, smallest);
-    let end = first;
-    while (end < tables.length && compareKeys(tables[end]!.smallestKey, largest) <= 0) end++;
-    return tables.slice(first, end);
+    return overlappingIn(tables, smallest, largest);
   }
 
   /** The tables of a level that overlap [`start`, `end`). An empty `end` means no upper bound. */
@@ -125,9 +132,35 @@ export class Version {
   }
 }
 
+/** Those of a list of disjoint, ordered tables that overlap an inclusive key range. */
+export const overlappingIn = (
+  tables: readonly Table[],
+  smallest: Uint8Array,
+  largest: Uint8Array,
+): readonly Table[] => {
+  const first = firstEndingAtOrAfter(tables, smallest);
+  let end = first;
+  while (end < tables.length && compareKeys(tables[end]!.smallestKey, largest) <= 0) end++;
+  return tables.slice(first, end);
+};
+
+/** Groups the tables of L0, given newest first, by `largestSeq`. */
+const runsOf = (tables: readonly Table[]): SortedRun[] => {
+  const runs: SortedRun[] = [];
+  for (let first = 0, end = 0; first < tables.length; first = end) {
+    while (end < tables.length && tables[end]!.meta.largestSeq === tables[first]!.meta.largestSeq) end++;
+    const group = tables.slice(first, end);
+    const byKey = [...group].sort((a, b) => compareKeys(a.smallestKey, b.smallestKey));
+    const isRun = byKey.every((table, i) => i === 0 || compareKeys(byKey[i - 1]!.largestKey, table.smallestKey) < 0);
+    // Earlier versions could merge part of an ingestion into a table that overlaps the rest.
+    runs.push(...(isRun ? [new SortedRun(byKey)] : group.map((table) => new SortedRun([table]))));
+  }
+  return runs;
+};
+
 /** Sorts L0 newest first, and other levels by key. */
 export const sortLevel = (level: number, tables: Table[]): void => {
-  // The tables of one ingestion share their largestSeq. One that was merged with older tables has a lower smallestSeq.
+  // The tables of a run share their largestSeq. One that was merged with older tables has a lower smallestSeq.
   if (level === 0) {
     tables.sort((a, b) => b.meta.largestSeq - a.meta.largestSeq || b.meta.smallestSeq - a.meta.smallestSeq);
   } else tables.sort((a, b) => compareKeys(a.smallestKey, b.smallestKey));

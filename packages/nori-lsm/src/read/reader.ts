@@ -11,13 +11,14 @@ import { callbackError, toLsmError } from '../base/errors.js';
 import type { InternalIterator } from '../base/internal-iterator.js';
 import { type KeyCodec, keyCodecOf, keyspaceOf } from '../base/key-codec.js';
 import type { KeyRange } from '../base/key-range.js';
-import { KIND_PUT, LEVELS } from '../base/limits.js';
+import { KIND_PUT } from '../base/limits.js';
 import type { FragmentedRangeTombstones } from '../base/range-tombstones.js';
 import { type CursorOptions, type ExpirySource, NOT_CACHED, type Snapshot } from '../base/types.js';
 import type { Version } from '../manifest/version.js';
 import type { VersionSet } from '../manifest/version-set.js';
 import type { Memtable } from '../memtable/memtable.js';
 import { MemtableIterator } from '../memtable/memtable-iterator.js';
+import type { SortedRun } from '../table/sorted-run.js';
 import type { Table } from '../table/table.js';
 import { firstEndingAtOrAfter, type IterableTable, TableIterator } from '../table/table-iterator.js';
 import { BlockLoader, CACHE_ONLY } from './block-loader.js';
@@ -51,7 +52,7 @@ export interface ReaderDependencies {
   readonly snapshots: SnapshotList;
   readonly expiry: ExpirySource;
   readonly disk: DiskReads;
-  /** Called when a cursor closes, with the L0 table seeks that it would have saved if L0 were one table. */
+  /** Called when a cursor closes, with the L0 table seeks that it would have saved if L0 were one run. */
   readonly onL0Seeks: (count: number) => void;
 }
 
@@ -61,8 +62,7 @@ export interface ReaderDependencies {
  * A point read returns the newest entry at or below its sequence number. It stops at the first entry that it finds in:
  *
  * 1. The active memtable, then the sealed memtables, newest first.
- * 2. The L0 tables, newest first.
- * 3. The one table of each deeper level whose key range contains the key.
+ * 2. The sorted runs of L0, newest first, then the deeper levels: in each, the table whose range contains the key.
  *
  * The key is absent if that entry is a tombstone, is covered by a newer range tombstone, or has expired.
  *
@@ -274,13 +274,12 @@ const hash = new KeyHash();
  * @throws SSTableError, IoError
  */
 const findInTables = (version: Version, key: Uint8Array, seq: number, source: BlockSource): TableEntry | undefined => {
-  const level0 = version.levels[0]!;
-  const { runs } = version;
+  const { l0Runs, runs } = version;
   const lastRun = runs.length - 1;
-  if (level0.length > 0 || lastRun > 0) hashKey(key, hash);
-  for (let i = 0; i < level0.length; i++) {
-    const table = level0[i]!;
-    if (compareKeys(key, table.smallestKey) < 0 || compareKeys(key, table.largestKey) > 0) continue;
+  if (l0Runs.length > 0 || lastRun > 0) hashKey(key, hash);
+  for (let i = 0; i < l0Runs.length; i++) {
+    const table = l0Runs[i]!.tableFor(key);
+    if (table === undefined || compareKeys(key, table.smallestKey) < 0) continue;
     const entry = table.get(key, seq, hash, source);
     if (entry !== undefined) return entry;
   }
@@ -304,17 +303,16 @@ const sourcesOf = (
   const sources: InternalIterator[] = memtables.map((memtable) => new MemtableIterator(memtable.entries));
   const mayHold = ({ smallestKey, largestKey }: IterableTable): boolean =>
     compareKeys(largestKey, lower) >= 0 && (upper === undefined || compareKeys(smallestKey, upper) < 0);
-  for (const table of version.tablesIn(0))
-    if (mayHold(table) && !isHidden(table)) sources.push(new TableIterator([table], how));
-  const l0Count = sources.length - memtables.length;
-  for (let level = 1; level < LEVELS; level++) {
-    const tables = version.tablesIn(level);
+  const addRun = ({ tables }: SortedRun): void => {
     const first = firstEndingAtOrAfter(tables, lower);
     let end = upper === undefined ? tables.length : firstEndingAtOrAfter(tables, upper);
     if (end < tables.length && mayHold(tables[end]!)) end++;
     const shown = tables.slice(first, end).filter((table) => !isHidden(table));
     if (shown.length > 0) sources.push(new TableIterator(shown, how));
-  }
+  };
+  version.l0Runs.forEach(addRun);
+  const l0Count = sources.length - memtables.length;
+  version.runs.forEach(addRun);
   return { sources, l0Count };
 };
 

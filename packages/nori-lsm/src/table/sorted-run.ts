@@ -2,8 +2,8 @@ import { compareKeys, compareRange, prefixHigh } from '../base/bytes.js';
 import type { Table } from './table.js';
 
 /**
- * The disjoint, ordered tables of a level below L0. The search for a key's table compares the four bytes that follow
- * the common prefix of the tables' largest keys, and rarely whole keys.
+ * The disjoint, ordered tables of a level below L0, or of one run in L0. The search for a key's table compares the four
+ * bytes that follow the common prefix of the tables' largest keys, and rarely whole keys.
  */
 export class SortedRun {
   readonly tables: readonly Table[];

@@ -16,16 +16,16 @@ export interface Pressure {
   readonly filled: number;
   /** Sealed memtables, including the one being flushed. */
   readonly sealed: number;
-  readonly l0Tables: number;
+  readonly l0Runs: number;
   readonly l0Trigger: number;
-  readonly l0Stop: number;
-  /** A caller is waiting for a flush. */
+  readonly l0Slowdown: number;
+  /** A caller is waiting for a flush, or writes are slowed for one. */
   readonly isAwaited: boolean;
 }
 
 /**
  * Sets the duty cycles of flushes and compactions for `paceBackground`. They are low without pressure and rise to 100%
- * as a write stall approaches, which spreads disk and CPU use evenly instead of in bursts. The percentages are in
+ * before writes are slowed, which spreads disk and CPU use evenly instead of in bursts. The percentages are in
  * shared memory, so running tasks see each update.
  */
 export class PaceController {
@@ -40,8 +40,8 @@ export class PaceController {
 const flushPercent = ({ filled, sealed, isAwaited }: Pressure): number =>
   isAwaited || sealed > 1 ? 100 : between(FLUSH_PERCENT_MIN, (filled - FILLED_MIN) / (1 - FILLED_MIN));
 
-const compactPercent = ({ l0Tables, l0Trigger, l0Stop }: Pressure): number =>
-  l0Stop <= l0Trigger ? 100 : between(COMPACT_PERCENT_MIN, (l0Tables - l0Trigger) / (l0Stop - l0Trigger));
+const compactPercent = ({ l0Runs, l0Trigger, l0Slowdown }: Pressure): number =>
+  l0Slowdown <= l0Trigger ? 100 : between(COMPACT_PERCENT_MIN, (l0Runs - l0Trigger) / (l0Slowdown - l0Trigger));
 
 const between = (least: number, pressure: number): number =>
   Math.round(least + (100 - least) * Math.min(1, Math.max(0, pressure)));
@@ -58,8 +58,8 @@ export interface TaskClock {
 }
 
 /**
- * Limits the average write rate of a compaction, with a small burst credit. During a write stall the limit is lifted
- * and its debt is forgiven, because pausing would prolong the stall.
+ * Limits the average write rate of a compaction, with a small burst credit. While writes are slowed or stalled, the
+ * limit is lifted and its debt is forgiven, because pausing would prolong that.
  */
 export class RateLimiter {
   readonly #bytesPerMs: number;

@@ -1,6 +1,21 @@
-import { LsmError } from '../base/errors.js';
+import { closedError, LsmError } from '../base/errors.js';
 import type { LsmStats } from '../base/types.js';
 import type { BackgroundContext } from '../context/background.js';
+import { delayMsPerByte, WriteThrottle } from './write-throttle.js';
+
+/** How many times the write rate and the background pace are updated while a memtable fills. */
+const UPDATES_PER_MEMTABLE = 32;
+/** A typical number of bytes compacted per byte written. */
+const COMPACTED_PER_BYTE = 4;
+/** If sealing the active memtable would stall writes, they are slowed once it is this full. */
+const FILLED_SLOWDOWN = 0.6;
+
+/** What the controller needs to know of the flusher. */
+interface FlushBacklog {
+  readonly sealed: readonly unknown[];
+  /** A caller is waiting for a flush. */
+  readonly isAwaited: boolean;
+}
 
 interface Waiter {
   readonly resolve: () => void;
@@ -8,24 +23,40 @@ interface Waiter {
 }
 
 /**
- * Backpressure. Stalls writes while too many memtables are sealed, L0 has too many tables, or an ingestion runs.
- * Waiting writers resume when the stall ends, or are rejected if the flush or compaction that would end it is failing.
+ * Backpressure. As flushes or compactions fall behind, the controller takes these steps:
+ *
+ * 1. It raises their duty cycles to 100%, if they are paced.
+ * 2. It slows writes with short pauses (`WriteThrottle`). The delay per byte grows with the backlog, in proportion to
+ *    the measured cost of the background work. This starts at `l0Slowdown` runs in L0. Debt in deeper levels also shows
+ *    there, because those levels compete with L0 for the compactor. With `paceBackground`, a late flush counts too.
+ * 3. It stalls writes while too many memtables are sealed or L0 has `l0Stop` runs. An ingestion also stalls them.
+ *
+ * Writers see a pause as a stall of a few milliseconds. They resume in the order in which they began to wait, or are
+ * rejected if the flush or compaction that would end a stall is failing.
  */
 export class WriteController {
   readonly #background: BackgroundContext;
-  readonly #sealedCount: () => number;
+  readonly #flushes: FlushBacklog;
+  readonly #filled: () => number;
+  readonly #throttle: WriteThrottle;
   #reason: LsmStats['stalled'];
   #isHeld = false;
   #sinceMs = 0;
   #waiters: Waiter[] = [];
+  /** The fill ratio of the active memtable at which to update the rates. */
+  #updateAt = 0;
 
-  constructor(background: BackgroundContext, sealedCount: () => number) {
+  /** @param filled returns the fill ratio of the active memtable */
+  constructor(background: BackgroundContext, flushes: FlushBacklog, filled: () => number) {
     this.#background = background;
-    this.#sealedCount = sealedCount;
+    this.#flushes = flushes;
+    this.#filled = filled;
+    this.#throttle = new WriteThrottle(background.clock, (pausedMs) => this.#resumed(pausedMs));
   }
 
+  /** True during a stall or a pause. */
   get isStalled(): boolean {
-    return this.#reason !== undefined;
+    return this.#reason !== undefined || this.#throttle.isPaused;
   }
 
   /** The cause of the current stall, if any. */
@@ -44,22 +75,34 @@ export class WriteController {
     this.update();
   }
 
+  /** Accounts for a write, after which the active memtable has the fill ratio `filled`. */
+  applied(bytes: number, filled: number): void {
+    if (filled >= this.#updateAt) this.#updateRates();
+    this.#throttle.charge(bytes);
+  }
+
+  /** Rejects all waiters and ends the pauses. Call it after `BackgroundContext.stop`. */
+  stop(): void {
+    this.#fail(closedError());
+    this.#throttle.setDelay(0);
+  }
+
   /** Reevaluates the stall. Call it after any change to its inputs. */
   update(): void {
     const before = this.#reason;
     this.#reason = this.#find();
-    Atomics.store(this.#background.hurry, 0, this.#reason === undefined ? 0 : 1);
+    this.#updateRates();
     if (before === undefined && this.#reason !== undefined) this.#begin(this.#reason);
     if (before !== undefined && this.#reason === undefined) this.#end();
     const error = this.#blockingError();
-    if (error !== undefined) this.fail(error);
+    if (error !== undefined) this.#fail(error);
   }
 
   /** Resolves when the stall ends. Rejects if background errors prevent that. */
   wait(): Promise<void> {
     const error = this.#blockingError();
     if (error !== undefined) return Promise.reject(error);
-    if (this.#reason === undefined) return Promise.resolve();
+    if (!this.isStalled) return Promise.resolve();
     return new Promise((resolve, reject) => this.#waiters.push({ resolve, reject }));
   }
 
@@ -81,7 +124,7 @@ export class WriteController {
   }
 
   /** Rejects all waiters. */
-  fail(error: LsmError): void {
+  #fail(error: LsmError): void {
     const waiters = this.#waiters;
     this.#waiters = [];
     for (const { reject } of waiters) reject(error);
@@ -91,9 +134,40 @@ export class WriteController {
     if (this.#isHeld) return 'ingest';
     const { options, versions } = this.#background;
     if (options.readOnly) return undefined;
-    if (this.#sealedCount() >= options.memtablesMax - 1) return 'memtables';
-    if (options.autoCompact && versions.current.tablesIn(0).length >= options.l0Stop) return 'l0';
+    if (this.#flushes.sealed.length >= options.memtablesMax - 1) return 'memtables';
+    if (options.autoCompact && versions.current.l0Runs.length >= options.l0Stop) return 'l0';
     return undefined;
+  }
+
+  /** Sets the write rate and the duty cycles of background tasks. */
+  #updateRates(): void {
+    const background = this.#background;
+    const { options, versions, pace, flushSpeed, compactionSpeed } = background;
+    const { l0Trigger, l0Slowdown, l0Stop } = options;
+    const filled = Math.min(1, this.#filled());
+    const sealed = this.#flushes.sealed.length;
+    const l0Runs = versions.current.l0Runs.length;
+    this.#updateAt = filled + 1 / UPDATES_PER_MEMTABLE;
+    // Memtables count as future runs, so that the pressure does not jump at a flush.
+    const isCompacting = options.autoCompact && l0Runs >= l0Trigger && l0Stop > l0Slowdown;
+    const l0Pressure = isCompacting ? (l0Runs + sealed + filled - l0Slowdown) / (l0Stop - l0Slowdown) : 0;
+    // This trades some throughput for latency: the flush thread is idle until the slowed memtable is full.
+    const isFlushLate = pace !== undefined && sealed > 0 && sealed >= options.memtablesMax - 2;
+    const flushPressure = isFlushLate ? (filled - FILLED_SLOWDOWN) / (1 - FILLED_SLOWDOWN) : 0;
+    const delay = Math.max(
+      delayMsPerByte(l0Pressure, COMPACTED_PER_BYTE * compactionSpeed.msPerByte),
+      delayMsPerByte(flushPressure, flushSpeed.msPerByte),
+    );
+    // After a background error, callers could mistake a pause for a stall that will not end.
+    this.#throttle.setDelay(background.isStopping || background.error !== undefined ? 0 : delay);
+    Atomics.store(background.hurry, 0, this.#reason !== undefined || l0Pressure > 0 ? 1 : 0);
+    const isAwaited = this.#flushes.isAwaited || flushPressure > 0;
+    pace?.set({ filled, sealed, l0Runs, l0Trigger, l0Slowdown, isAwaited });
+  }
+
+  #resumed(pausedMs: number): void {
+    this.#background.metrics.counts.delayedMs += pausedMs;
+    this.#resolveWaiters();
   }
 
   #begin(reason: 'memtables' | 'l0' | 'ingest'): void {
@@ -110,6 +184,11 @@ export class WriteController {
     metrics.counts.stalledMs += durationMs;
     metrics.stallSeconds.observe(durationMs / 1000);
     if (metrics.meter.wantsEvents) metrics.meter.event({ type: 'lsm.stall_ended', atMs: clock.now(), durationMs });
+    this.#resolveWaiters();
+  }
+
+  #resolveWaiters(): void {
+    if (this.isStalled) return;
     const waiters = this.#waiters;
     this.#waiters = [];
     for (const { resolve } of waiters) resolve();

@@ -438,10 +438,7 @@ test('unflushed writes stay above older tables that are merged with ingested one
   await db.batch(['a', 'k', 'z'].map((key) => ({ type: 'put', key, value: 'old' })));
   await db.flush();
   await db.put('k', 'new');
-  await db.ingest(
-    ['b', 'c', 'd'].map((key) => table(fs, { [key]: 'ingested' })),
-    { level: 0 },
-  );
+  for (const key of ['b', 'c', 'd']) await db.ingest([table(fs, { [key]: 'ingested' })], { level: 0 });
   await db.flush();
   await expect.poll(() => db.stats().levels[0]!.tables).toBeLessThan(4);
   expect(text(db.getSync('k'))).toBe('new');

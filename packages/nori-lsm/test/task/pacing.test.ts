@@ -7,7 +7,7 @@ import { expect, test } from 'vitest';
 import { inlineExecutor, Lsm, type Task, type TaskExecutor, workerExecutor } from '../../src/index.js';
 import { DutyCycle, PACED, PaceController, type Pressure } from '../../src/task/pacing.js';
 
-const calm: Pressure = { filled: 0, sealed: 1, l0Tables: 0, l0Trigger: 8, l0Stop: 12, isAwaited: false };
+const calm: Pressure = { filled: 0, sealed: 1, l0Runs: 0, l0Trigger: 8, l0Slowdown: 12, isAwaited: false };
 
 const sharesAt = (pressure: Partial<Pressure>): { flush: number; compact: number } => {
   const pace = new PaceController();
@@ -26,13 +26,13 @@ test('the flush duty cycle rises as the memtable fills and reaches 100% before a
   expect(sharesAt({ isAwaited: true }).flush).toBe(100);
 });
 
-test('the compaction duty cycle rises with the L0 tables and reaches 100% before a stall', () => {
+test('the compaction duty cycle rises with the L0 runs and reaches 100% before writes are slowed', () => {
   expect(sharesAt({}).compact).toBe(25);
-  expect(sharesAt({ l0Tables: 8 }).compact).toBe(25);
-  expect(sharesAt({ l0Tables: 10 }).compact).toBe(63);
-  expect(sharesAt({ l0Tables: 12 }).compact).toBe(100);
-  expect(sharesAt({ l0Tables: 20 }).compact).toBe(100);
-  expect(sharesAt({ l0Trigger: 12, l0Tables: 3 }).compact).toBe(100);
+  expect(sharesAt({ l0Runs: 8 }).compact).toBe(25);
+  expect(sharesAt({ l0Runs: 10 }).compact).toBe(63);
+  expect(sharesAt({ l0Runs: 12 }).compact).toBe(100);
+  expect(sharesAt({ l0Runs: 20 }).compact).toBe(100);
+  expect(sharesAt({ l0Trigger: 12, l0Runs: 3 }).compact).toBe(100);
 });
 
 /** Works for `stepCount` steps of `stepMs` and returns the fraction of time spent working. */

@@ -1,10 +1,14 @@
 #!/usr/bin/env node
-// The norikv command. Lives outside dist so that package managers can link it before the first build.
-import { existsSync } from 'node:fs';
+// The norikv command. Lives outside dist so that package managers can link it before the first build. It is CommonJS
+// because `import` would start libuv's thread pool before the launcher can size it.
+const { existsSync } = require('node:fs');
+const { join } = require('node:path');
 
-const entry = new URL('../dist/launch.js', import.meta.url);
-if (!existsSync(entry)) {
+const entry = '../dist/launch.js';
+if (!existsSync(join(__dirname, entry))) {
   process.stderr.write('norikv is not built yet: run `npm run build` in the repository first.\n');
   process.exit(1);
 }
-await import(entry.href);
+// Node.js 21 and 22 before 22.12 cannot require an ES module.
+if (process.features.require_module) require(entry);
+else import(entry);

@@ -14,6 +14,7 @@ import { CommandFailure } from './failure.js';
 import { memoryEnvironment, memoryOptions } from './memory-options.js';
 import { surviveBrokenPipe, writeOut } from './output.js';
 import { StopSignal } from './stop-signal.js';
+import { threadPoolSize } from './thread-pool.js';
 
 const NODES_MAX = 9;
 /** The distance between the port ranges of consecutive nodes. */
@@ -121,7 +122,7 @@ const startMember = (at: number, nodes: number, basePort: number, dataDir: strin
   const child = spawn(process.execPath, [...memoryOptions(process.execArgv), process.argv[1]!, ...args], {
     stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
     detached: true,
-    env: memoryEnvironment(environment()),
+    env: { ...memoryEnvironment(environment()), UV_THREADPOOL_SIZE: threadPoolSize(process.env, nodes) },
   });
   let log = '';
   child.stderr!.on('data', (chunk: Buffer) => {

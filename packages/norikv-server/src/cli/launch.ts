@@ -1,8 +1,11 @@
 // The entry point of `norikv`. A node's memory options can only be set at process start, so on Linux the process
 // re-executes itself with them, keeping its PID. Where that is not possible, the caller must pass the options, as
 // scripts/start.sh, the systemd unit and the container image do.
+//
+// bin/norikv.js loads this module with `require`, so it must have no top-level await.
 import { isHangupIgnored } from './hangup.js';
 import { hasMemoryOptions, memoryEnvironment, memoryOptions } from './memory-options.js';
+import { startThreadPool, threadPoolSize } from './thread-pool.js';
 
 /** Available from Node.js 22.15. */
 type Execve = (file: string, args: readonly string[], env: NodeJS.ProcessEnv) => never;
@@ -13,7 +16,9 @@ const reexecWithMemoryOptions = (): void => {
   // Skip if the options are already set, or if execve would close the IPC channel to the parent.
   if (hasMemoryOptions(process.execArgv) || process.send !== undefined) return;
   const [node, ...args] = process.argv;
-  execve(process.execPath, [node!, ...memoryOptions(process.execArgv), ...args], memoryEnvironment(process.env));
+  const env = memoryEnvironment(process.env);
+  if (args[1] === 'start') env.UV_THREADPOOL_SIZE = threadPoolSize(env);
+  execve(process.execPath, [node!, ...memoryOptions(process.execArgv), ...args], env);
 };
 
 if (process.argv[2] === 'start' || process.argv[2] === 'cluster') {
@@ -21,5 +26,6 @@ if (process.argv[2] === 'start' || process.argv[2] === 'cluster') {
   if (isHangupIgnored(process.env)) process.on('SIGHUP', () => {});
   reexecWithMemoryOptions();
 }
+if (process.argv[2] === 'start') startThreadPool();
 // The computed URL keeps bundlers from inlining the CLI, so that it is loaded only after the re-execution.
-await import(new URL('cli.js', import.meta.url).href);
+void import(new URL('cli.js', import.meta.url).href);

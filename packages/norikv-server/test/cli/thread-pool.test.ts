@@ -1,0 +1,66 @@
+// The size of libuv's thread pool, checked by counting the threads of real processes.
+import { execFile } from 'node:child_process';
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { describe, expect, test } from 'vitest';
+import { threadLimit, threadPoolSize } from '../../src/cli/thread-pool.js';
+import { ENTRY, withDirectory } from './norikv.js';
+
+const ROOT_ENTRY = fileURLToPath(new URL('../../../../bin/norikv.js', import.meta.url));
+/** Node.js itself has about seven threads besides the pool. */
+const OTHER_THREADS_MAX = 16;
+const PROBE = `process.on('exit', () => {
+  const threads = require('node:fs').readdirSync('/proc/self/task').length;
+  process.stderr.write(JSON.stringify({ threads, size: Number(process.env.UV_THREADPOOL_SIZE ?? 4) }));
+});`;
+
+/** Runs `start --help`, checks that the pool has the size that the variable claims, and returns that size. */
+const poolOf = (entry: string, env: Record<string, string>, options: readonly string[] = []): Promise<number> =>
+  withDirectory(async (dir) => {
+    const probe = join(dir, 'probe.cjs');
+    await writeFile(probe, PROBE);
+    const args = ['--require', probe, ...options, entry, 'start', '--help'];
+    const { stderr } = await promisify(execFile)(process.execPath, args, { env });
+    const { threads, size } = JSON.parse(stderr) as { threads: number; size: number };
+    expect(threads).toBeGreaterThan(size);
+    expect(threads).toBeLessThan(size + OTHER_THREADS_MAX);
+    return size;
+  });
+
+describe.skipIf(process.platform !== 'linux')('norikv start', () => {
+  test('enlarges the pool through both entry points', async () => {
+    const size = Number(threadPoolSize({}));
+    expect(await Promise.all([poolOf(ENTRY, {}), poolOf(ROOT_ENTRY, { UV_THREADPOOL_SIZE: '' })])).toEqual([
+      size,
+      size,
+    ]);
+  });
+
+  test("keeps the user's size", async () => {
+    expect(await poolOf(ENTRY, { UV_THREADPOOL_SIZE: '20' })).toBe(20);
+  });
+
+  test('claims no larger pool if a preloaded module has started it', async () => {
+    const preload = 'data:text/javascript,import { access } from "node:fs/promises"; await access("/");';
+    // The semi-space option keeps the process from re-executing itself.
+    expect(await poolOf(ENTRY, {}, ['--max-semi-space-size=16', '--import', preload])).toBe(4);
+  });
+});
+
+test('the pools of all nodes take at most a quarter of a limit on threads', () => {
+  expect(threadPoolSize({}, 9, Number.POSITIVE_INFINITY)).toBe('72');
+  expect(threadPoolSize({}, 1, 100)).toBe('25');
+  expect(threadPoolSize({}, 4, 512)).toBe('32');
+  expect(threadPoolSize({}, 9, 100)).toBe('4');
+});
+
+test('the limit on threads is the lowest of the cgroup and the user', () => {
+  const limitOf = (files: Record<string, string>): number => threadLimit((path) => files[path] ?? '');
+  const user = { '/proc/self/limits': 'Max processes             900      1000      processes\n' };
+  expect(limitOf({ '/sys/fs/cgroup/pids.max': 'max\n' })).toBe(Number.POSITIVE_INFINITY);
+  expect(limitOf(user)).toBe(900);
+  expect(limitOf({ ...user, '/sys/fs/cgroup/pids/pids.max': '100\n' })).toBe(100);
+  expect(limitOf({ '/proc/self/cgroup': '0::/a.service\n', '/sys/fs/cgroup/a.service/pids.max': '512\n' })).toBe(512);
+});

@@ -3,7 +3,7 @@
 
 import { randomBytes as systemRandomBytes } from 'node:crypto';
 import { type Clock, type FileSystem, nodeFileSystem, systemClock } from 'nori-io';
-import type { TaskExecutor } from 'nori-lsm';
+import type { LsmOptions, TaskExecutor } from 'nori-lsm';
 import { type Meter, MetricRegistry, type VizEvent } from 'nori-observe';
 import { loadKeyHasher } from 'norikv-protocol';
 import { version as VERSION } from '../package.json';
@@ -69,6 +69,8 @@ export interface NodeDependencies {
   /** Source of randomness in [0, 1). */
   readonly random?: () => number;
   readonly executor?: TaskExecutor;
+  /** How block cache misses are read. Default: nori-lsm decides by the disk's latency. */
+  readonly tableReads?: Pick<LsmOptions, 'diskReads' | 'concurrentReadsMax'>;
   /** Where the node exports telemetry, in addition to serving `/metrics`. Default: nowhere. */
   readonly telemetry?: TelemetryOptions;
   /** Aborts the start, including any wait for other nodes. */
@@ -149,6 +151,7 @@ class NodeLifecycle {
   readonly #random: () => number;
   readonly #randomBytes: (length: number) => Uint8Array;
   readonly #executor: TaskExecutor | undefined;
+  readonly #tableReads: NodeDependencies['tableReads'];
   readonly #signal: AbortSignal;
   readonly #monitor = new NodeMonitor();
   readonly #registry = new MetricRegistry({ onEvent: (event) => this.#monitor.record(this.#restamp(event)) });
@@ -184,6 +187,7 @@ class NodeLifecycle {
     this.#random = dependencies.random ?? Math.random;
     this.#randomBytes = dependencies.randomBytes ?? systemRandomBytes;
     this.#executor = dependencies.executor;
+    this.#tableReads = dependencies.tableReads;
     this.#signal = dependencies.signal ?? new AbortController().signal;
     this.#meter = this.#events.tap(this.#registry);
     const build = { version: VERSION, nodejs: process.version };
@@ -383,6 +387,7 @@ class NodeLifecycle {
       logger: this.#logger,
       random: this.#random,
       executor: this.#executor,
+      tableReads: this.#tableReads,
     };
     let opened: OpenedStore;
     try {

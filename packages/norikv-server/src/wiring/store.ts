@@ -1,6 +1,6 @@
 // Assembles a node's store from the WAL, the Raft log and the LSM tree.
 import type { Clock, FileSystem } from 'nori-io';
-import type { TaskExecutor } from 'nori-lsm';
+import type { LsmOptions, TaskExecutor } from 'nori-lsm';
 import type { Meter } from 'nori-observe';
 import type { PeerTransport } from 'nori-raft';
 import { WalStorage } from 'nori-raft/wal-storage';
@@ -48,6 +48,8 @@ export interface StoreEnvironment {
   readonly random: () => number;
   /** Default: nori-lsm's own. */
   readonly executor?: TaskExecutor | undefined;
+  /** How block cache misses are read. Default: nori-lsm decides by the disk's latency. */
+  readonly tableReads?: Pick<LsmOptions, 'diskReads' | 'concurrentReadsMax'> | undefined;
 }
 
 /** The cluster's side of a store. */
@@ -127,6 +129,7 @@ export const openStore = async (
             memtableBytes: settings.memtableBytes,
             blockCacheBytes: settings.blockCacheBytes,
             ...(executor === undefined ? {} : { executor }),
+            ...environment.tableReads,
           },
           hooks,
         ),

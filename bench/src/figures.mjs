@@ -8,6 +8,7 @@ export const seconds = (figure) => (figure < 1 ? `${(figure * 1000).toFixed(0)} 
 export const mibPerSecond = (figure) => `${figure.toFixed(0)} MiB/s`;
 export const microseconds = (figure) => `${figure.toFixed(figure < 10 ? 2 : 1)} µs`;
 export const kibibytes = (figure) => `${figure.toFixed(1)} KiB`;
+export const mebibytes = (figure) => `${figure.toFixed(0)} MiB`;
 export const factor = (figure) => `${figure.toFixed(2)} x`;
 export const fineMilliseconds = (figure) => `${figure.toFixed(2)} ms`;
 export const percent = (figure) => `${figure.toFixed(1)} %`;

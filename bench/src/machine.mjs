@@ -2,26 +2,26 @@
 import { execFileSync } from 'node:child_process';
 import os from 'node:os';
 
-const git = (...args) => {
+const git = (cwd, ...args) => {
   try {
-    return execFileSync('git', args, { encoding: 'utf8', stdio: ['ignore', 'pipe', 'ignore'] }).trim();
+    return execFileSync('git', args, { cwd, encoding: 'utf8', stdio: ['ignore', 'pipe', 'ignore'] }).trim();
   } catch {
     return '';
   }
 };
 
 /** Processor, memory, kernel, Node version and commit. A `+` after the commit marks uncommitted changes. */
-export const describeMachine = () => {
+export const describeMachine = (checkout) => {
   const processors = os.cpus();
-  const commit = git('rev-parse', '--short', 'HEAD');
+  const commit = git(checkout, 'rev-parse', '--short', 'HEAD');
+  const isChanged = git(checkout, 'status', '--porcelain', '--untracked-files=no') !== '';
   return {
     processor: processors[0]?.model.trim() ?? 'unknown',
     cores: processors.length,
     memoryGiB: Math.round(os.totalmem() / 2 ** 30),
     kernel: `${os.type()} ${os.release()}`,
     node: process.version,
-    commit:
-      commit === '' ? 'unknown' : `${commit}${git('status', '--porcelain', '--untracked-files=no') === '' ? '' : '+'}`,
+    commit: commit === '' ? 'unknown' : `${commit}${isChanged ? '+' : ''}`,
     date: new Date().toISOString().slice(0, 10),
   };
 };

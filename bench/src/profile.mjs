@@ -5,10 +5,13 @@ import { basename, join } from 'node:path';
 const SHOWN = 15;
 
 /** Self time of each function in a profile, in milliseconds, in descending order. */
-const ownTimes = ({ nodes, samples, timeDeltas }) => {
+const ownTimes = ({ nodes, samples, timeDeltas, startTime }, windows) => {
   const byId = new Map(nodes.map((node) => [node.id, node.callFrame]));
   const times = new Map();
+  let micros = startTime;
   for (let i = 0; i < samples.length; i++) {
+    micros += timeDeltas[i];
+    if (windows?.every(([from, to]) => micros < from || micros > to)) continue;
     const { functionName, url, lineNumber } = byId.get(samples[i]);
     const where = url === '' ? '' : ` ${basename(url)}:${lineNumber + 1}`;
     const name = `${functionName || '(anonymous)'}${where}`;
@@ -19,13 +22,16 @@ const ownTimes = ({ nodes, samples, timeDeltas }) => {
 
 const IDLE = '(idle)';
 
-/** Summarizes the `.cpuprofile` files in `dir`, one per thread, as text. */
-export const describeProfiles = (dir) =>
+/**
+ * Summarizes the `.cpuprofile` files in `dir`, one per thread, as text.
+ * @param windows if given, only samples in these `[from, to]` intervals count, in microseconds of the monotonic clock
+ */
+export const describeProfiles = (dir, windows) =>
   readdirSync(dir)
     .filter((name) => name.endsWith('.cpuprofile'))
     .toSorted()
     .map((name) => {
-      const times = ownTimes(JSON.parse(readFileSync(join(dir, name), 'utf8')));
+      const times = ownTimes(JSON.parse(readFileSync(join(dir, name), 'utf8')), windows);
       const busyMs = times.reduce((sum, [what, ms]) => sum + (what === IDLE ? 0 : ms), 0);
       const lines = times
         .filter(([what]) => what !== IDLE)

@@ -1,7 +1,7 @@
 // Renders benchmark results as Markdown.
 
 /** The target that a result reached: `goal`, `floor` or `below the floor`. */
-const verdictOf = ({ figure, floor, goal, smallerIsBetter }) => {
+export const verdictOf = ({ figure, floor, goal, smallerIsBetter }) => {
   if (figure === undefined) return '**not measured**';
   if (floor === undefined || goal === undefined) return '**no peer to compare with**';
   const reaches = (limit) => (smallerIsBetter ? figure <= limit : figure >= limit);
@@ -28,12 +28,13 @@ const HEADER = ['workload', 'floor', 'goal', 'median', 'reached', 'each run', 'C
 const BUSY_PERCENT_MAX = 15;
 
 const line = (columns) => `| ${columns.join(' | ')} |`;
-const grid = (header, rows) => [line(header), `|${' --- |'.repeat(header.length)}`, ...rows.map(line)].join('\n');
+export const grid = (header, rows) =>
+  [line(header), `|${' --- |'.repeat(header.length)}`, ...rows.map(line)].join('\n');
 
-const machineLine = ({ processor, cores, memoryGiB, kernel, node, commit, date }) =>
+export const machineLine = ({ processor, cores, memoryGiB, kernel, node, commit, date }) =>
   `${processor}, ${cores} cores, ${memoryGiB} GiB, ${kernel}, Node ${node}, commit ${commit}, ${date}`;
 
-const busyLine = ({ busyPercent }) =>
+export const busyLine = ({ busyPercent }) =>
   busyPercent > BUSY_PERCENT_MAX
     ? `\n**Invalid: CPU usage was ${busyPercent.toFixed(0)} % before the run. Use an idle machine.**\n`
     : '';

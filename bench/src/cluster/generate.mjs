@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { cpuSecondsOf } from '../process-stats.mjs';
-import { goClient } from './go-client.mjs';
+import { goClient } from './go-programs.mjs';
 import { assertAlive, startProcess } from './servers.mjs';
 
 const GENERATOR = fileURLToPath(new URL('./generator.mjs', import.meta.url));
@@ -27,15 +27,9 @@ const commandOf = async (store, job, execArgv) =>
     ? [await goClient(), JSON.stringify({ ...job, driver: store })]
     : [process.execPath, ...execArgv, GENERATOR, JSON.stringify({ ...job, driver: store })];
 
-/**
- * @param store the client: `nori`, `etcd` (Go), `etcd3`, `redis`, or plain gRPC to NoriKV from Go (`go`) or Node
- * (`grpc`)
- * @param onMeasuring called when the measurement window begins
- * @returns the generator's result, with `serverCpu` (a percentage for each server) and `generatorCpu`
- */
-export const generate = async (store, job, servers, { onMeasuring, execArgv = [] } = {}) => {
-  const [command, ...args] = await commandOf(store, job, execArgv);
-  const generator = startProcess('the load generator', command, args);
+const startGenerator = ([command, ...args]) => startProcess('the load generator', command, args);
+
+const collect = async (generator, servers, onMeasuring) => {
   const processes = [...servers, generator];
   let readCpu;
   let cpu = [];
@@ -49,9 +43,37 @@ export const generate = async (store, job, servers, { onMeasuring, execArgv = []
     else result = message.result;
   });
   await generator.over;
-  if (result === undefined) throw new Error(`the load generator of ${store} failed: ${generator.lastWords()}`);
-  if (onMeasuring === undefined) assertAlive(servers);
+  if (result === undefined) throw new Error(`the load generator failed: ${generator.lastWords()}`);
   return { ...result, serverCpu: cpu.slice(0, servers.length), generatorCpu: cpu.at(-1) };
+};
+
+/**
+ * Runs a generator to its end. Rejects as soon as a server exits.
+ * @param command the program and its arguments
+ * @param onMeasuring called when the measurement window begins
+ * @returns the generator's result, with `serverCpu` (a percentage for each server) and `generatorCpu`
+ */
+export const runGenerator = async (command, servers, onMeasuring) => {
+  const generator = startGenerator(command);
+  try {
+    const result = await Promise.race([collect(generator, servers, onMeasuring), ...servers.map(({ over }) => over)]);
+    assertAlive(servers);
+    return result;
+  } finally {
+    await generator.end();
+  }
+};
+
+/**
+ * @param store the client: `nori`, `etcd` (Go), `etcd3`, `redis`, or plain gRPC to NoriKV from Go (`go`) or Node
+ * (`grpc`)
+ * @param onMeasuring called when the measurement window begins. It may kill a server
+ * @returns the same as `runGenerator`
+ */
+export const generate = async (store, job, servers, { onMeasuring, execArgv = [] } = {}) => {
+  const command = await commandOf(store, job, execArgv);
+  if (onMeasuring === undefined) return runGenerator(command, servers);
+  return collect(startGenerator(command), servers, onMeasuring);
 };
 
 /**
@@ -59,8 +81,7 @@ export const generate = async (store, job, servers, { onMeasuring, execArgv = []
  * @returns `totals()`: resolves with the generator's next report, `{ atMs, done, failed }`
  */
 export const startLoad = async (store, job) => {
-  const [command, ...args] = await commandOf(store, { ...job, task: 'endless' }, []);
-  const generator = startProcess('the load generator', command, args);
+  const generator = startGenerator(await commandOf(store, { ...job, task: 'endless' }, []));
   const lines = createInterface({ input: generator.child.stdout });
   const totals = async () => {
     const next = await Promise.race([once(lines, 'line'), generator.over]);

@@ -1,6 +1,6 @@
 // The load generator process for Node.js clients. It takes a JSON job as its argument and prints JSON events, one per
 // line: `measuring` and `measured` at the start and end of the measurement window, then `result`. The Go program in
-// etcd-client/ accepts the same jobs.
+// go/generator/ accepts the same jobs.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { DRIVERS } from './drivers.mjs';
 import { keyAt, valuesOf } from './keys.mjs';

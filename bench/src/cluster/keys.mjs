@@ -1,4 +1,4 @@
-// Keys and values for all stores. etcd-client/main.go generates the same keys.
+// Keys and values for all stores. go/generator/main.go generates the same keys.
 import { randomFillSync } from 'node:crypto';
 import { loadKeyHasher, SHARD_COUNT_DEFAULT } from 'norikv-protocol';
 

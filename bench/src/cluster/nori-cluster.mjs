@@ -1,8 +1,9 @@
 // A NoriKV cluster with one `norikv start` process per node.
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { freePorts, startProcess, until } from './servers.mjs';
+import { assertAlive, freePorts, startProcess, until } from './servers.mjs';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 /** The memory options that `norikv` sets itself (docs/decisions.md, "Memory"). Runs with Node options need them. */
@@ -11,6 +12,8 @@ const YOUNG_GENERATION = ['--min-semi-space-size=8', '--max-semi-space-size=32']
 /** Leadership counts as balanced when the numbers of shards that the nodes lead differ by at most this. */
 const UNEVEN_MAX = 32;
 const ANSWER_TIMEOUT_MS = 5000;
+const READY_TIMEOUT_MS = 300_000;
+const READY_POLL_MS = 200;
 
 const readyLineOf = ({ child, name, over, lastWords }) =>
   new Promise((resolve, reject) => {
@@ -21,7 +24,7 @@ const readyLineOf = ({ child, name, over, lastWords }) =>
     void over.then(() => reject(new Error(`${name} exited before it was ready: ${lastWords()}`)));
   });
 
-const startNode = (at, gossip, dir, root, execArgv) => {
+const startNode = (at, gossip, { dir, root, execArgv, flags, env }) => {
   const norikv = join(root, 'packages/norikv-server/bin/norikv.js');
   const name = `n${at + 1}`;
   const any = '127.0.0.1:0';
@@ -38,11 +41,13 @@ const startNode = (at, gossip, dir, root, execArgv) => {
   const args = [
     ...['start', '--node-id', name, '--data-dir', join(dir, name), '--rpc-addr', any, '--http-addr', any],
     ...['--log-level', 'warn', ...(gossip.length > 1 ? peers.map(String) : [])],
+    ...flags,
   ];
   const options = execArgv(name);
-  if (options.length === 0) return startProcess(name, norikv, args);
-  const env = { ...process.env, ...MEMORY };
-  return startProcess(name, process.execPath, [...YOUNG_GENERATION, ...options, norikv, ...args], { env });
+  if (options.length === 0) return startProcess(name, norikv, args, { env: { ...process.env, ...env } });
+  return startProcess(name, process.execPath, [...YOUNG_GENERATION, ...options, norikv, ...args], {
+    env: { ...process.env, ...MEMORY, ...env },
+  });
 };
 
 const answerOf = async (http, path) =>
@@ -93,6 +98,30 @@ class NoriCluster {
     return response.ok;
   }
 
+  /** Starts a stopped node. Returns the seconds from the start of its process until `/readyz` responds with 200. */
+  async restartUntilReady(at) {
+    const startMs = performance.now();
+    await this.restart(at);
+    while (!(await this.isReady(at).catch(() => false))) {
+      assertAlive(this.servers);
+      if (performance.now() - startMs > READY_TIMEOUT_MS) {
+        throw new Error(`the restarted node was not ready after ${READY_TIMEOUT_MS / 1000} s`);
+      }
+      await sleep(READY_POLL_MS);
+    }
+    return (performance.now() - startMs) / 1000;
+  }
+
+  /** Takes `{ key: metric name }`, and returns for each key the sum of its metric over all labels and nodes. */
+  async sumMetrics(names) {
+    const read = async (http) =>
+      (await fetch(`${http}/metrics`, { signal: AbortSignal.timeout(ANSWER_TIMEOUT_MS) })).text();
+    const text = (await Promise.all(this.https.map(read))).join('\n');
+    const sumOf = (name) =>
+      [...text.matchAll(new RegExp(`^${name}(?:{.*})? (\\S+)`, 'gm'))].reduce((sum, [, n]) => sum + Number(n), 0);
+    return Object.fromEntries(Object.entries(names).map(([key, name]) => [key, sumOf(name)]));
+  }
+
   /** How many shards each node holds a replica of. */
   activeShards() {
     return Promise.all(this.https.map(async (http) => (await answerOf(http, '/health')).activeShards));
@@ -111,10 +140,12 @@ class NoriCluster {
  * @param servers receives each process as it starts
  * @param root the checkout that the nodes run from
  * @param execArgv returns the Node options for a node name
+ * @param flags further flags for `norikv start`
+ * @param env further environment variables
  */
-export const openNori = async ({ nodes, dir, servers, root = ROOT, execArgv = () => [] }) => {
+export const openNori = async ({ nodes, dir, servers, root = ROOT, execArgv = () => [], flags = [], env = {} }) => {
   const gossip = (await freePorts(nodes)).map((port) => `127.0.0.1:${port}`);
-  const start = (at) => startNode(at, gossip, dir, root, execArgv);
+  const start = (at) => startNode(at, gossip, { dir, root, execArgv, flags, env });
   for (let at = 0; at < nodes; at++) servers.push(start(at));
   const cluster = new NoriCluster(servers, await Promise.all(servers.map(readyLineOf)), start);
   await cluster.settle();

@@ -1,10 +1,11 @@
 // Starts the peer servers as Debian packages them: etcd with one or three members, and Redis. Both fsync every write.
 import { join } from 'node:path';
+import { etcdServer } from './go-programs.mjs';
 import { freePorts, startProcess, until } from './servers.mjs';
 
 const TOKEN = 'norikv-bench';
-/** etcd's default quota is 2 GiB, which a minute of puts nearly reaches. */
-const QUOTA_BYTES = 8 * 2 ** 30;
+/** etcd's default quota is 2 GiB, which a minute of puts nearly reaches and the `ycsb` load exceeds. */
+const QUOTA_BYTES = 64 * 2 ** 30;
 
 const post = async (url, body) =>
   (await fetch(url, { method: 'POST', body: JSON.stringify(body), signal: AbortSignal.timeout(2000) })).json();
@@ -39,6 +40,7 @@ class EtcdCluster {
 }
 
 export const openEtcd = async ({ nodes, dir, servers }) => {
+  const etcd = await etcdServer();
   const ports = await freePorts(2 * nodes);
   const members = Array.from({ length: nodes }, (_, at) => ({
     name: `etcd-${at + 1}`,
@@ -48,7 +50,7 @@ export const openEtcd = async ({ nodes, dir, servers }) => {
   const all = members.map(({ name, peer }) => `${name}=${peer}`).join(',');
   for (const { name, client, peer } of members) {
     servers.push(
-      startProcess(name, 'etcd', [
+      startProcess(name, etcd, [
         ...['--name', name, '--data-dir', join(dir, name)],
         ...['--listen-client-urls', client, '--advertise-client-urls', client],
         ...['--listen-peer-urls', peer, '--initial-advertise-peer-urls', peer],

@@ -28,8 +28,6 @@ const OUTAGE_MS = 30_000;
 const QUICK_OUTAGE_MS = 4000;
 /** The healthy rate is measured for at most this long. */
 const HEALTHY_MS = 20_000;
-const CATCH_UP_TIMEOUT_MS = 300_000;
-const READY_POLL_MS = 200;
 
 const OPEN = { nori: openNori, etcd: openEtcd, etcd3: openEtcd, redis: openRedis };
 
@@ -171,7 +169,7 @@ export const catchUp =
         await servers[victim].end();
         await sleep(plan.quick ? QUICK_OUTAGE_MS : OUTAGE_MS);
         const restarted = await writes.totals();
-        const readyS = await restartUntilReady(cluster, victim);
+        const readyS = await cluster.restartUntilReady(victim);
         const ready = await writes.totals();
         return {
           readyS,
@@ -185,17 +183,3 @@ export const catchUp =
         await writes.end();
       }
     });
-
-/** @returns seconds from the start of the process until `/readyz` responds with 200 */
-const restartUntilReady = async (cluster, at) => {
-  const startMs = performance.now();
-  await cluster.restart(at);
-  while (!(await cluster.isReady(at).catch(() => false))) {
-    assertAlive(cluster.servers);
-    if (performance.now() - startMs > CATCH_UP_TIMEOUT_MS) {
-      throw new Error(`the restarted node was not ready after ${CATCH_UP_TIMEOUT_MS / 1000} s`);
-    }
-    await sleep(READY_POLL_MS);
-  }
-  return (performance.now() - startMs) / 1000;
-};

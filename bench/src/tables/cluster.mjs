@@ -2,10 +2,10 @@
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { goClient } from '../cluster/go-client.mjs';
+import { goClient } from '../cluster/go-programs.mjs';
 import { stopServers } from '../cluster/servers.mjs';
 import { catchUp, failover, halfLoad, idle, load } from '../cluster/workloads.mjs';
-import { fineMilliseconds, milliseconds, percent, perSecond, seconds } from '../figures.mjs';
+import { fineMilliseconds, mebibytes, milliseconds, percent, perSecond, seconds } from '../figures.mjs';
 import { describeProfiles } from '../profile.mjs';
 import { stopChildren, temporaryPath } from '../storage/children.mjs';
 import { versionsOf } from '../storage/versions.mjs';
@@ -13,7 +13,6 @@ import { versionsOf } from '../storage/versions.mjs';
 const STORES = ['nori', 'etcd', 'etcd3', 'redis'];
 const MANY = 512;
 const BESIDE_REDIS = 64;
-const mebibytes = (figure) => `${figure.toFixed(0)} MiB`;
 
 const cpuText = (list) => list.map((share) => share.toFixed(0)).join(' + ');
 

@@ -1,5 +1,5 @@
 // The Go load generator: etcd through its own client, NoriKV through plain gRPC. It takes a JSON job as its argument
-// and prints JSON events, in the same formats as generator.mjs. go-client.mjs builds it.
+// and prints JSON events, in the same formats as generator.mjs. go-programs.mjs builds it.
 package main
 
 import (
@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"go.etcd.io/etcd/clientv3"
+	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 )
 

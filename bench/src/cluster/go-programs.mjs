@@ -1,0 +1,30 @@
+// Builds the Go programs of ../go, at the versions in its go.mod: the etcd server, and the load generator (etcd's own
+// client, and plain gRPC for NoriKV). Go's build cache makes every build after the first take seconds.
+import { execFile } from 'node:child_process';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+
+const MODULE = fileURLToPath(new URL('../go', import.meta.url));
+const run = promisify(execFile);
+
+const build = async (name, source) => {
+  const binary = fileURLToPath(new URL(`../../data/bin/${name}`, import.meta.url));
+  try {
+    // Without paths and commit IDs in the binary, all checkouts share the cached packages.
+    await run('go', ['build', '-trimpath', '-buildvcs=false', '-o', binary, source], { cwd: MODULE });
+  } catch (error) {
+    throw error.code === 'ENOENT' ? new Error('Go 1.26 or later is not installed') : error;
+  }
+  return binary;
+};
+
+let generator;
+let etcd;
+
+/** Resolves to the path of the load generator, or rejects with the reason why it cannot be built. */
+export const goClient = () => (generator ??= build('generator', './generator'));
+
+/** The same for the etcd server. The variable `BENCH_ETCD` names another binary. */
+export const etcdServer = async () => process.env.BENCH_ETCD || (etcd ??= build('etcd', 'go.etcd.io/etcd/server/v3'));
+
+export const etcdVersion = async () => /Version: (\S+)/.exec((await run(await etcdServer(), ['--version'])).stdout)[1];

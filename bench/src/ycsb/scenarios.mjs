@@ -1,0 +1,96 @@
+// The three scenarios of the `ycsb` table. Each starts its own servers and calls `report(row, result)` for every job.
+import { execFileSync } from 'node:child_process';
+import { fileURLToPath } from 'node:url';
+import { flushNode } from '../node-process.mjs';
+import { temporaryPath } from '../storage/children.mjs';
+import { withSession } from './session.mjs';
+import { SCAN_CALLERS, WORKLOADS } from './workloads.mjs';
+
+const SHIM_SOURCE = fileURLToPath(new URL('./slow-disk.c', import.meta.url));
+const SLOW_DISK = { records: 200_000, quickRecords: 50_000, cacheMb: 4, callers: 64, delayMs: 1 };
+
+/** The record counts of the `scan-small` and `large` rows. */
+export const smallCount = ({ records }) => Math.ceil(records / 10);
+export const largeCount = ({ records }) => records * 10;
+
+/** Combines the two parts of the load. Percentiles do not add up, so p50 and p99 are those of the second part. */
+export const joinLoads = (first, second) => {
+  const both = (name) => (second[name] === undefined ? undefined : first[name] + second[name]);
+  const perOperation = (name) => (first[name] * first.count + second[name] * second.count) / both('count');
+  const errors = { ...first.errors };
+  for (const [name, count] of Object.entries(second.errors)) errors[name] = (errors[name] ?? 0) + count;
+  const totals = ['count', 'attempts', 'seconds', 'blockReads', 'compactedBytes', 'stalls'];
+  return {
+    ...second,
+    ...Object.fromEntries(totals.map((name) => [name, both(name)])),
+    errors,
+    perSecond: both('count') / both('seconds'),
+    maxMs: Math.max(first.maxMs, second.maxMs),
+    windows: [...first.windows, ...second.windows],
+    serverCpuMicros: perOperation('serverCpuMicros'),
+    generatorCpuMicros: perOperation('generatorCpuMicros'),
+  };
+};
+
+/** One load on three nodes, which pauses after a tenth for `scan-small`, followed by the selected workloads. */
+const threeNodes = (store, plan, report, say) =>
+  withSession(store, plan, { nodes: 3 }, async (session) => {
+    const first = await session.load(smallCount(plan), 'load');
+    await session.tune(say);
+    if (plan.rows.includes('scan-small')) report('scan-small', await session.mix(WORKLOADS.scan, 'scan-small'));
+    const workloads = Object.keys(WORKLOADS).filter((row) => plan.rows.includes(row));
+    if (workloads.length === 0 && !plan.rows.includes('load')) return;
+    report('load', joinLoads(first, await session.load(plan.records, 'load')));
+    for (const row of workloads) report(row, await session.mix(WORKLOADS[row], row));
+  });
+
+/** A scenario that this machine cannot run. It leaves its rows empty without failing the run. */
+export class Unsupported extends Error {}
+
+const compileShim = () => {
+  if (process.platform !== 'linux') throw new Unsupported('delaying reads with LD_PRELOAD needs Linux');
+  const library = `${temporaryPath('slow-disk')}.so`;
+  try {
+    execFileSync('cc', ['-O2', '-shared', '-fPIC', '-o', library, SHIM_SOURCE, '-ldl'], { stdio: 'pipe' });
+  } catch (error) {
+    throw error.code === 'ENOENT' ? new Unsupported('delaying reads needs a C compiler (cc)') : error;
+  }
+  return library;
+};
+
+/** Uniform gets on one node whose cache holds almost nothing, and whose disk reads are delayed. */
+const slowDisk = async (store, plan, report) => {
+  // Reads through io_uring would bypass the library.
+  const env = { LD_PRELOAD: compileShim(), UV_USE_IO_URING: '0' };
+  const flags = { '--block-cache-mb': String(SLOW_DISK.cacheMb) };
+  await withSession(store, plan, { nodes: 1, flags, env }, async (session) => {
+    await session.load(plan.quick ? SLOW_DISK.quickRecords : SLOW_DISK.records);
+    await flushNode(session.cluster.endpoints[0]);
+    const alone = await session.mix({ ...WORKLOADS.get, callers: 1 });
+    if (alone.p50Ms < SLOW_DISK.delayMs) throw new Error(`reads were not delayed: the median took ${alone.p50Ms} ms`);
+    report('slow-disk-1', alone);
+    const { probe, ...many } = await session.mix(
+      { ...WORKLOADS.get, callers: SLOW_DISK.callers, withProbe: true },
+      'slow-disk',
+    );
+    report('slow-disk', many);
+    report('slow-disk-cached', probe);
+  });
+};
+
+/** Loads one node, kills it, restarts it, and verifies every record. */
+const large = (store, plan, report) =>
+  withSession(store, plan, { nodes: 1 }, async (session) => {
+    const { cluster } = session;
+    report('large', await session.load(largeCount(plan), 'large'));
+    await cluster.servers[0].end(plan.profiledRow === undefined ? 'SIGKILL' : 'SIGTERM');
+    const restartS = await cluster.restartUntilReady(0);
+    report('large-read', { ...(await session.run({ task: 'read-back', callers: SCAN_CALLERS })), restartS });
+  });
+
+/** `rows` are the names that `--only` accepts. */
+export const SCENARIOS = [
+  { rows: ['load', 'scan-small', ...Object.keys(WORKLOADS)], stores: ['nori', 'etcd'], run: threeNodes },
+  { rows: ['slow-disk'], stores: ['nori'], run: slowDisk },
+  { rows: ['large'], stores: ['nori'], run: large, isOptIn: true },
+];

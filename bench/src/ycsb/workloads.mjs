@@ -1,0 +1,28 @@
+// The timed workloads of the `ycsb` table. A to F have the mixes and distributions of YCSB's core workloads.
+
+export const CALLERS = 512;
+export const SCAN_CALLERS = 16;
+
+const zipfian = { distribution: 'zipfian', callers: CALLERS };
+
+/**
+ * In execution order. `shares` are the fractions of the operations other than gets. `like` names the kind of traffic
+ * whose fastest connection setup etcd's client uses.
+ */
+export const WORKLOADS = {
+  get: { shares: {}, distribution: 'uniform', callers: CALLERS, like: 'get' },
+  scan: { shares: { scan: 1 }, scanMin: 50, scanMax: 50, distribution: 'uniform', callers: SCAN_CALLERS, like: 'scan' },
+  a: { ...zipfian, shares: { update: 0.5 }, like: 'put' },
+  b: { ...zipfian, shares: { update: 0.05 }, like: 'get' },
+  c: { ...zipfian, shares: {}, like: 'get' },
+  f: { ...zipfian, shares: { readModifyWrite: 0.5 }, like: 'put' },
+  d: { shares: { insert: 0.05 }, distribution: 'latest', callers: CALLERS, like: 'get' },
+  e: {
+    ...zipfian,
+    shares: { scan: 0.95, insert: 0.05 },
+    scanMin: 1,
+    scanMax: 100,
+    callers: SCAN_CALLERS,
+    like: 'scan',
+  },
+};

@@ -90,13 +90,13 @@ export class SimulatedNetwork<M> {
     else this.#links.set(key(from, to), quality);
   }
 
-  /** Cuts links. A link works again once every cut of it has been undone with `mend`. */
+  /** Cuts links. A link works again once every cut of it has been undone with `healLinks`. */
   cut(links: readonly Link[]): void {
     for (const [from, to] of links) this.#cuts.set(key(from, to), (this.#cuts.get(key(from, to)) ?? 0) + 1);
   }
 
   /** Undoes one {@link SimulatedNetwork.cut} of the same links. */
-  mend(links: readonly Link[]): void {
+  healLinks(links: readonly Link[]): void {
     for (const [from, to] of links) {
       const count = this.#cuts.get(key(from, to)) ?? 0;
       if (count > 1) this.#cuts.set(key(from, to), count - 1);

@@ -107,7 +107,7 @@ test('a cut is one-way, drops new messages, and lets those in flight arrive', ()
   expect(bench.network.isCut(2, 1)).toBe(false);
   expect(bench.send(1, 2, 11)).toBe(0);
   expect(bench.send(2, 1, 12)).toBe(1);
-  bench.network.mend([[1, 2]]);
+  bench.network.healLinks([[1, 2]]);
   bench.send(1, 2, 13);
   expect(bench.run().sort()).toEqual([10, 12, 13]);
   expect(bench.network.stats.cut).toBe(1);
@@ -117,7 +117,7 @@ test('overlapping cuts are healed individually or all at once', () => {
   const { network } = new Bench(CALM_LINK);
   network.cut(splitLinks([[1], [2, 3]]));
   network.cut(oneWayLinks([1], [2]));
-  network.mend(splitLinks([[1], [2, 3]]));
+  network.healLinks(splitLinks([[1], [2, 3]]));
   expect([network.isCut(1, 2), network.isCut(2, 1), network.isCut(1, 3)]).toEqual([true, false, false]);
   network.heal(CALM_LINK);
   expect(network.isCut(1, 2)).toBe(false);

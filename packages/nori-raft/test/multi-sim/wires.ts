@@ -47,7 +47,7 @@ export class Wires {
   cut(links: readonly Link[], lanes: readonly Lane[] = ['control', 'bulk']): () => void {
     const all = lanes.flatMap((lane) => links.map(([from, to]): Link => [address(from, lane), address(to, lane)]));
     this.network.cut(all);
-    return () => this.network.mend(all);
+    return () => this.network.healLinks(all);
   }
 
   /** Partitions a machine from clients. @returns a function that ends the partition */
@@ -57,7 +57,7 @@ export class Wires {
       [machine + PORT, id + CLIENT],
     ]);
     this.network.cut(links);
-    return () => this.network.mend(links);
+    return () => this.network.healLinks(links);
   }
 
   heal(quality: LinkQuality = CALM_LINK): void {

@@ -54,7 +54,7 @@ export class Aftermath {
     network.cut(links);
     this.#sim.askFor(OPERATIONS_IN_TROUBLE);
     this.#recover(stableMs, trouble);
-    network.mend(links);
+    network.healLinks(links);
     for (const node of this.#sim.nodes.values()) node.disk.endStall();
     this.#sim.heal();
   }

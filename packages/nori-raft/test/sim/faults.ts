@@ -201,7 +201,7 @@ export class Nemesis {
   #cut(links: readonly Link[]): () => void {
     const { network } = this.#sim;
     network.cut(links);
-    return () => network.mend(links);
+    return () => network.healLinks(links);
   }
 
   #withhold({ driver }: SimNode): (() => void) | undefined {

@@ -24,6 +24,13 @@ export interface EntryPosition {
   readonly index: number;
 }
 
+/** A committed entry of a known group. */
+export interface CommittedEntry {
+  readonly term: number;
+  readonly index: number;
+  readonly data: Uint8Array;
+}
+
 /** A group's applied position, and its configuration there. */
 export interface GroupPosition {
   readonly term: number;
@@ -55,6 +62,11 @@ export interface ReplicatedStateMachine {
   position(group: GroupId): GroupPosition | undefined;
   /** Applies a committed entry. On the proposing node, the result goes to {@link ReplicatedStateMachine.onApplied}. */
   apply(entry: EntryPosition, data: Uint8Array): unknown;
+  /**
+   * Applies consecutive entries in place of `apply`, and returns one result for each. It may first wait for the disk,
+   * and then applies all of them without yielding. The group must not be changed in any other way meanwhile.
+   */
+  applyAll?(group: GroupId, entries: readonly CommittedEntry[]): readonly unknown[] | Promise<readonly unknown[]>;
   /** Everything up to `position` is applied, including Raft's own entries. */
   advance(group: GroupId, position: GroupPosition & { readonly config: GroupConfig }): void;
   /** Captures the group as it is applied now. A group that has applied nothing is taken to be at `position`. */

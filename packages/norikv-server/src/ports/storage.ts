@@ -76,12 +76,30 @@ export interface StorageSnapshots {
   drop(group: GroupId): Promise<void>;
 }
 
+/** The result of a lookup that would have to read from the disk. */
+export const NOT_CACHED: unique symbol = Symbol('not cached');
+
+/** What applying an entry needs. */
+export type ApplyStorage = Pick<Storage, 'get' | 'stagePut' | 'stageDelete' | 'commit'>;
+
 /** The key-value storage of a node. */
 export interface Storage {
   /** The durable applied states, as found when the storage was opened. */
   appliedStates(): ReadonlyMap<GroupId, Uint8Array>;
-  /** The value of a key. Undefined if it is missing, or has expired by its group's applied time. */
+  /**
+   * The value of a key. Undefined if it is missing, or has expired by its group's applied time. A cache miss blocks the
+   * event loop, however slow the disk is.
+   */
   get(group: GroupId, key: Uint8Array): StoredValue | undefined;
+  /**
+   * Like `get`, but a cache miss on a slow disk returns a promise. It resolves with what `get` would have returned at
+   * the moment of the call, whatever is written, deleted or expires meanwhile. `key` may be reused at once.
+   */
+  read(group: GroupId, key: Uint8Array): StoredValue | undefined | Promise<StoredValue | undefined>;
+  /** Like `get`, but never reads from the disk. */
+  getCached(group: GroupId, key: Uint8Array): StoredValue | undefined | typeof NOT_CACHED;
+  /** Whether recent disk reads were so slow that `read` returns a promise for a cache miss. */
+  readonly hasSlowReads: boolean;
   /** Stages a put. Arguments are copied. */
   stagePut(group: GroupId, key: Uint8Array, value: Uint8Array, term: number, index: number, expiresAtMs: number): void;
   /** Stages a delete. */

@@ -62,6 +62,7 @@ export interface FixtureOptions extends Partial<StoreSettings> {
   readonly clock?: StoreEnvironment['clock'];
   readonly time?: StoreEnvironment['time'];
   readonly meter?: StoreEnvironment['meter'];
+  readonly tableReads?: StoreEnvironment['tableReads'];
   /** The ID of this node's replica of a group. Default: 1 */
   readonly replicaIdOf?: (group: GroupId) => number;
   /** The transport to other nodes. */
@@ -92,7 +93,7 @@ export const clusterOf = (
 });
 
 export const openFixture = async (options: FixtureOptions = {}): Promise<Fixture> => {
-  const { replicaIdOf, transport, absent, time, ...others } = options;
+  const { replicaIdOf, transport, absent, time, tableReads, ...others } = options;
   const { fs = new MemoryFileSystem(), clock = systemClock, meter = noopMeter, ...settings } = others;
   await fs.mkdir('/data/raft');
   await fs.mkdir('/data/tables');
@@ -107,6 +108,7 @@ export const openFixture = async (options: FixtureOptions = {}): Promise<Fixture
       logger: silentLogger,
       random: Math.random,
       executor: inlineExecutor(fs),
+      tableReads,
     },
     clusterOf(replicaIdOf, transport, absent),
   );

@@ -205,6 +205,25 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     ),
   ),
   mutant(
+    'stale-prefetch',
+    'slowReads',
+    'A condition is evaluated against a prefetched version that an earlier entry has replaced.',
+    patch('core/store/apply-prefetcher', 'this.#versions.delete(keyText(key));', ''),
+  ),
+  mutant(
+    'get-joins-an-earlier-read',
+    'slowReads',
+    'A get shares a disk read of its key that is in flight, and so misses the writes since that read started.',
+    patch(
+      'core/store/read-path',
+      'return this.#waiting.hasFreeSlot ? this.#storage.read(group, key) :',
+      'const reads = (this.shared ??= new Map()); const name = String(key); ' +
+        'const read = reads.get(name) ?? this.#storage.read(group, key); ' +
+        'if (read instanceof Promise) { reads.set(name, read); const done = () => reads.delete(name); ' +
+        'read.then(done, done); } return this.#waiting.hasFreeSlot ? read :',
+    ),
+  ),
+  mutant(
     'clock-trusted-at-boot',
     'wrongClocks',
     'A node uses its own clock, whatever the others say.',

@@ -26,6 +26,8 @@ export interface Profile {
   readonly hasLargeValues?: boolean;
   /** A minority of the clocks may be wrong by any amount, from the first boot on. */
   readonly hasWrongClocks?: boolean;
+  /** Reads of tables are asynchronous, and the block cache holds almost nothing. */
+  readonly hasSlowReads?: boolean;
   /** Runs with scaled-down size limits. */
   readonly scenario?: Scenario;
 }
@@ -108,6 +110,17 @@ export const PROFILES = {
     callers: { write: ['forwarded'], watch: PLAIN, batch: ['forwarded'] },
     hasWrongClocks: true,
   },
+  slowReads: {
+    faults: [['coldKeysContended'], ['slowReads'], ['readsAtDeposedLeader', 'partitioned', 'powerLost', 'stopped']],
+    callers: { ...EVERYTHING, scan: ['forwarded'] },
+    hasSlowReads: true,
+  },
+  slowReadsAndMoves: {
+    faults: [['slowReads', 'coldKeysContended'], MIXED],
+    changesMembers: true,
+    callers: { write: FEW, watch: ['forwarded'] },
+    hasSlowReads: true,
+  },
   slowFollower: { faults: [], callers: { write: ['forwarded'] }, scenario: 'overloaded' },
   returningFollower: { faults: [], callers: { write: ['forwarded'] }, scenario: 'returning' },
   rebuiltFollower: { faults: [], callers: { write: ['forwarded'] }, scenario: 'rebuilt', replaceAfterMs: 2000 },
@@ -127,8 +140,8 @@ const ROTATION: readonly ProfileName[] = [
   'returningFollower',
   ...COMMON,
   'rebuiltFollower',
-  'mixed',
-  'groupPerShard',
+  'slowReads',
+  'slowReadsAndMoves',
 ];
 
 export const profileOf = (seed: number): ProfileName => ROTATION[(seed + ROTATION.length - 1) % ROTATION.length]!;

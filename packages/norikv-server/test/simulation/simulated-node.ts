@@ -26,6 +26,10 @@ import type { Wires } from './wires.js';
 
 /** The longest duration of a sync without faults. */
 const SYNC_MS_MAX = 2;
+/** The longest duration of an asynchronous table read without faults. */
+const READ_MS_MAX = 2;
+/** Few, so that reads also wait for each other. */
+const CONCURRENT_READS = 8;
 /** Between two health checks, as in a real process. */
 const HEALTH_INTERVAL_MS = 2000;
 const KIB = 1024;
@@ -80,7 +84,7 @@ const configOf = (nodeId: string, { founders, groups, nodeIds, profile }: Shared
     replaceAfterMs: profile.replaceAfterMs ?? 30_000,
     replicationGroups: groups,
     memtableBytes: 64 * KIB,
-    blockCacheBytes: 256 * KIB,
+    blockCacheBytes: profile.hasSlowReads ? 8 * KIB : 256 * KIB,
     // Smaller than a memtable, so that premature log truncation loses data.
     logSegmentBytes: 16 * KIB,
     ballastBytes: 0,
@@ -115,6 +119,8 @@ export class SimulatedNode {
   #tableMs = 0;
   /** Added to each sync. */
   #syncMs = 0;
+  /** Added to the longest duration of a table read, in profiles with slow reads. */
+  #readMs = 0;
   /** Sees each frame that arrives from a peer. */
   onFrame: ((frame: Uint8Array) => void) | undefined;
   /** Set when the node has failed without an injected crash. */
@@ -156,6 +162,13 @@ export class SimulatedNode {
       kind === 'datasync' || kind === 'sync-dir'
         ? new Promise((resolve) => clock.setTimer(this.#syncMs + this.#rng.next() * SYNC_MS_MAX, resolve))
         : undefined;
+    const { hasSlowReads } = this.#shared.profile;
+    if (hasSlowReads) {
+      fs.onRead = (path) =>
+        path.endsWith('.sst')
+          ? new Promise((resolve) => clock.setTimer(this.#rng.next() * (READ_MS_MAX + this.#readMs), resolve))
+          : undefined;
+    }
     const executor = inlineExecutor(fs);
     const run: typeof executor.run = async (task) => {
       if (this.#tableMs > 0) await new Promise<void>((resolve) => clock.setTimer(this.#tableMs, resolve));
@@ -169,6 +182,7 @@ export class SimulatedNode {
       random: () => this.#rng.next(),
       randomBytes: (length) => this.#rng.bytes(length),
       executor: { ...executor, run },
+      tableReads: { diskReads: hasSlowReads ? 'async' : 'sync', concurrentReadsMax: CONCURRENT_READS },
     }).then(
       (running) => {
         current.running = running;
@@ -356,6 +370,17 @@ export class SimulatedNode {
 
   delaySyncs(ms: number): void {
     this.#syncMs = ms;
+  }
+
+  /** Each further table read takes a random time of up to `ms` longer, so reads complete out of order. */
+  delayReads(ms: number): void {
+    this.#readMs = ms;
+  }
+
+  /** Moves all keys from the memtables to tables. */
+  async flushTables(): Promise<void> {
+    const current = this.#current;
+    await Promise.race([current?.node?.flush().catch(() => {}), current?.ended]);
   }
 
   stop(): void {

@@ -36,7 +36,8 @@ export class RaftMachineAdapter implements StateMachine<unknown> {
     return wait === undefined ? this.#apply(entries) : wait.then(() => this.apply(entries));
   }
 
-  #apply(entries: readonly Entry[]): readonly unknown[] {
+  #apply(entries: readonly Entry[]): readonly unknown[] | Promise<readonly unknown[]> {
+    if (this.#machine.applyAll !== undefined) return this.#machine.applyAll(this.#group, entries);
     return entries.map(({ term, index, data }) => this.#machine.apply({ group: this.#group, term, index }, data));
   }
 

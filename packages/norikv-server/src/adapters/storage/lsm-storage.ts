@@ -1,9 +1,16 @@
 import type { Clock, FileSystem } from 'nori-io';
-import { Lsm, type TaskExecutor, WriteBatch } from 'nori-lsm';
+import { type FoundEntry, Lsm, type LsmOptions, type TaskExecutor, WriteBatch } from 'nori-lsm';
 import type { Meter } from 'nori-observe';
 import { asGroupId, type GroupId } from '../../domain/cluster/groups.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
-import type { ExpiringTable, HasReached, Storage, StorageHooks, StorageStats } from '../../ports/storage.js';
+import {
+  type ExpiringTable,
+  type HasReached,
+  NOT_CACHED,
+  type Storage,
+  type StorageHooks,
+  type StorageStats,
+} from '../../ports/storage.js';
 import type { StorageCursor } from '../../ports/storage-cursor.js';
 import type { StoredValue } from '../../ports/stored-value.js';
 import { GroupSnapshots } from '../snapshot/group-snapshots.js';
@@ -11,11 +18,13 @@ import { openGroupCursor } from './group-cursor.js';
 import { MemtableExpiries } from './memtable-expiries.js';
 import { decodeStored, GROUP_BYTES, groupOfStored, readFailure } from './stored-entry.js';
 
+/** No stored user key is longer. */
+const KEY_BYTES_MAX = 1024;
 /** About what a memtable needs for an entry besides its key and value. */
 const ENTRY_OVERHEAD_BYTES = 48;
 const SCRATCH_KEEP_BYTES_MAX = 4 * 1024 * 1024;
 
-export interface LsmStorageOptions {
+export interface LsmStorageOptions extends Pick<LsmOptions, 'diskReads' | 'concurrentReadsMax'> {
   readonly dir: string;
   /** Holds the temporary tables of snapshot transfers. */
   readonly snapshotsDir: string;
@@ -43,7 +52,7 @@ export class LsmStorage implements Storage {
   readonly #batch = new WriteBatch();
   /** Keys and values of the staged batch. */
   readonly #staging = new ByteWriter(64 * 1024);
-  #lookup = new Uint8Array(GROUP_BYTES + 1024);
+  readonly #lookup = new Uint8Array(GROUP_BYTES + KEY_BYTES_MAX);
 
   private constructor(lsm: Lsm, snapshots: GroupSnapshots, memtableExpiries: MemtableExpiries) {
     this.#memtableExpiries = memtableExpiries;
@@ -64,6 +73,8 @@ export class LsmStorage implements Storage {
       paceBackground: true,
       blockCacheBytes: options.blockCacheBytes,
       ...(options.executor === undefined ? {} : { executor: options.executor }),
+      ...(options.diskReads === undefined ? {} : { diskReads: options.diskReads }),
+      ...(options.concurrentReadsMax === undefined ? {} : { concurrentReadsMax: options.concurrentReadsMax }),
       wal: false,
       lock: false,
       collectMarks: () => {
@@ -88,19 +99,45 @@ export class LsmStorage implements Storage {
   }
 
   get(group: GroupId, key: Uint8Array): StoredValue | undefined {
-    const lookup = this.#lookup;
-    const length = GROUP_BYTES + key.length;
-    if (length > lookup.length) return undefined; // longer than any stored key
-    lookup[0] = group >>> 8;
-    lookup[1] = group & 0xff;
-    lookup.set(key, GROUP_BYTES);
-    let found: { readonly value: Uint8Array; readonly expiresAtMs: number } | undefined;
+    if (key.length > KEY_BYTES_MAX) return undefined;
     try {
-      found = this.#lsm.getEntry(lookup.subarray(0, length));
+      return decodeFound(this.#lsm.getEntry(this.#lookupKey(group, key)));
     } catch (error) {
       throw readFailure(error);
     }
-    return found === undefined ? undefined : decodeStored(found.value, found.expiresAtMs);
+  }
+
+  read(group: GroupId, key: Uint8Array): StoredValue | undefined | Promise<StoredValue | undefined> {
+    if (key.length > KEY_BYTES_MAX) return undefined;
+    try {
+      const found = this.#lsm.readEntry(this.#lookupKey(group, key));
+      return found instanceof Promise ? found.then(decodeFound, throwReadFailure) : decodeFound(found);
+    } catch (error) {
+      throw readFailure(error);
+    }
+  }
+
+  getCached(group: GroupId, key: Uint8Array): StoredValue | undefined | typeof NOT_CACHED {
+    if (key.length > KEY_BYTES_MAX) return undefined;
+    try {
+      const found = this.#lsm.getCachedEntry(this.#lookupKey(group, key));
+      return typeof found === 'symbol' ? NOT_CACHED : decodeFound(found);
+    } catch (error) {
+      throw readFailure(error);
+    }
+  }
+
+  get hasSlowReads(): boolean {
+    return this.#lsm.readsAreAsync;
+  }
+
+  /** The stored key, valid until the next call. */
+  #lookupKey(group: GroupId, key: Uint8Array): Uint8Array {
+    const lookup = this.#lookup;
+    lookup[0] = group >>> 8;
+    lookup[1] = group & 0xff;
+    lookup.set(key, GROUP_BYTES);
+    return lookup.subarray(0, GROUP_BYTES + key.length);
   }
 
   stagePut(group: GroupId, key: Uint8Array, value: Uint8Array, term: number, index: number, expiresAtMs: number): void {
@@ -208,3 +245,10 @@ export class LsmStorage implements Storage {
     return this.#lsm.close();
   }
 }
+
+const decodeFound = (found: FoundEntry | undefined): StoredValue | undefined =>
+  found === undefined ? undefined : decodeStored(found.value, found.expiresAtMs);
+
+const throwReadFailure = (error: unknown): never => {
+  throw readFailure(error);
+};

@@ -1,4 +1,5 @@
 import type { GroupId } from '../../domain/cluster/groups.js';
+import { keyText } from '../../domain/codec/byte-text.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
 import { type EntryFormat, encodeCommands } from '../../domain/kv/command.js';
 import { NodeError } from '../../domain/node-error.js';
@@ -159,5 +160,3 @@ const splitIntoEntries = (requests: WriteRequest[]): WriteRequest[][] => {
   entries.push(entry);
   return entries;
 };
-
-const keyText = (key: Uint8Array): string => Buffer.from(key.buffer, key.byteOffset, key.byteLength).toString('latin1');

@@ -52,6 +52,11 @@ export class GroupClocks {
     return timeMs <= nowMs || timeMs <= this.#advance(group, nowMs, this.#clock.monotonic());
   }
 
+  /** The group's time now: the latest time for which `hasReached` holds. */
+  nowMs(group: GroupId): number {
+    return this.#advance(group, this.cluster.now(), this.#clock.monotonic());
+  }
+
   /** To be called every second. Otherwise the clock would overtake an idle group's last entry and undo its progress. */
   advanceAll(): void {
     const nowMs = this.cluster.now();

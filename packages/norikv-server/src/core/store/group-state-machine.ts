@@ -6,10 +6,10 @@ import { type DedupLimits, MULTI_SHARD_LIMITS, SINGLE_SHARD_LIMITS } from '../..
 import { DedupTable } from '../../domain/dedup/dedup-table.js';
 import type { Outcome } from '../../domain/dedup/outcome.js';
 import type { Command, EntryFormat } from '../../domain/kv/command.js';
-import type { WriteOperation } from '../../domain/kv/operation.js';
+import { readsKey, type WriteOperation } from '../../domain/kv/operation.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import type { EntryPosition } from '../../ports/replicated-log.js';
-import type { Storage } from '../../ports/storage.js';
+import type { ApplyStorage } from '../../ports/storage.js';
 import type { StoredValue } from '../../ports/stored-value.js';
 
 /**
@@ -33,7 +33,7 @@ const DID_NOT_EXIST: readonly boolean[] = [false];
 
 /**
  * The replicated state machine of one Raft group. It holds the group's applied state: log position, time, configuration
- * and deduplication table. The keys themselves are in {@link Storage}.
+ * and deduplication table. The keys themselves are in the storage.
  *
  * Applying an entry is synchronous and has these steps:
  *
@@ -83,7 +83,7 @@ export class GroupStateMachine {
     entryTimeMs: number,
     format: EntryFormat,
     commands: readonly Command[],
-    storage: Storage,
+    storage: ApplyStorage,
   ): ApplyResult[] {
     const timeMs = Math.max(entryTimeMs, this.timeMs);
     if (format > 1) this.#dedup.trackEvicted(timeMs);
@@ -181,14 +181,14 @@ const decide = (
   operations: readonly WriteOperation[],
   group: GroupId,
   done: Outcome,
-  storage: Storage,
+  storage: ApplyStorage,
 ): Outcome | NodeError => {
   const { timeMs } = done;
   const single = operations.length === 1;
   const existed: boolean[] = [];
   for (let i = 0; i < operations.length; i++) {
     const operation = operations[i]!;
-    if (operation.kind === 'put' && !operation.ifAbsent && operation.ifVersion === undefined) {
+    if (!readsKey(operation)) {
       if (!single) existed.push(true);
       continue;
     }
@@ -220,7 +220,7 @@ const stage = (
   operations: readonly WriteOperation[],
   { term, index, timeMs, existed }: Outcome,
   group: GroupId,
-  storage: Storage,
+  storage: ApplyStorage,
 ): void => {
   for (const operation of operations) {
     if (operation.kind === 'put') {

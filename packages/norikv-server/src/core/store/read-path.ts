@@ -1,15 +1,21 @@
+import type { Clock } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
-import { asNodeError } from '../../domain/node-error.js';
+import { asNodeError, NodeError } from '../../domain/node-error.js';
 import type { ReadConsistency, ResultSink } from '../../ports/kv.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
-import type { Storage } from '../../ports/storage.js';
+import { NOT_CACHED, type Storage } from '../../ports/storage.js';
 import type { StoredValue } from '../../ports/stored-value.js';
 import type { GroupClocks } from './group-clocks.js';
 import type { ProposalQueue } from './proposal-queue.js';
+import { type WaitingGet, WaitingGets } from './waiting-gets.js';
+
+/** A promise: the disk is being read. `NOT_CACHED`: it must be read, but too many reads are in flight. */
+type Lookup = StoredValue | undefined | Promise<StoredValue | undefined> | typeof NOT_CACHED;
 
 export interface ReadPathDependencies {
   readonly log: ReplicatedLog;
   readonly storage: Storage;
+  readonly clock: Clock;
   readonly clocks: GroupClocks;
   /** Commits the time entries that make an expiry final. */
   readonly writes: ProposalQueue;
@@ -24,21 +30,32 @@ export interface ReadPathDependencies {
  *
  * A value may have expired by the clock but not by its group's applied time. Except for `stale_ok`, the read then
  * commits a time entry first, so that the value cannot reappear under another leader (docs/rules.md, 8).
+ *
+ * A cache miss on a slow disk waits in {@link WaitingGets}. The wait needs no second lease check or barrier:
+ *
+ *  - A disk read returns the state, and is judged by the time, of the moment at which it started. The get takes effect
+ *    at that moment, so a later write, expiry or change of leader is concurrent with it.
+ *  - A queued get starts its read later than its check. The applied state is then the same or a newer committed one,
+ *    also after a snapshot installation. Only the removal of the replica sets it back, and that fails the get.
  */
 export class ReadPath {
   readonly #log: ReplicatedLog;
   readonly #storage: Storage;
   readonly #clocks: GroupClocks;
   readonly #writes: ProposalQueue;
+  readonly #waiting: WaitingGets;
 
-  constructor({ log, storage, clocks, writes }: ReadPathDependencies) {
+  constructor({ log, storage, clock, clocks, writes }: ReadPathDependencies) {
     this.#log = log;
     this.#storage = storage;
     this.#clocks = clocks;
     this.#writes = writes;
+    this.#waiting = new WaitingGets(clock, ({ group, key, consistency, deadlineMs, sink, tag }) =>
+      this.#readAndRespond(group, key, consistency, deadlineMs, sink, tag),
+    );
   }
 
-  /** Responds on `sink`, synchronously unless the read needs a barrier or a time entry. */
+  /** Responds on `sink`, synchronously unless the read needs a barrier, a slow disk or a time entry. */
   get(
     group: GroupId,
     key: Uint8Array,
@@ -52,15 +69,16 @@ export class ReadPath {
       return;
     }
     if (consistency === 'lease') {
-      let stored: StoredValue | undefined;
+      let stored: Lookup;
       try {
         const found = this.#log.leaseRead(group, () => {
-          stored = this.#storage.get(group, key);
+          stored = this.#lookUp(group, key);
         });
         if (found !== undefined) {
           this.#respond(stored, group, key, consistency, deadlineMs, sink, tag);
           return;
         }
+        if (stored instanceof Promise) this.#waiting.discard(stored);
       } catch (error) {
         sink.failed(tag, asNodeError(error));
         return;
@@ -80,9 +98,9 @@ export class ReadPath {
     sink: ResultSink,
     tag: number,
   ): void {
-    let stored: StoredValue | undefined;
+    let stored: Lookup;
     try {
-      stored = this.#storage.get(group, key);
+      stored = this.#lookUp(group, key);
     } catch (error) {
       sink.failed(tag, asNodeError(error));
       return;
@@ -90,8 +108,12 @@ export class ReadPath {
     this.#respond(stored, group, key, consistency, deadlineMs, sink, tag);
   }
 
+  #lookUp(group: GroupId, key: Uint8Array): Lookup {
+    return this.#waiting.hasFreeSlot ? this.#storage.read(group, key) : this.#storage.getCached(group, key);
+  }
+
   #respond(
-    stored: StoredValue | undefined,
+    stored: Lookup,
     group: GroupId,
     key: Uint8Array,
     consistency: ReadConsistency,
@@ -100,7 +122,9 @@ export class ReadPath {
     tag: number,
   ): void {
     if (stored === undefined) sink.absent(tag);
-    else if (!this.#isExpired(group, stored)) sink.value(tag, stored.value, stored.term, stored.index);
+    else if (stored === NOT_CACHED || stored instanceof Promise) {
+      this.#wait(stored, { group, key: new Uint8Array(key), consistency, deadlineMs, sink, tag });
+    } else if (!this.#isExpired(group, stored)) sink.value(tag, stored.value, stored.term, stored.index);
     else if (consistency === 'stale_ok') sink.absent(tag);
     else {
       this.#commitExpiry(
@@ -112,6 +136,37 @@ export class ReadPath {
         (error) => sink.failed(tag, asNodeError(error)),
       );
     }
+  }
+
+  #wait(read: Promise<StoredValue | undefined> | typeof NOT_CACHED, get: WaitingGet): void {
+    if (read === NOT_CACHED) {
+      this.#waiting.enqueue(get);
+      return;
+    }
+    const { group, key, consistency, deadlineMs, sink, tag } = get;
+    const startedMs = this.#clocks.nowMs(group);
+    this.#waiting.reading(get, read, (stored) => {
+      // A value that has expired only since then may have been replaced in time, so the key was never absent.
+      const wasLive = stored !== undefined && stored.expiresAtMs > startedMs;
+      if (wasLive) sink.value(tag, stored.value, stored.term, stored.index);
+      else this.#respond(stored, group, key, consistency, deadlineMs, sink, tag);
+    });
+  }
+
+  /** Fails the waiting gets of a group whose keys are about to be deleted from this node. */
+  groupDropped(group: GroupId): void {
+    this.#waiting.fail(
+      (get) => get.group === group,
+      () => this.#log.notLeader(group),
+    );
+  }
+
+  /** Fails all waiting gets, because the storage is about to close. */
+  close(): void {
+    this.#waiting.fail(
+      () => true,
+      () => new NodeError('UNAVAILABLE', 'The node is shutting down. Retry the read on another node.'),
+    );
   }
 
   /**

@@ -5,12 +5,13 @@ import type { GroupConfig } from '../../domain/cluster/group-config.js';
 import { GROUP_COUNT_MAX, type GroupId } from '../../domain/cluster/groups.js';
 import { ByteReader } from '../../domain/codec/byte-reader.js';
 import type { DedupLimits } from '../../domain/dedup/dedup-limits.js';
-import { decodeCommands, decodeEntryFormat } from '../../domain/kv/command.js';
+import { type Command, decodeCommands, decodeEntryFormat, type EntryFormat } from '../../domain/kv/command.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { ClusterTime } from '../../ports/cluster-time.js';
 import type { WriteRequest } from '../../ports/kv.js';
 import type { Logger } from '../../ports/logger.js';
 import type {
+  CommittedEntry,
   EntryPosition,
   GroupPosition,
   GroupSnapshot,
@@ -19,7 +20,8 @@ import type {
   StagedGroup,
   StoreStateMachine,
 } from '../../ports/replicated-log.js';
-import type { Storage, StorageHooks } from '../../ports/storage.js';
+import type { ApplyStorage, Storage, StorageHooks } from '../../ports/storage.js';
+import { ApplyPrefetcher } from './apply-prefetcher.js';
 import { DurabilityTracker } from './durability-tracker.js';
 import { ExpiryReclaimer } from './expiry-reclaimer.js';
 import { GroupClocks } from './group-clocks.js';
@@ -44,6 +46,18 @@ const RETRY_AFTER_MS = 100;
 /** How long a shutdown waits for accepted writes, whose callers are gone by then. Without a quorum they take 10 s. */
 const DRAIN_TIMEOUT_MS = 500;
 
+interface DecodedEntry {
+  readonly position: EntryPosition;
+  readonly timeMs: number;
+  readonly format: EntryFormat;
+  readonly commands: readonly Command[];
+}
+
+const decodeEntry = (position: EntryPosition, data: Uint8Array): DecodedEntry => {
+  const reader = new ByteReader(data);
+  return { position, timeMs: reader.varint(), format: decodeEntryFormat(reader), commands: decodeCommands(reader) };
+};
+
 export interface StoreDependencies {
   readonly log: ReplicatedLog;
   /** Opens the storage with the store's hooks. */
@@ -67,8 +81,8 @@ export interface StoreDependencies {
  *  2. `EntryPacker` packs the queued writes of all groups into a batch of log entries and stamps each with its group's
  *     time.
  *  3. The {@link ReplicatedLog} persists and replicates the entries. Each commits once a majority has stored it.
- *  4. Every replica calls {@link Store.apply}. The {@link GroupStateMachine} deduplicates, evaluates conditions and
- *     writes to the memtable.
+ *  4. Every replica calls {@link Store.applyAll}. On a slow disk, {@link ApplyPrefetcher} first reads the keys that the
+ *     entries depend on. The {@link GroupStateMachine} deduplicates, evaluates conditions and writes to the memtable.
  *  5. On the node that proposed the entry, {@link Store.onApplied} responds to the callers.
  *  6. A later flush writes the memtable together with the groups' applied states. {@link DurabilityTracker} then lets
  *     the log be truncated.
@@ -99,6 +113,7 @@ export class Store implements StoreStateMachine {
   #storage!: Storage;
   #writes!: ProposalQueue;
   #reads!: ReadPath;
+  #prefetcher!: ApplyPrefetcher;
   #reclaimer!: ExpiryReclaimer;
   #maintenanceRounds = 0;
   /** Groups whose data is being deleted. What remains of them must not be read. */
@@ -131,6 +146,7 @@ export class Store implements StoreStateMachine {
     store.#storage = storage;
     store.#writes = writes;
     store.#reads = new ReadPath({ ...deps, storage, writes, clocks });
+    store.#prefetcher = new ApplyPrefetcher(storage);
     store.#reclaimer = new ExpiryReclaimer(storage, {
       hasReached: (group, timeMs) => clocks.hasReached(group, timeMs),
       isActive: (group) => store.isActive(group),
@@ -280,6 +296,7 @@ export class Store implements StoreStateMachine {
   async drop(group: GroupId): Promise<void> {
     if (this.#groups[group] === undefined) return;
     this.#dropping.add(group);
+    this.#reads.groupDropped(group);
     try {
       // Keep the state machine until the keys are gone: a concurrent flush still stores its applied state.
       await this.#storage.snapshots.drop(group);
@@ -311,12 +328,30 @@ export class Store implements StoreStateMachine {
   }
 
   apply(entry: EntryPosition, data: Uint8Array): readonly ApplyResult[] {
-    const reader = new ByteReader(data);
-    const timeMs = reader.varint();
-    const machine = this.#machineOf(entry.group);
-    const format = decodeEntryFormat(reader);
-    const results = machine.apply(entry, timeMs, format, decodeCommands(reader), this.#storage);
-    this.#clocks.advanceTo(entry.group, machine.timeMs);
+    return this.#apply(decodeEntry(entry, data), this.#storage);
+  }
+
+  applyAll(group: GroupId, entries: readonly CommittedEntry[]): readonly unknown[] | Promise<readonly unknown[]> {
+    if (!this.#storage.hasSlowReads) {
+      return entries.map(({ term, index, data }) => this.apply({ group, term, index }, data));
+    }
+    const decoded = entries.map(({ term, index, data }) => decodeEntry({ group, term, index }, data));
+    const storage = this.#prefetcher.prefetch(group, decoded);
+    if (storage instanceof Promise) return this.#applyWhenPrefetched(decoded, storage);
+    return decoded.map((entry) => this.#apply(entry, storage));
+  }
+
+  async #applyWhenPrefetched(entries: readonly DecodedEntry[], prefetch: Promise<ApplyStorage>): Promise<unknown[]> {
+    const storage = await prefetch;
+    // Other groups may have filled the memtables meanwhile.
+    while (this.#storage.stalled) await this.#untilWritable();
+    return entries.map((entry) => this.#apply(entry, storage));
+  }
+
+  #apply({ position, timeMs, format, commands }: DecodedEntry, storage: ApplyStorage): readonly ApplyResult[] {
+    const machine = this.#machineOf(position.group);
+    const results = machine.apply(position, timeMs, format, commands, storage);
+    this.#clocks.advanceTo(position.group, machine.timeMs);
     return results;
   }
 
@@ -424,6 +459,7 @@ export class Store implements StoreStateMachine {
     try {
       await this.#log.close();
     } finally {
+      this.#reads.close();
       await this.#storage.close();
     }
     return unflushed;

@@ -16,3 +16,7 @@ export const readText = (from: ByteReader): string => {
     throw new RangeError('invalid UTF-8', { cause });
   }
 };
+
+/** One character per byte, so that a key can index a map or a set. */
+export const keyText = (key: Uint8Array): string =>
+  Buffer.from(key.buffer, key.byteOffset, key.byteLength).toString('latin1');

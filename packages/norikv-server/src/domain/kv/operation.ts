@@ -14,6 +14,10 @@ export interface WriteOperation {
   readonly tag: number;
 }
 
+/** Whether the outcome depends on the key's current state. A delete reports whether the key existed. */
+export const readsKey = ({ kind, ifAbsent, ifVersion }: WriteOperation): boolean =>
+  kind === 'delete' || ifAbsent || ifVersion !== undefined;
+
 /** The idempotency key of a write, which lets a group apply it exactly once (docs/rules.md, 9). */
 export interface WriteIdentity {
   /** 16 bytes as 32 hex digits. */

@@ -1,0 +1,146 @@
+import type { Clock, TimerHandle } from 'nori-io';
+import type { GroupId } from '../../domain/cluster/groups.js';
+import { asNodeError, NodeError } from '../../domain/node-error.js';
+import type { ReadConsistency, ResultSink } from '../../ports/kv.js';
+import type { StoredValue } from '../../ports/stored-value.js';
+
+/** Enough to keep the storage's concurrent reads busy. The reads of an apply wait behind at most this many. */
+export const READING_GETS_MAX = 128;
+export const QUEUED_GETS_MAX = 16_384;
+/** A waiting get fails at most this long after its deadline. */
+const DEADLINE_CHECK_MS = 20;
+const RETRY_AFTER_MS = 50;
+/** Gets whose keys are cached by now take no slot, so a long queue could otherwise hold the event loop. */
+const STARTS_PER_SLICE = 256;
+
+/** A get that has missed the cache. */
+export interface WaitingGet {
+  readonly group: GroupId;
+  readonly key: Uint8Array;
+  readonly consistency: ReadConsistency;
+  readonly deadlineMs: number;
+  readonly sink: ResultSink;
+  readonly tag: number;
+}
+
+/**
+ * Admission control for gets that wait for a slow disk.
+ *
+ * A get is *reading* while the storage loads its value. When too many reads are in flight, further gets are *queued*
+ * and start in FIFO order. When the queue is full too, they are refused.
+ *
+ * Invariants:
+ *
+ *  - Each get ends exactly once: it is started, completed, or failed on its sink.
+ *  - A read keeps its slot until the storage has finished it, even if its get has failed. A stalled disk therefore
+ *    accumulates no reads.
+ */
+export class WaitingGets {
+  readonly #clock: Clock;
+  readonly #start: (get: WaitingGet) => void;
+  readonly #reading = new Set<WaitingGet>();
+  #queued: WaitingGet[] = [];
+  /** The gets before this position in `#queued` have left the queue. */
+  #head = 0;
+  #readsInFlight = 0;
+  /** The queue continues at the end of this event loop iteration. */
+  #isYielding = false;
+  #deadlineTimer: TimerHandle | undefined;
+
+  /** @param start looks up the key of a get that leaves the queue */
+  constructor(clock: Clock, start: (get: WaitingGet) => void) {
+    this.#clock = clock;
+    this.#start = start;
+  }
+
+  /** Whether another disk read may start now. */
+  get hasFreeSlot(): boolean {
+    return this.#readsInFlight < READING_GETS_MAX;
+  }
+
+  /** Takes a slot for `read`, and calls `complete` with its result unless the get has failed by then. */
+  reading(get: WaitingGet, read: Promise<StoredValue | undefined>, complete: (stored?: StoredValue) => void): void {
+    this.#readsInFlight++;
+    this.#reading.add(get);
+    this.#watchDeadline(get);
+    read.then(
+      (stored) => {
+        this.#releaseSlot();
+        if (this.#reading.delete(get)) complete(stored);
+      },
+      (error: unknown) => {
+        this.#releaseSlot();
+        if (this.#reading.delete(get)) get.sink.failed(get.tag, asNodeError(error));
+      },
+    );
+  }
+
+  /** Takes a slot for a read whose result is not needed. */
+  discard(read: Promise<unknown>): void {
+    this.#readsInFlight++;
+    read.then(this.#releaseSlot, this.#releaseSlot);
+  }
+
+  /** Queues a get until a slot is free, or refuses it. */
+  enqueue(get: WaitingGet): void {
+    if (this.#queued.length - this.#head >= QUEUED_GETS_MAX) {
+      const message = `Too many reads are waiting for the disk of this node (${QUEUED_GETS_MAX}). Retry later.`;
+      get.sink.failed(get.tag, new NodeError('RESOURCE_EXHAUSTED', message, { retryAfterMs: RETRY_AFTER_MS }));
+      return;
+    }
+    this.#queued.push(get);
+    this.#watchDeadline(get);
+  }
+
+  /** Fails the selected gets, whether they are reading or queued. */
+  fail(isSelected: (get: WaitingGet) => boolean, error: () => NodeError): void {
+    const queued = this.#queued.slice(this.#head);
+    const selected = [...this.#reading, ...queued].filter(isSelected);
+    if (selected.length === 0) return;
+    this.#queued = queued.filter((get) => !isSelected(get));
+    this.#head = 0;
+    for (const get of selected) this.#reading.delete(get);
+    const reason = error();
+    for (const { sink, tag } of selected) sink.failed(tag, reason);
+  }
+
+  readonly #releaseSlot = (): void => {
+    this.#readsInFlight--;
+    if (!this.#isYielding) this.#startQueued();
+  };
+
+  readonly #startQueued = (): void => {
+    this.#isYielding = false;
+    for (let started = 0; this.hasFreeSlot && this.#head < this.#queued.length; started++) {
+      if (started === STARTS_PER_SLICE) {
+        this.#isYielding = true;
+        this.#clock.nextTurn(this.#startQueued);
+        break;
+      }
+      this.#start(this.#queued[this.#head++]!);
+    }
+    if (this.#head > 0 && 2 * this.#head >= this.#queued.length) {
+      this.#queued = this.#queued.slice(this.#head);
+      this.#head = 0;
+    }
+  };
+
+  /** One timer serves all gets, because nearly all of them complete long before their deadline. */
+  #watchDeadline({ deadlineMs }: WaitingGet): void {
+    if (deadlineMs !== Number.POSITIVE_INFINITY) this.#scheduleDeadlineCheck();
+  }
+
+  #scheduleDeadlineCheck(): void {
+    this.#deadlineTimer ??= this.#clock.setTimer(DEADLINE_CHECK_MS, this.#checkDeadlines, { unref: true });
+  }
+
+  readonly #checkDeadlines = (): void => {
+    this.#deadlineTimer = undefined;
+    const nowMs = this.#clock.monotonic();
+    this.fail(({ deadlineMs }) => deadlineMs <= nowMs, deadlineExceeded);
+    if (this.#reading.size > 0 || this.#head < this.#queued.length) this.#scheduleDeadlineCheck();
+  };
+}
+
+const deadlineExceeded = (): NodeError =>
+  new NodeError('DEADLINE_EXCEEDED', 'The deadline passed while the read was waiting for the disk.');

@@ -58,6 +58,15 @@ export interface StorageStats {
   readonly blockCacheBytes: number;
 }
 
+/** Block cache lookups since the start, and the memory that reads use. */
+export interface CacheStats {
+  readonly hits: number;
+  readonly misses: number;
+  readonly bytes: number;
+  /** Indexes and filters of all tables, which stay in memory. */
+  readonly pinnedBytes: number;
+}
+
 /** Operations on the data of a whole group. */
 export interface StorageSnapshots {
   /**
@@ -125,5 +134,6 @@ export interface Storage {
   /** Releases memory that an idle storage does not need. */
   releaseMemory(): Promise<void>;
   stats(): StorageStats;
+  cacheStats(): CacheStats;
   close(): Promise<void>;
 }

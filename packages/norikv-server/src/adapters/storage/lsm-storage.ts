@@ -4,6 +4,7 @@ import type { Meter } from 'nori-observe';
 import { asGroupId, type GroupId } from '../../domain/cluster/groups.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
 import {
+  type CacheStats,
   type ExpiringTable,
   type HasReached,
   NOT_CACHED,
@@ -33,6 +34,8 @@ export interface LsmStorageOptions extends Pick<LsmOptions, 'diskReads' | 'concu
   readonly meter: Meter;
   readonly memtableBytes: number;
   readonly blockCacheBytes: number;
+  /** Limit for the block cache and the pinned indexes and filters together. Default: none. */
+  readonly tableMemoryBytes?: number | undefined;
   /** Default: nori-lsm's own (worker threads on the real file system). */
   readonly executor?: TaskExecutor;
 }
@@ -72,6 +75,7 @@ export class LsmStorage implements Storage {
       memtableBytes: options.memtableBytes,
       paceBackground: true,
       blockCacheBytes: options.blockCacheBytes,
+      ...(options.tableMemoryBytes === undefined ? {} : { tableMemoryBytes: options.tableMemoryBytes }),
       ...(options.executor === undefined ? {} : { executor: options.executor }),
       ...(options.diskReads === undefined ? {} : { diskReads: options.diskReads }),
       ...(options.concurrentReadsMax === undefined ? {} : { concurrentReadsMax: options.concurrentReadsMax }),
@@ -221,6 +225,11 @@ export class LsmStorage implements Storage {
 
   releaseMemory(): Promise<void> {
     return this.#lsm.releaseMemory();
+  }
+
+  cacheStats(): CacheStats {
+    const { cache, pinnedBytes } = this.#lsm.stats();
+    return { hits: cache.hits, misses: cache.misses, bytes: cache.bytes, pinnedBytes };
   }
 
   stats(): StorageStats {

@@ -31,6 +31,8 @@ Tables: ${Object.keys(TABLES).join(', ')} (default: foundation)
 
   --quick            smoke test: little data, short measurements, one repetition
   --only ROW,...     run only these rows
+  --stores NAME,...  measure only these stores besides nori; cluster has etcd, etcd3 and valkey
+  --reuse-servers    cluster, grpc: consecutive throughput and latency rows share their preloaded servers
   --cpu-prof ROW     profile one run of ROW and list the hottest functions per thread (not for foundation)
   --repetitions N    runs per row; the table shows the median (default 3; cluster, grpc: 1)
   --duration-s N     measurement time for foundation and raft-multi (default 30), cluster (60) and grpc (20)
@@ -40,6 +42,8 @@ Tables: ${Object.keys(TABLES).join(', ')} (default: foundation)
 const options = {
   quick: { type: 'boolean', default: false },
   only: { type: 'string' },
+  stores: { type: 'string' },
+  'reuse-servers': { type: 'boolean', default: false },
   'cpu-prof': { type: 'string' },
   repetitions: { type: 'string' },
   'duration-s': { type: 'string' },
@@ -93,6 +97,16 @@ const select = (list, text) => {
   return list.filter((entry) => only.includes(entry.id));
 };
 
+/** The stores that `--stores` names, and always `nori`. The `redis` store runs Valkey, and accepts both names. */
+const selectStores = (table, text) => {
+  if (text === undefined) return undefined;
+  const known = table.measurements === undefined ? ['nori'] : (table.stores ?? STORES);
+  const stores = text.split(',').map((name) => (name === 'valkey' ? 'redis' : name));
+  const unknown = stores.find((store) => !known.includes(store));
+  if (unknown !== undefined) wrongUsage(`--stores: unknown store "${unknown}". Stores: ${known.join(', ')}`);
+  return ['nori', ...stores];
+};
+
 const measureRows = async (rows, plan) => {
   const baseline = await measureBaseline();
   const measured = [];
@@ -101,16 +115,19 @@ const measureRows = async (rows, plan) => {
 };
 
 const measureBesides = async (table, measurements, plan) => {
+  const stores = (table.stores ?? STORES).filter((store) => plan.stores?.includes(store) ?? true);
+  const wanted = stores.filter((store) => measurements.some((measurement) => measurement.stores.includes(store)));
+  const { available: found, missing, names, versions = table.versions() } = await table.findStores(wanted);
+  const available = found.filter((store) => stores.includes(store));
   const baseline = await measureBaseline({ dir: tmpdir(), withNetwork: false });
-  const { available, missing } = await table.findStores();
   for (const [store, reason] of Object.entries(missing)) say(`bench: ${store} cannot be used: ${reason}`);
   const results = [];
   for (const measurement of measurements) {
     results.push(await measureSideBySide(measurement, available, plan, say));
     measurement.after?.();
   }
-  const { stores = STORES, usesDisk = true, isTimed = false } = table;
-  return { baseline, stores, usesDisk, isTimed, versions: table.versions(), missing, results };
+  const { usesDisk = true, isTimed = false } = table;
+  return { baseline, stores, usesDisk, isTimed, versions, names, missing, results };
 };
 
 const main = async () => {
@@ -121,6 +138,8 @@ const main = async () => {
   const defaults = values.quick ? QUICK : { ...DEFAULTS, ...table.defaults };
   const plan = {
     quick: values.quick,
+    reuseServers: values['reuse-servers'] && values['cpu-prof'] === undefined,
+    stores: selectStores(table, values.stores),
     repetitions: positive('repetitions', values.repetitions, defaults.repetitions),
     durationS: positive('duration-s', values['duration-s'], defaults.durationS),
     warmupS: positive('warmup-s', values['warmup-s'], defaults.warmupS),

@@ -55,37 +55,40 @@ export const renderTable = ({ name, machine, baseline, plan, rows }) => {
 const sideBySideHeader = (stores) => ['workload', ...stores, 'floor', 'goal', 'ratio', 'reached', 'each run of nori'];
 
 /** Formats a target: `1.5 x lmdb`, `1.2 x etcd and 13.0k/s`, or an absolute value. */
-const limitText = (limit, format) => {
+const limitText = (limit, format, nameOf) => {
   if (typeof limit === 'object') {
     const { times, of, and } = limit;
-    return `${times} x ${of}${and === undefined ? '' : ` and ${format(and)}`}`;
+    return `${times} x ${nameOf(of)}${and === undefined ? '' : ` and ${format(and)}`}`;
   }
   return Number.isFinite(limit) ? format(limit) : '–';
 };
 
 /** Formats the result as a multiple of each peer that the floor or goal refers to. */
-const ratiosOf = ({ figure, figures, floor, goal }) => {
+const ratiosOf = ({ figure, figures, floor, goal }, nameOf) => {
   if (figure === undefined) return '–';
   const peers = new Set([floor, goal].filter((limit) => typeof limit === 'object').map((limit) => limit.of));
   const texts = [...peers].map((peer) =>
-    figures[peer] === undefined ? `${peer} not measured` : `${(figure / figures[peer]).toFixed(2)} x ${peer}`,
+    figures[peer] === undefined
+      ? `${nameOf(peer)} not measured`
+      : `${(figure / figures[peer]).toFixed(2)} x ${nameOf(peer)}`,
   );
   return texts.length === 0 ? '–' : texts.join(', ');
 };
 
-const sideBySideCells = (plan, stores) => (row) => [
+const sideBySideCells = (plan, stores, nameOf) => (row) => [
   (plan.quick && row.quickWhat) || row.what,
   ...stores.map((store) => (row.figures[store] === undefined ? '–' : row.format(row.figures[store]))),
-  limitText(row.floor, row.format),
-  limitText(row.goal, row.format),
-  ratiosOf(row),
+  limitText(row.floor, row.format, nameOf),
+  limitText(row.goal, row.format, nameOf),
+  ratiosOf(row, nameOf),
   verdictOf({ ...row, floor: row.floorFigure, goal: row.goalFigure }),
   row.each.nori.map(row.format).join(', '),
 ];
 
 export const renderSideBySide = (report) => {
   const { name, machine, baseline, plan, stores, usesDisk, isTimed, versions, missing, results } = report;
-  const rows = results.flatMap((result) => result.rows).map(sideBySideCells(plan, stores));
+  const nameOf = (store) => report.names?.[store] ?? store;
+  const rows = results.flatMap((result) => result.rows).map(sideBySideCells(plan, stores, nameOf));
   const installed = Object.entries(versions).map(([store, version]) => `${store} ${version}`);
   const notes = results.flatMap(({ id, notes: lines }) => lines.map((text) => `- ${id}: ${text}`));
   const absent = Object.entries(missing).map(([store, reason]) => `\n**${store} could not be measured: ${reason}**\n`);
@@ -93,12 +96,13 @@ export const renderSideBySide = (report) => {
   const times = isTimed ? `${plan.durationS} s after ${plan.warmupS} s of warm-up, ` : '';
   const conditions =
     `${machineLine(machine)}; ${installed.join(', ')}; ` +
-    `${times}median of ${plan.repetitions}${plan.quick ? ', quick mode' : ''}.`;
+    `${times}median of ${plan.repetitions}${plan.quick ? ', quick mode' : ''}` +
+    `${plan.reuseServers ? ', servers reused between rows' : ''}.`;
   const floorOfMachine = usesDisk
     ? `Baseline: ${baseline.syncMs.toFixed(3)} ms for a 1 KiB append with fdatasync (median before the run).\n`
     : '';
   return (
-    `${grid(sideBySideHeader(stores), rows)}\n\n\`npm run bench -- ${name}\`: ${conditions}\n${floorOfMachine}` +
+    `${grid(sideBySideHeader(stores.map(nameOf)), rows)}\n\n\`npm run bench -- ${name}\`: ${conditions}\n${floorOfMachine}` +
     `${absent.join('')}${failed.join('')}${busyLine(baseline)}` +
     `${notes.length > 0 ? `\nNotes:\n\n${notes.join('\n')}\n` : ''}`
   );

@@ -4,7 +4,7 @@ import { loadKeyHasher } from 'norikv-protocol';
 import { median } from '../median.mjs';
 import { connectGrpc } from './grpc-calls.mjs';
 import { keyAt, valuesOf } from './keys.mjs';
-import { withCluster } from './workloads.mjs';
+import { withCluster } from './preloaded.mjs';
 
 const VALUE_BYTES = 100;
 const KEYS = 1000;

@@ -1,4 +1,5 @@
-// Starts the peer servers as Debian packages them: etcd with one or three members, and Redis. Both fsync every write.
+// Starts the peer servers: etcd with one or three members, and Valkey or Redis. All fsync every write.
+import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { etcdServer } from './go-programs.mjs';
 import { freePorts, startProcess, until } from './servers.mjs';
@@ -68,9 +69,23 @@ export const openEtcd = async ({ nodes, dir, servers }) => {
   return cluster;
 };
 
+/** The `redis` store is Valkey if it is on the PATH, and otherwise Redis. Returns `{ name, command, version }`. */
+export const findRedis = () => {
+  for (const name of ['valkey', 'redis']) {
+    const command = `${name}-server`;
+    try {
+      return { name, command, version: /v=(\S+)/.exec(execFileSync(command, ['--version'], { encoding: 'utf8' }))[1] };
+    } catch (error) {
+      if (error.code !== 'ENOENT') throw error;
+    }
+  }
+  throw new Error('neither valkey-server nor redis-server is on the PATH; see "Peers" in bench/README.md');
+};
+
 export const openRedis = async ({ dir, servers }) => {
+  const { name, command } = findRedis();
   const [port] = await freePorts(1);
-  const server = startProcess('redis', 'redis-server', [
+  const server = startProcess(name, command, [
     ...['--port', String(port), '--bind', '127.0.0.1', '--dir', dir],
     ...['--appendonly', 'yes', '--appendfsync', 'always', '--save', ''],
   ]);
@@ -79,6 +94,6 @@ export const openRedis = async ({ dir, servers }) => {
   server.child.stdout.setEncoding('utf8').on('data', (chunk) => {
     text = (text + chunk).slice(-10_000);
   });
-  await until('Redis accepts connections', servers, async () => text.includes('Ready to accept connections'));
+  await until(`${name} accepts connections`, servers, async () => text.includes('Ready to accept connections'));
   return { servers, endpoints: [`127.0.0.1:${port}`], settle: async () => undefined };
 };

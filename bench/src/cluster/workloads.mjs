@@ -1,24 +1,14 @@
-// Cluster workloads. Each starts fresh servers with empty directories, preloads all keys, and cleans up afterwards.
-import { mkdirSync } from 'node:fs';
+// Cluster workloads. Each runs on servers that hold all keys; see preloaded.mjs.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { cpuSecondsOf, peakResidentMibOf, residentMibOf } from '../process-stats.mjs';
-import { syncDisks } from '../storage/children.mjs';
-import { inEmptyDirectory } from '../storage/directories.mjs';
 import { assertClean, generate, startLoad } from './generate.mjs';
 import { keysOfAllShards } from './keys.mjs';
-import { openNori } from './nori-cluster.mjs';
-import { openEtcd, openRedis } from './peers.mjs';
+import { dataOf, withCluster, withReusableCluster } from './preloaded.mjs';
 import { assertAlive } from './servers.mjs';
 
-const KEYS = 100_000;
-const VALUE_BYTES = 1024;
-const CALLERS_OF_WRITE_ALL = 512;
-const CLIENTS_OF_WRITE_ALL = 16;
-/** Time for the flushes and compactions of the preload to finish. */
-const SETTLE_MS = 3000;
 /** Connection counts to try for the Go clients. */
-const CLIENTS_TRIED = [8, 16, 32, 64];
-const TRIAL = { warmupMs: 500, durationMs: 2000 };
+const CLIENTS_TRIED = [3, 12, 48];
+const TRIAL = { warmupMs: 300, durationMs: 1200 };
 const QUICK_TRIAL = { warmupMs: 200, durationMs: 500 };
 /** Duration of the write load before and after the node is killed. */
 const BEFORE_KILL_MS = 5000;
@@ -29,34 +19,10 @@ const QUICK_OUTAGE_MS = 4000;
 /** The healthy rate is measured for at most this long. */
 const HEALTHY_MS = 20_000;
 
-const OPEN = { nori: openNori, etcd: openEtcd, etcd3: openEtcd, redis: openRedis };
-
-const base = ({ quick, valueBytes = VALUE_BYTES }) => ({ keys: quick ? KEYS / 10 : KEYS, valueBytes });
 const timesOf = ({ warmupS, durationS }) => ({ warmupMs: warmupS * 1000, durationMs: durationS * 1000 });
 
-/** Runs `use(cluster)` on fresh servers with all keys preloaded. */
-export const withCluster = (store, nodes, plan, use) =>
-  inEmptyDirectory(store, async (dir) => {
-    mkdirSync(dir, { recursive: true });
-    syncDisks();
-    const servers = [];
-    try {
-      const execArgv = (name) => plan.execArgvOf?.(name) ?? [];
-      const cluster = await OPEN[store]({ nodes, dir, servers, execArgv });
-      await writeAll(store, cluster, plan);
-      await cluster.settle();
-      await sleep(plan.quick ? SETTLE_MS / 3 : SETTLE_MS);
-      return await use(cluster);
-    } finally {
-      // Under a profiler, the servers need a clean exit to write their profiles.
-      await Promise.all(servers.map((server) => server.end(plan.execArgvOf === undefined ? 'SIGKILL' : 'SIGTERM')));
-    }
-  });
-
-const writeAll = async (store, { servers, endpoints }, plan) => {
-  const job = { ...base(plan), task: 'write-all', operation: 'put', endpoints };
-  await generate(store, { ...job, callers: CALLERS_OF_WRITE_ALL, clients: CLIENTS_OF_WRITE_ALL }, servers);
-};
+/** For each cluster, the fastest connections for each operation that has been tried on it. */
+const fastestConnections = new WeakMap();
 
 /**
  * Finds the fastest connection setup for a Go client: the number of connections, and whether they go to the leader or
@@ -67,16 +33,22 @@ const connectionsOf = async (store, cluster, job, plan) => {
   if (store !== 'etcd' && store !== 'go') return { endpoints };
   const leader = endpoints.length === 1 ? endpoints : [await cluster.leaderEndpoint()];
   if (job.callers === 1) return { endpoints: leader, clients: 1 };
-  const targets = endpoints.length === 1 ? [endpoints] : [endpoints, leader];
+  // etcd's default get is its linearizable one.
+  const kind = job.operation.replace('-linearizable', '');
+  const known = fastestConnections.get(cluster) ?? {};
+  const connect = ({ toLeader, clients }) => ({ endpoints: toLeader ? leader : endpoints, clients });
+  if (known[kind] !== undefined) return connect(known[kind]);
   const trials = [];
-  for (const clients of plan.quick ? CLIENTS_TRIED.slice(1, 3) : CLIENTS_TRIED) {
-    for (const target of targets) {
-      const connections = { endpoints: target, clients };
-      const trial = { ...job, ...(plan.quick ? QUICK_TRIAL : TRIAL), ...connections, task: 'closed' };
-      trials.push({ connections, ...(await generate(store, trial, cluster.servers)) });
+  for (const clients of plan.quick ? CLIENTS_TRIED.slice(0, 2) : CLIENTS_TRIED) {
+    for (const toLeader of endpoints.length === 1 ? [true] : [false, true]) {
+      const setup = { toLeader, clients };
+      const trial = { ...job, ...(plan.quick ? QUICK_TRIAL : TRIAL), ...connect(setup), task: 'closed' };
+      trials.push({ setup, ...(await generate(store, trial, cluster.servers)) });
     }
   }
-  return trials.toSorted((a, b) => b.perSecond - a.perSecond)[0].connections;
+  const [{ setup }] = trials.toSorted((a, b) => b.perSecond - a.perSecond);
+  fastestConnections.set(cluster, { ...known, [kind]: setup });
+  return connect(setup);
 };
 
 const measured = async (store, job, cluster, plan) => {
@@ -93,9 +65,9 @@ const measured = async (store, job, cluster, plan) => {
 export const load =
   ({ nodes, operation, callers, client }) =>
   (store, plan) =>
-    withCluster(store, nodes, plan, async (cluster) => {
+    withReusableCluster(store, nodes, plan, async (cluster) => {
       const driver = store === 'nori' ? (client ?? store) : store;
-      const job = { ...base(plan), ...timesOf(plan), task: 'closed', operation, callers };
+      const job = { ...dataOf(plan), ...timesOf(plan), task: 'closed', operation, callers };
       return measured(driver, { ...job, ...(await connectionsOf(driver, cluster, job, plan)) }, cluster, plan);
     });
 
@@ -103,8 +75,8 @@ export const load =
 export const halfLoad = ({ nodes, operation, callers }) => {
   let greatestPerSecond;
   return (store, plan) =>
-    withCluster(store, nodes, plan, async (cluster) => {
-      const job = { ...base(plan), ...timesOf(plan), operation, callers };
+    withReusableCluster(store, nodes, plan, async (cluster) => {
+      const job = { ...dataOf(plan), ...timesOf(plan), operation, callers };
       const connected = { ...job, ...(await connectionsOf(store, cluster, job, plan)) };
       if (greatestPerSecond === undefined) {
         const greatestMs = plan.quick ? job.durationMs : Math.min(job.durationMs, 15_000);
@@ -145,7 +117,7 @@ export const failover =
       const { servers, endpoints } = cluster;
       const indexes = await keysOfAllShards();
       const durationMs = BEFORE_KILL_MS + AFTER_KILL_MS;
-      const job = { ...base(plan), task: 'gaps', warmupMs: plan.warmupS * 1000, durationMs, endpoints, indexes };
+      const job = { ...dataOf(plan), task: 'gaps', warmupMs: plan.warmupS * 1000, durationMs, endpoints, indexes };
       const victim = await cluster.leader();
       const onMeasuring = () => setTimeout(() => victim.end(), BEFORE_KILL_MS);
       return { ...(await generate(store, { ...job, clients: 32 }, servers, { onMeasuring })), victim: victim.name };
@@ -160,7 +132,7 @@ export const catchUp =
     withCluster(store, 3, plan, async (cluster) => {
       const { servers, endpoints } = cluster;
       const victim = servers.length - 1;
-      const writes = await startLoad(store, { ...base(plan), operation: 'put', callers, endpoints });
+      const writes = await startLoad(store, { ...dataOf(plan), operation: 'put', callers, endpoints });
       try {
         await sleep(plan.warmupS * 1000);
         const start = await writes.totals();

@@ -1,8 +1,8 @@
-// The `cluster` table: one and three nodes, compared with etcd and Redis. bench/README.md describes the rows.
-import { execFileSync } from 'node:child_process';
+// The `cluster` table: one and three nodes, compared with etcd and Valkey. bench/README.md describes the rows.
 import { mkdirSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { goClient } from '../cluster/go-programs.mjs';
+import { etcdVersion, goClient } from '../cluster/go-programs.mjs';
+import { findRedis } from '../cluster/peers.mjs';
 import { stopServers } from '../cluster/servers.mjs';
 import { catchUp, failover, halfLoad, idle, load } from '../cluster/workloads.mjs';
 import { fineMilliseconds, mebibytes, milliseconds, percent, perSecond, seconds } from '../figures.mjs';
@@ -153,7 +153,7 @@ const measurements = [
   }),
   many({
     id: 'one-put-64',
-    what: 'one node, PUT vs Redis SET, 64 callers',
+    what: 'one node, PUT, 64 callers',
     nodes: 1,
     operation: 'put',
     callers: BESIDE_REDIS,
@@ -163,7 +163,7 @@ const measurements = [
   }),
   many({
     id: 'one-get-64',
-    what: 'one node, GET vs Redis GET, 64 callers',
+    what: 'one node, GET, 64 callers',
     nodes: 1,
     operation: 'get',
     callers: BESIDE_REDIS,
@@ -229,50 +229,35 @@ const measurements = [
   },
 ];
 
-const firstLineOf = (command, ...args) => execFileSync(command, args, { encoding: 'utf8' }).split('\n')[0];
-
-/** Checks each store's prerequisites. Throws or rejects if one is missing. */
+/** Each checks a store's prerequisites and returns the versions of its programs. It throws if one is missing. */
 const PROBES = {
-  nori: () => undefined,
+  nori: () => versionsOf(['norikv-server', 'norikv-client']),
   etcd: async () => {
-    firstLineOf('etcd', '--version');
     await goClient();
+    return { etcd: await etcdVersion() };
   },
-  etcd3: () => firstLineOf('etcd', '--version'),
-  redis: () => firstLineOf('redis-server', '--version'),
+  etcd3: async () => ({ etcd: await etcdVersion(), ...versionsOf(['etcd3']) }),
+  redis: () => {
+    const { name, version } = findRedis();
+    return { [name]: version, ...versionsOf(['ioredis']) };
+  },
 };
 
-const PACKAGES = { etcd: 'etcd-server', etcd3: 'etcd-server', redis: 'redis-server' };
-
-const findStores = async () => {
+/** Probes only the `wanted` stores, because the first probe of etcd compiles it. */
+const findStores = async (wanted) => {
   const available = [];
   const missing = {};
-  for (const store of STORES) {
+  const versions = {};
+  for (const store of wanted) {
     try {
-      await PROBES[store]();
+      Object.assign(versions, await PROBES[store]());
       available.push(store);
     } catch (error) {
-      missing[store] = error.code === 'ENOENT' ? `not installed; apt-get install ${PACKAGES[store]}` : error.message;
+      missing[store] = error.message;
     }
   }
-  return { available, missing };
+  return { available, missing, versions, names: 'valkey' in versions ? { redis: 'valkey' } : {} };
 };
-
-const versionOf = (pattern, command, ...args) => {
-  try {
-    return pattern.exec(firstLineOf(command, ...args))[1];
-  } catch {
-    return 'not installed';
-  }
-};
-
-const versions = () => ({
-  ...versionsOf(['norikv-server', 'norikv-client']),
-  etcd: versionOf(/Version: (\S+)/, 'etcd', '--version'),
-  ...versionsOf(['etcd3']),
-  redis: versionOf(/v=(\S+)/, 'redis-server', '--version'),
-  ...versionsOf(['ioredis']),
-});
 
 /** Runs the measurement once under Node's profiler, with a profile for each node and for the load generator. */
 const profile = async (measurement, plan) => {
@@ -294,7 +279,6 @@ export const cluster = {
   defaults: { repetitions: 1, durationS: 60, warmupS: 10 },
   findStores,
   profile,
-  versions,
   stop: () => {
     stopServers();
     stopChildren();

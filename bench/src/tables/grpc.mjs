@@ -1,5 +1,4 @@
 // The `grpc` table: plain unary gRPC to any node, without a NoriKV SDK. bench/README.md describes the rows.
-import { execFileSync } from 'node:child_process';
 import { passingOn } from '../cluster/passing-on.mjs';
 import { load } from '../cluster/workloads.mjs';
 import { fineMilliseconds, microseconds, perSecond } from '../figures.mjs';
@@ -78,25 +77,10 @@ const measurements = [
   fromGo('get'),
 ];
 
-/** Does not probe for Go, since building the generator takes a minute. The rows that need it build it on demand. */
-const findStores = async () => {
-  try {
-    execFileSync('etcd', ['--version'], { stdio: 'ignore' });
-    return { available: STORES, missing: {} };
-  } catch {
-    return { available: ['nori'], missing: { etcd: 'not installed; apt-get install etcd-server' } };
-  }
-};
-
 /** Reuses the `cluster` table's setup with different measurements. */
 export const grpc = {
   ...cluster,
   measurements: measurements.map((measurement) => ({ ...measurement, goesOn: true })),
   stores: STORES,
   defaults: { repetitions: 1, durationS: 20, warmupS: 5 },
-  findStores,
-  versions: () => {
-    const { 'norikv-server': server, etcd } = cluster.versions();
-    return { 'norikv-server': server, etcd };
-  },
 };

@@ -8,16 +8,19 @@ import (
 	"fmt"
 	"math/rand"
 	"os"
+	"runtime/debug"
 	"sort"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
 	"google.golang.org/grpc"
 )
 
 type job struct {
+	ycsbJob
 	Driver     string   `json:"driver"`
 	Task       string   `json:"task"`
 	Operation  string   `json:"operation"`
@@ -38,6 +41,7 @@ const (
 	gapOperationTimeout = time.Second
 	pauseAfterError     = 10 * time.Millisecond
 	valuePool           = 64
+	gcPercent           = 800
 	attemptsMax         = 100
 	tick                = time.Millisecond
 	// Operations are timed from their tick if it is at most this late, otherwise from their scheduled start.
@@ -109,12 +113,12 @@ func perform(to connection, operation string, index int, random *rand.Rand, time
 	return err == nil && len(answer.Kvs) == 1, err
 }
 
-func emitResult(result map[string]interface{}) {
+func emitResult(result map[string]any) {
 	announced.Wait()
-	emit(map[string]interface{}{"event": "result", "result": result})
+	emit(map[string]any{"event": "result", "result": result})
 }
 
-func emit(event map[string]interface{}) {
+func emit(event map[string]any) {
 	line, _ := json.Marshal(event)
 	fmt.Println(string(line))
 }
@@ -132,9 +136,9 @@ func announce(w window) {
 	go func() {
 		defer announced.Done()
 		time.Sleep(time.Until(w.from))
-		emit(map[string]interface{}{"event": "measuring"})
+		emit(map[string]any{"event": "measuring"})
 		time.Sleep(time.Until(w.to))
-		emit(map[string]interface{}{"event": "measured"})
+		emit(map[string]any{"event": "measured"})
 	}()
 }
 
@@ -150,7 +154,8 @@ func connect(j job, all bool) []connection {
 			clients[i].nori = dialNori(endpoints[0])
 			continue
 		}
-		client, err := clientv3.New(clientv3.Config{Endpoints: endpoints, DialTimeout: 10 * time.Second})
+		config := clientv3.Config{Endpoints: endpoints, DialTimeout: 10 * time.Second, Logger: zap.NewNop()}
+		client, err := clientv3.New(config)
 		if err != nil {
 			fail(err)
 		}
@@ -193,7 +198,7 @@ func writeAll(j job) {
 		}(c)
 	}
 	group.Wait()
-	emitResult(map[string]interface{}{"keys": j.Keys})
+	emitResult(map[string]any{"keys": j.Keys})
 }
 
 // Closed loop: each caller waits for a response before it sends its next request.
@@ -318,7 +323,7 @@ func gaps(j job) {
 		}
 		return total
 	}
-	emitResult(map[string]interface{}{
+	emitResult(map[string]any{
 		"longestGapS": longest[len(longest)-1].Seconds(),
 		"medianGapS":  longest[len(longest)/2].Seconds(),
 		"perSecond":   float64(sum(writes)) / w.to.Sub(w.from).Seconds(),
@@ -326,7 +331,7 @@ func gaps(j job) {
 	})
 }
 
-func summarize(j job, records []*record) {
+func summarize(records []*record, duration time.Duration) map[string]any {
 	var latencies []time.Duration
 	answered, misses := 0, 0
 	errors := map[string]int{}
@@ -345,14 +350,16 @@ func summarize(j job, records []*record) {
 		}
 		return float64(latencies[int(share*float64(len(latencies)-1))]) / float64(time.Millisecond)
 	}
-	emitResult(map[string]interface{}{
-		"count": answered, "perSecond": float64(answered) * 1000 / float64(j.DurationMs),
+	return map[string]any{
+		"count": answered, "perSecond": float64(answered) / duration.Seconds(),
 		"misses": misses, "errors": errors,
 		"p50Ms": at(0.5), "p95Ms": at(0.95), "p99Ms": at(0.99), "maxMs": at(1),
-	})
+	}
 }
 
 func main() {
+	// The heap is tiny, so the default would collect garbage many times a second.
+	debug.SetGCPercent(gcPercent)
 	var j job
 	if err := json.Unmarshal([]byte(os.Args[1]), &j); err != nil {
 		fail(err)
@@ -363,15 +370,20 @@ func main() {
 		random.Read(value)
 		values[i] = string(value)
 	}
+	duration := time.Duration(j.DurationMs) * time.Millisecond
 	switch j.Task {
 	case "write-all":
 		writeAll(j)
 	case "closed":
-		summarize(j, closed(j))
+		emitResult(summarize(closed(j), duration))
 	case "open":
-		summarize(j, open(j))
+		emitResult(summarize(open(j), duration))
 	case "gaps":
 		gaps(j)
+	case "ycsb-load":
+		ycsbLoad(j)
+	case "ycsb-mix":
+		ycsbMix(j)
 	default:
 		fail(fmt.Errorf("unknown task %q", j.Task))
 	}

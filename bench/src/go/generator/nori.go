@@ -6,20 +6,22 @@ import (
 	"encoding/binary"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
 )
 
 // A pass-through codec for messages that are already encoded.
 type asTheyAre struct{}
 
-func (asTheyAre) Marshal(message interface{}) ([]byte, error) { return message.([]byte), nil }
-func (asTheyAre) Unmarshal(data []byte, into interface{}) error {
+func (asTheyAre) Marshal(message any) ([]byte, error) { return message.([]byte), nil }
+func (asTheyAre) Unmarshal(data []byte, into any) error {
 	*into.(*[]byte) = data
 	return nil
 }
 func (asTheyAre) Name() string { return "proto" }
 
 func dialNori(endpoint string) *grpc.ClientConn {
-	conn, err := grpc.Dial(endpoint, grpc.WithInsecure(), grpc.WithDefaultCallOptions(grpc.ForceCodec(asTheyAre{})))
+	conn, err := grpc.NewClient(endpoint, grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithDefaultCallOptions(grpc.ForceCodec(asTheyAre{})))
 	if err != nil {
 		fail(err)
 	}

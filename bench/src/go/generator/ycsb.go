@@ -1,0 +1,183 @@
+// The load and mix tasks of the ycsb table, for etcd. They follow ycsb/tasks.mjs.
+package main
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+const insertAttemptsMax = 10
+
+type ycsbJob struct {
+	From, Loaded, Records int
+	Distribution          string
+	ScanMin, ScanMax      int
+	Shares                struct{ Update, ReadModifyWrite, Insert, Scan float64 }
+}
+
+// One of the concurrent callers, with its own results.
+type caller struct {
+	*record
+	client   *clientv3.Client
+	window   window
+	attempts int
+}
+
+// Runs and records one operation. Failed operations count towards latency, and errors during the warm-up count too.
+func (c *caller) timed(operation func(context.Context) error) bool {
+	start := time.Now()
+	ctx, cancel := context.WithTimeout(context.Background(), operationTimeout)
+	err := operation(ctx)
+	cancel()
+	now := time.Now()
+	c.attempts++
+	if !start.Before(c.window.from) {
+		c.latencies = append(c.latencies, now.Sub(start))
+	}
+	if err != nil {
+		c.errors[err.Error()]++
+		time.Sleep(pauseAfterError)
+	} else if c.window.holds(now) {
+		c.answered++
+	}
+	return err == nil
+}
+
+func (c *caller) put(ctx context.Context, id uint32) error {
+	_, err := c.client.Put(ctx, keyOf(id), newValue(id))
+	return err
+}
+
+func (c *caller) get(ctx context.Context, id uint32) error {
+	response, err := c.client.Get(ctx, keyOf(id))
+	if err != nil {
+		return err
+	}
+	if len(response.Kvs) == 0 {
+		return errMissingKey
+	}
+	return verifyValue(id, response.Kvs[0].Value)
+}
+
+// etcd counts all keys in a range, whatever the limit, so the range ends after twice as many keys as are requested.
+func (c *caller) scan(ctx context.Context, ids []uint32, id uint32, limit int) error {
+	rank, _ := slices.BinarySearch(ids, id)
+	end := clientv3.GetPrefixRangeEnd(keyPrefix)
+	if rank+2*limit < len(ids) {
+		end = keyOf(ids[rank+2*limit])
+	}
+	response, err := c.client.Get(ctx, keyOf(id), clientv3.WithRange(end), clientv3.WithLimit(int64(limit)))
+	if err != nil {
+		return err
+	}
+	return verifyScan(ids, rank, limit, response.Kvs)
+}
+
+func (c *caller) insert(number int) {
+	for range insertAttemptsMax {
+		if c.timed(func(ctx context.Context) error { return c.put(ctx, scramble(number)) }) {
+			return
+		}
+	}
+}
+
+// Runs all callers to their end, and returns their results.
+func runCallers(j job, clients []connection, w window, run func(*caller)) (records []*record, attempts int) {
+	callers := make([]*caller, j.Callers)
+	var group sync.WaitGroup
+	for at := range callers {
+		callers[at] = &caller{record: newRecord(), client: clients[at%len(clients)].etcd, window: w}
+		group.Go(func() { run(callers[at]) })
+	}
+	group.Wait()
+	for _, c := range callers {
+		records = append(records, c.record)
+		attempts += c.attempts
+	}
+	return records, attempts
+}
+
+func emitYcsbResult(records []*record, duration time.Duration, attempts, stored int) {
+	result := summarize(records, duration)
+	result["seconds"], result["attempts"], result["records"] = duration.Seconds(), attempts, stored
+	emitResult(result)
+}
+
+func ycsbLoad(j job) {
+	clients := connect(j, false)
+	var next atomic.Int64
+	next.Store(int64(j.From))
+	start := time.Now()
+	emit(map[string]any{"event": "measuring"})
+	records, attempts := runCallers(j, clients, window{start, start.AddDate(1, 0, 0)}, func(c *caller) {
+		for number := int(next.Add(1)) - 1; number < j.Records; number = int(next.Add(1)) - 1 {
+			c.insert(number)
+		}
+	})
+	duration := time.Since(start)
+	emit(map[string]any{"event": "measured"})
+	emitYcsbResult(records, duration, attempts, j.Records)
+}
+
+// Assigns record numbers to inserts. Reads only choose records below the lowest insert in flight.
+type insertCounter struct {
+	next, acknowledged atomic.Int64
+	lock               sync.Mutex
+	finished           map[int64]bool
+}
+
+func (counter *insertCounter) insert(c *caller) {
+	number := counter.next.Add(1) - 1
+	c.insert(int(number))
+	counter.lock.Lock()
+	defer counter.lock.Unlock()
+	counter.finished[number] = true
+	for counter.finished[counter.acknowledged.Load()] {
+		delete(counter.finished, counter.acknowledged.Add(1)-1)
+	}
+}
+
+func ycsbMix(j job) {
+	shares := j.Shares
+	var ids []uint32
+	if shares.Scan > 0 {
+		ids = sortedIDs(j.Records)
+	}
+	inserts := insertCounter{finished: map[int64]bool{}}
+	inserts.next.Store(int64(j.Records))
+	inserts.acknowledged.Store(int64(j.Records))
+	draw := distribution(j.Distribution, j.Loaded, func() int { return int(inserts.acknowledged.Load()) })
+	clients := connect(j, false)
+	w := planned(j)
+	announce(w)
+	records, attempts := runCallers(j, clients, w, func(c *caller) {
+		for time.Now().Before(w.to) {
+			choice := rand.Float64()
+			if choice < shares.Insert {
+				inserts.insert(c)
+				continue
+			}
+			id := scramble(draw())
+			c.timed(func(ctx context.Context) error {
+				switch {
+				case choice < shares.Insert+shares.Update:
+					return c.put(ctx, id)
+				case choice < shares.Insert+shares.Update+shares.Scan:
+					return c.scan(ctx, ids, id, j.ScanMin+rand.IntN(j.ScanMax-j.ScanMin+1))
+				}
+				err := c.get(ctx, id)
+				if err == nil && choice < shares.Insert+shares.Update+shares.Scan+shares.ReadModifyWrite {
+					return c.put(ctx, id)
+				}
+				return err
+			})
+		}
+	})
+	emitYcsbResult(records, w.to.Sub(w.from), attempts, int(inserts.next.Load()))
+}

@@ -61,6 +61,13 @@ export interface RunnerOptions extends RunnerContext {
 
 /** The maximum number of operations in flight. */
 const IN_FLIGHT_MAX = 16_384;
+/**
+ * The expected size of the values of all gets in flight. A get that waits, for example for the disk, writes its result
+ * however congested the output is by then.
+ */
+const AWAITED_BYTES_MAX = 64 * 1024 * 1024;
+/** The weight of the latest result in the moving average of value sizes. */
+const VALUE_SIZE_WEIGHT = 1 / 8;
 /** Results are flushed as soon as they reach this size. */
 const FLUSH_BYTES = 128 * 1024;
 /** Space reserved in a response for the IDs, versions and errors of its rows. */
@@ -154,6 +161,9 @@ export class OperationRunner implements ResultSink {
   #doneCount = 0;
 
   #inFlight = 0;
+  #getsInFlight = 0;
+  /** The moving average of the sizes of the gets' values. */
+  #meanValueBytes = 0;
   #corked = false;
   #running = false;
   #turnScheduled = false;
@@ -178,7 +188,11 @@ export class OperationRunner implements ResultSink {
 
   /** True while the runner cannot start operations. Submit no more frames until `settled` is called. */
   get full(): boolean {
-    return this.#frames.length > FRAMES_WAITING_MAX || this.#output.congested || this.#inFlight >= IN_FLIGHT_MAX;
+    return this.#frames.length > FRAMES_WAITING_MAX || this.#output.congested || this.#hasTooManyInFlight;
+  }
+
+  get #hasTooManyInFlight(): boolean {
+    return this.#inFlight >= IN_FLIGHT_MAX || this.#getsInFlight * this.#meanValueBytes >= AWAITED_BYTES_MAX;
   }
 
   /** Holds results back until {@link uncork}, so that the frames of one chunk get one response. */
@@ -238,7 +252,7 @@ export class OperationRunner implements ResultSink {
       return;
     }
     this.#results.addValue(this.#ids[tag]!, value, term, index);
-    this.#complete(tag, STATUS_OK);
+    this.#complete(tag, STATUS_OK, value.length);
   }
 
   absent(tag: number): void {
@@ -263,7 +277,12 @@ export class OperationRunner implements ResultSink {
     return this.#closed || this.#statuses[tag] !== IN_FLIGHT;
   }
 
-  #complete(tag: number, status: number): void {
+  #complete(tag: number, status: number, valueBytes = 0): void {
+    if (this.#kinds[tag] === OPERATION_KIND.get) {
+      this.#getsInFlight--;
+      // Whole numbers, because an average that decays towards 0 would become a denormal number, which is slow.
+      this.#meanValueBytes += Math.floor((valueBytes - this.#meanValueBytes) * VALUE_SIZE_WEIGHT);
+    }
     this.#statuses[tag] = status;
     this.#cancellables[tag] = undefined;
     this.#done[this.#doneCount++] = tag;
@@ -330,7 +349,7 @@ export class OperationRunner implements ResultSink {
     this.#running = true;
     const reader = this.#reader;
     let gets = 0;
-    while (this.#frames.length > 0 && this.#inFlight < IN_FLIGHT_MAX && !this.#output.congested) {
+    while (this.#frames.length > 0 && !this.#hasTooManyInFlight && !this.#output.congested) {
       if (gets === GETS_PER_SLICE) {
         this.#scheduleTurn();
         break;
@@ -355,6 +374,7 @@ export class OperationRunner implements ResultSink {
   #startGet(arrivedMs: number): void {
     const reader = this.#reader;
     const tag = this.#open(arrivedMs);
+    this.#getsInFlight++;
     if (this.#cancelledIds.size > 0 && this.#wasCancelled(tag)) return;
     const consistency = CONSISTENCIES[reader.consistency]!;
     const trace = this.#tracing && this.#beginTrace(tag, arrivedMs);

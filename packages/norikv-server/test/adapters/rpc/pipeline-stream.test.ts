@@ -299,6 +299,26 @@ describe('a pipeline stream', () => {
     await client.answered(1 + 4 * rows);
   });
 
+  test('limits the gets that wait for large values, and starts more as they complete', async () => {
+    const value = new Uint8Array(1024 * 1024);
+    const waiting: (() => void)[] = [];
+    server.node.get = (_key, _consistency, _deadlineMs, sink, tag) => sink.value(tag, value, 1, 1);
+    const client = connect();
+    const sendGets = (firstId: number, rows: number) =>
+      client.send({ firstId, kinds: new Uint8Array(rows).fill(GET), keys: new Array(rows).fill(utf8('big')) });
+    sendGets(0, 8);
+    await client.answered(8);
+    server.node.get = (_key, _consistency, _deadlineMs, sink, tag) => void waiting.push(() => sink.absent(tag));
+    sendGets(8, 1000);
+    await eventually(() => waiting.length > 64);
+    for (let turns = 0; turns < 20; turns++) await new Promise((resolve) => setImmediate(resolve));
+    expect(waiting.length).toBeLessThan(128);
+    await eventually(() => {
+      for (const complete of waiting.splice(0)) complete();
+      return client.rows.size === 1008;
+    });
+  });
+
   test('bounds the operations in flight without losing any', async () => {
     server.node.holding = true;
     const client = connect();

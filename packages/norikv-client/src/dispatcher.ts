@@ -209,6 +209,11 @@ export class Dispatcher implements ChannelHost {
     return operation.promise;
   }
 
+  /** Cancels a submitted operation as its signal would, unless it has settled. */
+  cancel(operation: Operation, reason: unknown): void {
+    if (operation.state !== STATE.done) this.#abort(operation, reason);
+  }
+
   stats(): ClientStats {
     let failed = 0;
     for (const count of this.#failures.values()) failed += count;

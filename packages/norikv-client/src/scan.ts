@@ -1,7 +1,7 @@
 import { create, toBinary } from '@bufbuild/protobuf';
-import { hashTagOf, OPERATION_KIND, type ScanRequest, ScanRequestSchema, type ScanResponse } from 'norikv-protocol';
+import { hashTagOf, OPERATION_KIND, type ScanRequest, ScanRequestSchema } from 'norikv-protocol';
 import { checkOptions, checkTimeout } from './common/checks.js';
-import { runScan, type ScanSource, scanRange } from './common/scan-pages.js';
+import { runScan, type ScanPage, type ScanSource, scanRange } from './common/scan-pages.js';
 import type { ScanEntry, ScanOptions } from './common/types.js';
 import type { Dispatcher } from './dispatcher.js';
 import { ANY_SHARD, Operation } from './operation.js';
@@ -15,7 +15,9 @@ class Scanner implements ScanSource {
   readonly #request: ScanRequest;
   readonly #timeoutMs: number;
   readonly #shard: number;
-  readonly #stopped = new AbortController();
+  /** The page that was admitted last. An AbortController per scan would cost as much as decoding a page. */
+  #operation: Operation | undefined;
+  #stopped: { readonly reason: unknown } | undefined;
 
   /** @param shard the shard of all keys in the range, or {@link ANY_SHARD} */
   constructor(dispatcher: Dispatcher, request: ScanRequest, timeoutMs: number, shard: number) {
@@ -26,7 +28,8 @@ class Scanner implements ScanSource {
   }
 
   stop(reason: unknown): void {
-    this.#stopped.abort(reason);
+    this.#stopped ??= { reason };
+    if (this.#operation !== undefined) this.#dispatcher.cancel(this.#operation, reason);
   }
 
   stopWith(signal: AbortSignal): () => void {
@@ -34,12 +37,16 @@ class Scanner implements ScanSource {
     return this.#dispatcher.onAbort(signal, () => this.stop(signal.reason));
   }
 
-  page(token: Uint8Array, limit: number): Promise<ScanResponse> {
+  page(token: Uint8Array, limit: number): Promise<ScanPage> {
     const value = toBinary(ScanRequestSchema, { ...this.#request, token, limit });
     const row = { kind: OPERATION_KIND.scan, key: NO_BYTES, value, ttlMs: 0, ifAbsent: false, ifVersion: undefined };
     const operation = new Operation(row, false, 0);
     operation.shard = this.#shard;
-    return this.#dispatcher.submit(operation, this.#timeoutMs, this.#stopped.signal) as Promise<ScanResponse>;
+    const signal = this.#stopped === undefined ? undefined : AbortSignal.abort(this.#stopped.reason);
+    const page = this.#dispatcher.submit(operation, this.#timeoutMs, signal) as Promise<ScanPage>;
+    // An operation that was refused has no deadline, and must not be cancelled.
+    this.#operation = operation.deadlineMs > 0 ? operation : undefined;
+    return page;
   }
 }
 

@@ -87,6 +87,20 @@ export abstract class FieldReader {
     return view;
   }
 
+  /** Limits reading to the nested message that follows. @returns the argument for {@link FieldReader.leave} */
+  protected enter(wire: number): number {
+    this.#expect(wire, WIRE.bytes);
+    const length = this.#length();
+    const outerEnd = this.#end;
+    this.#end = this.#at + length;
+    return outerEnd;
+  }
+
+  /** Continues after a nested message that has been read to its end. */
+  protected leave(outerEnd: number): void {
+    this.#end = outerEnd;
+  }
+
   /** Appends one number or a packed column. */
   protected addUint32s(numbers: number[], wire: number): void {
     if (wire === WIRE.varint) {

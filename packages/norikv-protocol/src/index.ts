@@ -23,3 +23,9 @@ export { LIMITS, PORTS, SHARD_COUNT_DEFAULT } from './limits.js';
 export { OPERATION_KIND, type OperationColumns, OperationReader, validateOperationFrame } from './operation-frame.js';
 export { RESULT_STATUS, ResultFrameBuilder, ResultReader, validateResultFrame } from './result-frame.js';
 export { ResultFrameDecoder } from './result-frame-decoder.js';
+export {
+  encodeScanResponse,
+  ScanResponseDecoder,
+  type ScanResponseEntry,
+  type ScanResponsePage,
+} from './scan-response.js';

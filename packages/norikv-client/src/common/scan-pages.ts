@@ -26,11 +26,8 @@ export interface ScanRange {
 
 /** One decoded page. */
 export interface ScanPage {
-  readonly entries: readonly {
-    readonly key: Uint8Array;
-    readonly value: Uint8Array;
-    readonly version?: { readonly term: bigint | number; readonly index: bigint | number } | undefined;
-  }[];
+  /** Each key and value has its own buffer: a view would retain the page for as long as the caller keeps one entry. */
+  readonly entries: readonly ScanEntry[];
   /** Empty on the last page. */
   readonly nextToken: Uint8Array;
 }
@@ -98,14 +95,9 @@ async function* run(
         // Avoid an unhandled rejection if the caller stops before it needs this page.
         next.catch(() => {});
       }
-      for (const { key, value, version } of page.entries) {
+      for (const entry of page.entries) {
         if (signal?.aborted) throw new NoriError('CANCELLED', 'The scan was cancelled', {}, { cause: signal.reason });
-        yield {
-          // Copy, because a view would retain the whole page for as long as the caller keeps one entry.
-          key: new Uint8Array(key),
-          value: new Uint8Array(value),
-          version: { term: Number(version?.term ?? 0), index: Number(version?.index ?? 0) },
-        };
+        yield entry;
       }
     }
   } catch (error) {

@@ -1,4 +1,3 @@
-import { fromBinary } from '@bufbuild/protobuf';
 import {
   type ErrorDetail,
   errorCodeName,
@@ -7,11 +6,9 @@ import {
   RESULT_STATUS,
   ResultFrameDecoder,
   ResultReader,
-  type ScanResponse,
-  ScanResponseSchema,
+  ScanResponseDecoder,
   validateResultFrame,
 } from 'norikv-protocol';
-import { errorText } from '../common/errors.js';
 import type { BatchResult, Version } from '../common/types.js';
 import { type AttemptFailure, type Operation, STATE } from '../operation.js';
 import type { InFlight } from './in-flight.js';
@@ -37,6 +34,7 @@ export class FrameReader {
   readonly #inFlight: InFlight;
   readonly #listener: ResultListener;
   readonly #decoder = new ResultFrameDecoder();
+  readonly #scanDecoder = new ScanResponseDecoder();
   readonly #rows = new ResultReader();
 
   constructor(inFlight: InFlight, listener: ResultListener) {
@@ -91,14 +89,7 @@ export class FrameReader {
   #readScan(operation: Operation, nowMs: number): void {
     const value = this.#takeValue();
     if (operation.state !== STATE.sent) return;
-    let page: ScanResponse;
-    try {
-      // Copy first: decoded entries are views of their input, and the frame buffer is reused.
-      page = fromBinary(ScanResponseSchema, new Uint8Array(value));
-    } catch (error) {
-      throw new ProtocolError('PROTOCOL_MALFORMED', `Cannot decode a scan page: ${errorText(error)}`);
-    }
-    this.#listener.succeeded(operation, page, nowMs);
+    this.#listener.succeeded(operation, this.#scanDecoder.decode(value), nowMs);
   }
 
   #takeValue(): Uint8Array {

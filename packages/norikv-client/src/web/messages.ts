@@ -1,6 +1,6 @@
 // Hand-written codecs for the messages of norikv/v1/kv.proto and norikv/v1/types.proto. With protobuf-es the bundle
 // would be several times larger. A property test compares the two.
-import { FieldReader } from 'norikv-protocol';
+import { FieldReader, ScanResponseDecoder } from 'norikv-protocol';
 import type { ScanPage, ScanRange } from '../common/scan-pages.js';
 import type { DeleteResult, GetResult, Version } from '../common/types.js';
 import type { OperationRow } from '../operation.js';
@@ -95,6 +95,8 @@ export interface ErrorFields {
 
 /** Decodes responses and skips unknown fields. */
 class ResponseReader extends FieldReader {
+  readonly #scanDecoder = new ScanResponseDecoder();
+
   constructor() {
     super('response', []);
   }
@@ -153,24 +155,7 @@ class ResponseReader extends FieldReader {
   }
 
   scan(message: Uint8Array): ScanPage {
-    const entries: Uint8Array[] = [];
-    let nextToken = NO_BYTES as Uint8Array;
-    this.#each(message, (field, wire) => {
-      if (field === 1) entries.push(this.bytes(wire));
-      else if (field === 2) nextToken = this.bytes(wire);
-      return field <= 2;
-    });
-    return { entries: entries.map((entry) => this.#entry(entry)), nextToken };
-  }
-
-  #entry(message: Uint8Array): ScanPage['entries'][number] {
-    let [key, value] = [NO_BYTES as Uint8Array, NO_BYTES as Uint8Array];
-    const of = this.#found(message, 3, (field, wire) => {
-      if (field === 1) key = this.bytes(wire);
-      else if (field === 2) value = this.bytes(wire);
-      return field <= 2;
-    });
-    return { key, value, version: of };
+    return this.#scanDecoder.decode(message);
   }
 
   error(message: Uint8Array): ErrorFields {

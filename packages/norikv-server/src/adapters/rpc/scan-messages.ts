@@ -1,6 +1,12 @@
 // Converts scan requests and pages, for both the `Scan` call and the scan rows of an operation frame.
-import { create, fromBinary, toBinary } from '@bufbuild/protobuf';
-import { type ScanRequest, ScanRequestSchema, type ScanResponse, ScanResponseSchema } from 'norikv-protocol';
+import { create, fromBinary } from '@bufbuild/protobuf';
+import {
+  encodeScanResponse,
+  type ScanRequest,
+  ScanRequestSchema,
+  type ScanResponse,
+  ScanResponseSchema,
+} from 'norikv-protocol';
 import { NodeError } from '../../domain/node-error.js';
 import type { ScanPage, ScanQuery } from '../../ports/kv.js';
 import { fromVersion, toFreshness } from './request-fields.js';
@@ -35,4 +41,4 @@ export const fromScanPage = ({ entries, nextToken }: ScanPage): ScanResponse =>
     nextToken,
   });
 
-export const encodeScanPage = (page: ScanPage): Uint8Array => toBinary(ScanResponseSchema, fromScanPage(page));
+export const encodeScanPage = (page: ScanPage): Uint8Array => encodeScanResponse(page, Buffer.allocUnsafe);

@@ -1,0 +1,129 @@
+// A hand-written codec for `ScanResponse`. Reflection and 64-bit integers would cost more than reading the page.
+import { FieldReader } from './field-reader.js';
+
+/** One entry of a `ScanResponse`. */
+export interface ScanResponseEntry {
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
+  readonly version: { readonly term: number; readonly index: number };
+}
+
+/** A `ScanResponse` whose versions are numbers. */
+export interface ScanResponsePage {
+  readonly entries: readonly ScanResponseEntry[];
+  /** Empty on the last page. */
+  readonly nextToken: Uint8Array;
+}
+
+/** Protobuf tags: field number << 3 | wire type. */
+const TAG = { entry: 0x0a, nextToken: 0x12, key: 0x0a, value: 0x12, version: 0x1a, term: 0x08, index: 0x10 } as const;
+const NO_BYTES = new Uint8Array(0);
+
+const varintSize = (value: number): number => {
+  let size = 1;
+  for (let limit = 0x80; value >= limit; limit *= 0x80) size++;
+  return size;
+};
+
+// Fields with default values are omitted.
+const numberSize = (value: number): number => (value === 0 ? 0 : 1 + varintSize(value));
+const bytesSize = ({ length }: Uint8Array): number => numberSize(length) + length;
+const versionSize = ({ version }: ScanResponseEntry): number => numberSize(version.term) + numberSize(version.index);
+const entrySize = (entry: ScanResponseEntry): number =>
+  bytesSize(entry.key) + bytesSize(entry.value) + 2 + versionSize(entry);
+
+const writeField = (target: Uint8Array, offset: number, tag: number, value: number): number => {
+  let at = offset;
+  target[at++] = tag;
+  let rest = value;
+  for (; rest >= 0x80; rest = Math.floor(rest / 0x80)) target[at++] = (rest & 0x7f) | 0x80;
+  target[at++] = rest;
+  return at;
+};
+
+const writeBytes = (target: Uint8Array, offset: number, tag: number, bytes: Uint8Array): number => {
+  if (bytes.length === 0) return offset;
+  const at = writeField(target, offset, tag, bytes.length);
+  target.set(bytes, at);
+  return at + bytes.length;
+};
+
+/**
+ * Encodes a page to the same bytes as protobuf-es. Terms and indexes must be below 2^53.
+ * @param allocate returns a buffer of exactly that size, which need not be zeroed
+ */
+export const encodeScanResponse = (
+  { entries, nextToken }: ScanResponsePage,
+  allocate: (size: number) => Uint8Array = (size) => new Uint8Array(size),
+): Uint8Array => {
+  let size = bytesSize(nextToken);
+  for (const entry of entries) {
+    const length = entrySize(entry);
+    size += 1 + varintSize(length) + length;
+  }
+  const target = allocate(size);
+  let at = 0;
+  for (const entry of entries) {
+    const { term, index } = entry.version;
+    at = writeField(target, at, TAG.entry, entrySize(entry));
+    at = writeBytes(target, at, TAG.key, entry.key);
+    at = writeBytes(target, at, TAG.value, entry.value);
+    at = writeField(target, at, TAG.version, versionSize(entry));
+    if (term !== 0) at = writeField(target, at, TAG.term, term);
+    if (index !== 0) at = writeField(target, at, TAG.index, index);
+  }
+  writeBytes(target, at, TAG.nextToken, nextToken);
+  return target;
+};
+
+/** Decodes `ScanResponse` messages. */
+export class ScanResponseDecoder extends FieldReader {
+  constructor() {
+    super('scan page', []);
+  }
+
+  /**
+   * @returns a page that does not refer to `message`: each key and value has its own buffer
+   * @throws ProtocolError `PROTOCOL_MALFORMED`
+   */
+  decode(message: Uint8Array): ScanResponsePage {
+    const entries: ScanResponseEntry[] = [];
+    let nextToken: Uint8Array = NO_BYTES;
+    this.begin(message);
+    while (this.hasMore) {
+      const tag = this.tag();
+      if (tag >>> 3 === 1) entries.push(this.#entry(tag & 7));
+      else if (tag >>> 3 === 2) nextToken = new Uint8Array(this.bytes(tag & 7));
+      else this.skip(tag & 7);
+    }
+    this.begin(NO_BYTES);
+    return { entries, nextToken };
+  }
+
+  #entry(wire: number): ScanResponseEntry {
+    const outerEnd = this.enter(wire);
+    let key: Uint8Array = NO_BYTES;
+    let value: Uint8Array = NO_BYTES;
+    const version = { term: 0, index: 0 };
+    while (this.hasMore) {
+      const tag = this.tag();
+      if (tag >>> 3 === 1) key = this.bytes(tag & 7);
+      else if (tag >>> 3 === 2) value = this.bytes(tag & 7);
+      else if (tag >>> 3 === 3) this.#readVersion(tag & 7, version);
+      else this.skip(tag & 7);
+    }
+    this.leave(outerEnd);
+    return { key: new Uint8Array(key), value: new Uint8Array(value), version };
+  }
+
+  #readVersion(wire: number, version: { term: number; index: number }): void {
+    const outerEnd = this.enter(wire);
+    while (this.hasMore) {
+      const tag = this.tag();
+      if (tag >>> 3 === 1) version.term = this.integer(tag & 7);
+      else if (tag >>> 3 === 2) version.index = this.integer(tag & 7);
+      else this.skip(tag & 7);
+    }
+    this.leave(outerEnd);
+  }
+}

@@ -14,6 +14,8 @@ export interface GroupPeers {
   initialHostsOf(group: GroupId): readonly string[];
   /** Requests a node's part of a scan page. @throws NodeError */
   scanPart(nodeId: string, request: Uint8Array, timeoutMs: number): Promise<Uint8Array>;
+  /** Requests the read indexes of the groups that a node leads. @throws NodeError */
+  readIndexes(nodeId: string, request: Uint8Array, timeoutMs: number): Promise<Uint8Array>;
   /** Forwards a request (domain/peer-calls/forwarded-operation.ts). @throws NodeError */
   forward(nodeId: string, request: Uint8Array, timeoutMs: number): Promise<Uint8Array>;
 }

@@ -16,6 +16,8 @@ export const PEER_METHOD = {
   readClock: 6,
   /** Body: a node id as UTF-8. Response: empty. See core/placement/slow-nodes.ts. */
   reportSlowNode: 7,
+  /** Body and response: domain/peer-calls/read-indexes.ts. */
+  readIndexes: 8,
 } as const;
 
 export type PeerMethod = (typeof PEER_METHOD)[keyof typeof PEER_METHOD];

@@ -13,9 +13,14 @@ export interface StorageCursor {
    */
   seek(group: GroupId, key: Uint8Array | undefined, before?: Uint8Array): void;
   next(): void;
-  /** The last move was suspended among deleted keys before it reached a live one. `resume` continues it. */
+  /** The last move was suspended among deleted keys, or for a disk read. `resume` continues it. */
   readonly isSuspended: boolean;
+  /** The disk read to await before `resume`, if the move was suspended for one. Never rejects. */
+  readonly pendingRead: Promise<void> | undefined;
+  /** @throws NodeError `UNAVAILABLE` if the cursor or the storage has been closed since the move was suspended */
   resume(): void;
+  /** Whether the disk is so slow that cache misses suspend moves. Several cursors can then wait at once. */
+  readonly readsAreAsync: boolean;
   /** While a move is suspended: the last key that it has passed entirely, if any. It skipped no live key. */
   passedKey(): Uint8Array | undefined;
   /** False while a move is suspended, and at the end of the group or of the range given to `seek`. */

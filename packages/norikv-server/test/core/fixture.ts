@@ -122,6 +122,7 @@ const ALONE: GroupPeers = {
   hostsOf: () => ['n1'],
   initialHostsOf: () => ['n1'],
   scanPart: () => Promise.reject(new Error('there are no other nodes')),
+  readIndexes: () => Promise.reject(new Error('there are no other nodes')),
   forward: () => Promise.reject(new Error('there are no other nodes')),
 };
 

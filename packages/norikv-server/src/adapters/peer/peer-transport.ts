@@ -320,7 +320,12 @@ const watchCaller = (peer: Peer, requestLane: Lane): ((responseLane: Lane) => bo
 
 const connectionEnded = ({ id }: Peer): string => `The connection to node ${id} ended.`;
 
-const READ_METHODS: readonly number[] = [PEER_METHOD.fetchMeta, PEER_METHOD.scanPart, PEER_METHOD.report];
+const READ_METHODS: readonly number[] = [
+  PEER_METHOD.fetchMeta,
+  PEER_METHOD.scanPart,
+  PEER_METHOD.report,
+  PEER_METHOD.readIndexes,
+];
 
 const isRead = ({ method, body }: CallFrame): boolean =>
   method === PEER_METHOD.forward ? isForwardedRead(body) : READ_METHODS.includes(method);

@@ -1,5 +1,6 @@
 import type { Cursor, Lsm } from 'nori-lsm';
 import type { GroupId } from '../../domain/cluster/groups.js';
+import { NodeError } from '../../domain/node-error.js';
 import type { StorageCursor } from '../../ports/storage-cursor.js';
 import type { StoredValue } from '../../ports/stored-value.js';
 import { decodeStored, GROUP_BYTES, readFailure } from './stored-entry.js';
@@ -9,8 +10,8 @@ const CURSOR_STEPS_MAX = 64;
 
 /** Opens a {@link StorageCursor} on the tree as it is now. */
 export const openGroupCursor = (lsm: Lsm, reverse: boolean): StorageCursor => {
-  const options = { reverse, showExpired: true, unpositioned: true, stepsMax: CURSOR_STEPS_MAX };
-  return new GroupCursor(lsm.cursor(options), reverse);
+  const options = { reverse, showExpired: true, unpositioned: true, stepsMax: CURSOR_STEPS_MAX, asyncReads: true };
+  return new GroupCursor(lsm.cursor(options), reverse, lsm.readsAreAsync);
 };
 
 /** Prefixes one user key with different group IDs, in a reused buffer. */
@@ -32,6 +33,7 @@ class StoredKeyBuffer {
 }
 
 class GroupCursor implements StorageCursor {
+  readonly readsAreAsync: boolean;
   readonly #cursor: Cursor;
   readonly #reverse: boolean;
   readonly #from = new StoredKeyBuffer();
@@ -39,7 +41,8 @@ class GroupCursor implements StorageCursor {
   /** Caches the current key, because each access to the cursor's key copies it. */
   #key: Uint8Array | undefined;
 
-  constructor(cursor: Cursor, reverse: boolean) {
+  constructor(cursor: Cursor, reverse: boolean, readsAreAsync: boolean) {
+    this.readsAreAsync = readsAreAsync;
     this.#cursor = cursor;
     this.#reverse = reverse;
   }
@@ -69,7 +72,13 @@ class GroupCursor implements StorageCursor {
     return this.#cursor.isUnderWay;
   }
 
+  get pendingRead(): Promise<void> | undefined {
+    return this.#cursor.pendingRead;
+  }
+
   resume(): void {
+    // A closed cursor would look like the end of the group.
+    if (!this.#cursor.isUnderWay) throw new NodeError('UNAVAILABLE', 'The storage was closed during the scan.');
     try {
       this.#cursor.resume();
     } catch (error) {
@@ -86,7 +95,8 @@ class GroupCursor implements StorageCursor {
   }
 
   key(): Uint8Array {
-    this.#key ??= this.#cursor.key.subarray(GROUP_BYTES);
+    // A view would move the short key out of V8's heap, which costs ten times as much as a copy.
+    this.#key ??= this.#cursor.key.slice(GROUP_BYTES);
     return this.#key;
   }
 

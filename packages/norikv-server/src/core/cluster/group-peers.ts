@@ -48,6 +48,10 @@ export class ClusterGroupPeers implements GroupPeers {
     return this.#call(nodeId, PEER_METHOD.scanPart, request, timeoutMs);
   }
 
+  readIndexes(nodeId: string, request: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
+    return this.#call(nodeId, PEER_METHOD.readIndexes, request, timeoutMs);
+  }
+
   forward(nodeId: string, request: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
     return this.#call(nodeId, PEER_METHOD.forward, request, timeoutMs);
   }

@@ -11,6 +11,7 @@ import type { RunItem, ScanRun } from './scan-merge.js';
 import { NearestKeys } from './scan-nearest.js';
 import { compareKeys, isBeyond } from './scan-range.js';
 import type { ScanSlicer } from './scan-slicer.js';
+import { waitAtMost } from './wait-at-most.js';
 
 /** Values up to this size are buffered until the merge reaches their key. A run ends at a larger one. */
 const KEPT_VALUE_BYTES_MAX = 2048;
@@ -21,6 +22,10 @@ const FIRST_SKIPS_MAX = 64;
 const SKIPS_MAX = 1024;
 /** About how many entries a cursor has passed when it suspends a move. */
 const SKIPS_PER_MOVE = 64;
+/** Consecutive slow disk reads without a live key, after which a run ends with a placeholder. */
+const FRUITLESS_READS_MAX = 8;
+/** The groups that one page reads concurrently from a slow disk. */
+const CURSORS_MAX = 32;
 
 /**
  * Returns the groups that this node leads, once their applied state contains every write acknowledged before the call.
@@ -52,13 +57,7 @@ export const readableGroups = async (
     }
   }
   if (waits.length === 0) return { readable, failure };
-  await new Promise<void>((resolve) => {
-    const timer = clock.setTimer(Math.max(0, barrierTimeoutMs), resolve, { unref: true });
-    void Promise.all(waits).then(() => {
-      timer.cancel();
-      resolve();
-    });
-  });
+  await waitAtMost(barrierTimeoutMs, clock, Promise.all(waits));
   // A replica that was removed during the wait has no data to read.
   return { readable: readable.filter((group) => store.leads(group)), failure };
 };
@@ -80,7 +79,7 @@ interface OpenedGroup {
 }
 
 /**
- * Reads the local groups of one page from one cursor, and therefore from one moment's state.
+ * Reads the local groups of one page from one moment's state.
  *
  * Each group is read in short runs, each of which starts with a seek. A page thus costs one seek per group, and holds
  * one run per group in memory.
@@ -90,11 +89,13 @@ interface OpenedGroup {
  *  - Small values are buffered if most of them will be needed. Others are read when the merge reaches them.
  *  - A run that meets many deleted or expired keys ends with a placeholder for the last one. The merge then advances
  *    all groups evenly through such keys, and can end the page among them.
+ *  - One cursor serves all groups. On a slow disk several do, so that their cache misses overlap. They are opened
+ *    together, and each group stays with one of them.
  */
 export class LocalScanReader {
   readonly reading: GroupReading;
-  /** Undefined: none of the groups has data. */
-  readonly #cursor: StorageCursor | undefined;
+  /** Empty if none of the groups has data. */
+  readonly #cursors: StorageCursor[] = [];
   readonly #sources: OpenedGroup[] = [];
   /** Undefined: there are too few groups to fill a page with the first key of each. */
   readonly #nearest: NearestKeys | undefined;
@@ -117,23 +118,32 @@ export class LocalScanReader {
     // One more than the limit, to learn whether another page follows.
     const wanted = reading.limit + 1;
     if (wanted < this.#sources.length) this.#nearest = new NearestKeys(wanted, reading.range.reverse);
-    if (this.#sources.length > 0) this.#cursor = store.storage.cursor(reading.range.reverse);
+    while (this.#cursors.length < Math.min(this.#sources.length, CURSORS_MAX)) {
+      const cursor = store.storage.cursor(reading.range.reverse);
+      this.#cursors.push(cursor);
+      if (!cursor.readsAreAsync) break;
+    }
   }
 
   /** The first run of each group that has any key in the range, up to {@link LocalScanReader.completeTo}. */
   async runs(): Promise<ScanRun[]> {
     const { slicer } = this.reading;
     const runs: ScanRun[] = [];
-    for (const source of this.#sources) {
-      const opened = GroupRun.open(this, source, this.#cursor!);
-      const run = opened instanceof Promise ? await opened : opened;
-      if (run !== undefined) {
+    let next = 0;
+    const readWith = async (cursor: StorageCursor): Promise<void> => {
+      for (;;) {
+        // Another cursor may have used up the new slice already.
+        for (let pause = slicer.pause(); pause !== undefined; pause = slicer.pause()) await pause;
+        const source = this.#sources[next++];
+        if (source === undefined) return;
+        const opened = GroupRun.open(this, source, cursor);
+        const run = opened instanceof Promise ? await opened : opened;
+        if (run === undefined) continue;
         runs.push(run);
         this.#nearest?.add(run.items);
       }
-      const pause = slicer.pause();
-      if (pause !== undefined) await pause;
-    }
+    };
+    await Promise.all(this.#cursors.map(readWith));
     return runs;
   }
 
@@ -142,10 +152,12 @@ export class LocalScanReader {
     return this.#nearest?.last;
   }
 
-  /** Resumes a suspended cursor until it has passed the deleted keys. */
+  /** Resumes a suspended cursor until its move is complete. */
   async finishMove(cursor: StorageCursor): Promise<void> {
     const { slicer } = this.reading;
     while (cursor.isSuspended) {
+      const { pendingRead } = cursor;
+      if (pendingRead !== undefined) await pendingRead;
       cursor.resume();
       const pause = slicer.pause();
       if (pause !== undefined) await pause;
@@ -164,9 +176,12 @@ export class LocalScanReader {
   }
 
   close(): void {
-    this.#cursor?.close();
+    for (const cursor of this.#cursors) cursor.close();
   }
 }
+
+const isSame = (key: Uint8Array, other: Uint8Array | undefined): boolean =>
+  other !== undefined && compareKeys(key, other) === 0;
 
 class GroupRun implements ScanRun {
   items: RunItem[] = [];
@@ -179,6 +194,10 @@ class GroupRun implements ScanRun {
   /** The expiry of the due key that ends this run; 0: there is none. */
   #dueMs = 0;
   #skipsMax = FIRST_SKIPS_MAX;
+  /** Of the run that is being read: bytes of values, skipped entries, and slow reads since the last live key. */
+  #bytes = 0;
+  #skips = 0;
+  #fruitlessReads = 0;
 
   private constructor(reader: LocalScanReader, source: OpenedGroup, cursor: StorageCursor) {
     this.#reader = reader;
@@ -202,10 +221,10 @@ class GroupRun implements ScanRun {
     return filling === undefined ? unlessEmpty() : filling.then(unlessEmpty);
   }
 
-  async refill(): Promise<void> {
+  refill(): Promise<void> | undefined {
     const after = this.items.at(-1)?.key;
     this.#cursor.seek(this.#source.group, after, this.#reader.completeTo);
-    await this.#fill(after);
+    return this.#fill(after);
   }
 
   /** Reads a value that was not buffered, from the same cursor as the run. */
@@ -216,7 +235,7 @@ class GroupRun implements ScanRun {
     }
     const cursor = this.#cursor;
     cursor.seek(this.#source.group, key);
-    // The key may have many newer versions to skip.
+    // The key may have many newer versions to skip, or be on a slow disk.
     return cursor.isSuspended ? this.#reader.finishMove(cursor).then(() => cursor.entry()) : cursor.entry();
   }
 
@@ -234,20 +253,23 @@ class GroupRun implements ScanRun {
    * @returns a promise if the run is not complete yet, or the scan must yield to the event loop
    */
   #fill(after: Uint8Array | undefined): Promise<void> | undefined {
-    const { range, slicer } = this.#reader.reading;
-    const cursor = this.#cursor;
-    const isNew = (key: Uint8Array): boolean => after === undefined || compareKeys(key, after) !== 0;
     this.items = [];
     this.at = 0;
     this.exhausted = false;
-    let bytes = 0;
-    let skips = 0;
+    this.#bytes = this.#skips = this.#fruitlessReads = 0;
+    return this.#continueFill(after);
+  }
+
+  #continueFill(after: Uint8Array | undefined): Promise<void> | undefined {
+    const { range, slicer } = this.#reader.reading;
+    const cursor = this.#cursor;
     while (cursor.valid || cursor.isSuspended) {
       const verdict = cursor.isSuspended ? undefined : this.#judge(cursor.expiresAtMs);
       if (verdict === 'live' || verdict === 'due') {
         const key = cursor.key();
         if (isBeyond(key, range)) break;
-        if (isNew(key)) {
+        this.#fruitlessReads = 0;
+        if (!isSame(key, after)) {
           if (verdict === 'due') {
             // If the merge gets this far, the page is read again. No later key is needed until then.
             this.#dueMs = cursor.expiresAtMs;
@@ -255,31 +277,41 @@ class GroupRun implements ScanRun {
             break;
           }
           const valueBytes = this.#add(key);
-          bytes += valueBytes;
-          const isFull = bytes >= RUN_BYTES_MAX || this.items.length === this.#reader.runKeys;
+          this.#bytes += valueBytes;
+          const isFull = this.#bytes >= RUN_BYTES_MAX || this.items.length === this.#reader.runKeys;
           // Do not advance the cursor: the next run starts with a seek.
           if (isFull || valueBytes > KEPT_VALUE_BYTES_MAX) return undefined;
         }
+      } else if (cursor.pendingRead !== undefined) {
+        if (++this.#fruitlessReads > FRUITLESS_READS_MAX && this.#endAmongSkipped(after)) return undefined;
+        return this.#resumeFill(cursor.pendingRead, after);
       } else {
-        skips += cursor.isSuspended ? SKIPS_PER_MOVE : 1;
+        this.#skips += cursor.isSuspended ? SKIPS_PER_MOVE : 1;
         const pause = slicer.pause();
-        if (skips >= this.#skipsMax || pause !== undefined) {
-          const passed = cursor.isSuspended ? cursor.passedKey() : cursor.key();
-          if (passed !== undefined && isBeyond(passed, range)) {
-            this.exhausted = true;
-            return pause;
-          }
-          if (passed !== undefined && isNew(passed)) this.#addPlaceholder(passed);
-          if (this.items.length > 0) return pause;
-          // Still among the versions of the first key.
-          if (pause !== undefined) return pause.then(() => this.#fill(after));
-        }
+        if ((this.#skips >= this.#skipsMax || pause !== undefined) && this.#endAmongSkipped(after)) return pause;
+        if (pause !== undefined) return pause.then(() => this.#continueFill(after));
       }
       if (cursor.isSuspended) cursor.resume();
       else cursor.next();
     }
     this.exhausted = true;
     return undefined;
+  }
+
+  async #resumeFill(pendingRead: Promise<void>, after: Uint8Array | undefined): Promise<void> {
+    await pendingRead;
+    this.#reader.reading.slicer.check();
+    this.#cursor.resume();
+    await this.#continueFill(after);
+  }
+
+  /** Ends the run at the last key that the cursor has passed. False: it is still among the versions of the first. */
+  #endAmongSkipped(after: Uint8Array | undefined): boolean {
+    const cursor = this.#cursor;
+    const passed = cursor.isSuspended ? cursor.passedKey() : cursor.key();
+    if (passed !== undefined && isBeyond(passed, this.#reader.reading.range)) this.exhausted = true;
+    else if (passed !== undefined && !isSame(passed, after)) this.#addPlaceholder(passed);
+    return this.exhausted || this.items.length > 0;
   }
 
   /** Adds the live key under the cursor. @returns the bytes of its value that were read */
@@ -293,8 +325,7 @@ class GroupRun implements ScanRun {
 
   #addPlaceholder(key: Uint8Array): void {
     // The cursor may have passed nothing but older versions of the last live key.
-    const last = this.items.at(-1);
-    if (last !== undefined && compareKeys(last.key, key) === 0) return;
+    if (isSame(key, this.items.at(-1)?.key)) return;
     this.items.push({ key, stored: undefined, isSkipped: true });
     this.#skipsMax = Math.min(SKIPS_MAX, 2 * this.#skipsMax);
   }

@@ -69,13 +69,11 @@ export class ScanAdmission {
       this.#waiting.add(waiting);
       signal?.addEventListener('abort', onAbort, { once: true });
       if (deadlineMs === Number.POSITIVE_INFINITY) return;
-      const late = new NodeError(
-        'DEADLINE_EXCEEDED',
-        'The deadline passed while the scan was queued behind other scans.',
-      );
-      timer = this.#clock.setTimer(Math.max(0, deadlineMs - this.#clock.monotonic()), () => waiting.fail(late), {
-        unref: true,
-      });
+      const onLate = (): void =>
+        waiting.fail(
+          new NodeError('DEADLINE_EXCEEDED', 'The deadline passed while the scan was queued behind other scans.'),
+        );
+      timer = this.#clock.setTimer(Math.max(0, deadlineMs - this.#clock.monotonic()), onLate, { unref: true });
     });
   }
 }

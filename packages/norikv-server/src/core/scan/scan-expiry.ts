@@ -3,9 +3,11 @@
 // A page reads each group from one cursor, so expiry must be judged at one instant per group, too. A key that had
 // expired by the group's applied time when the cursor was opened is absent. A key that has expired only by the clock is
 // `due`: a write in flight may still renew it, so the scan commits the group's time and reads again from a new cursor.
-// Stale reads commit nothing and judge by the clock.
+// Stale reads commit nothing and judge by the clock. A follower judges by the time that came with its read index, and
+// leaves a page that depends on a due key to the leaders.
 
 import type { GroupId } from '../../domain/cluster/groups.js';
+import type { ReadIndex } from '../../domain/peer-calls/read-indexes.js';
 import type { ReadConsistency } from '../../ports/kv.js';
 import type { Store } from '../store/store.js';
 
@@ -22,7 +24,11 @@ export class GroupExpiry {
   /** Keys that expire from this time on were live at some moment of the call, so the clock is not asked again. */
   #liveFromMs = Number.POSITIVE_INFINITY;
 
-  constructor(store: Store, group: GroupId, usesClock: boolean) {
+  /** The group's time as its leader reported it. Undefined: this node's clock applies. */
+  readonly leaderTimeMs: number | undefined;
+
+  constructor(store: Store, group: GroupId, usesClock: boolean, leaderTimeMs: number | undefined) {
+    this.leaderTimeMs = leaderTimeMs;
     this.#store = store;
     this.#group = group;
     this.#usesClock = usesClock;
@@ -30,6 +36,7 @@ export class GroupExpiry {
 
   /** @param expiresAtMs an expiry after the applied time of the state that is read */
   judge(expiresAtMs: number): ExpiryVerdict {
+    if (this.leaderTimeMs !== undefined) return expiresAtMs > this.leaderTimeMs ? 'live' : 'due';
     if (expiresAtMs <= this.#expiredToMs) return 'expired';
     if (expiresAtMs >= this.#liveFromMs) return 'live';
     if (!this.#store.hasReached(this.#group, expiresAtMs)) {
@@ -59,10 +66,14 @@ export class ScanExpiry {
   readonly #store: Store;
   readonly #isStale: boolean;
   readonly #deadlineMs: number;
+  readonly #followed: readonly ReadIndex[];
   readonly #groups = new Map<GroupId, GroupExpiry>();
   readonly #due = new Map<GroupExpiry, number>();
+  #leaderTimesMs: ReadonlyMap<GroupId, number> | undefined;
 
-  constructor(store: Store, consistency: ReadConsistency, deadlineMs: number) {
+  /** @param followed the read indexes of the groups that are read as a follower */
+  constructor(store: Store, consistency: ReadConsistency, deadlineMs: number, followed: readonly ReadIndex[]) {
+    this.#followed = followed;
     this.#store = store;
     this.#isStale = consistency === 'stale_ok';
     this.#deadlineMs = deadlineMs;
@@ -71,7 +82,8 @@ export class ScanExpiry {
   of(group: GroupId): GroupExpiry {
     let expiry = this.#groups.get(group);
     if (expiry === undefined) {
-      expiry = new GroupExpiry(this.#store, group, this.#isStale);
+      this.#leaderTimesMs ??= new Map(this.#followed.map((each) => [each.group, each.timeMs]));
+      expiry = new GroupExpiry(this.#store, group, this.#isStale, this.#leaderTimesMs.get(group));
       this.#groups.set(group, expiry);
     }
     return expiry;
@@ -85,6 +97,11 @@ export class ScanExpiry {
   /** Whether what was read must be discarded and read again after {@link ScanExpiry.commitDue}. */
   get hasDue(): boolean {
     return this.#due.size > 0;
+  }
+
+  /** Whether a due key is in a group whose time this node cannot commit. */
+  get needsLeader(): boolean {
+    return [...this.#due.keys()].some(({ leaderTimeMs }) => leaderTimeMs !== undefined);
   }
 
   /** @throws NodeError */

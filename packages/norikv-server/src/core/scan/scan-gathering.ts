@@ -37,6 +37,8 @@ export type PartTemplate = Omit<PartRequest, 'groups' | 'timeoutMs'>;
  */
 export class ScanGathering {
   readonly #parts: { readonly items: readonly RunItem[]; readonly resume: Uint8Array | undefined }[] = [];
+  /** The resume keys of the parts that reached the entry limit. */
+  readonly #fullAt = new Set<Uint8Array>();
   readonly #context: PartContext;
   readonly #query: ScanQuery;
   readonly #template: PartTemplate;
@@ -150,7 +152,13 @@ export class ScanGathering {
       if (!isWhole && !taken.has(router.groupOf(key))) continue;
       items.push({ key, stored: { value, term: version.term, index: version.index, expiresAtMs: 0 } });
     }
+    if (resume !== undefined && entries.length === this.#template.limit) this.#fullAt.add(resume);
     this.#parts.push({ items, resume });
+  }
+
+  /** Whether a part ended at `key` because it had as many entries as were requested. */
+  wasFullAt(key: Uint8Array | undefined): boolean {
+    return key !== undefined && this.#fullAt.has(key);
   }
 
   noteFailure(error: NodeError): void {

@@ -83,7 +83,8 @@ export const mergeRuns = async (
     }
     last = item.key;
     run.at++;
-    if (run.at === run.items.length && !run.exhausted) await run.refill();
+    const refilling = run.at === run.items.length && !run.exhausted ? run.refill() : undefined;
+    if (refilling !== undefined) await refilling;
     if (run.at === run.items.length) heap.pop();
     else heap.sink();
     const pause = slicer.pause();

@@ -6,7 +6,12 @@ import { NodeError } from '../../domain/node-error.js';
 import type { ScanQuery } from '../../ports/kv.js';
 import { keyProblem } from '../service/validation.js';
 
-export const compareKeys = (a: Uint8Array, b: Uint8Array): number => Buffer.compare(a, b);
+/** Not `Buffer.compare`, which moves a short key out of V8's heap and costs more than this loop. */
+export const compareKeys = (a: Uint8Array, b: Uint8Array): number => {
+  const length = Math.min(a.length, b.length);
+  for (let i = 0; i < length; i++) if (a[i] !== b[i]) return a[i]! - b[i]!;
+  return a.length - b.length;
+};
 
 /** Whether a key is past the end of the range, in scan order. */
 export const isBeyond = (key: Uint8Array, range: ScanRange): boolean => {

@@ -5,6 +5,7 @@
 import type { Clock } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { ScanRange } from '../../domain/kv/read.js';
+import type { ReadIndex } from '../../domain/peer-calls/read-indexes.js';
 import type { ReadConsistency } from '../../ports/kv.js';
 import type { Store } from '../store/store.js';
 import { LocalScanReader } from './local-scan-reader.js';
@@ -36,12 +37,17 @@ export interface PageRead {
   readonly deadlineMs: number;
   readonly clock: Clock;
   readonly slicer: ScanSlicer;
+  /** The read indexes of the groups that this node reads as a follower. Default: there are none. */
+  readonly followed?: readonly ReadIndex[];
 }
+
+/** The page depends on an expiry that only the leader of a followed group can commit. */
+export class LeaderNeeded extends Error {}
 
 /**
  * @param groups the groups to read; the caller has passed their read barriers
  * @param remoteRuns returns the parts of other nodes, rewound, on each call
- * @throws NodeError
+ * @throws NodeError, LeaderNeeded
  */
 export const readMerged = async (
   groups: readonly GroupId[],
@@ -49,7 +55,7 @@ export const readMerged = async (
   remoteRuns: () => Promise<readonly ScanRun[]> = async () => [],
 ): Promise<Merged> => {
   const { store, range, limits, skipBudget, deadlineMs, clock, slicer } = read;
-  const expiry = new ScanExpiry(store, read.consistency, deadlineMs);
+  const expiry = new ScanExpiry(store, read.consistency, deadlineMs, read.followed ?? []);
   for (;;) {
     const reader = new LocalScanReader(groups, { store, range, limit: limits.entries, slicer, expiry });
     let merged: Merged;
@@ -65,6 +71,7 @@ export const readMerged = async (
       expiry.finish();
       return merged;
     }
+    if (expiry.needsLeader) throw new LeaderNeeded();
     await expiry.commitDue();
     slicer.check();
     reader.checkReplicas();

@@ -11,6 +11,8 @@ export class ScanSlicer {
   readonly #query: Pick<ScanQuery, 'deadlineMs' | 'signal'>;
   readonly #clock: Clock;
   #sliceStartMs: number;
+  /** Concurrent readers of one scan wait for the same yield, and then share one slice. */
+  #yielding: Promise<void> | undefined;
   #steps = 0;
   #bytes = 0;
   #skipUntilMs = Number.POSITIVE_INFINITY;
@@ -38,16 +40,19 @@ export class ScanSlicer {
 
   /** Call after each step. Returns a promise to await if the slice is used up. */
   pause(): Promise<void> | undefined {
+    if (this.#yielding !== undefined) return this.#yielding;
     if (++this.#steps < STEPS_PER_CLOCK_READ && this.#bytes < BYTES_PER_CLOCK_READ) return undefined;
     this.#steps = 0;
     this.#bytes = 0;
-    return this.#clock.monotonic() - this.#sliceStartMs < SLICE_MS ? undefined : this.#yield();
+    if (this.#clock.monotonic() - this.#sliceStartMs >= SLICE_MS) this.#yielding = this.#yield();
+    return this.#yielding;
   }
 
   async #yield(): Promise<void> {
     this.check();
     await new Promise<void>((resolve) => this.#clock.nextTurn(resolve));
     this.#sliceStartMs = this.#clock.monotonic();
+    this.#yielding = undefined;
   }
 
   /** @throws NodeError `CANCELLED`, `DEADLINE_EXCEEDED` */

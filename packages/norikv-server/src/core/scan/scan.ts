@@ -1,16 +1,20 @@
 import { LIMITS } from 'norikv-protocol';
 import { type GroupId, groupIdAt } from '../../domain/cluster/groups.js';
 import type { ScanRange } from '../../domain/kv/read.js';
+import type { ReadIndex } from '../../domain/peer-calls/read-indexes.js';
 import type { ScanPage, ScanQuery } from '../../ports/kv.js';
 import { freshnessProblem } from '../service/validation.js';
+import { FollowerReads, hasApplied } from './follower-reads.js';
 import { readableGroups } from './local-scan-reader.js';
-import type { ScanAdmission } from './scan-admission.js';
+import { PartLimits } from './part-limits.js';
+import { ScanAdmission } from './scan-admission.js';
 import { ScanCoverage } from './scan-coverage.js';
 import { type PartTemplate, ScanGathering } from './scan-gathering.js';
 import type { Merged } from './scan-merge.js';
 import { BARRIER_MS_MAX, isFreshEnough, type PartContext, selectReadable } from './scan-part.js';
 import { encodeToken, NO_TOKEN, pageLimit, rangeOf } from './scan-range.js';
 import {
+  LeaderNeeded,
   type PageRead,
   readMerged,
   SHARED_SKIP_BUDGET,
@@ -18,19 +22,26 @@ import {
   type SkipBudget,
 } from './scan-read.js';
 import { ScanSlicer } from './scan-slicer.js';
-
-/** Up to this limit, every node is asked for a whole page. */
-const WHOLE_LIMIT_MAX = 128;
-/** The smallest byte limit for a node that is asked for a share of the page. */
-const SHARE_BYTES_MIN = 256 * 1024;
+import { waitAtMost } from './wait-at-most.js';
 
 /** What the coordinator of a scan needs. */
 export interface ScanContext extends PartContext {
   readonly admission: ScanAdmission;
+  readonly followerReads: FollowerReads;
+  readonly partLimits: PartLimits;
 }
 
+/** Adds the state that the scans of one node share. */
+export const scanContextOf = <Context extends PartContext>(context: Context): Context & ScanContext => ({
+  ...context,
+  admission: new ScanAdmission(context.clock),
+  followerReads: new FollowerReads(context),
+  partLimits: new PartLimits(),
+});
+
 /** What the steps of one page share. */
-interface PageContext extends ScanContext {
+interface PageContext {
+  readonly context: ScanContext;
   readonly query: ScanQuery;
   readonly range: ScanRange;
   readonly limit: number;
@@ -44,15 +55,20 @@ interface PageContext extends ScanContext {
  * different nodes, and this node coordinates:
  *
  *  1. Resolve the query to a key range (scan-range.ts) and wait for admission (scan-admission.ts).
- *  2. Request the remote groups from the other nodes (scan-gathering.ts), each of which reads a part (scan-part.ts).
- *  3. Meanwhile pass the read barriers of the local groups and read them (local-scan-reader.ts).
- *  4. Once every group is covered (scan-coverage.ts), merge the runs (scan-merge.ts).
- *  5. If the page depends on an expiry that is not committed, commit it and reread the local groups (scan-read.ts).
+ *  2. If this node has a replica of every group, get read indexes from the other leaders (follower-reads.ts). A group
+ *     is local if this node leads it or has applied its read index.
+ *  3. Request the other groups from the other nodes (scan-gathering.ts), each of which reads a part (scan-part.ts).
+ *  4. Meanwhile pass the read barriers of the groups led here, and read the local groups (local-scan-reader.ts).
+ *  5. Once every group is covered (scan-coverage.ts), merge the runs (scan-merge.ts).
+ *  6. If the page depends on an expiry that is not committed, commit it and reread the local groups (scan-read.ts).
+ *
+ * The page starts over from step 3 if only another leader can commit that expiry, or if a node's share of a small page
+ * was too small (part-limits.ts). Each happens at most once.
  *
  * Invariants:
  *
- *  - Each group contributes one state to a page. Unless the scan is `stale_ok`, its leader read that state after the
- *    call began, so each key that is returned or absent is linearizable within the call.
+ *  - Each group contributes one state to a page. Unless the scan is `stale_ok`, that state contains every write that
+ *    was acknowledged before the call, so each key that is returned or absent is linearizable within the call.
  *  - A page may end before its limit. It ends where a remote part does, because continuing would read that part's
  *    groups twice. It also ends, possibly empty, when it has spent its time on deleted and expired keys.
  * @throws NodeError `INVALID_ARGUMENT`, `UNAVAILABLE`, `RESOURCE_EXHAUSTED`, `DEADLINE_EXCEEDED`, `CANCELLED`;
@@ -63,43 +79,75 @@ export const scanPage = async (query: ScanQuery, context: ScanContext): Promise<
   if (problem !== undefined) throw problem;
   const limit = pageLimit(query.limit);
   const range = rangeOf(query);
-  const page = { ...context, query, range, limit, slicer: new ScanSlicer(query, context.clock) };
+  const page = { context, query, range, limit, slicer: new ScanSlicer(query, context.clock) };
   page.slicer.check();
-  const { router, store, peers, admission } = context;
+  const { router, store, peers, admission, followerReads } = context;
+  const { consistency, maxStalenessMs } = query;
   const only = router.groupOfPrefix(query.prefix);
   if (only === undefined) {
     const groups = Array.from({ length: router.groupCount }, (_, groupIndex) => groupIdAt(groupIndex));
-    return admission.run(query, () => readGroups(groups, page));
+    // Before admission, so that queued scans share a round.
+    const round = consistency === 'stale_ok' ? undefined : followerReads.request(consistency);
+    return admission.run(query, async () => readGroups(groups, page, (round && (await indexesOf(round, page))) ?? []));
   }
-  const { consistency, maxStalenessMs } = query;
   if (consistency === 'stale_ok') {
-    if (!isFreshEnough(only, maxStalenessMs, store, peers)) return readGroups([only], page);
+    if (!isFreshEnough(only, maxStalenessMs, store, peers)) return readGroups([only], page, []);
   } else if (consistency === 'linearizable' || !store.reads.leases()(only)) await store.reads.barrier(only);
   return pageOf(await readMerged([only], readOf(page, SINGLE_GROUP_SKIP_BUDGET)));
 };
 
-const readGroups = async (groups: readonly GroupId[], page: PageContext): Promise<ScanPage> => {
-  const { query, router, store, peers, clock } = page;
-  const { consistency } = query;
+/** Leaves half of the remaining time for requesting the groups from their leaders instead. */
+const indexesOf = (
+  round: Promise<readonly ReadIndex[]>,
+  { query, context: { clock } }: PageContext,
+): Promise<readonly ReadIndex[] | undefined> =>
+  waitAtMost(Math.min(2 * BARRIER_MS_MAX, (query.deadlineMs - clock.monotonic()) / 2), clock, round);
+
+/** @param asksWhole whether each node is asked for a whole page instead of its share */
+const readGroups = async (
+  groups: readonly GroupId[],
+  page: PageContext,
+  indexes: readonly ReadIndex[],
+  asksWhole = groups.length === 1,
+): Promise<ScanPage> => {
+  const { query, range, limit, context } = page;
+  const { router, store, peers, clock, partLimits } = context;
+  const { consistency, maxStalenessMs } = query;
   const coverage = new ScanCoverage(groups, router.groupCount, peers);
-  const own = selectReadable(groups, query, page, (group) => coverage.blank(group, peers.nodeId));
-  const gathering = new ScanGathering(page, query, templateOf(page), coverage);
+  const own = selectReadable(groups, query, context, (group) => coverage.blank(group, peers.nodeId));
+  const usable = indexes.filter((each) => !store.mayLead(each.group) && hasApplied(store, each));
+  const limits = partLimits.of(limit, peers.reachable().length + 1, asksWhole);
+  const template: PartTemplate = { consistency, maxStalenessMs, ...range, ...limits };
+  const gathering = new ScanGathering(context, query, template, coverage);
+  let merged: Merged | undefined;
   try {
-    gathering.request(own);
+    gathering.request([...own, ...usable.map(({ group }) => group)]);
     const { readable, failure } = await readableGroups(store, own, consistency, BARRIER_MS_MAX, clock);
     if (failure !== undefined) gathering.noteFailure(failure);
-    const merged = await readMerged(
-      readable.filter((group) => coverage.serve(group)),
-      readOf(page, SHARED_SKIP_BUDGET),
+    // A replica may have been removed during the wait.
+    const followed = usable.filter((each) => hasApplied(store, each));
+    merged = await readMerged(
+      [...readable, ...followed.map(({ group }) => group)].filter((group) => coverage.serve(group)),
+      readOf(page, SHARED_SKIP_BUDGET, followed),
       () => gathering.finish(),
     );
-    return pageOf(merged);
+  } catch (error) {
+    if (!(error instanceof LeaderNeeded)) throw error;
   } finally {
     gathering.close();
   }
+  if (merged === undefined) return readGroups(groups, page, [], asksWhole);
+  const isShort = merged.entries.length < limit && gathering.wasFullAt(merged.resume);
+  if (isShort && limits.limit < limit && partLimits.noteShortPage(limit))
+    return readGroups(groups, page, indexes, true);
+  return pageOf(merged);
 };
 
-const readOf = ({ query, range, limit, slicer, store, clock }: PageContext, skipBudget: SkipBudget): PageRead => ({
+const readOf = (
+  { query, range, limit, slicer, context: { store, clock } }: PageContext,
+  skipBudget: SkipBudget,
+  followed: readonly ReadIndex[] = [],
+): PageRead => ({
   store,
   range,
   consistency: query.consistency,
@@ -108,20 +156,8 @@ const readOf = ({ query, range, limit, slicer, store, clock }: PageContext, skip
   deadlineMs: query.deadlineMs,
   clock,
   slicer,
+  followed,
 });
-
-/** For a large page, each node is asked for one and a half times its even share. */
-const templateOf = ({ query, range, limit, peers }: PageContext): PartTemplate => {
-  const share = Math.min(1, 1.5 / (peers.reachable().length + 1));
-  const { scanPageBytesMax } = LIMITS;
-  return {
-    ...range,
-    consistency: query.consistency,
-    maxStalenessMs: query.maxStalenessMs,
-    limit: limit <= WHOLE_LIMIT_MAX ? limit : Math.max(WHOLE_LIMIT_MAX, Math.ceil(limit * share)),
-    bytesMax: Math.max(SHARE_BYTES_MIN, Math.ceil(scanPageBytesMax * share)),
-  };
-};
 
 const pageOf = ({ entries, resume }: Merged): ScanPage => ({
   entries,

@@ -15,8 +15,7 @@ import type {
   WriteRequest,
 } from '../../ports/kv.js';
 import type { ScanContext } from '../scan/scan.js';
-import { scanPage } from '../scan/scan.js';
-import { ScanAdmission } from '../scan/scan-admission.js';
+import { scanContextOf, scanPage } from '../scan/scan.js';
 import { hasReplica } from '../scan/scan-part.js';
 import { failRequest } from '../store/respond.js';
 import type { Store } from '../store/store.js';
@@ -66,7 +65,7 @@ export class KvService implements KvNode {
 
   /** Starts serving requests. */
   open(backend: KvBackend): void {
-    this.#backend = { ...backend, clock: this.#clock, admission: new ScanAdmission(this.#clock) };
+    this.#backend = scanContextOf({ ...backend, clock: this.#clock });
     this.clusterChanged();
   }
 

@@ -233,4 +233,19 @@ export class ReadPath {
     if (this.#log.leaderTerm(group) === undefined) throw this.#log.notLeader(group);
     await this.#log.readBarrier(group);
   }
+
+  /** Like {@link ReadPath.barrier}, for a replica that need not lead. @throws NodeError */
+  followerBarrier(group: GroupId): Promise<void> {
+    return this.#log.readBarrier(group);
+  }
+
+  /** Whether this node leads the group as its only voter. */
+  isSoleVoter(group: GroupId): boolean {
+    return this.#log.isSoleVoter(group);
+  }
+
+  /** The group's time, rounded up to whole milliseconds. No read on this node has seen a later expiry take effect. */
+  groupNowMs(group: GroupId): number {
+    return Math.ceil(this.#clocks.nowMs(group));
+  }
 }

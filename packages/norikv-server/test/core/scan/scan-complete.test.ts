@@ -4,8 +4,7 @@ import { type Clock, systemClock } from 'nori-io';
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { loadKeyHasher } from 'norikv-protocol';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { scanPage } from '../../../src/core/scan/scan.js';
-import { ScanAdmission } from '../../../src/core/scan/scan-admission.js';
+import { scanContextOf, scanPage } from '../../../src/core/scan/scan.js';
 import { readPart } from '../../../src/core/scan/scan-part.js';
 import { Router } from '../../../src/core/service/router.js';
 import type { Store } from '../../../src/core/store/store.js';
@@ -86,6 +85,7 @@ test('a paged scan returns every live key once, with hedged and overlapping part
     hostsOf: () => OTHERS,
     initialHostsOf: () => OTHERS,
     forward: () => Promise.reject(new Error('nothing is forwarded here')),
+    readIndexes: () => Promise.reject(new Error('no replica is followed here')),
     scanPart: async (nodeId, body) => {
       const request = decodePartRequest(body);
       const ofPage = served;
@@ -108,7 +108,7 @@ test('a paged scan returns every live key once, with hedged and overlapping part
   for (let round = 0; round < 24; round++) {
     const local = restrictedTo(store, new Set(used.filter(() => rng.chance(0.25))));
     const clock = steppingClock(0);
-    const context = { router, store: local, peers, clock, admission: new ScanAdmission(clock) };
+    const context = scanContextOf({ router, store: local, peers, clock });
     const consistency = (['stale_ok', 'lease', 'linearizable'] as const)[round % 3]!;
     const reverse = round % 2 === 1;
     const limit = rng.pick([2, 7, 1000]);

@@ -70,6 +70,7 @@ const gather = async (scripts: Readonly<Record<string, Script>>, deadlineInMs = 
       hostsOf: () => ['n1', 'n2', 'n3'],
       initialHostsOf: () => ['n1', 'n2', 'n3'],
       forward: () => Promise.reject(new Error('nothing is passed on here')),
+      readIndexes: () => Promise.reject(new Error('no replica is followed here')),
       scanPart: async (nodeId, request) => {
         const count = (counts.get(nodeId) ?? 0) + 1;
         counts.set(nodeId, count);

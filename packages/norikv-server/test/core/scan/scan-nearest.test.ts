@@ -187,6 +187,7 @@ test('a part holds the first keys of the range and reports whether more follow',
     hostsOf: () => ['n1'],
     initialHostsOf: () => ['n1'],
     scanPart: () => Promise.reject(new Error('there are no other nodes')),
+    readIndexes: () => Promise.reject(new Error('there are no other nodes')),
     forward: () => Promise.reject(new Error('there are no other nodes')),
   };
   const groups = GroupSet.ofSize(SHARD_COUNT);

@@ -1,0 +1,34 @@
+// The leader's side of follower reads (follower-reads.ts).
+import { NodeError } from '../../domain/node-error.js';
+import {
+  decodeReadIndexRequest,
+  encodeReadIndexes,
+  type LeaderConsistency,
+} from '../../domain/peer-calls/read-indexes.js';
+import { readableGroups } from './local-scan-reader.js';
+import { BARRIER_MS_MAX, type PartContext } from './scan-part.js';
+
+/**
+ * Responds with the read indexes of the groups that this node leads and may read now.
+ * @throws NodeError `INVALID_ARGUMENT`, which is sent to the caller
+ */
+export const serveReadIndexes = async (
+  body: Uint8Array,
+  { store, clock }: Pick<PartContext, 'store' | 'clock'>,
+): Promise<Uint8Array> => {
+  let consistency: LeaderConsistency;
+  try {
+    consistency = decodeReadIndexRequest(body);
+  } catch (cause) {
+    throw new NodeError('INVALID_ARGUMENT', 'Cannot decode the read index request of another node.', { cause });
+  }
+  const led = [...store.activeGroups()].filter((group) => store.mayLead(group));
+  // Respond before the caller stops waiting, so that one group without a quorum does not cost it the others.
+  const { readable } = await readableGroups(store, led, consistency, BARRIER_MS_MAX / 2, clock);
+  return encodeReadIndexes(
+    readable
+      // A sole voter may report an expiry without committing it (read-path.ts), which a follower cannot know.
+      .filter((group) => store.isActive(group) && !store.reads.isSoleVoter(group))
+      .map((group) => ({ group, index: store.position(group)!.index, timeMs: store.reads.groupNowMs(group) })),
+  );
+};

@@ -39,13 +39,7 @@ export class FileCache {
     return withOpening(fs, {
       open: async (path, mode) => {
         if (mode !== 'read') return this.#tryOpen(fs, path, mode);
-        this.makeRoom(1);
-        this.#opening++;
-        try {
-          return this.#added(await this.#tryOpen(fs, path, mode), fs, missing);
-        } finally {
-          this.#opening--;
-        }
+        return this.open(fs, path, (file) => this.#added(file, fs, missing));
       },
       openSync: (path, mode) => {
         if (mode !== 'read') return this.#tryOpenSync(fs, path, mode);
@@ -57,6 +51,17 @@ export class FileCache {
   /** Evicts this fraction of the open files. Returns whether any were evicted. */
   evict(share = 0.5): boolean {
     return this.#closeUnused(Math.ceil(this.#open.length * share)) > 0;
+  }
+
+  /** Opens a descriptor for a {@link CachedFile}. It counts against the limit until `adopt` has taken it over. */
+  async open(fs: FileSystem, path: string, adopt: (file: File) => File): Promise<File> {
+    this.makeRoom(1);
+    this.#opening++;
+    try {
+      return adopt(await this.#tryOpen(fs, path, 'read'));
+    } finally {
+      this.#opening--;
+    }
   }
 
   /** Opens a descriptor for a {@link CachedFile}. */
@@ -149,6 +154,8 @@ class CachedFile implements File {
   #isReferenced = true;
   /** Asynchronous calls in flight on the descriptor. */
   #uses = 0;
+  /** An asynchronous reopening in flight. */
+  #reopening: Promise<File> | undefined;
   #modifiedMs: number | undefined;
   #isClosed = false;
 
@@ -226,10 +233,10 @@ class CachedFile implements File {
   }
 
   async #use<T>(work: (file: File) => Promise<T>): Promise<T> {
-    const file = this.#opened();
+    this.#isReferenced = true;
     this.#uses++;
     try {
-      return await work(file);
+      return await work(this.#file ?? (await this.#reopen()));
     } finally {
       // Tables are opened concurrently and cannot be evicted while in use, so enforce the limit now.
       if (--this.#uses === 0) this.#origin.files.makeRoom(0);
@@ -238,23 +245,52 @@ class CachedFile implements File {
 
   #opened(): File {
     this.#isReferenced = true;
-    return this.#file ?? this.#reopen();
+    return this.#file ?? this.#reopenSync();
   }
 
-  #reopen(): File {
+  async #reopen(): Promise<File> {
+    this.#assertNotClosed();
+    const { files, fs } = this.#origin;
+    try {
+      return await (this.#reopening ??= files.open(fs, this.path, (file) => this.#adopt(file)));
+    } catch (error) {
+      throw this.#openFailure(error);
+    } finally {
+      this.#reopening = undefined;
+    }
+  }
+
+  #reopenSync(): File {
+    this.#assertNotClosed();
+    const { files, fs } = this.#origin;
+    try {
+      return this.#adopt(files.openSync(fs, this.path));
+    } catch (error) {
+      throw this.#openFailure(error);
+    }
+  }
+
+  #assertNotClosed(): void {
     const { path } = this;
     if (this.#isClosed) throw new IoError('IO_CLOSED', `Cannot read ${path}: the file is closed`, { path });
-    const { files, fs, missing } = this.#origin;
-    let file: File;
-    try {
-      file = files.openSync(fs, path);
-    } catch (error) {
-      throw codeOf(error) === 'IO_NOT_FOUND' ? missing(path, error) : error;
+  }
+
+  #openFailure(error: unknown): unknown {
+    return codeOf(error) === 'IO_NOT_FOUND' ? this.#origin.missing(this.path, error) : error;
+  }
+
+  /** Takes over a new descriptor, and returns the one to use. */
+  #adopt(file: File): File {
+    const { files, missing } = this.#origin;
+    // During an asynchronous open, the file may have been closed, or reopened by a synchronous read.
+    if (this.#isClosed || this.#file !== undefined) {
+      file.closeSync();
+      return this.#opened();
     }
     // If the database was replaced by another, its tables have the same names and may have the same sizes.
     if (file.modifiedMsSync?.() !== this.#modifiedMs) {
       file.closeSync();
-      throw missing(path, undefined);
+      throw missing(this.path, undefined);
     }
     this.#file = file;
     files.add(this);

@@ -174,7 +174,7 @@ export class Reader {
     version.retain();
     for (const memtable of memtables) memtable.retain();
     const ranges = this.#ranges.set;
-    const isHidden = (table: Table): boolean => ranges.hidesAllOf(table.meta, seq);
+    const isHidden = ranges.isEmpty ? undefined : (table: Table): boolean => ranges.hidesAllOf(table.meta, seq);
     const disk = this.#disk;
     const loader = options.asyncReads ? new BlockLoader(disk) : undefined;
     const how = { source: loader ?? disk, adaptiveReadAheadBytesMax: READ_AHEAD_BYTES_MAX };
@@ -297,7 +297,7 @@ const sourcesOf = (
   memtables: readonly Memtable[],
   version: Version,
   { lower, upper }: KeyRange,
-  isHidden: (table: Table) => boolean,
+  isHidden: ((table: Table) => boolean) | undefined,
   how: TableCursorOptions,
 ): { readonly sources: readonly InternalIterator[]; readonly l0Count: number } => {
   const sources: InternalIterator[] = memtables.map((memtable) => new MemtableIterator(memtable.entries));
@@ -307,7 +307,8 @@ const sourcesOf = (
     const first = firstEndingAtOrAfter(tables, lower);
     let end = upper === undefined ? tables.length : firstEndingAtOrAfter(tables, upper);
     if (end < tables.length && mayHold(tables[end]!)) end++;
-    const shown = tables.slice(first, end).filter((table) => !isHidden(table));
+    const inRange = end - first === tables.length ? tables : tables.slice(first, end);
+    const shown = isHidden === undefined ? inRange : inRange.filter((table) => !isHidden(table));
     if (shown.length > 0) sources.push(new TableIterator(shown, how));
   };
   version.l0Runs.forEach(addRun);

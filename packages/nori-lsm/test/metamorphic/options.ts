@@ -21,6 +21,8 @@ export const randomOptions = (rng: Rng, { wal, clock }: FixedOptions): Omit<LsmO
     memtableBytes: rng.pick([1024, 2048, 4096, 16_384, 262_144]),
     memtablesMax: rng.range(2, 5),
     blockCacheBytes: rng.pick([0, 1024, 4096, 1 << 20]),
+    diskReads: rng.pick(['auto', 'async'] as const),
+    concurrentReadsMax: rng.pick([1, 8]),
     l0Trigger,
     paceBackground: rng.range(0, 1) === 1,
     l0Stop: l0Trigger + rng.range(0, 3),

@@ -45,6 +45,8 @@ export class TableFile implements BlockFile {
   readonly #blockSlots: (SlotArray<DataBlock> | undefined)[];
   readonly #readCount: Counter | undefined;
   readonly #readBytes: Counter | undefined;
+  readonly #hitCount: Counter | undefined;
+  readonly #missCount: Counter | undefined;
   /** Asynchronous reads in flight. */
   readonly #reading = new Set<Promise<number>>();
   #closed = false;
@@ -72,6 +74,16 @@ export class TableFile implements BlockFile {
       'nori_sstable_read_bytes_total',
       {},
       { help: 'Bytes of data blocks and index partitions read from SSTable files.' },
+    );
+    this.#hitCount = meter?.counter(
+      'nori_sstable_cache_hits_total',
+      {},
+      { help: 'Data blocks found in the block cache.' },
+    );
+    this.#missCount = meter?.counter(
+      'nori_sstable_cache_misses_total',
+      {},
+      { help: 'Data blocks not found in the block cache.' },
     );
   }
 
@@ -144,6 +156,7 @@ export class TableFile implements BlockFile {
       // Skip a redundant store, which would dirty the cache line.
       if (!block.referenced) block.referenced = true;
       cache.hits++;
+      this.#hitCount?.inc();
       return block;
     }
     return undefined;
@@ -151,7 +164,9 @@ export class TableFile implements BlockFile {
 
   // Call it after the read, so that a deferred read counts once.
   #countMiss(): void {
-    if (this.#cache !== undefined) this.#cache.misses++;
+    if (this.#cache === undefined) return;
+    this.#cache.misses++;
+    this.#missCount?.inc();
   }
 
   /**

@@ -65,6 +65,11 @@ export interface LsmOptions {
   readonly memtablesMax?: number;
   /** Size of the block cache, in bytes. Default 64 MiB. */
   readonly blockCacheBytes?: number;
+  /**
+   * Limit for the block cache and the pinned indexes and filters together, in bytes. The cache shrinks to fit, down to
+   * an eighth of `blockCacheBytes`. Default: no limit.
+   */
+  readonly tableMemoryBytes?: number;
   /** Whether block cache misses block the event loop. Default `auto`: only while they are fast. */
   readonly diskReads?: DiskReadMode;
   /**

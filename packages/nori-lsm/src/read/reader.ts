@@ -73,8 +73,8 @@ export interface ReaderDependencies {
  * - No flush or compaction can be installed during a synchronous point read. That is the only reason why it needs no
  *   reference to the version or the memtables.
  * - A read that yields to the event loop must pin what it uses. A point read that waits for the disk is past the
- *   memtables. It retains the version, and keeps the range tombstones and the expiry time of its start. A cursor retains
- *   the version and the memtables, and keeps its range tombstones. `getMany` opens a snapshot.
+ *   memtables. It retains the version, and keeps the range tombstones and the expiry time of its start. A cursor
+ *   retains the version and the memtables, and keeps its range tombstones. `getMany` opens a snapshot.
  * - The `Pin` of a cursor or snapshot also keeps `Engine.apply` from overwriting visible memtable entries in place.
  */
 export class Reader {

@@ -15,6 +15,10 @@ const BLOCK_OVERHEAD_BYTES = 192;
 /** Slots of closed tables that are swept on each close and on each insert. */
 const SWEEP_ON_CLOSE = 4096;
 const SWEEP_ON_INSERT = 64;
+/** What a table's `SlotArray` takes for each of its blocks. */
+const SLOT_BYTES = 12;
+/** Pinned memory never shrinks the cache below this share of its configured size. */
+const SHARE_MIN = 1 / 8;
 
 /** A unit filled with blocks from front to back. Its cost includes an extra 1/16 for their objects. */
 class Slab extends CacheUnit {
@@ -48,6 +52,7 @@ export interface BlockCacheStats {
   readonly blocks: number;
   /** Cache memory, including overhead. Never exceeds `bytesMax`. */
   readonly bytes: number;
+  /** The current limit. See `totalBytesMax` of the constructor. */
   readonly bytesMax: number;
   /** Memory that open tables pin outside the cache: top-level index, filter and properties. Not part of `bytes`. */
   readonly pinnedBytes: number;
@@ -70,11 +75,16 @@ export interface BlockCacheStats {
  *    blocks, rounded up, are copied forward, so eviction makes progress.
  *
  * Invariants:
- * - Cache memory never exceeds `bytesMax`.
+ * - Cache memory never exceeds `bytesMax`, which falls as open tables pin more of `totalBytesMax`.
  * - Slab memory is never reused. A value stays valid after eviction, and keeps its slab from being collected.
  */
 export class BlockCache {
-  readonly #bytesMax: number;
+  readonly #configuredBytes: number;
+  readonly #totalBytesMax: number;
+  #bytesMax: number;
+  #pinnedBytes = 0;
+  /** Data blocks of all open tables. */
+  #slots = 0;
   readonly #slabBytes: number;
   #front: CacheUnit | undefined;
   #end: CacheUnit | undefined;
@@ -94,20 +104,42 @@ export class BlockCache {
   indexHits = 0;
   /** Counted by the tables. @internal */
   indexMisses = 0;
-  /** Counted by the tables. @internal */
-  pinnedBytes = 0;
 
   /**
-   * @param options `bytesMax` is the memory limit. 0 disables caching.
+   * @param options `bytesMax` is the memory limit. 0 disables caching. `totalBytesMax` limits the cache and the
+   * memory that its tables pin together: the cache shrinks to fit, down to an eighth of `bytesMax`. Default: no limit.
    * @throws SSTableError `SSTABLE_INVALID_OPTION`
    */
-  constructor(options: { readonly bytesMax: number }) {
+  constructor(options: { readonly bytesMax: number; readonly totalBytesMax?: number }) {
+    const { totalBytesMax = Number.POSITIVE_INFINITY } = options;
     if (!(options.bytesMax >= 0)) {
       throw new SSTableError('SSTABLE_INVALID_OPTION', `bytesMax must be 0 or more, not ${options.bytesMax}`);
     }
-    this.#bytesMax = options.bytesMax;
+    if (!(totalBytesMax >= 0)) {
+      throw new SSTableError('SSTABLE_INVALID_OPTION', `totalBytesMax must be 0 or more, not ${totalBytesMax}`);
+    }
+    this.#configuredBytes = options.bytesMax;
+    this.#totalBytesMax = totalBytesMax;
+    this.#bytesMax = this.#targetBytes();
     const part = Math.floor(options.bytesMax / SLABS_MIN / 16) * 16;
     this.#slabBytes = part < SLAB_BYTES_MIN ? 0 : Math.min(part, SLAB_BYTES_MAX);
+  }
+
+  /** Accounts for a table that was opened, or with negative arguments, closed. @internal */
+  pin(bytes: number, blocks: number): void {
+    this.#pinnedBytes += bytes;
+    this.#slots += blocks;
+    const target = this.#targetBytes();
+    // Shrink by a slab at a time, because an eviction evicts recursively until its survivors fit.
+    do {
+      this.#bytesMax = Math.max(target, this.#bytesMax - SLAB_BYTES_MAX);
+      this.#makeRoom(0);
+    } while (this.#bytesMax > target);
+  }
+
+  #targetBytes(): number {
+    const leftBytes = this.#totalBytesMax - this.#pinnedBytes - this.#slots * SLOT_BYTES;
+    return Math.min(this.#configuredBytes, Math.max(leftBytes, this.#configuredBytes * SHARE_MIN));
   }
 
   /** Records a miss at `slot` and decides whether to admit the item. Call it once per miss. @internal */
@@ -161,7 +193,7 @@ export class BlockCache {
       blocks: this.#blocks,
       bytes: this.#bytes,
       bytesMax: this.#bytesMax,
-      pinnedBytes: this.pinnedBytes,
+      pinnedBytes: this.#pinnedBytes,
     };
   }
 

@@ -62,7 +62,7 @@ export class TableFile implements BlockFile {
     this.#single = footer.hasTwoLevelIndex ? undefined : index;
     this.#file = file;
     this.#cache = cache;
-    if (cache) cache.pinnedBytes += memoryBytes;
+    cache?.pin(memoryBytes, metadata.properties.dataBlocks);
     this.#partSlots = cache && footer.hasTwoLevelIndex ? new SlotArray(index.count) : undefined;
     this.#blockSlots = new Array<SlotArray<DataBlock> | undefined>(this.partCount).fill(undefined);
     this.#readCount = meter?.counter(
@@ -282,7 +282,7 @@ export class TableFile implements BlockFile {
     this.#closed = true;
     const cache = this.#cache;
     if (cache === undefined) return true;
-    cache.pinnedBytes -= this.metadata.memoryBytes;
+    cache.pin(-this.metadata.memoryBytes, -this.metadata.properties.dataBlocks);
     if (this.#partSlots) cache.removeAll(this.#partSlots);
     for (const slots of this.#blockSlots) if (slots) cache.removeAll(slots);
     return true;

@@ -155,3 +155,21 @@ test('the blocks of a large closed table are dropped incrementally', async () =>
   for (const { key } of entries) small.get(key);
   expect(cache.stats().blocks).toBe(small.properties.dataBlocks);
 });
+
+test('the cache yields memory to tables that open, down to an eighth, and regains it when they close', async () => {
+  const bytesMax = 128 * 1024;
+  const cache = new BlockCache({ bytesMax, totalBytesMax: bytesMax });
+  const first = await tables(cache, 10);
+  for (const table of first) for (const { key } of entries) table.get(key);
+  const before = cache.stats();
+  const more = await tables(cache, 10);
+  const after = cache.stats();
+  expect(after.bytes).toBeLessThan(before.bytes);
+  expect(after.bytes + after.pinnedBytes).toBeLessThanOrEqual(bytesMax);
+  more.push(...(await tables(cache, 60)));
+  expect(cache.stats().bytesMax).toBe(bytesMax / 8);
+  for (const { key, value } of entries) expect(first[0]!.get(key)?.value).toEqual(value);
+  expect(cache.stats().bytes).toBeLessThanOrEqual(bytesMax / 8);
+  for (const table of more) await table.close();
+  expect(cache.stats().bytesMax).toBe(before.bytesMax);
+});

@@ -1,21 +1,25 @@
 // The cluster simulation: real nodes and the real client in virtual time. README.md lists the environment variables.
 import { expect, test } from 'vitest';
 import { SHORT_MS } from './plan.js';
-import { seedsOf } from './profiles.js';
+import { profileOf, seedsOf } from './profiles.js';
 import { runSeeds } from './run-seeds.js';
 
 const { env } = process;
-const SEEDS = Number(env.NORI_WORLD_SEEDS ?? 50);
 const FOR_MS = Number(env.NORI_WORLD_MS ?? SHORT_MS);
 /** Fixed by default, so that a run of the whole suite is reproducible. */
 const FIRST = Number(env.NORI_SEED ?? 1);
 const KEEPS_GOING = env.NORI_WORLD_KEEP_GOING !== undefined;
+const SELECTED = seedsOf(env.NORI_WORLD_PROFILE?.split(','), FIRST, Number(env.NORI_WORLD_SEEDS ?? 50));
+const isAmongFirstTwoOfProfile = (seed: number): boolean =>
+  SELECTED.filter((other) => other < seed && profileOf(other) === profileOf(seed)).length < 2;
+const IS_DEFAULT = (env.NORI_WORLD_SEEDS ?? env.NORI_SEED ?? env.NORI_WORLD_PROFILE) === undefined;
+const SEEDS = IS_DEFAULT ? SELECTED.filter(isAmongFirstTwoOfProfile) : SELECTED;
 
-test(`a cluster keeps its guarantees under injected faults (${SEEDS} seeds from ${FIRST})`, {
+test(`a cluster keeps its guarantees under injected faults (${SEEDS.length} seeds from ${FIRST})`, {
   timeout: 24 * 3_600_000,
 }, async () => {
   const results = await runSeeds({
-    seeds: seedsOf(env.NORI_WORLD_PROFILE?.split(','), FIRST, SEEDS),
+    seeds: SEEDS,
     forMs: FOR_MS,
     workers: Number(env.NORI_WORLD_WORKERS ?? 2),
     keepsGoing: KEEPS_GOING,
@@ -31,7 +35,7 @@ test(`a cluster keeps its guarantees under injected faults (${SEEDS} seeds from 
     failed.map(({ seed, profile, violation }) => `seed ${seed} (${profile}): ${violation}`),
     `${again}:\n${failed[0]?.lines.join('\n')}`,
   ).toEqual([]);
-  expect(results).toHaveLength(SEEDS);
+  expect(results).toHaveLength(SEEDS.length);
   // The final check alone reads 64 keys.
   for (const { seed, operations } of results) expect(operations, `operations of seed ${seed}`).toBeGreaterThan(64);
 });

@@ -21,6 +21,7 @@ import { healthGauges } from './core/monitoring/health-gauges.js';
 import { NodeMonitor } from './core/monitoring/node-monitor.js';
 import { replicationHealth } from './core/monitoring/replication.js';
 import { SlowOperations } from './core/monitoring/slow-operations.js';
+import { serveReadIndexes } from './core/scan/read-index-server.js';
 import { ScanPartServer } from './core/scan/scan-part.js';
 import { KvService } from './core/service/kv-service.js';
 import { Router } from './core/service/router.js';
@@ -418,6 +419,7 @@ class NodeLifecycle {
     const { peers } = cluster;
     const parts = new ScanPartServer({ router, store, peers, clock: this.#clock });
     cluster.serve(PEER_METHOD.scanPart, (body) => parts.handle(body));
+    cluster.serve(PEER_METHOD.readIndexes, (body) => serveReadIndexes(body, { store, clock: this.#clock }));
     const forwarded = new ForwardedRequestHandler(this.#service, this.#clock, this.#telemetry.tracing, this.#slow);
     cluster.serve(PEER_METHOD.forward, (body) => forwarded.handle(body));
     cluster.serve(PEER_METHOD.report, async (body) => {

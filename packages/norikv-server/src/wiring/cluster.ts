@@ -45,6 +45,7 @@ const INSTALLED_METHODS: ReadonlySet<number> = new Set([
   PEER_METHOD.forward,
   PEER_METHOD.report,
   PEER_METHOD.readClock,
+  PEER_METHOD.readIndexes,
 ]);
 
 type CallHandler = (body: Uint8Array) => Promise<Uint8Array>;

@@ -3,12 +3,12 @@
 
 import { readlinkSync } from 'node:fs';
 import { getPriority, setPriority } from 'node:os';
-import { parentPort } from 'node:worker_threads';
+import { parentPort, workerData } from 'node:worker_threads';
 import { nodeFileSystem, systemClock } from 'nori-io';
 import { codeOf, toLsmError } from './base/errors.js';
 import { taskClock } from './task/pacing.js';
 import { runTask } from './task/run-task.js';
-import type { TaskReply, TaskRequest } from './worker-executor.js';
+import type { TaskReply, TaskRequest, ThreadData } from './worker-executor.js';
 
 /** Enough to give the event loop priority. A thread that has a core to itself is not slowed down. */
 const NICENESS = 10;
@@ -34,7 +34,7 @@ const lowerThreadPriority = (niceness: number): void => {
 };
 
 const port = parentPort;
-if (port !== null) lowerThreadPriority(NICENESS);
+if (port !== null && !(workerData as ThreadData | null)?.isUrgent) lowerThreadPriority(NICENESS);
 const host = { clock: taskClock(systemClock) };
 
 const handle = async ({ id, task }: TaskRequest): Promise<TaskReply> => {

@@ -1,6 +1,9 @@
-// Runs background tasks in worker threads. Flushes, compactions and exports each have one thread, so a flush never
-// waits for a long compaction. All databases in the process share the threads. A thread starts on demand, does not keep
-// the process alive while idle, and stops on `releaseMemory` or when the last database closes.
+// Runs background tasks in worker threads. Flushes, compactions and exports each have their own thread, so a flush
+// never waits for a compaction. These threads have a low priority. An unprivileged thread cannot raise its priority
+// again, so urgent flushes and compactions run on a second thread each, at normal priority.
+//
+// All databases in the process share the threads. A thread starts on demand, does not keep the process alive while
+// idle, and stops on `releaseMemory` or when the last database closes.
 //
 // This file stays next to lsm-worker.ts, because it locates the worker script by a relative path.
 import { existsSync } from 'node:fs';
@@ -13,6 +16,10 @@ import type { Task, TaskExecutor, TaskResult } from './base/task.js';
 export interface TaskRequest {
   readonly id: number;
   readonly task: Task;
+}
+/** The `workerData` of a worker thread. */
+export interface ThreadData {
+  readonly isUrgent: boolean;
 }
 export type TaskReply =
   | { readonly id: number; readonly result: TaskResult }
@@ -50,8 +57,8 @@ class Thread {
    * @param entry the worker script
    * @param ended called when the thread can accept no more tasks
    */
-  constructor(entry: string, ended: () => void) {
-    const worker = new Worker(entry, { name: 'nori-lsm', ...threadOptions() });
+  constructor(entry: string, workerData: ThreadData, ended: () => void) {
+    const worker = new Worker(entry, { name: 'nori-lsm', workerData, ...threadOptions() });
     this.#worker = worker;
     worker.on('message', (reply: TaskReply) => this.#settle(reply));
     const fail = (cause: unknown): void => {
@@ -96,13 +103,15 @@ class Thread {
   }
 }
 
-/** Runs the tasks of one kind on a lazily started thread. */
+/** Runs the tasks of one kind and priority on a lazily started thread. */
 class Lane {
   readonly #entry: string;
+  readonly #data: ThreadData;
   #thread: Thread | undefined;
 
-  constructor(entry: string) {
+  constructor(entry: string, data: ThreadData) {
     this.#entry = entry;
+    this.#data = data;
   }
 
   run(task: Task): Promise<TaskResult> {
@@ -124,7 +133,7 @@ class Lane {
 
   #started(): Thread {
     if (this.#thread !== undefined) return this.#thread;
-    const thread = new Thread(this.#entry, () => {
+    const thread = new Thread(this.#entry, this.#data, () => {
       if (this.#thread === thread) this.#thread = undefined;
     });
     this.#thread = thread;
@@ -133,28 +142,24 @@ class Lane {
 }
 
 class WorkerExecutor implements TaskExecutor {
-  readonly #flushes: Lane;
-  readonly #compactions: Lane;
-  readonly #exports: Lane;
+  readonly #entry: string;
+  readonly #lanes = new Map<string, Lane>();
   #users = 0;
 
   constructor(entry: string) {
-    this.#flushes = new Lane(entry);
-    this.#compactions = new Lane(entry);
-    this.#exports = new Lane(entry);
+    this.#entry = entry;
   }
 
   async run(task: Task): Promise<TaskResult> {
-    const lane = { flush: this.#flushes, compact: this.#compactions, export: this.#exports }[task.kind];
-    return lane.run(task);
+    return this.#lane(task.kind, task.isUrgent ?? false).run(task);
   }
 
   prepare(): void {
-    if (this.#users > 0) this.#flushes.prepare();
+    if (this.#users > 0) this.#lane('flush', false).prepare();
   }
 
   releaseMemory(): void {
-    for (const lane of [this.#flushes, this.#compactions, this.#exports]) lane.stopIfIdle();
+    for (const lane of this.#lanes.values()) lane.stopIfIdle();
   }
 
   acquire(): void {
@@ -163,9 +168,14 @@ class WorkerExecutor implements TaskExecutor {
 
   release(): void {
     if (--this.#users > 0) return;
-    this.#flushes.stop();
-    this.#compactions.stop();
-    this.#exports.stop();
+    for (const lane of this.#lanes.values()) lane.stop();
+  }
+
+  #lane(kind: Task['kind'], isUrgent: boolean): Lane {
+    const name = isUrgent ? `urgent ${kind}` : kind;
+    const lane = this.#lanes.get(name) ?? new Lane(this.#entry, { isUrgent });
+    this.#lanes.set(name, lane);
+    return lane;
   }
 }
 

@@ -1,4 +1,5 @@
-// Builds a valid `Compaction` from input tables chosen by size-picker.ts, garbage-picker.ts or a manual compaction.
+// Builds a valid `Compaction` from input tables chosen by a picker or a manual compaction.
+import { mustHold } from 'nori-observe/invariants';
 import { compareKeys } from '../base/bytes.js';
 import { LAST_LEVEL, LEVELS } from '../base/limits.js';
 import type { Version } from '../manifest/version.js';
@@ -9,12 +10,16 @@ export type CompactionReason =
   | 'size'
   | 'l0'
   | 'intra-l0'
+  | 'split'
   | 'reads'
   | 'drain'
   | 'tombstones'
   | 'ranges'
   | 'expired'
   | 'manual';
+
+/** An inclusive key range. */
+export type KeySpan = readonly [smallest: Uint8Array, largest: Uint8Array];
 
 /** One compaction: its inputs and output level. Tables are rewritten in place if both levels are the same. */
 export interface Compaction {
@@ -77,13 +82,12 @@ export const nextLevelWith = (version: Version, level: number, tables: readonly 
 };
 
 /** Key ranges of the tables that may hold older versions of the compaction's keys. */
-export const rangesBelow = (version: Version, pick: Compaction): (readonly [Uint8Array, Uint8Array])[] => {
+export const rangesBelow = (version: Version, pick: Compaction): KeySpan[] => {
   const [smallest, largest] = keyRange([...pick.upper, ...pick.lower]);
-  const ranges: (readonly [Uint8Array, Uint8Array])[] = [];
+  const ranges: KeySpan[] = [];
   const add = ({ smallestKey, largestKey }: Table): unknown => ranges.push([smallestKey, largestKey]);
   if (pick.outputLevel === 0) {
-    // This includes newer L0 tables. They exist only if they could not be compacted, and merely delay dropping
-    // tombstones.
+    // This includes newer L0 tables, which merely delay dropping tombstones.
     version
       .overlapping(0, smallest, largest)
       .filter((table) => !pick.upper.includes(table))
@@ -96,7 +100,7 @@ export const rangesBelow = (version: Version, pick: Compaction): (readonly [Uint
 };
 
 /** The key range that a non-empty list of tables spans. */
-export const keyRange = (tables: readonly Table[]): readonly [Uint8Array, Uint8Array] => {
+export const keyRange = (tables: readonly Table[]): KeySpan => {
   let { smallestKey, largestKey } = tables[0]!;
   for (const table of tables) {
     if (compareKeys(table.smallestKey, smallestKey) < 0) smallestKey = table.smallestKey;
@@ -104,6 +108,8 @@ export const keyRange = (tables: readonly Table[]): readonly [Uint8Array, Uint8A
   }
   return [smallestKey, largestKey];
 };
+
+export const bytesOf = (tables: readonly Table[]): number => tables.reduce((sum, { meta }) => sum + meta.fileBytes, 0);
 
 /** True if no deeper table, and no older L0 table, overlaps the table. */
 export const isBottommost = (version: Version, level: number, table: Table): boolean => {
@@ -114,6 +120,18 @@ export const isBottommost = (version: Version, level: number, table: Table): boo
   if (level > 0) return true;
   const others = version.overlapping(0, smallestKey, largestKey).filter((other) => other !== table);
   return others.every((other) => other.meta.smallestSeq >= meta.largestSeq);
+};
+
+/** Asserts that a compaction moves no L0 table below an older one that overlaps it. */
+export const mustKeepOrder = (version: Version, { level, outputLevel, upper }: Compaction): void => {
+  if (level > 0 || outputLevel === 0) return;
+  const inputs = new Set(upper);
+  for (const { smallestKey, largestKey, meta } of upper) {
+    for (const other of version.overlapping(0, smallestKey, largestKey)) {
+      const isInOrder = inputs.has(other) || other.largestSeq >= meta.largestSeq;
+      mustHold('older L0 tables are compacted first', isInOrder, meta.number, other.meta.number);
+    }
+  }
 };
 
 /** True if merging the table into `outputLevel` could drop some of its entries. */

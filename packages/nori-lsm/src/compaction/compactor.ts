@@ -8,11 +8,21 @@ import { keyspaceTables } from '../manifest/keyspace-meta.js';
 import type { VersionEdit } from '../manifest/version-edit.js';
 import type { VersionSet } from '../manifest/version-set.js';
 import type { Table } from '../table/table.js';
-import { type Compaction, keyRange, nextLevelWith, pickInto, pickRewrite, rangesBelow } from './compaction.js';
+import { SPLIT_SHARE_MIN } from '../task/flush-boundaries.js';
+import {
+  type Compaction,
+  keyRange,
+  mustKeepOrder,
+  nextLevelWith,
+  pickInto,
+  pickRewrite,
+  rangesBelow,
+} from './compaction.js';
 import { backoffAfter, nextExpiryCheckMs, PAYOFF_MIN, pickGarbage, type ReclaimBackoff } from './garbage-picker.js';
+import { l0Piece } from './l0-picker.js';
 import { levelTargets } from './level-targets.js';
 import { mayHide } from './range-garbage.js';
-import { LOOKUPS_MIN, outputBoundaries, pickBySize, pickForReads } from './size-picker.js';
+import { LOOKUPS_MIN, lookupsWorth, outputBoundaries, pickBySize, pickForReads } from './size-picker.js';
 import { TableBackoff } from './table-backoff.js';
 
 /** Bounds of the delay until an idle compactor checks for expired entries. */
@@ -39,8 +49,8 @@ const LAG_MS = 60_000;
  *   place, and the only new tables are newer L0 tables from flushes.
  * - For any key, newer entries stay above older ones.
  * - A compaction is atomic. A crash before step 4 leaves orphan files, which recovery deletes.
- * - The input size is not limited: a compaction from L0 to the base level takes all unblocked L0 tables and every table
- *   that they overlap.
+ * - Automatic and manual compactions work in pieces. One takes up to `compactionBytesMax` from L0 (l0-picker.ts) or one
+ *   table of a deeper level, and the tables of the output level that overlap them.
  */
 export class Compactor {
   readonly #background: BackgroundContext;
@@ -91,15 +101,29 @@ export class Compactor {
   async compactAll(): Promise<void> {
     const { versions } = this.#background;
     const written = new Set<number>();
-    for (let level = 0; level < LAST_LEVEL; level++) {
+    const compact = async (pick: Compaction): Promise<void> => {
+      const made = await this.#compact(pick);
+      if (pick.kind === 'merge' && pick.outputLevel === LAST_LEVEL) for (const number of made) written.add(number);
+    };
+    // Automatic compactions may replace L0 tables between two pieces, so those are identified by sequence number.
+    const newestSeq = versions.current.tablesIn(0)[0]?.largestSeq ?? -1;
+    const oldestInL0 = (): Table | undefined =>
+      versions.current.tablesIn(0).findLast(({ meta }) => meta.smallestSeq <= newestSeq);
+    while (oldestInL0() !== undefined) {
+      await this.#runExclusive(async () => {
+        const seed = oldestInL0();
+        if (seed !== undefined) await compact(this.#pickManualL0(seed));
+      });
+    }
+    for (let level = 1; level < LAST_LEVEL; level++) {
       const todo = new Set(versions.current.tablesIn(level).map((table) => table.meta.number));
       while (todo.size > 0) {
         await this.#runExclusive(async () => {
-          const pick = this.#pickManual(level, todo);
-          if (pick === undefined) return todo.clear();
-          for (const { meta } of pick.upper) todo.delete(meta.number);
-          const made = await this.#compact(pick);
-          if (pick.kind === 'merge' && pick.outputLevel === LAST_LEVEL) for (const number of made) written.add(number);
+          const version = versions.current;
+          const table = version.tablesIn(level).find(({ meta }) => todo.has(meta.number));
+          if (table === undefined) return todo.clear();
+          todo.delete(table.meta.number);
+          await compact(pickInto(version, 'manual', level, [table], nextLevelWith(version, level, [table])));
         });
       }
     }
@@ -122,17 +146,13 @@ export class Compactor {
     while (this.#running !== undefined) await this.#running.catch(() => {});
   }
 
-  /** Picks all of L0, or one table of `todo` together with the first deeper level that overlaps it. */
-  #pickManual(level: number, todo: ReadonlySet<number>): Compaction | undefined {
-    const version = this.#background.versions.current;
-    const tables = version.tablesIn(level).filter(({ meta }) => todo.has(meta.number));
-    if (tables.length === 0) return undefined;
-    if (level === 0) {
-      const { base } = levelTargets(version, this.#background.options);
-      return pickInto(version, 'manual', 0, version.tablesIn(0), base);
-    }
-    const upper = tables.slice(0, 1);
-    return pickInto(version, 'manual', level, upper, nextLevelWith(version, level, upper));
+  /** Blocked tables are included, because the caller wants to learn of their errors. */
+  #pickManualL0(seed: Table): Compaction {
+    const { versions, options } = this.#background;
+    const version = versions.current;
+    const { base } = levelTargets(version, options);
+    const upper = l0Piece({ version, shape: options, isBlocked: () => false }, seed, base);
+    return pickInto(version, 'manual', 0, upper, base);
   }
 
   /** Rewrites the tables of the last level that may hold garbage. */
@@ -164,13 +184,12 @@ export class Compactor {
     const isBlocked = ({ meta }: Table): boolean =>
       this.#blocked.size > 0 && this.#blocked.isBlocked(meta.number, nowMs);
     this.#isHeldBySnapshot = false;
-    const view = { version, shape: options, isBlocked };
+    const view = { version, shape: options, boundaries: this.#background.boundaries, isBlocked };
     const bySize = pickBySize(view);
     if (bySize !== undefined) return bySize;
     const found = pickGarbage(
       {
-        version,
-        isBlocked,
+        ...view,
         oldestSnapshot: snapshots.oldest,
         horizon: this.#background.horizon(),
         hasMappedKeys: versions.manifest.state.mappedKeys,
@@ -289,6 +308,7 @@ export class Compactor {
     const version = versions.current;
     version.retain();
     try {
+      globalThis.NORI_CHECKS && mustKeepOrder(version, pick);
       const result = await retrier.run('Cannot compact', () => this.#writeOutputs(pick), failed);
       const edit: VersionEdit = {
         removed: [
@@ -322,19 +342,26 @@ export class Compactor {
     if (pick.kind === 'move') {
       return { tables: pick.upper.map((table) => table.meta), bytesRead: 0, bytesWritten: 0 };
     }
-    const { versions } = this.#background;
+    const { versions, clock, compactionSpeed } = this.#background;
     const task = compactTask(this.#background, pick);
+    const startedMs = clock.monotonic();
     const result = await this.#background.run(task);
+    compactionSpeed.record(result.bytesRead, clock.monotonic() - startedMs);
     const last = result.tables.reduce((most, { number }) => Math.max(most, number + 1), task.firstNumber);
     versions.returnUnused(last, task.firstNumber + task.numbers);
-    return result;
+    if (pick.outputLevel > 0) return result;
+    // The outputs take the place of the newest input in the order of L0.
+    const largestSeq = pick.upper.reduce((most, table) => Math.max(most, table.largestSeq), 0);
+    return { ...result, tables: result.tables.map((meta) => ({ ...meta, largestSeq })) };
   }
 
   /** Updates the seek count and the backoffs after a compaction. */
   #updateHeuristics(inputs: readonly Table[], pick: Compaction, { tables }: TaskResult): void {
     this.#blocked.delete(inputs.map(({ meta }) => meta.number));
-    if (pick.level === 0) {
-      this.#l0Seeks = 0;
+    if (pick.level === 0 && pick.reason !== 'split') {
+      // Seeks that are left over pay for the next piece.
+      const isContinued = pick.reason === 'reads' && this.#background.versions.current.l0Runs.length > 1;
+      this.#l0Seeks = isContinued ? Math.max(0, this.#l0Seeks - lookupsWorth(pick)) : 0;
       this.#l0SeeksDue = LOOKUPS_MIN;
     }
     let before = 0;
@@ -392,9 +419,12 @@ const compactTask = (background: BackgroundContext, pick: Compaction): CompactTa
     ...(options.compactionFilter === undefined
       ? {}
       : { filter: { ...options.compactionFilter, keyspaces: keyspaceNames(background) } }),
-    // Do not split L0 output, because every read checks each L0 table.
+    // L0 output is split only at partition boundaries.
     tableBytes: pick.outputLevel === 0 ? Number.POSITIVE_INFINITY : options.tableBytes,
     cuts: outputBoundaries(version, pick),
+    boundaries: pick.level === 0 ? background.boundaries : [],
+    splitBytesMin: pick.reason === 'split' ? 0 : SPLIT_SHARE_MIN * options.partitionBytes,
+    isUrgent: background.isBehind,
     ...(options.compactionBytesPerSecond === undefined ? {} : { bytesPerSecond: options.compactionBytesPerSecond }),
     // Manual compactions are not paced, because a caller is waiting.
     ...(background.pace === undefined || pick.reason === 'manual' ? {} : { shares: background.pace.shares }),

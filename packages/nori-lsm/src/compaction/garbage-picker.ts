@@ -23,6 +23,8 @@ import {
   pickInto,
   pickRewrite,
 } from './compaction.js';
+import { l0Piece } from './l0-picker.js';
+import type { TreeShape } from './level-targets.js';
 import { rangeGarbage } from './range-garbage.js';
 
 /** The minimum payoff that justifies a compaction. */
@@ -42,6 +44,7 @@ export interface ReclaimBackoff {
 /** Inputs of the picker. */
 export interface GarbageView {
   readonly version: Version;
+  readonly shape: TreeShape;
   /** Sequence number of the oldest open snapshot; infinite if there is none. */
   readonly oldestSnapshot: number;
   readonly horizon: ExpiryHorizon;
@@ -63,6 +66,8 @@ export interface GarbageFound {
 /** Picks the first compaction with enough payoff, searching from the last level up. */
 export const pickGarbage = (view: GarbageView, base: number): GarbageFound => {
   let isHeldBySnapshot = false;
+  /** L0 tables whose piece has been rated. */
+  const rated = new Set<Table>();
   for (let level = LAST_LEVEL; level >= 0; level--) {
     for (const table of view.version.tablesIn(level)) {
       const range = rangeGarbage(view.ranges, view.snapshots, table);
@@ -75,16 +80,17 @@ export const pickGarbage = (view: GarbageView, base: number): GarbageFound => {
       const { tombstones, shadowed, expiring } = table.meta;
       if (tombstones + shadowed + expiring === 0 || view.isBlocked(table)) continue;
       if (isWhollyExpired(view, level, table)) return { pick: pickDrop('expired', level, [table]), isHeldBySnapshot };
-      // L0 tables overlap each other, so L0 is rated as a whole.
-      const upper = level === 0 ? view.version.tablesIn(0) : [table];
-      if (!isWorthwhile(view, level, upper, base)) {
+      // L0 tables overlap each other, so they are rated in pieces.
+      const upper = level > 0 ? [table] : rated.has(table) ? [] : l0Piece(view, table, base);
+      if (level === 0) for (const each of upper) rated.add(each);
+      if (upper.length === 0 || !isWorthwhile(view, level, upper, base)) {
         if (!hasManyExpiredValues(view, table)) continue;
         if (!isHeld(view, [table])) return { pick: pickRewrite('expired', level, table), isHeldBySnapshot };
         isHeldBySnapshot = true;
         continue;
       }
       if (isHeld(view, upper)) isHeldBySnapshot = true;
-      else if (!upper.some(view.isBlocked)) {
+      else {
         const pick = pickDown(view, level, upper, base);
         if (!pick.lower.some(view.isBlocked)) return { pick, isHeldBySnapshot };
       }

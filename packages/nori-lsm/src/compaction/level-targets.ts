@@ -20,6 +20,8 @@ export interface TreeShape {
   readonly l0Stop: number;
   readonly levelBytesBase: number;
   readonly levelRatio: number;
+  /** Limits the L0 input of one compaction. */
+  readonly compactionBytesMax: number;
 }
 
 export interface LevelTargets {

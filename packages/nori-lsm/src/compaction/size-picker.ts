@@ -1,30 +1,18 @@
 // Picks compactions by level size: the level with the highest score, and in it the table with the least overlap below.
 //
-// L0 is scored by its number of tables, because every read checks each of them. Other levels are scored by bytes
-// (level-targets.ts). Blocked tables are skipped.
+// L0 is scored by its number of sorted runs, because every read checks each of them, and picked by l0-picker.ts. Other
+// levels are scored by bytes (level-targets.ts). Blocked tables are skipped.
 import { compareKeys } from '../base/bytes.js';
 import { LAST_LEVEL, LEVELS } from '../base/limits.js';
 import type { Version } from '../manifest/version.js';
 import type { Table } from '../table/table.js';
-import { type Compaction, keyRange, nextLevelWith, pickInto } from './compaction.js';
-import { type LevelTargets, levelScores, levelTargets, type TreeShape } from './level-targets.js';
-
-/** Prefer an intra-L0 compaction if the base level overlap exceeds this multiple of L0's size. */
-const INTRA_L0_RATIO = 2;
-/** Minimum inputs of an intra-L0 compaction, unless nothing else can be done. */
-const INTRA_L0_TABLES = 4;
+import { bytesOf, type Compaction, keyRange, nextLevelWith, pickInto } from './compaction.js';
+import { type PickerView, pickL0 } from './l0-picker.js';
+import { type LevelTargets, levelScores, levelTargets } from './level-targets.js';
 
 const BYTES_PER_LOOKUP = 16 * 1024;
 /** Fewer L0 seeks never trigger a compaction, however small. */
 export const LOOKUPS_MIN = 4096;
-
-/** Inputs of the picker. */
-export interface PickerView {
-  readonly version: Version;
-  readonly shape: TreeShape;
-  /** True for a table that is backing off after a failed compaction. */
-  readonly isBlocked: (table: Table) => boolean;
-}
 
 /** Picks the most urgent size compaction; undefined if all levels are within their targets. */
 export const pickBySize = (view: PickerView): Compaction | undefined => {
@@ -65,43 +53,16 @@ const pickLevelMove = ({ version }: PickerView, { settledBase }: LevelTargets): 
  */
 export const pickForReads = (view: PickerView, lookups: number): Compaction | undefined => {
   const { version, shape } = view;
-  if (lookups < LOOKUPS_MIN || version.tablesIn(0).length < 2) return undefined;
+  if (lookups < LOOKUPS_MIN || version.l0Runs.length < 2) return undefined;
   const { base } = levelTargets(version, shape);
   const pick = pickL0(view, base);
-  if (pick === undefined || lookups * BYTES_PER_LOOKUP < bytesOf(pick.upper) + bytesOf(pick.lower)) return undefined;
-  return { ...pick, reason: 'reads' };
+  if (pick === undefined || lookups < lookupsWorth(pick)) return undefined;
+  return pick.reason === 'split' ? pick : { ...pick, reason: 'reads' };
 };
 
-/** Compacts all of L0 into the base level, or within L0 if that is much cheaper. */
-export const pickL0 = (view: PickerView, base: number): Compaction | undefined => {
-  const { version, isBlocked } = view;
-  const tables = version.tablesIn(0);
-  // Tables that are newer than a blocked table must stay above it.
-  const upper = tables.slice(tables.findLastIndex(isBlocked) + 1);
-  const down = upper.length === 0 ? undefined : pickInto(version, 'l0', 0, upper, base);
-  if (down === undefined || down.lower.some(isBlocked)) return pickIntraL0(view, 2);
-  if (bytesOf(down.lower) > INTRA_L0_RATIO * bytesOf(upper)) return pickIntraL0(view, INTRA_L0_TABLES) ?? down;
-  return down;
-};
-
-/** Takes the newest L0 tables for as long as each one lowers the bytes rewritten per table eliminated. */
-const pickIntraL0 = ({ version, shape, isBlocked }: PickerView, tablesMin: number): Compaction | undefined => {
-  const tables = version.tablesIn(0);
-  let from = 0;
-  while (from < tables.length && isBlocked(tables[from]!)) from++;
-  let end = from;
-  let bytes = 0;
-  let costBefore = Number.POSITIVE_INFINITY;
-  for (; end < tables.length && !isBlocked(tables[end]!); end++) {
-    const { fileBytes } = tables[end]!.meta;
-    const cost = end === from ? Number.POSITIVE_INFINITY : (bytes + fileBytes) / (end - from);
-    if (cost > costBefore || bytes + fileBytes > shape.levelBytesBase) break;
-    costBefore = cost;
-    bytes += fileBytes;
-  }
-  if (end - from < tablesMin) return undefined;
-  return { reason: 'intra-l0', kind: 'merge', level: 0, outputLevel: 0, upper: tables.slice(from, end), lower: [] };
-};
+/** The number of L0 seeks that cost as much as a compaction. */
+export const lookupsWorth = ({ upper, lower }: Compaction): number =>
+  (bytesOf(upper) + bytesOf(lower)) / BYTES_PER_LOOKUP;
 
 /** Picks the table of a level that is cheapest to compact into the next level. */
 const pickFrom = (view: PickerView, level: number, isDraining: boolean): Compaction | undefined => {
@@ -161,5 +122,3 @@ export const outputBoundaries = (
   }
   return [];
 };
-
-const bytesOf = (tables: readonly Table[]): number => tables.reduce((sum, { meta }) => sum + meta.fileBytes, 0);

@@ -16,8 +16,10 @@ import { Throughput } from './throughput.js';
 const SYNC_STEP_BYTES = 8 * 1024 * 1024;
 /** The step with `paceBackground`: many short syncs, which interleave with those of the WAL. */
 const PACED_SYNC_STEP_BYTES = 512 * 1024;
+/** The paced step while compactions are behind. The short steps take a quarter of a compaction's time. */
+const BEHIND_SYNC_STEP_BYTES = 2 * 1024 * 1024;
 
-/** Open file limit of a task. A merge usually reads fewer at once: all of L0 and one table per level. */
+/** Open file limit of a task. A merge usually reads fewer at once: one table per sorted run. */
 const TASK_FILES_MAX = 32;
 
 /**
@@ -40,6 +42,10 @@ export class BackgroundContext {
   readonly flushSpeed = new Throughput();
   /** Measured in input bytes. */
   readonly compactionSpeed = new Throughput();
+  /** The partition boundaries of L0: the keys at which the last large flush was split. They are not stored. */
+  boundaries: readonly Uint8Array[] = [];
+  /** Flushes run at normal priority until this time, because one of them delayed writes. */
+  flushesUrgentUntilMs = Number.NEGATIVE_INFINITY;
   /** Why the last flush attempt failed. The flush is being retried. */
   flushError: LsmError | undefined;
   /** Why a compaction failed. It is being retried, and compactions of other tables may continue. */
@@ -69,6 +75,11 @@ export class BackgroundContext {
 
   get isStopping(): boolean {
     return this.retrier.stopped;
+  }
+
+  /** True while compactions are falling behind the writes. */
+  get isBehind(): boolean {
+    return this.versions.current.l0Runs.length > this.options.l0Trigger || Atomics.load(this.hurry, 0) !== 0;
   }
 
   /** Cancels running tasks and pending retries. */
@@ -105,6 +116,7 @@ export class BackgroundContext {
    */
   taskSettings(level: number, ranges: readonly RangeTombstone[], rangesSeq: number): TaskSettings {
     const { options, snapshots, cancel, versions } = this;
+    const pacedStepBytes = this.isBehind ? BEHIND_SYNC_STEP_BYTES : PACED_SYNC_STEP_BYTES;
     return {
       dir: options.dir,
       tables: {
@@ -118,7 +130,7 @@ export class BackgroundContext {
       ranges,
       rangesSeq,
       cancel,
-      syncStepBytes: this.pace === undefined ? SYNC_STEP_BYTES : PACED_SYNC_STEP_BYTES,
+      syncStepBytes: this.pace === undefined ? SYNC_STEP_BYTES : pacedStepBytes,
       openFilesMax: Math.min(TASK_FILES_MAX, options.openFiles.max),
     };
   }

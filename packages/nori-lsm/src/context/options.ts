@@ -11,6 +11,8 @@ import { inlineExecutor } from '../task/inline-executor.js';
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
+/** A full memtable is flushed as about this many tables. More would make compactions smaller, but cost more syncs. */
+const PARTITIONS = 16;
 const DURABILITIES: readonly Durability[] = ['sync', 'batch', 'os', 'none'];
 const DISK_READ_MODES: readonly DiskReadMode[] = ['auto', 'sync', 'async'];
 
@@ -35,6 +37,10 @@ export interface ResolvedOptions {
   readonly levelBytesBase: number;
   readonly levelRatio: number;
   readonly tableBytes: number;
+  /** Target size of the tables into which a flush is split. */
+  readonly partitionBytes: number;
+  /** Limits the L0 input of one compaction. */
+  readonly compactionBytesMax: number;
   readonly compactionBytesPerSecond: number | undefined;
   readonly paceBackground: boolean;
   /** By level. */
@@ -69,6 +75,8 @@ export const resolveOptions = (options: LsmOptions, workerExecutor: () => TaskEx
   const l0Stop = integer(options, 'l0Stop', Math.max(20, l0Trigger + 12), l0Trigger, 10_000);
   // The arena is made of 32-bit words.
   const memtableBytes = Math.ceil(integer(options, 'memtableBytes', 32 * MIB, KIB, 1024 * MIB) / 4) * 4;
+  const levelBytesBase = integer(options, 'levelBytesBase', l0Trigger * memtableBytes, KIB, Number.MAX_SAFE_INTEGER);
+  const tableBytes = integer(options, 'tableBytes', 8 * MIB, KIB, 1024 * MIB);
   return Object.freeze({
     dir: absolutePath(fs, options.dir),
     fs,
@@ -86,9 +94,11 @@ export const resolveOptions = (options: LsmOptions, workerExecutor: () => TaskEx
     l0Trigger,
     l0Slowdown: l0Trigger + Math.ceil((l0Stop - l0Trigger) / 3),
     l0Stop,
-    levelBytesBase: integer(options, 'levelBytesBase', l0Trigger * memtableBytes, KIB, Number.MAX_SAFE_INTEGER),
+    levelBytesBase,
     levelRatio: integer(options, 'levelRatio', 10, 2, 100),
-    tableBytes: integer(options, 'tableBytes', 8 * MIB, KIB, 1024 * MIB),
+    tableBytes,
+    partitionBytes: Math.max(memtableBytes / PARTITIONS, tableBytes / 4, 2 * KIB),
+    compactionBytesMax: Math.max(levelBytesBase / 2, 4 * memtableBytes, 8 * tableBytes),
     compactionBytesPerSecond:
       options.compactionBytesPerSecond === undefined
         ? undefined

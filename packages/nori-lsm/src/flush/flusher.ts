@@ -1,9 +1,11 @@
 import { mustAscend } from 'nori-observe/invariants';
 import { callbackError, closedError, type LsmError, toLsmError } from '../base/errors.js';
-import type { FlushTask } from '../base/task.js';
+import type { FlushSplit, FlushTask, TaskResult } from '../base/task.js';
 import type { BackgroundContext } from '../context/background.js';
 import type { VersionEdit } from '../manifest/version-edit.js';
 import type { Memtable } from '../memtable/memtable.js';
+import { MemtableIterator } from '../memtable/memtable-iterator.js';
+import { SPLIT_SHARE_MIN } from '../task/flush-boundaries.js';
 
 const MIN_DELAY_MS = 1_000;
 const MAX_DELAY_MS = 60_000;
@@ -31,8 +33,8 @@ export interface FlushLog {
  * Writes sealed memtables to L0, one at a time, in the order in which they were sealed.
  *
  * 1. Sync the WAL.
- * 2. Write the table and sync its data, as a task on the executor.
- * 3. Install one version edit with the table, the range tombstones, the marks, `flushedSeq` and the WAL position.
+ * 2. Write one sorted run and sync its data, as a task on the executor. A large memtable is split into several tables.
+ * 3. Install one version edit with the tables, the range tombstones, the marks, `flushedSeq` and the WAL position.
  * 4. Release the memtable, resolve the waiters and call `onDurable`.
  * 5. Truncate the WAL before that position. If the memtable was sealed at a segment boundary, the waiters also wait for
  *    this step.
@@ -43,6 +45,7 @@ export interface FlushLog {
  * Invariants:
  * - Flushes finish in order, so the tables hold every write up to `flushedSeq`.
  * - The WAL is synced first, so a crash cannot keep a flushed write and lose an earlier logged one.
+ * - The tables of a flush become durable together, and share their `largestSeq`.
  * - Marks become durable atomically with the data that they describe.
  * - The WAL is truncated only after the edit is durable.
  */
@@ -154,7 +157,7 @@ export class Flusher {
     const result =
       sealed.memtable.entries.count === 0
         ? undefined
-        : await retrier.run('Cannot flush', () => background.run(this.#task(sealed)), failed);
+        : await retrier.run('Cannot flush', () => this.#write(sealed), failed);
     const added = (result?.tables ?? []).map((meta) => ({ level: 0, meta }));
     const { ranges } = sealed.memtable;
     const edit: VersionEdit = {
@@ -200,15 +203,48 @@ export class Flusher {
     }
   }
 
+  async #write(sealed: SealedMemtable): Promise<TaskResult> {
+    const background = this.#background;
+    const { clock, versions } = background;
+    const task = this.#task(sealed);
+    const startedMs = clock.monotonic();
+    const result = await background.run(task);
+    // The fixed cost of a small flush says nothing about the speed.
+    if (sealed.memtable.filled > 0.5) background.flushSpeed.record(result.bytesWritten, clock.monotonic() - startedMs);
+    if (task.split === undefined) return result;
+    versions.returnUnused(task.number + result.tables.length, task.number + task.split.tablesMax);
+    if (result.boundaries?.length) background.boundaries = result.boundaries;
+    const largestSeq = result.tables.reduce((most, meta) => Math.max(most, meta.largestSeq), 0);
+    return { ...result, tables: result.tables.map((meta) => ({ ...meta, largestSeq })) };
+  }
+
+  /** A memtable that overlaps no table, as in a sequential load, stays whole: it can be moved down without a merge. */
+  #splitOf({ entries }: Memtable): FlushSplit | undefined {
+    const { options, versions, boundaries } = this.#background;
+    const tableBytes = options.partitionBytes;
+    if (entries.usedBytes <= tableBytes) return undefined;
+    const source = new MemtableIterator(entries);
+    const key = (): Uint8Array => source.keyBytes.subarray(source.keyStart, source.keyStart + source.keyLength);
+    source.first();
+    const smallest = key();
+    source.last();
+    const version = versions.current;
+    if (version.levels.every((_, level) => version.overlapping(level, smallest, key()).length === 0)) return undefined;
+    return { tableBytes, boundaries, tablesMax: Math.ceil(entries.usedBytes / (SPLIT_SHARE_MIN * tableBytes)) + 1 };
+  }
+
   #task({ memtable, lastSeq }: SealedMemtable): FlushTask {
     const background = this.#background;
+    const split = this.#splitOf(memtable);
     return {
       kind: 'flush',
       // Exclude the range tombstones of newer memtables, which a crash may lose.
       ...background.taskSettings(0, [...background.versions.ranges.values(), ...memtable.ranges], lastSeq),
       ...(background.pace === undefined ? {} : { shares: background.pace.shares }),
       arena: memtable.entries.memory,
-      number: background.versions.allocate(),
+      number: background.versions.allocate(split?.tablesMax),
+      ...(split === undefined ? {} : { split }),
+      isUrgent: background.isBehind || background.clock.monotonic() < background.flushesUrgentUntilMs,
     };
   }
 

@@ -27,6 +27,9 @@ export interface OutputSettings {
   readonly tableBytes: number;
   /** Preferred split points, ascending. A table may end after each of these keys. */
   readonly cuts?: readonly Uint8Array[];
+  /** Partition boundaries, ascending. A table of at least `splitBytesMin` (default 0) ends after each of these keys. */
+  readonly boundaries?: readonly Uint8Array[];
+  readonly splitBytesMin?: number;
 }
 
 /**
@@ -36,16 +39,14 @@ export interface OutputSettings {
  * A table normally ends at the first new key after it reaches its target size. If `cuts` are given, it ends at one of
  * these grandparent boundaries instead, so that it overlaps fewer tables in its next compaction. A boundary is taken
  * from 0.8 of the target size (slightly later if many were passed) and awaited up to 1.5 times that size. This saves an
- * eighth of the bytes that compactions write.
+ * eighth of the bytes that compactions write. A table also ends at each of the partition `boundaries`.
  */
 export class OutputWriter {
   readonly #fs: FileSystem;
   readonly #settings: OutputSettings;
   readonly #done: TableMeta[] = [];
-  readonly #cuts: readonly Uint8Array[];
-  #nextCut = 0;
-  /** Prefix word of the next cut; infinite if there is none. */
-  #cutHigh = 0;
+  readonly #cuts: SplitPoints;
+  readonly #boundaries: SplitPoints;
   /** Cuts passed since the current table started. */
   #cutsPassed = 0;
   #writer: SSTableWriter | undefined;
@@ -58,9 +59,9 @@ export class OutputWriter {
   constructor(fs: FileSystem, settings: OutputSettings) {
     this.#fs = fs;
     this.#settings = settings;
-    this.#cuts = settings.cuts ?? [];
+    this.#cuts = new SplitPoints(settings.cuts ?? []);
+    this.#boundaries = new SplitPoints(settings.boundaries ?? []);
     this.#keyspaces = new Map(settings.keyspaces);
-    this.#loadCut();
   }
 
   /** Approximate bytes written so far. */
@@ -78,13 +79,9 @@ export class OutputWriter {
    */
   beginKey(high: number, keyBytes: Uint8Array, keyStart: number, keyLength: number): void {
     if (this.#keyspaces.size > 0 && high >= MAPPED_FROM) this.#enter(keyspaceOf(keyBytes, keyStart, keyLength));
-    let isCut = false;
-    while (high >= this.#cutHigh && this.#isPast(high, keyBytes, keyStart, keyLength)) {
-      this.#nextCut++;
-      this.#loadCut();
-      this.#cutsPassed++;
-      isCut = true;
-    }
+    const cuts = this.#cuts.advanceTo(high, keyBytes, keyStart, keyLength);
+    const isBoundary = this.#boundaries.advanceTo(high, keyBytes, keyStart, keyLength) > 0;
+    this.#cutsPassed += cuts;
     const writer = this.#writer;
     if (writer === undefined) {
       this.#cutsPassed = 0;
@@ -92,9 +89,10 @@ export class OutputWriter {
     }
     const full = this.#settings.tableBytes;
     const bytes = writer.estimatedFileBytes;
-    if (isCut) {
+    if (isBoundary && bytes >= (this.#settings.splitBytesMin ?? 0)) this.#finishTable();
+    else if (cuts > 0) {
       if (bytes >= full * Math.min(CUT_FROM_MAX, CUT_FROM + CUT_STEP * (this.#cutsPassed - 1))) this.#finishTable();
-    } else if (bytes >= full && (bytes >= full * WAIT_FOR_CUT || this.#nextCut === this.#cuts.length)) {
+    } else if (bytes >= full && (bytes >= full * WAIT_FOR_CUT || this.#cuts.isAtEnd)) {
       this.#finishTable();
     }
   }
@@ -137,17 +135,6 @@ export class OutputWriter {
     this.#keyspace = keyspace;
   }
 
-  #loadCut(): void {
-    const cut = this.#cuts[this.#nextCut];
-    this.#cutHigh = cut === undefined ? Number.POSITIVE_INFINITY : prefixHigh(cut, 0, cut.length);
-  }
-
-  #isPast(high: number, keyBytes: Uint8Array, keyStart: number, keyLength: number): boolean {
-    if (high > this.#cutHigh) return true;
-    const cut = this.#cuts[this.#nextCut]!;
-    return compareRange(keyBytes, keyStart, keyLength, cut, 0, cut.length, 0) > 0;
-  }
-
   #begin(): SSTableWriter {
     const { dir, tables, level, firstNumber, numbers } = this.#settings;
     if (this.#used === numbers) throw new LsmError('LSM_INTERNAL', 'A compaction ran out of file numbers.');
@@ -170,5 +157,39 @@ export class OutputWriter {
     this.#writer = undefined;
     this.#doneBytes += properties.fileBytes;
     this.#done.push(metaOf(this.#settings.firstNumber + this.#used - 1, properties));
+  }
+}
+
+/** Follows ascending keys through an ascending list of split points. */
+class SplitPoints {
+  readonly #keys: readonly Uint8Array[];
+  #next = 0;
+  /** Prefix word of the next point; infinite if there is none. */
+  #high = 0;
+
+  constructor(keys: readonly Uint8Array[]) {
+    this.#keys = keys;
+    this.#load();
+  }
+
+  get isAtEnd(): boolean {
+    return this.#next === this.#keys.length;
+  }
+
+  /** Passes the points before a key, and returns their number. `high` is the key's first prefix word. */
+  advanceTo(high: number, keyBytes: Uint8Array, keyStart: number, keyLength: number): number {
+    const first = this.#next;
+    while (high >= this.#high) {
+      const point = this.#keys[this.#next]!;
+      if (high === this.#high && compareRange(keyBytes, keyStart, keyLength, point, 0, point.length, 0) <= 0) break;
+      this.#next++;
+      this.#load();
+    }
+    return this.#next - first;
+  }
+
+  #load(): void {
+    const point = this.#keys[this.#next];
+    this.#high = point === undefined ? Number.POSITIVE_INFINITY : prefixHigh(point, 0, point.length);
   }
 }

@@ -19,6 +19,7 @@ import { MergingIterator } from '../read/merging-iterator.js';
 import { type OutputSettings, OutputWriter } from '../table/output-writer.js';
 import { type IterableTable, TableIterator } from '../table/table-iterator.js';
 import { DECISION, KeyRanges, RangeTombstoneFilter, SnapshotStripeFilter } from './entry-filters.js';
+import { flushBoundaries } from './flush-boundaries.js';
 import { DutyCycle, PACED, RateLimiter, type TaskClock } from './pacing.js';
 
 /**
@@ -53,10 +54,18 @@ export const runTask = async (fs: FileSystem, task: Task, host: TaskHost = {}): 
 const runFlush = async (fs: FileSystem, task: FlushTask, host: TaskHost): Promise<TaskResult> => {
   const source = new MemtableIterator(BTree.attach(task.arena), true);
   const merge = new MergingIterator([source]);
-  const settings = { ...outputSettings(task), level: 0, firstNumber: task.number, numbers: 1, tableBytes: Infinity };
+  const boundaries = task.split === undefined ? [] : flushBoundaries(source, task.split);
+  const settings = {
+    ...outputSettings(task),
+    level: 0,
+    firstNumber: task.number,
+    numbers: task.split?.tablesMax ?? 1,
+    tableBytes: Infinity,
+    boundaries,
+  };
   // Older tables may hold any key, so a flush keeps its tombstones.
   const tables = await writeMerged(new OutputWriter(fs, settings), merge, task, () => false, host);
-  return { tables, bytesRead: 0, bytesWritten: sumBytes(tables) };
+  return { tables, bytesRead: 0, bytesWritten: sumBytes(tables), boundaries };
 };
 
 /** Opens the input tables of a task for the duration of `work`. */

@@ -9,6 +9,8 @@ const UPDATES_PER_MEMTABLE = 32;
 const COMPACTED_PER_BYTE = 4;
 /** If sealing the active memtable would stall writes, they are slowed once it is this full. */
 const FILLED_SLOWDOWN = 0.6;
+/** After a late flush, the following ones are urgent for this long. */
+const URGENT_MS = 30_000;
 
 /** What the controller needs to know of the flusher. */
 interface FlushBacklog {
@@ -25,7 +27,7 @@ interface Waiter {
 /**
  * Backpressure. As flushes or compactions fall behind, the controller takes these steps:
  *
- * 1. It raises their duty cycles to 100%, if they are paced.
+ * 1. It raises their duty cycles to 100%, if they are paced. New tasks run at normal thread priority.
  * 2. It slows writes with short pauses (`WriteThrottle`). The delay per byte grows with the backlog, in proportion to
  *    the measured cost of the background work. This starts at `l0Slowdown` runs in L0. Debt in deeper levels also shows
  *    there, because those levels compete with L0 for the compactor. With `paceBackground`, a late flush counts too.
@@ -161,6 +163,9 @@ export class WriteController {
     // After a background error, callers could mistake a pause for a stall that will not end.
     this.#throttle.setDelay(background.isStopping || background.error !== undefined ? 0 : delay);
     Atomics.store(background.hurry, 0, this.#reason !== undefined || l0Pressure > 0 ? 1 : 0);
+    if (flushPressure > 0 || this.#reason === 'memtables') {
+      background.flushesUrgentUntilMs = background.clock.monotonic() + URGENT_MS;
+    }
     const isAwaited = this.#flushes.isAwaited || flushPressure > 0;
     pace?.set({ filled, sealed, l0Runs, l0Trigger, l0Slowdown, isAwaited });
   }

@@ -397,6 +397,8 @@ test('a corrupt table is reported and skipped by compaction until it is restored
     }
     await db.flush();
   };
+  // This key must be merged with the corrupt table, wherever the tables are split.
+  await db.put('key-050', 'w');
   await rewrite();
   expect(db.stats().backgroundError).toMatchObject({ code: 'LSM_CORRUPT_TABLE', file: path });
   expect(meter.events.some(({ type }) => type === 'lsm.background_error')).toBe(true);

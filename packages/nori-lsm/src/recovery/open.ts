@@ -78,7 +78,7 @@ const openReadOnly = async (options: ResolvedOptions, wal: boolean | undefined):
 
 const recover = async (options: ResolvedOptions, manifest: Manifest, lock: DirectoryLock): Promise<Database> => {
   const { fs, dir, clock, meter, blockCacheBytes, walSegmentBytesMax, autoCompact, openFiles } = options;
-  const cache = new BlockCache({ bytesMax: blockCacheBytes });
+  const cache = new BlockCache({ bytesMax: blockCacheBytes, totalBytesMax: options.tableMemoryBytes });
   const onCorruptTable = (error: LsmError): void => {
     if (meter.wantsEvents) meter.event({ type: 'lsm.background_error', atMs: clock.now(), message: error.message });
   };

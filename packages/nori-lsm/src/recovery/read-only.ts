@@ -124,7 +124,7 @@ class ViewOpener {
       throw new LsmError('LSM_INVALID_OPTIONS', what);
     }
     await this.#preopened.open(levels.flatMap((tables) => [...tables.keys()]));
-    const cache = new BlockCache({ bytesMax: blockCacheBytes });
+    const cache = new BlockCache({ bytesMax: blockCacheBytes, totalBytesMax: this.#options.tableMemoryBytes });
     const onCorruptTable = (error: LsmError): void => {
       if (meter.wantsEvents) meter.event({ type: 'lsm.background_error', atMs: clock.now(), message: error.message });
     };

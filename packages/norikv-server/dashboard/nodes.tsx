@@ -46,7 +46,10 @@ const Node = ({ node, position }: { readonly node: ClusterNode; readonly positio
             <dt>Operations/s</dt>
             <dd>{count(latest.gets + latest.puts + latest.deletes + latest.scans)}</dd>
             <dt>Memory</dt>
-            <dd>{bytes(latest.memoryBytes)}</dd>
+            <dd>
+              {bytes(latest.memoryBytes)}
+              {latest.memoryBudgetBytes > 0 && ` of ${bytes(latest.memoryBudgetBytes)}`}
+            </dd>
             <dt>Raft groups</dt>
             <dd>
               {count(latest.leads)} as leader, {count(latest.follows)} as follower

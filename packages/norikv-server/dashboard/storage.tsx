@@ -1,8 +1,13 @@
 // The Storage view: fsync latency, write stalls, compaction and the LSM tree of each node.
+import type { Sample } from '../src/ports/monitoring.js';
 import { Chart } from './chart.js';
 import { colorOf } from './colors.js';
 import { bytes, count, milliseconds, share } from './format.js';
 import type { Model } from './model.js';
+
+/** Null without lookups, and for an older node. */
+const hitRate = ({ cacheHits, cacheMisses }: Sample): number | null =>
+  cacheHits + cacheMisses > 0 ? cacheHits / (cacheHits + cacheMisses) : null;
 
 export const Storage = ({ model }: { readonly model: Model }) => {
   const { nodes } = model.report;
@@ -28,6 +33,7 @@ export const Storage = ({ model }: { readonly model: Model }) => {
           value={({ mergedBytes }) => mergedBytes}
           format={bytes}
         />
+        <Chart model={model} title="Block cache hit rate" value={hitRate} format={share} />
       </div>
       <section class="cards">
         {nodes.map(({ nodeId, report }, position) => (

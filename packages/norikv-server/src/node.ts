@@ -8,10 +8,11 @@ import { type Meter, MetricRegistry, type VizEvent } from 'nori-observe';
 import { loadKeyHasher } from 'norikv-protocol';
 import { version as VERSION } from '../package.json';
 import { EventHub } from './adapters/http/event-hub.js';
-import { usableMemoryBytes } from './adapters/process/usable-memory.js';
 import { type DataDir, findDataDir, openDataDir } from './adapters/storage/data-dir.js';
+import { cacheMetrics, watchBudget } from './adapters/telemetry/memory-monitor.js';
 import { type ProcessSample, readHealthCounters, readTotals } from './adapters/telemetry/monitoring-input.js';
 import { Telemetry, type TelemetryOptions } from './adapters/telemetry/telemetry.js';
+import { machineMemory } from './config/machine-memory.js';
 import type { NodeConfig } from './config/node-config.js';
 import { shown } from './config/text.js';
 import { ForwardedRequestHandler } from './core/forwarding/forwarded-request-handler.js';
@@ -41,8 +42,6 @@ import type { NodeHost } from './wiring/node-host.js';
 import { type OpenedStore, openStore } from './wiring/store.js';
 import { systemHost } from './wiring/system-host.js';
 
-/** The largest memtable, as a share of usable memory. Several memtables are held while they are flushed. */
-const MEMTABLE_SHARE_MAX = 1 / 16;
 /** Each node shrinks its memtables by a random share up to this, so that nodes do not flush and compact in step. */
 const MEMTABLE_SPREAD = 0.25;
 
@@ -162,6 +161,8 @@ class NodeLifecycle {
   readonly #slow: SlowOperations;
   readonly #time: ClusterClock;
   readonly #exportHealth: ReturnType<typeof healthGauges>;
+  readonly #exportCache: ReturnType<typeof cacheMetrics>;
+  readonly #checkBudget: ReturnType<typeof watchBudget> | undefined;
   readonly #startedMs: number;
   readonly #undo: (() => Promise<unknown> | unknown)[] = [];
   readonly #service: KvService;
@@ -210,6 +211,11 @@ class NodeLifecycle {
     });
     this.#undo.push(() => this.#time.close());
     this.#exportHealth = healthGauges(this.#meter);
+    this.#exportCache = cacheMetrics(this.#meter);
+    const { memoryBudgetBytes } = config;
+    if (memoryBudgetBytes !== undefined) {
+      this.#checkBudget = watchBudget({ ...config, memoryBudgetBytes }, machineMemory(), this.#meter, this.#logger);
+    }
     const parts = { nodeId, version: VERSION, registry: this.#registry, clock: this.#clock, logger: this.#logger };
     this.#telemetry = new Telemetry(dependencies.telemetry ?? {}, parts);
     this.#undo.push(() => this.#telemetry.stop(LAST_TELEMETRY_MS));
@@ -364,6 +370,7 @@ class NodeLifecycle {
   /** Opens the store and logs what the replay found. */
   async #openStore(cluster: ClusterRuntime): Promise<OpenedStore> {
     const { nodeId, dataDir, memtableBytes, blockCacheBytes, logSegmentBytes, ballastBytes, fsync } = this.#config;
+    const { pinnedAllowanceBytes } = this.#config;
     const dirs = await this.#dataDir.store();
     const settings = {
       nodeId,
@@ -373,6 +380,7 @@ class NodeLifecycle {
       snapshotsDir: dirs.snapshots,
       memtableBytes: this.#ownMemtableBytes(memtableBytes),
       blockCacheBytes,
+      tableMemoryBytes: pinnedAllowanceBytes === undefined ? undefined : blockCacheBytes + pinnedAllowanceBytes,
       logSegmentBytes,
       ballastPath: dirs.ballast,
       ballastBytes,
@@ -408,8 +416,7 @@ class NodeLifecycle {
     return opened;
   }
 
-  #ownMemtableBytes(wantedBytes: number): number {
-    const bytes = Math.min(wantedBytes, usableMemoryBytes() * MEMTABLE_SHARE_MAX);
+  #ownMemtableBytes(bytes: number): number {
     return Math.floor((bytes * (1 - MEMTABLE_SPREAD * this.#random())) / 4096) * 4096;
   }
 
@@ -451,6 +458,11 @@ class NodeLifecycle {
     const refusal = this.#opened?.store.refusal ?? this.#cluster?.refusal;
     const refusals = refusal === undefined ? [] : [refusal];
     const storage = this.#opened?.store.storage;
+    if (storage !== undefined) {
+      const cache = storage.cacheStats();
+      this.#exportCache(cache);
+      this.#checkBudget?.(cache.pinnedBytes);
+    }
     const view = this.#view();
     const facts = {
       atMs,

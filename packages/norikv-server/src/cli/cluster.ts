@@ -8,9 +8,13 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { Command, Option } from 'commander';
-import { trimmed } from '../config/text.js';
+import { machineMemory } from '../config/machine-memory.js';
+import { budgetBytesOf } from '../config/memory-budget.js';
+import { MEMORY_SIZE_ALLOWED, type MemorySize, parseMemorySize } from '../config/memory-size.js';
+import { AUTO } from '../config/settings.js';
+import { asWord, shown, trimmed } from '../config/text.js';
 import { parseInteger, parsePath } from './arguments.js';
-import { CommandFailure } from './failure.js';
+import { CommandFailure, usageFailure } from './failure.js';
 import { memoryEnvironment, memoryOptions } from './memory-options.js';
 import { surviveBrokenPipe, writeOut } from './output.js';
 import { StopSignal } from './stop-signal.js';
@@ -27,6 +31,15 @@ interface ClusterFlags {
   readonly nodes: string;
   readonly dataDir: string;
   readonly basePort: string;
+  readonly memoryBudget: string;
+}
+
+interface Layout {
+  readonly nodes: number;
+  readonly basePort: number;
+  readonly dataDir: string;
+  /** Of one node. */
+  readonly budgetBytes: number;
 }
 
 interface Member {
@@ -49,17 +62,33 @@ export const clusterCommand = (): Command =>
     .addOption(
       new Option('--base-port <PORT>', 'client port of the first node; each further node adds 10').default('7447'),
     )
+    .addOption(
+      new Option('--memory-budget <SIZE>', 'memory for all nodes together, such as 2GiB or 25%')
+        .default(AUTO)
+        .env('NORIKV_MEMORY_BUDGET'),
+    )
     .action(async (flags: ClusterFlags) => {
       const nodes = parseInteger('--nodes', flags.nodes, 1, NODES_MAX);
       const basePort = parseInteger('--base-port', flags.basePort, 1, PORT_MAX);
       const dataDir = parsePath('--data-dir', flags.dataDir);
+      const budgetBytes = budgetBytesOf(parseBudget(flags.memoryBudget), machineMemory(), nodes);
       surviveBrokenPipe();
-      await runCluster(nodes, basePort, dataDir);
+      await runCluster({ nodes, basePort, dataDir, budgetBytes });
     });
 
-const runCluster = async (nodes: number, basePort: number, dataDir: string): Promise<void> => {
+/** Undefined stands for the default. */
+const parseBudget = (text: string): MemorySize | undefined => {
+  const word = asWord(text).normalize('NFKC');
+  if (word === AUTO || word === '') return undefined;
+  const size = parseMemorySize(word);
+  if (size !== undefined) return size;
+  throw usageFailure(`--memory-budget: ${shown(text)} is not allowed; allowed: auto, ${MEMORY_SIZE_ALLOWED}`);
+};
+
+const runCluster = async (layout: Layout): Promise<void> => {
+  const { nodes, basePort } = layout;
   const stop = new StopSignal();
-  const members = Array.from({ length: nodes }, (_, i) => startMember(i, nodes, basePort, dataDir));
+  const members = Array.from({ length: nodes }, (_, i) => startMember(i, layout));
   let isStopping = false;
   const stopAll = async (): Promise<void> => {
     isStopping = true;
@@ -99,7 +128,7 @@ const reportExit = async (member: Member, isStopping: () => boolean): Promise<vo
   process.stderr.write(`norikv: node ${member.id} exited. To restart it: ${member.command}\n`);
 };
 
-const startMember = (at: number, nodes: number, basePort: number, dataDir: string): Member => {
+const startMember = (at: number, { nodes, basePort, dataDir, budgetBytes }: Layout): Member => {
   const address = (node: number, port: keyof typeof PORTS): string =>
     `127.0.0.1:${basePort + node * PORT_STEP + PORTS[port]}`;
   const id = `n${at + 1}`;
@@ -108,6 +137,7 @@ const startMember = (at: number, nodes: number, basePort: number, dataDir: strin
     ...['start', '--node-id', id, '--data-dir', join(dataDir, id)],
     ...['--rpc-addr', address(at, 'rpc'), '--peer-addr', address(at, 'peer')],
     ...['--gossip-addr', address(at, 'gossip'), '--http-addr', address(at, 'http')],
+    ...['--memory-budget', `${budgetBytes / 2 ** 20}MiB`],
     ...[
       '--join',
       seeds,

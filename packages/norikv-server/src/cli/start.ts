@@ -21,7 +21,7 @@ export const startCommand = (): Command =>
     .action(async (flags: Readonly<Record<string, unknown>>) => {
       const { config, file } = await loadNodeConfig(flags);
       surviveBrokenPipe();
-      prepareHeap();
+      prepareHeap(config.memoryBudgetBytes);
       const { otlpFromEnvironment } = await import('nori-observe/otlp');
       const { logs, problems, ...telemetry } = otlpFromEnvironment(process.env);
       const { openLog } = await import('../adapters/telemetry/exported-log.js');

@@ -1,9 +1,12 @@
 import type { z } from 'zod';
 import { type Address, formatAddress, isLoopback } from './address.js';
 import { ConfigError } from './config-error.js';
+import { type MachineMemory, machineMemory } from './machine-memory.js';
+import { budgetBytesOf, type MemoryPlan, planMemory } from './memory-budget.js';
+import type { MemorySize } from './memory-size.js';
 import type { NodeConfig } from './node-config.js';
 import { partialConfigSchema } from './schema.js';
-import { environmentOf, SETTINGS, type Setting } from './settings.js';
+import { AUTO, environmentOf, SETTINGS, type Setting } from './settings.js';
 import { pathProblem, shown, trimmed } from './text.js';
 import type { ConfigFile } from './yaml-file.js';
 
@@ -15,6 +18,8 @@ export interface ConfigSources {
   readonly env: Readonly<Record<string, string | undefined>>;
   /** Overrides of the built-in defaults, by setting name. */
   readonly defaults?: Readonly<Record<string, unknown>>;
+  /** The memory that the budget follows. Default: that of this machine or container. */
+  readonly memory?: MachineMemory;
   /** Reads a text file; called at most once. */
   readonly readText: (path: string) => Promise<string>;
 }
@@ -47,7 +52,8 @@ export interface LoadedConfig {
  * 1. Reads the YAML file, if one is named.
  * 2. Validates every source with the same schema, including values that another source overrides.
  * 3. Takes each setting from the first source that has it: flags, `NORIKV_*` variables, the file, defaults.
- * 4. Checks the rules that span settings (addresses, `join` and `expect`) and freezes the result.
+ * 4. Derives the sizes that are `auto` from the memory budget.
+ * 5. Checks the rules that span settings (addresses, `join` and `expect`) and freezes the result.
  *
  * @throws ConfigError with all problems of the first step that failed
  */
@@ -60,20 +66,29 @@ export const loadConfig = async (sources: ConfigSources): Promise<LoadedConfig> 
     checkLayer(file?.values ?? {}, (key) => ({ kind: 'file', name: fileLocation(file, key) }), problems),
     checkLayer({ ...defaultValues(), ...sources.defaults }, () => ({ kind: 'default', name: '' }), problems),
   ];
-  const resolved: ResolvedSetting[] = [];
-  const config: Record<string, unknown> = {};
-  for (const setting of SETTINGS) {
-    const layer = layers.find((candidate) => candidate.values.has(setting.key));
-    if (layer === undefined) continue;
-    const value = deepFreeze(layer.values.get(setting.key));
-    config[setting.field] = value;
-    resolved.push({ setting, value: written(setting, value), source: layer.sourceOf(setting.key) });
-  }
   if (problems.length > 0) throw new ConfigError('INVALID_CONFIG', problems);
+  const layerOf = ({ key }: Setting): Layer | undefined => layers.find(({ values }) => values.has(key));
+  const settings = SETTINGS.filter(layerOf);
+  const config: Record<string, unknown> = {};
+  for (const setting of settings) config[setting.field] = deepFreeze(layerOf(setting)!.values.get(setting.key));
+  Object.assign(config, memoryPlanOf(config, sources.memory ?? machineMemory()));
+  const resolved = settings.map((setting) => ({
+    setting,
+    value: written(setting, config[setting.field]),
+    source: layerOf(setting)!.sourceOf(setting.key),
+  }));
   const checked = Object.freeze(config) as unknown as NodeConfig;
   checkAddresses(checked);
   checkJoin(checked);
   return { config: checked, resolved, file: file?.path };
+};
+
+const memoryPlanOf = (config: Readonly<Record<string, unknown>>, machine: MachineMemory): MemoryPlan => {
+  const given = <T>(field: keyof NodeConfig) => (config[field] === AUTO ? undefined : (config[field] as T));
+  return planMemory(budgetBytesOf(given<MemorySize>('memoryBudgetBytes'), machine), {
+    memtableBytes: given<number>('memtableBytes'),
+    blockCacheBytes: given<number>('blockCacheBytes'),
+  });
 };
 
 /** The valid values of one source. */
@@ -157,6 +172,7 @@ const describeIssue = (issue: z.core.$ZodIssue, sourceOf: (key: string) => Setti
 /** Converts a validated value back to its YAML form. */
 const written = (setting: Setting, value: unknown): ResolvedSetting['value'] => {
   if (setting.kind.type === 'address') return formatAddress(value as Address);
+  if (setting.kind.type === 'memory') return `${(value as number) / 2 ** 20} MiB`;
   if (setting.kind.type === 'integer') return (value as number) / (setting.kind.scale ?? 1);
   return value as ResolvedSetting['value'];
 };

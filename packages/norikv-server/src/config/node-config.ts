@@ -55,8 +55,15 @@ export interface NodeConfig {
   readonly maxClockSkewMs?: number;
   /** The number of Raft groups, used only when the cluster is bootstrapped. Default: one per shard. */
   readonly replicationGroups?: number;
+  /**
+   * The target for the process's resident memory. `loadConfig` derives the three sizes below from it. Default: none,
+   * and the node does not check whether they fit.
+   */
+  readonly memoryBudgetBytes?: number;
   readonly memtableBytes: number;
   readonly blockCacheBytes: number;
+  /** Once the indexes and filters of tables take more than this, the block cache shrinks. Default: it never does. */
+  readonly pinnedAllowanceBytes?: number;
   readonly logSegmentBytes: number;
   /** Disk space that is reserved, and released when the disk is full. 0 disables the ballast. */
   readonly ballastBytes: number;

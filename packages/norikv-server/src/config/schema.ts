@@ -2,9 +2,10 @@
 // environment variables and flags.
 import { z } from 'zod';
 import { formatAddress, parseAddress } from './address.js';
+import { parseMemorySize } from './memory-size.js';
 import { originProblem, parseOrigin } from './origin.js';
-import { allowedOf, SETTINGS, type Setting, type SettingKind } from './settings.js';
-import { pathProblem, shown, trimmed } from './text.js';
+import { AUTO, allowedOf, SETTINGS, type Setting, type SettingKind } from './settings.js';
+import { asWord, pathProblem, shown, trimmed } from './text.js';
 
 const refuse = (setting: Setting, value: unknown): string => {
   const problem = problemOf(setting.kind, value);
@@ -65,6 +66,8 @@ const convert = (kind: SettingKind, given: unknown): unknown => {
       });
     case 'origins':
       return convertList(value, parseOrigin);
+    case 'memory':
+      return typeof value === 'string' || typeof value === 'number' ? parseMemorySize(String(value)) : undefined;
     case 'integer': {
       const number = typeof value === 'string' && /^\d{1,15}$/.test(value) ? Number(value) : value;
       if (typeof number !== 'number' || !Number.isInteger(number)) return undefined;
@@ -95,6 +98,7 @@ const convertList = (value: unknown, convertItem: (item: string) => string | und
 
 const settingSchema = (setting: Setting) =>
   z.unknown().transform((value, context) => {
+    if (setting.default === AUTO && typeof value === 'string' && asWord(value) === AUTO) return AUTO;
     const converted = convert(setting.kind, value);
     if (converted !== undefined) return converted;
     context.addIssue({ code: 'custom', message: refuse(setting, value) });

@@ -1,5 +1,6 @@
 // The table of settings. Flags, environment variables, YAML keys, help, `norikv config print` and validation are all
 // generated from it. A test compares it with docs/configuration.md.
+import { MEMORY_SIZE_ALLOWED } from './memory-size.js';
 import type { NodeConfig } from './node-config.js';
 
 /** The type of a setting's value. */
@@ -12,6 +13,8 @@ export type SettingKind =
   | { readonly type: 'advertised' }
   | { readonly type: 'hosts' }
   | { readonly type: 'origins' }
+  /** A size with a unit, or a share of memory. */
+  | { readonly type: 'memory' }
   | {
       readonly type: 'integer';
       readonly min: number;
@@ -29,7 +32,7 @@ export interface Setting {
   readonly key: string;
   readonly field: keyof NodeConfig;
   readonly kind: SettingKind;
-  /** In YAML form. */
+  /** In YAML form. A setting whose default is {@link AUTO} also accepts that word. */
   readonly default: string | number | boolean | readonly string[];
   readonly unit?: string;
   /** The value's name in help output. Switches have none. */
@@ -38,6 +41,9 @@ export interface Setting {
 }
 
 const MIB = 1024 * 1024;
+
+/** The value of a setting that follows the machine's memory. */
+export const AUTO = 'auto';
 
 /** All settings, in the order in which they are shown. */
 export const SETTINGS: readonly Setting[] = [
@@ -168,23 +174,31 @@ export const SETTINGS: readonly Setting[] = [
       'os before it',
   },
   {
+    key: 'memory-budget',
+    field: 'memoryBudgetBytes',
+    kind: { type: 'memory' },
+    default: AUTO,
+    placeholder: 'SIZE',
+    description: "Target for the node's resident memory; auto is 25% of the machine, or 50% of a container's limit",
+  },
+  {
     key: 'memtable-mb',
     field: 'memtableBytes',
     kind: { type: 'integer', min: 4, max: 1024, scale: MIB },
-    default: 128,
+    default: AUTO,
     unit: 'MiB',
     placeholder: 'N',
     description:
-      'Memtable size that triggers a flush; capped at 1/16 of memory, and reduced by up to 25% to stagger nodes',
+      'Memtable size that triggers a flush; auto follows memory-budget. Reduced by up to 25% to stagger nodes',
   },
   {
     key: 'block-cache-mb',
     field: 'blockCacheBytes',
     kind: { type: 'integer', min: 1, max: 65_536, scale: MIB },
-    default: 128,
+    default: AUTO,
     unit: 'MiB',
     placeholder: 'N',
-    description: 'Size of the SSTable block cache',
+    description: 'Size of the SSTable block cache; auto follows memory-budget',
   },
   {
     key: 'log-segment-mb',
@@ -309,9 +323,12 @@ export const allowedOf = (setting: Setting): string => {
       return 'a list of host names or addresses without port';
     case 'origins':
       return 'a list of origins, such as https://app.example or http://localhost:3000';
+    case 'memory':
+      return `auto, ${MEMORY_SIZE_ALLOWED}`;
     case 'integer': {
+      const special = kind.zeroDisables ? '0, or ' : setting.default === AUTO ? 'auto, or ' : '';
       const unit = setting.unit === undefined ? '' : ` (${setting.unit})`;
-      return `${kind.zeroDisables ? '0, or ' : ''}a whole number from ${kind.min} to ${kind.max}${unit}`;
+      return `${special}a whole number from ${kind.min} to ${kind.max}${unit}`;
     }
     case 'choice':
       return kind.choices.join(', ');

@@ -46,6 +46,9 @@ export const SAMPLE_FIELDS = [
   'leads',
   'follows',
   'connections',
+  'cacheHits',
+  'cacheMisses',
+  'memoryBudgetBytes',
 ] as const;
 
 /**
@@ -57,6 +60,7 @@ export const SAMPLE_FIELDS = [
  * - `stalled`: the fraction of time in write stalls.
  * - `mergedBytes`: bytes written by compactions.
  * - `behindMs`: the staleness of the replica that lags most.
+ * - `cacheHits`, `cacheMisses`, `memoryBudgetBytes`: older nodes do not send them.
  * - `diskBytes`: used plus free space, without the blocks that the file system reserves.
  */
 export type Sample = Readonly<Record<(typeof SAMPLE_FIELDS)[number], number>>;

@@ -1,4 +1,6 @@
 // The configuration of a test node. It is written out because every thread would otherwise load the validator.
+import { machineMemory } from '../config/machine-memory.js';
+import { budgetBytesOf, planMemory } from '../config/memory-budget.js';
 import type { NodeConfig } from '../config/node-config.js';
 import { HOST } from './free-ports.js';
 import type { NodePorts } from './messages.js';
@@ -9,6 +11,8 @@ const MIB = 1024 * 1024;
 export const testConfig = (ports: readonly NodePorts[], index: number, nodeId: string, dataDir: string): NodeConfig => {
   const at = (port: number) => ({ host: HOST, port });
   const { rpc, http, peer, gossip } = ports[index]!;
+  // The nodes share the default budget. Tests hold little data, so the sizes stay small even if it is large.
+  const plan = planMemory(budgetBytesOf(undefined, machineMemory(), ports.length));
   return {
     nodeId,
     dataDir,
@@ -29,8 +33,9 @@ export const testConfig = (ports: readonly NodePorts[], index: number, nodeId: s
     replaceAfterMs: 86_400_000,
     // The nodes share one clock, and `advanceTime` must take effect at once.
     maxClockSkewMs: 0,
-    memtableBytes: 16 * MIB,
-    blockCacheBytes: 16 * MIB,
+    memoryBudgetBytes: plan.memoryBudgetBytes,
+    memtableBytes: Math.min(plan.memtableBytes, 16 * MIB),
+    blockCacheBytes: Math.min(plan.blockCacheBytes, 16 * MIB),
     logSegmentBytes: 16 * MIB,
     ballastBytes: 0,
     // Unsynced data survives the end of a thread, as it survives the end of a process.

@@ -3,6 +3,7 @@ import type { Meter, MetricRegistry } from 'nori-observe';
 import type { EventHub } from '../adapters/http/event-hub.js';
 import { HttpPort } from '../adapters/http/http-port.js';
 import { metricsPage } from '../adapters/http/metrics-page.js';
+import { defaultBufferBudget } from '../adapters/net/buffer-budget.js';
 import { Readiness } from '../adapters/requests/readiness.js';
 import { ClientPort } from '../adapters/rpc/client-port.js';
 import { RequestMetrics } from '../adapters/telemetry/request-metrics.js';
@@ -59,9 +60,10 @@ export class Listeners {
       allowedOrigins: config.allowedOrigins ?? [],
     };
     this.#readiness = common.readiness;
-    this.#clientPort = new ClientPort({ ...common, address: config.rpcAddr });
+    const heldBytesMax = defaultBufferBudget(config.memoryBudgetBytes);
+    this.#clientPort = new ClientPort({ ...common, address: config.rpcAddr, limits: { heldBytesMax } });
     const shown = { events, watch, dashboardFile, metricsPage: metricsPage(registry, config.metricNames) };
-    this.#httpPort = new HttpPort({ ...common, ...shown, address: config.httpAddr });
+    this.#httpPort = new HttpPort({ ...common, ...shown, address: config.httpAddr, heldBytesMax });
   }
 
   /** @throws ListenError */

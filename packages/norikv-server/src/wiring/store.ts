@@ -26,6 +26,8 @@ export interface StoreSettings {
   readonly snapshotsDir: string;
   readonly memtableBytes: number;
   readonly blockCacheBytes: number;
+  /** Limit for the block cache and the pinned indexes and filters together. Default: none. */
+  readonly tableMemoryBytes?: number | undefined;
   readonly logSegmentBytes: number;
   readonly ballastPath: string;
   /** 0: none. */
@@ -128,6 +130,7 @@ export const openStore = async (
             meter,
             memtableBytes: settings.memtableBytes,
             blockCacheBytes: settings.blockCacheBytes,
+            tableMemoryBytes: settings.tableMemoryBytes,
             ...(executor === undefined ? {} : { executor }),
             ...environment.tableReads,
           },

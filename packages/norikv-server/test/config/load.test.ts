@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { ConfigError } from '../../src/config/config-error.js';
 import { type LoadedConfig, loadConfig } from '../../src/config/load.js';
-import { environmentOf, SETTINGS, type Setting } from '../../src/config/settings.js';
+import { AUTO, environmentOf, SETTINGS, type Setting } from '../../src/config/settings.js';
 import { decodeText } from '../../src/config/text.js';
 
 interface Given {
@@ -48,6 +48,8 @@ const samples = (setting: Setting): [string, string, string] => {
       return ['a.example', 'b.example', 'c.example,d.example'];
     case 'origins':
       return ['https://a.example', 'http://localhost:3000', 'https://a.example:8443,tauri://localhost'];
+    case 'memory':
+      return ['500 MiB', '600 MiB', '700 MiB'];
     case 'integer':
       if (setting.key === 'expect') return ['1', '1', '1'];
       return setting.kind.min > 11 ? ['111', '112', '113'] : ['11', '12', '13'];
@@ -75,7 +77,9 @@ describe('precedence', () => {
       const one = await load({ yaml });
       expect([text(one), of(one)?.source]).toEqual([file, { kind: 'file', name: 'norikv.yaml:2' }]);
       const none = await load({});
-      expect([of(none)?.value, of(none)?.source]).toEqual([setting.default, { kind: 'default', name: '' }]);
+      // memory-budget.test.ts checks the derived values.
+      const value = setting.default === AUTO ? expect.anything() : setting.default;
+      expect([of(none)?.value, of(none)?.source]).toEqual([value, { kind: 'default', name: '' }]);
     });
   }
 

@@ -227,7 +227,7 @@ test('a debug bundle has the reports of live nodes, names the missing ones, and 
   const read = (path: string): Promise<string> => readFile(join(dir.path, path), 'utf8');
   expect(await read('README.txt')).toContain('missing from n2: everything');
   expect(JSON.parse(await read('machine.json'))).toMatchObject({ node: process.versions.node });
-  expect(JSON.parse(await read('config.json'))).toMatchObject({ 'memtable-mb': { value: 128, source: 'default' } });
+  expect(JSON.parse(await read('config.json'))).toMatchObject({ 'log-segment-mb': { value: 128, source: 'default' } });
   const { nodes: reported } = JSON.parse(await read('last-hour.json')) as {
     nodes: { nodeId: string; report?: { incidents: unknown[] } }[];
   };

@@ -1,8 +1,8 @@
 import type { Socket } from 'node:net';
 import type { Clock } from 'nori-io';
 import { mustAscend } from 'nori-observe/invariants';
+import { machineMemory } from '../../config/machine-memory.js';
 import type { Logger } from '../../ports/logger.js';
-import { usableMemoryBytes } from '../process/usable-memory.js';
 
 /** A connection and the memory that it holds. */
 export interface Holder {
@@ -25,9 +25,11 @@ export interface Arrival {
 /** The connections are summed whenever this fraction of the limit has been transferred. */
 const CHECKS_PER_LIMIT = 8;
 const MEMORY_SHARE = 1 / 8;
+const BUDGET_SHARE = 1 / 4;
 
-/** The default limit of a port: an eighth of the memory that the process may use. */
-export const defaultBufferBudget = (): number => usableMemoryBytes() * MEMORY_SHARE;
+/** The default limit of a port: an eighth of the memory that the process may use, or a quarter of its budget. */
+export const defaultBufferBudget = (memoryBudgetBytes = Number.POSITIVE_INFINITY): number =>
+  Math.min(machineMemory().usableBytes * MEMORY_SHARE, memoryBudgetBytes * BUDGET_SHARE);
 
 /**
  * Bounds the memory of unread responses and incomplete requests across all connections of a port. Per-stream limits are

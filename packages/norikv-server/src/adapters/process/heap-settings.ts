@@ -1,6 +1,7 @@
 // V8 flags that make full garbage collections rare. On a small machine, one takes 100 ms of both cores and delays the
-// clients of this node and of its peers.
+// clients of this node and of its peers. A small memory budget accepts more collections for a smaller heap.
 import { setFlagsFromString } from 'node:v8';
+import { isSmallBudget } from '../../config/memory-budget.js';
 
 const SETTINGS = [
   // V8 would treat objects that survive a burst of writes as long-lived, and allocate their successors in the old
@@ -10,7 +11,18 @@ const SETTINGS = [
   '--heap-growing-percent=300',
 ];
 
+const SMALL_BUDGET_SETTINGS = [
+  '--heap-growing-percent=100',
+  // The young generation's limit is fixed at process start, but its growth can still be stopped. Node.js 20 resets
+  // this flag when a worker thread starts.
+  '--semi-space-growth-factor=1',
+  // These apply only to the worker threads, which start later.
+  '--min-semi-space-size=1',
+  '--max-semi-space-size=2',
+];
+
 /** Call before loading anything else. */
-export const prepareHeap = (): void => {
+export const prepareHeap = (memoryBudgetBytes = Number.POSITIVE_INFINITY): void => {
   for (const setting of SETTINGS) setFlagsFromString(setting);
+  if (isSmallBudget(memoryBudgetBytes)) for (const setting of SMALL_BUDGET_SETTINGS) setFlagsFromString(setting);
 };

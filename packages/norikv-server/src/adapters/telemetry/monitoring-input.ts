@@ -88,6 +88,8 @@ export const readTotals = (
     sumOf(registry, 'kv_requests_total', (series) => labelOf(series, 'operation') === operation);
   const replicas = (role: string): number =>
     sumOf(registry, 'raft_groups', (series) => labelOf(series, 'role') === role);
+  const lookups = (result: string): number =>
+    sumOf(registry, 'norikv_block_cache_lookups_total', (series) => labelOf(series, 'result') === result);
   const requestDurations = registry.read('kv_request_duration_seconds');
   const durations = (...operations: string[]): Durations =>
     requestDurations?.type === 'histogram' ? durationsOf(requestDurations, operations) : NO_DURATIONS;
@@ -110,8 +112,11 @@ export const readTotals = (
     writtenBytes: value('lsm_written_bytes_total'),
     mergedBytes: value('lsm_compaction_written_bytes_total'),
     tableReads: value('sstable_reads_total'),
+    cacheHits: lookups('hit'),
+    cacheMisses: lookups('miss'),
     levels: {
       memoryBytes: process.memoryBytes,
+      memoryBudgetBytes: value('norikv_memory_budget_bytes'),
       lateMs: measures.lateMs,
       diskBytes: measures.diskBytes,
       diskFreeBytes: measures.diskFreeBytes,

@@ -1,7 +1,7 @@
 // Describes the local machine for a debug bundle. Environment variables are left out.
 import { availableParallelism, cpus, freemem, loadavg, release, version as systemVersion, totalmem } from 'node:os';
 import { version } from '../../../package.json';
-import { usableMemoryBytes } from '../../adapters/process/usable-memory.js';
+import { machineMemory } from '../../config/machine-memory.js';
 
 export const describeMachine = (): Record<string, unknown> => ({
   norikv: version,
@@ -11,7 +11,7 @@ export const describeMachine = (): Record<string, unknown> => ({
   system: `${systemVersion()} ${release()}`,
   processors: { count: availableParallelism(), model: cpus()[0]?.model },
   loadAverage: loadavg(),
-  memoryBytes: { total: totalmem(), free: freemem(), usable: usableMemoryBytes() },
+  memoryBytes: { total: totalmem(), free: freemem(), usable: machineMemory().usableBytes },
   limits: userLimits(),
 });
 

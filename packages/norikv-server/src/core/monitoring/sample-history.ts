@@ -28,9 +28,12 @@ export interface Totals {
   readonly writtenBytes: number;
   readonly mergedBytes: number;
   readonly tableReads: number;
+  readonly cacheHits: number;
+  readonly cacheMisses: number;
   /** Current gauge values. */
   readonly levels: {
     readonly memoryBytes: number;
+    readonly memoryBudgetBytes: number;
     readonly lateMs: number;
     readonly diskBytes: number;
     readonly diskFreeBytes: number;
@@ -94,6 +97,8 @@ export const sampleOf = (now: Totals, before: Totals): Sample => {
     writtenBytes: rate(({ writtenBytes }) => writtenBytes),
     mergedBytes: rate(({ mergedBytes }) => mergedBytes),
     tableReads: rate(({ tableReads }) => tableReads),
+    cacheHits: rate(({ cacheHits }) => cacheHits),
+    cacheMisses: rate(({ cacheMisses }) => cacheMisses),
     ...now.levels,
   };
 };

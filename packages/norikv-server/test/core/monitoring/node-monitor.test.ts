@@ -15,13 +15,13 @@ import { type ClusterReport, SAMPLE_FIELDS } from '../../../src/ports/monitoring
 const NO_DURATIONS = { bounds: [0.001, 0.01, 0.1], counts: [0, 0, 0, 0] };
 const LEVELS = {
   ...{ memoryBytes: 1e8, lateMs: 1, diskBytes: 1e11, diskFreeBytes: 5e10, sealedMemtables: 0, pendingWrites: 0 },
-  ...{ unappliedBytes: 0, behindMs: 0, leads: 8, follows: 16, connections: 2 },
+  ...{ unappliedBytes: 0, behindMs: 0, leads: 8, follows: 16, connections: 2, memoryBudgetBytes: 1e9 },
 };
 
 const countsAt = (atMs: number, more: Partial<Totals> = {}): Totals => ({
   ...{ atMs, cpuSeconds: 0, gets: NO_DURATIONS, puts: NO_DURATIONS, scans: NO_DURATIONS, failures: 0 },
   ...{ completed: { gets: 0, puts: 0, deletes: 0, scans: 0 }, syncs: 0, syncSeconds: 0, stallSeconds: 0 },
-  ...{ writtenBytes: 0, mergedBytes: 0, tableReads: 0, levels: LEVELS },
+  ...{ writtenBytes: 0, mergedBytes: 0, tableReads: 0, cacheHits: 0, cacheMisses: 0, levels: LEVELS },
   ...more,
 });
 

@@ -51,14 +51,18 @@ export function failures(report, checks) {
  * @param remedies what the tests recorded through test/prerequisites.ts
  */
 export function skips(report, remedies, root) {
-  const lines = (report?.testResults ?? []).flatMap(({ name, assertionResults }) => {
+  // A file that ran on two Node.js versions is listed with the larger count.
+  const counts = new Map();
+  for (const { name, assertionResults } of report?.testResults ?? []) {
     const skipped = assertionResults.filter(({ status }) => status !== 'passed' && status !== 'failed').length;
-    if (skipped === 0) return [];
+    if (skipped > (counts.get(name) ?? 0)) counts.set(name, skipped);
+  }
+  const lines = [...counts].map(([name, skipped]) => {
     const own = new Set(remedies.filter(({ file }) => file === name).map(({ remedy }) => remedy));
     const reason = own.size === 0 ? OTHER_SKIP : `to enable, ${[...own].join('; ')}`;
-    return [`${relative(root, name)} (${skipped}): ${reason}`];
+    return `${relative(root, name)} (${skipped}): ${reason}`;
   });
-  return [...new Set(lines)].sort();
+  return lines.sort();
 }
 
 function readText(name) {

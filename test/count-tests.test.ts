@@ -51,10 +51,10 @@ test('what failed is named, with the first line of its message', () => {
 test('each file with skipped tests is listed once, with what enables them', () => {
   const named = (name: string, ...statuses: string[]) => ({ ...file('passed', ...statuses), name: `/repo/${name}` });
   const testResults = [named('sdk.ts', 'skipped', 'passed', 'skipped'), named('all.ts', 'passed')];
-  testResults.push(named('linux.ts', 'skipped'), named('linux.ts', 'skipped'));
+  testResults.push(named('linux.ts', 'skipped', 'skipped'), named('linux.ts', 'skipped', 'passed'));
   const remedies = ['install Go', 'install Java', 'install Go'].map((remedy) => ({ file: '/repo/sdk.ts', remedy }));
   expect(skips({ testResults }, remedies, '/repo')).toEqual([
-    'linux.ts (1): for another platform or Node.js version, or not selected',
+    'linux.ts (2): for another platform or Node.js version, or not selected',
     'sdk.ts (2): to enable, install Go; install Java',
   ]);
 });

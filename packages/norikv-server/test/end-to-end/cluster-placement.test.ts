@@ -11,6 +11,8 @@ const IS_LONG = process.env.NORIKV_LONG === '1';
 const KEYS = 200;
 /** All keys are in the first 100 shards, and the short form waits only for these. */
 const SHARDS_USED = 100;
+/** With the default of 24 Raft groups. Replicas move a whole group at a time. */
+const SHARDS_PER_GROUP = 1024 / 24;
 /** Allows for a slow machine. */
 const TIMEOUT_MS = 150_000;
 
@@ -101,12 +103,13 @@ const isRidOf = async (nodeId: string): Promise<boolean> => {
   return counts.every((count) => count === 3) && !used.includes(nodeId);
 };
 
+/** Waits until each of the nodes hosts the number of groups that is closest to `each` shards. */
 const evenAmong = async (ids: readonly string[], each: number): Promise<void> =>
   until(`${ids.join(', ')} have all replicas`, async () => {
     const { replicas } = await countsAt(1);
     return (
       Object.values(replicas).reduce((sum, n) => sum + n, 0) === 3 * 1024 &&
-      ids.every((id) => Math.abs((replicas[id] ?? 0) - each) <= 1)
+      ids.every((id) => Math.abs((replicas[id] ?? 0) - each) < SHARDS_PER_GROUP / 2)
     );
   });
 

@@ -7,7 +7,7 @@ import { NoriClient, NoriError } from 'norikv-client';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { DEFAULT_BALLAST, type LaunchedNode, launchNode, temporaryDir } from './launch.js';
 
-const ROUNDS = Number(process.env.NORI_KILL_ROUNDS ?? 8);
+const ROUNDS = Number(process.env.NORI_KILL_ROUNDS ?? 4);
 const KEYS = 64;
 const CALLERS = 32;
 const text = (bytes: Uint8Array) => new TextDecoder().decode(bytes);

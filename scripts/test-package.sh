@@ -6,4 +6,5 @@ cd ../..
 # Under turbo, the packages are already built.
 if [ -z "${TURBO_HASH:-}" ]; then sh scripts/build.sh; fi
 . scripts/setup.sh
-exec vitest run --dir "packages/$package" "$@"
+export NORI_TEST_FOLDER="packages/$package/"
+exec vitest run "$@"

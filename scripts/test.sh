@@ -5,10 +5,12 @@
 set -eu
 cd "$(dirname "$0")/.."
 rm -rf .reports
-sh scripts/build.sh
 . scripts/setup.sh
-# The README examples import the root package.
-node scripts/bundle.mjs
+# The README examples import the root package. It is built from the sources, so it need not wait for the packages.
+node scripts/bundle.mjs &
+bundling=$!
+sh scripts/build.sh || { wait; exit 1; }
+wait "$bundling"
 
 status=0
 node scripts/check.mjs || status=1

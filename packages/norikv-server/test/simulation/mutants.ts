@@ -189,6 +189,12 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     ),
   ),
   mutant(
+    'scan-before-read-index',
+    'scans',
+    'A follower serves a scan before it has applied the read index.',
+    patch('core/scan/follower-reads', 'store.position(group)!.index >= index;', 'index >= 0;'),
+  ),
+  mutant(
     'scan-half-a-batch',
     'scans',
     'A scan takes an expired key from the live state, and the other keys of its batch from the cursor.',

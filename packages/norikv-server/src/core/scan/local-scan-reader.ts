@@ -23,7 +23,7 @@ const SKIPS_MAX = 1024;
 /** About how many entries a cursor has passed when it suspends a move. */
 const SKIPS_PER_MOVE = 64;
 /** Consecutive slow disk reads without a live key, after which a run ends with a placeholder. */
-const FRUITLESS_READS_MAX = 8;
+const FRUITLESS_READS_MAX = 4;
 /** The groups that one page reads concurrently from a slow disk. */
 const CURSORS_MAX = 32;
 

@@ -1,0 +1,171 @@
+// Scans over real stores in virtual time: from local replicas after read indexes, and from other nodes' parts.
+import { loadKeyHasher } from 'norikv-protocol';
+import { afterEach, describe, expect, test } from 'vitest';
+import { serveReadIndexes } from '../../../src/core/scan/read-index-server.js';
+import { type PartContext, ScanPartServer } from '../../../src/core/scan/scan-part.js';
+import { KvService } from '../../../src/core/service/kv-service.js';
+import { Router } from '../../../src/core/service/router.js';
+import { evenRanges, type GroupId, SHARD_COUNT } from '../../../src/domain/cluster/groups.js';
+import { NodeError } from '../../../src/domain/node-error.js';
+import { decodePartResponse } from '../../../src/domain/peer-calls/scan-part.js';
+import type { GroupPeers } from '../../../src/ports/group-peers.js';
+import type { ScanQuery } from '../../../src/ports/kv.js';
+import { type PutOptions, put, scanQuery, text, utf8 } from '../fixture.js';
+import { StoreCluster } from '../store-cluster.js';
+
+const GROUPS = 15;
+const KEYS = Array.from({ length: 300 }, (_, i) => `k${String(i).padStart(3, '0')}`);
+
+let running: StoreCluster | undefined;
+afterEach(() => running?.close());
+
+/** Nodes n1, n2 and so on, with all of {@link KEYS}. Node n1 coordinates the scans. */
+const start = async (nodeCount: number) => {
+  const nodeIds = Array.from({ length: nodeCount }, (_, i) => `n${i + 1}`);
+  const hostsOf = (group: GroupId): string[] => [0, 1, 2].map((i) => nodeIds[(group + i) % nodeCount]!);
+  const cluster = new StoreCluster(hostsOf);
+  running = cluster;
+  await cluster.start(...nodeIds);
+  const { clock } = cluster;
+  const router = new Router(await loadKeyHasher(), evenRanges(SHARD_COUNT, GROUPS));
+  const calls = { indexes: 0, parts: 0, shippedEntries: 0 };
+  /** Runs after a node has read its indexes, and before the caller gets them. */
+  const hooks = { onIndexes: async (_nodeId: string): Promise<void> => {} };
+  const peersOf = (self: string): GroupPeers => ({
+    nodeId: self,
+    reachable: () => nodeIds.filter((nodeId) => nodeId !== self),
+    hostsOf,
+    initialHostsOf: hostsOf,
+    forward: () => Promise.reject(new Error('nothing is forwarded here')),
+    readIndexes: async (nodeId, request) => {
+      calls.indexes++;
+      const response = await serveReadIndexes(request, contextOf(nodeId));
+      await hooks.onIndexes(nodeId);
+      return response;
+    },
+    scanPart: async (nodeId, request) => {
+      calls.parts++;
+      const response = await new ScanPartServer(contextOf(nodeId)).handle(request);
+      calls.shippedEntries += decodePartResponse(response).entries.length;
+      return response;
+    },
+  });
+  const contextOf = (nodeId: string): PartContext => {
+    return { router, clock, store: cluster.node(nodeId).store, peers: peersOf(nodeId) };
+  };
+  const unused = (): never => {
+    throw new Error('not part of this test');
+  };
+  const services = new Map(nodeIds.map((id) => [id, new KvService({ clock, status: unused, cluster: unused })]));
+  for (const [nodeId, service] of services) service.open({ ...contextOf(nodeId), decommission: unused });
+  const complete = async <T>(work: Promise<T>): Promise<T> => {
+    let isDone = false;
+    const done = (): boolean => (isDone = true);
+    work.then(done, done);
+    while (!isDone) await cluster.pass(1);
+    return work;
+  };
+  const leaderOf = (key: string): string => hostsOf(router.groupOf(utf8(key)))[0]!;
+  const write = (keys: readonly string[], value: string, options?: PutOptions) =>
+    complete(Promise.all(keys.map((key) => put(services.get(leaderOf(key))!, key, value, options))));
+  const scan = async (query: Partial<ScanQuery>): Promise<string[]> => {
+    const { entries } = await services.get('n1')!.scan(scanQuery(query));
+    return entries.map(({ key, value }) => `${text(key)}=${text(value)}`);
+  };
+  await write(KEYS, 'old');
+  await cluster.pass(1000);
+  const remoteKey = KEYS.find((key) => leaderOf(key) === 'n2')!;
+  /** Reads {@link remoteKey} or its successor, with a scan of all groups. */
+  const scanRemote = (query: Partial<ScanQuery> = {}) => scan({ start: utf8(remoteKey), limit: 1, ...query });
+  return { cluster, calls, hooks, complete, leaderOf, write, scan, remoteKey, scanRemote };
+};
+
+const rowsOf = (keys: readonly string[]): string[] => keys.map((key) => `${key}=old`);
+
+describe('a node with a replica of every group', () => {
+  test.each(['lease', 'linearizable'] as const)('serves a %s scan without parts', async (consistency) => {
+    const { calls, complete, scan } = await start(3);
+    expect(await complete(scan({ limit: 50, consistency }))).toEqual(rowsOf(KEYS.slice(0, 50)));
+    expect(calls).toEqual({ indexes: 2, parts: 0, shippedEntries: 0 });
+  });
+
+  test('catches up with a write whose commit it has not heard of', async () => {
+    const { calls, complete, write, remoteKey, scanRemote } = await start(3);
+    await write([remoteKey], 'new');
+    expect(await complete(scanRemote({ consistency: 'stale_ok' }))).toEqual([`${remoteKey}=old`]);
+    expect(await complete(scanRemote())).toEqual([`${remoteKey}=new`]);
+    expect(calls.parts).toBe(0);
+  });
+
+  test('requests a group from its leader if the replica stays behind', async () => {
+    const { cluster, calls, complete, write, remoteKey, scanRemote } = await start(3);
+    cluster.bandwidths.set('n1', 100);
+    await write([remoteKey], 'new');
+    expect(await complete(scanRemote())).toEqual([`${remoteKey}=new`]);
+    expect(calls.shippedEntries).toBe(1);
+  });
+
+  test('shares a round among the scans that began before it, and only among those', async () => {
+    const { cluster, calls, hooks, complete, write, remoteKey, scanRemote } = await start(3);
+    hooks.onIndexes = () => new Promise((resolve) => cluster.clock.setTimer(20, resolve));
+    const first = scanRemote();
+    await write([remoteKey], 'new');
+    const later = await complete(Promise.all(Array.from({ length: 10 }, () => scanRemote())));
+    expect(later.flat()).toEqual(new Array(10).fill(`${remoteKey}=new`));
+    expect(await first).toHaveLength(1);
+    expect(calls).toMatchObject({ indexes: 4, parts: 0 });
+  });
+
+  test('requests parts from an older node, and asks it for read indexes again later', async () => {
+    const { cluster, calls, hooks, complete, scan } = await start(3);
+    hooks.onIndexes = async (nodeId) => {
+      if (nodeId === 'n2') throw new NodeError('UNIMPLEMENTED', 'Unknown peer call method 8.');
+    };
+    for (let i = 0; i < 3; i++) expect(await complete(scan({ limit: 50 }))).toEqual(rowsOf(KEYS.slice(0, 50)));
+    expect(calls).toMatchObject({ indexes: 4, parts: 6 });
+    hooks.onIndexes = async () => {};
+    await cluster.pass(5000);
+    await complete(scan({ limit: 50 }));
+    expect(calls).toMatchObject({ indexes: 6, parts: 6 });
+  });
+
+  test('meets a deadline although a leader sends no read indexes', async () => {
+    const { cluster, hooks, complete, scan } = await start(3);
+    hooks.onIndexes = () => new Promise(() => {});
+    const deadlineMs = cluster.clock.monotonic() + 100;
+    expect(await complete(scan({ limit: 50, deadlineMs }))).toEqual(rowsOf(KEYS.slice(0, 50)));
+  });
+
+  test('leaves an expiry that is not committed to the leader', async () => {
+    const { cluster, calls, complete, write, remoteKey, scanRemote } = await start(3);
+    await write([remoteKey], 'brief', { ttlMs: 500 });
+    expect(await complete(scanRemote())).toEqual([`${remoteKey}=brief`]);
+    expect(calls.parts).toBe(0);
+    await cluster.pass(500);
+    const successor = rowsOf([KEYS[KEYS.indexOf(remoteKey) + 1]!]);
+    expect(await complete(scanRemote())).toEqual(successor);
+    expect(calls.parts).toBe(2);
+    expect(await complete(scanRemote())).toEqual(successor);
+    expect(calls.parts).toBe(2);
+  });
+});
+
+describe('a node with replicas of some groups', () => {
+  test('requests a share of a page from each other node', async () => {
+    const { calls, complete, scan } = await start(5);
+    expect(await complete(scan({ limit: 50 }))).toEqual(rowsOf(KEYS.slice(0, 50)));
+    expect(calls).toMatchObject({ indexes: 0, parts: 4 });
+    expect(calls.shippedEntries).toBeLessThanOrEqual(100);
+  });
+
+  test('returns full pages although one node has all of their keys', async () => {
+    const { calls, complete, leaderOf, write, scan } = await start(5);
+    const tag = KEYS.map((key) => `a{${key}}`).find((key) => leaderOf(key) === 'n2')!;
+    const tagged = KEYS.slice(0, 60).map((key) => `${tag}${key}`);
+    await write(tagged, 'old');
+    for (const parts of [8, 12]) {
+      expect(await complete(scan({ limit: 50 }))).toEqual(rowsOf(tagged.slice(0, 50)));
+      expect(calls.parts).toBe(parts);
+    }
+  });
+});

@@ -1,4 +1,5 @@
 // The leader's side of follower reads (follower-reads.ts).
+import { type GroupId, groupIdAt, SHARD_COUNT } from '../../domain/cluster/groups.js';
 import { NodeError } from '../../domain/node-error.js';
 import {
   decodeReadIndexRequest,
@@ -22,7 +23,8 @@ export const serveReadIndexes = async (
   } catch (cause) {
     throw new NodeError('INVALID_ARGUMENT', 'Cannot decode the read index request of another node.', { cause });
   }
-  const led = [...store.activeGroups()].filter((group) => store.mayLead(group));
+  const led: GroupId[] = [];
+  for (let at = 0; at < SHARD_COUNT; at++) if (store.mayLead(groupIdAt(at))) led.push(groupIdAt(at));
   // Respond before the caller stops waiting, so that one group without a quorum does not cost it the others.
   const { readable } = await readableGroups(store, led, consistency, BARRIER_MS_MAX / 2, clock);
   return encodeReadIndexes(

@@ -124,8 +124,8 @@ test('a scan reads ahead only after it has moved, and by growing amounts', async
   };
   expect(await disk.rounds(valuesOf(1))).toEqual([1]);
   const all = valuesOf(KEYS);
-  // 100 blocks: 1, 2, 6, 18, 54 and the rest.
-  expect(await disk.rounds(all)).toHaveLength(6);
+  // 100 blocks: 1, 1, 2, 6, 18, 54 and the rest.
+  expect(await disk.rounds(all)).toHaveLength(7);
   expect(await all).toEqual(Array.from({ length: KEYS }, (_, i) => valueAt(i)));
   await db.close();
 });

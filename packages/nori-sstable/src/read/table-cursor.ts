@@ -2,15 +2,16 @@ import { copyBytes } from '../copy.js';
 import { checkBytes } from '../errors.js';
 import { corruptBlock, DataBlock, EntryView, parseEntry } from '../format/data-block.js';
 import type { IndexBlock } from '../format/index-block.js';
-import { sharedMemory } from '../shared-memory.js';
+import { pooledMemory, sharedMemory } from '../shared-memory.js';
 import type { EntryKind } from '../types.js';
 import { BLOCKING_SOURCE, type BlockSource, READ_DEFERRED } from './block-source.js';
 import { findEntry } from './find-entry.js';
 import type { TableFile } from './table-file.js';
 
 const READ_AHEAD_BYTES_DEFAULT = 256 * 1024;
-const KEY_BYTES_INITIAL = 64;
 const RUN_INITIAL = 16;
+const NO_BYTES = new Uint8Array(0);
+const NO_RUN = new Int32Array(0);
 
 /** Index of the last of `count` ascending offsets that is <= `offset`, or 0 if there is none. */
 const lastAtOrBefore = (count: number, offsetOf: (at: number) => number, offset: number): number => {
@@ -49,9 +50,9 @@ export interface TableCursorOptions {
    */
   readonly reuseMemory?: boolean;
   /**
-   * Limit of adaptive read-ahead, which applies if `readAheadBytes` is 0. A seek reads one block. A forward step into
-   * an uncached block reads twice as much as the cursor has stepped over since. The cache is offered only the blocks
-   * that the cursor enters. Default: 0 (off).
+   * Limit of adaptive read-ahead, which applies if `readAheadBytes` is 0. A seek reads one block, and so does the
+   * first step into another. Later forward steps read twice as much as the cursor has stepped through. The cache is
+   * offered only the blocks that the cursor enters. Default: 0 (off).
    */
   readonly adaptiveReadAheadBytesMax?: number;
   /**
@@ -77,8 +78,9 @@ export class TableCursor {
   #source: BlockSource;
   #readAheadBytes: number;
   #adaptiveBytesMax: number;
-  /** File offset of the first block that the cursor has stepped out of since it was positioned. */
+  /** File offset of the first block that the cursor has stepped into since it was positioned. */
   #steppedFrom = Number.POSITIVE_INFINITY;
+  #hasStepped = false;
 
   #valid = false;
   #block: DataBlock | undefined;
@@ -91,13 +93,14 @@ export class TableCursor {
   #offset = 0;
   readonly #entry = new EntryView();
 
-  #key = new Uint8Array(KEY_BYTES_INITIAL);
+  /** Empty only if it was detached. */
+  #key = new Uint8Array(1);
   #keyLength = 0;
-  #keyView: Uint8Array;
+  #keyView: Uint8Array = NO_BYTES;
 
   // Entry offsets of one run in #runBlock. #run[#runPosition] equals #offset unless the cursor has moved on.
   readonly #scan = new EntryView();
-  #run = new Int32Array(RUN_INITIAL);
+  #run = NO_RUN;
   #runBlock: DataBlock | undefined;
   #runPosition = 0;
 
@@ -106,7 +109,7 @@ export class TableCursor {
   #readBuffer: Uint8Array | undefined;
 
   // The file range [#aheadStart, #aheadEnd), read ahead and not yet verified.
-  #ahead: Uint8Array = new Uint8Array(0);
+  #ahead: Uint8Array = NO_BYTES;
   #aheadStart = 0;
   #aheadEnd = 0;
 
@@ -119,7 +122,6 @@ export class TableCursor {
     this.#adaptiveBytesMax = options.adaptiveReadAheadBytesMax ?? 0;
     this.#source = options.source ?? BLOCKING_SOURCE;
     if (options.reuseMemory === true) this.#reusedBlock = new DataBlock();
-    this.#keyView = this.#key.subarray(0, 0);
   }
 
   /** True if the cursor is on an entry. The other getters are meaningful only then. */
@@ -132,7 +134,7 @@ export class TableCursor {
     const view = this.#keyView;
     if (view.length === this.#keyLength && view.length > 0) return view;
     this.#restoreIfDetached();
-    return (this.#keyView = this.#key.subarray(0, this.#keyLength));
+    return (this.#keyView = this.#key.length === this.#keyLength ? this.#key : this.#key.subarray(0, this.#keyLength));
   }
 
   get seq(): number {
@@ -233,6 +235,7 @@ export class TableCursor {
   #unposition(): void {
     this.#valid = false;
     this.#steppedFrom = Number.POSITIVE_INFINITY;
+    this.#hasStepped = false;
   }
 
   // The caller may have detached the buffer of the key or value. See `DataBlock.isDetached`.
@@ -319,7 +322,7 @@ export class TableCursor {
 
   // Steps into the next or the previous block. If its read is deferred, the cursor stays on its entry.
   #leaveBlock(isForward: boolean): void {
-    this.#steppedFrom = Math.min(this.#steppedFrom, this.#block!.fileOffset);
+    this.#hasStepped = true;
     try {
       if (isForward) this.#enterFront(this.#blockPart, this.#blockIndex + 1);
       else this.#enterBack(this.#blockPart, this.#blockIndex - 1);
@@ -380,7 +383,7 @@ export class TableCursor {
     let offset = block.restart(restart);
     while (offset < end) {
       if (count === this.#run.length) {
-        const grown = new Int32Array(2 * count);
+        const grown = new Int32Array(Math.max(RUN_INITIAL, 2 * count));
         grown.set(this.#run);
         this.#run = grown;
       }
@@ -428,10 +431,12 @@ export class TableCursor {
 
   #reserveKey(length: number): void {
     if (length <= this.#key.length) return;
-    const grown = new Uint8Array(2 * length);
+    // The first key gets an exact fit. If all keys have its length, the buffer never needs a view, for which V8 would
+    // have to move it off the heap. That costs more than the rest of a seek.
+    const grown = new Uint8Array(this.#key.length === 1 ? length : 2 * length);
     if (this.#key.length > 0) grown.set(this.#key);
     this.#key = grown;
-    this.#keyView = grown.subarray(0, 0);
+    this.#keyView = NO_BYTES;
   }
 
   #loadPart(p: number): IndexBlock {
@@ -456,6 +461,7 @@ export class TableCursor {
     const table = this.#table;
     if (isForward && this.#readAheadBytes > 0) return this.#readWithFixedReadAhead(part, p, i);
     if (!isForward || this.#adaptiveBytesMax === 0) return table.block(part, p, i, this.#fillCache, this.#source);
+    if (this.#hasStepped) this.#steppedFrom = Math.min(this.#steppedFrom, part.offset(i));
     return table.cachedBlock(p, i) ?? this.#readWithAdaptiveReadAhead(part, p, i);
   }
 
@@ -464,7 +470,7 @@ export class TableCursor {
     const end = part.offset(i + 1);
     if (!this.#isAhead(start, end)) {
       const length = lengthOfBlocks(part, i, Math.min(this.#adaptiveBytesMax, 2 * (start - this.#steppedFrom)));
-      this.#ahead = this.#source.read(this.#table, start, length, sharedMemory);
+      this.#ahead = this.#source.read(this.#table, start, length, pooledMemory);
       this.#aheadStart = start;
       this.#aheadEnd = start + length;
     }

@@ -13,7 +13,7 @@ import {
 } from '../format/constants.js';
 import { corruptBlock, DataBlock } from '../format/data-block.js';
 import { IndexBlock } from '../format/index-block.js';
-import { asSharedMemory, sharedMemory } from '../shared-memory.js';
+import { asSharedMemory, pooledMemory, sharedMemory } from '../shared-memory.js';
 import { BLOCKING_SOURCE, type BlockFile, type BlockSource } from './block-source.js';
 import { corrupt, type TableMetadata } from './table-metadata.js';
 
@@ -45,8 +45,6 @@ export class TableFile implements BlockFile {
   readonly #blockSlots: (SlotArray<DataBlock> | undefined)[];
   readonly #readCount: Counter | undefined;
   readonly #readBytes: Counter | undefined;
-  readonly #hitCount: Counter | undefined;
-  readonly #missCount: Counter | undefined;
   /** Asynchronous reads in flight. */
   readonly #reading = new Set<Promise<number>>();
   #closed = false;
@@ -74,16 +72,6 @@ export class TableFile implements BlockFile {
       'nori_sstable_read_bytes_total',
       {},
       { help: 'Bytes of data blocks and index partitions read from SSTable files.' },
-    );
-    this.#hitCount = meter?.counter(
-      'nori_sstable_cache_hits_total',
-      {},
-      { help: 'Data blocks found in the block cache.' },
-    );
-    this.#missCount = meter?.counter(
-      'nori_sstable_cache_misses_total',
-      {},
-      { help: 'Data blocks not found in the block cache.' },
     );
   }
 
@@ -156,7 +144,6 @@ export class TableFile implements BlockFile {
       // Skip a redundant store, which would dirty the cache line.
       if (!block.referenced) block.referenced = true;
       cache.hits++;
-      this.#hitCount?.inc();
       return block;
     }
     return undefined;
@@ -164,9 +151,7 @@ export class TableFile implements BlockFile {
 
   // Call it after the read, so that a deferred read counts once.
   #countMiss(): void {
-    if (this.#cache === undefined) return;
-    this.#cache.misses++;
-    this.#missCount?.inc();
+    if (this.#cache !== undefined) this.#cache.misses++;
   }
 
   /**
@@ -195,7 +180,7 @@ export class TableFile implements BlockFile {
       p,
       i,
       fillCache,
-      source.read(this, part.offset(i), storedBytes(part, i), sharedMemory),
+      source.read(this, part.offset(i), storedBytes(part, i), pooledMemory),
     );
   }
 

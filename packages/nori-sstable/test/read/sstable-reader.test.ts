@@ -153,14 +153,6 @@ test('reads are metered', async () => {
   expect(meter.value('nori_sstable_read_bytes_total')).toBe(table.stats().readBytes);
 });
 
-test('cache hits and misses are metered', async () => {
-  const meter = new RecordingMeter();
-  const table = await tableOf(users, {}, { meter, cache: new api.BlockCache({ bytesMax: 1 << 20 }) });
-  for (let i = 0; i < 3; i++) table.get(utf8('user:0001'));
-  expect(meter.value('nori_sstable_cache_misses_total')).toBe(1);
-  expect(meter.value('nori_sstable_cache_hits_total')).toBe(2);
-});
-
 describe('closing', () => {
   test('is idempotent, and later lookups, cursors and verify throw a typed error', async () => {
     const table = await tableOf(users, { blockBytes: 200 });

@@ -17,6 +17,8 @@ const OTHERS: ReadonlySet<string> = new Set([
   ...['asarUnpack', 'chunkFormat', 'outputModule', 'serverExternalPackages'],
   // Prometheus and OpenTelemetry.
   ...['enable-feature', 'exemplar-storage', 'rule_files', 'scrape_configs', 'OTEL_TRACES_EXPORTER'],
+  // systemd.
+  'MemoryMax',
   // Other databases.
   ...['approximateSize', 'dupSort', 'estimateCount', 'getAsync'],
   'created_ms',

@@ -50,7 +50,8 @@ export const library = (
       ...common,
       entry: { ...entries },
       format: ownTypes ? ['esm', 'cjs'] : 'cjs',
-      dts: { only: true, compilerOptions: { paths: PATHS } },
+      // `npm run check` checks the types. Doing it here too would make this step take half as long again.
+      dts: { only: true, compilerOptions: { paths: PATHS, noCheck: true } },
     },
   ]);
 };

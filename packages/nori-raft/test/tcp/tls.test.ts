@@ -1,13 +1,19 @@
 import { connect as connectTls } from 'node:tls';
-import { describe, expect, test } from 'vitest';
+import { beforeAll, describe, expect, test } from 'vitest';
 import { lacking } from '../../../../test/prerequisites.js';
 import { parsePeerAddress } from '../../src/tcp/peer-address.js';
 import { hasOpenssl, makeCertificates } from '../helpers/certificates.js';
 import { BareSocket, introduce, startNodes, TestNode, tcpHandles } from '../helpers/tcp-nodes.js';
 
 describe.skipIf(lacking(hasOpenssl(), 'install openssl'))('with TLS (needs openssl)', () => {
-  const certificates = makeCertificates(['a', 'b', 'c']);
-  const others = makeCertificates(['a']);
+  let certificates: ReturnType<typeof makeCertificates<'a' | 'b' | 'c'>>;
+  let others: ReturnType<typeof makeCertificates<'a'>>;
+
+  // Vitest runs the body of a skipped suite, but not its hooks.
+  beforeAll(() => {
+    certificates = makeCertificates(['a', 'b', 'c']);
+    others = makeCertificates(['a']);
+  });
 
   test('nodes whose certificates name them talk to each other', async () => {
     const before = await tcpHandles();

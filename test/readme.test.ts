@@ -46,21 +46,27 @@ test('the embedded example runs on a directory', async () => {
   expect(output).toContain('Uint8Array');
 });
 
-test('the headline figures are those of the benchmark table', async () => {
-  const figuresOf = async (file: string, row: RegExp): Promise<string[][]> =>
-    (await readFile(join(root, file), 'utf8'))
-      .split('\n')
-      .filter((line) => row.test(line))
-      .map((line) => (line.match(/[\d.]+k\/s/g) ?? []).slice(0, 2));
-  const headline = await figuresOf('README.md', /^\|.*k\/s/);
-  expect(headline).toHaveLength(4);
-  const rows = /^\| `(put-512|get-linearizable-512|one-put-64|one-get-64)`/;
-  expect(headline).toEqual(await figuresOf('bench/README.md', rows));
+/** The rows of bench/README.md that the README's performance table shows, in the README's order. */
+const HEADLINE_ROWS = ['put-512', 'get-linearizable-512', 'one-put-64', 'one-get-64'];
+const RATE = /[\d.]+[kM]?\/s/g;
+
+const readLines = async (file: string): Promise<string[]> => (await readFile(join(root, file), 'utf8')).split('\n');
+const readHeadlines = async (): Promise<string[]> =>
+  (await readLines('README.md')).filter((line) => line.startsWith('|') && line.match(RATE) !== null);
+
+test('the headline figures are those of the benchmark tables', async () => {
+  const benchmarks = await readLines('bench/README.md');
+  const rows = HEADLINE_ROWS.map((id) => benchmarks.find((line) => line.startsWith(`| \`${id}\` |`)));
+  // NoriKV's rate comes first, then that of the first peer.
+  const ratesOf = (line: string | undefined) => line?.match(RATE)?.slice(0, 2);
+  expect((await readHeadlines()).map(ratesOf)).toEqual(rows.map(ratesOf));
 });
 
 test('the headline figures name the peer versions that were measured', async () => {
-  const versions = (await readFile(join(root, 'README.md'), 'utf8')).match(/(etcd|Redis) \d+\.\d+\.\d+/g) ?? [];
-  const benchmarks = await readFile(join(root, 'bench/README.md'), 'utf8');
-  expect(versions).toHaveLength(4);
-  for (const version of versions) expect(benchmarks).toContain(version);
+  const benchmarks = (await readLines('bench/README.md')).join(' ');
+  for (const line of await readHeadlines()) {
+    const version = /(etcd|Redis|Valkey) \d+\.\d+\.\d+/.exec(line)?.[0];
+    expect(version, line).toBeDefined();
+    expect(benchmarks).toContain(version);
+  }
 });

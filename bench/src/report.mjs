@@ -90,7 +90,9 @@ export const renderSideBySide = (report) => {
   const nameOf = (store) => report.names?.[store] ?? store;
   const rows = results.flatMap((result) => result.rows).map(sideBySideCells(plan, stores, nameOf));
   const installed = Object.entries(versions).map(([store, version]) => `${store} ${version}`);
-  const notes = results.flatMap(({ id, notes: lines }) => lines.map((text) => `- ${id}: ${text}`));
+  const notes = results.flatMap(({ id, notes: lines }) =>
+    lines.map((text) => `- ${id}: ${text.replace(/^\w+(?=:)/, nameOf)}`),
+  );
   const absent = Object.entries(missing).map(([store, reason]) => `\n**${store} could not be measured: ${reason}**\n`);
   const failed = results.flatMap(({ id, failures }) => failures.map((text) => `\n**${id} failed with ${text}**\n`));
   const times = isTimed ? `${plan.durationS} s after ${plan.warmupS} s of warm-up, ` : '';

@@ -7,6 +7,8 @@ import { freePorts, startProcess, until } from './servers.mjs';
 const TOKEN = 'norikv-bench';
 /** etcd's default quota is 2 GiB, which a minute of puts nearly reaches and the `ycsb` load exceeds. */
 const QUOTA_BYTES = 64 * 2 ** 30;
+const GC_PERCENT = '400';
+const CLIENTS_TRIED = [1, 3, 12, 48];
 
 const post = async (url, body) =>
   (await fetch(url, { method: 'POST', body: JSON.stringify(body), signal: AbortSignal.timeout(2000) })).json();
@@ -40,7 +42,15 @@ class EtcdCluster {
   }
 }
 
-export const openEtcd = async ({ nodes, dir, servers }) => {
+/** The connection setups that a Go client tries on `nodes` servers: to the leader, or spread over all of them. */
+export const connectionSetups = (nodes) => [
+  ...CLIENTS_TRIED.map((clients) => ({ clients, toLeader: true })),
+  ...CLIENTS_TRIED.filter((clients) => nodes > 1 && clients >= nodes).map((clients) => ({ clients, toLeader: false })),
+];
+
+/** @param measuresMemory keeps Go's default garbage collection, which is slower but uses less memory */
+export const openEtcd = async ({ nodes, dir, servers, measuresMemory = false }) => {
+  const env = measuresMemory ? process.env : { GOGC: GC_PERCENT, ...process.env };
   const etcd = await etcdServer();
   const ports = await freePorts(2 * nodes);
   const members = Array.from({ length: nodes }, (_, at) => ({
@@ -51,13 +61,18 @@ export const openEtcd = async ({ nodes, dir, servers }) => {
   const all = members.map(({ name, peer }) => `${name}=${peer}`).join(',');
   for (const { name, client, peer } of members) {
     servers.push(
-      startProcess(name, etcd, [
-        ...['--name', name, '--data-dir', join(dir, name)],
-        ...['--listen-client-urls', client, '--advertise-client-urls', client],
-        ...['--listen-peer-urls', peer, '--initial-advertise-peer-urls', peer],
-        ...['--initial-cluster', all, '--initial-cluster-token', TOKEN, '--initial-cluster-state', 'new'],
-        ...['--quota-backend-bytes', String(QUOTA_BYTES), '--logger', 'zap', '--log-level', 'error'],
-      ]),
+      startProcess(
+        name,
+        etcd,
+        [
+          ...['--name', name, '--data-dir', join(dir, name)],
+          ...['--listen-client-urls', client, '--advertise-client-urls', client],
+          ...['--listen-peer-urls', peer, '--initial-advertise-peer-urls', peer],
+          ...['--initial-cluster', all, '--initial-cluster-token', TOKEN, '--initial-cluster-state', 'new'],
+          ...['--quota-backend-bytes', String(QUOTA_BYTES), '--logger', 'zap', '--log-level', 'error'],
+        ],
+        { env },
+      ),
     );
   }
   for (const { child } of servers) child.stdout.resume();

@@ -33,7 +33,8 @@ const open = async (store, nodes, plan) => {
   try {
     mkdirSync(dir, { recursive: true });
     syncDisks();
-    const cluster = await OPEN[store]({ nodes, dir, servers, execArgv: (name) => plan.execArgvOf?.(name) ?? [] });
+    const execArgv = (name) => plan.execArgvOf?.(name) ?? [];
+    const cluster = await OPEN[store]({ nodes, dir, servers, execArgv, measuresMemory: plan.measuresMemory });
     await generate(store, { ...dataOf(plan), ...PRELOAD, endpoints: cluster.endpoints }, servers);
     await cluster.settle();
     await sleep(plan.quick ? SETTLE_MS / 3 : SETTLE_MS);

@@ -3,11 +3,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { cpuSecondsOf, peakResidentMibOf, residentMibOf } from '../process-stats.mjs';
 import { assertClean, generate, startLoad } from './generate.mjs';
 import { keysOfAllShards } from './keys.mjs';
+import { connectionSetups } from './peers.mjs';
 import { dataOf, withCluster, withReusableCluster } from './preloaded.mjs';
 import { assertAlive } from './servers.mjs';
 
-/** Connection counts to try for the Go clients. */
-const CLIENTS_TRIED = [3, 12, 48];
 const TRIAL = { warmupMs: 300, durationMs: 1200 };
 const QUICK_TRIAL = { warmupMs: 200, durationMs: 500 };
 /** Duration of the write load before and after the node is killed. */
@@ -39,12 +38,9 @@ const connectionsOf = async (store, cluster, job, plan) => {
   const connect = ({ toLeader, clients }) => ({ endpoints: toLeader ? leader : endpoints, clients });
   if (known[kind] !== undefined) return connect(known[kind]);
   const trials = [];
-  for (const clients of plan.quick ? CLIENTS_TRIED.slice(0, 2) : CLIENTS_TRIED) {
-    for (const toLeader of endpoints.length === 1 ? [true] : [false, true]) {
-      const setup = { toLeader, clients };
-      const trial = { ...job, ...(plan.quick ? QUICK_TRIAL : TRIAL), ...connect(setup), task: 'closed' };
-      trials.push({ setup, ...(await generate(store, trial, cluster.servers)) });
-    }
+  for (const setup of connectionSetups(endpoints.length)) {
+    const trial = { ...job, ...(plan.quick ? QUICK_TRIAL : TRIAL), ...connect(setup), task: 'closed' };
+    trials.push({ setup, ...(await generate(store, trial, cluster.servers)) });
   }
   const [{ setup }] = trials.toSorted((a, b) => b.perSecond - a.perSecond);
   fastestConnections.set(cluster, { ...known, [kind]: setup });
@@ -91,7 +87,7 @@ export const halfLoad = ({ nodes, operation, callers }) => {
 export const idle =
   ({ nodes }) =>
   (store, plan) =>
-    withCluster(store, nodes, plan, async (cluster) => {
+    withCluster(store, nodes, { ...plan, measuresMemory: true }, async (cluster) => {
       const { servers } = cluster;
       await sleep(plan.warmupS * 1000);
       const before = servers.map(({ pid }) => cpuSecondsOf(pid));

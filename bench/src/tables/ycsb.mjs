@@ -17,12 +17,21 @@ export const hasWrongReads = ({ errors }) => Object.keys(errors).some((name) => 
 const RATE = { figure: (result) => result.perSecond, format: rate, withLatency: true };
 const FAILED = { figure: failedOf, format: number, floor: 0, goal: 0, smallerIsBetter: true };
 
+const oneCaller = (figureOf) => figureOf('nori', 'slow-disk-1');
+
 /** A rate whose targets are multiples of etcd's. */
-const beside = (row, what, floor, goal) => ({ ...RATE, row, what, floor, goal, relativeTo: ['etcd', row] });
+const beside = (row, what, floor, goal) => ({
+  ...RATE,
+  row,
+  what,
+  floor,
+  goal,
+  relativeTo: (figureOf) => figureOf('etcd', row),
+});
 
 /**
- * Each line shows `figure` of the result named `from`, which defaults to `row`. With `relativeTo: [store, result]`, the
- * targets apply to the ratio of the two figures.
+ * Each line shows `figure` of the result named `from`, which defaults to `row`. If `relativeTo` returns another
+ * figure, the targets apply to the ratio of the two.
  */
 const linesOf = (plan) => [
   beside('load', `load of ${number(plan.records)} records`, 4, 8),
@@ -44,13 +53,13 @@ const linesOf = (plan) => [
   beside('e', 'E: 95 % scans of 1 to 100 keys, 5 % inserts'),
   beside('f', 'F: 50 % gets, 50 % read-modify-writes', 3, 8),
   { ...RATE, row: 'slow-disk', from: 'slow-disk-1', what: 'one node, 1 ms disk reads: gets, one caller' },
-  { ...beside('slow-disk', '… 64 callers; ratio to one caller', 8, 40), relativeTo: ['nori', 'slow-disk-1'] },
+  { ...beside('slow-disk', '… 64 callers; ratio to one caller', 8, 40), relativeTo: oneCaller },
   {
     ...beside('slow-disk', '… median cached get beside those; ratio to a cold get', 5, 1),
     from: 'slow-disk-cached',
     figure: ({ p50Ms }) => p50Ms,
     format: latency,
-    relativeTo: ['nori', 'slow-disk-1'],
+    relativeTo: oneCaller,
     smallerIsBetter: true,
   },
   { ...RATE, row: 'large', what: `one node: load of ${number(largeCount(plan))} records` },
@@ -72,9 +81,13 @@ const linesOf = (plan) => [
   },
   {
     row: 'large',
-    what: '… peak resident memory',
+    what: '… peak resident memory; ratio to the memory budget',
     figure: ({ peakResidentMib }, all) => Math.max(peakResidentMib, all['large-read']?.peakResidentMib ?? 0),
     format: mebibytes,
+    relativeTo: (_, { nori }) => nori?.['large-read']?.budgetMib,
+    floor: 1,
+    goal: 1,
+    smallerIsBetter: true,
   },
 ];
 
@@ -89,7 +102,7 @@ const cellsOf = (line, { plan, results }) => {
     return [format(figureOf(store, from)), latencies, number(failedOf(result))];
   };
   const own = figureOf('nori', from);
-  const other = relativeTo && figureOf(...relativeTo);
+  const other = relativeTo?.(figureOf, results);
   const ratio = own === undefined || other === undefined ? undefined : own / other;
   const target = (limit) => (limit === undefined ? NONE : relativeTo ? `${limit} x` : format(limit));
   const verdict = () => {
@@ -118,6 +131,7 @@ export const describeResult = (result) => {
     serverCpuMicros !== undefined &&
       `CPU per operation: servers ${microseconds(serverCpuMicros)}, generator ${microseconds(generatorCpuMicros)}`,
     peakResidentMib !== undefined && `peak resident ${mebibytes(peakResidentMib)}`,
+    result.budgetMib !== undefined && `memory budget ${mebibytes(result.budgetMib)}`,
     Number.isFinite(blockReads) &&
       `${(blockReads / result.attempts).toFixed(2)} block reads per operation, ` +
         `${mebibytes(result.compactedBytes / 2 ** 20)} compacted, ${result.stalls} write stalls`,

@@ -85,7 +85,10 @@ const large = (store, plan, report) =>
     report('large', await session.load(largeCount(plan), 'large'));
     await cluster.servers[0].end(plan.profiledRow === undefined ? 'SIGKILL' : 'SIGTERM');
     const restartS = await cluster.restartUntilReady(0);
-    report('large-read', { ...(await session.run({ task: 'read-back', callers: SCAN_CALLERS })), restartS });
+    // Builds without a memory budget lack the metric.
+    const { budgetBytes } = await cluster.sumMetrics({ budgetBytes: 'norikv_memory_budget_bytes' });
+    const readBack = await session.run({ task: 'read-back', callers: SCAN_CALLERS });
+    report('large-read', { ...readBack, restartS, budgetMib: budgetBytes > 0 ? budgetBytes / 2 ** 20 : undefined });
   });
 
 /** `rows` are the names that `--only` accepts. */

@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { runGenerator } from '../cluster/generate.mjs';
 import { goClient } from '../cluster/go-programs.mjs';
 import { openNori } from '../cluster/nori-cluster.mjs';
-import { openEtcd } from '../cluster/peers.mjs';
+import { connectionSetups, openEtcd } from '../cluster/peers.mjs';
 import { cpuMicrosOf } from '../compare.mjs';
 import { peakResidentMibOf } from '../process-stats.mjs';
 import { syncDisks } from '../storage/children.mjs';
@@ -22,7 +22,8 @@ const COUNTERS = {
   stalls: 'norikv_lsm_stalls_total',
 };
 
-const CLIENTS_TRIED = [3, 12, 48];
+/** etcd's connections until the trials have run. */
+const FIRST_SETUP = { clients: 3, toLeader: true };
 const TRIAL = { warmupMs: 300, durationMs: 1500 };
 const TRIAL_WORKLOADS = {
   put: { ...WORKLOADS.get, shares: { update: 1 } },
@@ -105,7 +106,7 @@ class NoriSession extends Session {
 
 class EtcdSession extends Session {
   /** The connection setup for each kind of traffic. */
-  #setups = { put: { clients: CLIENTS_TRIED[1], toLeader: true } };
+  #setups = { put: FIRST_SETUP };
 
   async commandOf({ like, setup = this.#setups[like], ...job }) {
     const { cluster } = this;
@@ -120,7 +121,7 @@ class EtcdSession extends Session {
 
   /** Tries several connection counts, to the leader and spread over all members, for each kind of traffic. */
   async tune(say) {
-    const setups = CLIENTS_TRIED.flatMap((clients) => [true, false].map((toLeader) => ({ clients, toLeader })));
+    const setups = connectionSetups(this.cluster.servers.length);
     for (const [like, workload] of Object.entries(TRIAL_WORKLOADS)) {
       const rates = [];
       for (const setup of setups) rates.push((await this.mix({ ...workload, ...TRIAL, setup })).perSecond);

@@ -104,7 +104,8 @@ export const renderSideBySide = (report) => {
     ? `Baseline: ${baseline.syncMs.toFixed(3)} ms for a 1 KiB append with fdatasync (median before the run).\n`
     : '';
   return (
-    `${grid(sideBySideHeader(stores.map(nameOf)), rows)}\n\n\`npm run bench -- ${name}\`: ${conditions}\n${floorOfMachine}` +
+    `${grid(sideBySideHeader(stores.map(nameOf)), rows)}\n\n` +
+    `\`npm run bench -- ${name}\`: ${conditions}\n${floorOfMachine}` +
     `${absent.join('')}${failed.join('')}${busyLine(baseline)}` +
     `${notes.length > 0 ? `\nNotes:\n\n${notes.join('\n')}\n` : ''}`
   );

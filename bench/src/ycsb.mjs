@@ -40,7 +40,7 @@ Rows: ${ROWS.join(', ')}
   --cache-mb N        block cache of each node; slow-disk always uses 4
   --node NAME=VALUE   any other node setting, such as memtable-mb=64; can be repeated
   --cpu-prof ROW      run ROW on NoriKV and list the hottest functions per thread during its measurement
-  --out PATH          write PATH.json and PATH.md (default bench/results/ycsb)
+  --out PATH          write PATH.json, and the table to PATH.txt (default bench/results/ycsb)
 `;
 
 const text = { type: 'string' };
@@ -124,7 +124,7 @@ const save = (report) => {
   const { out } = report.plan;
   mkdirSync(dirname(out), { recursive: true });
   writeFileSync(`${out}.json`, `${JSON.stringify(report, null, 2)}\n`);
-  writeFileSync(`${out}.md`, renderYcsb(report));
+  writeFileSync(`${out}.txt`, renderYcsb(report));
 };
 
 /** Builds etcd and its generator before anything is measured. Returns the stores that can run. */

@@ -5,7 +5,7 @@ import { totalmem } from 'node:os';
 export interface MachineMemory {
   /** The machine's memory, or the process's limit if that is lower. */
   readonly usableBytes: number;
-  /** Whether `usableBytes` is a limit, as in a container. */
+  /** Whether `usableBytes` is a limit, as in a container or with systemd's `MemoryMax=`. */
   readonly isLimited: boolean;
 }
 

@@ -19,6 +19,9 @@ const PACED_SYNC_STEP_BYTES = 512 * 1024;
 /** The paced step while compactions are behind. The short steps take a quarter of a compaction's time. */
 const BEHIND_SYNC_STEP_BYTES = 2 * 1024 * 1024;
 
+/** Writes count as ongoing for this long after they were last seen. */
+const WRITES_IDLE_MS = 1_000;
+
 /** Open file limit of a task. A merge usually reads fewer at once: one table per sorted run. */
 const TASK_FILES_MAX = 32;
 
@@ -44,6 +47,8 @@ export class BackgroundContext {
   readonly compactionSpeed = new Throughput();
   /** The partition boundaries of L0: the keys at which the last large flush was split. They are not stored. */
   boundaries: readonly Uint8Array[] = [];
+  /** When writers were last seen to fill the memtable or to be paused. */
+  writesSeenMs = Number.NEGATIVE_INFINITY;
   /** Flushes run at normal priority until this time, because one of them delayed writes. */
   flushesUrgentUntilMs = Number.NEGATIVE_INFINITY;
   /** Why the last flush attempt failed. The flush is being retried. */
@@ -77,9 +82,13 @@ export class BackgroundContext {
     return this.retrier.stopped;
   }
 
-  /** True while compactions are falling behind the writes. */
+  /** True while compactions are falling behind ongoing writes. The backlog of a finished load must not slow reads. */
   get isBehind(): boolean {
-    return this.versions.current.l0Runs.length > this.options.l0Trigger || Atomics.load(this.hurry, 0) !== 0;
+    const { versions, options, clock } = this;
+    const runs = versions.current.l0Runs.length;
+    return (
+      runs >= options.l0Stop || (runs > options.l0Trigger && clock.monotonic() - this.writesSeenMs < WRITES_IDLE_MS)
+    );
   }
 
   /** Cancels running tasks and pending retries. */

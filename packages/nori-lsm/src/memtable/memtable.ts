@@ -84,7 +84,8 @@ export class Memtable {
 
   /** The fill ratio; 1 when full. */
   get filled(): number {
-    return Math.max(this.entries.usedBytes, this.#writtenBytes / WRITTEN_SIZES_MAX) / this.#fullBytes;
+    const used = (this.entries.usedBytes + this.#rangeBytes) / (this.#fullBytes - this.#spareBytes);
+    return Math.max(used, this.#writtenBytes / (WRITTEN_SIZES_MAX * this.#fullBytes));
   }
 
   /**

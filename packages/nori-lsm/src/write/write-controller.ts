@@ -79,7 +79,11 @@ export class WriteController {
 
   /** Accounts for a write, after which the active memtable has the fill ratio `filled`. */
   applied(bytes: number, filled: number): void {
-    if (filled >= this.#updateAt) this.#updateRates();
+    if (filled >= this.#updateAt) {
+      this.#background.writesSeenMs = this.#background.clock.monotonic();
+      this.#updateAt = filled + 1 / UPDATES_PER_MEMTABLE;
+      this.#updateRates();
+    }
     this.#throttle.charge(bytes);
   }
 
@@ -93,6 +97,8 @@ export class WriteController {
   update(): void {
     const before = this.#reason;
     this.#reason = this.#find();
+    // The active memtable may be a new one.
+    this.#updateAt = Math.min(this.#updateAt, this.#filled() + 1 / UPDATES_PER_MEMTABLE);
     this.#updateRates();
     if (before === undefined && this.#reason !== undefined) this.#begin(this.#reason);
     if (before !== undefined && this.#reason === undefined) this.#end();
@@ -149,7 +155,6 @@ export class WriteController {
     const filled = Math.min(1, this.#filled());
     const sealed = this.#flushes.sealed.length;
     const l0Runs = versions.current.l0Runs.length;
-    this.#updateAt = filled + 1 / UPDATES_PER_MEMTABLE;
     // Memtables count as future runs, so that the pressure does not jump at a flush.
     const isCompacting = options.autoCompact && l0Runs >= l0Trigger && l0Stop > l0Slowdown;
     const l0Pressure = isCompacting ? (l0Runs + sealed + filled - l0Slowdown) / (l0Stop - l0Slowdown) : 0;
@@ -172,6 +177,7 @@ export class WriteController {
 
   #resumed(pausedMs: number): void {
     this.#background.metrics.counts.delayedMs += pausedMs;
+    this.#background.writesSeenMs = this.#background.clock.monotonic();
     this.#resolveWaiters();
   }
 

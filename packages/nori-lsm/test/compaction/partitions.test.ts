@@ -55,6 +55,30 @@ test('a split flush counts as one run, also after reopening', async () => {
   await reopened.close();
 });
 
+test('a split flush and its marks are atomic across a crash at any file operation', async () => {
+  const fs = new MemoryFileSystem();
+  const rng = new Rng(3);
+  let rounds = 0;
+  const { db } = await open(fs, { collectMarks: () => [[0, Uint8Array.of(rounds)]] });
+  const crashes: MemoryFileSystem[] = [];
+  for (rounds = 1; rounds <= 2; rounds++) {
+    await load(db, 40, (i) => 2 * i + rounds);
+    if (rounds === 2) fs.onOperation = () => void crashes.push(fs.crash(rng));
+    await db.flush();
+  }
+  fs.onOperation = undefined;
+  crashes.push(fs.crash(rng));
+  expect(db.stats().levels[0]!.tables).toBeGreaterThan(3);
+  await db.close();
+  const outcomes = new Set<string>();
+  for (const crashed of crashes) {
+    const { db: recovered } = await open(crashed);
+    outcomes.add(`mark ${recovered.durableMarks().get(0)}: ${listCursor(recovered.cursor()).length} keys`);
+    await recovered.close();
+  }
+  expect(outcomes).toEqual(new Set(['mark 1: 40 keys', 'mark 2: 80 keys']));
+});
+
 test('the flushes of a sequential load are not split', async () => {
   const { db, merges } = await open(new MemoryFileSystem());
   await load(db, 2000, (i) => i);

@@ -15,7 +15,7 @@ import { SCENARIOS, Unsupported } from './ycsb/scenarios.mjs';
 
 const ROWS = SCENARIOS.flatMap(({ rows }) => rows);
 const STORES = ['nori', 'etcd'];
-const DEFAULTS = { records: 2_000_000, durationS: 10, warmupS: 2, stores: STORES, nodeFlags: {} };
+const DEFAULTS = { records: 2_000_000, durationS: 10, warmupS: 4, stores: STORES, nodeFlags: {} };
 /** A tenth of the data, with about a tenth of a 128 MiB cache and memtable. */
 const QUICK = {
   records: 200_000,
@@ -35,7 +35,7 @@ Rows: ${ROWS.join(', ')}
   --stores STORE,...  ${STORES.join(', ')} (default: both)
   --records N         records to load (default 2000000); scan-small uses a tenth, large ten times as many
   --duration-s N      measurement time per workload (default 10)
-  --warmup-s N        warm-up time per workload (default 2)
+  --warmup-s N        warm-up time per workload (default 4)
   --root DIR          take NoriKV's server and client from another built checkout
   --cache-mb N        block cache of each node; slow-disk always uses 4
   --node NAME=VALUE   any other node setting, such as memtable-mb=64; can be repeated

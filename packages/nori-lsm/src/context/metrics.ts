@@ -26,6 +26,7 @@ export class LsmMetrics {
   readonly expiryFailures: Counter;
   readonly stalls: Counter;
   readonly stallSeconds: Histogram;
+  readonly delaySeconds: Counter;
   readonly #tables: Gauge[];
   readonly #levelBytes: Gauge[];
   readonly #compactionSeconds = new Map<string, Histogram>();
@@ -81,6 +82,11 @@ export class LsmMetrics {
     );
     this.stalls = meter.counter('lsm_stalls_total', {}, { help: 'Write stalls.' });
     this.stallSeconds = meter.histogram('lsm_stall_duration_seconds', {}, { help: 'Duration of write stalls.' });
+    this.delaySeconds = meter.counter(
+      'lsm_write_delay_seconds_total',
+      {},
+      { help: 'Time for which writes were paused to avoid a stall.' },
+    );
     this.#tables = perLevel((level) => meter.gauge('lsm_sstables', { level }, { help: 'SSTables per level.' }));
     this.#levelBytes = perLevel((level) =>
       meter.gauge('lsm_level_size_bytes', { level }, { help: 'Bytes of SSTables per level.' }),

@@ -177,6 +177,7 @@ export class WriteController {
 
   #resumed(pausedMs: number): void {
     this.#background.metrics.counts.delayedMs += pausedMs;
+    this.#background.metrics.delaySeconds.inc(pausedMs / 1000);
     this.#background.writesSeenMs = this.#background.clock.monotonic();
     this.#resolveWaiters();
   }

@@ -12,6 +12,8 @@ const ROOT_ENTRY = fileURLToPath(new URL('../../../../bin/norikv.js', import.met
 /** Node.js itself has about seven threads besides the pool. */
 const OTHER_THREADS_MAX = 16;
 const PROBE = `process.on('exit', () => {
+  // Starts the pool, if nothing has used it yet.
+  require('node:fs').access('/', () => {});
   const threads = require('node:fs').readdirSync('/proc/self/task').length;
   process.stderr.write(JSON.stringify({ threads, size: Number(process.env.UV_THREADPOOL_SIZE ?? 4) }));
 });`;

@@ -60,8 +60,9 @@ const expectAll = async (value: string): Promise<void> => {
   expect(found.map((each) => new TextDecoder().decode(each?.value))).toEqual(keys.map((key) => `${value} of ${key}`));
 };
 
-/** Sends the command to the node itself, which exits before it can report that it has left. */
-const decommission = (id: string): Promise<Finished> => norikv(['--endpoints', nodes.get(id)!.rpc, 'decommission', id]);
+/** By default sends the command to the node itself, which exits before it can report that it has left. */
+const decommission = (id: string, through = id): Promise<Finished> =>
+  norikv(['--endpoints', nodes.get(through)!.rpc, 'decommission', id]);
 
 const statusOf = async (id: string): Promise<string> =>
   (await norikv(['--endpoints', nodes.get(id)!.rpc, 'status'])).text;
@@ -127,7 +128,7 @@ test('a single node grows into a cluster and is decommissioned', { timeout: 4 * 
   await expectAll('second');
   if (!IS_LONG) return;
   await joins('n5', 'n3');
-  expect(await decommission('n2')).toMatchObject({ code: 0, text: 'OK n2 has left\n' });
+  expect(await decommission('n2', 'n3')).toMatchObject({ code: 0, text: 'OK n2 has left\n' });
   await kill('n3');
   await expectAll('second');
 });

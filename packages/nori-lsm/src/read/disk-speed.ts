@@ -1,5 +1,5 @@
 /** About what an asynchronous read costs in addition. A read that blocks for less is better done synchronously. */
-const ALLOWANCE_MS = 0.05;
+const ALLOWANCE_MS = 0.1;
 /** Additional allowance for large reads, which take longer even from the page cache: 1 µs per KiB. */
 const ALLOWANCE_MS_PER_BYTE = 0.001 / 1024;
 /** The most that one read adds to the excess. The process may have been descheduled during it. */

@@ -22,8 +22,8 @@ const cached = (count: number): number[] => new Array<number>(count).fill(CACHED
 
 test('the mean duration decides, however page cache hits and device reads are mixed', () => {
   expect(isEverSlow([1], 10)).toBe(true);
-  expect(isEverSlow([0.1], 200)).toBe(true);
-  expect(isEverSlow([...cached(9), 1], 20)).toBe(true);
+  expect(isEverSlow([0.2], 200)).toBe(true);
+  expect(isEverSlow([...cached(4), 1], 20)).toBe(true);
   expect(isEverSlow([...cached(9), 0.2], 1000)).toBe(false);
   expect(isEverSlow([...cached(99), 1], 100)).toBe(false);
 });

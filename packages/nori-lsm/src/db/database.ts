@@ -362,6 +362,8 @@ export class Database {
   async #close(): Promise<void> {
     this.#closer.abort(closedError());
     try {
+      // Closing the pipeline rejects the writes that wait. Those that are merely paused proceed during the next await.
+      if (this.#pipeline !== undefined) this.engine.writeController.stopPausing();
       await this.#trimmer?.settled();
       await this.#pipeline?.close();
       await this.#reclaimOnClose();

@@ -43,6 +43,7 @@ export class WriteController {
   readonly #throttle: WriteThrottle;
   #reason: LsmStats['stalled'];
   #isHeld = false;
+  #mayPause = true;
   #sinceMs = 0;
   #waiters: Waiter[] = [];
   /** The fill ratio of the active memtable at which to update the rates. */
@@ -87,10 +88,16 @@ export class WriteController {
     this.#throttle.charge(bytes);
   }
 
-  /** Rejects all waiters and ends the pauses. Call it after `BackgroundContext.stop`. */
+  /** Ends the current pause and starts no more. Stalls remain. */
+  stopPausing(): void {
+    this.#mayPause = false;
+    this.#throttle.setDelay(0);
+  }
+
+  /** Rejects all waiters and ends the pauses. */
   stop(): void {
     this.#fail(closedError());
-    this.#throttle.setDelay(0);
+    this.stopPausing();
   }
 
   /** Reevaluates the stall. Call it after any change to its inputs. */
@@ -166,7 +173,7 @@ export class WriteController {
       delayMsPerByte(flushPressure, flushSpeed.msPerByte),
     );
     // After a background error, callers could mistake a pause for a stall that will not end.
-    this.#throttle.setDelay(background.isStopping || background.error !== undefined ? 0 : delay);
+    this.#throttle.setDelay(this.#mayPause && background.error === undefined ? delay : 0);
     Atomics.store(background.hurry, 0, this.#reason !== undefined || l0Pressure > 0 ? 1 : 0);
     if (flushPressure > 0 || this.#reason === 'memtables') {
       background.flushesUrgentUntilMs = background.clock.monotonic() + URGENT_MS;

@@ -4,6 +4,7 @@ import { Rng, VirtualClock } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { inlineExecutor, Lsm, type TaskExecutor, WriteBatch } from '../../src/index.js';
 import { WriteThrottle } from '../../src/write/write-throttle.js';
+import { text } from '../support.js';
 
 test('the throttle enforces its rate with pauses of a few milliseconds', () => {
   const clock = new VirtualClock();
@@ -71,4 +72,33 @@ test.each([
   const closing = db.close();
   await clock.runUntilIdleAsync();
   await closing;
+});
+
+test('close completes the writes that wait for a pause', async () => {
+  const clock = new VirtualClock();
+  const fs = new MemoryFileSystem();
+  const inline = inlineExecutor(fs);
+  const executor: TaskExecutor = {
+    ...inline,
+    run: async (task) => {
+      const result = await inline.run(task);
+      if (task.kind === 'compact') await new Promise<void>((resolve) => clock.setTimer(100, resolve));
+      return result;
+    },
+  };
+  const options = { dir: '/db', fs, memtableBytes: 16_384, l0Trigger: 2, l0Stop: 8, durability: 'os' } as const;
+  const db = await Lsm.open({ ...options, clock, executor });
+  const rng = new Rng(1);
+  while (!db.stalled || db.stats().stalled !== undefined) {
+    if (!db.stalled) void db.put(rng.bytes(8), new Uint8Array(1000));
+    await clock.advanceAsync(1);
+  }
+  const paused = db.put('paused', 'value');
+  await clock.advanceAsync(0);
+  expect(db.getSync('paused')).toBeUndefined();
+  const outcomes = Promise.allSettled([paused, db.close()]);
+  await clock.runUntilIdleAsync();
+  expect(await outcomes).toMatchObject([{ status: 'fulfilled' }, { status: 'fulfilled' }]);
+  await using reopened = await Lsm.open(options);
+  expect(text(reopened.getSync('paused'))).toBe('value');
 });

@@ -256,7 +256,11 @@ export class DbCursor implements Cursor {
       move.call(this, key);
     } catch (error) {
       // A later move must not be given the error of this one.
-      this.#context.loader?.clear();
+      const { loader } = this.#context;
+      if (loader !== undefined) {
+        loader.clear();
+        loader.prefetched = undefined;
+      }
       throw this.#context.failed(error);
     }
   }

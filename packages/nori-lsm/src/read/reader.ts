@@ -134,7 +134,8 @@ export class Reader {
     } catch (error) {
       if (error !== READ_DEFERRED) throw error;
     }
-    const waiting = this.#finishRead(copyOf(key), seq, loader);
+    // Callers use `instanceof Promise`, which a native promise fails if a library has replaced the global class.
+    const waiting = Promise.resolve(this.#finishRead(copyOf(key), seq, loader));
     const forget = (): boolean => this.#waiting.delete(waiting);
     this.#waiting.add(waiting);
     waiting.then(forget, forget);

@@ -164,3 +164,16 @@ test('cursors that share a read survive when one detaches its buffer', async () 
   expect([one.value, other.value].map(text)).toEqual([valueAt(0), valueAt(0)]);
   await db.close();
 });
+
+test('a seek can be retried after its prefetch has failed', async () => {
+  const { db, fs } = await openFilled();
+  const cursor = db.cursor(ASYNC);
+  fs.onRead = () => Promise.reject(new Error('read failure'));
+  await cursor.prefetch([{ key: keyAt(100) }]);
+  fs.onRead = undefined;
+  expect(() => cursor.seek(keyAt(100))).toThrow('read failure');
+  cursor.seek(keyAt(100));
+  await finish(cursor);
+  expect(text(cursor.value)).toBe(valueAt(100));
+  await db.close();
+});

@@ -1,7 +1,7 @@
 // Point reads that wait for the disk.
 import { MemoryFileSystem } from 'nori-io/memory';
 import { RecordingMeter } from 'nori-observe';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { NoriLevel } from '../../src/abstract-level.js';
 import { withOpening } from '../../src/fs/with-opening.js';
 import { Lsm, NOT_CACHED } from '../../src/index.js';
@@ -23,6 +23,15 @@ test('a miss returns a promise, and hits beside it are synchronous', async () =>
   expect(db.readEntry(`${keyAt(50)} absent`)).toBeUndefined();
   expect(text(db.getSync(keyAt(150)))).toBe(valueAt(150));
   expect(await disk.run(miss)).toEqual(db.getEntry(keyAt(100)));
+  await db.close();
+});
+
+test('a miss finds its value if a library has replaced the global Promise', async () => {
+  const { db } = await openFilled();
+  vi.stubGlobal('Promise', class extends Promise<unknown> {});
+  const reads = [db.get(keyAt(0)), db.getMany([keyAt(50)]), db.readEntry(keyAt(100))];
+  vi.unstubAllGlobals();
+  expect(await Promise.all(reads)).toEqual([utf8(valueAt(0)), [utf8(valueAt(50))], db.getEntry(keyAt(100))]);
   await db.close();
 });
 

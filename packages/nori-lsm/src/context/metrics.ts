@@ -27,6 +27,7 @@ export class LsmMetrics {
   readonly stalls: Counter;
   readonly stallSeconds: Histogram;
   readonly delaySeconds: Counter;
+  readonly #l0Runs: Gauge;
   readonly #tables: Gauge[];
   readonly #levelBytes: Gauge[];
   readonly #compactionSeconds = new Map<string, Histogram>();
@@ -87,6 +88,7 @@ export class LsmMetrics {
       {},
       { help: 'Time for which writes were paused to avoid a stall.' },
     );
+    this.#l0Runs = meter.gauge('lsm_l0_runs', {}, { help: 'Sorted runs in L0. Too many slow and then stall writes.' });
     this.#tables = perLevel((level) => meter.gauge('lsm_sstables', { level }, { help: 'SSTables per level.' }));
     this.#levelBytes = perLevel((level) =>
       meter.gauge('lsm_level_size_bytes', { level }, { help: 'Bytes of SSTables per level.' }),
@@ -148,6 +150,7 @@ export class LsmMetrics {
 
   /** Updates the level gauges. */
   recordVersion(version: Version): void {
+    this.#l0Runs.set(version.l0Runs.length);
     for (let level = 0; level < LEVELS; level++) {
       this.#tables[level]!.set(version.tablesIn(level).length);
       this.#levelBytes[level]!.set(version.bytesIn(level));

@@ -1,5 +1,6 @@
 // Split flushes and compactions of L0 in pieces, on in-memory databases.
 import { MemoryFileSystem } from 'nori-io/memory';
+import { RecordingMeter } from 'nori-observe';
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { inlineExecutor, Lsm, type LsmOptions, type TaskExecutor, WriteBatch } from '../../src/index.js';
@@ -41,13 +42,15 @@ const load = async (db: Lsm, count: number, next: (i: number) => number): Promis
 test('a split flush counts as one run, also after reopening', async () => {
   const fs = new MemoryFileSystem();
   const rng = new Rng(1);
-  const { db } = await open(fs);
+  const meter = new RecordingMeter();
+  const { db } = await open(fs, { meter });
   for (let flush = 0; flush < 4; flush++) {
     await load(db, 90, () => rng.int(1e6));
     await db.flush();
   }
   const { l0Runs, levels, compactions } = db.stats();
   expect({ l0Runs, compactions }).toEqual({ l0Runs: 4, compactions: 0 });
+  expect(meter.value('lsm_l0_runs')).toBe(4);
   expect(levels[0]!.tables).toBeGreaterThan(24);
   await db.close();
   const { db: reopened } = await open(fs);

@@ -98,7 +98,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     this.quiescence = new QuiescibleCore(host, this, this.#core);
     this.#freshness = new Freshness(this.quiescence, clock, FRESHNESS_HEARTBEATS * o.heartbeatMs);
     this.applier = new Applier(host, this.#core, this.machine, this);
-    this.writes = new GroupWrites(host, this);
+    this.writes = new GroupWrites(host, this, log.hardState.commit);
   }
 
   // The RaftGroup interface.
@@ -453,6 +453,10 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     if (LIVENESS_MESSAGES.has(message.type) && !this.#host.disk.isAlive) return;
     const isCurrent = message.type === 'heartbeat' && this.#freshness.isCurrent(message.commit);
     this.#host.outbox.add(node, this.groupId, message, isCurrent);
+  }
+
+  beforeConfChange(index: number): Promise<void> | undefined {
+    return this.writes.storeCommit(index);
   }
 
   appliedTo(term: number, index: number, config: ConfState | undefined): void {

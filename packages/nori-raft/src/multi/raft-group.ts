@@ -77,7 +77,8 @@ export interface RaftGroup<Result = unknown> {
    */
   readonly stalenessMs: number;
   /**
-   * Changes the membership, and resolves when the change is applied on this node.
+   * Changes the membership, and resolves when the change is applied on this node. Delete a removed replica only after
+   * a leader that remains a voter has applied a configuration without it: until then, the others may need its vote.
    * @throws RaftError as {@link RaftGroup.propose}
    */
   changeConfig(change: ConfChange, options?: CallOptions): Promise<ConfState>;

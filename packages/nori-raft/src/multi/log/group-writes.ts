@@ -1,3 +1,4 @@
+import { NO_ENTRIES } from '../../core/message.js';
 import type { RaftCore } from '../../core/raft-core.js';
 import { none, withLast, withoutFirst } from '../../short-list.js';
 import type { Entry, EntryId, HardState, Message, Ready, Snapshot } from '../../types.js';
@@ -16,6 +17,7 @@ export interface WritingGroup extends ScheduledGroup {
   readonly quiescence: QuiescibleCore;
   readonly applier: Applier;
   send(message: Message): void;
+  fail(cause: unknown): void;
 }
 
 /**
@@ -29,8 +31,11 @@ export class GroupWrites {
   #unstored: readonly Unstored[] = none();
   /** The commit index has advanced, which does not justify a write of its own. */
   #hasLazyHardState = false;
+  /** A lower bound of the durable commit index. */
+  #storedCommit: number;
 
-  constructor(host: GroupHost<WritingGroup>, group: WritingGroup) {
+  constructor(host: GroupHost<WritingGroup>, group: WritingGroup, storedCommit: number) {
+    this.#storedCommit = storedCommit;
     this.#host = host;
     this.#group = group;
     this.#core = group.quiescence.peek;
@@ -65,6 +70,26 @@ export class GroupWrites {
     if (ready.afterAppend.length === 0 && ready.token.acks.length === 0) return;
     if (this.#unstored.length > 0) this.#unstored = withLast(this.#unstored, { ready, written: false });
     else this.done(ready);
+  }
+
+  /**
+   * Stores the commit index for the configuration change at `index`, which is about to be applied. Unlike other
+   * commits, this one may be impossible to learn again after a crash: the old quorum can need a deleted replica.
+   * @returns a promise if the change must wait. Only a leader waits, because replicas are deleted on its word. A
+   * follower that waited would miss leadership transfers, and it cannot lead before a later write is durable.
+   */
+  storeCommit(index: number): Promise<void> | undefined {
+    if (index <= this.#storedCommit) return undefined;
+    const hardState = this.#core.lastHardState;
+    this.#hasLazyHardState = false;
+    const write = { groupId: this.#group.groupId, hardState, entries: NO_ENTRIES, snapshot: undefined };
+    const stored = this.#host.log.store(this.#group, write).then(
+      () => {
+        this.#storedCommit = hardState.commit;
+      },
+      (error: unknown) => this.#group.fail(error),
+    );
+    return this.#core.role === 'leader' ? stored : undefined;
   }
 
   #write(cycle: ReadyCycle, hardState: HardState | undefined, entries: readonly Entry[]): void {

@@ -14,6 +14,8 @@ const SLICE_BYTES = 32 * 1024;
 const YIELD_AFTER_MS = 4;
 
 export interface ApplyListener {
+  /** The configuration change at `index` is next. If this returns a promise, it is called again afterwards. */
+  beforeConfChange(index: number): Promise<void> | undefined;
   /** Entries up to (term, index) are applied. `config` is set if the last one changed the configuration. */
   appliedTo(term: number, index: number, config: ConfState | undefined): void;
   /** The state machine's result for one entry. */
@@ -117,7 +119,7 @@ export class Applier {
     if (!this.#ended) this.#listener.appliedAll();
   }
 
-  /** @returns a promise if the state machine is asynchronous or it is time to yield */
+  /** @returns a promise if the state machine is asynchronous, a change must wait, or it is time to yield */
   #applyAll(): Promise<void> | undefined {
     let startMs: number | undefined;
     while (this.#committed.length > 0) {
@@ -136,8 +138,10 @@ export class Applier {
 
   /** Applies up to `SLICE_ENTRIES` entries, or one configuration change. */
   #applySlice(): Promise<void> | undefined {
+    const first = this.#committed[0]!;
+    const waits = first.type === 'conf-change' ? this.#listener.beforeConfChange(first.index) : undefined;
+    if (waits !== undefined) return waits;
     const slice = this.#takeSlice();
-    const first = slice[0]!;
     globalThis.NORI_CHECKS &&
       mustHold('applied without a gap', first.index === this.#core.appliedIndex + 1, first.index);
     if (first.type === 'conf-change') {

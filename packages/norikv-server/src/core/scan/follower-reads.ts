@@ -54,6 +54,8 @@ export class FollowerReads {
   readonly #catchingUp = new Set<GroupId>();
   /** By node: until when it is taken to be of an older version. */
   readonly #unsupportedUntilMs = new Map<string, number>();
+  /** The nodes whose last call timed out. A round still asks them, but does not wait for them. */
+  readonly #silent = new Set<string>();
 
   constructor(context: PartContext) {
     this.#context = context;
@@ -100,29 +102,33 @@ export class FollowerReads {
     return round;
   }
 
-  /** Resolves when every group in `open` has an index, or every node has responded or failed. Empties `open`. */
+  /** Resolves when every group in `open` has an index, or every node has responded, has failed or is silent. */
   #collect(consistency: LeaderConsistency, open: Set<GroupId>): Promise<readonly ReadIndex[]> {
     const { peers, clock } = this.#context;
     const request = encodeReadIndexRequest(consistency);
     const indexes: ReadIndex[] = [];
     const ask = async (nodeId: string): Promise<void> => {
-      if (clock.monotonic() < (this.#unsupportedUntilMs.get(nodeId) ?? Number.NEGATIVE_INFINITY)) return;
+      const sentMs = clock.monotonic();
+      if (sentMs < (this.#unsupportedUntilMs.get(nodeId) ?? Number.NEGATIVE_INFINITY)) return;
       try {
         const response = await peers.readIndexes(nodeId, request, BARRIER_MS_MAX);
+        this.#silent.delete(nodeId);
         for (const each of decodeReadIndexes(response)) if (open.delete(each.group)) indexes.push(each);
       } catch (error) {
         if (asNodeError(error).code === 'UNIMPLEMENTED') {
           this.#unsupportedUntilMs.set(nodeId, clock.monotonic() + UNSUPPORTED_MS);
-        }
+        } else if (clock.monotonic() - sentMs > BARRIER_MS_MAX / 2) this.#silent.add(nodeId);
       }
     };
     return new Promise((resolve) => {
       const nodes = open.size === 0 ? [] : peers.reachable();
-      let left = nodes.length;
-      if (left === 0) resolve(indexes);
+      const awaited = new Set(nodes.filter((nodeId) => !this.#silent.has(nodeId)));
+      if (awaited.size === 0) resolve([]);
       for (const nodeId of nodes) {
         void ask(nodeId).then(() => {
-          if (--left === 0 || open.size === 0) resolve(indexes);
+          awaited.delete(nodeId);
+          // Copy, because a silent node may still respond.
+          if (awaited.size === 0 || open.size === 0) resolve([...indexes]);
         });
       }
     });

@@ -2,7 +2,7 @@
 import { loadKeyHasher } from 'norikv-protocol';
 import { afterEach, describe, expect, test } from 'vitest';
 import { serveReadIndexes } from '../../../src/core/scan/read-index-server.js';
-import { type PartContext, ScanPartServer } from '../../../src/core/scan/scan-part.js';
+import { BARRIER_MS_MAX, type PartContext, ScanPartServer } from '../../../src/core/scan/scan-part.js';
 import { KvService } from '../../../src/core/service/kv-service.js';
 import { Router } from '../../../src/core/service/router.js';
 import { evenRanges, type GroupId, SHARD_COUNT } from '../../../src/domain/cluster/groups.js';
@@ -127,6 +127,27 @@ describe('a node with a replica of every group', () => {
     await cluster.pass(5000);
     await complete(scan({ limit: 50 }));
     expect(calls).toMatchObject({ indexes: 6, parts: 6 });
+  });
+
+  test('waits only once for a frozen node while an older node leads groups', async () => {
+    const { cluster, calls, hooks, complete, scan } = await start(3);
+    const { clock } = cluster;
+    hooks.onIndexes = async (nodeId) => {
+      if (nodeId === 'n2') throw new NodeError('UNIMPLEMENTED', 'Unknown peer call method 8.');
+      await new Promise<void>((resolve) => clock.setTimer(BARRIER_MS_MAX, resolve));
+      throw new NodeError('UNAVAILABLE', 'No response.');
+    };
+    await complete(scan({ limit: 50 }));
+    const startMs = clock.monotonic();
+    expect(await complete(scan({ limit: 50 }))).toEqual(rowsOf(KEYS.slice(0, 50)));
+    expect(clock.monotonic() - startMs).toBeLessThan(BARRIER_MS_MAX / 4);
+    // Once the node has responded again, rounds wait for it.
+    hooks.onIndexes = () => new Promise((resolve) => clock.setTimer(20, resolve));
+    await cluster.pass(5000);
+    await complete(scan({ limit: 50 }));
+    calls.parts = 0;
+    await complete(scan({ limit: 50 }));
+    expect(calls.parts).toBe(0);
   });
 
   test('meets a deadline although a leader sends no read indexes', async () => {

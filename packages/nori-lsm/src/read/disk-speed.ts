@@ -3,7 +3,11 @@ const ALLOWANCE_MS = 0.1;
 /** Additional allowance for large reads, which take longer even from the page cache: 1 µs per KiB. */
 const ALLOWANCE_MS_PER_BYTE = 0.001 / 1024;
 /** The most that one read adds to the excess. The process may have been descheduled during it. */
-const SAMPLE_MS_MAX = 2;
+const SAMPLE_MS_MAX = 1;
+/** Durations of a read that missed the page cache and was served by a fast device, such as a local SSD. */
+const FAST_DEVICE_MS = { min: 0.03, max: 0.25 };
+/** How many slow reads the earlier reads from a fast device can cancel. */
+const CREDIT_READS_MAX = 64;
 const EXCESS_MS_MAX = 8;
 /** The pause after a probe, as a multiple of its duration. Probes then block the event loop 0.5% of the time. */
 const PROBE_PAUSE_FACTOR = 200;
@@ -15,6 +19,10 @@ const PROBE_PAUSE_MS_MAX = 5_000;
  * It is a leaky bucket: each read adds its duration and removes an allowance. The bucket therefore fills if the mean
  * duration is above the allowance, however page cache hits and device reads are mixed. The disk counts as slow from
  * when the bucket is full until it is empty.
+ *
+ * On a busy machine, a thread that wakes from a read often waits for a core, which can raise the mean of a fast device
+ * far above the allowance. Asynchronous reads would only add to that load. A read that a fast device has evidently
+ * served therefore cancels one slow read, also a later one.
  *
  * The duration of an asynchronous read includes the wait for the event loop, so it says little about the disk. While
  * the disk is slow, an occasional read still blocks, as a probe.
@@ -28,9 +36,13 @@ export class DiskSpeed {
   /** Records a blocking read, with its monotonic start and end time. */
   record(startMs: number, endMs: number, bytes: number): void {
     const durationMs = endMs - startMs;
-    const overMs = Math.min(durationMs - ALLOWANCE_MS - bytes * ALLOWANCE_MS_PER_BYTE, SAMPLE_MS_MAX);
-    this.#excessMs = Math.max(0, Math.min(this.#excessMs + overMs, EXCESS_MS_MAX));
-    if (this.#excessMs === 0) this.isSlow = false;
+    const waitMs = durationMs - bytes * ALLOWANCE_MS_PER_BYTE;
+    const isFastDevice = waitMs > FAST_DEVICE_MS.min && waitMs < FAST_DEVICE_MS.max;
+    const overMs = isFastDevice ? -SAMPLE_MS_MAX : Math.min(waitMs - ALLOWANCE_MS, SAMPLE_MS_MAX);
+    // Page cache hits say nothing about the device, so they earn no credit.
+    const leastMs = isFastDevice ? -CREDIT_READS_MAX * SAMPLE_MS_MAX : Math.min(0, this.#excessMs);
+    this.#excessMs = Math.max(leastMs, Math.min(this.#excessMs + overMs, EXCESS_MS_MAX));
+    if (this.#excessMs <= 0) this.isSlow = false;
     else if (this.#excessMs === EXCESS_MS_MAX) this.isSlow = true;
     if (this.isSlow) this.probeAtMs = endMs + Math.min(durationMs * PROBE_PAUSE_FACTOR, PROBE_PAUSE_MS_MAX);
   }

@@ -22,7 +22,7 @@ const cached = (count: number): number[] => new Array<number>(count).fill(CACHED
 
 test('the mean duration decides, however page cache hits and device reads are mixed', () => {
   expect(isEverSlow([1], 10)).toBe(true);
-  expect(isEverSlow([0.2], 200)).toBe(true);
+  expect(isEverSlow([0.4], 200)).toBe(true);
   expect(isEverSlow([...cached(4), 1], 20)).toBe(true);
   expect(isEverSlow([...cached(9), 0.2], 1000)).toBe(false);
   expect(isEverSlow([...cached(99), 1], 100)).toBe(false);
@@ -30,6 +30,17 @@ test('the mean duration decides, however page cache hits and device reads are mi
 
 test('a process that is descheduled during some reads does not make the disk slow', () => {
   expect(isEverSlow([5000, 40, 40, ...cached(200)], 50)).toBe(false);
+});
+
+test('a fast device does not count as slow when many of its reads then wait for a core', () => {
+  expect(isEverSlow([0.06, 3, 0.09, CACHED_MS, 2, 0.05], 1000)).toBe(false);
+  expect(isEverSlow([0.06, 1, 1, 1, CACHED_MS], 10)).toBe(true);
+});
+
+test('a device that was fast outlasts a burst of slow reads, but not a lasting slowdown', () => {
+  const fast = new Array<number>(1000).fill(0.06);
+  expect(isEverSlow([...fast, ...new Array<number>(50).fill(3)], 10)).toBe(false);
+  expect(isEverSlow([...fast, ...new Array<number>(100).fill(3)], 1)).toBe(true);
 });
 
 test('large reads from the page cache do not make the disk slow', () => {

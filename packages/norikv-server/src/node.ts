@@ -162,7 +162,7 @@ class NodeLifecycle {
   readonly #time: ClusterClock;
   readonly #exportHealth: ReturnType<typeof healthGauges>;
   readonly #exportCache: ReturnType<typeof cacheMetrics>;
-  readonly #checkBudget: ReturnType<typeof watchBudget> | undefined;
+  #checkBudget: ReturnType<typeof watchBudget> | undefined;
   readonly #startedMs: number;
   readonly #undo: (() => Promise<unknown> | unknown)[] = [];
   readonly #service: KvService;
@@ -212,10 +212,6 @@ class NodeLifecycle {
     this.#undo.push(() => this.#time.close());
     this.#exportHealth = healthGauges(this.#meter);
     this.#exportCache = cacheMetrics(this.#meter);
-    const { memoryBudgetBytes } = config;
-    if (memoryBudgetBytes !== undefined) {
-      this.#checkBudget = watchBudget({ ...config, memoryBudgetBytes }, machineMemory(), this.#meter, this.#logger);
-    }
     const parts = { nodeId, version: VERSION, registry: this.#registry, clock: this.#clock, logger: this.#logger };
     this.#telemetry = new Telemetry(dependencies.telemetry ?? {}, parts);
     this.#undo.push(() => this.#telemetry.stop(LAST_TELEMETRY_MS));
@@ -370,7 +366,11 @@ class NodeLifecycle {
   /** Opens the store and logs what the replay found. */
   async #openStore(cluster: ClusterRuntime): Promise<OpenedStore> {
     const { nodeId, dataDir, memtableBytes, blockCacheBytes, logSegmentBytes, ballastBytes, fsync } = this.#config;
-    const { pinnedAllowanceBytes } = this.#config;
+    const { memoryBudgetBytes, pinnedAllowanceBytes } = this.#config;
+    if (memoryBudgetBytes !== undefined) {
+      const plan = { ...this.#config, memoryBudgetBytes };
+      this.#checkBudget = watchBudget(plan, machineMemory(), this.#meter, this.#logger);
+    }
     const dirs = await this.#dataDir.store();
     const settings = {
       nodeId,

@@ -65,8 +65,13 @@ export class Load {
     this.#keys = [...this.#families.flatMap(({ keys }) => keys), ...this.#elsewhere];
   }
 
+  /** Call it before injecting faults: a client cannot connect while all nodes are down. */
+  async connect(): Promise<void> {
+    while (this.#clients.length < CLIENTS) this.#clients.push(await this.#cluster.client());
+  }
+
   async run(isDone: () => boolean): Promise<void> {
-    for (let i = 0; i < CLIENTS; i++) this.#clients.push(await this.#cluster.client());
+    await this.connect();
     for (let i = 0; i < CALLERS; i++) {
       const isRest = i % REST_SHARE === REST_SHARE - 1;
       const rest = new RestClient(this.#cluster, (i % this.#cluster.numbers.length) + 1);

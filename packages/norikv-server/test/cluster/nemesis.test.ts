@@ -30,6 +30,7 @@ type EventLog = (what: string) => void;
 
 /** Runs load and faults concurrently, heals the cluster, and checks the result. */
 const round = async (one: ServerCluster, rng: Rng, load: Load, log: EventLog): Promise<void> => {
+  await load.connect();
   const untilMs = performance.now() + FAULTS_MS;
   let isHealed = false;
   let isOver = false;

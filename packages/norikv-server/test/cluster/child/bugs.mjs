@@ -12,7 +12,7 @@ export const BUGS = {
   /** A retry is applied as if it were new. */
   'retries forgotten': ['const outcome = client.outcomes.get(sequence);', 'const outcome = undefined;'],
   /** All replicas acknowledge the puts of every 20th entry without applying them. */
-  'writes dropped': [/storage\.stagePut\(group,/, 'if (index % 20 !== 0) storage.stagePut(group,'],
+  'writes dropped': [/storage\.stagePut\(group, operation\.key,/, 'if (index % 20 !== 0) $&'],
   /** A conditional write accepts any version with the expected term. */
   'versions mistaken': [/(\w+\.term === ifVersion\.term) && \w+\.index === ifVersion\.index/, '$1'],
 };

@@ -1,4 +1,4 @@
-// YCSB's request distributions. Each returns a function that draws a record number. go/generator/ycsb.go has the same.
+// YCSB's request distributions. Each returns a function that draws a record number. go/generator/records.go matches it.
 import { scramble } from './records.mjs';
 
 /** YCSB's zipfian constant. */

@@ -1,4 +1,4 @@
-// The records of the `ycsb` table, and the checks of what a store returns. go/generator/ycsb.go has the same format.
+// The records of the `ycsb` table, and the checks of what a store returns. go/generator/records.go uses this format.
 //
 // Record number n has the ID `scramble(n)`, so loading in numeric order inserts in random key order. Its key is `user`
 // and the ID in hexadecimal. Its value is the ID, an offset, and the bytes at that offset in a pool of random bytes, so

@@ -45,7 +45,6 @@ export type {
   RangeOptions,
   ReadOptions,
   ScanOptions,
-  SeekTarget,
   Snapshot,
   VerifyReport,
   WriteConditions,

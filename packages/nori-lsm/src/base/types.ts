@@ -229,12 +229,6 @@ export interface CursorOptions extends RangeOptions {
   readonly asyncReads?: boolean | undefined;
 }
 
-/** The arguments of a {@link Cursor.seek}. */
-export interface SeekTarget {
-  readonly key: Bytes;
-  readonly end?: Bytes | undefined;
-}
-
 /** Options of {@link Lsm.scan}. `limit` is the maximum number of entries; -1, the default, means all. */
 export interface ScanOptions extends RangeOptions {
   readonly limit?: number | undefined;
@@ -273,11 +267,6 @@ export interface Cursor {
    */
   readonly pendingRead: Promise<void> | undefined;
   resume(): void;
-  /**
-   * With `asyncReads`: reads concurrently the blocks that seeks to `targets` will need, without moving the cursor. The
-   * cursor holds them until the next prefetch. Returns undefined if there is nothing to wait for. Never rejects.
-   */
-  prefetch(targets: readonly SeekTarget[]): Promise<void> | undefined;
   /**
    * During a suspended move: the last key that the move has passed entirely, so that a new cursor can continue after
    * it. Undefined if the move has not passed a key yet.

@@ -10,7 +10,7 @@ export const CACHE_ONLY: BlockSource = {
 };
 
 /**
- * The `BlockSource` of one operation that can wait: a point read, a cursor move or a prefetch.
+ * The `BlockSource` of one operation that can wait: a point read or a cursor move.
  *
  * 1. On a cache miss while the disk is slow, it starts an asynchronous read and throws `READ_DEFERRED`.
  * 2. The operation awaits {@link BlockLoader.pending} and runs again.
@@ -20,8 +20,6 @@ export const CACHE_ONLY: BlockSource = {
  * even if the cache keeps nothing.
  */
 export class BlockLoader implements BlockSource {
-  /** Another loader whose reads this one uses. */
-  prefetched: BlockLoader | undefined;
   /** Set while the operation cannot wait. */
   mustBlock = false;
   readonly #disk: DiskReads;
@@ -35,11 +33,11 @@ export class BlockLoader implements BlockSource {
 
   read(file: BlockFile, offset: number, length: number, allocate: (length: number) => Uint8Array): Uint8Array {
     const disk = this.#disk;
-    if (!disk.isAsync && this.#reads === undefined && this.prefetched === undefined) {
+    if (!disk.isAsync && this.#reads === undefined) {
       return disk.read(file, offset, length, allocate);
     }
     const id = readId(file, offset, length);
-    let read = this.#held(id);
+    let read = this.#reads?.get(id);
     if (read?.outcome !== undefined) {
       if ('error' in read.outcome) throw read.outcome.error;
       if (!isTaken(read.outcome.bytes)) return read.outcome.bytes;
@@ -63,10 +61,6 @@ export class BlockLoader implements BlockSource {
   clear(): void {
     this.#reads = undefined;
     this.#awaited = [];
-  }
-
-  #held(id: string): AsyncRead | undefined {
-    return this.#reads?.get(id) ?? (this.prefetched === undefined ? undefined : this.prefetched.#held(id));
   }
 }
 

@@ -1,17 +1,14 @@
 import { isTaken } from 'nori-io';
 import { compareKeys, compareRange, copyBytes, keyAfter } from '../base/bytes.js';
-import { assertObject, invalid } from '../base/errors.js';
 import type { InternalIterator } from '../base/internal-iterator.js';
 import type { KeyCodec } from '../base/key-codec.js';
 import { boundOf, type KeyRange } from '../base/key-range.js';
 import { KIND_PUT } from '../base/limits.js';
 import { type FragmentedRangeTombstones, RangeTombstoneCursor } from '../base/range-tombstones.js';
-import type { Bytes, Cursor, SeekTarget } from '../base/types.js';
-import { BlockLoader } from './block-loader.js';
-import type { DiskReads } from './disk-reads.js';
+import type { Bytes, Cursor } from '../base/types.js';
+import type { BlockLoader } from './block-loader.js';
 import type { MergingIterator } from './merging-iterator.js';
 import { Pin, type PinList } from './pins.js';
-import { prefetchSeeks, type StoredTarget } from './prefetch.js';
 
 const NO_BYTES = new Uint8Array(0);
 const NEWEST = Number.MAX_SAFE_INTEGER;
@@ -32,11 +29,8 @@ export interface CursorContext {
   readonly pin: Pin;
   /** See `CursorOptions`. */
   readonly stepsMax?: number | undefined;
-  readonly disk: DiskReads;
   /** The source of the merge's reads, if the cursor has `asyncReads`. */
   readonly loader: BlockLoader | undefined;
-  /** Creates another merge of the cursor's tables, which reads through `loader` and does not fill the cache. */
-  readonly trialMerge: (loader: BlockLoader) => MergingIterator;
 }
 
 /** Keeps the version and memtables of a cursor from being released. */
@@ -138,30 +132,6 @@ export class DbCursor implements Cursor {
     this.#run(this.#isForward ? this.#resumeForward : this.#resumeBackward);
   }
 
-  prefetch(targets: readonly SeekTarget[]): Promise<void> | undefined {
-    const { loader, disk, trialMerge } = this.#context;
-    if (!Array.isArray(targets)) throw invalid('targets must be an array');
-    if (loader === undefined) return undefined;
-    loader.prefetched = undefined;
-    if (!disk.isAsync || !this.#pin.isOpen) return undefined;
-    const stored = targets.map((target) => this.#storedTarget(target));
-    const ahead = (loader.prefetched = new BlockLoader(disk));
-    const isWanted = (): boolean => this.#pin.isOpen && loader.prefetched === ahead;
-    return prefetchSeeks({ merge: trialMerge(ahead), loader: ahead, isBackward: this.#reverse, isWanted }, stored);
-  }
-
-  /** Where `seek` positions the merge for this target. */
-  #storedTarget(target: SeekTarget): StoredTarget {
-    assertObject(target, 'a target');
-    const { keys } = this.#context;
-    const { lower, upper } = this.#range;
-    const clamped = (key: Uint8Array): Uint8Array => (upper !== undefined && compareKeys(upper, key) < 0 ? upper : key);
-    const key = keys.toBound(boundOf(target.key));
-    if (this.#reverse) return { key: clamped(keyAfter(key)), end: undefined };
-    const end = target.end === undefined ? upper : clamped(keys.toBound(boundOf(target.end)));
-    return { key: compareKeys(key, lower) < 0 ? lower : key, end };
-  }
-
   get passedKey(): Uint8Array | undefined {
     if (!this.isUnderWay) return undefined;
     const { keys } = this.#context;
@@ -256,11 +226,7 @@ export class DbCursor implements Cursor {
       move.call(this, key);
     } catch (error) {
       // A later move must not be given the error of this one.
-      const { loader } = this.#context;
-      if (loader !== undefined) {
-        loader.clear();
-        loader.prefetched = undefined;
-      }
+      this.#context.loader?.clear();
       throw this.#context.failed(error);
     }
   }

@@ -180,10 +180,6 @@ export class Reader {
     const loader = options.asyncReads ? new BlockLoader(disk) : undefined;
     const how = { source: loader ?? disk, adaptiveReadAheadBytesMax: READ_AHEAD_BYTES_MAX };
     const { sources, l0Count } = sourcesOf(memtables, version, range, isHidden, how);
-    const trialMerge = (source: BlockSource): MergingIterator =>
-      new MergingIterator(
-        sourcesOf([], version, range, isHidden, { source, fillCache: false, readAheadBytes: 0 }).sources,
-      );
     const merge = new MergingIterator(sources);
     const counted = { release: () => void (l0Count > 1 && this.#onL0Seeks((l0Count - 1) * merge.lookups)) };
     const pin = new CursorPin(this.#pins, seq, [version, ...memtables, counted]);
@@ -195,9 +191,7 @@ export class Reader {
       failed,
       pin,
       stepsMax: options.stepsMax,
-      disk,
       loader,
-      trialMerge,
     });
     this.#pins.add(pin, cursor);
     if (options.unpositioned) return cursor;

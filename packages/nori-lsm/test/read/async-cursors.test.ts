@@ -3,7 +3,7 @@ import { MemoryFileSystem } from 'nori-io/memory';
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { type Cursor, Lsm } from '../../src/index.js';
-import { hardKeys, hex, text, utf8, withSeed } from '../support.js';
+import { hardKeys, hex, text, withSeed } from '../support.js';
 import { finish, HeldReads, KEYS, keyAt, openFilled, SLOW_OPTIONS, valueAt } from './held-reads.js';
 
 const ASYNC = { asyncReads: true, unpositioned: true } as const;
@@ -61,7 +61,6 @@ const compareMoves = async (rng: Rng): Promise<void> => {
       if (isJump && rng.chance(0.3)) cursor.seek(rng.pick(keys));
       await cursor.pendingRead;
       const before = blockingReads();
-      if (rng.chance(0.1)) await cursor.prefetch([{ key, end }, { key: rng.pick(keys) }]);
       move(cursor);
       await finish(cursor);
       expect(blockingReads()).toBe(before);
@@ -91,26 +90,6 @@ test('a seek does not read tables that start at or after its end', async () => {
   const cursor = db.cursor({ unpositioned: true });
   cursor.seek('a', keyAt(0));
   expect([cursor.valid, fs.stats().operations.read]).toEqual([false, read]);
-  await db.close();
-});
-
-test.each([false, true])('prefetched seeks do not wait, even without a cache; reverse: %s', async (reverse) => {
-  const { db, fs } = await openFilled({}, 3);
-  const disk = new HeldReads(fs);
-  const cursor = db.cursor({ ...ASYNC, reverse });
-  const indexes = [10, 41, 72, 103, 134, 165];
-  const targets = indexes.map((i) => ({ key: utf8(keyAt(i)) }));
-  const prefetch = cursor.prefetch(targets);
-  for (const { key } of targets) key.fill(0);
-  const rounds = await disk.rounds(prefetch);
-  expect(rounds[0]).toBe(18);
-  expect(rounds.length).toBeLessThanOrEqual(3);
-  for (const i of indexes) {
-    cursor.seek(keyAt(i));
-    // Moving backward, the cursor also steps past the entry, which may need another block.
-    if (reverse) expect((await disk.rounds(finish(cursor))).length).toBeLessThanOrEqual(1);
-    expect([cursor.valid, text(cursor.value)]).toEqual([true, valueAt(i)]);
-  }
   await db.close();
 });
 
@@ -162,18 +141,5 @@ test('cursors that share a read survive when one detaches its buffer', async () 
   }
   await finish(other);
   expect([one.value, other.value].map(text)).toEqual([valueAt(0), valueAt(0)]);
-  await db.close();
-});
-
-test('a seek can be retried after its prefetch has failed', async () => {
-  const { db, fs } = await openFilled();
-  const cursor = db.cursor(ASYNC);
-  fs.onRead = () => Promise.reject(new Error('read failure'));
-  await cursor.prefetch([{ key: keyAt(100) }]);
-  fs.onRead = undefined;
-  expect(() => cursor.seek(keyAt(100))).toThrow('read failure');
-  cursor.seek(keyAt(100));
-  await finish(cursor);
-  expect(text(cursor.value)).toBe(valueAt(100));
   await db.close();
 });

@@ -146,7 +146,7 @@ export class ReadPath {
     const { group, key, consistency, deadlineMs, sink, tag } = get;
     const startedMs = this.#clocks.nowMs(group);
     this.#waiting.reading(get, read, (stored) => {
-      // A value that has expired only since then may have been replaced in time, so the key was never absent.
+      // Evaluate expiry at the start of the read: a concurrent write may replace the value before it expires.
       const wasLive = stored !== undefined && stored.expiresAtMs > startedMs;
       if (wasLive) sink.value(tag, stored.value, stored.term, stored.index);
       else this.#respond(stored, group, key, consistency, deadlineMs, sink, tag);

@@ -109,6 +109,8 @@ export interface Storage {
   getCached(group: GroupId, key: Uint8Array): StoredValue | undefined | typeof NOT_CACHED;
   /** Whether recent disk reads were so slow that `read` returns a promise for a cache miss. */
   readonly hasSlowReads: boolean;
+  /** Whether the tables are too large to stay cached. May be a second out of date. */
+  readonly exceedsCache: boolean;
   /** Stages a put. Arguments are copied. */
   stagePut(group: GroupId, key: Uint8Array, value: Uint8Array, term: number, index: number, expiresAtMs: number): void;
   /** Stages a delete. */

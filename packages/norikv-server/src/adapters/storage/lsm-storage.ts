@@ -24,6 +24,9 @@ const KEY_BYTES_MAX = 1024;
 /** About what a memtable needs for an entry besides its key and value. */
 const ENTRY_OVERHEAD_BYTES = 48;
 const SCRATCH_KEEP_BYTES_MAX = 4 * 1024 * 1024;
+/** Tables up to this size are taken to stay in the operating system's cache, however small the block cache is. */
+const CACHED_BYTES_MIN = 16 * 1024 * 1024;
+const SIZE_CHECK_INTERVAL_MS = 1_000;
 
 export interface LsmStorageOptions extends Pick<LsmOptions, 'diskReads' | 'concurrentReadsMax'> {
   readonly dir: string;
@@ -56,8 +59,17 @@ export class LsmStorage implements Storage {
   /** Keys and values of the staged batch. */
   readonly #staging = new ByteWriter(64 * 1024);
   readonly #lookup = new Uint8Array(GROUP_BYTES + KEY_BYTES_MAX);
+  readonly #options: LsmStorageOptions;
+  #exceedsCache = false;
+  #nextSizeCheckMs = Number.NEGATIVE_INFINITY;
 
-  private constructor(lsm: Lsm, snapshots: GroupSnapshots, memtableExpiries: MemtableExpiries) {
+  private constructor(
+    lsm: Lsm,
+    snapshots: GroupSnapshots,
+    memtableExpiries: MemtableExpiries,
+    options: LsmStorageOptions,
+  ) {
+    this.#options = options;
     this.#memtableExpiries = memtableExpiries;
     this.#lsm = lsm;
     this.snapshots = snapshots;
@@ -93,7 +105,7 @@ export class LsmStorage implements Storage {
     });
     opened = lsm;
     const snapshots = await GroupSnapshots.open(lsm, options.fs, options.clock, options.snapshotsDir);
-    return new LsmStorage(lsm, snapshots, memtableExpiries);
+    return new LsmStorage(lsm, snapshots, memtableExpiries, options);
   }
 
   appliedStates(): ReadonlyMap<GroupId, Uint8Array> {
@@ -133,6 +145,16 @@ export class LsmStorage implements Storage {
 
   get hasSlowReads(): boolean {
     return this.#lsm.readsAreAsync;
+  }
+
+  get exceedsCache(): boolean {
+    const { clock, blockCacheBytes } = this.#options;
+    const nowMs = clock.monotonic();
+    if (nowMs >= this.#nextSizeCheckMs) {
+      this.#nextSizeCheckMs = nowMs + SIZE_CHECK_INTERVAL_MS;
+      this.#exceedsCache = this.stats().tableBytes > Math.max(blockCacheBytes, CACHED_BYTES_MIN);
+    }
+    return this.#exceedsCache;
   }
 
   /** The stored key, valid until the next call. */

@@ -55,8 +55,8 @@ interface PageContext {
  * different nodes, and this node coordinates:
  *
  *  1. Resolve the query to a key range (scan-range.ts) and wait for admission (scan-admission.ts).
- *  2. If this node has a replica of every group, get read indexes from the other leaders (follower-reads.ts). A group
- *     is local if this node leads it or has applied its read index.
+ *  2. If this node has a replica of every group and can cache them, get read indexes from the other leaders
+ *     (follower-reads.ts). A group is local if this node leads it or has applied its read index.
  *  3. Request the other groups from the other nodes (scan-gathering.ts), each of which reads a part (scan-part.ts).
  *  4. Meanwhile pass the read barriers of the groups led here, and read the local groups (local-scan-reader.ts).
  *  5. Once every group is covered (scan-coverage.ts), merge the runs (scan-merge.ts).

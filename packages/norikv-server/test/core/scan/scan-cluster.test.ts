@@ -1,4 +1,5 @@
 // Scans over real stores in virtual time: from local replicas after read indexes, and from other nodes' parts.
+import { randomBytes } from 'node:crypto';
 import { loadKeyHasher } from 'norikv-protocol';
 import { afterEach, describe, expect, test } from 'vitest';
 import { serveReadIndexes } from '../../../src/core/scan/read-index-server.js';
@@ -87,6 +88,20 @@ describe('a node with a replica of every group', () => {
     const { calls, complete, scan } = await start(3);
     expect(await complete(scan({ limit: 50, consistency }))).toEqual(rowsOf(KEYS.slice(0, 50)));
     expect(calls).toEqual({ indexes: 2, parts: 0, shippedEntries: 0 });
+  });
+
+  test('requests parts once its tables exceed its cache', async () => {
+    const { cluster, calls, complete, write, scan } = await start(3);
+    const { storage } = cluster.node('n1').store;
+    const keys = KEYS.slice(-40);
+    for (const key of keys) await write([key], randomBytes(384 * 1024).toString('base64'));
+    await cluster.pass(1000);
+    await complete(scan({ limit: 50 }));
+    expect(calls).toMatchObject({ indexes: 2, parts: 0 });
+    await complete(storage.flush());
+    await cluster.pass(1000);
+    expect(await complete(scan({ limit: 50 }))).toEqual(rowsOf(KEYS.slice(0, 50)));
+    expect(calls).toMatchObject({ indexes: 2, parts: 2 });
   });
 
   test('catches up with a write whose commit it has not heard of', async () => {

@@ -25,7 +25,7 @@ const KEY_BYTES_MAX = 1024;
 const ENTRY_OVERHEAD_BYTES = 48;
 const SCRATCH_KEEP_BYTES_MAX = 4 * 1024 * 1024;
 /** Tables up to this size are taken to stay in the operating system's cache, however small the block cache is. */
-const CACHED_BYTES_MIN = 16 * 1024 * 1024;
+const CACHED_BYTES_MIN = 512 * 1024 * 1024;
 const SIZE_CHECK_INTERVAL_MS = 1_000;
 
 export interface LsmStorageOptions extends Pick<LsmOptions, 'diskReads' | 'concurrentReadsMax'> {

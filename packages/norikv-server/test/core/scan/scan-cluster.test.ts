@@ -1,7 +1,6 @@
 // Scans over real stores in virtual time: from local replicas after read indexes, and from other nodes' parts.
-import { randomBytes } from 'node:crypto';
 import { loadKeyHasher } from 'norikv-protocol';
-import { afterEach, describe, expect, test } from 'vitest';
+import { afterEach, describe, expect, test, vi } from 'vitest';
 import { serveReadIndexes } from '../../../src/core/scan/read-index-server.js';
 import { BARRIER_MS_MAX, type PartContext, ScanPartServer } from '../../../src/core/scan/scan-part.js';
 import { KvService } from '../../../src/core/service/kv-service.js';
@@ -90,18 +89,15 @@ describe('a node with a replica of every group', () => {
     expect(calls).toEqual({ indexes: 2, parts: 0, shippedEntries: 0 });
   });
 
-  test('requests parts once its tables exceed its cache', async () => {
-    const { cluster, calls, complete, write, scan } = await start(3);
+  test.each([
+    [200, { indexes: 2, parts: 0 }],
+    [2000, { indexes: 0, parts: 2 }],
+  ])('chooses between its replicas and parts when its tables have %i MiB', async (mib, expected) => {
+    const { cluster, calls, complete, scan } = await start(3);
     const { storage } = cluster.node('n1').store;
-    const keys = KEYS.slice(-40);
-    for (const key of keys) await write([key], randomBytes(384 * 1024).toString('base64'));
-    await cluster.pass(1000);
-    await complete(scan({ limit: 50 }));
-    expect(calls).toMatchObject({ indexes: 2, parts: 0 });
-    await complete(storage.flush());
-    await cluster.pass(1000);
+    vi.spyOn(storage, 'stats').mockReturnValue({ ...storage.stats(), tableBytes: mib * 2 ** 20 });
     expect(await complete(scan({ limit: 50 }))).toEqual(rowsOf(KEYS.slice(0, 50)));
-    expect(calls).toMatchObject({ indexes: 2, parts: 2 });
+    expect(calls).toMatchObject(expected);
   });
 
   test('catches up with a write whose commit it has not heard of', async () => {
